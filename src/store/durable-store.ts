@@ -1,6 +1,7 @@
 import { assert, compareBytes } from '../lib/index.ts';
+import { Gaps } from './gaps.ts';
 import { Layer, type LayerEntry } from './layer.ts';
-import { KEY_BYTES_MAX } from './limits.ts';
+import { GAP_ROWS_MIN, KEY_BYTES_MAX } from './limits.ts';
 import type {
   Done,
   DurableStore,
@@ -34,6 +35,7 @@ class OverlaidEngine implements DurableStore {
   #flushing: Layer | null = null;
   /** Changes of each table so far: an iteration notices one. */
   readonly #changes = new Map<string, { count: number }>();
+  readonly #gaps = new Gaps();
   #isClosed = false;
 
   constructor(engine: Engine) {
@@ -53,6 +55,7 @@ class OverlaidEngine implements DurableStore {
   put(table: string, key: Uint8Array, value: Uint8Array): void {
     assert(key.length <= KEY_BYTES_MAX, 'key is too long', { bytes: key.length, KEY_BYTES_MAX });
     this.#willChange(table);
+    this.#gaps.fill(table, key);
     this.#active.put(table, key, value);
   }
 
@@ -62,19 +65,32 @@ class OverlaidEngine implements DurableStore {
     this.#active.remove(table, key);
   }
 
-  *range(table: string, span: RangeSpan): Generator<StoreEntry, void, undefined> {
+  *range(table: string, asked: RangeSpan): Generator<StoreEntry, void, undefined> {
     assert(!this.#isClosed, 'store is closed');
     const changes = this.#changes.get(table)?.count;
+    const from = this.#gaps.skip(table, asked.from);
+    const span = from === asked.from ? asked : { ...asked, from };
     let entries: Iterable<LayerEntry> = this.#engine.range(table, span);
     for (const layer of [this.#flushing, this.#active]) {
       if (layer === null || layer.isEmpty(table, span)) continue;
       entries = merged(layer.range(table, span), entries, span.reverse === true);
     }
+    let isInGap = span.reverse !== true;
+    let passed = 0;
     for (const { key, value } of entries) {
-      if (value !== null) yield { key, value };
+      if (value === null) {
+        passed++;
+        continue;
+      }
+      if (isInGap && passed >= GAP_ROWS_MIN) this.#gaps.add(table, asked.from, key);
+      isInGap = false;
+      yield { key, value };
       assert(this.#changes.get(table)?.count === changes, 'table changed while iterating', {
         table,
       });
+    }
+    if (isInGap && passed >= GAP_ROWS_MIN && span.to !== null) {
+      this.#gaps.add(table, asked.from, span.to);
     }
   }
 
@@ -93,6 +109,7 @@ class OverlaidEngine implements DurableStore {
     const flushing = this.#active;
     this.#engine.commit(flushing.changes(), (error) => {
       this.#flushing = null;
+      this.#gaps.clear();
       if (error !== null && !this.#isClosed) this.#takeBack(flushing);
       done(error);
     });

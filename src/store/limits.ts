@@ -33,3 +33,9 @@ export const IMAGE_SYNC_BYTES = 1024 * 1024;
 
 /** A restore commits when this many bytes of rows have come: some 5 ms of the event loop. */
 export const RESTORE_COMMIT_BYTES = 512 * 1024;
+
+/** Empty spans that a store remembers. Each put looks at all of them. */
+export const GAPS_MAX = 32;
+
+/** Removed rows in a row from which their span is remembered as empty. */
+export const GAP_ROWS_MIN = 8;
