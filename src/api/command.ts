@@ -2,6 +2,7 @@ import type { Caller } from './caller.ts';
 import type { ChangeEvent } from './changes.ts';
 import type { ErrorCode } from './errors.ts';
 import type { KeyRange } from './key-range.ts';
+import type { Increment, IncrementResult, Move, MoveResult } from './steps.ts';
 
 /** A key with its value and etcd's bookkeeping. Revisions are integers 1 … 2^53 − 1. */
 export interface KeyValue {
@@ -104,7 +105,9 @@ export interface Compare {
   readonly operand:
     | { readonly target: 'version' | 'createRevision' | 'modRevision'; readonly value: number }
     | { readonly target: 'value'; readonly value: Uint8Array }
-    | { readonly target: 'lease'; readonly value: bigint };
+    | { readonly target: 'lease'; readonly value: bigint }
+    /** No key was put or deleted after this revision. False if it is compacted. Only `equal`. */
+    | { readonly target: 'unchangedSince'; readonly value: number };
 }
 
 /** If all compares hold then `success`, else `failure`; all in one revision. */
@@ -115,7 +118,7 @@ export interface Txn {
   readonly failure: readonly TxnOperation[];
 }
 
-export type TxnOperation = Put | Append | Delete | Range | Txn;
+export type TxnOperation = Put | Append | Delete | Range | Txn | Increment | Move;
 
 /** Uses up its seq and does nothing: fills the place of a command that the client gave up. */
 export interface Skip {
@@ -242,6 +245,11 @@ export interface Changes {
 export interface Query {
   readonly serializable: boolean;
   /**
+   * The asker of a range turns pages. The answer may hold fewer keys than the limit, and its
+   * `count` means nothing, so it costs only what it returns.
+   */
+  readonly page?: true;
+  /**
    * A range or transaction that would cost more than an answer of so many bytes is TOO_LARGE: for a
    * door that then reads it piece by piece. Never sent. Default: the state machine's own limit.
    */
@@ -293,7 +301,14 @@ export interface TxnResult {
   readonly results: readonly TxnOperationResult[];
 }
 
-export type TxnOperationResult = PutResult | AppendResult | DeleteResult | RangeResult | TxnResult;
+export type TxnOperationResult =
+  | PutResult
+  | AppendResult
+  | DeleteResult
+  | RangeResult
+  | TxnResult
+  | IncrementResult
+  | MoveResult;
 
 export interface SkipResult {
   readonly type: 'skip';
@@ -400,11 +415,7 @@ export interface LeaderHint {
 
 /** The answer to a command or query. */
 export type Answer =
-  | PutResult
-  | AppendResult
-  | DeleteResult
-  | RangeResult
-  | TxnResult
+  | TxnOperationResult
   | SkipResult
   | CompactResult
   | LeaseGrantResult

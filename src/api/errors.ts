@@ -171,6 +171,8 @@ export const ERRORS = {
   CLOSED: { number: 67, outcome: 'notApplied', retry: 'never', grpcStatus: CANCELLED },
   LEASE_LOST: { number: 69, outcome: 'notApplied', retry: 'never', grpcStatus: ABORTED },
   CLUSTER_REPLACED: { number: 70, outcome: 'unknown', retry: 'never', grpcStatus: ABORTED },
+  CONFLICT: { number: 71, outcome: 'notApplied', retry: 'never', grpcStatus: ABORTED },
+  WRONG_FORMAT: { number: 72, outcome: 'applied', retry: 'never', grpcStatus: INVALID_ARGUMENT },
   BAD_PEER: { number: 68, outcome: 'unknown', retry: 'elsewhere', grpcStatus: INTERNAL },
   // the member
   CORRUPT: { number: 80, outcome: 'notApplied', retry: 'elsewhere', grpcStatus: DATA_LOSS },

@@ -63,10 +63,13 @@ export {
   isInside,
   isSingleKey,
   type KeyRange,
+  keyAfter,
   keyRange,
+  overlaps,
   prefixRange,
   rangeEndOf,
   singleKey,
+  withPrefix,
 } from './key-range.ts';
 export { API_LIMITS } from './limits.ts';
 export {
@@ -108,6 +111,7 @@ export type {
   StateFeed,
   Withdraw,
 } from './service.ts';
+export * from './steps.ts';
 export {
   LIMIT_NAMES,
   type LimitName,

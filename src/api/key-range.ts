@@ -1,4 +1,4 @@
-import { compareBytes, EMPTY_BYTES } from '../lib/index.ts';
+import { compareBytes, concatBytes, EMPTY_BYTES } from '../lib/index.ts';
 
 /**
  * A set of neighbouring keys: `from` ≤ key < `to`; `to` null means no upper bound.
@@ -13,9 +13,14 @@ const ZERO_BYTE = new Uint8Array(1);
 
 /** Just this key. */
 export function singleKey(key: Uint8Array): KeyRange {
-  const to = new Uint8Array(key.length + 1);
-  to.set(key);
-  return { from: key, to };
+  return { from: key, to: keyAfter(key) };
+}
+
+/** The smallest key above this one. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
 }
 
 /** Every key that begins with `prefix`; the empty prefix is every key. */
@@ -45,6 +50,18 @@ export function isInside(key: Uint8Array, { from, to }: KeyRange): boolean {
   return compareBytes(key, from) >= 0 && (to === null || compareBytes(key, to) < 0);
 }
 
+/** True if some key is inside both ranges. */
+export function overlaps(a: KeyRange, b: KeyRange): boolean {
+  const from = compareBytes(a.from, b.from) > 0 ? a.from : b.from;
+  return isInside(from, a) && isInside(from, b);
+}
+
+/** The keys of a range, each with `prefix` in front. */
+export function withPrefix(prefix: Uint8Array, { from, to }: KeyRange): KeyRange {
+  const end = to === null ? prefixEnd(prefix) : concatBytes([prefix, to]);
+  return { from: concatBytes([prefix, from]), to: end };
+}
+
 /** True when no other key than `from` is inside. */
 export function isSingleKey(range: KeyRange): boolean {
   const { from, to } = range;
@@ -61,7 +78,8 @@ function prefixEnd(prefix: Uint8Array): Uint8Array | null {
   for (let length = prefix.length; length > 0; length--) {
     const last = prefix[length - 1] as number;
     if (last === 0xff) continue;
-    const end = prefix.slice(0, length);
+    // Not `slice`: that of a Buffer shares its memory.
+    const end = new Uint8Array(prefix.subarray(0, length));
     end[length - 1] = last + 1;
     return end;
   }

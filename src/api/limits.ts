@@ -15,6 +15,10 @@ export const API_LIMITS = {
   txnOperationsMax: 128,
   /** Nesting of transactions. */
   txnDepthMax: 8,
+  /** Keys that one move takes. */
+  moveKeysMax: 1_000,
+  /** A move, and a page of a range, end with the key that reaches so many key and value bytes. */
+  pageBytes: 1024 * 1024,
   /** Longest time to live of a lease, milliseconds (etcd: 9,000,000,000 s). */
   leaseTtlMsMax: 9_000_000_000_000,
   /** Bytes of a session's name. */

@@ -1,8 +1,9 @@
-import { bytesKey } from '../lib/index.ts';
+import { bytesKey, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
 import type { Command, Compare, Operation, Put, Query, Txn, TxnOperation } from './command.ts';
 import type { ErrorCode } from './errors.ts';
-import { isInside, isSingleKey, type KeyRange } from './key-range.ts';
+import { isInside, isSingleKey, type KeyRange, overlaps, prefixRange } from './key-range.ts';
 import { API_LIMITS } from './limits.ts';
+import { type Move, movedRange } from './steps.ts';
 
 /*
  * What can be said against a request without looking at any state. One set of rules for all three
@@ -115,6 +116,22 @@ function validateRange(range: KeyRange): Refusal | null {
   return longest > keyBytesMax + 1 ? KEY_TOO_LONG : null;
 }
 
+function validateMove(move: Move): Refusal | null {
+  const { range, stripBytes, to, limit } = move;
+  const { keyBytesMax, moveKeysMax } = API_LIMITS;
+  const refusal = to.length > keyBytesMax ? KEY_TOO_LONG : validateRange(range);
+  if (refusal !== null) return refusal;
+  if (limit < 1 || limit > moveKeysMax) {
+    return invalid(`a move takes 1 to ${moveKeysMax} keys, not ${limit}`);
+  }
+  const end = prefixRange(range.from.subarray(0, stripBytes)).to;
+  const isBounded = end === null || (range.to !== null && compareBytes(range.to, end) <= 0);
+  if (stripBytes > range.from.length || !isBounded) {
+    return invalid('the keys of the span share no prefix to replace: name one with "strip"');
+  }
+  return overlaps(range, movedRange(move)) ? invalid('the target overlaps the moved span') : null;
+}
+
 /** The key bytes that a request spends on a range: the end of a single key is implied. */
 function rangeBytes(range: KeyRange): number {
   return range.from.length + (range.to === null || isSingleKey(range) ? 0 : range.to.length);
@@ -154,7 +171,10 @@ function validateTxnParts(txn: Txn, totals: TxnTotals, depthLeft: number): Refus
   totals.failure += txn.failure.length;
   const most = Math.max(totals.compares, totals.success, totals.failure);
   if (most > API_LIMITS.txnOperationsMax) return TOO_MANY_OPERATIONS;
-  for (const { range, operand } of txn.compares) {
+  for (const { range, relation, operand } of txn.compares) {
+    if (operand.target === 'unchangedSince' && relation !== 'equal') {
+      return invalid('unchangedSince takes no relation');
+    }
     totals.bytes += rangeBytes(range) + operandBytes(operand);
     const refusal = validateRange(range);
     if (refusal !== null) return refusal;
@@ -184,6 +204,12 @@ function validateTxnOperation(
     case 'range':
       totals.bytes += rangeBytes(operation.range);
       return validateRange(operation.range);
+    case 'increment':
+      totals.bytes += operation.key.length;
+      return validateWrite(operation.key, EMPTY_BYTES);
+    case 'move':
+      totals.bytes += rangeBytes(operation.range) + operation.to.length;
+      return validateMove(operation);
     case 'txn':
       return validateTxnParts(operation, totals, depthLeft - 1);
   }
@@ -197,6 +223,8 @@ function operandBytes(operand: Compare['operand']): number {
 interface Writes {
   readonly keys: Map<string, Uint8Array>;
   readonly deleted: KeyRange[];
+  /** Targets of moves: no other operation may write there. */
+  readonly filled: KeyRange[];
 }
 
 /**
@@ -206,12 +234,13 @@ interface Writes {
  * and a delete of its key in two nested transactions side by side.)
  */
 function writesOf(operations: readonly TxnOperation[]): Writes | null {
-  const all: Writes = { keys: new Map(), deleted: [] };
+  const all: Writes = { keys: new Map(), deleted: [], filled: [] };
   for (const operation of operations) {
     const one = writesOfOne(operation);
     if (one === null || overlap(all, one)) return null;
     for (const [name, key] of one.keys) all.keys.set(name, key);
     all.deleted.push(...one.deleted);
+    all.filled.push(...one.filled);
   }
   return all;
 }
@@ -220,11 +249,14 @@ function writesOfOne(operation: TxnOperation): Writes | null {
   switch (operation.type) {
     case 'put':
     case 'append':
-      return { keys: new Map([[bytesKey(operation.key), operation.key]]), deleted: [] };
+    case 'increment':
+      return { keys: new Map([[bytesKey(operation.key), operation.key]]), deleted: [], filled: [] };
+    case 'move':
+      return { keys: new Map(), deleted: [operation.range], filled: [movedRange(operation)] };
     case 'delete':
-      return { keys: new Map(), deleted: [operation.range] };
+      return { keys: new Map(), deleted: [operation.range], filled: [] };
     case 'range':
-      return { keys: new Map(), deleted: [] };
+      return { keys: new Map(), deleted: [], filled: [] };
     case 'txn': {
       const success = writesOf(operation.success);
       const failure = writesOf(operation.failure);
@@ -232,6 +264,7 @@ function writesOfOne(operation: TxnOperation): Writes | null {
       return {
         keys: new Map([...success.keys, ...failure.keys]),
         deleted: [...success.deleted, ...failure.deleted],
+        filled: [...success.filled, ...failure.filled],
       };
     }
   }
@@ -239,7 +272,12 @@ function writesOfOne(operation: TxnOperation): Writes | null {
 
 function overlap(a: Writes, b: Writes): boolean {
   for (const name of b.keys.keys()) if (a.keys.has(name)) return true;
-  return anyInside(a.keys, b.deleted) || anyInside(b.keys, a.deleted);
+  return hitsRanges(a, b) || hitsRanges(b, a);
+}
+
+function hitsRanges(a: Writes, { deleted, filled }: Writes): boolean {
+  if (anyInside(a.keys, deleted) || anyInside(a.keys, filled)) return true;
+  return filled.some((target) => [...a.deleted, ...a.filled].some((one) => overlaps(one, target)));
 }
 
 function anyInside(keys: ReadonlyMap<string, Uint8Array>, ranges: readonly KeyRange[]): boolean {

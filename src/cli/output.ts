@@ -21,6 +21,9 @@ export function formatResult(result: Result, format: OutputFormat): Uint8Array {
       return Buffer.from(`${result.valueBytes}\n`);
     case 'delete':
       return Buffer.from(`${result.deleted}\n`);
+    case 'increment':
+      return Buffer.from(`${result.value}\n`);
+    case 'move':
     case 'range':
       return lines(result.entries.flatMap((entry) => [entry.key, entry.value]));
     case 'txn':
@@ -86,6 +89,10 @@ export function resultJson(result: Result): object {
       const prev = result.prev.length === 0 ? {} : { prev_kvs: result.prev.map(entryJson) };
       return { header, deleted: result.deleted, ...prev };
     }
+    case 'increment':
+      return { header, value: result.value };
+    case 'move':
+      return { header, kvs: result.entries.map(entryJson) };
     case 'range': {
       const { entries, more, count } = result;
       return { header, kvs: entries.map(entryJson), more, count };

@@ -1,10 +1,13 @@
 import { KvError } from '../api/index.ts';
+import { expected, expectSignal } from './arguments.ts';
 import { keyText } from './clarify.ts';
 import type { Clerk } from './clerk.ts';
+import type { CallOptions } from './core.ts';
 import { eitherOf } from './either-signal.ts';
 import type { Lease } from './lease.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { Condition } from './request.ts';
+import type { Entry } from './result.ts';
 import type { Bytes } from './text.ts';
 
 /*
@@ -45,7 +48,7 @@ interface Patience {
 }
 
 /** Oldest keys of a queue that are searched for one without a lease. */
-const BLOCKERS_MAX = 100;
+const OLDEST = { limit: 100, sortBy: 'createRevision', keysOnly: true, as: 'bytes' } as const;
 /** No deadline: the signal and the lease bound these. */
 const PATIENT = { timeoutMs: CLERK_LIMITS.timeoutMsMax };
 
@@ -86,10 +89,7 @@ export class Candidacy {
     options: CandidacyOptions,
   ): Promise<T> {
     const { signal, ttlMs = CLERK_LIMITS.leaseTtlMs } = options;
-    if (typeof options.lease === 'bigint') {
-      const said = `${name}: lease: expected what clerk.lease() gives, not its id`;
-      throw new KvError('INVALID_ARGUMENT', said);
-    }
+    checkEntrance(name, options);
     const calls = signal === undefined ? {} : { signal };
     const lease = options.lease ?? (await clerk.lease({ ttlMs, ...PATIENT, ...calls }));
     const key = `${name}/${lease.id.toString(16)}`;
@@ -110,6 +110,42 @@ export class Candidacy {
     } finally {
       either.release();
     }
+  }
+
+  /**
+   * Takes the front of an empty queue; null if the queue is not empty. It never waits in the queue,
+   * so it delays nobody.
+   * @throws KvError as `reach`, and as a write.
+   */
+  static async take<T extends Candidacy>(
+    this: new (
+      entrance: Entrance,
+      createRevision: number,
+    ) => T,
+    clerk: Clerk,
+    name: string,
+    options: CandidacyOptions & CallOptions,
+  ): Promise<T | null> {
+    checkEntrance(name, options);
+    const { ttlMs = CLERK_LIMITS.leaseTtlMs, lease: given, ...calls } = options;
+    const queue = { prefix: `${name}/` };
+    const { entries } = await clerk.range(queue, { ...OLDEST, ...calls });
+    refuseBlocker(name, entries);
+    if (entries.length > 0) return null;
+    const lease = given ?? (await clerk.lease({ ttlMs, ...calls }));
+    const key = `${name}/${lease.id.toString(16)}`;
+    const entrance = { clerk, name, key, lease, ownsLease: given === undefined };
+    const compares = [{ key: queue, createRevision: 0 }];
+    const success = [{ put: key, value: '', lease: lease.id }];
+    try {
+      const { succeeded, revision } = await clerk.txn({ compares, success }, calls);
+      if (succeeded) return new this(entrance, revision);
+    } catch (error) {
+      await withdraw(entrance, error instanceof KvError && error.outcome === 'notApplied');
+      throw lossOrError(error);
+    }
+    await withdraw(entrance, true);
+    return null;
   }
 
   /** For transactions: holds as long as this place is held. */
@@ -164,17 +200,9 @@ export class Candidacy {
 
   /** One of etcd's clients may stand between, and wait for ever. @throws KvError */
   async #refuseBlockers(patience: Patience): Promise<void> {
-    const oldest = {
-      limit: BLOCKERS_MAX,
-      sortBy: 'createRevision',
-      maxCreateRevision: this.fencingToken,
-      keysOnly: true,
-      as: 'bytes',
-      ...patience,
-    } as const;
+    const oldest = { ...OLDEST, maxCreateRevision: this.fencingToken, ...patience };
     const { entries } = await this.#clerk.range({ prefix: `${this.name}/` }, oldest);
-    const blocker = entries.find((entry) => entry.lease === undefined);
-    if (blocker !== undefined) throw blockedError(this.name, blocker.key);
+    refuseBlocker(this.name, entries);
   }
 
   /** Waits until the key was deleted or lost its lease, or may have. */
@@ -199,6 +227,25 @@ export class Candidacy {
   #lost(): KvError {
     return new KvError('LEASE_LOST', `${this.key}: was deleted, with its lease or by hand`);
   }
+}
+
+/** @throws KvError INVALID_ARGUMENT for a name that all wrong callers would share. */
+export function checkQueueName(name: string): void {
+  // Numbers and the like have a text of their own, and released programs may pass them.
+  if (name == null || String(name).startsWith('[object ')) throw expected('name', 'a string', name);
+}
+
+function checkEntrance(name: string, { lease, signal }: CandidacyOptions): void {
+  checkQueueName(name);
+  expectSignal(signal);
+  if (lease == null || lease.signal !== undefined) return;
+  const said = `${name}: lease: expected what clerk.lease() gives, not its id`;
+  throw new KvError('INVALID_ARGUMENT', said);
+}
+
+function refuseBlocker(name: string, entries: readonly Entry<'bytes'>[]): void {
+  const blocker = entries.find((entry) => entry.lease === undefined);
+  if (blocker !== undefined) throw blockedError(name, blocker.key);
 }
 
 /** Puts the key; returns its create revision, or null when the lease has a place already. */
@@ -227,11 +274,11 @@ function lossOrError(error: unknown): unknown {
 }
 
 /** Takes back what may have been put; where that fails too, the key ends with its lease. */
-async function withdraw(entrance: Entrance, isTaken: boolean): Promise<void> {
+async function withdraw(entrance: Entrance, wasNotPut: boolean): Promise<void> {
   const { clerk, key, lease, ownsLease } = entrance;
   try {
     if (ownsLease) await lease.revoke();
-    else if (!isTaken) await clerk.delete(key);
+    else if (!wasNotPut) await clerk.delete(key);
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
   }

@@ -16,6 +16,7 @@ export function clarify(message: string, operation: Operation): string {
         ? `${before}the value of ${keyText(operation.key)} would be longer`
         : text,
     )
+    .replace('the counter', (text) => counterWords(operation) ?? text)
     .replace(
       'too many operations in txn request',
       `$&: at most ${API_LIMITS.txnOperationsMax} conditions, and as many steps, fit`,
@@ -27,6 +28,14 @@ export function keyText(key: Uint8Array): string {
   const text = new TextDecoder().decode(key);
   const isLong = text.length > KEY_CHARACTERS_MAX;
   return JSON.stringify(isLong ? `${text.slice(0, KEY_CHARACTERS_MAX)}…` : text);
+}
+
+/** Null unless the transaction has exactly one increment. */
+function counterWords(operation: Operation): string | null {
+  const steps = operation.type === 'txn' ? [...operation.success, ...operation.failure] : [];
+  const [first, second] = steps.filter((step) => step.type === 'increment' || step.type === 'txn');
+  const isOnly = first?.type === 'increment' && second === undefined;
+  return isOnly ? `the counter ${keyText(first.key)}` : null;
 }
 
 function leaseWords(operation: Operation): string {

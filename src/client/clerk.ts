@@ -1,6 +1,15 @@
 import { decodeAnswer, type KeyValue, KvError, type MemberStatus } from '../api/index.ts';
 import { systemClock, systemRandom } from '../io/index.ts';
-import { type CallOptions, ClerkCore, type ClerkIo } from './core.ts';
+import {
+  type AtomicOptions,
+  atomically,
+  type Transaction,
+  type UpdateOptions,
+  type UpdateOutcome,
+  type Updater,
+  update,
+} from './atomically.ts';
+import { type CallOptions, ClerkCore, type ClerkIo, type Core } from './core.ts';
 import { dialer } from './dial.ts';
 import {
   campaign,
@@ -9,17 +18,20 @@ import {
   type ObserveOptions,
   observeLeaders,
 } from './election.ts';
+import type { ClerkEvents } from './events.ts';
+import { type FollowOptions, LiveMap } from './follow.ts';
 import { grpcChannels } from './grpc-channel.ts';
 import { type GrantOptions, holdLease, type Lease, Leases } from './lease.ts';
-import { acquireLock, type Lock, type LockOptions } from './lock.ts';
+import { acquireLock, Lock, type LockOptions } from './lock.ts';
 import { loginOf } from './login.ts';
+import { namespaced } from './namespace.ts';
 import type { OpenedSession } from './opening.ts';
-import { warnOf } from './option-names.ts';
+import { refuseOf, warnOf } from './option-names.ts';
 import { type ClerkOptions, checkOptions } from './options.ts';
 import {
   deleteOf,
+  type Expiring,
   integer,
-  type OnLease,
   putOf,
   type RangeOptions,
   rangeOf,
@@ -29,6 +41,7 @@ import {
 } from './request.ts';
 import {
   type AppendOutcome,
+  afterWrite,
   type CompactOutcome,
   type DeleteOutcome,
   type Entry,
@@ -42,33 +55,29 @@ import {
   stepOutcomeOf,
   type TxnOutcome,
 } from './result.ts';
-import { type As, type Bytes, bytesOf, type Out, outOf } from './text.ts';
+import { type ScanOptions, scan } from './scan.ts';
+import {
+  type Bytes,
+  bytesOf,
+  type Format,
+  formatOf,
+  type Input,
+  type Value,
+  type ValueAs,
+  valueFrom,
+} from './text.ts';
 import { openWatch, type Watch, type WatchOptions } from './watch.ts';
-
-/** What every write takes. */
-export interface WriteOptions extends CallOptions {
-  /**
-   * The command's number in a named session, for scripts that count by themselves. The next number
-   * is executed; an executed one gets the answer that was given first, and nothing happens; a
-   * larger one is refused with OUT_OF_ORDER, which names the next one.
-   */
-  readonly seq?: number;
-}
-
-/** How keys and values are given out. */
-export interface Format<A extends As> {
-  /** Default: `text`, which refuses what is not UTF-8. */
-  readonly as?: A;
-}
+import * as writes from './writes.ts';
+import { type WriteOptions, wanted, writingOf } from './writes.ts';
 
 /** What a write takes that can tell what was there before. */
-export interface PrevOptions<A extends As> extends WriteOptions, Format<A> {
+export interface PrevOptions<A extends ValueAs> extends WriteOptions, Format<A> {
   /** Answer with what the keys held before. Default: false. */
   readonly prevKv?: boolean;
 }
 
 /** What every read takes. */
-export interface ReadOptions<A extends As> extends CallOptions, Format<A> {
+export interface ReadOptions<A extends ValueAs> extends CallOptions, Format<A> {
   /**
    * Let any member answer from what it has: faster, works without a majority, and may be stale.
    * Default: false, that is linearizable.
@@ -84,11 +93,11 @@ export interface ReadOptions<A extends As> extends CallOptions, Format<A> {
  * called while writes are under way may run before or after them: await what it must see.
  */
 export class Clerk {
-  readonly #core: ClerkCore;
+  readonly #core: Core;
   readonly #leases: Leases;
 
   /** Use `Clerk.connect`. */
-  constructor(core: ClerkCore) {
+  constructor(core: Core) {
     this.#core = core;
     this.#leases = new Leases(core);
   }
@@ -115,16 +124,71 @@ export class Clerk {
   }
 
   /** Sets a key. */
-  async put<A extends As = 'text'>(
+  async put<A extends ValueAs = 'text'>(
     key: Bytes,
-    value: Bytes,
-    options: PrevOptions<A> & OnLease = {},
+    value: Input<A>,
+    options: PrevOptions<A> & Expiring = {},
   ): Promise<PutOutcome<A>> {
     warnOf('put', options);
-    const written = await this.#core.write('put', putOf(key, value, options), options);
-    const result = expectType(written.answer, 'put', wanted('put', options));
-    const prev = result.prevKv === null ? null : entryOf(result.prevKv, formatOf(options));
-    return { seq: written.seq, revision: result.revision, prev };
+    const put = putOf(key, value, options, writingOf(this.#core, options));
+    const { seq, answer } = await this.#core.write('put', put, options);
+    const { revision, prevKv } = expectType(answer, 'put', wanted('put', options));
+    const prev = prevKv && afterWrite('put', () => entryOf(prevKv, formatOf(options)));
+    return { seq, revision, prev };
+  }
+
+  /** Sets a key unless it exists. */
+  putIfAbsent<A extends ValueAs = 'text'>(
+    key: Bytes,
+    value: Input<A>,
+    options: writes.SetOptions<A> = {},
+  ): Promise<writes.SetOutcome<A>> {
+    return writes.putIf(this.#core, 'putIfAbsent', { key, expected: null, value }, options);
+  }
+
+  /** Sets a key if it holds the bytes of `expected`; null expects a missing key. Its lease stays. */
+  compareAndSet<A extends ValueAs = 'text'>(
+    key: Bytes,
+    expected: Input<A> | null,
+    value: Input<A>,
+    options: writes.SetOptions<A> = {},
+  ): Promise<writes.SetOutcome<A>> {
+    return writes.putIf(this.#core, 'compareAndSet', { key, expected, value }, options);
+  }
+
+  /** Adds to a counter, which is stored as decimal text. A missing key counts as 0. */
+  increment(key: Bytes, options: writes.IncrementOptions = {}): Promise<writes.IncrementOutcome> {
+    return writes.increment(this.#core, key, options);
+  }
+
+  /** Moves the first keys of a span under the prefix `to`. Skips a key whose new name exists. */
+  move<A extends ValueAs = 'text'>(
+    span: Span,
+    to: Bytes,
+    options: writes.MoveOptions<A> = {},
+  ): Promise<writes.MoveOutcome<A>> {
+    return writes.move(this.#core, { span, to }, options);
+  }
+
+  /** Replaces a value by what `change` makes of it. Retries as `atomically` does. */
+  update<A extends ValueAs = 'text'>(
+    key: Bytes,
+    change: Updater<A>,
+    options: UpdateOptions<A> = {},
+  ): Promise<UpdateOutcome<A>> {
+    return update(this.#core, key, change, options);
+  }
+
+  /**
+   * Runs `work` as one serializable transaction. If a key that it read has changed, `work` runs
+   * again, so it must have no other effects. If it throws, nothing is written.
+   * @throws KvError CONFLICT after `retryForMs`.
+   */
+  atomically<T>(
+    work: (tx: Transaction) => T | Promise<T>,
+    options: AtomicOptions = {},
+  ): Promise<T> {
+    return atomically(this.#core, work, options);
   }
 
   /** Adds to the end of a key's value; on a missing key it acts like `put`. */
@@ -137,7 +201,7 @@ export class Clerk {
   }
 
   /** Deletes a key, or all keys of a span. */
-  async delete<A extends As = 'text'>(
+  async delete<A extends ValueAs = 'text'>(
     span: Span,
     options: PrevOptions<A> = {},
   ): Promise<DeleteOutcome<A>> {
@@ -149,19 +213,21 @@ export class Clerk {
       'delete',
       wanted('delete', options),
     );
-    const prev = prevKvs.map((kv) => entryOf(kv, formatOf(options)));
+    const prev = afterWrite('delete', () => prevKvs.map((kv) => entryOf(kv, formatOf(options))));
     return { seq: written.seq, revision, deleted, prev };
   }
 
   /** Looks at conditions and takes one of two lists of steps, all in one revision. */
-  async txn<A extends As = 'text'>(
-    request: TxnRequest,
+  async txn<A extends ValueAs = 'text'>(
+    request: TxnRequest<Input<A>>,
     options: WriteOptions & Format<A> = {},
   ): Promise<TxnOutcome<A>> {
     warnOf('txn', options);
-    const written = await this.#core.write('txn', txnOf(request), options);
+    const txn = txnOf(request, writingOf(this.#core, options));
+    const written = await this.#core.write('txn', txn, options);
     const result = expectType(written.answer, 'txn', wanted('txn', options));
-    const results = result.results.map((one) => stepOutcomeOf(one, formatOf(options)));
+    const as = formatOf(options);
+    const results = afterWrite('txn', () => result.results.map((one) => stepOutcomeOf(one, as)));
     const { revision, succeeded } = result;
     return { seq: written.seq, revision, succeeded, results };
   }
@@ -184,16 +250,16 @@ export class Clerk {
    * The value of a key; null when there is none. Text unless `{ as: 'bytes' }` is asked for.
    * @throws KvError INVALID_ARGUMENT when text is wanted and the value is not UTF-8.
    */
-  async get<A extends As = 'text'>(
+  async get<A extends ValueAs = 'text'>(
     key: Bytes,
     options: ReadOptions<A> & Pick<RangeOptions, 'revision'> = {},
-  ): Promise<Out<A> | null> {
+  ): Promise<Value<A> | null> {
     const kv = await this.#getOne(key, options);
-    return kv === null ? null : outOf(kv.value, formatOf(options), 'the value');
+    return kv === null ? null : valueFrom(kv, formatOf(options));
   }
 
   /** A key with its value and revisions; null when there is none. */
-  async getEntry<A extends As = 'text'>(
+  async getEntry<A extends ValueAs = 'text'>(
     key: Bytes,
     options: ReadOptions<A> & Pick<RangeOptions, 'revision'> = {},
   ): Promise<Entry<A> | null> {
@@ -202,7 +268,7 @@ export class Clerk {
   }
 
   /** Reads the keys of a span in the order of their bytes. */
-  async range<A extends As = 'text'>(
+  async range<A extends ValueAs = 'text'>(
     span: Span,
     options: ReadOptions<A> & RangeOptions = {},
   ): Promise<RangeOutcome<A>> {
@@ -211,6 +277,38 @@ export class Clerk {
     const answer = await this.#core.ask('range', query, options);
     const result = expectType(answer, 'range', wanted('range', {}));
     return rangeOutcomeOf(result, formatOf(options));
+  }
+
+  /** Reads any number of keys at one revision, page by page. It may be left with `break`. */
+  scan<A extends ValueAs = 'text'>(
+    span: Span,
+    options: ScanOptions<A> = {},
+  ): AsyncGenerator<Entry<A>, void, undefined> {
+    return scan(this.#core, span, options);
+  }
+
+  /** Loads a span into a map that stays up to date: see `LiveMap`. */
+  follow<A extends ValueAs = 'text'>(
+    span: Span,
+    options: FollowOptions<A> = {},
+  ): Promise<LiveMap<A>> {
+    return LiveMap.open(this.#core, span, options);
+  }
+
+  /** A view in which all keys and lock names have this prefix. Closing it closes this clerk. */
+  within(prefix: Bytes): Clerk {
+    return new Clerk(namespaced(this.#core, bytesOf(prefix, 'prefix')));
+  }
+
+  /** Listens to changes of the connection and of the leader. */
+  on<E extends keyof ClerkEvents>(event: E, listener: (event: ClerkEvents[E]) => void): this {
+    this.#core.events.on(event, listener);
+    return this;
+  }
+
+  off<E extends keyof ClerkEvents>(event: E, listener: (event: ClerkEvents[E]) => void): this {
+    this.#core.events.off(event, listener);
+    return this;
   }
 
   /**
@@ -246,7 +344,7 @@ export class Clerk {
    * place where it begins is known: every change acknowledged after that is seen.
    * @throws KvError as a read.
    */
-  watch<A extends As = 'text'>(span: Span, options: WatchOptions<A> = {}): Promise<Watch<A>> {
+  watch<A extends ValueAs = 'text'>(span: Span, options: WatchOptions<A> = {}): Promise<Watch<A>> {
     warnOf('watch', options);
     return openWatch(this.#core, span, options);
   }
@@ -272,6 +370,12 @@ export class Clerk {
     return acquireLock(this, name, options);
   }
 
+  /** Takes a lock if nobody holds it or waits for it; null otherwise. */
+  async tryLock(name: string, options: LockOptions & CallOptions = {}): Promise<Lock | null> {
+    refuseOf('tryLock', options);
+    return await Lock.take(this, name, options);
+  }
+
   /**
    * Campaigns in an election until this clerk leads: see `Leadership`. It proclaims `value`.
    * @throws KvError as `lock`.
@@ -282,7 +386,7 @@ export class Clerk {
   }
 
   /** Who leads in an election and what it proclaims, now and from now on. Left with `break`. */
-  observe<A extends As = 'text'>(
+  observe<A extends ValueAs = 'text'>(
     name: string,
     options: ObserveOptions<A> = {},
   ): AsyncGenerator<Entry<A>, void, undefined> {
@@ -311,7 +415,7 @@ export class Clerk {
 
   async #getOne(
     key: Bytes,
-    options: ReadOptions<As> & Pick<RangeOptions, 'revision'>,
+    options: ReadOptions<ValueAs> & Pick<RangeOptions, 'revision'>,
   ): Promise<KeyValue | null> {
     warnOf('get', options);
     const { revision, serializable = false } = options;
@@ -327,7 +431,7 @@ export class Clerk {
  */
 export async function createClerk(options: ClerkOptions, io: ClerkIo): Promise<Clerk> {
   warnOf('Clerk.connect', options);
-  warnOf('Clerk.connect, tls', options.tls);
+  warnOf('Clerk.connect, tls', options.tls ?? {});
   const checked = checkOptions(options);
   const { signal } = options;
   const core = new ClerkCore(checked, io);
@@ -342,12 +446,4 @@ export async function createClerk(options: ClerkOptions, io: ClerkIo): Promise<C
     throw error;
   }
   return new Clerk(core);
-}
-
-function formatOf<A extends As>(options: Format<A>): A {
-  return options.as ?? ('text' as A);
-}
-
-function wanted(what: string, { seq }: WriteOptions): { what: string; repeatedSeq: number | null } {
-  return { what, repeatedSeq: seq ?? null };
 }

@@ -11,14 +11,18 @@ import {
   validateQuery,
 } from '../api/index.ts';
 import type { Clock, Random } from '../io/index.ts';
+import { expectSignal } from './arguments.ts';
 import { Call, type Patience } from './call.ts';
 import type { ChannelFactory, PendingStatus } from './channel.ts';
 import { clarify } from './clarify.ts';
 import { type Endpoint, parseEndpoint } from './endpoint.ts';
+import { type ClerkEvents, ObservedChannels } from './events.ts';
+import { Expiries } from './expiries.ts';
 import { answerTo } from './for-caller.ts';
 import { withJson } from './json-ids.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { Link } from './link.ts';
+import type { Listeners } from './listeners.ts';
 import type { OpenedSession } from './opening.ts';
 import { type CheckedOptions, checkTimeout } from './options.ts';
 import { Reads } from './reads.ts';
@@ -27,6 +31,7 @@ import { integer } from './request.ts';
 import type { Resolution } from './result.ts';
 import { Roster } from './roster.ts';
 import { ClientSession } from './session.ts';
+import { measured } from './telemetry.ts';
 import type { Written } from './write-queue.ts';
 
 /** The outside world of a clerk. */
@@ -44,8 +49,13 @@ export interface CallOptions {
   readonly timeoutMs?: number;
 }
 
+/** A `ClerkCore`, or a namespace of one. */
+export type Core = Omit<ClerkCore, 'open'>;
+
 /** The clerk without its words: commands and queries in, answers out. */
 export class ClerkCore {
+  readonly events: Listeners<ClerkEvents>;
+  readonly expiries: Expiries;
   readonly #options: CheckedOptions;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -64,12 +74,15 @@ export class ClerkCore {
   #closing: Promise<void> | null = null;
 
   constructor(options: CheckedOptions, io: ClerkIo) {
-    const { clock, random, channels } = io;
+    const { clock, random } = io;
+    const trouble = () => this.#link.trouble;
+    const channels = new ObservedChannels(io.channels, trouble);
+    this.events = channels.listeners;
+    this.expiries = new Expiries(this, options.requestTimeoutMs);
     this.#options = options;
     this.#clock = clock;
     this.#random = random;
     this.#channels = channels;
-    const trouble = () => this.#link.trouble;
     this.#session = new ClientSession(options.session, random, trouble);
     const { readsInFlightMax, pollsInFlightMax } = CLERK_LIMITS;
     const withdraw = (id: number) => this.#link.withdraw(id);
@@ -112,12 +125,16 @@ export class ClerkCore {
     const clarified = (message: string): string => clarify(message, operation);
     refuse(what, validateOperation(operation), clarified);
     const { seq } = options;
-    return await answerTo(
+    const written =
       seq === undefined
         ? this.#enqueue({ what, operation, wantedSeq: null }, patience)
-        : this.#writeAt(what, operation, seq, patience),
-      clarified,
-    );
+        : this.#writeAt(what, operation, seq, patience);
+    try {
+      return await answerTo(measured(what, written), clarified);
+    } catch (error) {
+      if (error instanceof KvError && error.code === 'LEASE_NOT_FOUND') this.expiries.forget();
+      throw error;
+    }
   }
 
   /** Answers a query. */
@@ -128,7 +145,7 @@ export class ClerkCore {
     const question = { what, body, local: query.serializable, executed: null };
     const answer = this.#reads.ask(question, patience);
     this.#link.wake();
-    return await answerTo(answer);
+    return await answerTo(measured(what, answer));
   }
 
   /**
@@ -182,6 +199,7 @@ export class ClerkCore {
   /** What hung on the old cluster is over; what was not sent yet goes to the new one. */
   #replaced(error: KvError): void {
     this.#replacement = error;
+    this.expiries.forget();
     if (this.#session.opened !== null) this.#session.lose(this.#session.opened, error);
     this.#polls.rejectAll(error);
     for (const run of [...this.#replacementListeners]) run(error);
@@ -317,6 +335,7 @@ export class ClerkCore {
       options.timeoutMs === undefined
         ? this.#options.requestTimeoutMs
         : checkTimeout(options.timeoutMs, 'timeoutMs');
+    expectSignal(options.signal);
     this.#checkUsable(what, options.signal);
     return { clock: this.#clock, timeoutMs, signal: options.signal };
   }

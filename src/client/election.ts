@@ -1,17 +1,18 @@
 import { KvError } from '../api/index.ts';
-import { Candidacy, type CandidacyOptions } from './candidacy.ts';
+import { expectSignal } from './arguments.ts';
+import { Candidacy, type CandidacyOptions, checkQueueName } from './candidacy.ts';
 import type { Clerk } from './clerk.ts';
 import { eitherOf } from './either-signal.ts';
 import { Leavable } from './leavable.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { Entry } from './result.ts';
-import type { As, Bytes } from './text.ts';
+import type { Bytes, ValueAs } from './text.ts';
 
 /** What `clerk.elect` takes. */
 export type ElectOptions = CandidacyOptions;
 
 /** What `clerk.observe` takes. */
-export interface ObserveOptions<A extends As> {
+export interface ObserveOptions<A extends ValueAs> {
   readonly signal?: AbortSignal;
   /** Default: `text`. */
   readonly as?: A;
@@ -49,12 +50,14 @@ export async function campaign(
  * Who leads and what it proclaims, now and whenever that changes. Who led only between two looks is
  * passed over; nothing is told while nobody leads.
  */
-export function observeLeaders<A extends As>(
+export function observeLeaders<A extends ValueAs>(
   clerk: Clerk,
   name: string,
   { signal, as }: ObserveOptions<A>,
 ): AsyncGenerator<Entry<A>, void, undefined> {
   return new Leavable(async function* (leaving) {
+    checkQueueName(name);
+    expectSignal(signal);
     const either = eitherOf(signal, leaving);
     const calls = { signal: either.signal, ...(as === undefined ? {} : { as }) };
     try {
@@ -65,7 +68,7 @@ export function observeLeaders<A extends As>(
   });
 }
 
-async function* follow<A extends As>(
+async function* follow<A extends ValueAs>(
   clerk: Clerk,
   name: string,
   options: ObserveOptions<A>,

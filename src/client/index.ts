@@ -3,6 +3,11 @@
  * every command is executed exactly once, in the order of the calls.
  *
  *   Clerk        text and bytes in, plain results out            clerk.ts request.ts result.ts
+ *   increment, move, putIf, ttlMs   one command each             writes.ts expiries.ts
+ *   atomically, update   optimistic transactions                 atomically.ts attempt.ts
+ *   scan, LiveMap   a span in pages; kept up to date             scan.ts follow.ts mirror.ts
+ *   within       a prefix on every key                           namespace.ts
+ *   on, OpenTelemetry   what the clerk reports                   events.ts telemetry.ts
  *   ClerkCore    deadlines, signals, closing                     core.ts call.ts
  *   ClientSession, Reads   what to ask, and what answers mean    session.ts window.ts reads.ts
  *   Link         the one connection: whom to ask, when to move   link.ts roster.ts backoff.ts
@@ -43,20 +48,27 @@ export {
   fetchUsers,
   type NewUser,
 } from './access.ts';
+export type {
+  AtomicOptions,
+  Transaction,
+  UpdateOptions,
+  UpdateOutcome,
+  Updater,
+} from './atomically.ts';
 export type { ChannelFactory, ChannelHandlers, ClerkChannel, PendingStatus } from './channel.ts';
 export {
   Clerk,
   createClerk,
-  type Format,
   type PrevOptions,
   type ReadOptions,
-  type WriteOptions,
 } from './clerk.ts';
 export type { CallOptions, ClerkIo } from './core.ts';
 export type { ClerkAuth, Secret } from './credentials.ts';
 export type { ClerkTls } from './dial.ts';
 export type { ElectOptions, Leadership, ObserveOptions } from './election.ts';
 export { type Endpoint, endpointText, parseEndpoint } from './endpoint.ts';
+export type { ClerkEvents, MemberEvent } from './events.ts';
+export type { FollowOptions, LiveMap, LiveMapEvents } from './follow.ts';
 export { grpcChannels } from './grpc-channel.ts';
 export type {
   GrantOptions,
@@ -76,10 +88,19 @@ export {
   type MembersOptions,
   moveLeader,
 } from './members.ts';
+export type { MapChange } from './mirror.ts';
 export type { OpenedSession } from './opening.ts';
 export type { ClerkOptions } from './options.ts';
 export { changeQuota, fetchQuotas } from './quotas.ts';
-export type { Condition, OnLease, RangeOptions, Span, Step, TxnRequest } from './request.ts';
+export type {
+  Condition,
+  Expiring,
+  OnLease,
+  RangeOptions,
+  Span,
+  Step,
+  TxnRequest,
+} from './request.ts';
 export type {
   AppendOutcome,
   CommandOutcome,
@@ -92,7 +113,17 @@ export type {
   StepOutcome,
   TxnOutcome,
 } from './result.ts';
+export type { ScanOptions } from './scan.ts';
 export { type FetchSnapshotOptions, fetchSnapshot, type SnapshotChunk } from './snapshot.ts';
-export type { As, Bytes, Out } from './text.ts';
+export type { As, Bytes, Format, Input, Out, Value, ValueAs } from './text.ts';
 export { fetchUserLimits, limitUser } from './user-limits.ts';
 export type { Watch, WatchBatch, WatchEvent, WatchOptions } from './watch.ts';
+export type {
+  IncrementOptions,
+  IncrementOutcome,
+  MoveOptions,
+  MoveOutcome,
+  SetOptions,
+  SetOutcome,
+  WriteOptions,
+} from './writes.ts';

@@ -1,6 +1,7 @@
 import { KvError } from '../api/index.ts';
-import type { Timer } from '../io/index.ts';
-import type { CallOptions, ClerkCore } from './core.ts';
+import type { Random, Timer } from '../io/index.ts';
+import { expectObject } from './arguments.ts';
+import type { CallOptions, Core } from './core.ts';
 import { withJson } from './json-ids.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { warnOf } from './option-names.ts';
@@ -46,10 +47,10 @@ export interface LeaseStatus<A extends As = 'text'> {
  * `clerk.lease`.
  */
 export class Leases {
-  readonly #core: ClerkCore;
+  readonly #core: Core;
 
   /** Use `clerk.leases`. */
-  constructor(core: ClerkCore) {
+  constructor(core: Core) {
     this.#core = core;
   }
 
@@ -58,8 +59,9 @@ export class Leases {
    * @throws KvError LEASE_EXISTS, LEASES_FULL, LEASE_TTL_TOO_LARGE.
    */
   async grant(options: GrantOptions): Promise<GrantOutcome> {
+    expectObject(options, 'lease grant, options such as { ttlMs: 10000 }');
     warnOf('lease grant', options);
-    const id = leaseId(options.id ?? this.#randomId());
+    const id = leaseId(options.id ?? randomLeaseId(this.#core.random));
     const ttlMs = integer(options.ttlMs, 'ttlMs', 1);
     const operation = { type: 'leaseGrant', lease: id, ttlMs } as const;
     const { answer } = await this.#core.write('lease grant', operation, options);
@@ -120,12 +122,12 @@ export class Leases {
     const { leases } = expectType(answer, 'leases', { what: 'lease list', repeatedSeq: null });
     return withJson(leases);
   }
+}
 
-  /** 63 random bits: positive also where ids are signed (etcd's clients), and never given twice. */
-  #randomId(): bigint {
-    const bits = new DataView(this.#core.random.bytes(8).buffer).getBigUint64(0);
-    return BigInt.asUintN(63, bits) | 1n;
-  }
+/** A random id of 63 bits, so that it is positive for etcd's clients, whose ids are signed. */
+export function randomLeaseId(random: Random): bigint {
+  const bits = new DataView(random.bytes(8).buffer).getBigUint64(0);
+  return BigInt.asUintN(63, bits) | 1n;
 }
 
 /**
@@ -147,7 +149,7 @@ export class Lease {
   readonly id: bigint;
   /** Time to live, milliseconds. */
   readonly ttlMs: number;
-  readonly #core: ClerkCore;
+  readonly #core: Core;
   readonly #leases: Leases;
   readonly #lost = new AbortController();
   readonly #forgetClosing: () => void;
@@ -160,7 +162,7 @@ export class Lease {
 
   /** Use `clerk.lease`. `sentMs`: when it was asked for. */
   constructor(
-    core: ClerkCore,
+    core: Core,
     leases: Leases,
     granted: { readonly id: bigint; readonly ttlMs: number; readonly sentMs: number },
   ) {
@@ -278,11 +280,7 @@ export class Lease {
  * Grants a lease and keeps it alive.
  * @throws KvError as `Leases.grant`; LEASE_LOST when the answer took longer than the lease lived.
  */
-export async function holdLease(
-  core: ClerkCore,
-  leases: Leases,
-  options: GrantOptions,
-): Promise<Lease> {
+export async function holdLease(core: Core, leases: Leases, options: GrantOptions): Promise<Lease> {
   const askedMs = core.clock.nowMs();
   const { id, ttlMs } = await leases.grant(options);
   const sentMs = core.clock.nowMs();

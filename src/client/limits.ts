@@ -38,6 +38,22 @@ export const CLERK_LIMITS = {
   explicitSeqKept: 64,
   /** Given-up commands whose end is remembered for `resolve`. */
   endingsKept: 1_024,
+  /** Keys that `scan` asks for at a time. */
+  pageKeysMax: 2_000,
+  /** Default and least time without word from the cluster after which a followed map is stale. */
+  staleAfterMs: 10_000,
+  staleAfterMsMin: 100,
+  /** How long an optimistic transaction is retried by default, and its longest pause. */
+  retryForMs: 30_000,
+  conflictPauseMsMax: 1_000,
+  /** A key with `ttlMs` outlives it by at most one of so many parts. */
+  expiryStepsPerLife: 32,
+  /** The cluster grants no shorter lease. */
+  expiryTtlMsMin: 2_000,
+  /** Keys that share a lease. They are deleted in one command. */
+  expiryKeysPerLeaseMax: 1_000,
+  /** Shared leases that a clerk remembers. */
+  expiriesKept: 4_096,
 
   /** Members known at once, those learnt from hints included. */
   endpointsMax: 64,

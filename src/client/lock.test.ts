@@ -1,8 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Clerk } from './clerk.ts';
 import type { Lock, LockOptions } from './lock.ts';
-import { putOf } from './request.ts';
-import { MachineWorld } from './testing/machine-world.ts';
+import { MachineWorld, putOf } from './testing/machine-world.ts';
 import { later } from './testing/world.ts';
 
 const TTL_MS = 6_000;

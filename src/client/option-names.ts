@@ -1,16 +1,21 @@
 import { KvError } from '../api/index.ts';
 import { type OptionNames, unknownOptions, warnOfUnknown } from '../io/index.ts';
-import type { PrevOptions, ReadOptions, WriteOptions } from './clerk.ts';
+import { expected, expectObject, expectSignal } from './arguments.ts';
+import type { AtomicOptions, UpdateOptions } from './atomically.ts';
+import type { PrevOptions, ReadOptions } from './clerk.ts';
 import type { CallOptions } from './core.ts';
 import type { ClerkTls } from './dial.ts';
 import type { ElectOptions, ObserveOptions } from './election.ts';
+import type { FollowOptions } from './follow.ts';
 import type { GrantOptions } from './lease.ts';
 import type { ClerkOptions } from './options.ts';
-import type { OnLease, RangeOptions, TxnRequest } from './request.ts';
+import type { Expiring, IncrementFields, MoveFields, RangeOptions, TxnRequest } from './request.ts';
+import type { ScanOptions } from './scan.ts';
 import type { FetchSnapshotOptions } from './snapshot.ts';
 import type { As } from './text.ts';
 import type { UnaryOptions } from './unary.ts';
 import type { WatchOptions } from './watch.ts';
+import type { SetOptions, WriteOptions } from './writes.ts';
 
 const CALL: OptionNames<CallOptions> = { signal: true, timeoutMs: true };
 const WRITE: OptionNames<WriteOptions> = { ...CALL, seq: true };
@@ -40,7 +45,8 @@ const CONNECT: OptionNames<ClerkOptions> = {
   signal: true,
 };
 const TLS: OptionNames<ClerkTls> = { ca: true, cert: true, key: true, insecureSkipVerify: true };
-const PUT: OptionNames<PrevOptions<As> & OnLease> = { ...PREV, lease: true };
+const EXPIRING: OptionNames<Expiring> = { lease: true, ttlMs: true };
+const PUT: OptionNames<PrevOptions<As> & Expiring> = { ...PREV, ...EXPIRING };
 const GRANT: OptionNames<GrantOptions> = { ...CALL, ttlMs: true, id: true };
 const OBSERVE: OptionNames<ObserveOptions<As>> = { signal: true, as: true };
 const TXN: OptionNames<TxnRequest> = { compares: true, success: true, failure: true };
@@ -63,7 +69,7 @@ const KNOWN = {
   delete: PREV,
   txn: { ...WRITE, as: true },
   'txn, request': TXN,
-  'txn, put': { put: true, value: true, prevKv: true, lease: true },
+  'txn, put': { put: true, value: true, prevKv: true, ...EXPIRING },
   'txn, append': { append: true, value: true },
   'txn, delete': { delete: true, prevKv: true },
   'txn, range': { ...RANGE, range: true },
@@ -76,6 +82,7 @@ const KNOWN = {
     createRevision: true,
     modRevision: true,
     lease: true,
+    unchangedSince: true,
   },
   compact: WRITE,
   get: { ...READ, revision: true },
@@ -95,6 +102,49 @@ const KNOWN = {
   fetchSnapshot: SNAPSHOT,
 } as const;
 
+const INCREMENT: OptionNames<IncrementFields> = { by: true, ...EXPIRING };
+const MOVE: OptionNames<MoveFields> = { limit: true, strip: true, lease: true };
+const SET: OptionNames<SetOptions<As>> = { ...WRITE, ...EXPIRING, as: true };
+const ATOMIC: OptionNames<AtomicOptions> = { ...CALL, retryForMs: true };
+const UPDATE: OptionNames<UpdateOptions<As>> = { ...ATOMIC, ...EXPIRING, as: true };
+const FOLLOW: OptionNames<FollowOptions<As>> = { ...CALL, as: true, staleAfterMs: true };
+const SCAN: OptionNames<ScanOptions<As>> = {
+  ...CALL,
+  as: true,
+  limit: true,
+  revision: true,
+  keysOnly: true,
+};
+
+/** The same for the clerk's newer functions. */
+const STRICT = {
+  increment: { ...WRITE, ...INCREMENT },
+  move: { ...WRITE, ...MOVE, as: true },
+  putIfAbsent: SET,
+  compareAndSet: SET,
+  update: UPDATE,
+  atomically: ATOMIC,
+  'tx.get': { as: true },
+  'tx.range': { as: true, limit: true },
+  'tx.put': { as: true, ...EXPIRING },
+  'txn, increment': { increment: true, ...INCREMENT },
+  'txn, move': { move: true, to: true, ...MOVE },
+  scan: SCAN,
+  follow: FOLLOW,
+  tryLock: { ...ENTER, ...CALL },
+} as const;
+
+const FORMATS: readonly unknown[] = [undefined, 'text', 'bytes', 'json'];
+
+/** @throws KvError INVALID_ARGUMENT for an unknown option or format. */
+export function refuseOf(what: keyof typeof STRICT, given: object): void {
+  expectObject(given, `${what}, options`);
+  refuseUnknown(`${what}: `, given, STRICT[what]);
+  expectSignal(Reflect.get(given, 'signal'));
+  const as: unknown = Reflect.get(given, 'as');
+  if (!FORMATS.includes(as)) throw expected('as', "'text', 'bytes' or 'json'", as);
+}
+
 /** The words of etcd's own clients. */
 const MEANINGS = new Map([
   ['if', 'compares'],
@@ -104,6 +154,7 @@ const MEANINGS = new Map([
 
 /** Warns of options that the function ignores: programs written for the released build go on. */
 export function warnOf(what: keyof typeof KNOWN, given: unknown): void {
+  if (given === null) expectObject(given, `${what}, options`);
   warnOfUnknown(what, given, KNOWN[what], MEANINGS);
 }
 

@@ -1,8 +1,11 @@
 import {
+  API_LIMITS,
   type Compare,
   type Delete,
+  type Increment,
   type KeyRange,
   KvError,
+  type Move,
   type Put,
   prefixRange,
   type Range,
@@ -12,9 +15,10 @@ import {
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
-import { isBytes } from '../lib/index.ts';
-import { warnOf } from './option-names.ts';
-import { type Bytes, bytesOf } from './text.ts';
+import { equalBytes, isBytes } from '../lib/index.ts';
+import { expected, expectObject } from './arguments.ts';
+import { refuseOf, warnOf } from './option-names.ts';
+import { type Bytes, bytesOf, type ValueAs, valueBytes } from './text.ts';
 
 /** One key, all keys with a prefix (the empty one: every key), or `from` ≤ key < `to`. */
 export type Span =
@@ -51,17 +55,19 @@ export interface RangeOptions {
  * A condition on every key of a span: how what it holds relates to the operand. For a missing
  * single key the numbers are 0 (`{ key: 'k', version: 0 }`: it is missing); `value` never holds.
  */
-export type Condition = {
+export type Condition<V = Bytes> = {
   readonly key: Span;
   /** Default: equal. */
   readonly is?: 'equal' | 'notEqual' | 'greater' | 'less';
 } & (
-  | { readonly value: Bytes }
+  | { readonly value: V }
   | { readonly version: number }
   | { readonly createRevision: number }
   | { readonly modRevision: number }
   /** The lease that the key ends with; 0n: none. */
   | { readonly lease: bigint }
+  /** No key of the span was put or deleted after this revision, which is not compacted. */
+  | { readonly unchangedSince: number }
 );
 
 /** With what a put key ends. */
@@ -70,20 +76,49 @@ export interface OnLease {
   readonly lease?: bigint;
 }
 
+/** When a key ends: with a lease or after a time, not both. */
+export interface Expiring extends OnLease {
+  /** The key lives so many milliseconds from the call (at least 2,000), and up to 3 % longer. */
+  readonly ttlMs?: number;
+}
+
+/** `lease` and `ttlMs` count only if the counter is created. */
+export interface IncrementFields extends Expiring {
+  /** An integer; may be negative. Default: 1. */
+  readonly by?: number;
+}
+
+export interface MoveFields {
+  /** At most so many keys, 1 to 1,000; fewer once they hold 1 MiB. Default: 1. */
+  readonly limit?: number;
+  /** The prefix to replace. Default: the span's `prefix`, its `from`, or the single key. */
+  readonly strip?: Bytes;
+  /** The lease of the moved keys. Default: each keeps its own. */
+  readonly lease?: bigint;
+}
+
+/** How a call encodes values, and where it gets leases for `ttlMs`. */
+export interface Writing {
+  readonly as: ValueAs;
+  leaseFor(ttlMs: number): bigint;
+}
+
 /** One step of a transaction. */
-export type Step =
-  | ({ readonly put: Bytes; readonly value: Bytes; readonly prevKv?: boolean } & OnLease)
+export type Step<V = Bytes> =
+  | ({ readonly put: Bytes; readonly value: V; readonly prevKv?: boolean } & Expiring)
   | { readonly append: Bytes; readonly value: Bytes }
   | { readonly delete: Span; readonly prevKv?: boolean }
   | ({ readonly range: Span } & RangeOptions)
-  | { readonly txn: TxnRequest };
+  | ({ readonly increment: Bytes } & IncrementFields)
+  | ({ readonly move: Span; readonly to: Bytes } & MoveFields)
+  | { readonly txn: TxnRequest<V> };
 
 /** If all conditions hold then `success`, else `failure`; all in one revision. */
-export interface TxnRequest {
+export interface TxnRequest<V = Bytes> {
   /** None: they hold. */
-  readonly compares?: readonly Condition[];
-  readonly success?: readonly Step[];
-  readonly failure?: readonly Step[];
+  readonly compares?: readonly Condition<V>[];
+  readonly success?: readonly Step<V>[];
+  readonly failure?: readonly Step<V>[];
 }
 
 /** @throws KvError INVALID_ARGUMENT for what is not a span. */
@@ -117,11 +152,50 @@ export function rangeOf(span: Span, options: RangeOptions): Range {
 /** @throws KvError INVALID_ARGUMENT */
 export function putOf(
   key: Bytes,
-  value: Bytes,
-  { prevKv = false, lease }: { readonly prevKv?: boolean } & OnLease,
+  value: unknown,
+  options: { readonly prevKv?: boolean } & Expiring,
+  writing: Writing,
 ): Put {
-  const put = { key: bytesOf(key, 'key'), value: bytesOf(value, 'value'), prevKv };
-  return { type: 'put', ...put, ...(lease === undefined ? {} : { lease: leaseId(lease) }) };
+  const put = {
+    type: 'put',
+    key: bytesOf(key, 'key'),
+    value: valueBytes(value, writing.as),
+    prevKv: options.prevKv ?? false,
+  } as const;
+  return withLease(put, options, writing);
+}
+
+/** @throws KvError INVALID_ARGUMENT */
+export function incrementOf(key: Bytes, fields: IncrementFields, writing: Writing): Increment {
+  const { by = 1 } = fields;
+  if (!Number.isSafeInteger(by)) throw expected('by', 'an integer', by);
+  return withLease({ type: 'increment', key: bytesOf(key, 'key'), by } as const, fields, writing);
+}
+
+/** @throws KvError INVALID_ARGUMENT */
+export function moveOf(span: Span, to: Bytes, { limit = 1, strip, lease }: MoveFields): Move {
+  const range = keyRangeOf(span);
+  const prefix = strip === undefined ? range.from : bytesOf(strip, 'strip');
+  if (!equalBytes(prefix, range.from.subarray(0, prefix.length))) {
+    throw expected('strip', 'a prefix of all keys of the span', strip);
+  }
+  return {
+    type: 'move',
+    range,
+    stripBytes: prefix.length,
+    to: bytesOf(to, 'to'),
+    limit: integer(limit, 'limit', 1),
+    ...(lease !== undefined && { lease: leaseId(lease) }),
+  };
+}
+
+function withLease<T>(step: T, { lease, ttlMs }: Expiring, writing: Writing): T {
+  if (ttlMs === undefined) return lease === undefined ? step : { ...step, lease: leaseId(lease) };
+  if (lease !== undefined) throw new KvError('INVALID_ARGUMENT', 'give lease or ttlMs, not both');
+  if (integer(ttlMs, 'ttlMs', 1) > API_LIMITS.leaseTtlMsMax) {
+    throw expected('ttlMs', `at most ${API_LIMITS.leaseTtlMsMax}`, ttlMs);
+  }
+  return { ...step, lease: writing.leaseFor(ttlMs) };
 }
 
 /**
@@ -168,7 +242,7 @@ export function deleteOf(span: Span, prevKv: boolean): Delete {
 }
 
 /** @throws KvError INVALID_ARGUMENT */
-export function txnOf(request: TxnRequest): Txn {
+export function txnOf(request: TxnRequest<unknown>, writing: Writing): Txn {
   if (typeof request !== 'object' || request === null) {
     const said = `txn: expected { compares, success, failure }, got ${request}`;
     throw new KvError('INVALID_ARGUMENT', said);
@@ -176,10 +250,17 @@ export function txnOf(request: TxnRequest): Txn {
   warnOf('txn, request', request);
   return {
     type: 'txn',
-    compares: (request.compares ?? []).map(compareOf),
-    success: (request.success ?? []).map(stepOf),
-    failure: (request.failure ?? []).map(stepOf),
+    compares: listOf(request.compares, 'compares').map((each) => compareOf(each, writing.as)),
+    success: listOf(request.success, 'success').map((step) => stepOf(step, writing)),
+    failure: listOf(request.failure, 'failure').map((step) => stepOf(step, writing)),
   };
+}
+
+function listOf<T>(list: readonly T[] | undefined, what: string): readonly T[] {
+  const items = list ?? [];
+  if (!Array.isArray(items)) throw expected(`txn, ${what}`, 'an array', list);
+  for (const item of items) expectObject(item, `txn, each of ${what}`);
+  return items;
 }
 
 /**
@@ -188,7 +269,7 @@ export function txnOf(request: TxnRequest): Txn {
  */
 export function integer(value: number, what: string, min: number): number {
   if (Number.isSafeInteger(value) && value >= min) return value;
-  throw new KvError('INVALID_ARGUMENT', `${what}: expected an integer from ${min}, got ${value}`);
+  throw expected(what, `an integer from ${min}`, value);
 }
 
 function optionalInteger(value: number | undefined, what: string, min: number): number | null {
@@ -197,21 +278,32 @@ function optionalInteger(value: number | undefined, what: string, min: number): 
 
 const STEPS = ['put', 'append', 'delete', 'range', 'txn'] as const;
 
-function stepOf(step: Step): TxnOperation {
+function stepOf(step: Step<unknown>, writing: Writing): TxnOperation {
   const kind = STEPS.find((each) => each in step);
   if (kind !== undefined) warnOf(`txn, ${kind}`, step);
-  if ('put' in step) return putOf(step.put, step.value, step);
+  if ('put' in step) return putOf(step.put, step.value, step, writing);
   if ('append' in step) {
     const key = bytesOf(step.append, 'key');
     return { type: 'append', key, value: bytesOf(step.value, 'value') };
   }
   if ('delete' in step) return deleteOf(step.delete, step.prevKv ?? false);
   if ('range' in step) return rangeOf(step.range, step);
-  if ('txn' in step) return txnOf(step.txn);
-  throw new KvError('INVALID_ARGUMENT', 'a step is a put, append, delete, range or txn');
+  if ('txn' in step) return txnOf(step.txn, writing);
+  if ('increment' in step) {
+    refuseOf('txn, increment', step);
+    return incrementOf(step.increment, step, writing);
+  }
+  if ('move' in step) {
+    refuseOf('txn, move', step);
+    return moveOf(step.move, step.to, step);
+  }
+  throw new KvError(
+    'INVALID_ARGUMENT',
+    'a step is a put, append, delete, range, increment, move or txn',
+  );
 }
 
-function compareOf(condition: Condition): Compare {
+function compareOf(condition: Condition<unknown>, as: ValueAs): Compare {
   warnOf('txn, condition', condition);
   const range = keyRangeOf(condition.key);
   const relation = condition.is ?? 'equal';
@@ -221,11 +313,11 @@ function compareOf(condition: Condition): Compare {
       `a condition's "is" cannot be ${JSON.stringify(relation)}`,
     );
   }
-  return { range, relation, operand: operandOf(condition) };
+  return { range, relation, operand: operandOf(condition, as) };
 }
 
-function operandOf(condition: Condition): Compare['operand'] {
-  if ('value' in condition) return { target: 'value', value: bytesOf(condition.value, 'value') };
+function operandOf(condition: Condition<unknown>, as: ValueAs): Compare['operand'] {
+  if ('value' in condition) return { target: 'value', value: valueBytes(condition.value, as) };
   if ('version' in condition) {
     return { target: 'version', value: integer(condition.version, 'version', 0) };
   }
@@ -241,6 +333,11 @@ function operandOf(condition: Condition): Compare['operand'] {
     const { lease } = condition;
     return { target: 'lease', value: lease === 0n ? lease : leaseId(lease) };
   }
-  const said = 'a condition needs a value, version, createRevision, modRevision or lease';
+  if ('unchangedSince' in condition) {
+    const value = integer(condition.unchangedSince, 'unchangedSince', 1);
+    return { target: 'unchangedSince', value };
+  }
+  const said =
+    'a condition needs a value, version, createRevision, modRevision, lease or unchangedSince';
   throw new KvError('INVALID_ARGUMENT', said);
 }

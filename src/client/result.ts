@@ -6,12 +6,12 @@ import {
   type TxnOperationResult,
 } from '../api/index.ts';
 import { withJson } from './json-ids.ts';
-import { type As, type Out, outOf } from './text.ts';
+import { type Out, outOf, type Value, type ValueAs, valueFrom } from './text.ts';
 
 /** A key with its value and history, as text or bytes. */
-export interface Entry<A extends As = 'text'> {
+export interface Entry<A extends ValueAs = 'text'> {
   readonly key: Out<A>;
-  readonly value: Out<A>;
+  readonly value: Value<A>;
   /** Revision in which the key was last created. */
   readonly createRevision: number;
   /** Revision of its last change. */
@@ -22,7 +22,7 @@ export interface Entry<A extends As = 'text'> {
   readonly lease?: bigint;
 }
 
-export interface PutOutcome<A extends As = 'text'> {
+export interface PutOutcome<A extends ValueAs = 'text'> {
   /** The command's place in its session: ask `resolve` or repeat it under this seq. */
   readonly seq: number;
   /** Revision that the write made. */
@@ -38,7 +38,7 @@ export interface AppendOutcome {
   readonly valueBytes: number;
 }
 
-export interface DeleteOutcome<A extends As = 'text'> {
+export interface DeleteOutcome<A extends ValueAs = 'text'> {
   readonly seq: number;
   /** The store's revision afterwards; unchanged when nothing was deleted. */
   readonly revision: number;
@@ -48,7 +48,7 @@ export interface DeleteOutcome<A extends As = 'text'> {
   readonly prev: readonly Entry<A>[];
 }
 
-export interface RangeOutcome<A extends As = 'text'> {
+export interface RangeOutcome<A extends ValueAs = 'text'> {
   /** The store's current revision, also for a read in the past. */
   readonly revision: number;
   /** In the order of the keys' bytes. */
@@ -60,7 +60,7 @@ export interface RangeOutcome<A extends As = 'text'> {
 }
 
 /** What one step of a transaction did, in the order of the steps. */
-export type StepOutcome<A extends As = 'text'> =
+export type StepOutcome<A extends ValueAs = 'text'> =
   | { readonly type: 'put'; readonly revision: number; readonly prev: Entry<A> | null }
   | { readonly type: 'append'; readonly revision: number; readonly valueBytes: number }
   | {
@@ -69,6 +69,8 @@ export type StepOutcome<A extends As = 'text'> =
       readonly deleted: number;
       readonly prev: readonly Entry<A>[];
     }
+  | { readonly type: 'increment'; readonly revision: number; readonly value: number }
+  | { readonly type: 'move'; readonly revision: number; readonly entries: readonly Entry<A>[] }
   | ({ readonly type: 'range' } & RangeOutcome<A>)
   | {
       readonly type: 'txn';
@@ -79,7 +81,7 @@ export type StepOutcome<A extends As = 'text'> =
     };
 
 /** What a whole command did. */
-export type CommandOutcome<A extends As = 'text'> =
+export type CommandOutcome<A extends ValueAs = 'text'> =
   | StepOutcome<A>
   | { readonly type: 'compact'; readonly revision: number }
   | {
@@ -95,7 +97,7 @@ export interface CompactOutcome {
   readonly revision: number;
 }
 
-export interface TxnOutcome<A extends As = 'text'> {
+export interface TxnOutcome<A extends ValueAs = 'text'> {
   readonly seq: number;
   readonly revision: number;
   /** All conditions held, so `success` ran; else `failure` did. */
@@ -115,10 +117,10 @@ export type Resolution =
   | { readonly state: 'refused'; readonly error: KvError }
   | { readonly state: 'skipped' | 'notExecuted' | 'acknowledged' };
 
-export function entryOf<A extends As>(kv: KeyValue, as: A): Entry<A> {
+export function entryOf<A extends ValueAs>(kv: KeyValue, as: A): Entry<A> {
   const entry = {
     key: outOf(kv.key, as, 'the key'),
-    value: outOf(kv.value, as, 'the value'),
+    value: valueFrom(kv, as),
     createRevision: kv.createRevision,
     modRevision: kv.modRevision,
     version: kv.version,
@@ -126,12 +128,15 @@ export function entryOf<A extends As>(kv: KeyValue, as: A): Entry<A> {
   return kv.lease === undefined ? entry : withJson({ ...entry, lease: kv.lease });
 }
 
-export function rangeOutcomeOf<A extends As>(result: RangeResult, as: A): RangeOutcome<A> {
+export function rangeOutcomeOf<A extends ValueAs>(result: RangeResult, as: A): RangeOutcome<A> {
   const entries = result.kvs.map((kv) => entryOf(kv, as));
   return { revision: result.revision, entries, more: result.more, count: result.count };
 }
 
-export function stepOutcomeOf<A extends As>(result: TxnOperationResult, as: A): StepOutcome<A> {
+export function stepOutcomeOf<A extends ValueAs>(
+  result: TxnOperationResult,
+  as: A,
+): StepOutcome<A> {
   const { revision } = result;
   switch (result.type) {
     case 'put': {
@@ -144,12 +149,29 @@ export function stepOutcomeOf<A extends As>(result: TxnOperationResult, as: A): 
       const prev = result.prevKvs.map((kv) => entryOf(kv, as));
       return { type: 'delete', revision, deleted: result.deleted, prev };
     }
+    case 'increment':
+      return result;
+    case 'move':
+      return { type: 'move', revision, entries: result.kvs.map((kv) => entryOf(kv, as)) };
     case 'range':
       return { type: 'range', ...rangeOutcomeOf(result, as) };
     case 'txn': {
       const results = result.results.map((one) => stepOutcomeOf(one, as));
       return { type: 'txn', revision, succeeded: result.succeeded, results };
     }
+  }
+}
+
+/**
+ * Decodes the answer to a command that has run.
+ * @throws KvError WRONG_FORMAT, whose outcome says so.
+ */
+export function afterWrite<T>(what: string, decode: () => T): T {
+  try {
+    return decode();
+  } catch (cause) {
+    if (!(cause instanceof KvError)) throw cause;
+    throw new KvError('WRONG_FORMAT', `${what}: applied, but ${cause.message}`, { cause });
   }
 }
 

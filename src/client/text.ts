@@ -1,5 +1,7 @@
-import { KvError } from '../api/index.ts';
+import { type KeyValue, KvError } from '../api/index.ts';
 import { isBytes } from '../lib/index.ts';
+import { expected } from './arguments.ts';
+import { keyText } from './clarify.ts';
 
 /** A key or a value: bytes, or text that stands for its UTF-8 encoding. */
 export type Bytes = Uint8Array | string;
@@ -7,8 +9,23 @@ export type Bytes = Uint8Array | string;
 /** How keys and values are given out: as text, which must be UTF-8, or as bytes. */
 export type As = 'text' | 'bytes';
 
-/** The type of a key or value that is given out `A`. */
-export type Out<A extends As> = A extends 'bytes' ? Uint8Array : string;
+/** With `json`, values are written and read as JSON, and keys are text. */
+export type ValueAs = As | 'json';
+
+/** The format of keys and values in one call. */
+export interface Format<A extends ValueAs> {
+  /** Default: `text`, which refuses what is not UTF-8. */
+  readonly as?: A;
+}
+
+/** The type of a value that is read as `A`. */
+export type Value<A extends ValueAs> = { text: Out<A>; bytes: Out<A>; json: unknown }[A];
+
+/** The type of a value that is written as `A`. */
+export type Input<A extends ValueAs> = Bytes | (A extends 'json' ? unknown : never);
+
+/** The type of a key that is read as `A`. */
+export type Out<A extends ValueAs> = A extends 'bytes' ? Uint8Array : string;
 
 const LONE_SURROGATE = /\p{Surrogate}/u;
 const encoder = new TextEncoder();
@@ -19,7 +36,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
  * The bytes of a key or value, as a copy that the caller cannot change any more.
  * @throws KvError INVALID_ARGUMENT for anything else, and for text that UTF-8 cannot say.
  */
-export function bytesOf(value: Bytes, what: string): Uint8Array {
+export function bytesOf(value: unknown, what: string): Uint8Array {
   if (typeof value === 'string') {
     // An encoder would write U+FFFD for each: two keys would become one.
     if (LONE_SURROGATE.test(value)) {
@@ -29,12 +46,12 @@ export function bytesOf(value: Bytes, what: string): Uint8Array {
   }
   // A plain Uint8Array, also for a Buffer, whose slice would share its memory.
   if (isBytes(value)) return new Uint8Array(value);
-  throw new KvError('INVALID_ARGUMENT', `${what}: expected a string or a Uint8Array`);
+  throw expected(what, 'a string or a Uint8Array', value);
 }
 
 /** @throws KvError INVALID_ARGUMENT when text is wanted of bytes that are not UTF-8. */
-export function outOf<A extends As>(bytes: Uint8Array, as: A, what: string): Out<A>;
-export function outOf(bytes: Uint8Array, as: As, what: string): Uint8Array | string {
+export function outOf<A extends ValueAs>(bytes: Uint8Array, as: A, what: string): Out<A>;
+export function outOf(bytes: Uint8Array, as: ValueAs, what: string): Uint8Array | string {
   // Answers are views into a message that is much larger: a kept slice would keep all of it.
   if (as === 'bytes') return new Uint8Array(bytes);
   try {
@@ -42,5 +59,44 @@ export function outOf(bytes: Uint8Array, as: As, what: string): Uint8Array | str
   } catch (error) {
     const said = `${what} is not UTF-8 text: ask for it with { as: 'bytes' }`;
     throw new KvError('INVALID_ARGUMENT', said, { cause: error });
+  }
+}
+
+/** The format that a call asks for. */
+export function formatOf<A extends ValueAs>(options: Format<A>): A {
+  return options.as ?? ('text' as A);
+}
+
+/** @throws KvError INVALID_ARGUMENT for a value that the format cannot hold. */
+export function valueBytes(value: unknown, as: ValueAs, what = 'value'): Uint8Array {
+  if (as !== 'json') {
+    if (typeof value === 'string' || isBytes(value)) return bytesOf(value, what);
+    throw expected(what, "a string or a Uint8Array (or pass { as: 'json' })", value);
+  }
+  let json: string | undefined;
+  try {
+    // A forgotten await would store "{}".
+    json = value instanceof Promise ? undefined : JSON.stringify(value);
+  } catch (cause) {
+    const said = `${what}: JSON cannot hold it: look for a bigint or a cycle`;
+    throw new KvError('INVALID_ARGUMENT', said, { cause });
+  }
+  if (json === undefined) throw expected(what, 'a value that JSON can hold', value);
+  return encoder.encode(json);
+}
+
+/**
+ * A stored value in the wanted format. As JSON, an empty one is null: `keysOnly` gives those.
+ * @throws KvError INVALID_ARGUMENT if it is not in that format.
+ */
+export function valueFrom<A extends ValueAs>(kv: Pick<KeyValue, 'key' | 'value'>, as: A): Value<A>;
+export function valueFrom({ key, value }: Pick<KeyValue, 'key' | 'value'>, as: ValueAs): unknown {
+  if (as !== 'json') return outOf(value, as, 'the value');
+  try {
+    // Editors on Windows begin files with a byte order mark.
+    return value.length === 0 ? null : JSON.parse(decoder.decode(value).replace(/^\uFEFF/, ''));
+  } catch (cause) {
+    const said = `the value of ${keyText(key)} is not JSON: read it as text or bytes`;
+    throw new KvError('INVALID_ARGUMENT', said, { cause });
   }
 }

@@ -1,8 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { encodeAnswer, KvError } from '../api/index.ts';
 import { CLERK_LIMITS } from './limits.ts';
-import { putOf } from './request.ts';
-import { batchOf, MachineWorld, wordsOf } from './testing/machine-world.ts';
+import { batchOf, MachineWorld, putOf, wordsOf } from './testing/machine-world.ts';
 import { later } from './testing/world.ts';
 
 describe('a watch', () => {

@@ -1,12 +1,19 @@
-import { type ChangeEvent, type ChangesResult, KvError, validateQuery } from '../api/index.ts';
-import { type CallOptions, type ClerkCore, refuse } from './core.ts';
+import {
+  type ChangeEvent,
+  type Changes,
+  type ChangesResult,
+  KvError,
+  validateQuery,
+} from '../api/index.ts';
+import { expectSignal } from './arguments.ts';
+import { type CallOptions, type Core, refuse } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { integer, keyRangeOf, type Span } from './request.ts';
 import { type Entry, entryOf, expectType } from './result.ts';
-import { type As, type Out, outOf } from './text.ts';
+import { formatOf, type Out, outOf, type ValueAs } from './text.ts';
 
 /** What to watch of a span. */
-export interface WatchOptions<A extends As> extends CallOptions {
+export interface WatchOptions<A extends ValueAs> extends CallOptions {
   /**
    * Begin with this revision, which may be in the past or not exist yet. Default: behind the newest
    * revision at the time of the call, so that every change made afterwards is seen.
@@ -21,7 +28,7 @@ export interface WatchOptions<A extends As> extends CallOptions {
 }
 
 /** What became of one key. */
-export type WatchEvent<A extends As = 'text'> = {
+export type WatchEvent<A extends ValueAs = 'text'> = {
   /** What the key was before, if that was asked for, there was something and is not compacted. */
   readonly prev: Entry<A> | null;
 } & (
@@ -30,17 +37,11 @@ export type WatchEvent<A extends As = 'text'> = {
 );
 
 /** Whole revisions: what one command did is in one batch. */
-export interface WatchBatch<A extends As = 'text'> {
+export interface WatchBatch<A extends ValueAs = 'text'> {
   /** Every change of the span up to this revision was given out. Ascending. */
   readonly revision: number;
   /** In order of revision. */
   readonly events: readonly WatchEvent<A>[];
-}
-
-/** The place of a watch in the history: what the next question asks for. */
-interface Place {
-  readonly from: number;
-  readonly skip: number;
 }
 
 /**
@@ -51,8 +52,8 @@ interface Place {
  * oldest that can be watched from), CLUSTER_REPLACED when the cluster was restored or begun anew,
  * CANCELLED_NOT_APPLIED after the signal, CLOSED with the clerk.
  */
-export class Watch<A extends As = 'text'> implements AsyncIterableIterator<WatchBatch<A>> {
-  readonly #core: ClerkCore;
+export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<WatchBatch<A>> {
+  readonly #core: Core;
   readonly #span: Span;
   readonly #options: WatchOptions<A>;
   readonly #batches: AsyncGenerator<WatchBatch<A>, undefined, undefined>;
@@ -60,25 +61,25 @@ export class Watch<A extends As = 'text'> implements AsyncIterableIterator<Watch
   readonly #ending = new AbortController();
   /** Of the core when the watch began: its revisions are those of that cluster. */
   readonly #replacement: KvError | null;
-  #place: Place;
+  #from: number;
   #isLeft = false;
 
   /** Use `clerk.watch`. */
   constructor(
-    core: ClerkCore,
+    core: Core,
     watched: { readonly span: Span; readonly options: WatchOptions<A>; readonly from: number },
   ) {
     this.#core = core;
     this.#replacement = core.replacement;
     this.#span = watched.span;
     this.#options = watched.options;
-    this.#place = { from: watched.from, skip: 0 };
+    this.#from = watched.from;
     this.#batches = this.#run();
   }
 
   /** Where a watch has to begin to go on behind the last batch: everything below was given out. */
   get nextRevision(): number {
-    return this.#place.from;
+    return this.#from;
   }
 
   /** The next batch; waits for it. */
@@ -122,40 +123,23 @@ export class Watch<A extends As = 'text'> implements AsyncIterableIterator<Watch
 
   /** Events of whole revisions; none when there was no news for a while. */
   async #fetch(): Promise<WatchBatch<A>> {
-    const events: WatchEvent<A>[] = [];
-    let place = this.#place;
+    const asked = {
+      range: keyRangeOf(this.#span),
+      prevKv: this.#options.prevKv ?? false,
+      waitMs: CLERK_LIMITS.watchWaitMs,
+      cluster: this.#replacement,
+      signal: this.#ending.signal,
+    };
     for (;;) {
-      const page = await this.#ask(place);
-      for (const event of page.events) events.push(this.#eventOf(event));
-      place = { from: page.next, skip: page.skip };
-      // The changes of one revision that fill several answers belong together.
-      if (page.skip > 0) continue;
-      this.#place = place;
-      const isCaughtUp = page.next > page.revision;
-      if (events.length > 0 || isCaughtUp) return { revision: page.next - 1, events };
-    }
-  }
-
-  async #ask({ from, skip }: Place): Promise<ChangesResult> {
-    const { prevKv = false } = this.#options;
-    const { watchWaitMs: waitMs } = CLERK_LIMITS;
-    const range = keyRangeOf(this.#span);
-    const query = { type: 'changes', range, from, skip, prevKv, waitMs } as const;
-    for (;;) {
-      const { replacement } = this.#core;
-      if (replacement !== null && replacement !== this.#replacement) throw replacement;
-      try {
-        const answer = await this.#core.poll(query, this.#ending.signal);
-        return expectType(answer, 'changes', { what: 'watch', repeatedSeq: null });
-      } catch (error) {
-        // The longest time that a timer can carry is over; a watch has no deadline.
-        if (!(error instanceof KvError && error.code === 'DEADLINE_NOT_APPLIED')) throw error;
-      }
+      const fetched = await fetchRevisions(this.#core, { ...asked, from: this.#from });
+      const events = fetched.events.map((event) => this.#eventOf(event));
+      this.#from = fetched.next;
+      if (events.length > 0 || fetched.isCaughtUp) return { revision: fetched.next - 1, events };
     }
   }
 
   #eventOf({ type, kv, prevKv }: ChangeEvent): WatchEvent<A> {
-    const as = this.#options.as ?? ('text' as A);
+    const as = formatOf(this.#options);
     const prev = prevKv === null ? null : entryOf(prevKv, as);
     if (type === 'put') return { type, entry: entryOf(kv, as), prev };
     return { type, key: outOf(kv.key, as, 'the key'), revision: kv.modRevision, prev };
@@ -166,11 +150,12 @@ export class Watch<A extends As = 'text'> implements AsyncIterableIterator<Watch
  * A watch at its place in the history.
  * @throws KvError INVALID_ARGUMENT, and like a read when it has to ask for the newest revision.
  */
-export async function openWatch<A extends As>(
-  core: ClerkCore,
+export async function openWatch<A extends ValueAs>(
+  core: Core,
   span: Span,
   options: WatchOptions<A>,
 ): Promise<Watch<A>> {
+  expectSignal(options.signal);
   const range = keyRangeOf(span);
   const { fromRevision, prevKv = false } = options;
   const query = { type: 'changes', range, from: null, skip: 0, prevKv, waitMs: 0 } as const;
@@ -182,4 +167,52 @@ export async function openWatch<A extends As>(
   const answer = await core.ask('watch', { serializable: false, query }, options);
   const { next } = expectType(answer, 'changes', { what: 'watch', repeatedSeq: null });
   return new Watch(core, { span, options, from: next });
+}
+
+/** A request for the history from revision `from` on. */
+interface HistoryRequest extends Pick<Changes, 'range' | 'prevKv' | 'waitMs'> {
+  readonly from: number;
+  /** `core.replacement` when the revision was learnt. */
+  readonly cluster: KvError | null;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * The events of some whole revisions, and the revision to ask for next.
+ * @throws KvError COMPACTED, CLUSTER_REPLACED; as a read, but without a deadline.
+ */
+export async function fetchRevisions(
+  core: Core,
+  request: HistoryRequest,
+): Promise<{
+  readonly events: ChangeEvent[];
+  readonly next: number;
+  readonly isCaughtUp: boolean;
+}> {
+  const events: ChangeEvent[] = [];
+  let place = { from: request.from, skip: 0 };
+  for (;;) {
+    const page = await fetchPage(core, { ...request, ...place });
+    for (const event of page.events) events.push(event);
+    place = { from: page.next, skip: page.skip };
+    // The changes of one revision that fill several answers belong together.
+    if (page.skip > 0) continue;
+    return { events, next: place.from, isCaughtUp: page.next > page.revision };
+  }
+}
+
+async function fetchPage(
+  core: Core,
+  { cluster, signal, ...query }: HistoryRequest & Pick<Changes, 'skip'>,
+): Promise<ChangesResult> {
+  for (;;) {
+    if (core.replacement !== cluster) throw core.replacement;
+    try {
+      const answer = await core.poll({ type: 'changes', ...query }, signal);
+      return expectType(answer, 'changes', { what: 'watch', repeatedSeq: null });
+    } catch (error) {
+      // The longest time that a timer can carry is over; a watch has no deadline.
+      if (!(error instanceof KvError && error.code === 'DEADLINE_NOT_APPLIED')) throw error;
+    }
+  }
 }

@@ -226,6 +226,8 @@ function operationResponse(result: TxnOperationResult): Draft<ResponseOp> {
     case 'txn':
       return { response_txn: txnResponse(result, {}) };
     case 'append':
-      throw new Error('an append came out of a transaction that etcd has no append in');
+    case 'increment':
+    case 'move':
+      throw new Error(`a transaction of etcd cannot answer with ${result.type}`);
   }
 }

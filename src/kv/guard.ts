@@ -3,8 +3,10 @@ import {
   type Caller,
   type KeyRange,
   KvError,
+  movedRange,
   type Operation,
   type Query,
+  singleKey,
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
@@ -133,6 +135,18 @@ export class Guard {
         demand(rights, 'write', step.range);
         if (step.prevKv) demand(rights, 'read', step.range);
         return;
+      case 'increment':
+      case 'move': {
+        // The answer tells the values, and which targets exist.
+        const ranges =
+          step.type === 'move' ? [step.range, movedRange(step)] : [singleKey(step.key)];
+        for (const range of ranges) {
+          demand(rights, 'read', range);
+          demand(rights, 'write', range);
+        }
+        if (step.lease !== undefined) this.#demandAttached(rights, 'write', step.lease);
+        return;
+      }
       case 'txn':
         return this.#demandTxn(rights, step);
       default:

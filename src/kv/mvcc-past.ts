@@ -49,19 +49,25 @@ function* keysEver(tables: Rows, range: KeyRange): Generator<{ key: Uint8Array; 
   const gone = tables.range('deleted', range)[Symbol.iterator]();
   let nextLive = live.next();
   let nextGone = gone.next();
-  while (true) {
-    const liveKey = nextLive.done === true ? null : nextLive.value.key;
-    const goneKey = nextGone.done === true ? null : nextGone.value.key;
-    const key = smaller(liveKey, goneKey);
-    if (key === null) return;
-    if (nextLive.done !== true && liveKey !== null && equalBytes(liveKey, key)) {
-      yield { key, state: { type: 'live', by: lastChange(nextLive.value.value) } };
-      nextLive = live.next();
-    } else {
-      assert(nextGone.done !== true, 'a key came from nowhere');
-      yield { key, state: { type: 'deleted', by: readChangeId(nextGone.value.value) } };
-      nextGone = gone.next();
+  try {
+    while (true) {
+      const liveKey = nextLive.done === true ? null : nextLive.value.key;
+      const goneKey = nextGone.done === true ? null : nextGone.value.key;
+      const key = smaller(liveKey, goneKey);
+      if (key === null) return;
+      if (nextLive.done !== true && liveKey !== null && equalBytes(liveKey, key)) {
+        yield { key, state: { type: 'live', by: lastChange(nextLive.value.value) } };
+        nextLive = live.next();
+      } else {
+        assert(nextGone.done !== true, 'a key came from nowhere');
+        yield { key, state: { type: 'deleted', by: readChangeId(nextGone.value.value) } };
+        nextGone = gone.next();
+      }
     }
+  } finally {
+    // A reader that stops early must leave no cursor open.
+    live.return?.();
+    gone.return?.();
   }
 }
 

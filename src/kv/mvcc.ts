@@ -1,4 +1,5 @@
 import {
+  API_LIMITS,
   type Append,
   type AppendResult,
   type ChangesPage,
@@ -172,18 +173,46 @@ export class Mvcc {
    */
   range(range: Range): RangeResult {
     this.tally.ranges++;
-    const { revision } = range;
-    if (revision !== null && revision > this.#revision) throw inFuture();
-    if (revision !== null && revision < this.#compactRevision) {
-      throw compacted(this.#compactRevision);
-    }
-    if (revision !== null && revision < this.visibleRevision) {
-      return this.#rangeOf(range, keysAt(this.#tables, range.range, revision));
-    }
+    const past = this.#pastKeys(range);
+    if (past !== null) return this.#rangeOf(range, past);
     if (range.order !== undefined || range.bounds !== undefined) {
       return this.#rangeOf(range, this.keys(range.range));
     }
     return isSingleKey(range.range) ? this.#rangeOfOne(range) : this.#rangeOfFirst(range);
+  }
+
+  /** The first keys of a range, without a look at the others: see `Query.page`. */
+  page(range: Range): RangeResult {
+    if (range.countOnly || (range.order ?? range.bounds) !== undefined) return this.range(range);
+    this.tally.ranges++;
+    const kvs: KeyValue[] = [];
+    let bytes = 0;
+    let more = false;
+    for (const { key, row } of this.#pastKeys(range) ?? this.keys(range.range)) {
+      more = kvs.length === range.limit || bytes >= API_LIMITS.pageBytes;
+      if (more) break;
+      const kv = this.#answerWith(key, row, range.keysOnly);
+      bytes += key.length + kv.value.length + KEY_VALUE_OVERHEAD_BYTES;
+      kvs.push(kv);
+    }
+    return { type: 'range', revision: this.visibleRevision, kvs, more, count: kvs.length };
+  }
+
+  /** True if a key of the range was deleted after `revision`, or compaction hides that. */
+  mayHaveLost(range: KeyRange, revision: number): boolean {
+    if (revision < this.#compactRevision) return true;
+    for (const { value } of this.#tables.range('deleted', range)) {
+      if (readChangeId(value).revision > revision) return true;
+    }
+    return false;
+  }
+
+  /** Null for a read of the present. @throws KvError FUTURE_REVISION, COMPACTED. */
+  #pastKeys({ range, revision }: Range): Iterable<FoundKey> | null {
+    if (revision === null) return null;
+    if (revision > this.#revision) throw inFuture();
+    if (revision < this.#compactRevision) throw compacted(this.#compactRevision);
+    return revision < this.visibleRevision ? keysAt(this.#tables, range, revision) : null;
   }
 
   /** Looks at every key of the range. */
@@ -239,7 +268,7 @@ export class Mvcc {
     const { createRevision, modRevision, version, lease } = row;
     const value = keysOnly ? EMPTY_BYTES : this.valueOf(row);
     const kv = { key, value, createRevision, modRevision, version };
-    return this.#spend(lease === null ? kv : { ...kv, lease });
+    return this.spend(lease === null ? kv : { ...kv, lease });
   }
 
   /**
@@ -252,8 +281,8 @@ export class Mvcc {
     return keys;
   }
 
-  /** Counts what goes into the answer. */
-  #spend(kv: KeyValue): KeyValue {
+  /** Counts a key that goes into the answer. @throws KvError TOO_LARGE. */
+  spend(kv: KeyValue): KeyValue {
     this.#spendBytes(kv.key.length + kv.value.length);
     return kv;
   }

@@ -7,7 +7,9 @@ import {
   type ErrorCode,
   type ErrorResult,
   KvError,
+  needsStepsLevel,
   type Refusal,
+  STEPS_LEVEL,
 } from '../api/index.ts';
 import { DecodeError } from '../lib/index.ts';
 
@@ -15,9 +17,10 @@ import { DecodeError } from '../lib/index.ts';
 
 export const NOT_A_COMMAND: ErrorResult = error('INVALID_ARGUMENT', 'not a command');
 
-/** Null for bytes that are not a command. */
-export function decodedCommand(bytes: Uint8Array): Command | null {
-  return decodedBy(decodeCommand, bytes);
+/** Null for bytes that are not a command at this feature level. */
+export function decodedCommand(bytes: Uint8Array, level: number): Command | null {
+  const command = decodedBy(decodeCommand, bytes);
+  return command !== null && level < STEPS_LEVEL && needsStepsLevel(command) ? null : command;
 }
 
 function decodedBy<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T | null {

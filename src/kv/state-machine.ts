@@ -281,7 +281,7 @@ export class KvStateMachine {
     return this.#mvcc.changes(request);
   }
 
-  #read({ serializable, query, answerBytesMax, caller }: Query, nowMs: number): Answer {
+  #read({ serializable, query, answerBytesMax, caller, page }: Query, nowMs: number): Answer {
     refuse(validateQuery({ serializable, query }));
     const rights = this.#guard.rightsOf(caller);
     this.#guard.demandQuery(rights, query);
@@ -289,7 +289,7 @@ export class KvStateMachine {
     this.#mvcc.begin(answerBytesMax);
     switch (query.type) {
       case 'range':
-        return this.#mvcc.range(query);
+        return page === true ? this.#mvcc.page(query) : this.#mvcc.range(query);
       case 'txn':
         return executeTxn(this.#mvcc, query);
       case 'resolve':
@@ -336,7 +336,7 @@ export class KvStateMachine {
       this.#guard.demandRoot(rights);
       return this.#applyAuthCommand(bytes);
     }
-    const command = decodedCommand(bytes);
+    const command = decodedCommand(bytes, this.level);
     if (command === null) return encodeAnswer(NOT_A_COMMAND);
     if (command.type !== 'operation') return encodeAnswer(this.#applyToSession(command, rights));
     const { session, operation } = command;

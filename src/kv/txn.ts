@@ -9,6 +9,7 @@ import {
 import { compareBytes, unreachable } from '../lib/index.ts';
 import { type Mvcc, ownedKeyValue } from './mvcc.ts';
 import type { KeyRow } from './rows.ts';
+import { executeIncrement, executeMove } from './steps.ts';
 
 /** Which way a transaction goes: decided for it and all inside it before anything is written. */
 interface Plan {
@@ -63,6 +64,10 @@ function runStep(mvcc: Mvcc, step: Step): TxnOperationResult {
       // What follows may change the table that these are views of.
       return { ...result, kvs: result.kvs.map(ownedKeyValue) };
     }
+    case 'increment':
+      return executeIncrement(mvcc, step);
+    case 'move':
+      return executeMove(mvcc, step);
     case 'nested':
       return runPlan(mvcc, step.plan);
     default:
@@ -85,7 +90,8 @@ const MISSING: KeyRow = {
  * with all numbers zero, so `createRevision equal 0` tests absence; a value is never anything then.
  */
 function holds(mvcc: Mvcc, compare: Compare): boolean {
-  const { range } = compare;
+  const { range, operand } = compare;
+  if (operand.target === 'unchangedSince' && mvcc.mayHaveLost(range, operand.value)) return false;
   if (isSingleKey(range)) {
     const row = mvcc.find(range.from);
     return row === null ? holdsForMissing(mvcc, compare) : holdsFor(mvcc, compare, row);
@@ -128,6 +134,8 @@ function orderOf(mvcc: Mvcc, operand: Compare['operand'], row: KeyRow): number {
       const other = BigInt.asIntN(64, operand.value);
       return lease < other ? -1 : lease > other ? 1 : 0;
     }
+    case 'unchangedSince':
+      return Math.max(0, row.modRevision - operand.value);
     default:
       return row[operand.target] - operand.value;
   }

@@ -9,7 +9,7 @@ const quota = new Quota({ quotaBytes: 0, usedBytes: () => 0, log: silentLog });
 const command = encodeCommand({ type: 'operation', session: null, operation: put('a', 'b') });
 
 function codeOf(alarms: readonly Alarm[], leads: boolean): string | null {
-  const refusal = refusalOf(command, { quota, alarms, leads: () => leads });
+  const refusal = refusalOf(command, { quota, alarms, level: 2, leads: () => leads });
   const answer = refusal && decodeAnswer(refusal);
   return answer?.type === 'error' ? answer.code : null;
 }

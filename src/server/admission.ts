@@ -1,5 +1,13 @@
-import { type Alarm, type AlarmKind, encodeAnswer, isAlarmCommand } from '../api/index.ts';
-import { mayAddData, mayChangeData, type Quota } from './quota.ts';
+import {
+  type Alarm,
+  type AlarmKind,
+  type ErrorCode,
+  encodeAnswer,
+  isAlarmCommand,
+  needsStepsLevel,
+  STEPS_LEVEL,
+} from '../api/index.ts';
+import { decoded, mayAddData, mayChangeData, type Quota } from './quota.ts';
 
 const FULL = refusal(
   'NO_SPACE',
@@ -13,7 +21,14 @@ const RAISED: Readonly<Record<AlarmKind, Uint8Array>> = {
   corrupt: refusal('CORRUPT', 'the alarm CORRUPT was raised: disarm it (etcdctl alarm disarm)'),
 };
 
-function refusal(code: 'NO_SPACE' | 'CORRUPT', message: string): Uint8Array {
+/** The clerk retries this one, because a new cluster reaches the level within a moment. */
+const TOO_NEW = refusal(
+  'OVERLOADED',
+  `increment, move and unchangedSince need feature level ${STEPS_LEVEL}: start and upgrade all ` +
+    'members (quorate status)',
+);
+
+function refusal(code: ErrorCode, message: string): Uint8Array {
   return encodeAnswer({ type: 'error', code, message, leader: null });
 }
 
@@ -21,6 +36,8 @@ function refusal(code: 'NO_SPACE' | 'CORRUPT', message: string): Uint8Array {
 interface Admission {
   readonly quota: Quota;
   readonly alarms: readonly Alarm[];
+  /** Feature level of the cluster. */
+  readonly level: number;
   readonly leads: () => boolean;
 }
 
@@ -31,8 +48,10 @@ interface Admission {
  */
 export function refusalOf(
   command: Uint8Array,
-  { quota, alarms, leads }: Admission,
+  { quota, alarms, level, leads }: Admission,
 ): Uint8Array | null {
+  const early = level < STEPS_LEVEL ? decoded(command) : null;
+  if (early !== null && needsStepsLevel(early) && leads()) return TOO_NEW;
   if (alarms.length > 0 && !isAlarmCommand(command) && leads()) {
     const isRaised = (kind: AlarmKind): boolean => alarms.some((alarm) => alarm.kind === kind);
     if (isRaised('corrupt') && mayChangeData(command)) return RAISED.corrupt;

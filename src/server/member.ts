@@ -290,6 +290,7 @@ export class Member implements SnapshotSource {
         refusalOf(command, {
           quota: this.#housekeeping.quota,
           alarms: this.#state.machine.alarms,
+          level: this.#state.machine.level,
           leads: () => this.#replica.status().role === 'leader',
         }),
       failures: this.failures,

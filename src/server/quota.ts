@@ -85,7 +85,7 @@ export function mayChangeData(bytes: Uint8Array): boolean {
 }
 
 /** Null for bytes that are no command: the state machine answers them, and changes nothing. */
-function decoded(bytes: Uint8Array): Command | null {
+export function decoded(bytes: Uint8Array): Command | null {
   try {
     return decodeCommand(bytes);
   } catch (error) {
@@ -94,7 +94,13 @@ function decoded(bytes: Uint8Array): Command | null {
   }
 }
 
-const ADDS: Readonly<Record<string, boolean>> = { put: true, append: true, leaseGrant: true };
+const ADDS: Readonly<Record<string, boolean>> = {
+  put: true,
+  append: true,
+  increment: true,
+  move: true,
+  leaseGrant: true,
+};
 
 function txnMayAdd({ success, failure }: TxnOperation & { type: 'txn' }): boolean {
   return [...success, ...failure].some((operation) =>

@@ -240,6 +240,9 @@ export class Replay {
       case 'skip':
       case 'range':
         return;
+      case 'increment':
+      case 'move':
+        throw new Error(`the replay knows no ${operation.type}`);
       default:
         unreachable(operation);
     }

@@ -19,6 +19,7 @@ import { ERRORS, errorCodeOf } from '../errors.ts';
 import { readChangesResult, writeChangesResult } from './changes.ts';
 import { readKeyValue, writeKeyValue } from './key-value.ts';
 import { readLeaseResult, writeLeaseResult } from './lease.ts';
+import { readIncrementResult, readMoveResult } from './steps.ts';
 import { MESSAGE_DEPTH_MAX, readNothing, writeMessage } from './writing.ts';
 
 const RESOLVE_STATES = ['notExecuted', 'executed', 'acknowledged'] as const;
@@ -100,6 +101,8 @@ const ANSWER_FIELDS = {
   error: 15,
   leases: 16,
   changes: 17,
+  increment: 18,
+  move: 19,
 } as const satisfies Record<Answer['type'], number>;
 
 function readAnswer(reader: ProtoReader): Answer {
@@ -144,7 +147,7 @@ function readAnswer(reader: ProtoReader): Answer {
   return body;
 }
 
-/** The fields 1 to 5 of Answer and of TxnOperationResult alike; null when the field is another. */
+/** The fields that Answer and TxnOperationResult share; null when the field is another. */
 function readOperationResultField(reader: ProtoReader): TxnOperationResult | null {
   switch (reader.field) {
     case 1:
@@ -157,6 +160,10 @@ function readOperationResultField(reader: ProtoReader): TxnOperationResult | nul
       return reader.message(readRangeResult);
     case 5:
       return reader.message(readTxnResult);
+    case 18:
+      return reader.message(readIncrementResult);
+    case 19:
+      return reader.message(readMoveResult);
     default:
       reader.skip();
       return null;
@@ -184,6 +191,12 @@ function writeOperationResult(writer: ProtoWriter, result: TxnOperationResult): 
     case 'txn':
       writer.bool(2, result.succeeded);
       for (const each of result.results) writeTxnOperationResult(writer, each);
+      return;
+    case 'increment':
+      writer.uint64(2, BigInt(result.value));
+      return;
+    case 'move':
+      for (const kv of result.kvs) writeKeyValue(writer, 2, kv);
       return;
     default:
       unreachable(result);

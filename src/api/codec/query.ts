@@ -14,7 +14,7 @@ export function decodeResolve(bytes: Uint8Array): Resolve {
 export function writeQuery(
   writer: ProtoWriter,
   field: number,
-  { serializable, query }: Query,
+  { serializable, page, query }: Query,
 ): void {
   const start = writer.begin(field);
   writer.bool(1, serializable);
@@ -44,11 +44,13 @@ export function writeQuery(
     default:
       unreachable(query);
   }
+  writer.bool(8, page === true);
   writer.end(start);
 }
 
 export function readQuery(reader: ProtoReader): Query {
   let serializable = false;
+  let page = false;
   let query: Query['query'] | null = null;
   while (reader.next()) {
     switch (reader.field) {
@@ -74,12 +76,15 @@ export function readQuery(reader: ProtoReader): Query {
       case 7:
         query = readOutermostTxn(reader);
         break;
+      case 8:
+        page = reader.bool();
+        break;
       default:
         reader.skip();
     }
   }
   if (query === null) throw reader.error('query without body');
-  return { serializable, query };
+  return page ? { serializable, page, query } : { serializable, query };
 }
 
 function readResolve(reader: ProtoReader): Resolve {

@@ -13,6 +13,7 @@ import {
   writePut,
   writeRange,
 } from './operation.ts';
+import { readIncrement, readMove, writeIncrement, writeMove } from './steps.ts';
 
 const RELATIONS = ['equal', 'notEqual', 'greater', 'less'] as const;
 
@@ -36,6 +37,9 @@ function writeCompare(writer: ProtoWriter, compare: Compare): void {
       break;
     case 'lease':
       writer.fixed64Always(8, operand.value);
+      break;
+    case 'unchangedSince':
+      writer.uintAlways(9, operand.value);
       break;
     default:
       unreachable(operand);
@@ -74,6 +78,9 @@ function readCompare(reader: ProtoReader): Compare {
         break;
       case 8:
         operand = { target: 'lease', value: reader.fixed64() };
+        break;
+      case 9:
+        operand = { target: 'unchangedSince', value: reader.uint() };
         break;
       default:
         reader.skip();
@@ -157,6 +164,12 @@ function writeTxnOperation(writer: ProtoWriter, field: number, operation: TxnOpe
     case 'txn':
       writeTxn(writer, 5, operation);
       break;
+    case 'increment':
+      writeIncrement(writer, 6, operation);
+      break;
+    case 'move':
+      writeMove(writer, 7, operation);
+      break;
     default:
       unreachable(operation);
   }
@@ -181,6 +194,12 @@ function readTxnOperation(reader: ProtoReader, budget: TxnBudget): TxnOperation 
         break;
       case 5:
         body = reader.message((inner) => readTxn(inner, budget));
+        break;
+      case 6:
+        body = reader.message(readIncrement);
+        break;
+      case 7:
+        body = reader.message(readMove);
         break;
       default:
         reader.skip();

@@ -112,7 +112,12 @@ const arbCompare: fc.Arbitrary<Compare> = fc.record({
   relation: fc.constantFrom('equal' as const, 'notEqual', 'greater', 'less'),
   operand: fc.oneof(
     fc.record({
-      target: fc.constantFrom('version' as const, 'createRevision', 'modRevision'),
+      target: fc.constantFrom(
+        'version' as const,
+        'createRevision',
+        'modRevision',
+        'unchangedSince',
+      ),
       value: arbUint,
     }),
     fc.record({ target: fc.constant('value' as const), value: arbBytes }),
@@ -120,10 +125,29 @@ const arbCompare: fc.Arbitrary<Compare> = fc.record({
   ),
 });
 
+const arbStep: fc.Arbitrary<TxnOperation> = fc.oneof(
+  arbPut,
+  arbAppend,
+  arbDelete,
+  arbRangeOperation,
+  withSome(
+    { type: fc.constant('increment' as const), key: arbBytes, by: fc.maxSafeInteger() },
+    { lease: arbLease },
+  ),
+  withSome(
+    {
+      type: fc.constant('move' as const),
+      range: arbRange,
+      stripBytes: arbUint,
+      to: arbBytes,
+      limit: arbUint,
+    },
+    { lease: arbLease },
+  ),
+);
+
 const arbTxnOperation: fc.Memo<TxnOperation> = fc.memo((depth) =>
-  depth <= 1
-    ? fc.oneof(arbPut, arbAppend, arbDelete, arbRangeOperation)
-    : fc.oneof(arbPut, arbAppend, arbDelete, arbRangeOperation, arbTxn(depth - 1)),
+  depth <= 1 ? arbStep : fc.oneof({ arbitrary: arbStep, weight: 4 }, arbTxn(depth - 1)),
 );
 const arbTxn = fc.memo((depth: number) =>
   fc.record({
@@ -172,28 +196,31 @@ export const arbCommand: fc.Arbitrary<Command> = fc.oneof(
   }),
 );
 
-export const arbQuery: fc.Arbitrary<Query> = fc.record({
-  serializable: fc.boolean(),
-  query: fc.oneof(
-    arbRangeOperation,
-    arbTxn(3),
-    fc.record({ type: fc.constant('resolve' as const), sessionId: arbUint, seq: arbUint }),
-    fc.record({
-      type: fc.constant('leaseTimeToLive' as const),
-      lease: arbId,
-      keys: fc.boolean(),
-    }),
-    fc.record({ type: fc.constant('leases' as const) }),
-    fc.record({
-      type: fc.constant('changes' as const),
-      range: arbRange,
-      from: arbCount,
-      skip: arbUint,
-      prevKv: fc.boolean(),
-      waitMs: arbUint,
-    }),
-  ),
-});
+export const arbQuery: fc.Arbitrary<Query> = withSome(
+  {
+    serializable: fc.boolean(),
+    query: fc.oneof(
+      arbRangeOperation,
+      arbTxn(3),
+      fc.record({ type: fc.constant('resolve' as const), sessionId: arbUint, seq: arbUint }),
+      fc.record({
+        type: fc.constant('leaseTimeToLive' as const),
+        lease: arbId,
+        keys: fc.boolean(),
+      }),
+      fc.record({ type: fc.constant('leases' as const) }),
+      fc.record({
+        type: fc.constant('changes' as const),
+        range: arbRange,
+        from: arbCount,
+        skip: arbUint,
+        prevKv: fc.boolean(),
+        waitMs: arbUint,
+      }),
+    ),
+  },
+  { page: fc.constant(true as const) },
+);
 
 const arbOperationResult: fc.Memo<TxnOperationResult> = fc.memo((depth) => {
   const flat = [
@@ -215,6 +242,16 @@ const arbOperationResult: fc.Memo<TxnOperationResult> = fc.memo((depth) => {
       kvs: fc.array(arbKeyValue, { maxLength: 3 }),
       more: fc.boolean(),
       count: arbUint,
+    }),
+    fc.record({
+      type: fc.constant('increment' as const),
+      revision: arbUint,
+      value: fc.maxSafeInteger(),
+    }),
+    fc.record({
+      type: fc.constant('move' as const),
+      revision: arbUint,
+      kvs: fc.array(arbKeyValue, { maxLength: 3 }),
     }),
   ] as const;
   if (depth <= 1) return fc.oneof(...flat);

@@ -147,8 +147,8 @@ export function answerPlain(answer: Answer): unknown {
   return plain(oneof(answer));
 }
 
-function queryPlain({ serializable, query }: Query): Plain {
-  return message({ serializable, ...oneof(query) });
+function queryPlain({ serializable, page, query }: Query): Plain {
+  return message({ serializable, page, ...oneof(query) });
 }
 
 function bodyPlain(body: ExecuteRequest['body']): Plain {

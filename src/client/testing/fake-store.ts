@@ -147,12 +147,16 @@ export class FakeStore {
       }
       case 'range':
         return this.#range(operation);
+      case 'increment':
+      case 'move':
+        throw new Error(`${operation.type} needs a MachineWorld`);
       case 'txn': {
         const succeeded = operation.compares.every(({ range, operand }) => {
           const held = this.#inside(range)[0];
           if (operand.target === 'value') {
             return held !== undefined && compareBytes(held.value, operand.value) === 0;
           }
+          if (operand.target === 'unchangedSince') throw new Error('this needs a MachineWorld');
           return (held?.[operand.target] ?? 0) === operand.value;
         });
         const steps = succeeded ? operation.success : operation.failure;

@@ -1,5 +1,6 @@
 import type { Operation } from '../../api/index.ts';
-import { putOf } from '../request.ts';
+import type { OnLease } from '../request.ts';
+import { type Bytes, bytesOf } from '../text.ts';
 import type { Watch, WatchBatch } from '../watch.ts';
 import { MachineBackend } from './machine-backend.ts';
 import { World } from './world.ts';
@@ -38,6 +39,17 @@ export class MachineWorld extends World {
     cluster.member(next).condition = 'up';
     cluster.leader = next;
   }
+}
+
+/** A put by somebody else. */
+export function putOf(key: Bytes, value: Bytes, lease: OnLease): Operation {
+  return {
+    type: 'put',
+    key: bytesOf(key, 'key'),
+    value: bytesOf(value, 'value'),
+    prevKv: false,
+    ...lease,
+  };
 }
 
 /** The next batch. */

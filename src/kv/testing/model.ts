@@ -305,11 +305,15 @@ export class Model {
       }
       case 'range':
         return this.range(operation, this.#draft, this.#visible());
+      case 'increment':
+      case 'move':
+        throw new Error(`steps.test.ts has the model of ${operation.type}`);
       case 'txn': {
         const decidedIn = before ?? new Map(this.#draft);
         const succeeded = operation.compares.every((compare) => {
           const kvs = within(decidedIn, compare.range);
           const { operand, relation } = compare;
+          if (operand.target === 'unchangedSince') throw new Error('see steps.test.ts');
           if (kvs.length === 0 && operand.target === 'value') return false;
           const missing = { key: '', value: '', createRevision: 0, modRevision: 0, version: 0 };
           return (kvs.length === 0 ? [missing as Kv] : kvs).every((kv) => {

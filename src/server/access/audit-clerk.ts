@@ -6,6 +6,7 @@ import {
   ERRORS,
   type ExecuteRequest,
   type KeyRange,
+  movedRange,
   type Operation,
   type Query,
   rangeEndOf,
@@ -146,6 +147,7 @@ function keysOf(txn: Txn): string {
 function partsOf({ success, failure }: Txn): string[] {
   return [...success, ...failure].flatMap((step) => {
     if (step.type === 'txn') return partsOf(step);
+    if (step.type === 'move') return [step.range, movedRange(step)].map(textOfRange);
     return 'range' in step ? [textOfRange(step.range)] : [textOf(step.key)];
   });
 }

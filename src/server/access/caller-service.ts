@@ -43,9 +43,11 @@ function behind(head: Uint8Array, command: Uint8Array): Uint8Array {
 }
 
 /** Field by field: a copy by spread costs more than the rest of the way to the state. */
-function queryOf({ serializable, answerBytesMax, query }: Query, caller: Caller): Query {
+function queryOf(asked: Query, caller: Caller): Query {
+  const { serializable, answerBytesMax, page, query } = asked;
+  if (page === true) return { ...asked, caller };
   if (answerBytesMax === undefined) return { serializable, caller, query };
   // This type reminds of a new field.
-  const whole: Required<Query> = { serializable, answerBytesMax, caller, query };
+  const whole: Required<Omit<Query, 'page'>> = { serializable, answerBytesMax, caller, query };
   return whole;
 }

@@ -35,6 +35,9 @@ export function needsOf(operation: Operation | TxnOperation, keysOf: KeysOfLease
     case 'leaseGrant':
     case 'skip':
       return [];
+    case 'increment':
+    case 'move':
+      throw new Error(`simulated users send no ${operation.type}`);
     default:
       return operation satisfies never;
   }

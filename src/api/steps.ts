@@ -1,0 +1,108 @@
+import { concatBytes, utf8Bytes, utf8String } from '../lib/index.ts';
+import type { Command, KeyValue, Txn } from './command.ts';
+import { KvError } from './errors.ts';
+import { type KeyRange, withPrefix } from './key-range.ts';
+import { API_LIMITS } from './limits.ts';
+
+/* Transaction steps that compute their writes from the state. etcd has none of them. */
+
+/** Feature level from which a cluster knows these steps, and the condition `unchangedSince`. */
+export const STEPS_LEVEL = 2;
+
+/** Adds to a value that is a decimal integer. A missing key counts as 0. */
+export interface Increment {
+  readonly type: 'increment';
+  readonly key: Uint8Array;
+  /** A safe integer; may be negative. */
+  readonly by: number;
+  /** Lease of the key if this step creates it. An existing key keeps its own. */
+  readonly lease?: bigint;
+}
+
+export interface IncrementResult {
+  readonly type: 'increment';
+  readonly revision: number;
+  /** The sum. */
+  readonly value: number;
+}
+
+/** Renames the first keys of a range. It skips a key whose new name exists: nothing is lost. */
+export interface Move {
+  readonly type: 'move';
+  readonly range: KeyRange;
+  /** Length of the prefix that `to` replaces. All keys of the range share that prefix. */
+  readonly stripBytes: number;
+  readonly to: Uint8Array;
+  /** 1 … `API_LIMITS.moveKeysMax`. */
+  readonly limit: number;
+  /** Lease of the new keys; absent: each keeps its own. */
+  readonly lease?: bigint;
+}
+
+export interface MoveResult {
+  readonly type: 'move';
+  readonly revision: number;
+  /** The moved keys under their new names, in order. */
+  readonly kvs: readonly KeyValue[];
+}
+
+/** Blanks may surround it, because `echo 5 | quorate put` stores a line feed. */
+const DECIMAL = /^[ \t\r\n]*[+-]?[0-9]+[ \t\r\n]*$/;
+const DECIMAL_BYTES_MAX = 64;
+
+/**
+ * The sum of a stored value (null: missing) and `by`, as a number and as the bytes to store.
+ * @throws KvError INVALID_ARGUMENT if the value or the sum is not a safe integer.
+ */
+export function incremented(
+  stored: Uint8Array | null,
+  by: number,
+): { readonly value: number; readonly bytes: Uint8Array } {
+  const before = stored === null ? 0 : decimalOf(stored);
+  const value = before + by;
+  if (Number.isSafeInteger(before) && Number.isSafeInteger(value)) {
+    return { value, bytes: utf8Bytes(String(value)) };
+  }
+  throw new KvError('INVALID_ARGUMENT', `the counter would pass ±${Number.MAX_SAFE_INTEGER}`);
+}
+
+function decimalOf(bytes: Uint8Array): number {
+  const text = bytes.length > DECIMAL_BYTES_MAX ? null : utf8String(bytes);
+  if (text !== null && DECIMAL.test(text)) return Number(text);
+  throw new KvError('INVALID_ARGUMENT', 'the counter holds no decimal integer');
+}
+
+/**
+ * The new name of a key.
+ * @throws KvError INVALID_ARGUMENT if it would be empty or too long.
+ */
+export function movedKey({ stripBytes, to }: Move, key: Uint8Array): Uint8Array {
+  const moved = concatBytes([to, key.subarray(stripBytes)]);
+  const { keyBytesMax } = API_LIMITS;
+  if (moved.length > 0 && moved.length <= keyBytesMax) return moved;
+  const said = `a moved key would have ${moved.length} bytes; a key has 1 to ${keyBytesMax}`;
+  throw new KvError('INVALID_ARGUMENT', said);
+}
+
+/** All keys that a valid move may create. */
+export function movedRange({ range, stripBytes, to }: Move): KeyRange {
+  const end = range.to;
+  const endHasPrefix = range.from.subarray(0, stripBytes).every((byte, at) => end?.[at] === byte);
+  return withPrefix(to, {
+    from: range.from.subarray(stripBytes),
+    to: end !== null && endHasPrefix ? end.subarray(stripBytes) : null,
+  });
+}
+
+/** True if a build below `STEPS_LEVEL` cannot decode the command. */
+export function needsStepsLevel(command: Command): boolean {
+  if (command.type !== 'operation') return false;
+  return command.operation.type === 'txn' && hasNewParts(command.operation);
+}
+
+function hasNewParts({ compares, success, failure }: Txn): boolean {
+  if (compares.some(({ operand }) => operand.target === 'unchangedSince')) return true;
+  return [...success, ...failure].some((step) =>
+    step.type === 'txn' ? hasNewParts(step) : step.type === 'increment' || step.type === 'move',
+  );
+}

@@ -1,0 +1,36 @@
+import { KvError } from '../api/index.ts';
+
+/* Checks of arguments, for callers that no compiler has checked. */
+
+const SHOWN_CHARACTERS_MAX = 40;
+
+/** The error for a wrong argument. */
+export function expected(what: string, wanted: string, given: unknown): KvError {
+  return new KvError('INVALID_ARGUMENT', `${what}: expected ${wanted}, got ${shown(given)}`);
+}
+
+/** A value as it stands in a message. Objects are only named: they may hold secrets. */
+export function shown(value: unknown): string {
+  if (typeof value === 'string') return JSON.stringify(value.slice(0, SHOWN_CHARACTERS_MAX));
+  if (typeof value === 'bigint') return `${value}n`;
+  if (typeof value === 'function') return 'a function';
+  if (typeof value !== 'object' || value === null) return String(value);
+  if (value instanceof Promise) return 'a promise (await it first)';
+  return Array.isArray(value) ? 'an array' : 'an object';
+}
+
+/** @throws KvError INVALID_ARGUMENT */
+export function expectFunction(value: unknown, what: string): void {
+  if (typeof value !== 'function') throw expected(what, 'a function', value);
+}
+
+/** @throws KvError INVALID_ARGUMENT */
+export function expectObject(value: unknown, what: string): void {
+  if (typeof value !== 'object' || value === null) throw expected(what, 'an object', value);
+}
+
+/** @throws KvError INVALID_ARGUMENT unless it is absent or a signal, of whichever realm. */
+export function expectSignal(signal: AbortSignal | undefined): void {
+  if (signal == null || typeof signal.addEventListener === 'function') return;
+  throw expected('signal', 'an AbortSignal, such as controller.signal', signal);
+}

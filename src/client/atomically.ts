@@ -1,0 +1,198 @@
+import { API_LIMITS, KvError, validateOperation } from '../api/index.ts';
+import { assert } from '../lib/index.ts';
+import { expected, expectFunction } from './arguments.ts';
+import { Attempt } from './attempt.ts';
+import { type CallOptions, type Core, refuse } from './core.ts';
+import { CLERK_LIMITS } from './limits.ts';
+import { refuseOf } from './option-names.ts';
+import { pause } from './pause.ts';
+import { deleteOf, type Expiring, integer, putOf, rangeOf, type Span } from './request.ts';
+import { expectType } from './result.ts';
+import {
+  type Bytes,
+  bytesOf,
+  type Format,
+  formatOf,
+  type Input,
+  type Out,
+  outOf,
+  type Value,
+  type ValueAs,
+  valueFrom,
+} from './text.ts';
+import { writingOf } from './writes.ts';
+
+/** Options of `clerk.atomically`. `timeoutMs` counts for each request. */
+export interface AtomicOptions extends CallOptions {
+  /** No new attempt begins after so many milliseconds; 0: try once. Default: 30,000. */
+  readonly retryForMs?: number;
+}
+
+/** Options of `clerk.update`. Without `lease` and `ttlMs` the key keeps its lease. */
+export interface UpdateOptions<A extends ValueAs> extends AtomicOptions, Format<A>, Expiring {}
+
+export interface UpdateOutcome<A extends ValueAs = 'text'> {
+  readonly revision: number;
+  /** The value that was stored; null if the key was deleted. */
+  readonly value: Input<A> | null;
+}
+
+/** Computes the new value of a key from the present one. Null stands for a missing key. */
+export type Updater<A extends ValueAs> = (
+  value: Value<A> | null,
+) => Input<A> | null | Promise<Input<A> | null>;
+
+/** Reads see one revision and this transaction's own writes. Writes take effect together. */
+export interface Transaction {
+  get<A extends ValueAs = 'text'>(key: Bytes, options?: Format<A>): Promise<Value<A> | null>;
+  /** The keys of a span in order, any number of them. */
+  range<A extends ValueAs = 'text'>(
+    span: Span,
+    options?: Format<A> & { readonly limit?: number },
+  ): Promise<{ readonly key: Out<A>; readonly value: Value<A> }[]>;
+  put<A extends ValueAs = 'text'>(
+    key: Bytes,
+    value: Input<A>,
+    options?: Format<A> & Expiring,
+  ): void;
+  delete(span: Span): void;
+}
+
+/** See `clerk.atomically`. */
+export async function atomically<T>(
+  core: Core,
+  work: (tx: Transaction) => T | Promise<T>,
+  options: AtomicOptions,
+): Promise<T> {
+  refuseOf('atomically', options);
+  expectFunction(work, 'atomically');
+  const { result } = await untilCommitted(core, 'atomically', options, async (attempt) => {
+    let isOver = false;
+    const open = (): Attempt => {
+      if (!isOver) return attempt;
+      throw new KvError('INVALID_ARGUMENT', 'tx was used after its function ended: await all work');
+    };
+    try {
+      return await work(transactionOf(core, open, options));
+    } finally {
+      isOver = true;
+    }
+  });
+  return result;
+}
+
+function transactionOf(core: Core, open: () => Attempt, calls: CallOptions): Transaction {
+  const checkRoom = (what: string): void => {
+    const { txnOperationsMax } = API_LIMITS;
+    if (open().writes <= txnOperationsMax) return;
+    const said = `${what}: a transaction makes at most ${txnOperationsMax} writes: split the work`;
+    throw new KvError('INVALID_ARGUMENT', said);
+  };
+  return {
+    async get(key, options = {}) {
+      refuseOf('tx.get', options);
+      const [row] = await open().read(rangeOf(bytesOf(key, 'key'), {}));
+      return row === undefined ? null : valueFrom(row, formatOf(options));
+    },
+    async range(span, options = {}) {
+      refuseOf('tx.range', options);
+      const as = formatOf(options);
+      const rows = await open().read(rangeOf(span, options));
+      return rows.map((row) => ({ key: outOf(row.key, as, 'the key'), value: valueFrom(row, as) }));
+    },
+    put(key, value, options = {}) {
+      refuseOf('tx.put', options);
+      open().put(putOf(key, value, options, writingOf(core, { ...calls, ...options })));
+      checkRoom('tx.put');
+    },
+    delete(span) {
+      const operation = deleteOf(span, false);
+      refuse('tx.delete', validateOperation(operation));
+      open().delete(operation.range);
+      checkRoom('tx.delete');
+    },
+  };
+}
+
+/** See `clerk.update`. */
+export async function update<A extends ValueAs>(
+  core: Core,
+  key: Bytes,
+  change: Updater<A>,
+  options: UpdateOptions<A>,
+): Promise<UpdateOutcome<A>> {
+  refuseOf('update', options);
+  expectFunction(change, 'update');
+  const read = rangeOf(bytesOf(key, 'key'), {});
+  const { result, revision } = await untilCommitted(core, 'update', options, async (attempt) => {
+    const [row] = await attempt.read(read);
+    const value = await change(row === undefined ? null : valueFrom(row, formatOf(options)));
+    if (value === undefined) {
+      throw expected('update', 'the function to return the new value, or null to delete', value);
+    }
+    if (value === null) attempt.delete(read.range);
+    else {
+      const put = putOf(read.range.from, value, options, writingOf(core, options));
+      attempt.put(row?.lease === undefined ? put : { lease: row.lease, ...put });
+    }
+    return value;
+  });
+  assert(revision !== null, 'an update without a revision');
+  return { revision, value: result };
+}
+
+interface Committed<T> {
+  readonly result: T;
+  /** Null if nothing was read or written. */
+  readonly revision: number | null;
+}
+
+/** Retries with random, growing pauses, so that rivals take turns. */
+async function untilCommitted<T>(
+  core: Core,
+  what: string,
+  options: AtomicOptions,
+  run: (attempt: Attempt) => Promise<T>,
+): Promise<Committed<T>> {
+  const retryForMs = integer(options.retryForMs ?? CLERK_LIMITS.retryForMs, 'retryForMs', 0);
+  const untilMs = core.clock.nowMs() + retryForMs;
+  for (let attempts = 1; ; attempts++) {
+    const committed = await tryOnce(core, what, options, run);
+    if (committed !== null) return committed;
+    const restMs = Math.floor(untilMs - core.clock.nowMs());
+    if (restMs <= 0) {
+      const said = `other writers changed its keys in each attempt (${attempts} in ${retryForMs} ms)`;
+      throw new KvError('CONFLICT', `${what}: ${said}: read fewer keys, or raise retryForMs`);
+    }
+    const longestMs = Math.min(2 ** attempts, CLERK_LIMITS.conflictPauseMsMax, restMs);
+    await pause(core, 1 + (core.random.uint32() % longestMs), options.signal);
+  }
+}
+
+/** Null after a conflict. */
+async function tryOnce<T>(
+  core: Core,
+  what: string,
+  options: CallOptions,
+  run: (attempt: Attempt) => Promise<T>,
+): Promise<Committed<T> | null> {
+  const attempt = new Attempt(core, what, options);
+  const cluster = core.replacement;
+  const isOutdated = (): boolean => {
+    const error = attempt.failure?.error;
+    return core.replacement !== cluster || (error instanceof KvError && error.code === 'COMPACTED');
+  };
+  let result: T;
+  try {
+    result = await run(attempt);
+  } catch (error) {
+    if (isOutdated()) return null;
+    throw error;
+  }
+  if (isOutdated()) return null;
+  if (attempt.failure !== null) throw attempt.failure.error;
+  if (attempt.writes === 0) return { result, revision: attempt.revision };
+  const { answer } = await core.write(what, attempt.toTxn(), options);
+  const { succeeded, revision } = expectType(answer, 'txn', { what, repeatedSeq: null });
+  return succeeded ? { result, revision } : null;
+}

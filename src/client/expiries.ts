@@ -1,0 +1,74 @@
+import { API_LIMITS, KvError } from '../api/index.ts';
+import type { Core } from './core.ts';
+import { randomLeaseId } from './lease.ts';
+import { CLERK_LIMITS } from './limits.ts';
+
+/** A lease for the keys that expire at about the same time. */
+interface Shared {
+  readonly id: bigint;
+  keys: number;
+  /** Until then the clerk retries the grant, on its clock; null once it is granted. */
+  triedUntilMs: number | null;
+}
+
+type Granter = Pick<Core, 'clock' | 'random' | 'write'>;
+
+/**
+ * Leases for keys with `ttlMs`. Deadlines are rounded up so that keys share leases: one lease for
+ * each put would fill the cluster's table of leases. A grant is not awaited. It precedes the write
+ * in the session, so the write keeps its place in the order of the calls.
+ */
+export class Expiries {
+  readonly #core: Granter;
+  readonly #requestTimeoutMs: number;
+  readonly #byDeadlineMs = new Map<number, Shared>();
+
+  constructor(core: Granter, requestTimeoutMs: number) {
+    this.#core = core;
+    this.#requestTimeoutMs = requestTimeoutMs;
+  }
+
+  /** A lease that lives at least `ttlMs` from now, for a write that waits `timeoutMs`. */
+  leaseFor(ttlMs: number, timeoutMs = this.#requestTimeoutMs): bigint {
+    const { expiryStepsPerLife, expiryKeysPerLeaseMax, expiryTtlMsMin } = CLERK_LIMITS;
+    const nowMs = this.#core.clock.nowMs();
+    const lifeMs = Math.max(ttlMs, expiryTtlMsMin);
+    const stepMs = 2 ** Math.floor(Math.log2(lifeMs / expiryStepsPerLife));
+    const deadlineMs = Math.ceil((nowMs + lifeMs) / stepMs) * stepMs;
+    const known = this.#byDeadlineMs.get(deadlineMs);
+    const fits =
+      known !== undefined &&
+      known.keys < expiryKeysPerLeaseMax &&
+      (known.triedUntilMs === null || known.triedUntilMs >= nowMs + timeoutMs);
+    const shared = fits ? known : this.#grant({ deadlineMs, nowMs, timeoutMs });
+    shared.keys++;
+    return shared.id;
+  }
+
+  /** A lease may be gone early: it was revoked, or the cluster was replaced. */
+  forget(): void {
+    this.#byDeadlineMs.clear();
+  }
+
+  #grant(times: Readonly<Record<'deadlineMs' | 'nowMs' | 'timeoutMs', number>>): Shared {
+    const { deadlineMs, nowMs } = times;
+    // Twice the write's patience, so that later writes can count on this grant too.
+    const timeoutMs = Math.min(2 * times.timeoutMs, CLERK_LIMITS.timeoutMsMax);
+    const id = randomLeaseId(this.#core.random);
+    const shared: Shared = { id, keys: 0, triedUntilMs: nowMs + timeoutMs };
+    if (this.#byDeadlineMs.size >= CLERK_LIMITS.expiriesKept) this.forget();
+    this.#byDeadlineMs.set(deadlineMs, shared);
+    const ttlMs = Math.min(Math.ceil(deadlineMs - nowMs), API_LIMITS.leaseTtlMsMax);
+    this.#core.write('lease grant', { type: 'leaseGrant', lease: id, ttlMs }, { timeoutMs }).then(
+      () => {
+        shared.triedUntilMs = null;
+      },
+      (error: unknown) => {
+        // The writes on this lease fail too, and tell their callers.
+        if (!(error instanceof KvError)) throw error;
+        this.#byDeadlineMs.delete(deadlineMs);
+      },
+    );
+    return shared;
+  }
+}

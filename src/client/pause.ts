@@ -1,0 +1,16 @@
+import type { Core } from './core.ts';
+
+/** Waits on the clerk's clock. Ends early, without an error, with the signal or the clerk. */
+export function pause(core: Core, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      forget();
+      signal?.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = core.clock.setTimer(signal?.aborted === true ? 0 : delayMs, end);
+    const forget = core.onClose(end);
+    signal?.addEventListener('abort', end);
+  });
+}

@@ -1,0 +1,48 @@
+import {
+  API_LIMITS,
+  type Increment,
+  type IncrementResult,
+  incremented,
+  type Move,
+  type MoveResult,
+  movedKey,
+  type Put,
+  singleKey,
+} from '../api/index.ts';
+import type { Mvcc } from './mvcc.ts';
+
+/* These steps run only inside transactions, which take their writes back after a refusal. */
+
+/** @throws KvError INVALID_ARGUMENT for a value that is no counter; as `Mvcc.put`. */
+export function executeIncrement(mvcc: Mvcc, { key, by, lease }: Increment): IncrementResult {
+  const row = mvcc.find(key);
+  const { value, bytes } = incremented(row === null ? null : mvcc.valueOf(row), by);
+  const { revision } = mvcc.put(putOf(key, bytes, row === null ? (lease ?? null) : row.lease));
+  return { type: 'increment', revision, value };
+}
+
+/** @throws KvError INVALID_ARGUMENT for a new name that is too long; TOO_LARGE; as `Mvcc.put`. */
+export function executeMove(mvcc: Mvcc, move: Move): MoveResult {
+  const chosen: { readonly from: Uint8Array; readonly put: Put }[] = [];
+  let bytes = 0;
+  for (const { key, row } of mvcc.keys(move.range)) {
+    const target = movedKey(move, key);
+    if (mvcc.find(target) !== null) continue;
+    const value = mvcc.valueOf(row).slice();
+    chosen.push({ from: key.slice(), put: putOf(target, value, move.lease ?? row.lease) });
+    bytes += target.length + value.length;
+    if (chosen.length === move.limit || bytes >= API_LIMITS.pageBytes) break;
+  }
+  const kvs = chosen.map(({ from, put }) => {
+    mvcc.delete({ type: 'delete', range: singleKey(from), prevKv: false });
+    const { revision } = mvcc.put(put);
+    const { key, value, lease } = put;
+    const kv = { key, value, createRevision: revision, modRevision: revision, version: 1 };
+    return mvcc.spend(lease === undefined ? kv : { ...kv, lease });
+  });
+  return { type: 'move', revision: mvcc.visibleRevision, kvs };
+}
+
+function putOf(key: Uint8Array, value: Uint8Array, lease: bigint | null): Put {
+  return { type: 'put', key, value, prevKv: false, ...(lease !== null && { lease }) };
+}
