@@ -84,6 +84,16 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   put: operation(PUT),
   putWithoutSession: { type: 'operation', session: null, operation: PUT },
   append: operation(APPEND),
+  steps: operation({
+    type: 'txn',
+    compares: [
+      { range: DELETE.range, relation: 'equal', operand: { target: 'unchangedSince', value: 300 } },
+    ],
+    success: [{ type: 'increment', key: PUT.key, by: -2, lease: 7n }],
+    failure: [
+      { type: 'move', range: DELETE.range, stripBytes: 1, to: PUT.key, limit: 5, lease: 7n },
+    ],
+  }),
   delete: operation(DELETE),
   txn: operation(TXN),
   putWithLease: operation({ ...PUT, lease: LEASE }),
@@ -119,6 +129,8 @@ const RANGE_RESULT = { type: 'range', revision: 304, kvs: [KV], more: true, coun
 const ANSWERS: Readonly<Record<string, Answer>> = {
   put: PUT_RESULT,
   append: APPEND_RESULT,
+  increment: { type: 'increment', revision: 300, value: -2 },
+  move: { type: 'move', revision: 300, kvs: DELETE_RESULT.prevKvs },
   delete: DELETE_RESULT,
   range: RANGE_RESULT,
   txn: {

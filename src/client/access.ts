@@ -6,6 +6,7 @@ import {
   type Permission,
 } from '../api/index.ts';
 import { EMPTY_BYTES, ProtoReader, ProtoWriter } from '../lib/index.ts';
+import { expectChange, expectFields, expectKind, type Fields } from './fields.ts';
 import type { GrpcStatus } from './grpc-status.ts';
 import { askFirst, type UnaryOptions } from './unary.ts';
 
@@ -43,12 +44,29 @@ export type AccessChange =
   | { readonly type: 'grantPermission'; readonly role: string; readonly permission: Permission }
   | ({ readonly type: 'revokePermission'; readonly role: string } & Omit<Permission, 'type'>);
 
+const CHANGES: Readonly<Record<AccessChange['type'], Fields>> = {
+  enable: {},
+  disable: {},
+  addUser: { name: 'text', password: 'textOrNull' },
+  changePassword: { name: 'text', password: 'text' },
+  deleteUser: { name: 'text' },
+  addRole: { name: 'text' },
+  deleteRole: { name: 'text' },
+  grantRole: { user: 'text', role: 'text' },
+  revokeRole: { user: 'text', role: 'text' },
+  grantPermission: { role: 'text', permission: 'object' },
+  revokePermission: { role: 'text', key: 'bytes', rangeEnd: 'bytes' },
+};
+const PERMISSION: Fields = { type: 'access', key: 'bytes', rangeEnd: 'bytes' };
+
 /**
  * Changes users, roles, or whether anybody has to log in.
  * @throws KvError: INVALID_ARGUMENT with the member's reason when it is refused, PERMISSION_DENIED
  *   unless the caller has the role root; others as `askFirst`.
  */
 export async function changeAccess(options: UnaryOptions, change: AccessChange): Promise<void> {
+  expectChange(change, CHANGES);
+  if (change.type === 'grantPermission') expectFields(change.permission, 'permission', PERMISSION);
   const [method, request] = callOf(change);
   await ask(options, { method, request, read: () => undefined, isRepeatable: false });
 }
@@ -83,6 +101,7 @@ export async function fetchRolesOf(
   options: UnaryOptions,
   user: string,
 ): Promise<readonly string[]> {
+  expectKind(user, 'user', 'text');
   return await ask(options, { method: 'UserGet', request: texts(user), read: readNames });
 }
 
@@ -91,6 +110,7 @@ export async function fetchPermissions(
   options: UnaryOptions,
   role: string,
 ): Promise<readonly Permission[]> {
+  expectKind(role, 'role', 'text');
   const read = (bytes: Uint8Array): readonly Permission[] => {
     const reader = new ProtoReader(bytes, DEPTH_MAX);
     const permissions: Permission[] = [];

@@ -161,7 +161,7 @@ async function untilCommitted<T>(
     if (committed !== null) return committed;
     const restMs = Math.floor(untilMs - core.clock.nowMs());
     if (restMs <= 0) {
-      const said = `other writers changed its keys in each attempt (${attempts} in ${retryForMs} ms)`;
+      const said = `others changed its keys in each attempt (${attempts} in ${retryForMs} ms)`;
       throw new KvError('CONFLICT', `${what}: ${said}: read fewer keys, or raise retryForMs`);
     }
     const longestMs = Math.min(2 ** attempts, CLERK_LIMITS.conflictPauseMsMax, restMs);

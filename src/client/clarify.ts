@@ -16,6 +16,7 @@ export function clarify(message: string, operation: Operation): string {
         ? `${before}the value of ${keyText(operation.key)} would be longer`
         : text,
     )
+    .replace('too large lease TTL', `ttlMs is at most ${API_LIMITS.leaseTtlMsMax}`)
     .replace('the counter', (text) => counterWords(operation) ?? text)
     .replace(
       'too many operations in txn request',

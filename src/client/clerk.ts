@@ -146,7 +146,7 @@ export class Clerk {
     return writes.putIf(this.#core, 'putIfAbsent', { key, expected: null, value }, options);
   }
 
-  /** Sets a key if it holds the bytes of `expected`; null expects a missing key. Its lease stays. */
+  /** Sets a key if it holds the bytes of `expected` (null: it is missing). Its lease stays. */
   compareAndSet<A extends ValueAs = 'text'>(
     key: Bytes,
     expected: Input<A> | null,

@@ -25,6 +25,8 @@ export function denialBy(place: string, code: ErrorCode, message: string): KvErr
 
 /** @throws KvError INVALID_ARGUMENT that names the option and shows no secret. */
 export function checkAuth(auth: ClerkAuth): ClerkAuth {
+  if (typeof auth !== 'object' || auth === null)
+    throw invalid('expected { user, password } or { token }');
   refuseUnknown('auth: ', auth, { user: true, password: true, token: true });
   // Callers without types may give anything.
   const { user, password, token }: { user?: unknown; password?: unknown; token?: unknown } = auth;

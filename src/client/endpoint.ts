@@ -1,4 +1,5 @@
 import { KvError } from '../api/index.ts';
+import { expected } from './arguments.ts';
 
 /** Where a member serves clients. */
 export interface Endpoint {
@@ -25,6 +26,8 @@ export function parseEndpoint(text: string, bareTls = false): Endpoint {
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3]);
   if (host === undefined || !(port >= 1 && port <= 65_535)) {
+    if (typeof text !== 'string')
+      throw expected('endpoint', "a string such as '127.0.0.1:2379'", text);
     throw new KvError(
       'INVALID_ARGUMENT',
       `endpoint ${quote(text)}: expected host:port, [v6]:port, http://… or https://host:port`,

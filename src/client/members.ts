@@ -11,7 +11,10 @@ import {
 } from '../api/index.ts';
 import { EMPTY_BYTES } from '../lib/index.ts';
 import { tryParseEndpoint } from './endpoint.ts';
+import { expectChange, expectKind, type Fields } from './fields.ts';
 import { withJson } from './json-ids.ts';
+import { refuseUnknownOptions } from './option-names.ts';
+import { checkOptions } from './options.ts';
 import { askFirst, type UnaryOptions } from './unary.ts';
 
 /** Who the members are, as one of them knows it. */
@@ -21,6 +24,13 @@ export type ClusterMembers = KnownMembers;
 export type MemberChange = MemberRequest;
 
 export type MembersOptions = UnaryOptions;
+
+const CHANGES: Readonly<Record<MemberChange['type'], Fields>> = {
+  add: { name: 'text', peerUrls: 'texts', isLearner: 'boolean', replaces: 'idOrNull' },
+  remove: { memberId: 'id' },
+  update: { memberId: 'id', peerUrls: 'texts' },
+  promote: { memberId: 'id' },
+};
 
 const SERVICE = '/quorate.v1.Maintenance';
 /** Members that name one another as the leader while it changes. */
@@ -49,6 +59,7 @@ export async function changeMembers(
   options: MembersOptions,
   change: MemberChange,
 ): Promise<bigint> {
+  expectChange(change, CHANGES);
   const path = `${SERVICE}/ChangeMembers`;
   return await askFirst(options, {
     path,
@@ -74,6 +85,9 @@ function readChange(bytes: Uint8Array): bigint {
  * @throws KvError: MEMBERS_UNCHANGED with the reason; others as `askFirst`.
  */
 export async function moveLeader(options: MembersOptions, to: bigint | null): Promise<bigint> {
+  refuseUnknownOptions(options);
+  checkOptions({ endpoints: options.endpoints });
+  expectKind(to, 'to', 'idOrNull');
   const question = {
     path: `${SERVICE}/MoveLeader`,
     request: encodeMoveLeader(to ?? 0n),

@@ -169,5 +169,7 @@ export function refuseUnknown(what: string, given: unknown, known: object): void
 
 /** @throws KvError INVALID_ARGUMENT */
 export function refuseUnknownOptions(options: UnaryOptions): void {
+  expectObject(options, 'options');
+  expectSignal(options.signal);
   refuseUnknown('', options, UNARY);
 }

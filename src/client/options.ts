@@ -1,4 +1,5 @@
 import { API_LIMITS, KvError } from '../api/index.ts';
+import { expected, expectSignal } from './arguments.ts';
 import type { ClerkAuth } from './credentials.ts';
 import type { ClerkTls } from './dial.ts';
 import { type Endpoint, endpointText, parseEndpoint } from './endpoint.ts';
@@ -59,12 +60,15 @@ export function checkOptions(options: ClerkOptions): CheckedOptions {
     const said = `expected options such as { endpoints: '127.0.0.1:2379' }, got ${options}`;
     throw new KvError('INVALID_ARGUMENT', said);
   }
+  expectSignal(options.signal);
   const bareTls = options.tls !== undefined;
   const name = options.session ?? null;
   if (name !== null) checkName(name);
   const ttlMs = name === null ? CLERK_LIMITS.anonymousTtlMs : CLERK_LIMITS.namedTtlMs;
+  const endpoints = checkEndpoints(options.endpoints, bareTls);
+  if (endpoints.every(({ tls }) => tls)) checkAuthority(options.tls ?? {});
   return {
-    endpoints: checkEndpoints(options.endpoints, bareTls),
+    endpoints,
     bareTls,
     session: { name, ttlMs: checkMs(options.sessionTtlMs ?? ttlMs, 'sessionTtlMs') },
     requestTimeoutMs: checkTimeout(
@@ -83,8 +87,7 @@ export function checkTimeout(timeoutMs: number, what: string): number {
 
 function checkMs(value: number, what: string): number {
   if (Number.isSafeInteger(value) && value >= 1) return value;
-  const said = `${what}: expected a positive whole number of milliseconds, got ${value}`;
-  throw new KvError('INVALID_ARGUMENT', said);
+  throw expected(what, 'a positive whole number of milliseconds', value);
 }
 
 function checkEndpoints(given: string | readonly string[], bareTls: boolean): Endpoint[] {
@@ -106,6 +109,16 @@ function checkEndpoints(given: string | readonly string[], bareTls: boolean): En
     throw new KvError('INVALID_ARGUMENT', `endpoints: at most ${CLERK_LIMITS.endpointsMax}`);
   }
   return [...byText.values()];
+}
+
+/** Node takes any text as an authority, and then trusts no member. */
+function checkAuthority({ ca, insecureSkipVerify }: ClerkTls): void {
+  const isPath = typeof ca === 'string' && ca !== '' && !ca.includes('-----BEGIN');
+  if (!isPath || insecureSkipVerify === true) return;
+  throw new KvError(
+    'INVALID_ARGUMENT',
+    'tls.ca: expected the contents of a PEM file, not its path',
+  );
 }
 
 function checkName(name: string): void {

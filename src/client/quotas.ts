@@ -1,6 +1,7 @@
 import { decodeQuotas, encodeQuotaChange, type Quota, type QuotaChange } from '../api/index.ts';
 import { EMPTY_BYTES } from '../lib/index.ts';
 import { accessRefusalOf } from './access.ts';
+import { expectFields } from './fields.ts';
 import { askFirst, type UnaryOptions } from './unary.ts';
 
 /* How many bytes the keys under a prefix may take. etcd has no such quotas. */
@@ -9,6 +10,7 @@ const SERVICE = '/quorate.v1.Maintenance';
 
 /** Sets or deletes the quota of a prefix. @throws KvError as `changeAccess`. */
 export async function changeQuota(options: UnaryOptions, change: QuotaChange): Promise<void> {
+  expectFields(change, 'change', { prefix: 'bytes', limitBytes: 'size' });
   await askFirst(options, {
     path: `${SERVICE}/ChangeQuota`,
     request: encodeQuotaChange(change),

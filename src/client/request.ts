@@ -132,7 +132,7 @@ export function keyRangeOf(span: Span): KeyRange {
       return { from: bytesOf(span.from, 'from'), to };
     }
   }
-  throw new KvError('INVALID_ARGUMENT', 'expected a key, { prefix } or { from, to }');
+  throw expected('span', 'a key, { prefix } or { from, to }', span);
 }
 
 /** @throws KvError INVALID_ARGUMENT */
@@ -204,7 +204,8 @@ function withLease<T>(step: T, { lease, ttlMs }: Expiring, writing: Writing): T 
  */
 export function leaseId(id: bigint): bigint {
   if (typeof id === 'bigint' && id > 0n && id < 2n ** 64n) return id;
-  const hint = typeof id === 'bigint' ? '' : `, a ${typeof id}: ids are bigints, as lease.id is`;
+  const hint =
+    typeof id === 'bigint' || id == null ? '' : `, a ${typeof id}: ids are bigints, as lease.id is`;
   const said = `lease: expected an id from 1n to 2n ** 64n - 1n, got ${String(id)}${hint}`;
   throw new KvError('INVALID_ARGUMENT', said);
 }
@@ -308,10 +309,7 @@ function compareOf(condition: Condition<unknown>, as: ValueAs): Compare {
   const range = keyRangeOf(condition.key);
   const relation = condition.is ?? 'equal';
   if (!['equal', 'notEqual', 'greater', 'less'].includes(relation)) {
-    throw new KvError(
-      'INVALID_ARGUMENT',
-      `a condition's "is" cannot be ${JSON.stringify(relation)}`,
-    );
+    throw expected('a condition\'s "is"', 'equal, notEqual, greater or less', relation);
   }
   return { range, relation, operand: operandOf(condition, as) };
 }

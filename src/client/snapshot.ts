@@ -6,6 +6,7 @@ import {
 } from '../api/index.ts';
 import { type Clock, systemClock } from '../io/index.ts';
 import { DecodeError } from '../lib/index.ts';
+import { expectObject, expectSignal } from './arguments.ts';
 import type { ClerkAuth } from './credentials.ts';
 import { type ClerkTls, type Dial, dialer } from './dial.ts';
 import { eitherOf } from './either-signal.ts';
@@ -53,6 +54,8 @@ export function fetchSnapshot(
 ): AsyncGenerator<SnapshotChunk, void, undefined> {
   warnOf('fetchSnapshot', options);
   return new Leavable(async function* (leaving) {
+    expectObject(options, 'options');
+    expectSignal(options.signal);
     const either = eitherOf(options.signal, leaving);
     try {
       yield* chunksOf({ ...options, signal: either.signal });

@@ -8,7 +8,7 @@ import {
   type UserLimits,
 } from '../api/index.ts';
 import { accessRefusalOf, UNIMPLEMENTED } from './access.ts';
-import { refuseUnknown } from './option-names.ts';
+import { expectFields, expectKind } from './fields.ts';
 import { askFirst, type UnaryOptions } from './unary.ts';
 
 /* Limits of users at each member. etcd has none. */
@@ -24,7 +24,12 @@ export async function limitUser(
   user: string,
   limits: LimitsChange,
 ): Promise<void> {
-  refuseUnknown('limits: ', limits, NO_LIMITS);
+  expectKind(user, 'user', 'text');
+  expectFields(limits, 'limits', {
+    requestsPerSecond: 'limit',
+    watches: 'limit',
+    connections: 'limit',
+  });
   await askFirst(options, {
     path: `${SERVICE}/LimitUser`,
     request: encodeLimitUser({ user, limits }),
@@ -36,6 +41,7 @@ export async function limitUser(
 
 /** The limits of a user; none at a member that knows no limits. @throws KvError as above. */
 export async function fetchUserLimits(options: UnaryOptions, user: string): Promise<UserLimits> {
+  expectKind(user, 'user', 'text');
   let isUnknown = false;
   try {
     return await askFirst(options, {

@@ -101,6 +101,19 @@ describe('who may do what', () => {
     expect(ask(kv, EVE, rangeOf(span('e', null)))).toBe(DENIED);
   });
 
+  test('increments and moves need both rights, on all keys that they may touch', () => {
+    const kv = state();
+    const add = (key: string) =>
+      run(kv, EVE, txn([], [{ type: 'increment', key: text(key), by: 1 }]));
+    expect(['e', 'r', 'w'].map(add)).toEqual(['txn', DENIED, DENIED]);
+    const move = (from: string, to: string) => {
+      const step = { ...del(from), type: 'move', stripBytes: 1, to: text(to), limit: 1 } as const;
+      return run(kv, EVE, txn([], [step]));
+    };
+    expect(['e2', 'r', 'w'].map((to) => move('e', to))).toEqual(['txn', DENIED, DENIED]);
+    expect(['r', 'w'].map((from) => move(from, 'e'))).toEqual([DENIED, DENIED]);
+  });
+
   test('a transaction needs the rights of both branches, at every depth', () => {
     const kv = state();
     const inner = (operation: Operation & { type: 'put' }) => txn([], [txn([], [], [operation])]);

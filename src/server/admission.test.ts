@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type Alarm, decodeAnswer, encodeCommand } from '../api/index.ts';
 import { silentLog } from '../io/index.ts';
-import { put } from '../kv/testing/harness.ts';
+import { put, text, txn } from '../kv/testing/harness.ts';
 import { refusalOf } from './admission.ts';
 import { Quota } from './quota.ts';
 
@@ -18,4 +18,14 @@ test('only the leader refuses for an alarm: others may hear later that it was di
   const alarms: Alarm[] = [{ memberId: 5n, kind: 'noSpace' }];
   expect([codeOf(alarms, true), codeOf(alarms, false)]).toEqual(['NO_SPACE', null]);
   expect(codeOf([], true)).toBe(null);
+});
+
+test('a leader keeps new steps out of the log until all members know them', () => {
+  const operation = txn([], [{ type: 'increment', key: text('n'), by: 1 }]);
+  const bytes = encodeCommand({ type: 'operation', session: null, operation });
+  const [early, later] = [1, 2].map((level) =>
+    refusalOf(bytes, { quota, alarms: [], level, leads: () => true }),
+  );
+  expect(early && decodeAnswer(early)).toMatchObject({ code: 'OVERLOADED' });
+  expect(later).toBeNull();
 });

@@ -35,7 +35,7 @@ export const IMAGE_SYNC_BYTES = 1024 * 1024;
 export const RESTORE_COMMIT_BYTES = 512 * 1024;
 
 /** Empty spans that a store remembers. Each put looks at all of them. */
-export const GAPS_MAX = 32;
+export const GAPS_MAX = 64;
 
 /** Removed rows in a row from which their span is remembered as empty. */
 export const GAP_ROWS_MIN = 8;

@@ -1,0 +1,145 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { singleKey } from '../api/index.ts';
+import { Prng, utf8Bytes } from '../lib/index.ts';
+import type { Transaction } from './atomically.ts';
+import { MachineWorld } from './testing/machine-world.ts';
+
+const JSONS = { as: 'json' } as const;
+
+/** How often a transaction runs if somebody else writes between its reads and its commit. */
+async function attemptsOf(
+  read: (tx: Transaction) => Promise<unknown>,
+  [change, key]: readonly [string, string],
+): Promise<number> {
+  const world = new MachineWorld();
+  for (const each of ['a/1', 'a/3', 'a/5']) world.put(each);
+  const clerk = await world.clerk();
+  let attempts = 0;
+  const work = async (tx: Transaction): Promise<void> => {
+    await read(tx);
+    tx.put('result', 'x');
+    if (++attempts > 1) return;
+    if (change === 'put') world.put(key);
+    else world.change({ type: 'delete', range: singleKey(utf8Bytes(key)), prevKv: false });
+  };
+  await world.run(clerk.atomically(work));
+  return attempts;
+}
+
+const READS = {
+  'a key': (tx) => tx.get('a/1'),
+  'a missing key': (tx) => tx.get('a/2'),
+  'a span': (tx) => tx.range({ prefix: 'a/' }),
+  'two keys of a span': (tx) => tx.range({ prefix: 'a/' }, { limit: 2 }),
+  '300 keys': (tx) =>
+    Promise.all(Array.from({ length: 300 }, (_, n) => tx.get(`${n % 2 ? 'a' : 'z'}/${n}`))),
+} satisfies Record<string, (tx: Transaction) => Promise<unknown>>;
+
+test.each([
+  ['a key', 'put', 'a/1', 2],
+  ['a key', 'delete', 'a/1', 2],
+  ['a key', 'put', 'a/3', 1],
+  ['a missing key', 'put', 'a/2', 2],
+  ['a span', 'put', 'a/9', 2],
+  ['a span', 'delete', 'a/3', 2],
+  ['a span', 'put', 'b', 1],
+  ['two keys of a span', 'put', 'a/2', 2],
+  ['two keys of a span', 'delete', 'a/3', 2],
+  ['two keys of a span', 'put', 'a/4', 1],
+  ['300 keys', 'delete', 'a/5', 2],
+  ['300 keys', 'put', 'z/298', 2],
+  ['300 keys', 'put', 'm', 1],
+] as const)('after reading %s, a %s of %s means %i attempts', async (read, change, key, count) => {
+  expect(await attemptsOf(READS[read], [change, key])).toBe(count);
+});
+
+test('a transaction sees its own writes, and commits exactly what it saw', async () => {
+  const kind = fc.constantFrom('put', 'put', 'delete', 'read');
+  const actions = fc.array(fc.tuple(kind, fc.nat(8), fc.nat(9), fc.integer({ min: 1, max: 4 })));
+  const property = fc.asyncProperty(actions, async (list) => {
+    const world = new MachineWorld();
+    const model = new Map(['1', '2', '5', '7'].map((key) => [key, 'old']));
+    for (const [key, value] of model) world.put(key, value);
+    const rows = () => [...model].sort().map(([key, value]) => ({ key, value }));
+    const clerk = await world.clerk();
+    const work = async (tx: Transaction): Promise<void> => {
+      for (const [action, a, b, limit] of list) {
+        const [from, to] = [String(a), String(b)];
+        const inside = rows().filter(({ key }) => key >= from && key < to);
+        if (action === 'put') {
+          tx.put(from, to);
+          model.set(from, to);
+        } else if (action === 'delete') {
+          tx.delete({ from, to });
+          for (const { key } of inside) model.delete(key);
+        } else expect(await tx.range({ from, to }, { limit })).toEqual(inside.slice(0, limit));
+      }
+    };
+    await world.run(clerk.atomically(work));
+    expect((await world.run(clerk.range({ prefix: '' }))).entries).toMatchObject(rows());
+  });
+  await fc.assert(property, { numRuns: 60 });
+});
+
+test.each([1, 2, 3])(
+  'transfers and updates run once while replies are lost (seed %i)',
+  async (seed) => {
+    const world = new MachineWorld(seed);
+    const prng = new Prng(seed);
+    world.cluster.fate = () => (prng.chance(0.05) ? 'cutAfter' : 'serve');
+    const clerks = [await world.clerk(), await world.clerk(), await world.clerk()] as const;
+    const transfer = async (tx: Transaction): Promise<void> => {
+      const [a, b] = [Number(await tx.get('a')), Number(await tx.get('b'))];
+      expect(a + b).toBe(0);
+      tx.put('a', a - 1, JSONS);
+      tx.put('b', b + 1, JSONS);
+    };
+    const all = [...clerks, ...clerks, ...clerks].flatMap((clerk) => [
+      clerk.atomically(transfer),
+      clerk.update('n', (n) => Number(n) + 1, JSONS),
+      clerk.increment('n'),
+    ]);
+    await world.run(Promise.all(all));
+    const { entries } = await world.run(clerks[0].range({ prefix: '' }, JSONS));
+    expect(entries.map(({ value }) => value)).toEqual([-9, 9, 18]);
+  },
+);
+
+test('a compaction between two reads causes a retry, even if the error is caught', async () => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk();
+  const work = async (tx: Transaction): Promise<string | null> => {
+    if ((await tx.get('a')) === null) {
+      world.put('a', 'new');
+      world.change({ type: 'compact', revision: 2 });
+    }
+    return await tx.get('a').catch(() => 'caught');
+  };
+  expect(await world.run(clerk.atomically(work))).toBe('new');
+});
+
+test('a function that throws writes nothing, and its tx is of no use afterwards', async () => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk();
+  const kept: Transaction[] = [];
+  const work = (tx: Transaction): never => {
+    kept.push(tx);
+    tx.put('a', 'x');
+    throw new RangeError('no funds');
+  };
+  await expect(world.run(clerk.atomically(work))).rejects.toThrow('no funds');
+  expect(() => kept[0]?.put('a', 'late')).toThrow('after its function ended');
+  expect(await world.run(clerk.get('a'))).toBeNull();
+});
+
+test('endless conflicts end with CONFLICT', async () => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk();
+  const change = (): string => {
+    world.put('k', 'theirs');
+    return 'ours';
+  };
+  const error = await world.refusal(clerk.update('k', change, { retryForMs: 200 }));
+  expect([error.code, error.outcome]).toEqual(['CONFLICT', 'notApplied']);
+});
