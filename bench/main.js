@@ -11,6 +11,7 @@
  *   npm run bench -- history    operations recorded and judged, see bench/history.js
  *   npm run bench -- flood      puts beside a user who floods the cluster, see bench/flood.js
  *   npm run bench -- access     puts of a user beside puts without a login, see bench/access.js
+ *   npm run bench -- queue      fifty workers on one queue, and scans, see bench/queue.js
  *   npm run bench -- builds     processor time of several builds, see bench/builds.js
  *
  * Sequential: 1,000 appends of one clerk to one key, one after the other; the course lab that the
@@ -31,7 +32,7 @@ if (process.argv[2] === 'state') {
   process.exit(await benchState(process.argv.slice(3)));
 }
 
-if (process.argv[2] === 'history' || process.argv[2] === 'http2') {
+if (['history', 'http2', 'queue'].includes(process.argv[2])) {
   await import(`./${process.argv[2]}.js`);
   process.exit();
 }

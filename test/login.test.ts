@@ -166,13 +166,13 @@ test('doctor sees alarms, and a snapshot is saved, with a login only', async () 
   rmSync(dirname(file), { recursive: true });
 });
 
-test('the example in docs/CLERK.md logs in', async () => {
+test('the example in docs/CLIENT.md logs in', async () => {
   await enable();
   const directory = mkdtempSync(join(tmpdir(), 'quorate-clerk-'));
   writeFileSync(join(directory, 'ann-password'), 'first\n');
-  const page = readFileSync(new URL('../docs/CLERK.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../docs/CLIENT.md', import.meta.url), 'utf8');
   const library = new URL('../client/index.js', pathToFileURL(inject('quorateMain')));
-  const example = (/^```js\n(.*?)^```$/ms.exec(page)?.[1] ?? '')
+  const example = (/^## Log in\n\n```js\n(.*?)^```$/ms.exec(page)?.[1] ?? '')
     .replace("'quorate'", `'${library}'`)
     .replace('10.0.0.1:2379,10.0.0.2:2379', endpoints.join())
     .replace("'ann-password'", JSON.stringify(join(directory, 'ann-password')));

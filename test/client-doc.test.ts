@@ -1,0 +1,32 @@
+import { readFileSync } from 'node:fs';
+import { compileFunction } from 'node:vm';
+import { expect, test } from 'vitest';
+import * as quorate from '../src/client/index.ts';
+import { startServer } from '../src/server/index.ts';
+
+const PAGE = readFileSync(new URL('../docs/CLIENT.md', import.meta.url), 'utf8');
+
+test('the examples of docs/CLIENT.md give the results that stand beside them', async () => {
+  const urls = ['http://127.0.0.1:0'];
+  await using member = await startServer({
+    dataDir: { memory: true },
+    listenClientUrls: urls,
+    listenPeerUrls: urls,
+  });
+  // test/login.test.ts runs the rest.
+  const page = PAGE.slice(0, PAGE.indexOf('\n## Log in'));
+  const code = Array.from(page.matchAll(/```js\n(.*?)```/gs), ([, block]) => block)
+    .join('\n')
+    .replaceAll(/^import (.*) from 'quorate';$/gm, 'const $1 = quorate;')
+    .replaceAll('127.0.0.1:2379', member.clientUrls.join())
+    .replaceAll(/^(.*); \/\/ → (.*)$/gm, 'expect([$1]).toMatchObject([$2]);');
+  expect.assertions(PAGE.split('// →').length - 1);
+  const run = compileFunction(`return (async () => {${code}})()`, ['quorate', 'expect', 'console']);
+  await run(quorate, expect, { log: () => undefined });
+});
+
+test('docs/CLIENT.md names every export and every method', () => {
+  const names = [...Object.keys(quorate), ...Object.getOwnPropertyNames(quorate.Clerk.prototype)];
+  const missing = names.filter((name) => !new RegExp(`(\`|new )${name}[(.\`]`).test(PAGE));
+  expect(missing).toEqual(['constructor']);
+});
