@@ -62,6 +62,7 @@ async function ask<Request extends object>(
       ids.set(side, known);
       const id = (name: string): bigint => known.get(name) ?? UNKNOWN;
       const url = (name: string): string => side.peerUrl(name);
+      await settled(side, at);
       const outcome = await side.caller(at).call(exchange, value({ url, id }));
       return { side, outcome };
     }),
@@ -70,6 +71,25 @@ async function ask<Request extends object>(
   const asked = value({ url: (name) => name, id: () => 0n });
   expect(ours, `${exchange.path} ${shown(asked)} at ${at}`).toEqual(theirs);
   return outcomes[1]?.outcome as Outcome<object>;
+}
+
+/**
+ * Waits until a member and its leader have applied all that is committed. Before that, etcd answers
+ * from an old list, or drops the next change.
+ */
+async function settled(side: Growing, at: string): Promise<void> {
+  const isSettled = async (): Promise<boolean> => {
+    const own = await side.caller(at).call(call.STATUS, {});
+    if (!own.ok) return false;
+    for (const caller of side.callers.values()) {
+      const other = await caller.call(call.STATUS, {});
+      if (!other.ok || other.response.header?.member_id !== own.response.leader) continue;
+      const { raftAppliedIndex, raftIndex } = other.response;
+      return Math.min(raftAppliedIndex, own.response.raftAppliedIndex) >= raftIndex;
+    }
+    return false;
+  };
+  await expect.poll(isSettled, { timeout: 20_000, interval: 10 }).toBe(true);
 }
 
 function comparable(side: Growing, outcome: Outcome<object>): unknown {
@@ -129,7 +149,7 @@ test('within the first 5 s three members are unhealthy, and say so of what needs
 test('members are added, changed, promoted and removed with the same answers', async () => {
   await begin({ names: ['a', 'b', 'c'] });
   await becomeHealthy();
-  await list();
+  await letALead();
   await add('b');
   await done(add('d', true));
   await add('e', true);
@@ -177,6 +197,7 @@ test('one member alone takes another at once, and stays the last', async () => {
 
 test('without strict checks nobody has to be connected', async () => {
   await begin({ names: ['a', 'b', 'c'], isStrict: false });
+  await letALead();
   await done(add('d'));
   await done(remove('d'));
   await done(remove('c'));
@@ -266,6 +287,17 @@ async function moveLeader(to: string): Promise<void> {
     }),
   );
   expect(said[1], `move the leader to ${to}`).toEqual(said[0]);
+}
+
+/** Otherwise chance would decide whether a test removes or stops the leader. */
+async function letALead(): Promise<void> {
+  await list();
+  await both(async (side) => {
+    const targetID = ids.get(side)?.get('a') ?? UNKNOWN;
+    const leader = await leaderOf(side);
+    if (leader !== 'a') await done(side.caller(leader).call(call.MOVE_LEADER, { targetID }));
+    await expect.poll(() => leaderOf(side), { timeout: 10_000 }).toBe('a');
+  });
 }
 
 async function stop(name: string): Promise<void> {
