@@ -4,7 +4,9 @@
  */
 import { fileURLToPath } from 'node:url';
 import protobuf from 'protobufjs';
+import { flag, inner, uint } from '../dist/api/codec/tables.js';
 import { decodeCommand, encodeCommand } from '../dist/api/index.js';
+import { bytes as bytesField, MessageType } from '../dist/lib/index.js';
 
 const SECONDS_PER_ROUND = 0.5;
 const ROUNDS = 7;
@@ -29,12 +31,24 @@ const bytes = encodeCommand(ours);
 const theirBytes = Command.encode(theirs).finish();
 if (Buffer.compare(bytes, theirBytes) !== 0) throw new Error('the two encodings differ');
 
+// The same command by tables: the code written by hand has to beat it.
+const SESSION = new MessageType('SessionRef', {
+  sessionId: uint(1),
+  incarnation: uint(2),
+  seq: uint(3),
+  ackedSeq: uint(4),
+});
+const PUT = new MessageType('Put', { key: bytesField(1), value: bytesField(2), prevKv: flag(3) });
+const TABLE = new MessageType('Command', { session: inner(1, SESSION), operation: inner(2, PUT) });
+if (Buffer.compare(bytes, TABLE.encode(ours)) !== 0) throw new Error('the tables differ');
+
 const contenders = {
   'ours, encode': () => encodeCommand(ours).length,
   'protobufjs, encode': () => Command.encode(theirs).finish().length,
   'ours, decode': () => decodeCommand(bytes).operation.key.length,
   'protobufjs, decode': () => Command.decode(theirBytes).put.key.length,
   'ours, both': () => decodeCommand(encodeCommand(ours)).operation.key.length,
+  'tables, both': () => TABLE.decode(TABLE.encode(ours)).operation.key.length,
   'protobufjs, both': () => Command.decode(Command.encode(theirs).finish()).put.key.length,
 };
 

@@ -165,6 +165,8 @@ function valuesOf(field: Field, depth: number): unknown[] {
       return [300 + field.id];
     case 'fixed64':
       return ['18446744073709551557'];
+    case 'int64':
+      return [-300];
     default:
       throw new Error(`no example of ${field.type}: teach this test`);
   }

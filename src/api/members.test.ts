@@ -202,9 +202,9 @@ test('kinds that this build does not know are refused', () => {
     return type.encode(type.fromObject(object)).finish();
   };
   const unknownRole = message('MembersResult', { members: [{ role: 3 }] });
-  expect(() => decodeMembers(unknownRole)).toThrow('unknown role');
+  expect(() => decodeMembers(unknownRole)).toThrow('unknown value of enum field 5');
   const unknownChange = message('ChangeMembersRequest', { type: 4 });
-  expect(() => decodeChangeMembers(unknownChange)).toThrow('unknown change');
+  expect(() => decodeChangeMembers(unknownChange)).toThrow('unknown value of enum field 1');
   for (const bytes of [Uint8Array.of(3, 4, ...new Uint8Array(8)), Uint8Array.of(2, 1)]) {
     expect(() => decodeMemberRequest(bytes)).toThrow(DecodeError);
   }

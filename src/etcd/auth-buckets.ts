@@ -1,6 +1,15 @@
 import type { Permission, Role, User } from '../api/index.ts';
-import { bytesKey, DecodeError, utf8Bytes, utf8String } from '../lib/index.ts';
-import { bytes, list, MessageType, message, string } from './codec.ts';
+import {
+  bytes,
+  bytesKey,
+  DecodeError,
+  list,
+  MessageType,
+  message,
+  string,
+  utf8Bytes,
+  utf8String,
+} from '../lib/index.ts';
 import {
   PERMISSION,
   permissionMessageOf,

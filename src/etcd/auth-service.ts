@@ -7,7 +7,7 @@ import {
   encodeAuthCommand,
 } from '../api/index.ts';
 import { GrpcError, type GrpcStatus, type GrpcUnaryMethod } from '../grpc/index.ts';
-import type { MessageType } from './codec.ts';
+import type { MessageType } from '../lib/index.ts';
 import {
   caughtUp,
   type EtcdContext,

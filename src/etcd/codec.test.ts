@@ -2,8 +2,16 @@ import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
-import { DecodeError } from '../lib/index.ts';
-import { bool, type Draft, id, int, list, MessageType, message } from './codec.ts';
+import {
+  bool,
+  DecodeError,
+  type Draft,
+  id,
+  int,
+  list,
+  MessageType,
+  message,
+} from '../lib/index.ts';
 import { EVENT, KEY_VALUE } from './messages/common.ts';
 import { COMPARE, RANGE_REQUEST, REQUEST_OP, RESPONSE_OP, TXN_REQUEST } from './messages/kv.ts';
 import { WATCH_CREATE_REQUEST } from './messages/watch.ts';

@@ -22,8 +22,8 @@ import {
   replyWith,
 } from '../grpc/index.ts';
 import type { Clock, Random } from '../io/index.ts';
+import type { Draft, MessageType } from '../lib/index.ts';
 import { DecodeError } from '../lib/index.ts';
-import type { Draft, MessageType } from './codec.ts';
 import type { OpenState } from './database-hash.ts';
 import { etcdError, expectAnswer } from './errors.ts';
 import type { EtcdLimits } from './limits.ts';

@@ -1,4 +1,4 @@
-import type { MessageType } from './codec.ts';
+import type { MessageType } from '../lib/index.ts';
 import * as auth from './messages/auth.ts';
 import * as cluster from './messages/cluster.ts';
 import { EMPTY_REQUEST, HEADER_ONLY } from './messages/common.ts';

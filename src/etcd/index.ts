@@ -18,10 +18,10 @@
  *   *-service.ts            members, maintenance, health; users and roles
  */
 
+export type { MessageType } from '../lib/index.ts';
 export { alarmNames } from './alarm-service.ts';
 export { readAuthRevision, readRole, readUser, saysAuthEnabled } from './auth-buckets.ts';
 export { accessRefusal, changeAccess } from './auth-service.ts';
-export type { MessageType } from './codec.ts';
 export type { EtcdMember, LoginRequest, WatchCount } from './context.ts';
 export { crc32c } from './crc32c.ts';
 export type { OpenState } from './database-hash.ts';

@@ -16,8 +16,8 @@ import {
   type TxnOperationResult,
   type TxnResult,
 } from '../api/index.ts';
+import type { Draft } from '../lib/index.ts';
 import { EMPTY_BYTES } from '../lib/index.ts';
-import type { Draft } from './codec.ts';
 import { etcdError } from './errors.ts';
 import type { KeyValueMessage, ResponseHeader } from './messages/common.ts';
 import type {

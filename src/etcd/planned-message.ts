@@ -1,6 +1,6 @@
 import type { MessageSource } from '../grpc/index.ts';
+import type { Draft } from '../lib/index.ts';
 import { concatBytes } from '../lib/index.ts';
-import type { Draft } from './codec.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
 import type { KeyValueMessage } from './messages/common.ts';

@@ -1,5 +1,5 @@
 import { type GrpcCall, GrpcError, type GrpcUnaryMethod } from '../grpc/index.ts';
-import type { Draft, MessageType } from './codec.ts';
+import type { Draft, MessageType } from '../lib/index.ts';
 import { type EtcdContext, unary } from './context.ts';
 
 /**

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Operation, Query } from '../api/index.ts';
 import type { GrpcCall, GrpcUnaryMethod, MessageSource } from '../grpc/index.ts';
+import type { Draft, MessageType } from '../lib/index.ts';
 import { concatBytes, Prng, utf8Bytes } from '../lib/index.ts';
-import type { Draft, MessageType } from './codec.ts';
 import type { EtcdContext } from './context.ts';
 import { kvMethods } from './kv-service.ts';
 import type { EtcdLimits } from './limits.ts';

@@ -7,7 +7,7 @@ import {
   type TxnResult,
 } from '../api/index.ts';
 import type { GrpcReply, MessageSource } from '../grpc/index.ts';
-import type { Draft } from './codec.ts';
+import type { Draft } from '../lib/index.ts';
 import { type AnswerTo, ask, type EtcdContext, headerOf } from './context.ts';
 import { errorOf, expectType } from './errors.ts';
 import { innerHeader, rangeResponse, txnResponse } from './kv-translate.ts';

@@ -9,7 +9,7 @@ import {
   type SessionRef,
 } from '../api/index.ts';
 import { type GrpcCall, GrpcError, type GrpcUnaryMethod, replyWith } from '../grpc/index.ts';
-import type { Draft, MessageType } from './codec.ts';
+import type { Draft, MessageType } from '../lib/index.ts';
 import {
   type AnswerTo,
   type EtcdContext,

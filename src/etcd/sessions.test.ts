@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import type { Draft } from '../lib/index.ts';
 import { hex, utf8Bytes } from '../lib/index.ts';
-import type { Draft } from './codec.ts';
 import { PUT_RESPONSE, RANGE_RESPONSE, TXN_RESPONSE } from './messages/kv.ts';
 import { LEASE_GRANT_RESPONSE } from './messages/lease.ts';
 import type { Exchange } from './testing/caller.ts';

@@ -1,7 +1,15 @@
 import type { Alarm, ClusterMember } from '../api/index.ts';
-import { bytesKey, compareBytes, DecodeError, EMPTY_BYTES, utf8Bytes } from '../lib/index.ts';
+import {
+  bytesKey,
+  compareBytes,
+  DecodeError,
+  EMPTY_BYTES,
+  id,
+  int,
+  MessageType,
+  utf8Bytes,
+} from '../lib/index.ts';
 import { authRows, roleBatches, userBatches } from './auth-buckets.ts';
-import { id, int, MessageType } from './codec.ts';
 import { bucketRows } from './key-bucket.ts';
 import { ALARM_MEMBER, alarmMemberOf } from './messages/cluster.ts';
 import { KEY_VALUE } from './messages/common.ts';

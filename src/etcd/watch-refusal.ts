@@ -1,6 +1,6 @@
 import type { KvError } from '../api/index.ts';
 import { GRPC_STATUS, type GrpcError } from '../grpc/index.ts';
-import type { Draft } from './codec.ts';
+import type { Draft } from '../lib/index.ts';
 import { errorOf } from './errors.ts';
 import type { WatchResponse } from './messages/watch.ts';
 

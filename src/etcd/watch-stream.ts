@@ -8,8 +8,8 @@ import {
 } from '../api/index.ts';
 import type { GrpcStream, GrpcStreamHandlers } from '../grpc/index.ts';
 import type { Timer } from '../io/index.ts';
+import type { Draft } from '../lib/index.ts';
 import { compareBytes } from '../lib/index.ts';
-import type { Draft } from './codec.ts';
 import { decoded, type EtcdContext, headerOf, NO_LEADER } from './context.ts';
 import { etcdError } from './errors.ts';
 import { keyValueOf } from './kv-translate.ts';

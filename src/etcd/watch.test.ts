@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { keyRange, type Operation, prefixRange } from '../api/index.ts';
+import type { Draft } from '../lib/index.ts';
 import { Prng, utf8Bytes } from '../lib/index.ts';
-import type { Draft } from './codec.ts';
 import { FILTER, WATCH_REQUEST, type WatchCreateRequest } from './messages/watch.ts';
 import { TestStream, WatchWorld } from './testing/world.ts';
 import { WatchHub } from './watch-hub.ts';

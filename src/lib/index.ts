@@ -20,6 +20,7 @@ export { IntMap } from './int-map.ts';
 export type { KeySpan, OrderedStore, RangeSpan, StoreEntry } from './ordered-store.ts';
 export { Prng } from './prng.ts';
 export { ProtoReader, ProtoWriter } from './proto.ts';
+export * from './proto-table.ts';
 export { ByteReader, DecodeError } from './reader.ts';
 export { suggest } from './suggest.ts';
 export { utf8Bytes, utf8String } from './utf8.ts';

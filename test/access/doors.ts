@@ -14,9 +14,9 @@ import {
   type Txn,
   type TxnOperation,
 } from '../../src/api/index.ts';
-import type { MessageType } from '../../src/etcd/codec.ts';
 import { Caller, type CallerStream, type Exchange } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
+import type { MessageType } from '../../src/lib/index.ts';
 import { type Asked, type AskedStep, type AskedTxn, LEASES } from './asked.ts';
 import { KEYS, type Span } from './model.ts';
 

@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Draft } from '../../src/etcd/codec.ts';
 import type { EventMessage } from '../../src/etcd/messages/common.ts';
 import type { WatchCreateRequest } from '../../src/etcd/messages/watch.ts';
 import type { Caller, Exchange, Outcome } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
+import type { Draft } from '../../src/lib/index.ts';
 import { utf8Bytes } from '../../src/lib/index.ts';
 import { comparable, shown } from './comparable.ts';
 import { Requests, type Step } from './requests.ts';

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
-import type { Draft } from '../../src/etcd/codec.ts';
 import type { Exchange, Outcome } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
+import type { Draft } from '../../src/lib/index.ts';
 import { utf8Bytes } from '../../src/lib/index.ts';
 import { shown } from './comparable.ts';
 import { Etcdctl, plain } from './etcdctl-process.ts';

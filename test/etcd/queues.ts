@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { Draft } from '../../src/etcd/codec.ts';
 import type { Caller, Exchange } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
+import type { Draft } from '../../src/lib/index.ts';
 import { utf8Bytes } from '../../src/lib/index.ts';
 import { comparable, shown } from './comparable.ts';
 import { Sides } from './sides.ts';

@@ -1,4 +1,3 @@
-import type { Draft } from '../../src/etcd/codec.ts';
 import type {
   CompareMessage,
   PutRequest,
@@ -7,6 +6,7 @@ import type {
   TxnRequest,
 } from '../../src/etcd/messages/kv.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
+import type { Draft } from '../../src/lib/index.ts';
 import { Prng, utf8Bytes } from '../../src/lib/index.ts';
 
 /** A request that can be sent to either side. */

@@ -1,7 +1,7 @@
 import { expect } from 'vitest';
-import type { Draft } from '../../src/etcd/codec.ts';
 import type { Caller, Exchange, Outcome } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
+import type { Draft } from '../../src/lib/index.ts';
 import { comparable } from './comparable.ts';
 import { Sides } from './sides.ts';
 import { withoutNewFields } from './since-3-5.ts';

@@ -1,28 +1,28 @@
-import { EMPTY_BYTES, ProtoReader, type ProtoWriter, unreachable } from '../../lib/index.ts';
-import type {
-  CloseSession,
-  Command,
-  Compact,
-  OpenSession,
-  Operation,
-  SessionRef,
-} from '../command.ts';
-import { readLeaseGrant, readLeaseId, writeLeaseGrant, writeLeaseId } from './lease.ts';
-import {
-  readAppend,
-  readDelete,
-  readPut,
-  writeAppend,
-  writeDelete,
-  writePut,
-} from './operation.ts';
-import { readOutermostTxn, writeTxn } from './txn.ts';
-import { MESSAGE_DEPTH_MAX, readNothing, writeMessage } from './writing.ts';
+import { bytes, ProtoReader, type ProtoWriter } from '../../lib/index.ts';
+import type { CloseSession, Command, OpenSession, Operation, SessionRef } from '../command.ts';
+import { APPEND, DELETE, PUT } from './operation.ts';
+import { fixed64, OneOf, tagged, uint } from './tables.ts';
+import { TXN } from './txn.ts';
+import { MESSAGE_DEPTH_MAX, writeMessage } from './writing.ts';
 
-/*
- * Commands. Every function here is the pair of one message of quorate.proto: `write*` and `read*`
- * of its fields, without the tag and length around them; who contains the message writes those.
- */
+const OPEN_SESSION = tagged('openSession', { name: bytes(1), nonce: bytes(2), ttlMs: uint(3) });
+const CLOSE_SESSION = tagged('closeSession', { sessionId: uint(1), incarnation: uint(2) });
+
+type Body = Operation | OpenSession | CloseSession;
+
+const BODY = new OneOf<Body>('command', {
+  put: [2, PUT],
+  append: [3, APPEND],
+  delete: [4, DELETE],
+  txn: [5, TXN],
+  skip: [6, tagged('skip', {})],
+  openSession: [7, OPEN_SESSION],
+  closeSession: [8, CLOSE_SESSION],
+  compact: [9, tagged('compact', { revision: uint(1) })],
+  leaseGrant: [10, tagged('leaseGrant', { lease: fixed64(1), ttlMs: uint(2) })],
+  leaseKeepAlive: [11, tagged('leaseKeepAlive', { lease: fixed64(1) })],
+  leaseRevoke: [12, tagged('leaseRevoke', { lease: fixed64(1) })],
+});
 
 /** @throws InvariantViolation on numbers out of range: callers check what users give them. */
 export function encodeCommand(command: Command): Uint8Array {
@@ -30,7 +30,7 @@ export function encodeCommand(command: Command): Uint8Array {
 }
 
 /**
- * Keys and values are views of `bytes`: whoever keeps one beyond the command copies it, or a small
+ * Keys and values are views of `bytes`. Copy one to keep it beyond the command, or a small
  * key holds on to a whole log entry. (Most are only looked at; a copy of each would cost more than
  * the rest of the decoding.)
  * @throws DecodeError on bytes that are no Command, on missing bodies, on ids beyond 2^53 − 1.
@@ -41,85 +41,26 @@ export function decodeCommand(bytes: Uint8Array): Command {
 
 /** @throws DecodeError on bytes that are not an OpenSession message. */
 export function decodeOpenSession(bytes: Uint8Array): OpenSession {
-  return readOpenSession(new ProtoReader(bytes, MESSAGE_DEPTH_MAX));
+  return OPEN_SESSION.read(new ProtoReader(bytes, MESSAGE_DEPTH_MAX));
 }
 
 /** @throws DecodeError on bytes that are not a CloseSession message. */
 export function decodeCloseSession(bytes: Uint8Array): CloseSession {
-  return readCloseSession(new ProtoReader(bytes, MESSAGE_DEPTH_MAX));
+  return CLOSE_SESSION.read(new ProtoReader(bytes, MESSAGE_DEPTH_MAX));
 }
 
 function writeCommand(writer: ProtoWriter, command: Command): void {
-  switch (command.type) {
-    case 'operation':
-      if (command.session !== null) writeSessionRef(writer, command.session);
-      writeOperation(writer, command.operation);
-      return;
-    case 'openSession': {
-      const start = writer.begin(7);
-      writer.bytes(1, command.name);
-      writer.bytes(2, command.nonce);
-      writer.uint(3, command.ttlMs);
-      writer.end(start);
-      return;
-    }
-    case 'closeSession': {
-      const start = writer.begin(8);
-      writer.uint(1, command.sessionId);
-      writer.uint(2, command.incarnation);
-      writer.end(start);
-      return;
-    }
-    default:
-      unreachable(command);
-  }
+  if (command.type !== 'operation') return BODY.write(writer, command);
+  if (command.session !== null) writeSessionRef(writer, command.session);
+  BODY.write(writer, command.operation);
 }
 
 function readCommand(reader: ProtoReader): Command {
   let session: SessionRef | null = null;
-  let body: Operation | OpenSession | CloseSession | null = null;
+  let body: Body | null = null;
   while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        session = reader.message(readSessionRef);
-        break;
-      case 2:
-        body = reader.message(readPut);
-        break;
-      case 3:
-        body = reader.message(readAppend);
-        break;
-      case 4:
-        body = reader.message(readDelete);
-        break;
-      case 5:
-        body = readOutermostTxn(reader);
-        break;
-      case 6:
-        reader.message(readNothing);
-        body = { type: 'skip' };
-        break;
-      case 7:
-        body = reader.message(readOpenSession);
-        break;
-      case 8:
-        body = reader.message(readCloseSession);
-        break;
-      case 9:
-        body = reader.message(readCompact);
-        break;
-      case 10:
-        body = reader.message(readLeaseGrant);
-        break;
-      case 11:
-        body = { type: 'leaseKeepAlive', lease: reader.message(readLeaseId) };
-        break;
-      case 12:
-        body = { type: 'leaseRevoke', lease: reader.message(readLeaseId) };
-        break;
-      default:
-        reader.skip();
-    }
+    if (reader.field === 1) session = reader.message(readSessionRef);
+    else body = BODY.readField(reader) ?? body;
   }
   if (body === null) throw reader.error('command without body');
   if (body.type !== 'openSession' && body.type !== 'closeSession') {
@@ -162,90 +103,4 @@ function readSessionRef(reader: ProtoReader): SessionRef {
     }
   }
   return { sessionId, incarnation, seq, ackedSeq };
-}
-
-function writeOperation(writer: ProtoWriter, operation: Operation): void {
-  switch (operation.type) {
-    case 'put':
-      writePut(writer, 2, operation);
-      return;
-    case 'append':
-      writeAppend(writer, 3, operation);
-      return;
-    case 'delete':
-      writeDelete(writer, 4, operation);
-      return;
-    case 'txn':
-      writeTxn(writer, 5, operation);
-      return;
-    case 'skip':
-      writer.end(writer.begin(6));
-      return;
-    case 'compact': {
-      const start = writer.begin(9);
-      writer.uint(1, operation.revision);
-      writer.end(start);
-      return;
-    }
-    case 'leaseGrant':
-      writeLeaseGrant(writer, 10, operation);
-      return;
-    case 'leaseKeepAlive':
-      writeLeaseId(writer, 11, operation.lease);
-      return;
-    case 'leaseRevoke':
-      writeLeaseId(writer, 12, operation.lease);
-      return;
-    default:
-      unreachable(operation);
-  }
-}
-
-function readOpenSession(reader: ProtoReader): OpenSession {
-  let name = EMPTY_BYTES;
-  let nonce = EMPTY_BYTES;
-  let ttlMs = 0;
-  while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        name = reader.bytes();
-        break;
-      case 2:
-        nonce = reader.bytes();
-        break;
-      case 3:
-        ttlMs = reader.uint();
-        break;
-      default:
-        reader.skip();
-    }
-  }
-  return { type: 'openSession', name, nonce, ttlMs };
-}
-
-function readCloseSession(reader: ProtoReader): CloseSession {
-  let sessionId = 0;
-  let incarnation = 0;
-  while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        sessionId = reader.uint();
-        break;
-      case 2:
-        incarnation = reader.uint();
-        break;
-      default:
-        reader.skip();
-    }
-  }
-  return { type: 'closeSession', sessionId, incarnation };
-}
-
-function readCompact(reader: ProtoReader): Compact {
-  let revision = 0;
-  while (reader.next()) {
-    if (reader.field === 1) revision = reader.uint();
-    else reader.skip();
-  }
-  return { type: 'compact', revision };
 }

@@ -1,7 +1,15 @@
-import { ProtoReader, type ProtoWriter, unreachable } from '../../lib/index.ts';
+import {
+  list,
+  MessageType,
+  ProtoReader,
+  type ProtoWriter,
+  string,
+  unreachable,
+} from '../../lib/index.ts';
 import type { Query } from '../command.ts';
 import { API_LIMITS } from '../limits.ts';
 import { readQuery, writeQuery } from './query.ts';
+import { fixed64, uint } from './tables.ts';
 import { MESSAGE_DEPTH_MAX, readNothing, writeMessage } from './writing.ts';
 
 /** One request on the Execute stream. */
@@ -11,7 +19,7 @@ export interface ExecuteRequest {
   readonly body:
     | { readonly type: 'command'; readonly command: Uint8Array }
     | { readonly type: 'query'; readonly query: Query }
-    /** Of the query with that id: it need not wait for changes any longer. Has no answer itself. */
+    /** Ends the wait of the query with that id. It has no answer of its own. */
     | { readonly type: 'withdrawal' };
 }
 
@@ -21,7 +29,7 @@ export interface IdentifiedAnswer {
   readonly answer: Uint8Array;
 }
 
-/** Who answers: the first message of an Execute stream. */
+/** The first message of an Execute stream: it names the member. */
 export interface Hello {
   readonly clusterId: bigint;
   readonly memberId: bigint;
@@ -37,6 +45,14 @@ export interface Hello {
 
 const PARTS = [null, 'follows', 'leads'] as const;
 export type ClusterPart = NonNullable<(typeof PARTS)[number]>;
+
+const HELLO = new MessageType('Hello', {
+  clusterId: fixed64(1),
+  memberId: fixed64(2),
+  life: string(3),
+  part: uint(4),
+  memberUrls: list(string(5)),
+});
 
 /** One message of the server on the Execute stream. */
 export type ExecuteReply =
@@ -86,11 +102,7 @@ export function encodeExecuteReplies(replies: readonly IdentifiedAnswer[]): Uint
 export function encodeHello(hello: Hello): Uint8Array {
   return writeMessage((writer) => {
     const start = writer.begin(hello.isNews === true ? 3 : 2);
-    writer.fixed64(1, hello.clusterId);
-    writer.fixed64(2, hello.memberId);
-    writer.string(3, hello.life ?? '');
-    if (hello.part !== undefined) writer.uint(4, PARTS.indexOf(hello.part));
-    for (const url of hello.memberUrls ?? []) writer.stringAlways(5, url);
+    HELLO.write(writer, { ...hello, part: PARTS.indexOf(hello.part ?? null) });
     writer.end(start);
   });
 }
@@ -191,35 +203,10 @@ function readReply(reader: ProtoReader): IdentifiedAnswer {
 }
 
 function readHello(reader: ProtoReader): Hello {
-  let clusterId = 0n;
-  let memberId = 0n;
-  let part: ClusterPart | null = null;
-  let life = '';
-  const memberUrls: string[] = [];
-  while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        clusterId = reader.fixed64();
-        break;
-      case 2:
-        memberId = reader.fixed64();
-        break;
-      case 3:
-        life = reader.string();
-        break;
-      case 4:
-        part = PARTS[reader.uint()] ?? null;
-        break;
-      case 5:
-        memberUrls.push(reader.string());
-        break;
-      default:
-        reader.skip();
-    }
-  }
+  const { life, part: number, memberUrls, ...ids } = HELLO.read(reader);
+  const part = PARTS[number] ?? null;
   return {
-    clusterId,
-    memberId,
+    ...ids,
     ...(life === '' ? {} : { life }),
     ...(part === null ? {} : { part }),
     ...(memberUrls.length === 0 ? {} : { memberUrls }),

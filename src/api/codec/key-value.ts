@@ -1,18 +1,20 @@
 import { EMPTY_BYTES, type ProtoReader, type ProtoWriter } from '../../lib/index.ts';
 import type { KeyValue } from '../command.ts';
+import type { Codec } from './tables.ts';
 
-export function writeKeyValue(writer: ProtoWriter, field: number, kv: KeyValue): void {
-  const start = writer.begin(field);
+/** Written by hand, because a list holds thousands. */
+export const KEY_VALUE: Codec<KeyValue> = { read: readKeyValue, write: writeKeyValue };
+
+function writeKeyValue(writer: ProtoWriter, kv: KeyValue): void {
   writer.bytes(1, kv.key);
   writer.uint(2, kv.createRevision);
   writer.uint(3, kv.modRevision);
   writer.uint(4, kv.version);
   writer.bytes(5, kv.value);
   writer.fixed64(6, kv.lease ?? 0n);
-  writer.end(start);
 }
 
-export function readKeyValue(reader: ProtoReader): KeyValue {
+function readKeyValue(reader: ProtoReader): KeyValue {
   let key = EMPTY_BYTES;
   let createRevision = 0;
   let modRevision = 0;

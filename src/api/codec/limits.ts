@@ -1,6 +1,6 @@
-import { ProtoReader, type ProtoWriter } from '../../lib/index.ts';
-import { LIMIT_NAMES, type LimitName, type LimitsChange, type UserLimits } from '../user-limits.ts';
-import { MESSAGE_DEPTH_MAX, writeMessage } from './writing.ts';
+import { MessageType, member, string } from '../../lib/index.ts';
+import { LIMIT_NAMES, type LimitsChange, NO_LIMITS, type UserLimits } from '../user-limits.ts';
+import { uint } from './tables.ts';
 
 /* Requests and answers about the limits of users. */
 
@@ -10,66 +10,54 @@ export interface LimitUserRequest {
   readonly limits: LimitsChange;
 }
 
-/** Fields 2, 3, … of the request are the limits in this order; of the result 1, 2, … */
-const [IN_REQUEST, IN_RESULT] = [2, 1];
+/** An absent field leaves the limit as it is; 0 lifts it. */
+const CHANGE = new MessageType('LimitUserRequest', {
+  user: string(1),
+  requestsPerSecond: member(uint(2)),
+  watches: member(uint(3)),
+  connections: member(uint(4)),
+});
+const REQUEST = new MessageType('UserLimitsRequest', { user: string(1) });
+const LIMITS = new MessageType('UserLimitsResult', {
+  requestsPerSecond: uint(1),
+  watches: uint(2),
+  connections: uint(3),
+});
 
-export function encodeLimitUser({ user, limits }: LimitUserRequest): Uint8Array {
-  return writeMessage((writer) => {
-    writer.string(1, user);
-    for (const [at, name] of LIMIT_NAMES.entries()) {
-      const limit = limits[name];
-      if (limit !== undefined) writer.uintAlways(IN_REQUEST + at, limit ?? 0);
-    }
-  });
+function toWire(limits: LimitsChange): Readonly<Record<string, number>> {
+  const given = LIMIT_NAMES.filter((name) => limits[name] !== undefined);
+  return Object.fromEntries(given.map((name) => [name, limits[name] ?? 0]));
 }
 
-/** @throws DecodeError on bytes that are not a LimitUserRequest. */
-export function decodeLimitUser(bytes: Uint8Array): LimitUserRequest {
-  const reader = new ProtoReader(bytes, MESSAGE_DEPTH_MAX);
-  let user = '';
-  const limits: Partial<Record<LimitName, number | null>> = {};
-  while (reader.next()) {
-    const name = LIMIT_NAMES[reader.field - IN_REQUEST];
-    if (reader.field === 1) user = reader.string();
-    else if (name !== undefined) limits[name] = reader.uint() || null;
-    else reader.skip();
-  }
-  return { user, limits };
+function fromWire(fields: UserLimits): LimitsChange {
+  const given = LIMIT_NAMES.filter((name) => fields[name] !== null);
+  return Object.fromEntries(given.map((name) => [name, fields[name] || null]));
+}
+
+export function encodeLimitUser({ user, limits }: LimitUserRequest): Uint8Array {
+  return CHANGE.encode({ user, ...toWire(limits) });
+}
+
+/** @throws DecodeError */
+export function decodeLimitUser(input: Uint8Array): LimitUserRequest {
+  const fields = CHANGE.decode(input);
+  return { user: fields.user, limits: fromWire(fields) };
 }
 
 export function encodeUserLimitsRequest(user: string): Uint8Array {
-  return writeMessage((writer) => writer.string(1, user));
+  return REQUEST.encode({ user });
 }
 
-/** The user's name. @throws DecodeError on bytes that are not a UserLimitsRequest. */
-export function decodeUserLimitsRequest(bytes: Uint8Array): string {
-  const reader = new ProtoReader(bytes, MESSAGE_DEPTH_MAX);
-  let user = '';
-  while (reader.next()) {
-    if (reader.field === 1) user = reader.string();
-    else reader.skip();
-  }
-  return user;
+/** @throws DecodeError */
+export function decodeUserLimitsRequest(input: Uint8Array): string {
+  return REQUEST.decode(input).user;
 }
 
 export function encodeUserLimits(limits: UserLimits): Uint8Array {
-  return writeMessage((writer: ProtoWriter) => {
-    for (const [at, name] of LIMIT_NAMES.entries()) writer.uint(IN_RESULT + at, limits[name] ?? 0);
-  });
+  return LIMITS.encode(toWire(limits));
 }
 
-/** @throws DecodeError on bytes that are not a UserLimitsResult. */
-export function decodeUserLimits(bytes: Uint8Array): UserLimits {
-  const reader = new ProtoReader(bytes, MESSAGE_DEPTH_MAX);
-  const limits: Record<LimitName, number | null> = {
-    requestsPerSecond: null,
-    watches: null,
-    connections: null,
-  };
-  while (reader.next()) {
-    const name = LIMIT_NAMES[reader.field - IN_RESULT];
-    if (name !== undefined) limits[name] = reader.uint() || null;
-    else reader.skip();
-  }
-  return limits;
+/** @throws DecodeError */
+export function decodeUserLimits(input: Uint8Array): UserLimits {
+  return { ...NO_LIMITS, ...fromWire(LIMITS.decode(input)) };
 }

@@ -1,24 +1,70 @@
-import { assert, EMPTY_BYTES, type ProtoReader, type ProtoWriter } from '../../lib/index.ts';
-import type { Append, Delete, Put, Range, RangeOrder, RevisionBounds } from '../command.ts';
-import { isSingleKey, type KeyRange, keyRange, rangeEndOf } from '../key-range.ts';
+import {
+  assert,
+  bytes,
+  EMPTY_BYTES,
+  MessageType,
+  type ProtoReader,
+  type ProtoWriter,
+} from '../../lib/index.ts';
+import type { Put, Range, RangeOrder, RevisionBounds } from '../command.ts';
+import { keyRange } from '../key-range.ts';
+import type { Increment, Move } from '../steps.ts';
+import {
+  type Codec,
+  choice,
+  fixed64,
+  flag,
+  mapped,
+  ranged,
+  signed,
+  tagged,
+  uint,
+  writeInner,
+} from './tables.ts';
+import { writeKeyRange } from './writing.ts';
 
-/* The single operations: of a Command, of a TxnOperation, and (Range) of a Query. */
+/* Single operations. Put and Range are written by hand, because every put and get passes them. */
 
-const ONE_BYTE = Uint8Array.of(1);
+export const PUT: Codec<Put> = { read: readPut, write: writePut };
+export const RANGE: Codec<Range> = { read: readRange, write: writeRange };
+export const APPEND = tagged('append', { key: bytes(1), value: bytes(2) });
+export const DELETE = ranged('delete', { prevKv: flag(3) });
 
-export function writePut(writer: ProtoWriter, field: number, put: Put): void {
+export const INCREMENT: Codec<Increment> = withOptionalLease(
+  tagged('increment', { key: bytes(1), by: signed(2), lease: fixed64(3) }),
+);
+
+export const MOVE: Codec<Move> = withOptionalLease(
+  ranged('move', { stripBytes: uint(3), to: bytes(4), limit: uint(5), lease: fixed64(6) }),
+);
+
+const ORDER: Codec<RangeOrder> = new MessageType('Order', {
+  target: choice(1, ['key', 'version', 'createRevision', 'modRevision', 'value']),
+  descending: flag(2),
+});
+
+/** Lease 0 on the wire is an absent lease. */
+function withOptionalLease<T extends { readonly lease: bigint }>(
+  codec: Codec<T>,
+): Codec<Omit<T, 'lease'> & { readonly lease?: bigint }> {
+  return mapped(
+    codec,
+    ({ lease, ...rest }) => (lease === 0n ? rest : { ...rest, lease }),
+    (step) => step as T,
+  );
+}
+
+function writePut(writer: ProtoWriter, put: Put): void {
   assert(put.lease !== 0n, 'no lease: absent, not 0');
-  const start = writer.begin(field);
   writer.bytes(1, put.key);
   writer.bytes(2, put.value);
   writer.bool(3, put.prevKv);
   if (put.lease !== undefined) writer.fixed64(4, put.lease);
   writer.bool(5, put.ignoreValue === true);
   writer.bool(6, put.ignoreLease === true);
-  writer.end(start);
 }
 
-export function readPut(reader: ProtoReader): Put {
+function readPut(reader: ProtoReader): Put {
   let key = EMPTY_BYTES;
   let value = EMPTY_BYTES;
   let prevKv = false;
@@ -59,80 +105,15 @@ export function readPut(reader: ProtoReader): Put {
   };
 }
 
-export function writeAppend(writer: ProtoWriter, field: number, append: Append): void {
-  const start = writer.begin(field);
-  writer.bytes(1, append.key);
-  writer.bytes(2, append.value);
-  writer.end(start);
-}
-
-export function readAppend(reader: ProtoReader): Append {
-  let key = EMPTY_BYTES;
-  let value = EMPTY_BYTES;
-  while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        key = reader.bytes();
-        break;
-      case 2:
-        value = reader.bytes();
-        break;
-      default:
-        reader.skip();
-    }
-  }
-  return { type: 'append', key, value };
-}
-
-export function writeDelete(writer: ProtoWriter, field: number, operation: Delete): void {
-  const start = writer.begin(field);
-  writeKeyRange(writer, operation.range);
-  writer.bool(3, operation.prevKv);
-  writer.end(start);
-}
-
-export function readDelete(reader: ProtoReader): Delete {
-  let key = EMPTY_BYTES;
-  let rangeEnd = EMPTY_BYTES;
-  let prevKv = false;
-  while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        key = reader.bytes();
-        break;
-      case 2:
-        rangeEnd = reader.bytes();
-        break;
-      case 3:
-        prevKv = reader.bool();
-        break;
-      default:
-        reader.skip();
-    }
-  }
-  return { type: 'delete', range: keyRange(key, rangeEnd), prevKv };
-}
-
-const ORDER_TARGETS = ['key', 'version', 'createRevision', 'modRevision', 'value'] as const;
-
-export function writeRange(writer: ProtoWriter, field: number, range: Range): void {
+function writeRange(writer: ProtoWriter, range: Range): void {
   assert(range.limit !== 0 && range.revision !== 0, 'no limit, no revision: null, not 0');
-  const start = writer.begin(field);
   writeKeyRange(writer, range.range);
   writer.uint(3, range.limit ?? 0);
   writer.uint(4, range.revision ?? 0);
   writer.bool(5, range.keysOnly);
   writer.bool(6, range.countOnly);
-  if (range.order !== undefined) writeOrder(writer, range.order);
+  if (range.order !== undefined) writeInner(writer, 7, ORDER, range.order);
   if (range.bounds !== undefined) writeBounds(writer, range.bounds);
-  writer.end(start);
-}
-
-function writeOrder(writer: ProtoWriter, { target, descending }: RangeOrder): void {
-  const start = writer.begin(7);
-  writer.uint(1, ORDER_TARGETS.indexOf(target));
-  writer.bool(2, descending);
-  writer.end(start);
 }
 
 function writeBounds(writer: ProtoWriter, bounds: RevisionBounds): void {
@@ -142,7 +123,7 @@ function writeBounds(writer: ProtoWriter, bounds: RevisionBounds): void {
   for (const [i, bound] of all.entries()) writer.uint(8 + i, bound ?? 0);
 }
 
-export function readRange(reader: ProtoReader): Range {
+function readRange(reader: ProtoReader): Range {
   let key = EMPTY_BYTES;
   let rangeEnd = EMPTY_BYTES;
   let limit = 0;
@@ -172,7 +153,7 @@ export function readRange(reader: ProtoReader): Range {
         countOnly = reader.bool();
         break;
       case 7:
-        order = reader.message(readOrder);
+        order = reader.message((fields) => ORDER.read(fields));
         break;
       default:
         bounds = readBound(reader, bounds);
@@ -188,25 +169,6 @@ export function readRange(reader: ProtoReader): Range {
   } as const;
   if (order === null && bounds === NO_BOUNDS) return range;
   return { ...range, ...(order !== null && { order }), ...(isBounded(bounds) && { bounds }) };
-}
-
-function readOrder(reader: ProtoReader): RangeOrder {
-  let target: RangeOrder['target'] | undefined = 'key';
-  let descending = false;
-  while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        target = ORDER_TARGETS[reader.uint()];
-        if (target === undefined) throw reader.error('unknown order');
-        break;
-      case 2:
-        descending = reader.bool();
-        break;
-      default:
-        reader.skip();
-    }
-  }
-  return { target, descending };
 }
 
 const NO_BOUNDS: RevisionBounds = {
@@ -239,21 +201,4 @@ function isBounded(bounds: RevisionBounds): boolean {
 
 function nullIfZero(value: number): number | null {
   return value === 0 ? null : value;
-}
-
-/**
- * Fields 1 and 2 of every message that has a range: etcd's `key` and `range_end`. That pair has no
- * way to say "below the empty key" or "below a zero byte", which hold no key: its `range_end` would
- * mean one key, or every key from there on. Such a range travels as another empty one.
- */
-export function writeKeyRange(writer: ProtoWriter, range: KeyRange): void {
-  const { to } = range;
-  const special = to !== null && (to.length === 0 || (to.length === 1 && to[0] === 0));
-  if (special && !isSingleKey(range)) {
-    writer.bytes(1, ONE_BYTE);
-    writer.bytes(2, ONE_BYTE);
-    return;
-  }
-  writer.bytes(1, range.from);
-  writer.bytes(2, rangeEndOf(range));
 }

@@ -1,14 +1,31 @@
-import { ProtoReader, type ProtoWriter, unreachable } from '../../lib/index.ts';
-import type { Query, Resolve } from '../command.ts';
-import { readChanges, writeChanges } from './changes.ts';
-import { readLeaseTimeToLive, writeLeaseTimeToLive } from './lease.ts';
-import { readRange, writeRange } from './operation.ts';
-import { readOutermostTxn, writeTxn } from './txn.ts';
-import { MESSAGE_DEPTH_MAX, readNothing } from './writing.ts';
+import { ProtoReader, type ProtoWriter } from '../../lib/index.ts';
+import type { Changes, Query, Resolve } from '../command.ts';
+import { RANGE } from './operation.ts';
+import { fixed64, flag, mapped, OneOf, ranged, tagged, uint } from './tables.ts';
+import { TXN } from './txn.ts';
+import { MESSAGE_DEPTH_MAX } from './writing.ts';
+
+const RESOLVE = tagged('resolve', { sessionId: uint(1), seq: uint(2) });
+
+/** Revisions count from 1, so 0 on the wire stands for none. */
+const CHANGES = mapped(
+  ranged('changes', { from: uint(3), skip: uint(4), prevKv: flag(5), waitMs: uint(6) }),
+  (fields): Changes => ({ ...fields, from: fields.from || null }),
+  (query) => ({ ...query, from: query.from ?? 0 }),
+);
+
+const BODY = new OneOf<Query['query']>('query', {
+  range: [2, RANGE],
+  resolve: [3, RESOLVE],
+  leaseTimeToLive: [4, tagged('leaseTimeToLive', { lease: fixed64(1), keys: flag(2) })],
+  leases: [5, tagged('leases', {})],
+  changes: [6, CHANGES],
+  txn: [7, TXN],
+});
 
 /** @throws DecodeError on bytes that are not a ResolveRequest message. */
 export function decodeResolve(bytes: Uint8Array): Resolve {
-  return readResolve(new ProtoReader(bytes, MESSAGE_DEPTH_MAX));
+  return RESOLVE.read(new ProtoReader(bytes, MESSAGE_DEPTH_MAX));
 }
 
 export function writeQuery(
@@ -18,32 +35,7 @@ export function writeQuery(
 ): void {
   const start = writer.begin(field);
   writer.bool(1, serializable);
-  switch (query.type) {
-    case 'range':
-      writeRange(writer, 2, query);
-      break;
-    case 'resolve': {
-      const inner = writer.begin(3);
-      writer.uint(1, query.sessionId);
-      writer.uint(2, query.seq);
-      writer.end(inner);
-      break;
-    }
-    case 'leaseTimeToLive':
-      writeLeaseTimeToLive(writer, 4, query);
-      break;
-    case 'leases':
-      writer.end(writer.begin(5));
-      break;
-    case 'changes':
-      writeChanges(writer, 6, query);
-      break;
-    case 'txn':
-      writeTxn(writer, 7, query);
-      break;
-    default:
-      unreachable(query);
-  }
+  BODY.write(writer, query);
   writer.bool(8, page === true);
   writer.end(start);
 }
@@ -53,54 +45,10 @@ export function readQuery(reader: ProtoReader): Query {
   let page = false;
   let query: Query['query'] | null = null;
   while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        serializable = reader.bool();
-        break;
-      case 2:
-        query = reader.message(readRange);
-        break;
-      case 3:
-        query = reader.message(readResolve);
-        break;
-      case 4:
-        query = reader.message(readLeaseTimeToLive);
-        break;
-      case 5:
-        reader.message(readNothing);
-        query = { type: 'leases' };
-        break;
-      case 6:
-        query = reader.message(readChanges);
-        break;
-      case 7:
-        query = readOutermostTxn(reader);
-        break;
-      case 8:
-        page = reader.bool();
-        break;
-      default:
-        reader.skip();
-    }
+    if (reader.field === 1) serializable = reader.bool();
+    else if (reader.field === 8) page = reader.bool();
+    else query = BODY.readField(reader) ?? query;
   }
   if (query === null) throw reader.error('query without body');
   return page ? { serializable, page, query } : { serializable, query };
-}
-
-function readResolve(reader: ProtoReader): Resolve {
-  let sessionId = 0;
-  let seq = 0;
-  while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        sessionId = reader.uint();
-        break;
-      case 2:
-        seq = reader.uint();
-        break;
-      default:
-        reader.skip();
-    }
-  }
-  return { type: 'resolve', sessionId, seq };
 }

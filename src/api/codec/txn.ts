@@ -2,18 +2,27 @@ import { EMPTY_BYTES, type ProtoReader, type ProtoWriter, unreachable } from '..
 import type { Compare, Txn, TxnOperation } from '../command.ts';
 import { keyRange } from '../key-range.ts';
 import { API_LIMITS } from '../limits.ts';
-import {
-  readAppend,
-  readDelete,
-  readPut,
-  readRange,
-  writeAppend,
-  writeDelete,
-  writeKeyRange,
-  writePut,
-  writeRange,
-} from './operation.ts';
-import { readIncrement, readMove, writeIncrement, writeMove } from './steps.ts';
+import { APPEND, DELETE, INCREMENT, MOVE, PUT, RANGE } from './operation.ts';
+import { type Codec, OneOf, writeInner } from './tables.ts';
+import { writeKeyRange } from './writing.ts';
+
+/** An outermost transaction. Written by hand, because its parts are counted while they are read. */
+export const TXN: Codec<Txn> = {
+  read: (reader) => readTxn(reader, { items: TXN_ITEMS_MAX, depth: API_LIMITS.txnDepthMax }),
+  write: writeTxn,
+};
+
+const NESTED_FIELD = 5;
+
+const STEP = new OneOf<TxnOperation>('transaction operation', {
+  put: [1, PUT],
+  append: [2, APPEND],
+  delete: [3, DELETE],
+  range: [4, RANGE],
+  txn: [NESTED_FIELD, TXN],
+  increment: [6, INCREMENT],
+  move: [7, MOVE],
+});
 
 const RELATIONS = ['equal', 'notEqual', 'greater', 'less'] as const;
 
@@ -90,7 +99,7 @@ function readCompare(reader: ProtoReader): Compare {
   return { range: keyRange(key, rangeEnd), relation, operand };
 }
 
-/** What one whole Txn, with all nested ones, may still hold while it is read. */
+/** The room left in a Txn that is being read, nested ones included. */
 interface TxnBudget {
   /** Compares and operations. */
   items: number;
@@ -101,24 +110,17 @@ interface TxnBudget {
 /** All three lists together; the finer bound of each is `validateOperation`'s. */
 const TXN_ITEMS_MAX = 3 * API_LIMITS.txnOperationsMax;
 
-export function writeTxn(writer: ProtoWriter, field: number, txn: Txn): void {
-  const start = writer.begin(field);
+function writeTxn(writer: ProtoWriter, txn: Txn): void {
   for (const compare of txn.compares) writeCompare(writer, compare);
-  for (const operation of txn.success) writeTxnOperation(writer, 2, operation);
-  for (const operation of txn.failure) writeTxnOperation(writer, 3, operation);
-  writer.end(start);
-}
-
-export function readOutermostTxn(reader: ProtoReader): Txn {
-  const budget = { items: TXN_ITEMS_MAX, depth: API_LIMITS.txnDepthMax };
-  return reader.message((inner) => readTxn(inner, budget));
+  for (const operation of txn.success) writeInner(writer, 2, STEP, operation);
+  for (const operation of txn.failure) writeInner(writer, 3, STEP, operation);
 }
 
 function readTxn(reader: ProtoReader, budget: TxnBudget): Txn {
   const compares: Compare[] = [];
   const success: TxnOperation[] = [];
   const failure: TxnOperation[] = [];
-  const readOperation = (inner: ProtoReader): TxnOperation => readTxnOperation(inner, budget);
+  const readOperation = (fields: ProtoReader): TxnOperation => readTxnOperation(fields, budget);
   if (--budget.depth < 0) throw reader.error('transactions nested too deep');
   while (reader.next()) {
     switch (reader.field) {
@@ -146,64 +148,11 @@ function spend(reader: ProtoReader, budget: TxnBudget): void {
   if (--budget.items < 0) throw reader.error('transaction of too many parts');
 }
 
-function writeTxnOperation(writer: ProtoWriter, field: number, operation: TxnOperation): void {
-  const start = writer.begin(field);
-  switch (operation.type) {
-    case 'put':
-      writePut(writer, 1, operation);
-      break;
-    case 'append':
-      writeAppend(writer, 2, operation);
-      break;
-    case 'delete':
-      writeDelete(writer, 3, operation);
-      break;
-    case 'range':
-      writeRange(writer, 4, operation);
-      break;
-    case 'txn':
-      writeTxn(writer, 5, operation);
-      break;
-    case 'increment':
-      writeIncrement(writer, 6, operation);
-      break;
-    case 'move':
-      writeMove(writer, 7, operation);
-      break;
-    default:
-      unreachable(operation);
-  }
-  writer.end(start);
-}
-
 function readTxnOperation(reader: ProtoReader, budget: TxnBudget): TxnOperation {
   let body: TxnOperation | null = null;
   while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        body = reader.message(readPut);
-        break;
-      case 2:
-        body = reader.message(readAppend);
-        break;
-      case 3:
-        body = reader.message(readDelete);
-        break;
-      case 4:
-        body = reader.message(readRange);
-        break;
-      case 5:
-        body = reader.message((inner) => readTxn(inner, budget));
-        break;
-      case 6:
-        body = reader.message(readIncrement);
-        break;
-      case 7:
-        body = reader.message(readMove);
-        break;
-      default:
-        reader.skip();
-    }
+    if (reader.field === NESTED_FIELD) body = reader.message((fields) => readTxn(fields, budget));
+    else body = STEP.readField(reader) ?? body;
   }
   if (body === null) throw reader.error('transaction operation without body');
   return body;

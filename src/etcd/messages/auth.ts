@@ -1,5 +1,14 @@
 import { PERMISSION_TYPES, type Permission } from '../../api/index.ts';
-import { bool, bytes, int, list, type MessageOf, MessageType, message, string } from '../codec.ts';
+import {
+  bool,
+  bytes,
+  int,
+  list,
+  type MessageOf,
+  MessageType,
+  message,
+  string,
+} from '../../lib/index.ts';
 import { RESPONSE_HEADER } from './common.ts';
 
 /* The messages of etcdserverpb.Auth. What only has a header is `HEADER_ONLY`. */

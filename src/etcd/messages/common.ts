@@ -1,4 +1,4 @@
-import { bytes, id, int, type MessageOf, MessageType, message } from '../codec.ts';
+import { bytes, id, int, type MessageOf, MessageType, message } from '../../lib/index.ts';
 
 /** Stands at the head of every answer. */
 export const RESPONSE_HEADER = new MessageType('ResponseHeader', {

@@ -1,4 +1,4 @@
-import { int, MessageType, string } from '../codec.ts';
+import { int, MessageType, string } from '../../lib/index.ts';
 
 /* The messages of grpc.health.v1.Health. */
 

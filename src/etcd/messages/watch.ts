@@ -1,4 +1,13 @@
-import { bool, bytes, int, list, type MessageOf, MessageType, message, string } from '../codec.ts';
+import {
+  bool,
+  bytes,
+  int,
+  list,
+  type MessageOf,
+  MessageType,
+  message,
+  string,
+} from '../../lib/index.ts';
 import { EVENT, RESPONSE_HEADER } from './common.ts';
 
 /* The messages of etcdserverpb.Watch. */

@@ -6,7 +6,7 @@ import {
   Metadata,
   type ServiceError,
 } from '@grpc/grpc-js';
-import type { Draft, MessageType } from '../codec.ts';
+import type { Draft, MessageType } from '../../lib/index.ts';
 
 /** How a call ended: with a message, or with a status and its text. */
 export type Outcome<T> =

@@ -1,4 +1,6 @@
-import { DecodeError, EMPTY_BYTES, ProtoReader, ProtoWriter } from '../lib/index.ts';
+import { EMPTY_BYTES } from './bytes.ts';
+import { ProtoReader, ProtoWriter } from './proto.ts';
+import { DecodeError } from './reader.ts';
 
 /*
  * The messages of etcd's API as tables: a message is a row of named fields, and one pair of
@@ -28,6 +30,14 @@ export interface Field<T> {
   readonly initial: T;
   /** The message inside; null for other kinds. A function, as messages may hold themselves. */
   readonly message: (() => MessageType<unknown>) | null;
+  /** Replaces the encoding that `kind` stands for. */
+  readonly coding: Coding<unknown> | null;
+}
+
+/** Reads one value of a field, and writes one with its tag. */
+export interface Coding<T> {
+  read(reader: ProtoReader): T;
+  write(writer: ProtoWriter, value: T): void;
 }
 
 export type Fields = Readonly<Record<string, Field<unknown>>>;
@@ -88,8 +98,13 @@ export function member<T>(field: Field<T>): Field<T | null> {
   return { ...field, isMember: true, initial: null };
 }
 
+/** A field with an encoding of its own. It has no JSON form. */
+export function coded<T>(number: number, initial: T, coding: Coding<T>): Field<T> {
+  return { ...scalar(number, 'bytes', initial), coding };
+}
+
 function scalar<T>(number: number, kind: Kind, initial: T): Field<T> {
-  return { number, kind, isList: false, isMember: false, initial, message: null };
+  return { number, kind, isList: false, isMember: false, initial, message: null, coding: null };
 }
 
 // ── messages ───────────────────────────────────────────────────────────────────────────────────
@@ -158,7 +173,11 @@ export class MessageType<T> {
 }
 
 function writeField(writer: ProtoWriter, field: Field<unknown>, value: unknown, always: boolean) {
-  const { number, kind } = field;
+  const { number, kind, coding } = field;
+  if (coding !== null) {
+    if (always || value !== field.initial) coding.write(writer, value);
+    return;
+  }
   switch (kind) {
     case 'bytes':
       if (always) writer.bytesAlways(number, value as Uint8Array);
@@ -192,6 +211,7 @@ function writeInt(writer: ProtoWriter, number: number, value: number): void {
 }
 
 function readField(reader: ProtoReader, field: Field<unknown>): unknown {
+  if (field.coding !== null) return field.coding.read(reader);
   switch (field.kind) {
     case 'bytes':
       return reader.bytes();
