@@ -1,0 +1,22 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { latestDue, parseCron } from './due-times.ts';
+
+test('the latest due time is the last one of a walk, also when the clocks change', () => {
+  const patterns = fc.constantFrom('*/30 * * * *', '30 2 * * *', '0 1-4 * * *');
+  const starts = fc.constantFrom('2025-03-29T23:00Z', '2025-10-25T23:00Z');
+  const property = fc.property(patterns, starts, fc.nat(24), (pattern, start, steps) => {
+    const cron = parseCron(pattern, 'Europe/Berlin');
+    const first = cron.nextRun(new Date(start)) as Date;
+    const now = new Date(first.getTime() + steps * 600_000);
+    let last = first;
+    for (let next = first; next <= now; next = cron.nextRun(next) as Date) last = next;
+    expect(latestDue(cron, { first, now })).toEqual(last);
+  });
+  fc.assert(property, { numRuns: 20 });
+});
+
+test('years of missed seconds need no walk', () => {
+  const times = { first: new Date(0), now: new Date(1e12 + 999) };
+  expect(latestDue(parseCron('* * * * * *', 'UTC'), times)).toEqual(new Date(1e12));
+});

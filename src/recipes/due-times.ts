@@ -1,0 +1,39 @@
+import { Cron } from 'croner';
+import { KvError } from '../api/index.ts';
+import { messageOf } from './failures.ts';
+
+/**
+ * Parses a pattern. The result has no timer.
+ * @throws KvError INVALID_ARGUMENT for a wrong pattern or time zone.
+ */
+export function parseCron(pattern: string, timezone: string): Cron {
+  try {
+    new Intl.DateTimeFormat('en-US', { timeZone: timezone });
+  } catch (cause) {
+    const said = `expected a name such as "Europe/Berlin", got ${JSON.stringify(timezone)}`;
+    throw new KvError('INVALID_ARGUMENT', `schedule: timezone: ${said}`, { cause });
+  }
+  const what = `schedule: cron ${JSON.stringify(pattern)}`;
+  let cron: Cron;
+  try {
+    cron = new Cron(pattern, { timezone });
+  } catch (cause) {
+    throw new KvError('INVALID_ARGUMENT', `${what}: ${messageOf(cause)}`, { cause });
+  }
+  if (cron.nextRun(new Date(0)) !== null) return cron;
+  throw new KvError('INVALID_ARGUMENT', `${what}: no date matches it; check its day and month`);
+}
+
+/** The last due time up to `now`, and at least `first`, which must be a due time. */
+export function latestDue(cron: Cron, { first, now }: { first: Date; now: Date }): Date {
+  // A binary search, because a long outage can miss millions of due times.
+  let latest = first;
+  let untilMs = now.getTime();
+  while (latest.getTime() < untilMs) {
+    const middleMs = Math.floor((latest.getTime() + untilMs) / 2);
+    const next = cron.nextRun(new Date(middleMs));
+    if (next !== null && next > latest && next <= now) latest = next;
+    else untilMs = middleMs;
+  }
+  return latest;
+}

@@ -1,0 +1,151 @@
+import { KvError } from '../api/index.ts';
+import type { Clerk } from '../client/index.ts';
+import { deferred, unreachable } from '../lib/index.ts';
+import { check, grouped, type Rule } from './arguments.ts';
+import { claim, putAnswer, type Task } from './claim.ts';
+import { hasCode, warn } from './failures.ts';
+import { type Held, type Hold, holding, type Run } from './holding.ts';
+import { type HttpOnceOptions, type HttpRequest, taskOf } from './http-request.ts';
+import {
+  type HttpHeaders,
+  type HttpResponse,
+  problem,
+  replayOf,
+  type StoredResponse,
+  storedOf,
+} from './http-response.ts';
+import { RECIPE_LIMITS } from './limits.ts';
+
+/** One request, as the adapter of a framework presents it. */
+export interface Exchange<R> {
+  /** Names the middleware in errors. */
+  readonly what: string;
+  readonly request: R;
+  readonly options: HttpOnceOptions<R>;
+  /** Response headers that earlier middleware has set. */
+  readonly earlier: HttpHeaders;
+  /** Starts the handler, and returns its response without sending it. Called at most once. */
+  readonly handle: () => Promise<HttpResponse>;
+}
+
+const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE'];
+/** Client errors that the same request may not get again. They are not stored. */
+const TEMPORARY_STATUSES = [401, 403, 408, 409, 425, 429];
+/** Thrown to leave a transaction without its writes. */
+const ROLLBACK = new Error('the handler responded with an error');
+
+const runs = new WeakMap<object, Run>();
+const GUARDED: Rule = {
+  expected: 'a POST, PUT, PATCH or DELETE request that passed expressOnce or fastifyOnce',
+  accepts: (request) => runs.has(request as object),
+};
+
+/**
+ * The transaction, signal and fencing token of a request. Use `tx` before you respond.
+ * @throws KvError INVALID_ARGUMENT if the middleware does not guard the request.
+ */
+export function onceOf(request: object): Run {
+  check('onceOf: request', request, GUARDED);
+  return runs.get(request) as Run;
+}
+
+/** False for a read, and for a request that the middleware already guards. */
+export function needsOnce(request: HttpRequest): boolean {
+  return !SAFE_METHODS.includes(request.method) && !runs.has(request);
+}
+
+/**
+ * The response to send, with all its headers. A successful one is committed first.
+ * @throws errors of the functions in the options.
+ */
+export async function respondOnce<R extends HttpRequest>(
+  clerk: Clerk,
+  exchange: Exchange<R>,
+): Promise<HttpResponse> {
+  const { what, request, options, earlier } = exchange;
+  const complete = (own: HttpResponse) => ({ ...own, headers: { ...earlier, ...own.headers } });
+  const task = await taskOf(what, request, options);
+  if ('status' in task) return complete(task);
+  try {
+    const found = await claim(clerk, task, {});
+    switch (found.state) {
+      case 'claimed':
+        return await handleInTime(clerk, found.hold, task, exchange);
+      case 'done':
+        return complete(replayOf(found.answer as StoredResponse));
+      case 'running':
+        return complete(problem(409, 'A request with this Idempotency-Key is running. Retry.'));
+      case 'mismatch':
+        return complete(
+          problem(422, 'This Idempotency-Key belongs to another request. Use a new key.'),
+        );
+      default:
+        return unreachable(found);
+    }
+  } catch (error) {
+    if (hasCode(error, 'CONFLICT')) {
+      return complete(problem(409, 'The data changed. Retry with the same Idempotency-Key.'));
+    }
+    if (options.onError === undefined) warn(what, error);
+    else options.onError(error, request);
+    return complete(failureOf(error));
+  }
+}
+
+function failureOf(error: unknown): HttpResponse {
+  const isPermanent =
+    !(error instanceof KvError) ||
+    hasCode(error, 'TOO_LARGE', 'INVALID_ARGUMENT', 'PERMISSION_DENIED');
+  if (isPermanent) return problem(500, 'The response could not be stored.');
+  return problem(503, 'The outcome is unknown. Retry with the same Idempotency-Key.');
+}
+
+/** Without the time limit, a handler that never responds would hold its key forever. */
+async function handleInTime<R extends HttpRequest>(
+  clerk: Clerk,
+  hold: Hold,
+  task: Task,
+  exchange: Exchange<R>,
+): Promise<HttpResponse> {
+  const { timeoutMs = RECIPE_LIMITS.handlerTimeoutMs } = exchange.options;
+  const late = new AbortController();
+  const timer = setTimeout(() => {
+    const said = `no response was stored within ${grouped(timeoutMs)} ms; raise timeoutMs`;
+    late.abort(new KvError('DEADLINE_UNKNOWN', `${task.what}: ${said}`));
+  }, timeoutMs);
+  try {
+    return await holding(clerk, hold, late.signal, (held) => handleAndCommit(held, task, exchange));
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+async function handleAndCommit<R extends HttpRequest>(
+  { atomically, signal, fencingToken }: Held,
+  task: Task,
+  { request, earlier, handle }: Exchange<R>,
+): Promise<HttpResponse> {
+  const handled = deferred<HttpResponse>();
+  try {
+    return await atomically(async (tx) => {
+      // A framework cannot run a handler twice for one request, so the client has to retry.
+      if (runs.has(request)) throw new KvError('CONFLICT', `${task.what}: a read key changed`);
+      runs.set(request, { tx, signal, fencingToken });
+      signal.addEventListener('abort', () => handled.reject(signal.reason));
+      handle().then(handled.resolve, handled.reject);
+      const response = await handled.promise;
+      if (response.status >= 400) throw ROLLBACK;
+      putAnswer(tx, task, storedOf(response, earlier));
+      return response;
+    });
+  } catch (error) {
+    if (error !== ROLLBACK) throw error;
+  }
+  const response = await handled.promise;
+  // This also refuses a body that the adapter cut off at the limit.
+  const stored = storedOf(response, earlier);
+  if (response.status < 500 && !TEMPORARY_STATUSES.includes(response.status)) {
+    await atomically((tx) => putAnswer(tx, task, stored));
+  }
+  return response;
+}

@@ -1,0 +1,132 @@
+import { createHash, randomUUID } from 'node:crypto';
+import type { IncomingHttpHeaders } from 'node:http';
+import { isBytes } from '../lib/index.ts';
+import {
+  BOOLEAN,
+  check,
+  checkOptions,
+  FUNCTION,
+  integer,
+  KEEP,
+  LEASE_TTL,
+  STRING,
+} from './arguments.ts';
+import type { Task } from './claim.ts';
+import { type HttpResponse, problem } from './http-response.ts';
+import { RECIPE_LIMITS } from './limits.ts';
+
+/** The parts of a request that Express and Fastify have in common. */
+export interface HttpRequest {
+  readonly method: string;
+  readonly originalUrl: string;
+  readonly headers: IncomingHttpHeaders;
+  readonly body?: unknown;
+}
+
+/** Options of `expressOnce` and `fastifyOnce`. */
+export interface HttpOnceOptions<R> {
+  /** Returns the id of the authenticated caller, so that no caller gets another one's response. */
+  readonly scope: (request: R) => string | Promise<string>;
+  /** Refuse a request without the header. If false, each such request runs. Default: true. */
+  readonly required?: boolean;
+  /** Returns text that stands for the request's content. Default: the parsed body. */
+  readonly fingerprint?: (request: R) => string | Promise<string>;
+  /** The response is kept at least so long. From 2,000; default 24 hours. */
+  readonly keepMs?: number;
+  /** A retry can run after this process is silent for so long. From 2,000; default 10,000. */
+  readonly leaseTtlMs?: number;
+  /** A handler that takes longer loses the key and commits nothing. Default: 60,000. */
+  readonly timeoutMs?: number;
+  /** Gets the cause of each 500 or 503 that the middleware sends. Default: a process warning. */
+  readonly onError?: (error: unknown, request: R) => void;
+}
+
+const SCOPE = { ...FUNCTION, expected: "a function that returns the id of a request's user" };
+
+/** @throws KvError INVALID_ARGUMENT */
+export function checkHttpOptions<R>(what: string, options: HttpOnceOptions<R>): void {
+  checkOptions(what, options ?? {}, {
+    scope: SCOPE,
+    required: BOOLEAN,
+    fingerprint: FUNCTION,
+    keepMs: KEEP,
+    leaseTtlMs: LEASE_TTL,
+    timeoutMs: integer(1, RECIPE_LIMITS.timerMsMax),
+    onError: FUNCTION,
+  });
+  check(`${what}: scope`, options?.scope, SCOPE);
+}
+
+/** The task that a request stands for, or the response that refuses it. */
+export async function taskOf<R extends HttpRequest>(
+  what: string,
+  request: R,
+  options: HttpOnceOptions<R>,
+): Promise<Task | HttpResponse> {
+  const { required = true, keepMs = RECIPE_LIMITS.keepMs } = options;
+  const header = request.headers['idempotency-key'];
+  if (header === undefined && required) {
+    return problem(
+      400,
+      'The Idempotency-Key header is missing. Send a unique value, such as a UUID.',
+    );
+  }
+  // A request without a key gets a random one, so that its handler has a transaction too.
+  const key = header === undefined ? randomUUID() : keyOf(String(header));
+  if (key === null) {
+    const size = `1 to ${RECIPE_LIMITS.headerCharactersMax} ASCII characters`;
+    return problem(400, `The Idempotency-Key header must be one string of ${size}.`);
+  }
+  const scope = await options.scope(request);
+  check(`${what}: the result of scope`, scope, STRING);
+  const content = header === undefined ? '' : await contentOf(what, request, options);
+  if (content === null) {
+    return problem(
+      415,
+      'The body was not parsed before the idempotency check. Check its Content-Type.',
+    );
+  }
+  return {
+    what: `Idempotency-Key ${JSON.stringify(key)}`,
+    key: `once-http/${hashOf(scope)}/${key}`,
+    fingerprint: hashOf(`${request.method} ${request.originalUrl} ${hashOf(content)}`),
+    leaseTtlMs: options.leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs,
+    keepMs: header === undefined ? RECIPE_LIMITS.ttlMsMin : keepMs,
+  };
+}
+
+/** Accepts a quoted string or a bare word. Node joins two headers with ", ", which is neither. */
+function keyOf(header: string): string | null {
+  const [, quoted, bare] = /^(?:"((?:[ !#-[\]-~]|\\["\\])+)"|([!#-~]+))$/.exec(header) ?? [];
+  const key = quoted?.replace(/\\(.)/g, '$1') ?? bare;
+  return key === undefined || key.length > RECIPE_LIMITS.headerCharactersMax ? null : key;
+}
+
+/** Returns null for an unread body: two different bodies would look equal. */
+async function contentOf<R extends HttpRequest>(
+  what: string,
+  request: R,
+  { fingerprint }: HttpOnceOptions<R>,
+): Promise<string | Uint8Array | null> {
+  if (fingerprint !== undefined) {
+    const text = await fingerprint(request);
+    check(`${what}: the result of fingerprint`, text, STRING);
+    return text;
+  }
+  const { body, headers } = request;
+  if (isBytes(body)) return body;
+  if (Symbol.asyncIterator in Object(body)) return null;
+  if (body !== undefined) return JSON.stringify(body, canonical);
+  return Number(headers['content-length']) > 0 || 'transfer-encoding' in headers ? null : '';
+}
+
+/** Sorts properties, because a client may serialize its retry in another order. */
+function canonical(_name: string, value: unknown): unknown {
+  if (typeof value === 'bigint') return `${value}n`;
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return value;
+  return Object.fromEntries(Object.entries(value).sort(([a], [b]) => (a < b ? -1 : 1)));
+}
+
+function hashOf(content: string | Uint8Array): string {
+  return createHash('sha256').update(content).digest('base64url');
+}

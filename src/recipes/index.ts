@@ -1,0 +1,31 @@
+/**
+ * Coordination patterns on a `Clerk`. They use only its public methods, so they also work in a
+ * namespace and on etcd.
+ *
+ *   once                       one answer for each key            once.ts claim.ts
+ *   expressOnce, fastifyOnce   the same for HTTP requests         express.ts fastify.ts http-*.ts
+ *   whileLeader, withLock      work in one process at a time      exclusive.ts
+ *   schedule                   a cron job for the whole cluster   schedule.ts due-times.ts
+ *   semaphore                  work in a few processes at a time  semaphore.ts
+ *   rateLimiter                a store for rate-limiter-flexible  rate-limiter.ts rate-windows.ts
+ *   fencedFile                 a file that refuses old holders    fenced-file.ts
+ *
+ * A process may work while it holds a key on a lease. It can pause for longer than the lease lives,
+ * so each of its transactions also checks that key (holding.ts).
+ */
+export { type WhileLeaderOptions, whileLeader, withLock } from './exclusive.ts';
+export { type ExpressOnce, expressOnce } from './express.ts';
+export { type FastifyOnce, fastifyOnce } from './fastify.ts';
+export { type FencedFile, fencedFile } from './fenced-file.ts';
+export type { Held, HoldOptions, Run } from './holding.ts';
+export { onceOf } from './http-once.ts';
+export type { HttpOnceOptions, HttpRequest } from './http-request.ts';
+export { type OnceOptions, once } from './once.ts';
+export {
+  type RateLimiter,
+  type RateLimiterOptions,
+  type RateLimiterResult,
+  rateLimiter,
+} from './rate-limiter.ts';
+export { type ScheduledRun, type ScheduleOptions, schedule } from './schedule.ts';
+export { type SemaphoreOptions, semaphore } from './semaphore.ts';

@@ -1,0 +1,28 @@
+/** Bounds and defaults of the recipes. */
+export const RECIPE_LIMITS = {
+  /** Default time after which a silent process is replaced. */
+  leaseTtlMs: 10_000,
+  /** The cluster grants no shorter lease. */
+  ttlMsMin: 2_000,
+  /** Longest delay of a Node timer. */
+  timerMsMax: 2 ** 31 - 1,
+  /** Default life of a stored answer, and the longest one (100 years). */
+  keepMs: 24 * 60 * 60_000,
+  keepMsMax: 36_500 * 24 * 60 * 60_000,
+  /** Bytes of a name or key. The rest of a store key is left for prefixes. */
+  nameBytesMax: 1_024,
+  /** Attempts of one `once` call. Work that blocks the event loop must not repeat forever. */
+  attemptsMax: 5,
+  /** Pause before a former leader campaigns again. */
+  campaignPauseMs: 100,
+  /** A schedule reads the wall clock at least this often, because that clock can jump. */
+  clockCheckMs: 10_000,
+  /** Characters of an Idempotency-Key header. */
+  headerCharactersMax: 255,
+  /** Bytes of a stored HTTP body. Its base64 text shares one command with the handler's writes. */
+  bodyBytesMax: 512 * 1024,
+  /** Default time that an HTTP handler may take. */
+  handlerTimeoutMs: 60_000,
+  /** Attempts to remove the directory of a former holder that still creates files in it. */
+  removalsMax: 20,
+} as const;

@@ -1,0 +1,99 @@
+import { expect, test } from 'vitest';
+import { Clerk, KvError } from '../client/index.ts';
+import * as recipes from './index.ts';
+
+/** Every call below is refused before it uses the clerk. */
+const clerk = Clerk.prototype;
+const work = (): void => {};
+const scope = (): string => '';
+const promise = Promise.resolve();
+const after = (first: unknown[], ...lasts: unknown[]) => lasts.map((last) => [...first, last]);
+
+const NAMED = [
+  ['name', work],
+  [promise, 'name', work],
+  ...after([clerk], 7, '', 'é'.repeat(513)),
+  [clerk, 'name', promise],
+  ...after(
+    [clerk, 'name', work],
+    5_000,
+    { leaseTtl: 1 },
+    { leaseTtlMs: 10 },
+    { signal: new AbortController() },
+  ),
+];
+const HTTP = [
+  [{ scope }],
+  [clerk],
+  ...after(
+    [clerk],
+    { scope: 'user' },
+    { scope, require: true },
+    { scope, required: 'no' },
+    { scope, fingerprint: 'body' },
+    { scope, keepMs: 60 },
+    { scope, leaseTtlMs: '10s' },
+    { scope, timeoutMs: 0 },
+    { scope, onError: null },
+  ),
+];
+const WRONG: Record<keyof typeof recipes, unknown[][]> = {
+  once: [
+    ...NAMED,
+    ...after([clerk, 'key', work], { keepMs: Infinity }, { fingerprint: {} }, { ttlMs: 1 }),
+  ],
+  withLock: NAMED,
+  whileLeader: [...NAMED, [clerk, 'name', work, { value: 1 }]],
+  semaphore: [...NAMED, ...after([clerk, 'name', work], undefined, { permits: 0 })],
+  schedule: [
+    ['@daily', work],
+    [clerk, '@daily', work],
+    [clerk, 'name', '@daily'],
+    ...['daily', '61 * * * *', '0 0 30 2 *'].map((cron) => [clerk, 'name', cron, work]),
+    ...after(
+      [clerk, 'name', '@daily', work],
+      { timeZone: 'UTC' },
+      { timezone: 'Berlin' },
+      { catchUp: true },
+      { onError: 'log' },
+    ),
+  ],
+  expressOnce: HTTP,
+  fastifyOnce: HTTP,
+  onceOf: after([], undefined, null, 'key', 1, true, [], work, promise, clerk, { method: 'GET' }),
+  rateLimiter: [
+    [{ storeClient: clerk }],
+    ...after(
+      [clerk],
+      undefined,
+      {},
+      { points: 1 },
+      { points: 1.5 },
+      { duration: -1 },
+      { durationMs: 1 },
+      { keyPrefix: 1 },
+      { execEvenly: 1 },
+      { insuranceLimiter: {} },
+    ),
+  ],
+  fencedFile: [
+    ...after([], undefined, '', 3, clerk),
+    ...after(['file'], undefined, 0, 1.5, '7', 7n, {}),
+  ],
+};
+
+test('ten wrong calls of each recipe get the recorded messages', async () => {
+  const lines: string[] = [];
+  for (const [name, calls] of Object.entries(WRONG)) {
+    expect(calls.length).toBeGreaterThanOrEqual(10);
+    for (const given of calls) {
+      const call = async () => Reflect.get(recipes, name)(...given);
+      const error = await call().catch((thrown: unknown) => thrown);
+      expect(error).toBeInstanceOf(KvError);
+      expect(error.code).toBe('INVALID_ARGUMENT');
+      lines.push(error.message);
+    }
+    lines.push('');
+  }
+  await expect(lines.join('\n')).toMatchFileSnapshot('golden/messages.txt');
+});

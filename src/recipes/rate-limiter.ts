@@ -1,0 +1,157 @@
+import { createRequire } from 'node:module';
+import { KvError } from '../api/index.ts';
+import type { Clerk } from '../client/index.ts';
+import {
+  BOOLEAN,
+  CLERK,
+  check,
+  checkOptions,
+  integer,
+  type Rule,
+  type Rules,
+  STRING,
+  withMethod,
+} from './arguments.ts';
+import {
+  addToWindow,
+  deleteWindow,
+  type RateWindow,
+  readWindow,
+  startWindow,
+} from './rate-windows.ts';
+
+/* rate-limiter-flexible is optional. It is loaded on first use, and no type here refers to it. */
+
+/** Options of a store in rate-limiter-flexible, under its names. Durations are seconds. */
+export interface RateLimiterOptions {
+  /** Points that a key may consume in one window. */
+  readonly points: number;
+  /** Length of a window; 0 means that it never ends. */
+  readonly duration: number;
+  /** Limiters with the same prefix share their counts. Default: `rlflx`. */
+  readonly keyPrefix?: string;
+  readonly blockDuration?: number;
+  readonly blockOnConsumed?: number;
+  readonly execEvenly?: boolean;
+  readonly execEvenlyMinDelayMs?: number;
+  readonly inMemoryBlockOnConsumed?: number;
+  readonly inMemoryBlockDuration?: number;
+  /** Answers if the cluster does not. */
+  readonly insuranceLimiter?: Pick<RateLimiter, 'consume'>;
+}
+
+interface Counts {
+  readonly remainingPoints: number;
+  readonly consumedPoints: number;
+  /** Until the window ends; −1 if it never does. */
+  readonly msBeforeNext: number;
+  readonly isFirstInDuration: boolean;
+}
+
+/** An instance of the library's `RateLimiterRes`. */
+export interface RateLimiterResult extends Counts {
+  toJSON(): Counts;
+}
+
+type Key = string | number;
+type Count = (
+  key: Key,
+  points?: number,
+  options?: { readonly customDuration?: number },
+) => Promise<RateLimiterResult>;
+
+/** A limiter of rate-limiter-flexible. The library's unions, queues and wrappers accept it. */
+export interface RateLimiter {
+  readonly keyPrefix: string;
+  points: number;
+  duration: number;
+  blockDuration: number;
+  execEvenly: boolean;
+  /** Rejects with a `RateLimiterResult` above the limit, and with an `Error` if the store fails. */
+  consume: Count;
+  penalty: Count;
+  reward: Count;
+  get(key: Key): Promise<RateLimiterResult | null>;
+  set(key: Key, points: number, seconds: number): Promise<RateLimiterResult>;
+  block(key: Key, seconds: number): Promise<RateLimiterResult>;
+  delete(key: Key): Promise<boolean>;
+  deleteInMemoryBlockedAll(): void;
+}
+
+interface Library {
+  readonly Store: new (options: RateLimiterOptions) => RateLimiter;
+  readonly Result: new (
+    remaining: number,
+    restMs: number,
+    consumed: number,
+    isFirst: boolean,
+  ) => RateLimiterResult;
+}
+
+const SECONDS: Rule = {
+  expected: 'a number of seconds from 0',
+  accepts: (value) => Number.isFinite(value) && Number(value) >= 0,
+};
+const POINTS: Rule = { expected: 'an integer', accepts: Number.isSafeInteger };
+const RULES: Rules<RateLimiterOptions> = {
+  points: integer(0),
+  duration: SECONDS,
+  keyPrefix: STRING,
+  blockDuration: SECONDS,
+  blockOnConsumed: integer(0),
+  execEvenly: BOOLEAN,
+  execEvenlyMinDelayMs: integer(0),
+  inMemoryBlockOnConsumed: integer(0),
+  inMemoryBlockDuration: SECONDS,
+  insuranceLimiter: withMethod('consume', 'another limiter'),
+};
+
+/**
+ * Makes a limiter of rate-limiter-flexible that counts in the cluster.
+ * @throws KvError INVALID_ARGUMENT for wrong options, or if the library is not installed.
+ */
+export function rateLimiter(clerk: Clerk, options: RateLimiterOptions): RateLimiter {
+  check('rateLimiter: clerk', clerk, CLERK);
+  checkOptions('rateLimiter', options, RULES);
+  check('rateLimiter: points', options.points, RULES.points);
+  check('rateLimiter: duration', options.duration, RULES.duration);
+  const { Store, Result } = loadLibrary();
+
+  class RateLimiterQuorate extends Store {
+    async _upsert(key: Key, points: number, ms: number, replaces = false): Promise<RateWindow> {
+      check('rateLimiter: points', points, POINTS);
+      const usage = { points, durationMs: ms > 0 ? Math.ceil(ms) : null };
+      return await (replaces ? startWindow : addToWindow)(clerk, String(key), usage);
+    }
+
+    _get(key: Key): Promise<RateWindow | null> {
+      return readWindow(clerk, String(key));
+    }
+
+    _delete(key: Key): Promise<boolean> {
+      return deleteWindow(clerk, String(key));
+    }
+
+    _getRateLimiterRes(_key: Key, _change: number, window: RateWindow): RateLimiterResult {
+      const { points, endMs, isNew } = window;
+      const restMs = endMs === null ? -1 : Math.max(endMs - Date.now(), 0);
+      return new Result(Math.max(this.points - points, 0), restMs, points, isNew);
+    }
+  }
+  return new RateLimiterQuorate(options);
+}
+
+function loadLibrary(): Library {
+  const load = createRequire(import.meta.url);
+  try {
+    return {
+      // The main entry does not export the base class of stores.
+      Store: load('rate-limiter-flexible/lib/RateLimiterStoreAbstract.js'),
+      Result: load('rate-limiter-flexible/lib/RateLimiterRes.js'),
+    };
+  } catch (cause) {
+    if ((cause as NodeJS.ErrnoException).code !== 'MODULE_NOT_FOUND') throw cause;
+    const said = 'rateLimiter: a package is missing; run npm install rate-limiter-flexible';
+    throw new KvError('INVALID_ARGUMENT', said, { cause });
+  }
+}
