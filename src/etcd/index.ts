@@ -29,6 +29,17 @@ export { errorOf, etcdError } from './errors.ts';
 export { EMPTY_EXCHANGE, ETCD_EXCHANGES, type EtcdExchange } from './exchanges.ts';
 export { hashHistory } from './history-hash.ts';
 export { ETCD_LIMITS, type EtcdLimits } from './limits.ts';
+export * as clusterMessages from './messages/cluster.ts';
+export {
+  EMPTY_REQUEST,
+  EVENT_TYPE,
+  HEADER_ONLY,
+  type KeyValueMessage,
+  type ResponseHeader,
+} from './messages/common.ts';
+export * as kvMessages from './messages/kv.ts';
+export * as leaseMessages from './messages/lease.ts';
+export * as watchMessages from './messages/watch.ts';
 export { type EtcdOptions, type EtcdServices, etcdMethods, etcdServices } from './methods.ts';
 export { SESSION_METADATA } from './session-open.ts';
 export {

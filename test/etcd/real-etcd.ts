@@ -26,18 +26,19 @@ export class RealEtcd {
 
   /**
    * Starts `etcd` from the PATH; resolves when it serves. The directory is removed in the end.
-   * `further`: flags by name.
+   * `further`: flags by name. `moreClientUrls`: it listens there too.
    */
   static async start(
     given: string | null = null,
     further: Readonly<Record<string, string>> = {},
+    moreClientUrls: readonly string[] = [],
   ): Promise<RealEtcd> {
     const directory = given ?? (await mkdtemp(join(tmpdir(), 'real-etcd-')));
     const [client, peer] = [await freePort(), await freePort()];
     const urls = { client: `http://127.0.0.1:${client}`, peer: `http://127.0.0.1:${peer}` };
     const flags = {
       'data-dir': directory,
-      'listen-client-urls': urls.client,
+      'listen-client-urls': [urls.client, ...moreClientUrls].join(),
       'advertise-client-urls': urls.client,
       'listen-peer-urls': urls.peer,
       'initial-advertise-peer-urls': urls.peer,

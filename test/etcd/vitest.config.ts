@@ -8,6 +8,7 @@ export default defineConfig({
     globalSetup: ['test/global-setup.ts'],
     include: [
       'test/etcd/{auth,bbolt,differential,etcdctl,gateway,go,jwt,kube,logins,membership,queues}.ts',
+      'test/etcd/{clerk,clerk-cluster}.ts',
     ],
     // One after the other: `etcdctl check perf` measures.
     fileParallelism: false,
