@@ -111,8 +111,13 @@ export class Clerk {
    */
   static async connect(options: ClerkOptions): Promise<Clerk> {
     checkOptions(options);
-    const channels = grpcChannels(systemClock, dialer(options.tls), loginOf(options.auth));
-    return await createClerk(options, { clock: systemClock, random: systemRandom, channels });
+    const system = { clock: systemClock, random: systemRandom };
+    const [dial, login] = [dialer(options.tls), loginOf(options.auth)];
+    const channels =
+      options.store === 'etcd'
+        ? (await import('./on-etcd/index.ts')).etcdChannels({ ...system, dial, login })
+        : grpcChannels(systemClock, dial, login);
+    return await createClerk(options, { ...system, channels });
   }
 
   /**

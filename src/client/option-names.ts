@@ -36,6 +36,7 @@ const RANGE: OptionNames<RangeOptions> = {
 const ENTER: OptionNames<ElectOptions> = { ttlMs: true, lease: true, signal: true };
 const CONNECT: OptionNames<ClerkOptions> = {
   endpoints: true,
+  store: true,
   tls: true,
   auth: true,
   session: true,

@@ -15,6 +15,8 @@ export interface ClerkOptions {
    * several, or several separated by commas (etcd: --endpoints).
    */
   readonly endpoints: string | readonly string[];
+  /** The kind of cluster at the endpoints: see docs/CLERK-ON-ETCD.md. Default: `quorate`. */
+  readonly store?: 'quorate' | 'etcd';
   /** For `https` endpoints; given, it also makes those `https` that have no scheme. */
   readonly tls?: ClerkTls;
   /**
@@ -61,6 +63,9 @@ export function checkOptions(options: ClerkOptions): CheckedOptions {
     throw new KvError('INVALID_ARGUMENT', said);
   }
   expectSignal(options.signal);
+  const { store = 'quorate' } = options;
+  if (store !== 'quorate' && store !== 'etcd')
+    throw expected('store', "'quorate' or 'etcd'", store);
   const bareTls = options.tls !== undefined;
   const name = options.session ?? null;
   if (name !== null) checkName(name);

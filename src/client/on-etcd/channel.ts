@@ -1,0 +1,125 @@
+import {
+  type Answer,
+  decodeCommand,
+  type ExecuteRequest,
+  encodeAnswer,
+  KvError,
+  type MemberStatus,
+} from '../../api/index.ts';
+import type { ResponseHeader } from '../../etcd/index.ts';
+import type { Random } from '../../io/index.ts';
+import { assert } from '../../lib/index.ts';
+import type { ChannelHandlers, ClerkChannel } from '../channel.ts';
+import { denialBy } from '../credentials.ts';
+import { type Endpoint, endpointText } from '../endpoint.ts';
+import type { MemberIo } from '../member-call.ts';
+import { Connection } from './connection.ts';
+import { Executor } from './executor.ts';
+import { introduce } from './member.ts';
+import { hasSafeProgress, Watches } from './watches.ts';
+
+/** The outside world of a channel to etcd. */
+export interface EtcdIo extends MemberIo {
+  readonly random: Random;
+}
+
+/** A channel to one member of etcd: it logs in, connects, says hello, then executes requests. */
+export class EtcdChannel implements ClerkChannel {
+  readonly #endpoint: Endpoint;
+  readonly #io: EtcdIo;
+  readonly #handlers: ChannelHandlers;
+  #cancelLogin: (() => void) | null = null;
+  #token: string | null = null;
+  #etcd: Connection | null = null;
+  #watches: Watches | null = null;
+  #executor: Executor | null = null;
+  #status: MemberStatus | null = null;
+  /** The term of the first answer; null before it. */
+  #term: number | null = null;
+  #isClosed = false;
+
+  constructor(endpoint: Endpoint, io: EtcdIo, handlers: ChannelHandlers) {
+    this.#endpoint = endpoint;
+    this.#io = io;
+    this.#handlers = handlers;
+    const { login } = io;
+    if (login === null || login.token !== undefined) this.#connect(login?.token ?? null);
+    else {
+      this.#cancelLogin = login.ask(endpoint, io, {
+        onToken: (token) => this.#connect(token),
+        onProgress: () => handlers.onProgress?.(),
+        onFail: (error) => this.#end(error),
+      });
+    }
+  }
+
+  /** The member's status at the hello; null before it, or if the user may not ask for it. */
+  get status(): MemberStatus | null {
+    return this.#status;
+  }
+
+  send(requests: readonly ExecuteRequest[]): void {
+    const executor = this.#executor;
+    assert(executor !== null, 'a request was sent before the hello');
+    for (const { id, body } of requests) {
+      const reply = (answer: Answer): void => {
+        if (!this.#isClosed) this.#handlers.onReplies([{ id, answer: encodeAnswer(answer) }]);
+      };
+      if (body.type === 'withdrawal') this.#watches?.withdraw(id);
+      else if (body.type === 'query') void executor.ask(id, body.query).then(reply);
+      else void executor.execute(decodeCommand(body.command)).then(reply);
+    }
+  }
+
+  renew(): boolean {
+    return this.#etcd !== null && this.#io.login?.renew(this.#token) === true;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#cancelLogin?.();
+    this.#etcd?.close();
+    this.#watches?.close();
+  }
+
+  #connect(token: string | null): void {
+    const io = { ...this.#io, token };
+    const etcd = new Connection(this.#endpoint, io, {
+      onProgress: () => {
+        if (!this.#isClosed) this.#handlers.onProgress?.();
+      },
+      onHeader: (header) => this.#checkTerm(header),
+      onLost: (error) => this.#fail(error),
+    });
+    this.#token = token;
+    this.#etcd = etcd;
+    introduce(etcd).then(
+      ({ hello, status }) => {
+        if (this.#isClosed) return;
+        this.#status = status;
+        this.#watches = new Watches(etcd, status !== null && hasSafeProgress(status.version));
+        this.#executor = new Executor(etcd, this.#watches, io.random);
+        this.#handlers.onHello(hello);
+      },
+      (error: unknown) => this.#fail(error),
+    );
+  }
+
+  /** etcd lets a write to a lost leader wait for seconds. A new channel retries it immediately. */
+  #checkTerm({ raft_term: term }: ResponseHeader): void {
+    this.#term ??= term;
+    if (term > this.#term) this.#fail(new KvError('LEADERSHIP_LOST', 'the leader has changed'));
+  }
+
+  #fail(cause: unknown): void {
+    if (!(cause instanceof KvError)) throw cause;
+    const { code, message } = denialBy(endpointText(this.#endpoint), cause.code, cause.message);
+    this.#end(new KvError(code, message, { cause }));
+  }
+
+  #end(error: KvError): void {
+    if (this.#isClosed) return;
+    this.close();
+    this.#handlers.onClose(error);
+  }
+}

@@ -1,0 +1,71 @@
+import { ERRORS, type ErrorCode, type ErrorResult, KvError } from '../../api/index.ts';
+import { wantsLogin } from '../credentials.ts';
+import { accessCodeOf, type GrpcStatus } from '../grpc-status.ts';
+
+const INVALID_ARGUMENT = '3';
+const UNIMPLEMENTED = '12';
+
+const TOO_MANY =
+  "it needs more conditions or steps than etcd's --max-txn-ops allows (default: 128); " +
+  'touch fewer keys, or raise that flag';
+const TOO_LARGE =
+  "it is larger than etcd's --max-request-bytes allows (default: 1572864); " +
+  'write less, or raise that flag';
+
+/** etcd's errors are known by their texts, because their statuses differ between versions. */
+const BY_TEXT: readonly (readonly [part: string, code: ErrorCode, message?: string])[] = [
+  ['required revision has been compacted', 'COMPACTED'],
+  ['required revision is a future revision', 'FUTURE_REVISION'],
+  ['database space exceeded', 'NO_SPACE'],
+  ['lease not found', 'LEASE_NOT_FOUND', 'requested lease not found'],
+  ['lease already exists', 'LEASE_EXISTS'],
+  ['too large lease TTL', 'LEASE_TTL_TOO_LARGE'],
+  ['too many operations', 'INVALID_ARGUMENT', TOO_MANY],
+  ['request is too large', 'TOO_LARGE', TOO_LARGE],
+  ['received message larger than max', 'TOO_LARGE', TOO_LARGE],
+  ['too many requests', 'OVERLOADED'],
+  ['invalid auth token', 'TOKEN_INVALID'],
+  ['revision in header is old', 'TOKEN_OLD'],
+  ['user name is empty', 'LOGIN_REQUIRED'],
+  ['permission denied', 'PERMISSION_DENIED'],
+];
+
+/** The error for a status of etcd. An unknown status leaves the outcome open, and is retried. */
+export function errorOfStatus(status: GrpcStatus): KvError {
+  const said = status.message.replace(/^etcdserver: (mvcc: )?/, '');
+  const known = BY_TEXT.find(([part]) => said.includes(part));
+  if (known !== undefined) return new KvError(known[1], known[2] ?? said);
+  const accessCode = accessCodeOf(status);
+  if (accessCode !== null) return new KvError(accessCode, said);
+  if (status.code === INVALID_ARGUMENT) return new KvError('INVALID_ARGUMENT', said);
+  if (status.code === UNIMPLEMENTED) return new KvError('BAD_PEER', `is no etcd v3: ${said}`);
+  return new KvError('CONNECTION_LOST', said);
+}
+
+export function hasCode(error: unknown, code: ErrorCode): error is KvError {
+  return error instanceof KvError && error.code === code;
+}
+
+/** True if neither a retry nor a new login can help. */
+export function isFinal(error: unknown): error is KvError {
+  if (!(error instanceof KvError)) return false;
+  return ERRORS[error.code].retry === 'never' && !wantsLogin(error.code);
+}
+
+/** The result of a call, or null if it fails with this expected code. */
+export async function nullOn<T>(code: ErrorCode, call: Promise<T>): Promise<T | null> {
+  try {
+    return await call;
+  } catch (error) {
+    if (hasCode(error, code)) return null;
+    throw error;
+  }
+}
+
+/** A KvError as an answer. Any other error is a bug, and is thrown again. */
+export function refusalOf(error: unknown): ErrorResult {
+  if (!(error instanceof KvError)) throw error;
+  const { code, message, compactRevision } = error;
+  const refusal = { type: 'error', code, message, leader: null } as const;
+  return compactRevision === null ? refusal : { ...refusal, compactRevision };
+}

@@ -1,0 +1,50 @@
+/**
+ * The clerk on an etcd cluster. A channel executes the clerk's commands and queries through etcd's
+ * API, so retries, locks and everything else above the channel stay the same. Only
+ * `store: 'etcd'` loads this folder. docs/CLERK-ON-ETCD.md lists what differs.
+ *
+ *   channel.ts  member.ts  executor.ts   login, hello, and the dispatch of requests
+ *   sessions.ts  session-*.ts  keys.ts   exactly once: session keys change with each command
+ *   plan.ts  conditions.ts  view.ts      an operation becomes one flat, guarded transaction
+ *   answers.ts                           its answer, from the response or from the history
+ *   leases.ts                            calls that fit into no transaction
+ *   watches.ts  watcher.ts               polls for changes, on etcd's watch streams
+ *   connection.ts  methods.ts  kv.ts  errors.ts   gRPC, and etcd's messages and errors
+ */
+import { KvError, type MemberStatus } from '../../api/index.ts';
+import type { ChannelFactory, PendingStatus } from '../channel.ts';
+import { wantsLogin } from '../credentials.ts';
+import { type Endpoint, endpointText } from '../endpoint.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import { EtcdChannel, type EtcdIo } from './channel.ts';
+
+/** Channels to the members of an etcd cluster. */
+export function etcdChannels(io: EtcdIo): ChannelFactory {
+  return {
+    open: (endpoint, handlers) => new EtcdChannel(endpoint, io, handlers),
+    status: (endpoint, done) => askStatus(endpoint, io, done),
+  };
+}
+
+function askStatus(
+  endpoint: Endpoint,
+  io: EtcdIo,
+  done: (result: MemberStatus | KvError) => void,
+): PendingStatus {
+  const open = (loginsLeft: number): EtcdChannel =>
+    new EtcdChannel(endpoint, io, {
+      onHello() {
+        channel.close();
+        const said = `${endpointText(endpoint)}: etcd does not tell its status to this user`;
+        done(channel.status ?? new KvError('PERMISSION_DENIED', said));
+      },
+      onReplies() {},
+      onClose(error) {
+        const mayReturn = wantsLogin(error.code) && loginsLeft > 0 && channel.renew();
+        if (mayReturn) channel = open(loginsLeft - 1);
+        else done(error);
+      },
+    });
+  let channel = open(CLERK_LIMITS.loginsInRowMax);
+  return { cancel: () => channel.close() };
+}

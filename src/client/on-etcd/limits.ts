@@ -1,0 +1,23 @@
+/** Bounds of a clerk on etcd. */
+export const ON_ETCD_LIMITS = {
+  /** Bytes of one message from etcd. */
+  messageBytesMax: 64 * 1024 * 1024,
+  /** Megabytes that Node may hold for one connection before it refuses new calls. */
+  connectionMegabytesMax: 256,
+  /** Longest pause before a command is planned again after a conflict. */
+  conflictPauseMsMax: 250,
+  /** How long a refused read waits to learn the oldest revision. */
+  compactRevisionWaitMs: 5_000,
+  /** How much longer a poll waits for changes that are known to exist. */
+  catchUpWaitMs: 500,
+  /** Longest idle life of a session, as on Quorate. */
+  sessionTtlMsMax: 31 * 24 * 60 * 60_000,
+  /** A session's lease is renewed after this share of the idle life, and is that much longer. */
+  sessionRenewalShare: 0.1,
+  /** Nonces of its incarnations that a named session remembers. */
+  sessionNoncesMax: 17,
+  /** A watcher is closed if its reader asks for no batch for so long. */
+  watcherIdleMs: 1_000,
+  /** A watcher is closed when it holds so many unread bytes. The next one starts after them. */
+  watcherBytesMax: 4 * 1024 * 1024,
+} as const;

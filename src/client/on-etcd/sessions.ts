@@ -1,0 +1,249 @@
+import {
+  type Answer,
+  type CloseSession,
+  type Compare,
+  encodeAnswer,
+  KvError,
+  type OpenSession,
+  type Operation,
+  type Resolve,
+  type SessionRef,
+} from '../../api/index.ts';
+import type { Random } from '../../io/index.ts';
+import { answerOf } from './answers.ts';
+import type { Connection } from './connection.ts';
+import { isFinal, nullOn, refusalOf } from './errors.ts';
+import { ownerKey, progressKey, receiptKey } from './keys.ts';
+import { type Committed, commit, type Native } from './kv.ts';
+import { type Intent, intentOf, keepAlive, perform } from './leases.ts';
+import { ON_ETCD_LIMITS } from './limits.ts';
+import { METHODS } from './methods.ts';
+import { planOf } from './plan.ts';
+import { claimSession, fenced } from './session-open.ts';
+import {
+  holdsRow,
+  type Progress,
+  putRow,
+  type Receipt,
+  readAnswer,
+  readSession,
+  receiptOf,
+  type Session,
+} from './session-rows.ts';
+
+/** The application's part of a transaction. */
+interface Work {
+  readonly guards: readonly Compare[];
+  readonly steps: readonly Native[];
+}
+
+/** The next command of a session, with the answers that it acknowledges. */
+interface Turn {
+  readonly session: Session;
+  readonly ackedSeq: number;
+}
+
+const NO_WORK: Work = { guards: [], steps: [] };
+
+/**
+ * Executes the commands of a session exactly once. Each command is one transaction:
+ *
+ *   if    owner and progress are as we know them, and the guards of the plan hold
+ *   then  the steps of the plan; progress + 1; put the receipt; delete acknowledged receipts
+ *
+ * So only one attempt of a seq can commit, and none after a takeover. A refusal is committed in the
+ * same way, because an earlier attempt may still arrive. The caller runs one method at a time.
+ */
+export class Sessions {
+  readonly #etcd: Connection;
+  readonly #random: Random;
+  /** The session after the last read or commit; null after a conflict or an error. */
+  #known: Session | null = null;
+  /** When the session's lease was last renewed on this connection. */
+  #renewedAtMs: number | null = null;
+
+  constructor(etcd: Connection, random: Random) {
+    this.#etcd = etcd;
+    this.#random = random;
+  }
+
+  async open(command: OpenSession): Promise<Answer> {
+    const startMs = this.#etcd.clock.nowMs();
+    let session = await claimSession(this.#etcd, command, this.#random);
+    while (session.progress.intent !== null) {
+      await this.#finish({ session, ackedSeq: 0 }, session.progress.intent, true);
+      session = await claimSession(this.#etcd, command, this.#random);
+    }
+    this.#known = session;
+    this.#renewedAtMs = startMs;
+    const { id: sessionId } = session;
+    const { incarnation, ttlMs } = session.owner;
+    const { lastSeq } = session.progress;
+    const lastAnswer =
+      lastSeq === 0 ? null : await keptAnswer(this.#etcd, { sessionId, seq: lastSeq });
+    const resumed = incarnation > 1;
+    return { type: 'openSession', sessionId, incarnation, resumed, lastSeq, lastAnswer, ttlMs };
+  }
+
+  async close(command: CloseSession): Promise<Answer> {
+    const { owner } = await this.#load(command);
+    this.#known = null;
+    await this.#etcd.call(METHODS.revoke, { ID: owner.lease });
+    return { type: 'closeSession' };
+  }
+
+  async execute(ref: SessionRef, operation: Operation): Promise<Answer> {
+    const { clock } = this.#etcd;
+    // A repetition commits nothing, so only a fresh read can show that its clerk is fenced.
+    if (ref.seq <= (this.#known?.progress.lastSeq ?? 0)) this.#known = null;
+    for (let conflicts = 0; ; conflicts++) {
+      const session = await this.#load(ref);
+      await this.#maybeRenew(session);
+      if (ref.seq <= session.progress.lastSeq) return await readAnswer(this.#etcd, ref);
+      checkOrder(session, ref);
+      const startMs = clock.nowMs();
+      const answer = await this.#attempt({ session, ackedSeq: ref.ackedSeq }, operation);
+      if (answer !== null) return answer;
+      const spreadMs = (1 + clock.nowMs() - startMs) * 2 ** conflicts;
+      const share = this.#random.uint32() / 2 ** 32;
+      await this.#etcd.pause(share * Math.min(spreadMs, ON_ETCD_LIMITS.conflictPauseMsMax));
+    }
+  }
+
+  /** @throws KvError SESSION_EXPIRED, SESSION_FENCED, SESSION_UNKNOWN. */
+  async #load({ sessionId, incarnation }: SessionRef | CloseSession): Promise<Session> {
+    if (this.#known?.id !== sessionId) this.#known = await readSession(this.#etcd, sessionId);
+    const session = this.#known;
+    if (incarnation === session.owner.incarnation) return session;
+    if (incarnation < session.owner.incarnation) throw fenced(session);
+    throw new KvError('SESSION_UNKNOWN', `incarnation ${incarnation} was never given out`);
+  }
+
+  async #maybeRenew({ owner }: Session): Promise<void> {
+    const nowMs = this.#etcd.clock.nowMs();
+    const everyMs = owner.ttlMs * ON_ETCD_LIMITS.sessionRenewalShare;
+    if (this.#renewedAtMs !== null && nowMs - this.#renewedAtMs < everyMs) return;
+    // If the lease is over, the guards of the next commit fail.
+    await nullOn('LEASE_NOT_FOUND', keepAlive(this.#etcd, owner.lease));
+    this.#renewedAtMs = nowMs;
+  }
+
+  /** Returns the committed answer, or null after a conflict. */
+  async #attempt(turn: Turn, operation: Operation): Promise<Answer | null> {
+    const { intent } = turn.session.progress;
+    this.#known = null;
+    if (intent !== null) return await this.#finish(turn, intent, true);
+    try {
+      return await this.#run(turn, operation);
+    } catch (error) {
+      if (!isFinal(error)) throw error;
+      if (error.code !== 'NO_SPACE') return await this.#settle(turn, refusalOf(error));
+      // A full etcd stores no receipt. It also reports this error for the write that filled it.
+      const { progress } = await readSession(this.#etcd, turn.session.id);
+      if (progress.lastSeq > turn.session.progress.lastSeq || progress.intent !== null) return null;
+      throw error;
+    }
+  }
+
+  async #run(turn: Turn, operation: Operation): Promise<Answer | null> {
+    switch (operation.type) {
+      case 'skip':
+        return await this.#settle(turn, operation);
+      case 'leaseKeepAlive':
+        return await this.#settle(turn, await keepAlive(this.#etcd, operation.lease));
+      case 'leaseGrant':
+      case 'leaseRevoke':
+      case 'compact': {
+        const intent = await intentOf(this.#etcd, operation);
+        const progress = { ...turn.session.progress, intent };
+        if ((await this.#advance(turn.session, progress, NO_WORK)) === null) return null;
+        return await this.#finish(
+          { ...turn, session: { ...turn.session, progress } },
+          intent,
+          false,
+        );
+      }
+      default: {
+        const plan = await planOf(this.#etcd, operation);
+        const committed = await nullOn('COMPACTED', this.#record(turn, receiptOf(plan), plan));
+        return committed && answerOf(plan, committed);
+      }
+    }
+  }
+
+  /** Makes the call of a stored intent, and commits its answer. Null after a conflict. */
+  async #finish(turn: Turn, intent: Intent, isRepeated: boolean): Promise<Answer | null> {
+    try {
+      const answer = await perform(this.#etcd, intent, isRepeated).catch((error: unknown) => {
+        if (isFinal(error)) return refusalOf(error);
+        throw error;
+      });
+      const settled = await this.#settle(turn, answer);
+      if (settled !== null || isRepeated) return settled;
+      throw new KvError('CONNECTION_LOST', 'the session changed during the command');
+    } catch (cause) {
+      if (isRepeated || !(cause instanceof KvError)) throw cause;
+      // The command has begun, so the clerk must not report it as "not applied".
+      throw new KvError('CONNECTION_LOST', cause.message, { cause });
+    }
+  }
+
+  /** Commits an answer that needs no steps. Null after a conflict. */
+  async #settle(turn: Turn, answer: Answer): Promise<Answer | null> {
+    return (await this.#record(turn, { answer }, NO_WORK)) && answer;
+  }
+
+  async #record(turn: Turn, receipt: Receipt, work: Work): Promise<Committed | null> {
+    const { id, owner, progress: before } = turn.session;
+    const lastSeq = before.lastSeq + 1;
+    const ackedSeq = Math.max(before.ackedSeq, turn.ackedSeq);
+    const steps = [...work.steps, putRow(receiptKey(id, lastSeq), receipt, owner.lease)];
+    if (ackedSeq > before.ackedSeq) {
+      const range = { from: receiptKey(id, before.ackedSeq + 1), to: receiptKey(id, ackedSeq + 1) };
+      steps.push({ type: 'delete', range, prevKv: false });
+    }
+    const progress = { lastSeq, ackedSeq, intent: null };
+    const committed = await this.#advance(turn.session, progress, { guards: work.guards, steps });
+    if (committed !== null) this.#known = { id, owner, progress };
+    return committed;
+  }
+
+  #advance(
+    { id, owner, progress }: Session,
+    next: Progress,
+    work: Work,
+  ): Promise<Committed | null> {
+    return commit(
+      this.#etcd,
+      [holdsRow(ownerKey(id), owner), holdsRow(progressKey(id), progress), ...work.guards],
+      [...work.steps, putRow(progressKey(id), next, owner.lease)],
+    );
+  }
+}
+
+/** Says what became of a command. @throws KvError SESSION_EXPIRED */
+export async function resolve(etcd: Connection, query: Resolve): Promise<Answer> {
+  const { progress } = await readSession(etcd, query.sessionId);
+  if (query.seq > progress.lastSeq) return { type: 'resolve', state: 'notExecuted', answer: null };
+  const answer = await keptAnswer(etcd, query);
+  return { type: 'resolve', state: answer === null ? 'acknowledged' : 'executed', answer };
+}
+
+/** The encoded answer of an executed command; null if it is not available any more. */
+async function keptAnswer(
+  etcd: Connection,
+  place: Omit<Resolve, 'type'>,
+): Promise<Uint8Array | null> {
+  const answer = await nullOn('SESSION_STALE', readAnswer(etcd, place));
+  return answer && encodeAnswer(answer);
+}
+
+function checkOrder({ progress: { lastSeq } }: Session, { seq, ackedSeq }: SessionRef): void {
+  if (ackedSeq > lastSeq) {
+    const said = `etcd has no record of seq ${ackedSeq}: it was restored, or could not store it`;
+    throw new KvError('SESSION_UNKNOWN', said);
+  }
+  if (seq > lastSeq + 1) {
+    throw new KvError('OUT_OF_ORDER', `expected seq ${lastSeq + 1}, got ${seq}`);
+  }
+}
