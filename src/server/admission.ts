@@ -15,7 +15,7 @@ const FULL = refusal(
     'on the disk',
 );
 
-/** Raised by hand, so it goes by hand. */
+/** An alarm that was raised by hand must be disarmed by hand. */
 const RAISED: Readonly<Record<AlarmKind, Uint8Array>> = {
   noSpace: refusal('NO_SPACE', 'the alarm NOSPACE was raised: disarm it (etcdctl alarm disarm)'),
   corrupt: refusal('CORRUPT', 'the alarm CORRUPT was raised: disarm it (etcdctl alarm disarm)'),
@@ -42,9 +42,9 @@ interface Admission {
 }
 
 /**
- * The answer to an encoded command that must not enter the log now; null for one that may. A leader
- * asks before it proposes, so an alarm changes no result of the state machine. Others may not have
- * heard yet that an alarm was disarmed, and leave it to the leader.
+ * The refusal of an encoded command; null if it may enter the log. The leader checks before it
+ * proposes, so an alarm changes no result of the state machine. Other members do not check, because
+ * they may not know yet that an alarm was disarmed.
  */
 export function refusalOf(
   command: Uint8Array,

@@ -6,22 +6,25 @@ import { ConfigError } from './options.ts';
 import { MemberRemovedError } from './removed.ts';
 
 /*
- * A member without a replica asks the others how far the cluster is.
+ * A member without a replica asks the others for their terms.
  *
  *   question   preVote { term: 0, lastLogIndex: 0 | 1, lastLogTerm: 0 | 1 }
- *   answer     preVoteReply { term }                from a member that runs: the term it is in
+ *   answer     preVoteReply { term }                from a running member: its current term
  *
- * Nobody campaigns in term 0, so a running member takes nothing from the question, and its answer
- * names its own term whether it grants or refuses. A member that asks itself does not answer: its
- * own question says what there is to say, in `lastLogTerm`: 0, its directory is new; 1, it has been
- * in use. So two members that ask see each other, and nobody takes either for one that remembers.
- * `lastLogIndex` is 1 when the sender has heard the receiver ask: who knows that may go on and run,
- * and is still known to have been new.
+ * No member campaigns in term 0, so the question changes nothing at a running member. The answer
+ * carries that member's term, whether it grants or refuses.
+ *
+ * A member that is itself asking does not answer. Its own question describes it: `lastLogTerm` is 0
+ * if its directory is new, and 1 if it has been used. Two asking members thus see each other, and
+ * neither is mistaken for a member that remembers its term.
+ *
+ * `lastLogIndex` is 1 if the sender has heard the receiver's question. The receiver may then start
+ * its replica, and the sender still knows that it was new.
  */
 
 /** Between two rounds of questions, milliseconds. */
 const ASK_EVERY_MS = 100;
-/** How long links stay after the last question, so that those who ask too hear it, milliseconds. */
+/** How long links stay open so that other asking members get the last question, milliseconds. */
 const LINGER_MS = 50;
 /** Between two log lines about members that have not answered, milliseconds. */
 const REPORT_EVERY_MS = 10_000;
@@ -31,18 +34,18 @@ const OTHER_VOTERS =
   'damaged, so it cannot go on as the same member: move the directory away, and start a new ' +
   'member in its place (--join URL --replace NAME)';
 
-/** Links to the other members while there is no replica behind them. */
+/** Links to the other members, used before the replica exists. */
 export interface AskLink {
   /** Sends or drops. */
   send(messages: readonly Message[]): void;
-  /** What that member told of the cluster last; null before that. Absent: never known. */
+  /** The lineage that the member last reported; null before that. Absent: never known. */
   lineageOf?(memberId: MemberId): Lineage | null;
   close(): Promise<void>;
 }
 
 /**
- * Opens links at the place where the replica will have its own. `lineage`: of what is on disk;
- * `onRemoved`: another member says that this one was removed.
+ * Opens links at the address that the replica will use. `lineage` describes the data on disk.
+ * `onRemoved` is called if a peer reports that this member was removed.
  */
 export type OpenAskLink = (
   onMessage: (message: Message) => void,
@@ -50,12 +53,12 @@ export type OpenAskLink = (
   onRemoved: () => void,
 ) => Promise<AskLink>;
 
-/** What is known of another member. */
+/** The known state of another member. */
 export type Answer =
   /**
-   * Its replica runs and is in this term; 0: it knows of no election. `wasNew`: before, while this
-   * member was asking already, it asked too, and its directory was empty. `hasNoVote`: this member,
-   * by the configuration at the end of the other one's log.
+   * The peer's replica runs in this term; 0 if it knows of no election.
+   * `wasNew`: this member heard the peer ask earlier, with an empty directory.
+   * `hasNoVote`: this member is no voter in the last configuration of the peer's log.
    */
   | {
       readonly type: 'runs';
@@ -63,7 +66,7 @@ export type Answer =
       readonly wasNew: boolean;
       readonly hasNoVote?: true;
     }
-  /** It is not in use and asks too. `isNew`: its directory is empty; `hearsUs`: it says so. */
+  /** The peer is asking too. `isNew`: its directory is empty. `hearsUs`: it got our question. */
   | { readonly type: 'asks'; readonly isNew: boolean; readonly hearsUs: boolean };
 
 export type Answers = ReadonlyMap<MemberId, Answer>;
@@ -73,23 +76,23 @@ export interface AskOptions {
   readonly clock: Clock;
   readonly log: Log;
   readonly memberId: MemberId;
-  /** For the error that says that it was removed. */
+  /** Used in the error for a removed member. */
   readonly name: string;
   readonly directory: string | null;
   readonly others: readonly MemberId[];
-  /** Who votes, as far as this member knows. */
+  /** The voters, as far as this member knows. */
   readonly voters: readonly MemberId[];
   /** This member's directory is empty; false: it has been in use. */
   readonly isNew: boolean;
-  /** What this member's data belong to: members of another life do not answer. */
+  /** The lineage of this member's data. Members of another life do not answer. */
   readonly lineage: Lineage;
   /** Ends the wait: rejects with its reason. */
   readonly signal: AbortSignal | undefined;
 }
 
 /**
- * Asks every other member until `isEnough`, which is called after every answer and every so often.
- * For each member the highest term counts that it ever named.
+ * Asks every other member until `isEnough`, which is called after each answer and periodically. The
+ * highest term that a member ever reported counts.
  * @returns all answers that came
  */
 export async function askTerms(
@@ -165,11 +168,11 @@ class Asking {
       const hasNoVote = voters?.includes(this.#options.memberId) === false;
       this.answers.set(from, { type: 'runs', term, wasNew, ...(hasNoVote && { hasNoVote }) });
     } else if (message.type === 'preVote' && message.term === 0) {
-      // What it said while it ran was true, and stays so.
+      // An answer from a running member stays valid.
       if (before?.type === 'runs') return;
       const { lastLogIndex, lastLogTerm } = message;
       this.answers.set(from, { type: 'asks', isNew: lastLogTerm === 0, hearsUs: lastLogIndex > 0 });
-      // It may just have come up: it shall not have to wait for the next round.
+      // The peer may have just started, and should not have to wait for the next round.
       if (before === undefined) this.#link?.send([this.#questionTo(from)]);
     } else return;
     this.#check();
@@ -209,7 +212,7 @@ class Asking {
     if (this.#isEnough(this.answers, elapsedMs)) this.#enough.resolve();
   }
 
-  /** Those whom this member does not know may remember what it promised. */
+  /** Voters unknown to this member may remember its promises. */
   #knowsOtherVoters(id: MemberId): boolean {
     const theirs = this.#link?.lineageOf?.(id)?.voters;
     if (theirs === undefined) return false;

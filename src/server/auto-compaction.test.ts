@@ -49,7 +49,7 @@ test('by time: what was replaced longer ago than the retention goes', () => {
   scene.pass(65);
   expect(scene.compacted).toEqual([]);
   scene.pass(6);
-  // The look at minute 66 finds the revision of minute 6.
+  // The check at minute 66 finds the revision of minute 6.
   expect(scene.compacted).toEqual([601]);
   scene.pass(60);
   expect(scene.compacted).toHaveLength(11);

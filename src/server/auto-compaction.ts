@@ -1,14 +1,14 @@
 import type { Clock, Log, Timer } from '../io/index.ts';
 import { unreachable } from '../lib/index.ts';
 
-/** When old revisions are forgotten without being asked (etcd: --auto-compaction-mode). */
+/** The policy for compacting old revisions automatically (etcd: --auto-compaction-mode). */
 export type AutoCompactionPolicy =
-  /** Those that were replaced longer ago than this. */
+  /** Compacts revisions that were replaced more than `retentionMs` ago. */
   | { readonly mode: 'periodic'; readonly retentionMs: number }
-  /** All but the newest so many. */
+  /** Keeps the newest `retention` revisions. */
   | { readonly mode: 'revision'; readonly retention: number };
 
-/** What it watches, and what it does. */
+/** Dependencies of `AutoCompaction`. */
 export interface AutoCompactionParts {
   readonly clock: Clock;
   readonly log: Log;
@@ -16,18 +16,18 @@ export interface AutoCompactionParts {
   /** Only one member should act. */
   readonly leads: () => boolean;
   readonly revision: () => number;
-  /** Asks the cluster to compact; a refusal is its own affair. */
+  /** Asks the cluster to compact, and handles any refusal itself. */
   readonly compact: (revision: number) => void;
-  /** Between two looks; default: as the policy has it. */
+  /** Time between checks. The default depends on the policy. */
   readonly intervalMs?: number;
-  /** Why it compacts, if nobody has asked for it: for the log. */
+  /** The reason to log if the operator did not configure this compaction. */
   readonly reason?: string;
 }
 
 const MINUTE_MS = 60_000;
-/** As etcd: in mode `revision` a look every five minutes. */
+/** Mode `revision` checks every five minutes, as etcd does. */
 const REVISION_INTERVAL_MS = 5 * MINUTE_MS;
-/** In mode `periodic` a look after every tenth of the retention, at least each hour. */
+/** Mode `periodic` checks after each tenth of the retention, and at least hourly. */
 const LOOKS_PER_RETENTION = 10;
 const PERIODIC_INTERVAL_MS_MAX = 60 * MINUTE_MS;
 
@@ -76,7 +76,7 @@ export class AutoCompaction {
     compact(revision);
   }
 
-  /** What may be forgotten now; 0 for nothing. */
+  /** The revision to compact to now; 0 for none. */
   #due(): number {
     const { clock, policy, revision } = this.#parts;
     switch (policy.mode) {

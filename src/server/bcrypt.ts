@@ -8,7 +8,7 @@ interface Bcrypt {
   compareSync(password: string, hash: string): boolean;
 }
 
-/** Loaded when there is a password: most members never see one. */
+/** Loaded on demand, because most members never see a password. */
 export function loadBcrypt(): Bcrypt {
   return createRequire(import.meta.url)('bcryptjs');
 }
@@ -17,10 +17,10 @@ export function loadBcrypt(): Bcrypt {
 export const PASSWORD_COST = { min: 4, default: 10, max: 31 } as const;
 
 const COST = /^\$2[aby]\$\d\d\$/;
-/** Salt and hash of nothing in particular. */
+/** An arbitrary salt and hash. */
 const DECOY = 'NoPasswordHasThisHash.uT3pRkWc0aVtq8sXyZ1fGhJ4mB6nL7d';
 
-/** A hash that takes as long to check as `like`, a text of bcrypt's or an empty one. */
+/** A hash that takes as long to check as `like`, which is a bcrypt hash or empty. */
 export function decoyHash(like: string): string {
   const [cost = `$2a$${PASSWORD_COST.default}$`] = COST.exec(like) ?? [];
   return cost + DECOY;

@@ -2,8 +2,8 @@ import type { IncomingMessage } from 'node:http';
 import type { HttpExchange } from '../gateway/index.ts';
 
 /*
- * Pages in somebody's browser reach a member that its user can reach. What they may do is the
- * operator's choice: `--cors` and `--host-whitelist`, as etcd has them.
+ * A web page can reach any member that the browser's user can reach. The operator limits that with
+ * `--cors` and `--host-whitelist`, as in etcd.
  */
 
 /** Methods and headers that an allowed page of another site may use. */
@@ -15,8 +15,8 @@ const GRANTS = {
 const NOT_LISTENING = { onData() {}, onEnd() {}, onDrain() {}, onClosed() {} };
 
 /**
- * Lets pages of these origins (`*`: all) call the member and read its answers. Requests of others
- * go on as they came: whoever serves them decides.
+ * Lets pages of these origins (`*`: all) call the member and read its answers. Other requests pass
+ * unchanged, and their handler decides.
  */
 export function allowOrigins(
   origins: readonly string[],
@@ -41,7 +41,7 @@ export function allowOrigins(
       remote: exchange.remote,
       connection: exchange.connection,
       commonName: exchange.commonName,
-      // For those who refuse other sites, this one is the member's own.
+      // Hide the origin, so that handlers that refuse other sites accept this one.
       header: (name) => (name === 'origin' ? null : exchange.header(name)),
       respond: (status, headers) => exchange.respond(status, { ...headers, ...grants }),
       listen: (handlers) => exchange.listen(handlers),
@@ -58,9 +58,9 @@ export function allowOrigins(
 }
 
 /**
- * Who serves a request: `handle`, or a refusal when it came without TLS and for another host than
- * these (`*`: none is refused). A page whose name suddenly leads to this member's address (DNS
- * rebinding, CVE-2018-5702) still names itself.
+ * Returns `handle`, or a refusal if the request came without TLS and names an unlisted host (`*`
+ * allows all). This stops DNS rebinding (CVE-2018-5702), because the attacking page still sends its
+ * own host name.
  */
 export function forHost(
   hosts: readonly string[],

@@ -4,7 +4,7 @@ import type { BulkMessage } from '../transport/index.ts';
 import type { Divergence } from './divergence.ts';
 import type { Forwarder } from './forwarder.ts';
 
-/** Gives a message that is not one of Raft's, or is a large one, to the part that it is for. */
+/** Routes a large or non-Raft message to its handler. */
 export function receiveBulk(
   message: BulkMessage,
   parts: {

@@ -6,7 +6,7 @@ import { parseUrl } from './url.ts';
 
 type OptionName = keyof ServerOptions;
 
-/** Options that only make sense together; those in no part describe the member and its ports. */
+/** Groups of options that are checked together. The rest describe the member and its ports. */
 const PARTS: readonly (readonly OptionName[])[] = [
   ['heartbeatIntervalMs', 'electionTimeoutMs'],
   ['requestTimeoutMs'],
@@ -21,8 +21,8 @@ const PARTS: readonly (readonly OptionName[])[] = [
 ];
 
 /**
- * What is wrong with options that `startServer` would refuse, as far as it can be told apart. Looks
- * at the data directory, which decides what counts, and changes nothing.
+ * Lists the independent errors for which `startServer` would refuse these options. Reads the data
+ * directory, which decides which options apply, and changes nothing.
  */
 export async function checkOptions(options: ServerOptions): Promise<readonly ConfigError[]> {
   const errors = PARTS.map((part) => errorOf(() => resolveConfig(pick(options, part))));
@@ -34,7 +34,7 @@ export async function checkOptions(options: ServerOptions): Promise<readonly Con
   try {
     resolveTls(member, await readConfig(member, systemDisk));
   } catch (error) {
-    // Whatever else a directory has to say, the start says it.
+    // Other problems with the directory are reported at the start.
     if (error instanceof ConfigError) errors.push(error, ...urlErrors(options));
   }
   const byText = new Map(errors.flatMap((error) => (error ? [[error.message, error]] : [])));

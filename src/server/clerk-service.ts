@@ -28,10 +28,10 @@ import type { ExecuteLimits } from './limits.ts';
 
 export interface ClerkMethodsOptions {
   readonly service: KvService;
-  /** For the requests of `Execute` streams. Default: the same. */
+  /** Serves the requests of `Execute` streams. Default: `service`. */
   readonly streamed?: KvService;
   readonly clock: Clock;
-  /** Client URLs of all members; another array when they have changed. Default: not told. */
+  /** Client URLs of all members. Returns a new array after a change. Default: none are sent. */
   readonly memberUrls?: () => readonly string[];
   /** Default EXECUTE_LIMITS. */
   readonly limits?: Partial<ExecuteLimits>;
@@ -104,7 +104,7 @@ function unary(handle: (request: Uint8Array) => Promise<Uint8Array>): GrpcUnaryM
   return unaryMethod((request) => refusingBadBytes(() => handle(request).catch(rethrowBadBytes)));
 }
 
-/** Runs what reads bytes of the client: bytes that break the format are its fault, not ours. */
+/** Runs a decoder on the client's bytes, and reports malformed bytes as the client's error. */
 function refusingBadBytes<T>(run: () => T): T {
   try {
     return run();

@@ -1,4 +1,4 @@
-/** What was opened and must be closed again: in reverse, each once, also when one of them fails. */
+/** Closes resources in reverse order, each once, even if one of them fails. */
 export class Closers {
   readonly #stack: (() => Promise<void>)[] = [];
   #closing: Promise<void> | null = null;

@@ -72,7 +72,7 @@ describe('resolveConfig', () => {
     expect(tls?.memberId).toBe(plain?.memberId);
   });
 
-  // The released build takes them all, and whoever runs one must be able to upgrade.
+  // The released build accepts all these names, and its users must be able to upgrade.
   test.each(['member.1', '10.0.0.300', 'a%b', '[1:2]', 'node.0x1'])(
     'an advertised host that many clients skip, such as %s, is a warning and no error',
     (host) => {

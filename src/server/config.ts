@@ -23,13 +23,13 @@ export interface ServerConfig {
   readonly name: string;
   readonly clusterId: bigint;
   readonly memberId: MemberId;
-  /** null: everything in memory. `withRealDataDir` makes it independent of its spelling. */
+  /** Null: everything in memory. `readConfig` makes the path canonical. */
   readonly dataDir: string | null;
-  /** A cluster has to add it first, and to say which ids it has: until then they are 0. */
+  /** A cluster must first add this member and assign its ids. Until then they are 0. */
   readonly mustJoin: boolean;
   readonly mayCreateLog: boolean;
   readonly listenClients: readonly Place[];
-  /** More places for clients, which are not advertised. */
+  /** More client addresses, which are not advertised. */
   readonly listenMore: readonly Place[];
   /** Only for the pages of operators. */
   readonly listenMetrics: readonly Place[];
@@ -37,28 +37,28 @@ export interface ServerConfig {
   readonly corsOrigins: readonly string[];
   /** `*`: all. */
   readonly hostWhitelist: readonly string[];
-  /** As given; null: advertise where the door really listens. `dialableUrls` makes it true. */
+  /** As given; null: advertise the door's real address. See `dialableUrls`. */
   readonly advertiseClientUrls: readonly string[] | null;
   /** At least one. */
   readonly listenPeers: readonly Place[];
   readonly peers: readonly Peer[];
-  /** Where a member is called. @throws ConfigError for a URL that leads nowhere. */
+  /** The address at which to dial a member. @throws ConfigError for an unusable URL. */
   readonly peerOf: (member: Omit<ConfiguredMember, 'role'>) => Peer;
-  /** Refuse changes of the members that would leave no quorum of those who are there. */
+  /** Refuse membership changes that would leave no quorum of reachable members. */
   readonly isStrictReconfig: boolean;
   /** All members, this one among them. */
   readonly members: readonly ConfiguredMember[];
-  /** The same as it is kept beside the data. */
+  /** The members in the form that is stored in the data directory. */
   readonly membership: Membership;
-  /** Where the log begins. */
+  /** The configuration at the start of the log. */
   readonly confState: ConfState;
-  /** Who votes now, as far as is noted beside the data. */
+  /** The current voters, as recorded in the data directory. */
   readonly voters: readonly MemberId[];
   readonly timing: ReplicaTiming;
   readonly compaction: Pick<CompactionLimits, 'entriesMax' | 'bytesMax'>;
   /** 0: no bound. */
   readonly quotaBytes: number;
-  /** Between two walks over all that is stored; 0: none. */
+  /** Time between two scrubs of all stored data; 0: never. */
   readonly scrubIntervalMs: number;
   /** null: history is compacted only when somebody asks. */
   readonly autoCompaction: AutoCompactionPolicy | null;
@@ -69,7 +69,7 @@ export interface ServerConfig {
 
 /** Two of the largest commands fit, so that one can wait while the other is written. */
 const LOG_BYTES_MIN = 8 * 1024 * 1024;
-/** Of the log: docs/STORAGE.md. */
+/** Block size of the log; see docs/STORAGE.md. */
 const BLOCK_BYTES = 4096;
 const QUOTA_BYTES_MIN = 1024 * 1024;
 const ELECTION_TIMEOUT_MAX_MS = 50_000;
@@ -82,7 +82,7 @@ const TICKS_PER_HEARTBEAT = 10;
 export interface Surroundings {
   /** The member stored in the data directory; null if it has no data. Default null. */
   readonly stored?: StoredMembership | null;
-  /** What the cluster said that a new member was added to. Default null. */
+  /** The membership reported by the cluster that added this member. Default null. */
   readonly joined?: Membership | null;
   /** The address that `localhost` stands for. Default: the IPv4 loopback. */
   readonly localhost?: string;
@@ -95,7 +95,7 @@ export function resolveConfig(
   options: ServerOptions,
   { stored = null, joined = null, localhost = IPV4_LOOPBACK }: Surroundings = {},
 ): ServerConfig {
-  // First, so that a line about these URLs names this flag: others are made of them.
+  // Checked first, so that an error names this flag. Other URLs are derived from these.
   const listenPeers = listenPlaces(
     '--listen-peer-urls',
     options.listenPeerUrls ?? [SERVER_DEFAULTS.listenPeerUrl],
@@ -130,7 +130,7 @@ export function resolveConfig(
     members,
     membership,
     confState: {
-      // The log begins with them, whoever has come or gone since.
+      // The log starts with these voters, regardless of later changes.
       voters: membership.firstVoters ?? members.map((member) => member.memberId).sort(compareIds),
       outgoingVoters: [],
       learners: [],
@@ -152,9 +152,9 @@ export function resolveConfig(
 }
 
 /**
- * The configuration with what the data directory says of its member. The directory has the one
- * spelling that all its paths have in common: it stays right when the working directory changes.
- * `joined`: what the cluster said that this member was added to.
+ * The configuration, combined with the member stored in the data directory. The directory's path is
+ * canonical, so it stays valid when the working directory changes.
+ * `joined`: the membership reported by the cluster that added this member.
  * @throws ConfigError
  */
 export async function readConfig(
@@ -264,7 +264,7 @@ function undialable(option: string, urls: readonly string[]): string[] {
     if (isAnyHost(host)) {
       return [`${option}: '${url}': nobody can dial '${host}': an address of this host is told`];
     }
-    // Such as `member.1`: some clients take it, ours do not.
+    // For example `member.1`, which some clients accept and ours do not.
     if (URL.canParse(url)) return [];
     const what = `'${host}' is neither a host name nor an address to many clients`;
     return [`${option}: '${url}': ${what}, which skip it: name another`];

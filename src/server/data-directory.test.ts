@@ -32,7 +32,7 @@ async function withMember<T>(
     ...listen,
     ...options,
   });
-  // The process may go elsewhere: a daemon does.
+  // A process may change its working directory, as daemons do.
   process.chdir('/');
   const clerk = await Clerk.connect({ endpoints: server.clientUrls });
   try {

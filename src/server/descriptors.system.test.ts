@@ -50,7 +50,7 @@ test.skipIf(process.platform !== 'linux')(
         sockets.push(socket);
       }
       await eventually('some are refused', 10_000, () => refused || null);
-      // More than one file of the log holds: the next ones have to be made and opened.
+      // More than one log segment holds, so new segments must be created and opened.
       const value = 'x'.repeat(1_000_000);
       for (let i = 0; i < 20; i++) await clerk.put(`k${i}`, value);
       expect(refused).toBeLessThan(IDLE_CLIENTS);

@@ -8,22 +8,22 @@ import { DOOR_LIMITS } from './limits.ts';
  */
 
 /**
- * Descriptors kept for the member: log and state, links to 8 other members, and callers at the peer
- * port that have not said who they are.
+ * Descriptors reserved for the log, the state, links to 8 other members, and unidentified
+ * connections to the peer port.
  */
 const RESERVED = 128;
-/** Of a very low limit clients get this share all the same. */
+/** Clients get at least this share, even of a very low limit. */
 const SHARE_MIN = 1 / 8;
 
-/** What the operating system allows this process. */
+/** The file descriptors of this process. */
 export interface Descriptors {
-  /** null: there is no bound, or nobody knows it. */
+  /** Null if unlimited or unknown. */
   readonly max: number | null;
   /** In use now. */
   readonly open: number;
 }
 
-/** Open connections that each of so many client ports may have. */
+/** The connection limit for each of `ports` client ports. */
 export function connectionsMaxOf({ max, open }: Descriptors, ports: number): number {
   const { connectionsMax } = DOOR_LIMITS;
   if (max === null) return connectionsMax;
@@ -31,7 +31,7 @@ export function connectionsMaxOf({ max, open }: Descriptors, ports: number): num
   return Math.max(1, Math.min(connectionsMax, Math.floor(free / ports)));
 }
 
-/** Linux says it; elsewhere nothing is known, and the door's own limit counts. */
+/** Works only on Linux. Elsewhere the door's own limit applies. */
 export async function readDescriptors(): Promise<Descriptors> {
   if (process.platform !== 'linux') return { max: null, open: 0 };
   try {
@@ -41,13 +41,13 @@ export async function readDescriptors(): Promise<Descriptors> {
     ]);
     return { max: openFilesMax(limits), open: open.length };
   } catch (cause) {
-    // Without /proc, as in some containers, it is as on other systems.
+    // Some containers have no /proc. The limit is unknown there.
     if (cause instanceof Error && 'code' in cause) return { max: null, open: 0 };
     throw cause;
   }
 }
 
-/** The soft limit, which counts; Node has raised it to the hard one when it started. */
+/** The soft limit. Node raises it to the hard limit at startup. */
 export function openFilesMax(limits: string): number | null {
   const max = Number(/^Max open files +(\d+)/m.exec(limits)?.[1] ?? Number.NaN);
   return Number.isNaN(max) ? null : max;

@@ -9,9 +9,8 @@ import { eventually, quorateCommand } from '../cli/testing/process.ts';
 import { Clerk } from '../client/index.ts';
 
 /*
- * A member on a volume of its own, in namespaces that end with it: nothing outside sees the volume.
- * The test says by files when to go on. Between the member's two lives somebody else takes all the
- * space that is left.
+ * Runs a member on a private volume, in namespaces that end with it. The test signals each step
+ * through files. Between the member's two runs, another process fills the remaining space.
  */
 const NAMESPACES = ['--map-root-user', '--mount', '--pid', '--fork', '--kill-child'];
 const SCRIPT = `

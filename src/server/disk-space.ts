@@ -1,14 +1,14 @@
 import type { Clock, Log, Timer } from '../io/index.ts';
 
-/** Between two looks, while there is plenty of space … */
+/** Time between checks while there is plenty of space. */
 const LOOK_MS = 1_000;
-/** … and when it may be gone within seconds. */
+/** Time between checks when space may run out within seconds. */
 const CLOSE_LOOK_MS = 100;
-/** In reserves: below so many a look is taken often … */
+/** Below this multiple of the reserve, checks are frequent. */
 const CLOSE = 10;
-/** … and below so many somebody should make room. */
+/** Below this multiple of the reserve, the operator is warned. */
 const WARN = 4;
-/** So much more than the reserve must be free before writes go on: so it does not go to and fro. */
+/** Writes resume at this multiple of the reserve. The margin prevents flapping. */
 const ROOM = 1.25;
 /** The log can't use free pages of the state: this share of the reserve must be on the disk. */
 const LOG_SHARE = 1 / 4;
@@ -17,17 +17,17 @@ const MIB = 1024 * 1024;
 /** Two entries of 4 MiB fit into the smallest segment. */
 const SEGMENT_BYTES_MIN = 8 * MIB;
 const SEGMENT_BYTES_MAX = 16 * MIB;
-/** A flush begins at a quarter of the log's bound, or at so much. */
+/** A flush begins at a quarter of the log's bound, or at this size. */
 const UNFLUSHED_BYTES_MAX = 8 * MIB;
 const BLOCK_BYTES = 4096;
 
-/** Length of the log's files when it is bounded by so much: a short log leaves more to others. */
+/** Segment size for this log bound. A short log takes less of the disk. */
 export function segmentBytesOf(maxLogBytes: number): number {
   const bytes = Math.ceil(maxLogBytes / 4 / BLOCK_BYTES) * BLOCK_BYTES;
   return Math.min(SEGMENT_BYTES_MAX, Math.max(SEGMENT_BYTES_MIN, bytes));
 }
 
-/** The next file of the log, a flush, which takes up to twice its rows, and 8 MiB. */
+/** Room for the next segment, for a flush (up to twice its rows), and 8 MiB more. */
 export function reserveBytesOf(maxLogBytes: number): number {
   const unflushedBytes = Math.min(UNFLUSHED_BYTES_MAX, maxLogBytes / 4);
   return segmentBytesOf(maxLogBytes) + 2 * unflushedBytes + 8 * MIB;
@@ -40,15 +40,15 @@ export interface DiskSpaceParts {
   readonly freeBytes: () => Promise<number | null>;
   /** Bytes of free pages in the state's file, which new rows use first. */
   readonly reusableBytes: () => number;
-  /** What the member needs to start, read, delete and compact. */
+  /** The space that the member needs to start, read, delete and compact. */
   readonly reserveBytes: number;
-  /** Told when the disk became full, or has room again. */
+  /** Called when the disk becomes full, or has room again. */
   readonly onChange: () => void;
 }
 
 /**
- * Looks at the disk that the state is on, whoever fills it. Writes stop while there is still room
- * for what frees space.
+ * Monitors the free space on the state's disk, which other programs may fill too. Writes stop while
+ * there is still room for the operations that free space.
  */
 export class DiskSpace {
   readonly #parts: DiskSpaceParts;
@@ -95,7 +95,7 @@ export class DiskSpace {
     this.#timer = clock.setTimer(delayMs, () => void this.#look());
   }
 
-  /** Returns what is left for new rows. */
+  /** Returns the bytes left for new rows. */
   #judge(freeBytes: number): number {
     const { log, reusableBytes, reserveBytes, onChange } = this.#parts;
     const usableBytes = freeBytes + reusableBytes();

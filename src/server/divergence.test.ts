@@ -4,7 +4,7 @@ import { VirtualClock } from '../replica/testing/virtual-clock.ts';
 import type { StateHash } from '../transport/index.ts';
 import { Divergence } from './divergence.ts';
 
-/** Members that tell each other how their states look; each has its own idea of the state. */
+/** Members that exchange state hashes. Each has its own state. */
 class World {
   readonly clock = new VirtualClock();
   readonly states: string[];

@@ -4,15 +4,15 @@ import type { MemberId } from '../raft/index.ts';
 import { StoreError } from '../store/index.ts';
 import type { StateHash } from '../transport/index.ts';
 
-/** Every so many entries all members look at their state. */
+/** All members note their state hash at this interval, in entries. */
 const POINT_ENTRIES = 16;
 /** Points that are remembered: the members are seldom further apart. */
 const POINTS_MAX = 4096;
-/** How often the newest point is told to the others. */
+/** How often the newest point is sent to the peers. */
 const TELL_MS = 1_000;
-/** Disputed places that are remembered. */
+/** Disputed indexes that are remembered. */
 const DISPUTES_MAX = 64;
-/** A member that was found to differ, and that is silent for so long, is no longer named. */
+/** A differing member is no longer reported after it has been silent this long. */
 const FINDING_MS = 60_000;
 
 export interface DivergenceParts {
@@ -34,27 +34,26 @@ interface Point {
   readonly hash: Uint8Array;
 }
 
-/** Where a member had another state than this one, last. */
+/** The last point at which a peer's state differed from this member's. */
 interface Finding {
   readonly index: number;
   readonly foundMs: number;
 }
 
 /**
- * Compares the members' states while they run. Equal logs must give equal states. If they do not
- * (a bug, a bit that flipped in memory or on disk), the members say so, and one that is wrong for
- * certain stops rather than answer from its state. That is certain when a majority of all voters
- * holds the same other state at the same entry. Two findings at different entries prove nothing:
- * they may be about two other members that were wrong once.
+ * Compares the members' states while they run. Equal logs must give equal states, but a bug or a
+ * flipped bit in memory or on disk can break that. Members report every difference. A member stops
+ * if it is certainly wrong: a majority of all voters agrees on another state at the same entry. Two
+ * findings at different entries prove nothing, because two peers may each have been wrong once.
  *
- * Each member tells the others its newest point. They are seldom at the same entry, so whoever
- * finds a difference also tells its own state at that entry, once.
+ * Each member sends its newest point to its peers. Members are seldom at the same entry, so one
+ * that finds a difference also sends its own hash for that entry, once.
  */
 export class Divergence {
   readonly #parts: DivergenceParts;
   /** Own points, oldest first. */
   readonly #own = new Map<number, Uint8Array>();
-  /** What the others said and this member has not reached yet: the latest of each. */
+  /** Each peer's latest point, if this member has not reached it yet. */
   readonly #ahead = new Map<MemberId, Point>();
   /** States that are not this member's, by entry and member; oldest dispute first. */
   readonly #disputes = new Map<number, Map<MemberId, Uint8Array>>();
@@ -70,8 +69,8 @@ export class Divergence {
   }
 
   /**
-   * Voters whose last comparable state was another one than this member's. One that went silent
-   * while this member went on is named for a minute.
+   * Voters whose last comparable state differed from this member's. A voter that went silent while
+   * this member advanced is listed for a minute.
    */
   get disagreeing(): readonly MemberId[] {
     const oldMs = this.#parts.clock.nowMs() - FINDING_MS;
@@ -99,7 +98,7 @@ export class Divergence {
     }
   }
 
-  /** Another member tells how its state looks. */
+  /** Handles a peer's state hash. */
   receive({ from, index, hash }: StateHash): void {
     if (this.#closed || !this.#parts.voters.includes(from)) return;
     if (index > (this.#newest?.index ?? 0)) this.#ahead.set(from, { index, hash });
@@ -111,7 +110,7 @@ export class Divergence {
     if (own === undefined) return;
     const { clock, log } = this.#parts;
     const before = this.#findings.get(from);
-    // A late word about an old entry says nothing of how that member is now.
+    // A late message about an old entry says nothing about the peer's current state.
     const isNews = before === undefined || index >= before.index;
     if (equalBytes(own, hash)) {
       if (isNews) this.#findings.delete(from);
@@ -125,14 +124,14 @@ export class Divergence {
     this.#dispute(from, { index, hash }, own);
   }
 
-  /** Notes what another member holds where this one holds `own`, and judges. */
+  /** Records a peer's hash that differs from `own`, and checks whether this member is wrong. */
   #dispute(from: MemberId, { index, hash }: Point, own: Uint8Array): void {
     const isNew = !this.#disputes.has(index);
     const others = this.#disputes.get(index) ?? new Map<MemberId, Uint8Array>();
     others.set(from, hash);
     this.#disputes.set(index, others);
     keepNewest(this.#disputes, DISPUTES_MAX);
-    // So that all can judge this entry, also one that has not compared yet.
+    // Lets all members judge this entry, including those that have not compared it yet.
     if (isNew) this.#tell({ index, hash: own });
     if (this.#closed) return;
     const same = [...others.values()].filter((other) => equalBytes(other, hash)).length;
@@ -150,7 +149,7 @@ export class Divergence {
   #arm(): void {
     this.#timer = this.#parts.clock.setTimer(TELL_MS, () => {
       const point = this.#newest;
-      // Said again while members differ: the judgement must not depend on one message.
+      // Resent while members differ, so that the verdict does not depend on one message.
       if (point !== null && (point.index !== this.#told || this.disagreeing.length > 0)) {
         this.#told = point.index;
         this.#tell(point);

@@ -32,14 +32,14 @@ export interface Door {
    * twice.
    */
   drain(): Promise<void>;
-  /** Stops accepting and cuts what is not gRPC; gRPC's connections are its server's to close. */
+  /** Stops accepting and closes all connections except gRPC's, which its server closes. */
   close(): Promise<void>;
 }
 
-/** How a door speaks TLS, and with whom. */
+/** The TLS settings of a door. */
 export interface DoorTls {
   readonly material: TlsMaterial;
-  /** Clients must show a certificate of the trusted authority, one of these. */
+  /** Clients must show a certificate of the trusted authority. */
   readonly askCertificate: boolean;
   /** Clients without a certificate are accepted, too. */
   readonly mayShowNone: boolean;
@@ -52,14 +52,14 @@ export interface DoorOptions {
   readonly tls?: DoorTls | null;
   /** Serves the connections that speak HTTP/2. */
   readonly grpc: GrpcServer;
-  /** Serves the requests of those that speak HTTP/1.1. */
+  /** Serves HTTP/1.1 requests. */
   readonly http: RequestListener;
   /** Serves connections that become WebSockets. Default: they are refused like other requests. */
   readonly webSocket?: (upgrade: UpgradeRequest) => void;
   readonly log: Log;
   /** Default DOOR_LIMITS. */
   readonly limits?: Partial<DoorLimits>;
-  /** Default the machine's. */
+  /** Default: the system clock. */
   readonly clock?: Clock;
 }
 
@@ -85,7 +85,7 @@ export async function openDoor(options: DoorOptions): Promise<Door> {
   return door;
 }
 
-/** What is spoken inside TLS (ALPN), the preferred first. */
+/** ALPN protocols, the preferred one first. */
 const TLS_PROTOCOLS = ['h2', 'http/1.1'];
 
 function refusal(said: string): string {
@@ -111,7 +111,7 @@ class SniffingDoor implements Door {
   readonly #clock: Clock;
   readonly #listener: Server;
   readonly #http: HttpServer;
-  /** The same for connections that begin as WebSockets; null: nobody serves them. */
+  /** The HTTP server for WebSocket upgrades; null if they are not served. */
   readonly #webSockets: HttpServer | null;
   /** Does the handshakes; it listens nowhere itself. null: the port is plain. */
   readonly #tls: TlsServer | null;
@@ -121,7 +121,7 @@ class SniffingDoor implements Door {
   readonly #upgraded = new Set<Socket>();
   /** The answers under way over HTTP/1.1, by connection. */
   readonly #answering = new Map<Socket, ServerResponse>();
-  /** Called by the last connection that goes. */
+  /** Called when the last connection closes. */
   #onEmpty: () => void = () => {};
   #draining: Promise<void> | null = null;
   #closing: Promise<void> | null = null;
@@ -143,7 +143,7 @@ class SniffingDoor implements Door {
       this.#complain('too many connections', data?.remoteAddress),
     );
     this.#http = createHttpServer(
-      // What is idle is ours to cut, as this server listens nowhere itself.
+      // The door closes idle connections, because this server does not listen itself.
       { maxHeaderSize: this.#limits.httpHeaderBytesMax, keepAliveTimeout: 0 },
       (request, response) => {
         this.#watchRequest(request, response);
@@ -246,8 +246,8 @@ class SniffingDoor implements Door {
   }
 
   /**
-   * Waits for a connection's first bytes and hands it, with them, to who speaks its language. On a
-   * TLS port that is done twice: `inside` is what the handshake has opened.
+   * Reads a connection's first bytes and passes both to the server for that protocol. On a TLS port
+   * this happens twice. `inside` is true for the decrypted stream.
    */
   #sniff(socket: Socket, inside: boolean): void {
     let seen: Uint8Array = new Uint8Array(0);
@@ -311,7 +311,7 @@ class SniffingDoor implements Door {
     socket.end(said, () => socket.destroy());
   }
 
-  /** A request may take its time only while it is answered: a stream of changes never ends. */
+  /** The timeout is suspended only while a request is answered, because a watch never ends. */
   #watchRequest(request: IncomingMessage, response: ServerResponse): void {
     const { socket } = request;
     const { httpRequestMs, httpIdleMs } = this.#limits;
@@ -326,7 +326,7 @@ class SniffingDoor implements Door {
     });
   }
 
-  /** Gives a connection of ours that much time from now, and more if it is excused then. */
+  /** Restarts a connection's timeout. It is extended if `isExcused` is true when it expires. */
   #watch(socket: Socket, delayMs: number, isExcused: () => boolean = () => false): Timer {
     this.#sockets.get(socket)?.cancel();
     const timer = this.#clock.setTimer(delayMs, () => {
@@ -342,7 +342,7 @@ class SniffingDoor implements Door {
     if (this.#sockets.size === 0) this.#onEmpty();
   }
 
-  /** One line now and then: clients must not be able to fill the log. */
+  /** Rate-limited, so that clients cannot flood the log. */
   #complain(message: string, remote?: string): void {
     const nowMs = this.#clock.nowMs();
     if (nowMs - this.#complaints.loggedMs < this.#limits.logIntervalMs) {

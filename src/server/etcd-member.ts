@@ -29,7 +29,7 @@ export interface EtcdMemberParts {
   readonly transport: () => Transport | null;
 }
 
-/** A member as clients of etcd see it: they may ask any, and know nothing of leaders. */
+/** A member as etcd's clients see it. They may call any member and need not know the leader. */
 export function etcdMember(parts: EtcdMemberParts): EtcdMember {
   const { config, service, forwarder, feed, state } = parts;
   const { clusterId, memberId, name } = config;
@@ -86,7 +86,7 @@ export function etcdMember(parts: EtcdMemberParts): EtcdMember {
   };
 }
 
-/** What follows from a value, made anew only when that is another object: every call asks. */
+/** Caches a derived value until its source is a different object, because every call reads it. */
 function remembered<T extends object, R>(look: () => T, follow: (value: T) => R): () => R {
   let value = look();
   let result = follow(value);
@@ -97,7 +97,7 @@ function remembered<T extends object, R>(look: () => T, follow: (value: T) => R)
   };
 }
 
-/** With what waits for its first flush: that may be all there is. */
+/** Includes unflushed bytes, which may be the whole state. */
 function usageOf({ store, unflushedBytes }: MemberState): EngineUsage {
   const stored = store.usage();
   const usedBytes = stored.usedBytes + unflushedBytes;
@@ -115,7 +115,7 @@ async function openState(
   return { state: { rows: new StateView(view), members }, close: () => view.close() };
 }
 
-/** One that gets its vote by itself is listed as what it was added for. */
+/** A joining learner is listed as a voter, because it was added to become one. */
 function clusterMember(member: MemberRecord, info: MemberInfo | null): ClusterMember {
   const { memberId, peerUrls, role } = member;
   const clientUrls = info?.clientUrls ?? member.clientUrls;

@@ -16,14 +16,14 @@ import type { Clock } from '../io/index.ts';
 import { assert, DecodeError, unreachable } from '../lib/index.ts';
 import { EXECUTE_LIMITS, type ExecuteLimits } from './limits.ts';
 
-/** Between two looks whether the cluster has got its life, milliseconds. */
+/** Time between checks whether the cluster has a life yet, milliseconds. */
 const LOOK_MS = 100;
 
-/** What an Execute stream stands on: gRPC in production, a virtual link in simulations. */
+/** The carrier of an Execute stream: gRPC in production, a virtual link in simulations. */
 export interface ExecuteOptions {
   readonly service: KvService;
   readonly clock: Clock;
-  /** Client URLs of all members; another array when they have changed. Default: not told. */
+  /** Client URLs of all members. Returns a new array after a change. Default: none are sent. */
   readonly memberUrls?: () => readonly string[];
   /** Sends one encoded ExecuteReply. */
   readonly send: (message: Uint8Array) => void;
@@ -43,10 +43,10 @@ export class ExecuteSession {
   readonly #options: ExecuteOptions;
   readonly #limits: ExecuteLimits;
   #state: 'open' | 'stopping' | 'closed' = 'open';
-  /** Requests that the service has and has not answered. */
+  /** Requests that the service has not answered yet. */
   #inFlight = 0;
   #inFlightBytes = 0;
-  /** Of queries in flight that wait for changes: how to end that, by id. */
+  /** Cancel functions of waiting queries, by request id. */
   readonly #waiting = new Map<number, Withdraw>();
   /** Answers of this turn. */
   #answers: IdentifiedAnswer[] = [];
@@ -54,7 +54,7 @@ export class ExecuteSession {
   #flushing = false;
   /** When the cluster was last seen without a life; null once the client knows it. */
   #lookedMs: number | null = null;
-  /** What the client knows of the members. */
+  /** The member URLs last sent to the client. */
   #toldUrls: readonly string[] | undefined;
 
   constructor(options: ExecuteOptions) {
@@ -83,7 +83,7 @@ export class ExecuteSession {
     this.#scheduleFlush();
   }
 
-  /** The client is gone: nothing waits for it, and what is still answered goes nowhere. */
+  /** The client is gone. Cancels its waiting queries and discards later answers. */
   close(): void {
     this.#state = 'closed';
     for (const withdraw of [...this.#waiting.values()]) withdraw();
@@ -122,7 +122,7 @@ export class ExecuteSession {
     return unread > unreadBytesMax ? 'too many answers on this stream were not read' : null;
   }
 
-  /** Why a command must not reach the log: what cannot be read once can never be applied. */
+  /** The reason to keep a command out of the log. A malformed command could never be applied. */
   #refusal(command: Uint8Array): { code: ErrorCode; message: string } | null {
     const { commandBytesMax } = this.#limits;
     if (command.length > commandBytesMax) {
@@ -142,7 +142,7 @@ export class ExecuteSession {
     this.#answer(id, encodeAnswer({ type: 'error', code, message, leader: null }));
   }
 
-  /** Counts a request in; the function returned takes its answer and counts it out. */
+  /** Counts a request as in flight until the returned function gets its answer. */
   #expect(id: number, bytes: number): (answer: Uint8Array) => void {
     this.#inFlight++;
     this.#inFlightBytes += bytes;
@@ -178,7 +178,7 @@ export class ExecuteSession {
     });
   }
 
-  /** Presents the member; `isNews`: again, and only in a cluster that has its life. */
+  /** Sends the hello. With `isNews` it is a repeat, sent only if the cluster has a life. */
   #greet(isNews: boolean): void {
     const { service, clock, send } = this.#options;
     const { clusterId, memberId, leader, role, life } = service.status();
@@ -186,7 +186,7 @@ export class ExecuteSession {
     if (isNews && this.#lookedMs !== null) return;
     const memberUrls = this.#options.memberUrls?.();
     this.#toldUrls = memberUrls;
-    // To a clerk, a leader without a life leads a new cluster: so it must be certain of that.
+    // A clerk takes a leader without a life for a new cluster, so the life must be known first.
     const part = role === 'leader' && life !== undefined ? 'leads' : 'follows';
     send(
       encodeHello({

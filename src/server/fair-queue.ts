@@ -1,7 +1,7 @@
 export interface QueueLimits {
-  /** Items of one sender that wait. */
+  /** Queued items per sender. */
   readonly eachMax: number;
-  /** Items of all senders that wait. */
+  /** Queued items in total. */
   readonly allMax: number;
 }
 
@@ -20,7 +20,7 @@ export class FairQueue<Item> {
     return this.#size;
   }
 
-  /** False: too many wait. */
+  /** Returns false if a limit is reached. */
   push(sender: string, item: Item): boolean {
     const items = this.#items.get(sender) ?? [];
     if (items.length >= this.#limits.eachMax || this.#size >= this.#limits.allMax) return false;
@@ -29,7 +29,7 @@ export class FairQueue<Item> {
     return true;
   }
 
-  /** Null: nothing waits. */
+  /** Returns null if the queue is empty. */
   shift(): Item | null {
     const [next] = this.#items;
     if (next === undefined) return null;

@@ -1,10 +1,10 @@
 import type { ChangesPage, ChangesRequest, StateFeed } from '../api/index.ts';
 import type { KvStateMachine } from '../kv/index.ts';
 
-/** A member's state as doors follow it, whichever machine is in force. */
+/** Lets doors follow a member's state, even when the state machine is replaced. */
 export class MemberFeed implements StateFeed {
   readonly #machine: () => KvStateMachine;
-  /** False once the state is closed: then there is nothing more. */
+  /** False once the state is closed. No changes follow. */
   readonly #isOpen: () => boolean;
   readonly #listeners = new Set<() => void>();
 

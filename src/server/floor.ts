@@ -1,8 +1,8 @@
 import type { Answers } from './ask-terms.ts';
 
-/* What the answers to `askTerms` mean; docs/decisions/0007 has the proof. */
+/* Interprets the answers to `askTerms`. The proof is in docs/decisions/0007. */
 
-/** True when somebody has taken part in an election, or has lost what says so. */
+/** True if a member has taken part in an election, or has lost the record of it. */
 export function hasHistory(answers: Answers): boolean {
   return [...answers.values()].some((answer) =>
     answer.type === 'runs' ? answer.term > 0 : !answer.isNew,
@@ -10,9 +10,10 @@ export function hasHistory(answers: Answers): boolean {
 }
 
 /**
- * Nobody who answered knows of a term. With all of them that is certain. When the others had their
- * time to object, a majority is enough that begins together, with empty directories: one that runs
- * already and knows of no term may only have been out of reach of those who have elected.
+ * Whether the cluster is new: no answering member knows of a term. That is certain if all have
+ * answered. After the others had time to object, a majority that starts together with empty
+ * directories is enough. A member that was already running does not count, because it may have been
+ * cut off from an election.
  */
 export function isNewCluster(
   answers: Answers,
@@ -26,11 +27,12 @@ export function isNewCluster(
 }
 
 /**
- * A term that is not below any in which this member acknowledged an entry, nor, when all others
- * answered, below any in which its vote can still count; null: too few have answered. Only those
- * that run and have a term remember; of one that asks itself the answer says that it is no
- * candidate any more. Nobody has asked a member without a vote for one: then it is enough that a
- * majority says that it has none.
+ * An upper bound on the terms in which this member acknowledged an entry. If all others answered,
+ * it also bounds the terms in which its vote can still count. Null if too few have answered.
+ *
+ * Only running members with a term remember anything. A member that is itself asking only proves
+ * that it is no longer a candidate. A non-voter was never asked for a vote, so it only needs a
+ * majority to confirm that it is no voter.
  */
 export function floorOf(
   answers: Answers,

@@ -24,13 +24,13 @@ const FOLLOWERS_MAX = 10_001;
 let clock: FakeClock;
 let machine: KvStateMachine;
 let followers: Followers;
-/** What was asked of the history. */
+/** Requests made to the history. */
 let reads: ChangesRequest[];
 /** Reads to be confirmed. */
 let confirming: ((refusal: Uint8Array | null) => void)[];
 let listeners: (() => void)[];
 let index: number;
-/** How the last one who follows stops. */
+/** Cancels the latest follower. */
 let leave: Withdraw | undefined;
 
 beforeEach(() => {
@@ -95,7 +95,7 @@ function follow(range: KeyRange, from: number): Answer[] {
   return answers;
 }
 
-/** The keys of the one answer, and where it leaves its reader. */
+/** The keys of the only answer, and the next revision to read. */
 function told(answers: readonly Answer[]): { keys: string[]; next: number } {
   const [answer] = answers;
   if (answers.length !== 1 || answer?.type !== 'changes') {

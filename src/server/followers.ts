@@ -18,14 +18,14 @@ import type { Clock, Timer } from '../io/index.ts';
 import { bytesKey } from '../lib/index.ts';
 import { FOLLOW_LIMITS, type FollowLimits } from './limits.ts';
 
-/** A query for changes, with somewhere to begin and time to wait. */
+/** A query for changes, with a start revision and a time to wait. */
 export type WaitingQuery = Changes & { readonly from: number };
 
-/** What followers stand on. */
+/** Dependencies of `Followers`. */
 export interface FollowersParts {
   readonly feed: StateFeed;
   readonly clock: Clock;
-  /** Why a user may not read there, by the state as it is now; null: allowed. */
+  /** The refusal if the user may not read the range in the current state; null if allowed. */
   readonly refusalOf: (caller: Caller | null | undefined, range: KeyRange) => KvError | null;
   /** Calls `done` when this member has all that was acknowledged: null, or an encoded refusal. */
   readonly confirm: (done: (refusal: Uint8Array | null) => void) => void;
@@ -49,35 +49,36 @@ interface Follower {
   readonly caller: Caller | null | undefined;
   readonly reply: Reply;
   readonly timer: Timer;
-  /** Nothing below this revision is left to tell, nor up to the one that all have reached. */
+  /** No changes are left to report below this revision, or up to `#reached`. */
   readonly from: number;
 }
 
-/** What there is to say to a follower now. */
+/** The current answer for a follower. */
 interface Look {
   readonly answer: ChangesResult | ErrorResult;
-  /** False while that is only "nothing yet". */
+  /** False if the answer only says "nothing yet". */
   readonly isNews: boolean;
 }
 
 const EVERYTHING = { from: new Uint8Array(0), to: null } as const;
 
 /**
- * Queries for changes that wait until there are some. Nothing is queued for anybody: a follower is
- * a place in the history, answered with what is there, and comes back with another place. What is
- * applied in one turn of the event loop is looked at once for all of them; then each whom it
- * concerns reads for himself. Who has waited long enough without news is told so when a quorum has
- * confirmed it: so a member that is cut off does not keep its followers in the past.
+ * Queries that wait for changes. Nothing is queued: a follower is a position in the history. It
+ * gets the changes found there, and asks again with a new position.
+ *
+ * The changes of one turn are scanned once for all followers. Each affected follower then does its
+ * own read. A follower that times out gets "no changes" only after a quorum has confirmed it. A
+ * partitioned member therefore cannot keep its followers on stale data.
  */
 export class Followers {
   readonly #parts: FollowersParts;
-  /** Those of one key, by that key. */
+  /** Followers of a single key, by key. */
   readonly #byKey = new Map<string, Set<Follower>>();
-  /** Those of more. */
+  /** Followers of ranges. */
   readonly #ranges = new Set<Follower>();
   readonly #followersMax: number;
   #count = 0;
-  /** All followers know of what is up to this revision. */
+  /** All followers know the changes up to this revision. */
   #reached: number;
   #isScheduled = false;
   #isClosed = false;
@@ -90,8 +91,8 @@ export class Followers {
   }
 
   /**
-   * Answers as soon as there is something to tell, and when the query's time is over. What is
-   * returned ends the wait, so that no quorum is asked for somebody who is gone.
+   * Answers as soon as there are changes, or when the query times out. The returned function
+   * cancels the wait, so that no quorum is asked for a client that is gone.
    */
   follow(query: WaitingQuery, reply: Reply, caller?: Caller | null): Withdraw | undefined {
     const { clock, refusals } = this.#parts;
@@ -108,7 +109,7 @@ export class Followers {
     };
   }
 
-  /** Refuses all that wait. Twice is safe. */
+  /** Refuses all waiting queries. Safe to call twice. */
   close(): void {
     this.#isClosed = true;
     for (const follower of this.#all()) {
@@ -140,7 +141,7 @@ export class Followers {
     this.#schedule();
   }
 
-  /** Whom the next page of the history concerns. */
+  /** The followers affected by the next page of the history. */
   #concerned(): ReadonlySet<Follower> {
     const { feed } = this.#parts;
     const concerned = new Set<Follower>();
@@ -191,7 +192,7 @@ export class Followers {
 
   #timeIsOver(follower: Follower): void {
     this.#remove(follower);
-    // From here on nobody looks for him at what is applied: he reads all of it himself.
+    // The shared scan no longer covers this follower, so it reads all later changes itself.
     const from = Math.max(follower.from, this.#reached + 1);
     this.#parts.confirm((refusal) => {
       if (refusal !== null) return follower.reply(refusal);
@@ -210,7 +211,7 @@ export class Followers {
     this.#byKey.set(key, (this.#byKey.get(key) ?? new Set()).add(follower));
   }
 
-  /** False for one that does not wait any more. */
+  /** Returns false if the follower is no longer waiting. */
   #remove(follower: Follower): boolean {
     const key = bytesKey(follower.query.range.from);
     const same = this.#byKey.get(key);

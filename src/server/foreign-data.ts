@@ -2,14 +2,14 @@ import { type Disk, DiskError } from '../io/index.ts';
 import { ConfigError } from './options.ts';
 import { RESTORE_MARK } from './restore-folder.ts';
 
-/** What etcd keeps its data in, below its data directory. */
+/** etcd's folder inside its data directory. */
 const ETCD_FOLDER = 'member';
-/** What is there as soon as a member of ours was started. */
+/** The folder that a Quorate member creates at its first start. */
 const OUR_FOLDER = 'wal';
 
 /**
- * Refuses to begin with nothing where etcd has data: whoever starts a member there means to go on
- * with them.
+ * Refuses to start empty in a directory with etcd's data, because the operator expects to keep that
+ * data.
  * @throws ConfigError; DiskError when the directory cannot be read.
  */
 export async function refuseEtcdData(disk: Disk, directory: string): Promise<void> {

@@ -4,12 +4,12 @@ import { readWalOwner, type WalIdentity } from '../wal/index.ts';
 
 /** Suffix of the default data directories: `NAME.quorate`. */
 export const DEFAULT_ENDING = '.quorate';
-/** More are not looked at: the warning is a help, not a promise. */
+/** Directories to examine. The warning is best effort. */
 const LOOKS_MAX = 32;
 
 /**
- * A member's default data directory carries its name, so that a new name leads to an empty one.
- * @returns the directory beside it that holds the data of this very member; null when none does.
+ * The default data directory contains the member's name, so a renamed member gets an empty one.
+ * @returns the sibling directory that holds this member's data; null if there is none.
  */
 export async function directoryOfFormerName(
   disk: Disk,

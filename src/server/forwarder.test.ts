@@ -14,7 +14,7 @@ const REFUSALS: ForwardRefusals = {
   stopped: utf8Bytes('stopped'),
 };
 
-/** Members that pass commands on to each other; who leads executes them. */
+/** Members that forward commands to each other. The leader executes them. */
 class World {
   readonly clock = new ManualClock();
   leader: MemberId | null = 1n;
@@ -28,7 +28,7 @@ class World {
   readonly members = new Map<MemberId, Forwarder>();
   /** Index of the last entry that each has applied; a command is an entry. */
   readonly applied = new Map<MemberId, number>();
-  /** False: members of the first builds are among them. */
+  /** False if some members run one of the first builds. */
   mayTellIndex = true;
   /** Members that were told at once how far the log is committed. */
   readonly told: MemberId[] = [];
@@ -191,7 +191,7 @@ test('one whose answer stays away ends as unknown, and is never sent again', () 
   expect(world.executed).toEqual([]);
 });
 
-/** A command that the first leader was given and has not answered, when another one leads. */
+/** Leaves a command unanswered at the first leader, then changes the leader. */
 function givenToFormerLeader(world: World): string[] {
   world.loses = true;
   const answers = world.ask(2n, 'given');

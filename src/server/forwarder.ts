@@ -5,16 +5,16 @@ import type { MemberId } from '../raft/index.ts';
 import type { Forward, ForwardAnswer, ForwardReply } from '../transport/index.ts';
 import { FORWARD_LIMITS, type ForwardLimits } from './limits.ts';
 
-/** The end of an attempt here: an encoded answer; null: nobody led, and nothing happened. */
+/** Gets the encoded answer of a local attempt; null if nothing happened for lack of a leader. */
 export type AttemptDone = (answer: Uint8Array | null) => void;
 
-/** What a request is answered with that comes to no other end. */
+/** Encoded answers for requests that get no result. */
 export interface ForwardRefusals {
   /** Not applied: no leader was found in time. */
   readonly noLeader: Uint8Array;
-  /** Unknown: it was passed on, and another leader is in force now. */
+  /** Unknown: the command was forwarded, and the leader has changed. */
   readonly leadershipLost: Uint8Array;
-  /** Unknown: it was passed on, and no answer came in time. */
+  /** Unknown: the command was forwarded, and no answer came in time. */
   readonly timeout: Uint8Array;
   /** Not applied: too many wait. */
   readonly overloaded: Uint8Array;
@@ -36,7 +36,7 @@ export interface ForwarderParts {
   readonly send: (message: Forward | ForwardReply) => boolean;
   /** Index of the last entry that this member has applied. */
   readonly appliedIndex: () => number;
-  /** Whether all members understand a reply that says an index. */
+  /** Whether all members understand a reply that carries an index. */
   readonly mayTellIndex: () => boolean;
   /** Tells that member at once how far the log is committed. */
   readonly announceCommit: (memberId: MemberId) => void;
@@ -47,7 +47,7 @@ export interface ForwarderParts {
   readonly limits?: Partial<ForwardLimits>;
 }
 
-/** Who leads, as far as this member knows, and in which term that is. */
+/** The leader known to this member, and its term. */
 export interface Leadership {
   readonly leader: MemberId | null;
   readonly term: number;
@@ -65,24 +65,23 @@ interface Pending extends Request {
   readonly term: number;
   /** The answer if the deadline passes first. */
   readonly refusal: Uint8Array;
-  /** The leader's, which waits until this member has applied the command; null: none came yet. */
+  /** The leader's answer, held until this member has applied the command; null: none yet. */
   readonly answer: Uint8Array | null;
 }
 
 /**
- * A service that answers at any member, for clients that know nothing of leaders: a member that
- * does not lead passes commands on, once each; one that was certainly not taken is tried again
- * while there is time. So no command is applied twice, and its outcome is told as well as by the
- * leader itself.
+ * A service that answers at any member, for clients that do not track the leader. Other members
+ * forward each command to the leader once. They retry until the deadline only if the command was
+ * certainly not accepted. So no command is applied twice, and the reported outcome is as exact as
+ * the leader's.
  *
  *   execute ──▶ here? ──no──▶ queued for this turn ──▶ pending ──▶ answered ──▶ applied here
  *                 ▲              │ no leader, no link     │ "I do not lead"
  *                 └── retryMs ── waiting ◀────────────────┘
  *
- * As in etcd, a client that has its answer finds the change in the state of the member it asked,
- * also by a read that asks no leader. A member that is cut off meanwhile cannot apply the command.
- * The answer is known, so it is given after `applyWaitMs` all the same: only such a read may then
- * miss the change.
+ * As in etcd, a client that has its answer sees the change at the member it called, even with a
+ * serializable read. A member that is cut off meanwhile cannot apply the command. It still returns
+ * the known answer after `applyWaitMs`. Only a serializable read may then miss the change.
  */
 export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   readonly #parts: ForwarderParts;
@@ -95,13 +94,13 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   #answered: { readonly index: number; readonly ids: readonly number[] }[] = [];
   /** To be tried again. */
   #waiting: (() => void)[] = [];
-  /** Answers of this turn to what others passed on to us. */
+  /** This turn's answers to commands that peers forwarded. */
   readonly #answers = new Map<MemberId, ForwardAnswer[]>();
-  /** Of the commands that are queued, pending or waiting. */
+  /** Size of the commands that are queued, pending or waiting. */
   #bytes = 0;
   /**
-   * Ids of one process must not be those of its predecessor, to which an answer may be on its way.
-   * Null before the first.
+   * Ids must differ from those of the previous process, whose answers may still be in flight. Null
+   * before the first id.
    */
   #nextId: number | null = null;
   #isFlushing = false;
@@ -136,9 +135,8 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   }
 
   /**
-   * Another leader is known, or none. A former leader answers all that it was given, also when it
-   * cannot decide it any more. If it is still connected, its answers are on their way, so they get
-   * a little time.
+   * The leader changed or became unknown. A former leader answers every forwarded command, even if
+   * it can no longer commit it. If it is still connected, its answers get a little time to arrive.
    */
   leaderChanged(): void {
     const { leadership, clock, isConnected, refusals } = this.#parts;
@@ -242,7 +240,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     this.#pending.set(pending.id, { ...pending, answer, deadlineMs });
   }
 
-  /** This member has applied the log up to there. */
+  /** This member has applied the log up to `index`. */
   applied(index: number): void {
     while ((this.#answered[0]?.index ?? Number.POSITIVE_INFINITY) <= index) {
       for (const id of this.#answered.shift()?.ids ?? []) {
@@ -316,7 +314,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     return first;
   }
 
-  /** An answer that gets lost is one more command of unknown outcome, after its time. */
+  /** If an answer is lost, its command times out with an unknown outcome. */
   #sendAnswers(): void {
     const { memberId, send, mayTellIndex, announceCommit } = this.#parts;
     const appliedIndex = mayTellIndex() ? this.#parts.appliedIndex() : null;
@@ -337,7 +335,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     });
   }
 
-  /** Ends what has had its time, tries the rest again. */
+  /** Fails expired requests and retries the rest. */
   #look(): void {
     const nowMs = this.#parts.clock.nowMs();
     for (const { id, deadlineMs, refusal, answer } of this.#pending.values()) {

@@ -9,7 +9,7 @@ import { Founding, knownLife, lineageOf } from './founding.ts';
 const BLANK: ClusterState = { level: 1, life: null };
 const LIFE = { id: 'a'.repeat(32), previous: null, isProvisional: false };
 
-/** Member 1 of three. What it proposes is noted, and applied when the test says so. */
+/** Member 1 of three. Its proposals are recorded, and applied when the test says so. */
 class Scene {
   readonly clock = new VirtualClock();
   readonly state = { machine: BLANK, flush: (done: (error: null) => void) => done(null) };

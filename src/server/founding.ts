@@ -22,14 +22,14 @@ import type { WalRecovery } from '../wal/index.ts';
  * belong to the cluster: it has reached level 2.
  */
 
-/** A wait is worth a line after this long, milliseconds. */
+/** A wait is logged after this long, milliseconds. */
 const PATIENCE_MS = 30_000;
 /** Between two such lines, milliseconds. */
 const REPORT_EVERY_MS = 3_600_000;
 
 const LIFE_BYTES = 16;
 
-/** A voter that the rise waits for. */
+/** A voter that delays the next step. */
 export interface Awaited {
   readonly memberId: MemberId;
   readonly reason: string;
@@ -45,25 +45,25 @@ export interface FoundingParts {
   };
   /** All members but this one. */
   readonly others: () => readonly MemberId[];
-  /** Who votes by the last configuration in this member's log. */
+  /** The voters of the last configuration in this member's log. */
   readonly voters: () => readonly MemberId[];
   /** The member had no data when it started, and may join every life. */
   readonly isEmpty: boolean;
   readonly leads: () => boolean;
-  /** What a peer told last; null before the first contact. */
+  /** The lineage that a peer last reported; null before the first contact. */
   readonly lineageOf: (memberId: MemberId) => Lineage | null;
-  /** Tells all peers what this member's data belong to. */
+  /** Sends this member's lineage to all peers. */
   readonly tell: (lineage: Lineage) => void;
   /** Puts the command into the log. `done` is called once, however it ends. */
   readonly propose: (command: Uint8Array, done: () => void) => void;
 }
 
-/** Raises the level and gives the life while this member leads; tells the peers of both. */
+/** Raises the level and assigns the life while this member leads. Reports both to the peers. */
 export class Founding {
   readonly #parts: FoundingParts;
-  /** What the state said when it was last looked at. */
+  /** The cluster state at the last check. */
   #seen: ClusterState;
-  /** What the peers were told: it survives a crash. */
+  /** The cluster state reported to the peers. It is durable. */
   #told: ClusterState;
   #awaited: readonly Awaited[] = [];
   #waitsSinceMs: number | null = null;
@@ -77,7 +77,7 @@ export class Founding {
     this.#told = this.#seen;
   }
 
-  /** What this member's data belong to. */
+  /** The lineage of this member's data. */
   get lineage(): Lineage {
     const { isEmpty, voters } = this.#parts;
     return { ...lineageOf(this.#told, isEmpty), voters: voters() };
@@ -88,7 +88,7 @@ export class Founding {
     return this.#parts.leads() ? this.#awaited : [];
   }
 
-  /** A peer told that its data belong to another life. */
+  /** Whether a peer reported data of another life. */
   get isApart(): boolean {
     const { others, lineageOf } = this.#parts;
     return others().some((id) => {
@@ -105,24 +105,24 @@ export class Founding {
     const cluster = { level, life };
     this.#seen = cluster;
     state.flush((error) => {
-      // The replica hears of it with its own next flush, and ends.
+      // The replica gets the error at its own next flush, and stops.
       if (error !== null) return;
       this.#told = cluster;
       tell(this.lineage);
     });
   }
 
-  /** Others vote now. */
+  /** The set of voters has changed. */
   votersChanged(): void {
     this.#parts.tell(this.lineage);
   }
 
-  /** A new leader does not wait for the next look. */
+  /** A new leader does not wait for the next check. */
   leadershipChanged(): void {
     this.#step();
   }
 
-  /** Every so often. */
+  /** Called periodically. */
   look(): void {
     this.#step();
   }
@@ -194,24 +194,27 @@ export class Founding {
 }
 
 /**
- * A member that comes back without its data only follows until the others have brought it up, and
- * so does one that is added to a cluster, until it has a state. Of two members neither decides
- * alone, so one that has nothing may join as well. All other members without data begin a new
- * cluster.
+ * Whether a member without data may join any life of the cluster. Three kinds may:
+ *
+ * - a member that lost its data, because it only follows until it has caught up
+ * - a newly added member, for the same reason, until it has a state
+ * - one of two members, because neither decides alone
+ *
+ * All other members without data start a new cluster.
  */
 export function mayJoinAnyLife(
   { rejoinFloorTerm, hardState, entries, confState: { voters } }: WalRecovery,
   { memberId, durableIndex }: { readonly memberId: MemberId; readonly durableIndex: number },
 ): boolean {
   if (rejoinFloorTerm !== null) return true;
-  // The log of one that is added begins with a configuration without it.
+  // An added member's log starts with a configuration that does not include it.
   if (!voters.includes(memberId)) return durableIndex === 0;
   return voters.length < 3 && hardState === null && entries.length === 0;
 }
 
 /**
- * What a member tells clerks of the life. A new leader without one says nothing before it has
- * applied an entry of its own term: the life may be given by one that comes before.
+ * The life that a member reports to clerks. A new leader without a life reports nothing until it
+ * has applied an entry of its own term. An earlier entry may still assign the life.
  */
 export function knownLife(
   life: ClusterState['life'],
@@ -222,7 +225,7 @@ export function knownLife(
   return of.role === 'leader' && of.appliedTerm < of.term ? undefined : null;
 }
 
-/** What a member with this state tells its peers. */
+/** The lineage that a member with this state reports to its peers. */
 export function lineageOf({ level, life }: ClusterState, isEmpty: boolean): Lineage {
   return { levelMax: LEVEL_MAX, level, life, isEmpty: isEmpty && life === null };
 }

@@ -5,20 +5,19 @@ export interface HandOverParts {
   readonly memberId: MemberId;
   readonly clock: Clock;
   readonly timing: { readonly electionTimeoutMs: number; readonly tickMs: number };
-  /** Who could lead now, the best first; none when this member does not lead. */
+  /** Possible successors, best first. Empty if this member does not lead. */
   readonly successors: () => readonly MemberId[];
   readonly isConnected: (member: MemberId) => boolean;
   readonly leader: () => MemberId | null;
-  /** False when it cannot be. */
+  /** Returns false if the transfer is not possible. */
   readonly transferTo: (heir: MemberId) => boolean;
   readonly isClosing: () => boolean;
 }
 
 /**
- * Lets another member lead, so that writes pause for a round trip and not for an election: the
- * connected one with the most of the log first, and the next one if it does not lead within half an
- * election timeout. Resolves when another member leads or nobody can; takes two election timeouts
- * at most.
+ * Transfers leadership, so that writes pause for a round trip instead of an election. Tries the
+ * connected member with the longest log first, and the next one after half an election timeout.
+ * Resolves when another member leads or none can, within two election timeouts.
  */
 export async function handOver(parts: HandOverParts): Promise<void> {
   const { clock, timing, successors, isConnected, transferTo, isClosing } = parts;

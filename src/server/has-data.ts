@@ -4,8 +4,8 @@ import { readMembership } from './members-file.ts';
 import { SERVER_DEFAULTS, type ServerOptions } from './options.ts';
 
 /**
- * Whether a member with these options goes on with data that it has: then they say who the members
- * are, and options about the first start do not count.
+ * Whether a member with these options already has data. If so, the data defines the members, and
+ * the options for the first start are ignored.
  */
 export async function hasData(options: ServerOptions): Promise<boolean> {
   const directory = resolveDataDir(options, options.name ?? SERVER_DEFAULTS.name);

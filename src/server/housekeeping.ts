@@ -7,14 +7,14 @@ import { Quota } from './quota.ts';
 import { Scrub } from './scrub.ts';
 import type { MemberState } from './state.ts';
 
-/** How late the end of a lease may be noticed when nobody writes. */
+/** The longest delay in noticing an expired lease while no client writes. */
 const LEASE_LOOK_MS = 200;
-/** Between two steps of a compaction that nothing else moves forward. */
+/** Time between two compaction steps while no client writes. */
 const COMPACTION_STEP_MS = 10;
-/** How late it may be noticed that a full state has room again, and what a compaction has freed. */
+/** The longest delay in noticing freed space, in a full state or after a compaction. */
 const FREED_LOOK_MS = 200;
 
-/** When nobody has said how long history stays, and there is little room. */
+/** Applies if no retention is configured and space is low. */
 const SCARCE_POLICY: AutoCompactionPolicy = { mode: 'periodic', retentionMs: 3_600_000 };
 const SCARCE_INTERVAL_MS = 60_000;
 const SCARCE_REASON = 'there is little room left, and what is older than an hour goes';
@@ -29,7 +29,7 @@ export interface HousekeepingParts {
   readonly reserveBytes: number;
   /** null: history is compacted when somebody asks, or when there is little room. */
   readonly autoCompaction: AutoCompactionPolicy | null;
-  /** Between two walks over all that is stored; 0: none. */
+  /** Time between two scrubs of all stored data; 0: never. */
   readonly scrubIntervalMs: number;
   /** The state is damaged: the member has to stop. */
   readonly onDamage: (finding: StoreError) => void;
@@ -40,10 +40,10 @@ export interface HousekeepingParts {
 }
 
 /**
- * What a member does without being asked: watches quota and disk, forgets old revisions, and as
- * leader moves a compaction on. Rows are removed a bounded number in each entry of the log, so that
- * all members do the same; when nobody writes, the leader writes empty entries until it is done. It
- * does so too when a lease is due.
+ * A member's background work: it watches quota and disk, and compacts old revisions. Each log entry
+ * removes a bounded number of compacted rows, so that all members do the same. If no client writes,
+ * the leader appends empty entries until the compaction is done. It also appends one when a lease
+ * is due.
  */
 export class Housekeeping {
   readonly quota: Quota;
@@ -53,12 +53,12 @@ export class Housekeeping {
   readonly #parts: HousekeepingParts;
   readonly #autoCompaction: AutoCompaction;
   readonly #space: DiskSpace;
-  /** The last compaction whose removals were flushed, all of them. */
+  /** The last compaction whose removals are all flushed. */
   #flushedCompaction: number;
   #stepTimer: Timer | null = null;
   #leaseTimer: Timer | null = null;
   #flushTimer: Timer | null = null;
-  /** One flush at a time: more of them would only keep a slow disk from everything else. */
+  /** One flush at a time, because more would only keep a slow disk busy. */
   #isFlushing = false;
   #closed = false;
 
@@ -119,12 +119,12 @@ export class Housekeeping {
     });
   }
 
-  /** Walks over everything stored that found nothing wrong. */
+  /** Completed scrubs that found no damage. */
   get scrubs(): number {
     return this.#scrub.passes;
   }
 
-  /** What `DiskSpace.roomBytes` says. */
+  /** See `DiskSpace.roomBytes`. */
   get roomBytes(): number | null {
     return this.#space.roomBytes;
   }
@@ -152,8 +152,8 @@ export class Housekeeping {
   }
 
   /**
-   * What is used is known after a flush, and little may come that would cause one while a state is
-   * full, or after a compaction. So what has been removed since is flushed here.
+   * Flushes recent removals, because usage is known only after a flush. In a full state or after a
+   * compaction, there may be too few writes to trigger one.
    */
   #lookAtQuota(): void {
     const { clock, state } = this.#parts;
@@ -168,7 +168,7 @@ export class Housekeeping {
       if (!state.machine.compacting) this.#flushedCompaction = state.machine.compactRevision;
       if (state.unflushedBytes === 0) return;
       this.#isFlushing = true;
-      // The replica hears of errors with its own next flush, and ends unless the disk is only full.
+      // The replica gets any error at its own next flush, and stops unless the disk is only full.
       state.flush(() => {
         this.#isFlushing = false;
         this.#lookAtQuota();
@@ -187,10 +187,10 @@ export class Housekeeping {
     });
   }
 
-  /** A refusal is no reason for concern: another leader does it, or somebody did. */
+  /** A refusal is harmless: another leader will run the operation, or it has already run. */
   #run(operation: Operation): void {
     const command = encodeCommand({ type: 'operation', session: null, operation });
-    // Nobody has sent it, so it needs no user. Older builds know no callers, and no users either.
+    // No client sent this, so it needs no user. Older builds know neither callers nor users.
     const { enabled } = this.#parts.state.machine.auth.state;
     const sent = enabled ? encodeCall({ caller: null, command }) : command;
     this.#parts.execute(sent, (bytes) => {

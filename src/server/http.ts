@@ -11,15 +11,15 @@ export interface HttpHandlerOptions {
   readonly status: () => MemberStatus;
   /** The kinds of alarms that are raised. Default: none. */
   readonly alarms?: () => readonly string[];
-  /** Counts what `/health` said. */
+  /** Counts the results of `/health`. */
   readonly health?: HealthTally;
-  /** Serves what is below GATEWAY_PREFIXES. Default: nobody. */
+  /** Serves the paths below GATEWAY_PREFIXES. Default: they are not served. */
   readonly gateway?: Gateway;
   /** The product's version. */
   readonly version: string;
   /** Prometheus text. */
   readonly metrics: () => Promise<string>;
-  /** A page failed. Default: nobody is told beyond the client. */
+  /** Called when a page fails. Default: only the client is told. */
   readonly onDefect?: (error: Error) => void;
 }
 
@@ -82,7 +82,7 @@ function health(options: HttpHandlerOptions, query: URLSearchParams): Page {
   return json(200, { health: 'true', reason: '' });
 }
 
-/** As etcd: `?serializable=true` is about this member alone, `?exclude=NOSPACE` not that alarm. */
+/** As in etcd, `?serializable=true` checks only this member; `?exclude=NOSPACE` skips an alarm. */
 function sickness({ status, alarms }: HttpHandlerOptions, query: URLSearchParams): string | null {
   const excluded = query.getAll('exclude');
   const alarm = alarms?.().find((name) => !excluded.includes(name));
@@ -135,7 +135,7 @@ function text(status: number, line: string): Page {
   return { status, type: 'text/plain; charset=utf-8', body: `${line}\n` };
 }
 
-/** Of what a page is asked with nothing is read, and an answer that nobody takes is lost. */
+/** Pages ignore the request body, and discard an answer that the client does not read. */
 const NOT_LISTENING: HttpHandlers = { onData() {}, onEnd() {}, onDrain() {}, onClosed() {} };
 
 function send(exchange: HttpExchange, page: Page): void {

@@ -9,9 +9,9 @@ export interface InitialIds {
 }
 
 /**
- * By etcd's rule, from what all members are told alike, so that they agree without talking. A
- * cluster that turns TLS on stays the same cluster: the scheme does not count (with etcd it does,
- * so those of a cluster with `https` URLs differ from etcd's).
+ * Derives the ids by etcd's rule from the shared flags, so members agree without talking. Unlike
+ * etcd, it ignores the URL scheme, so a cluster keeps its ids when it turns TLS on. With `https`
+ * URLs the ids therefore differ from etcd's.
  */
 export function initialIds(members: readonly InitialMember[], token: string): InitialIds {
   const ids = new Map(members.map((member) => [member.name, memberIdOf(member, token)]));
@@ -19,7 +19,7 @@ export function initialIds(members: readonly InitialMember[], token: string): In
   return { clusterId: clusterIdOf(sorted), members: ids };
 }
 
-/** Of a member that is added later: the second in which that happens stands for the token. */
+/** The id of a member that is added later. The current second replaces the token. */
 export function newMemberId(peerUrls: readonly string[], unixSeconds: number): MemberId {
   return memberIdOf({ name: '', peerUrls }, String(unixSeconds));
 }
@@ -40,7 +40,7 @@ function clusterIdOf(members: readonly bigint[]): bigint {
   return firstBytes(createHash('sha1').update(bytes).digest());
 }
 
-/** Never 0, which is nobody. */
+/** Never 0, which means "no member". */
 function firstBytes(digest: Buffer): bigint {
   const id = digest.readBigUInt64BE(0);
   return id === 0n ? 1n : id;

@@ -8,14 +8,14 @@ import { ConfigError } from './options.ts';
 import { formatUrl, type Place } from './url.ts';
 
 /*
- * A new member as etcd's users start it: somebody has added it by its peer URLs, by which it finds
- * itself in the list of the members that run.
+ * Starts a new member the way etcd does. An operator has already added it by its peer URLs. It uses
+ * them to find itself in the running cluster's member list.
  */
 
 const STATE = '--initial-cluster-state existing';
 
 export interface ExistingParts {
-  /** By `--initial-cluster`: its ids are not those of the cluster. */
+  /** From `--initial-cluster`. These ids are not the cluster's real ones. */
   readonly listed: Membership;
   /** The other members of that list. */
   readonly peers: readonly Peer[];
@@ -51,7 +51,7 @@ export async function findInCluster(parts: ExistingParts): Promise<Membership> {
   return { clusterId, memberId: self.memberId, token: null, members, firstVoters };
 }
 
-/** As etcd has it: whoever starts the member knows all others. */
+/** As in etcd, the flags must list all other members. */
 function checkList(listed: Membership, { members }: KnownMembers): void {
   const isListed = ({ peerUrls }: MemberRecord): boolean =>
     listed.members.some((member) => maybeSame(member.peerUrls, peerUrls));
@@ -73,7 +73,7 @@ function checkList(listed: Membership, { members }: KnownMembers): void {
   );
 }
 
-/** What it has promised is lost with its data. */
+/** The member's promises were lost with its data. */
 function ranBefore({ name, memberId }: MemberRecord, wanted: string): ConfigError {
   const called = name || wanted;
   return new ConfigError(

@@ -17,8 +17,8 @@ import { dialableUrls, isAnyHost, isLoopback } from './own-address.ts';
 import { parseUrl } from './url.ts';
 
 /*
- * A new member for a cluster that runs: it asks to be added, and gets its id from the cluster. What
- * the cluster holds comes to it over the log, or as a snapshot, once it has started.
+ * A new member asks a running cluster to add it, and gets its id from the cluster. After it has
+ * started, it receives the data through the log or as a snapshot.
  */
 
 /** The cluster cannot be asked, or does not take this member now. */
@@ -29,10 +29,10 @@ export class JoinError extends Error {
   }
 }
 
-/** Longer than a member takes to say that it cannot be done now. */
+/** Longer than a member takes to refuse a change. */
 const ANSWERS_WITHIN_MS = 10_000;
 
-/** What may help when the cluster could not even be asked. */
+/** Advice for errors that kept the request from reaching the cluster. */
 const ADVICE: Partial<Record<ErrorCode, string>> = {
   UNREACHABLE: 'name the client URL of a member that runs',
   LOGIN_REQUIRED: 'name a user with the role root: --join-user, --join-password-file',
@@ -83,7 +83,7 @@ async function addSelf(
   { joinAsLearner }: ServerOptions,
 ): Promise<Pick<MemberRecord, 'memberId' | 'role'>> {
   const attempt = known.members.find((member) => isAttempt(member, name, peerUrls));
-  // What it was added for still counts.
+  // The role of the earlier attempt still applies.
   const isLearner = joinAsLearner ?? attempt?.role === 'learner';
   const isOther = (member: MemberRecord): boolean => member !== attempt && member !== replaces;
   if (known.members.some((member) => member.name === name && isOther(member))) {
@@ -92,8 +92,8 @@ async function addSelf(
         `add --replace ${name} if that one has lost its disk`,
     );
   }
-  // It may have had some of the log, or even its vote by now, and this directory is empty: it could
-  // not go on under that id.
+  // The earlier attempt may have had log entries or even a vote. This directory is empty, so the
+  // member cannot reuse that id.
   if (attempt !== undefined) {
     await changeMembers(asking, { type: 'remove', memberId: attempt.memberId });
   }
@@ -102,7 +102,7 @@ async function addSelf(
   return { memberId: await changeMembers(asking, change), role: isLearner ? 'learner' : 'joining' };
 }
 
-/** An earlier start of this member, which did not come to its vote. */
+/** Whether the record is from an earlier start of this member that never became a voter. */
 function isAttempt(member: MemberRecord, name: string, peerUrls: readonly string[]): boolean {
   const isNamed = member.name === name || member.name === '';
   return member.role !== 'voter' && isNamed && String(member.peerUrls) === String(peerUrls);
@@ -119,7 +119,7 @@ function replacedBy(
     (member) => member.name === wanted || member.memberId.toString(16) === wanted.toLowerCase(),
   );
   if (found !== undefined) return found;
-  // The one before has done it, and only this member's own data are missing.
+  // The earlier attempt did the replacement. Only this member's own data is missing.
   const attempt = members.find((member) => isAttempt(member, name, peerUrls));
   if (attempt !== undefined && attempt.clientUrls.length === 0) return null;
   const names = others.map((member) => member.name || member.memberId.toString(16)).join(', ');
@@ -127,8 +127,8 @@ function replacedBy(
 }
 
 /**
- * Where the other members call this one.
- * @throws ConfigError for URLs that lead nowhere from there.
+ * The URLs at which the other members dial this one.
+ * @throws ConfigError for URLs that they cannot reach.
  */
 async function calledAt(
   options: ServerOptions,
@@ -162,14 +162,14 @@ async function calledAt(
   return urls;
 }
 
-/** The certificates of the client port are those that the other members believe. */
+/** Uses the client port's certificates, which the other members trust. */
 async function tlsOf({ clientTls }: ServerOptions): Promise<ClerkTls | undefined> {
   if (clientTls === undefined) return undefined;
   const { trustedCaFile, certFile, keyFile, auto = false } = clientTls;
   const [ca, cert, key] = await Promise.all(
     [trustedCaFile, certFile, keyFile].map((file) => (file === undefined ? null : readFile(file))),
   );
-  // Certificates that nobody signed prove nothing, on either side.
+  // Self-signed certificates prove nothing, on either side.
   const insecureSkipVerify = auto && ca === null;
   return { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }), insecureSkipVerify };
 }

@@ -13,15 +13,15 @@ export interface KeysHashTask {
   readonly span: HistorySpan;
 }
 
-/** Compiled code only: source is run as it is by nobody but tests. */
+/** Exists only in compiled code. Only tests run the source directly. */
 const PROGRAM = new URL('./keys-hash-worker.js', import.meta.url);
 
-/** Another commit may have begun when a flush has ended: then there is no image. */
+/** No image is available if another commit starts right after the flush, so it is retried. */
 const ATTEMPTS_MAX = 5;
 
 /**
- * Hashes the keys of a member's state on a thread of its own, which reads the pages of the state's
- * file: a gibibyte takes seconds, and nobody waits for it. One at a time.
+ * Hashes the keys of a member's state, one request at a time. A gibibyte takes seconds, so a
+ * separate thread reads the pages of the state file.
  */
 export class KeysHasher {
   readonly #state: MemberState;
@@ -31,7 +31,7 @@ export class KeysHasher {
   readonly #workers = new Set<Worker>();
   #isClosed = false;
 
-  /** `program`: of the thread. */
+  /** `program`: the thread's script. */
   constructor(state: MemberState, log: Log, program = PROGRAM) {
     this.#state = state;
     this.#log = log;
@@ -39,8 +39,8 @@ export class KeysHasher {
   }
 
   /**
-   * The hash that `hashHistory` gives. Null when it has to be made where the state is: it has no
-   * file, was compacted meanwhile or is closed, or the thread failed.
+   * The same hash as `hashHistory`. Null if the caller must compute it on the main thread: the
+   * state has no file, was compacted meanwhile or is closed, or the worker failed.
    */
   hash(span: HistorySpan): Promise<number | null> {
     const hash = this.#last
@@ -72,7 +72,7 @@ export class KeysHasher {
     }
   }
 
-  /** With all that is applied. */
+  /** An image that includes all applied entries. */
   async #image(): Promise<EngineImage | null> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const image = await new Promise<EngineImage | null>((resolve, reject) => {

@@ -4,7 +4,7 @@ import { API_LIMITS } from '../api/index.ts';
 export const DOOR_LIMITS = {
   /** Open connections of one listener; more are refused. */
   connectionsMax: 10_000,
-  /** Of those, in a TLS handshake; the oldest makes room. */
+  /** Connections in a TLS handshake. Beyond this, the oldest is closed. */
   handshakesMax: 1_000,
   /** A connection must show its protocol within this time. */
   firstBytesMs: 10_000,
@@ -43,7 +43,7 @@ export const FOLLOW_LIMITS = {
 
 export type FollowLimits = { readonly [Name in keyof typeof FOLLOW_LIMITS]: number };
 
-/** Snapshots that operators fetch: each holds back the space of what is replaced meanwhile. */
+/** Snapshots that operators fetch. Each one pins the space of rows replaced meanwhile. */
 export const SNAPSHOT_LIMITS = {
   /** Streams of one member at a time. */
   streamsMax: 2,
@@ -65,11 +65,11 @@ export const FORWARD_LIMITS = {
   messageBytesMax: 2 * 1024 * 1024,
   /** Commands, or answers, in one message. */
   messageItemsMax: 10_000,
-  /** What found no leader is tried again after this long. */
+  /** A request that found no leader is retried after this long. */
   retryMs: 50,
-  /** A former leader that is connected has so long to answer what it was given. */
+  /** Time for a connected former leader to answer forwarded commands. */
   lateAnswerMs: 500,
-  /** An answer waits so long for this member to apply its command, and is then given anyway. */
+  /** An answer waits this long for this member to apply its command, and is then sent anyway. */
   applyWaitMs: 1_000,
 } as const;
 

@@ -30,7 +30,7 @@ async function founded(): Promise<string> {
 const refusals = (name: string) =>
   cluster.lines.filter((line) => line.startsWith(`${name}: another life of this cluster`));
 
-/** What a member has itself, asking nobody. */
+/** Reads a member's local state, without asking the leader. */
 async function localValue(name: string, key: string): Promise<string | null> {
   const endpoints = cluster.servers.get(name)?.clientUrls ?? [];
   const clerk = await Clerk.connect({ endpoints });
@@ -51,7 +51,7 @@ async function save(): Promise<string> {
   return file;
 }
 
-/** Gives a member that is stopped the state in the file instead of its own. */
+/** Replaces a stopped member's state with the one in the file. */
 async function restore(name: string, file: string): Promise<void> {
   await wipe(name);
   const member = { name, dataDir: cluster.directory(name), initialCluster: cluster.members };

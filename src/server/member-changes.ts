@@ -22,12 +22,12 @@ import { newMemberId } from './ids.ts';
 import { refusalOfChange, type Standing } from './member-checks.ts';
 
 /*
- * The leader's part in changes of the members. One thing at a time: what is decided from the
- * applied records is in the log before anything else can change them.
+ * The leader's part in membership changes. It handles one at a time, so a decision based on the
+ * applied records is logged before anything else changes them.
  *
- *   no records ── found ──▶ records ◀── put ── a member told another name or address
+ *   no records ── found ──▶ records ◀── put ── a member reported another name or address
  *                              │
- *   add ─▶ joining ── caught up ─▶ voter, and whom it replaces leaves in the same step
+ *   add ─▶ joining ── caught up ─▶ voter; the member it replaces leaves in the same step
  */
 
 /** A peer counts as connected after this long; etcd's rule. */
@@ -44,17 +44,17 @@ export interface MemberChangesParts {
   /** Refuse changes that would leave no quorum of started and connected members. */
   readonly isStrict: boolean;
   readonly requestTimeoutMs: number;
-  /** It leads, and has applied an entry of its own term: nothing older is still to come. */
+  /** This member leads and has applied an entry of its own term, so no older one is pending. */
   readonly mayDecide: () => boolean;
   readonly leads: () => boolean;
-  /** All members know such changes, and the cluster has its life. */
+  /** All members support membership changes, and the cluster has its life. */
   readonly isReady: () => boolean;
   /** Why the caller may not change the members; null: allowed. */
   readonly refusalOf: (caller: Caller | null | undefined) => KvError | null;
   readonly known: () => Members | null;
-  /** What the configuration of this member says of the members that the cluster began with. */
+  /** The initial members, according to this member's configuration. */
   readonly first: () => readonly MemberRecord[];
-  /** As the member told last; null: never. */
+  /** The member's last report; null if there was none. */
   readonly infoOf: (id: MemberId) => MemberInfo | null;
   readonly isConnected: (id: MemberId) => boolean;
   readonly progressOf: (id: MemberId) => MemberProgress | null;
@@ -73,14 +73,14 @@ interface Waiting {
   readonly deadlineMs: number;
 }
 
-/** Keeps the records while this member leads, and carries out what is asked of them. */
+/** Maintains the member records and executes change requests while this member leads. */
 export class MemberChanges {
   readonly #parts: MemberChangesParts;
   #waiting: Waiting[] = [];
   #isBusy = false;
   /** Since when a member is connected without a break. */
   readonly #connectedMs = new Map<MemberId, number>();
-  /** The commit index at the last look: who has that by now is not behind. */
+  /** The commit index at the last check. A member that has reached it has caught up. */
   #lastCommit = Number.POSITIVE_INFINITY;
 
   constructor(parts: MemberChangesParts) {
@@ -106,7 +106,7 @@ export class MemberChanges {
     this.#next();
   }
 
-  /** Every so often, on every member. */
+  /** Called periodically on every member. */
   look(): void {
     this.#noteConnections();
     if (!this.#parts.leads()) {
@@ -122,7 +122,7 @@ export class MemberChanges {
     this.#dismiss();
   }
 
-  /** Another member leads, or will: those who wait go there. */
+  /** Redirects the waiting requests, because another member leads or soon will. */
   #dismiss(): void {
     for (const { done } of this.#waiting.splice(0)) done(null);
   }
@@ -177,7 +177,7 @@ export class MemberChanges {
     return false;
   }
 
-  /** The record with what the member said last; the same one if that is nothing new. */
+  /** The record, updated from the member's last report. The same object if nothing changed. */
   #asTold(member: MemberRecord): MemberRecord {
     const info = this.#parts.infoOf(member.memberId);
     if (info === null) return member;
@@ -217,8 +217,8 @@ export class MemberChanges {
   }
 
   /**
-   * Nobody could lead in the place of a sole voter that is replaced: the new one gets its vote
-   * first, then leads, and then the old one leaves. True while there is such a thing to do.
+   * A sole voter has no successor to lead while it is replaced. So the new member first gets its
+   * vote, then leads, and then the old one leaves. Returns true while this is in progress.
    */
   #finishReplacing({ members }: Members): boolean {
     const successor = members.find((one) => one.role === 'voter' && replacedBy(one, members));
@@ -253,7 +253,7 @@ export class MemberChanges {
     return problem;
   }
 
-  /** This member is to leave: it stops leading first, so that no command ends in doubt. */
+  /** This member is being removed. It hands over first, so that no outcome is left unknown. */
   #leaveFirst(done: () => void): void {
     this.#isBusy = true;
     const end = (): void => {
@@ -342,7 +342,7 @@ export class MemberChanges {
     return {
       known,
       isStrict,
-      // A member may have disconnected since the last look.
+      // A member may have disconnected since the last check.
       isConnected: (id) => {
         const connectedMs = this.#connectedMs.get(id) ?? nowMs;
         return id === memberId || (isConnected(id) && nowMs - connectedMs >= CONNECTED_MS);
@@ -356,7 +356,7 @@ export class MemberChanges {
   }
 }
 
-/** As etcd makes it, but never that of a member that was removed within the same second. */
+/** An id by etcd's rule, but never that of a member removed within the same second. */
 function newIdOf(
   { peerUrls }: Extract<MemberRequest, { type: 'add' }>,
   wallMs: number,

@@ -51,7 +51,7 @@ function reasonOf(request: MemberRequest, of: Standing): string | null {
 
 describe('add, in the order in which etcd looks', () => {
   const taken = { ...ADD, peerUrls: [urlOf(1n)] };
-  /** Everything is wrong with it that is looked at after the connections. */
+  /** Fails every check that comes after the check of the connections. */
   const removed = (of: Standing): Standing => ({
     ...of,
     known: { ...of.known, removed: [NEW] },

@@ -4,17 +4,17 @@ import type { MemberId } from '../raft/index.ts';
 import { problemOfName } from './membership.ts';
 import { isPeerUrl } from './url.ts';
 
-/* Whether a change of the members may be made now, in the order in which etcd looks. */
+/* Decides whether a membership change is allowed now. The checks run in etcd's order. */
 
 /** Voters, and learners that will vote. */
 const VOTERS_MAX = 9;
-/** A learner that is to stay one takes bandwidth and no responsibility; etcd's default. */
+/** Permanent learners, which cost bandwidth and do not vote; etcd's default. */
 export const LEARNERS_MAX = 1;
 
-/** What a leader knows when it decides. */
+/** The leader's view of the cluster when it decides. */
 export interface Standing {
   readonly known: Members;
-  /** Refuse what would leave no quorum of members that are started and connected. */
+  /** Refuse changes that would leave no quorum of started and connected members. */
   readonly isStrict: boolean;
   /** It has been connected for some time; always true of the leader itself. */
   readonly isConnected: (id: MemberId) => boolean;
@@ -61,8 +61,8 @@ function refusalOfAdd(
   const voters = votersOf(standing);
   if (replaces !== null && recordOf(standing, replaces) === undefined) return notFound(replaces);
   const leaves = voters.some(({ memberId }) => memberId === replaces) ? 1 : 0;
-  // Who names itself is there, and votes only when it has caught up: that weakens no quorum.
-  // Etcd's clients add a member first and start it later, and expect these refusals.
+  // A member that gives its name is running and votes only after catching up, so it weakens no
+  // quorum. etcd's clients add a member first and start it later, and expect these refusals.
   const isFull = standing.isStrict && voters.length > 1 && name === '';
   const quorum = quorumOf(voters.length + 1 - leaves);
   if (isFull && !isLearner && startedOf(voters) < quorum) return notEnoughStarted(voters, quorum);
@@ -81,7 +81,7 @@ function refusalOfAdd(
   if (isLearner && members.filter(({ role }) => role === 'learner').length >= LEARNERS_MAX) {
     return refused('tooManyLearners', `there is ${LEARNERS_MAX} learner already: promote it first`);
   }
-  // Who is being replaced leaves as its successor gets the vote; who joins may never come.
+  // A replaced member leaves when its successor gets the vote. A joining one may never arrive.
   const leaving = new Set([replaces, ...members.map((member) => member.replaces)]);
   const staying = withVote(standing).filter(({ memberId }) => !leaving.has(memberId));
   return staying.length >= VOTERS_MAX && !isLearner
@@ -101,7 +101,7 @@ function refusalOfRemove(id: MemberId, standing: Standing): Refused {
 
 const LAST_VOTER = 'it is the last voter';
 
-/** Whether the quorum allows that. Etcd looks at it first, also for an id that nobody has. */
+/** Whether the quorum allows the removal. etcd checks this first, even for an unknown id. */
 function riskOfRemove(id: MemberId, standing: Standing): Refused {
   const isOther = ({ memberId }: MemberRecord): boolean => memberId !== id;
   const voters = votersOf(standing);
@@ -133,7 +133,7 @@ function refusalOfPromote(id: MemberId, standing: Standing): Refused {
   if (member.role !== 'learner') {
     return refused('notLearner', `${nameOf(member)} is no learner, or gets its vote by itself`);
   }
-  // Etcd does not look: a voter that is away may cost the quorum.
+  // etcd does not check this, but an unreachable voter may cost the quorum.
   return standing.isStrict && !standing.isSeen(id)
     ? refused('notCaughtUp', `${nameOf(member)} cannot be reached`)
     : null;
@@ -160,12 +160,12 @@ function recordOf({ known }: Standing, id: MemberId): MemberRecord | undefined {
   return known.members.find(({ memberId }) => memberId === id);
 }
 
-/** Those that vote or are about to: a learner that joins counts as what it was added for. */
+/** The voters, including joining learners. */
 function votersOf({ known }: Standing): MemberRecord[] {
   return known.members.filter(({ role }) => role !== 'learner');
 }
 
-/** Those that vote now. */
+/** The members that vote now. */
 function withVote({ known }: Standing): MemberRecord[] {
   return known.members.filter(({ role }) => role === 'voter');
 }

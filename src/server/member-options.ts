@@ -9,7 +9,7 @@ import { reserveBytesOf } from './disk-space.ts';
 import { SERVER_DEFAULTS } from './options.ts';
 import type { MemberState, StateTimers } from './state.ts';
 
-/** What a member needs of its configuration, and of the outside world. */
+/** A member's configuration and I/O. */
 export interface MemberOptions {
   readonly config: Pick<
     ServerConfig,
@@ -30,11 +30,11 @@ export interface MemberOptions {
       >
     >;
   readonly io: Pick<Io, 'clock' | 'disk' | 'log' | 'random'>;
-  /** What keeps the state's rows. */
+  /** Storage for the state's rows. */
   readonly engines: Engines;
-  /** How clients reach this member; asked whenever somebody wants to know. */
+  /** How clients reach this member. Called on every use. */
   readonly clientUrls: () => readonly string[];
-  /** Others are members now, or are reached elsewhere. */
+  /** Called when the members or their addresses change. */
   readonly onMembers?: (members: Members) => void;
   /** Default WAL_LIMITS. */
   readonly walLimits?: Partial<WalLimits>;
@@ -42,7 +42,7 @@ export interface MemberOptions {
   readonly timers?: StateTimers;
 }
 
-/** Where its data are; they may be in memory. */
+/** The member's data directory, which may be in memory. */
 export function directoryOf({ config }: MemberOptions): string {
   return config.dataDir ?? 'memory';
 }
@@ -80,7 +80,7 @@ export async function openLog(
   });
 }
 
-/** The members by the configuration alone: of a cluster whose state has no records yet. */
+/** The members according to the configuration, for a state that has no records yet. */
 export function firstRecords({ config }: MemberOptions): MemberRecord[] {
   const { members = [], confState } = config;
   const recordOf = (memberId: MemberId): MemberRecord => {

@@ -13,7 +13,7 @@ export interface MemberSnapshotsParts {
   readonly state: MemberState;
   readonly replica: Pick<Replica, 'readBarrier'>;
   readonly members: () => readonly ClusterMember[];
-  /** The state is not what it has to be. */
+  /** Called when the state is damaged. */
   readonly onDamage: (finding: StoreError) => void;
 }
 
@@ -37,7 +37,7 @@ export class MemberSnapshots {
   async openDatabase({ signal }: { readonly signal: AbortSignal }): Promise<DatabaseFile> {
     const { options, state, onDamage } = this.#parts;
     const { io } = options;
-    // As etcd's: without a leader it is what this member has.
+    // As in etcd, a member without a leader exports its local state.
     await this.#caughtUp().catch((cause: Error) => io.log.warn(`snapshot: ${cause.message}`));
     await this.#flushed();
     signal.throwIfAborted();

@@ -12,7 +12,7 @@ export interface MemberStatusParts {
   readonly state: MemberState;
   readonly logBytes: number;
   readonly hintOf: (leader: MemberId) => LeaderHint;
-  /** The members that a rise of the level waits for. */
+  /** The members that delay raising the feature level. */
   readonly awaited: readonly Awaited[];
   readonly nameOf: (memberId: MemberId) => string;
 }

@@ -48,7 +48,7 @@ import type { OpenedSnapshot, SnapshotSource } from './snapshot-service.ts';
 import { MemberState } from './state.ts';
 import { MemberThreads } from './threads.ts';
 
-/** Between two looks at what a leader has to do for the cluster, milliseconds. */
+/** Time between checks for a leader's background work, milliseconds. */
 const LOOK_MS = 50;
 
 /**
@@ -75,14 +75,14 @@ export class Member implements SnapshotSource {
   readonly #threads: MemberThreads;
   readonly #service: MemberService;
   readonly #forwarder: Forwarder;
-  /** Says why, and stops. */
+  /** Reports the error and stops the member. */
   readonly #stopFor: (error: Error) => void;
-  /** The same when it was removed, which is no failure. */
+  /** Like `#stopFor`, for a removal, which is not a failure. */
   readonly #onRemoved: (error: MemberRemovedError) => void;
   readonly #ready = deferred<void>();
   #transport: Transport | null = null;
   #closing: Promise<void> | null = null;
-  /** While it waits for another one to lead. */
+  /** Set while this member waits for another one to take over. */
   #handingOver: Promise<void> | null = null;
   #look: Timer | null = null;
   /** Set when this member was removed: it ends in a moment. */
@@ -155,7 +155,7 @@ export class Member implements SnapshotSource {
     this.#lookAgain();
   }
 
-  /** What nobody asks for, but a leader does. */
+  /** Schedules a leader's background work. */
   #lookAgain(): void {
     this.#look = this.#options.io.clock.setTimer(LOOK_MS, () => {
       this.#founding.look();
@@ -201,7 +201,7 @@ export class Member implements SnapshotSource {
       known: () => this.#state.machine.members,
       first: firstRecords(this.#options),
       onChange: (members) => onMembers?.(members),
-      // Who has led until now tells the others first that it is gone.
+      // A removed leader first has to tell the others that it is gone.
       onRemoved: () => this.#removed(config.timing.electionTimeoutMs),
     });
   }
@@ -267,13 +267,13 @@ export class Member implements SnapshotSource {
     });
   }
 
-  /** The state is not what it has to be: no start may use it again. */
+  /** The state is damaged, and no later start may use it. */
   #stopDamaged(finding: StoreError): void {
     this.#state.reportDamage(finding);
     this.#stopFor(finding);
   }
 
-  /** What clients are served through, whatever they came in by. */
+  /** The service for clients of every door. */
   get service(): KvService {
     return this.#service;
   }
@@ -351,7 +351,7 @@ export class Member implements SnapshotSource {
     }
   }
 
-  /** Gives the member its links to the others; before that, what it sends is lost. */
+  /** Gives the member its links to the peers. Messages sent earlier are lost. */
   connect(transport: Transport): void {
     this.#transport = transport;
     transport.setLineage(this.lineage);
@@ -363,7 +363,7 @@ export class Member implements SnapshotSource {
     return this.#roster.told;
   }
 
-  /** What the member's data belong to, for the transport to tell. */
+  /** The lineage of the member's data, which the transport reports to peers. */
   get lineage(): Lineage {
     return this.#founding.lineage;
   }
@@ -378,12 +378,12 @@ export class Member implements SnapshotSource {
     return this.#replica.status().parked;
   }
 
-  /** How often another leader than before, or one after none, was seen since the start. */
+  /** Leader changes since the start, including those from no leader to a leader. */
   get leaderChanges(): number {
     return this.#leaderChanges;
   }
 
-  /** Keys that there are, and what was done with them since the state was opened. */
+  /** The number of keys, and of operations since the state was opened. */
   get keys(): { readonly count: number; readonly tally: Readonly<OperationTally> } {
     const { keys: count, tally } = this.#state.machine;
     return { count, tally };
@@ -399,12 +399,12 @@ export class Member implements SnapshotSource {
     return this.#divergence.disagreeing;
   }
 
-  /** Walks over everything stored that found nothing wrong. */
+  /** Completed scrubs that found no damage. */
   get scrubs(): number {
     return this.#housekeeping.scrubs;
   }
 
-  /** Bytes that the disk takes before writes stop; null: it does not say. */
+  /** Bytes that the disk takes before writes stop; null if unknown. */
   get roomBytes(): number | null {
     return this.#housekeeping.roomBytes;
   }
@@ -452,8 +452,8 @@ export class Member implements SnapshotSource {
   }
 
   /**
-   * Refuses those who wait for changes, so that they go elsewhere. The member goes on serving
-   * everything else: calls under way come to their end.
+   * Refuses queries that wait for changes, so that their clients move to another member. All other
+   * calls are still served.
    */
   dismissFollowers(): void {
     this.#service.close();

@@ -22,8 +22,8 @@ const HEAD = 'quorate members 1\n';
 const LENGTH_MAX = 1024 * 1024;
 
 /**
- * What a data directory says of its member; null when the flags have to say it. The log decides
- * whose directory it is, and the file only who the others are.
+ * The member stored in a data directory; null if it has to come from the flags. The log identifies
+ * the directory's owner. The file only lists the other members.
  */
 export async function readMembership(
   disk: Disk,
@@ -33,7 +33,7 @@ export async function readMembership(
     const noted = await readFile(disk, directory);
     const owner = await readWalOwner(disk, directory);
     if (owner === null) {
-      // A log that is lost or unreadable: the state beside it shows that the member has data.
+      // The log is lost or unreadable. A state beside it shows that the member has data.
       return noted !== null && (await hasState(disk, directory)) ? fromNote(noted) : null;
     }
     const { clusterId, memberId } = owner.identity;
@@ -61,7 +61,7 @@ async function hasState(disk: Disk, directory: string): Promise<boolean> {
   }
 }
 
-/** Notes the members beside the data, durably, unless they stand there already. */
+/** Writes the members durably to the data directory, unless they are already there. */
 export async function keepMembership(
   disk: Disk,
   directory: string,
@@ -84,8 +84,8 @@ export async function keepMembership(
 }
 
 /**
- * The same for a member that runs. A disk that refuses is no reason not to serve: until the note is
- * there, the flags of the first start are needed.
+ * Like `keepMembership`, for a running member, which keeps serving if the write fails. Until the
+ * file is written, a restart needs the flags of the first start.
  */
 async function noteMembers(
   membership: Membership,
@@ -134,7 +134,7 @@ export class MembersNote {
     this.#write({ clusterId, memberId, token, members: [...members, ...coming], firstVoters });
   }
 
-  /** Resolves when the last one is written. */
+  /** Resolves when the last write is done. */
   close(): Promise<void> {
     return this.#writing;
   }

@@ -74,7 +74,7 @@ async function moveLeader(
   return { type: 'refused', text: `${nameOf(member, memberId)} leads on: ${whyNot(member)}` };
 }
 
-/** Starts handing over to that member; else tells why that cannot be. */
+/** Starts handing over to that member, or returns the reason why it cannot. */
 function refusalOfHeir({ members, etcd }: Served, to: bigint): string | null {
   const heir = members.members.find(({ memberId }) => memberId === to);
   if (heir === undefined) return `there is no member ${to.toString(16)}`;

@@ -6,12 +6,12 @@ import { ConfigError, type InitialMember, SERVER_DEFAULTS, type ServerOptions } 
 import { maybeSamePlace, parseUrl } from './url.ts';
 
 /*
- * Who the members are. At the first start the flags say it, and the ids follow from them
- * (ids.ts). Then it stands with the data (members-file.ts), and flags that differ no longer count:
- * other ids would be another member, with nothing of what this one has promised.
+ * Determines the members. At the first start they come from the flags, and the ids are derived from
+ * them (ids.ts). After that they are stored with the data (members-file.ts), and differing flags
+ * are ignored. Other ids would mean another member, without this one's promises.
  */
 
-/** A member as everybody is told of it at the start. */
+/** A member as configured at the start. */
 export interface ConfiguredMember extends InitialMember {
   readonly memberId: MemberId;
   /** Default: voter. */
@@ -22,20 +22,20 @@ export interface ConfiguredMember extends InitialMember {
 export interface Membership {
   readonly clusterId: bigint;
   readonly memberId: MemberId;
-  /** The token that the ids were made with; null when nobody knows it any more. */
+  /** The token from which the ids were derived; null if it is no longer known. */
   readonly token: string | null;
   /** All members, this one among them. */
   readonly members: readonly ConfiguredMember[];
   /**
-   * The voters that the log begins with. Present: the members are those that the cluster has
-   * recorded itself, so flags say nothing about them any more.
+   * The voters at the start of the log. If present, the members come from the cluster's own
+   * records, and flags no longer affect them.
    */
   readonly firstVoters?: readonly MemberId[];
 }
 
 /** The member stored in a data directory. */
 export type StoredMembership = Pick<Membership, 'clusterId' | 'memberId'> & {
-  /** null: nobody noted the members, as in directories of the first release. */
+  /** Null if the members were not recorded, as in directories of the first release. */
   readonly noted: Membership | null;
   /** It is certainly the only member. */
   readonly isAlone: boolean;
@@ -45,7 +45,7 @@ export type StoredMembership = Pick<Membership, 'clusterId' | 'memberId'> & {
 export interface Settled {
   readonly name: string;
   readonly membership: Membership;
-  /** One line for each flag that no longer counts. */
+  /** One line for each ignored flag. */
   readonly warnings: readonly string[];
 }
 
@@ -55,8 +55,8 @@ const MEMBERS_MAX = 9;
 const NAME_BYTES_MAX = 128;
 
 /**
- * The membership of the flags for a new member and for one that they still describe; otherwise the
- * one that its data belong to.
+ * The membership from the flags, if the member is new or they still describe it. Otherwise the
+ * stored membership.
  * @throws ConfigError for flags that make no cluster, and for data of a member with another name.
  */
 export function settleMembership(
@@ -108,7 +108,7 @@ export function joins({
   );
 }
 
-/** Whether somebody has added a new member, which now asks the others of the list for its id. */
+/** Whether this new member was already added, and asks the listed members for its id. */
 export function findsItself({ initialClusterState, initialCluster = [] }: ServerOptions): boolean {
   return initialClusterState === 'existing' && initialCluster.length > 1;
 }
@@ -122,12 +122,12 @@ function checkEndpoint(url: string): void {
   }
 }
 
-/** What this member is in the cluster, as far as is known. */
+/** This member's role, as far as it is known. */
 export function roleIn(membership: Membership): MemberRole {
   return membership.members.find(isMember(membership))?.role ?? 'voter';
 }
 
-/** What is known of a member that the cluster has not added yet. */
+/** The membership of a member that the cluster has not added yet. */
 function undecided(options: ServerOptions, name: string): Membership {
   const members = [{ name, peerUrls: ownPeerUrls(options), memberId: UNDECIDED }];
   checkMembers('--initial-advertise-peer-urls', members);
@@ -144,7 +144,7 @@ function isMember({ memberId }: Pick<Membership, 'memberId'>) {
   return (member: ConfiguredMember): boolean => member.memberId === memberId;
 }
 
-/** Null when the flags make no cluster: that does not matter once there are data. */
+/** Null if the flags describe no valid cluster, which is harmless once there is data. */
 function attemptInitial(options: ServerOptions, name: string): Membership | null {
   try {
     return initialMembership(options, name);
@@ -256,14 +256,14 @@ function keepStored(
   const members = noted.members.map((member) => ({
     ...member,
     name: member.memberId === memberId ? name : member.name,
-    // All members speak TLS with each other, or none does: this one's listening says it.
+    // All peers use TLS or none does, so this member's listener decides the scheme.
     peerUrls: member.peerUrls.map((url) => withScheme(url, isTls ? 'https' : 'http')),
   }));
   const membership = { ...noted, members };
   return { membership, warnings: differences(options, membership) };
 }
 
-/** An empty directory would be another member: the advice must not lead there. */
+/** The error must not suggest an empty directory, because that would be another member. */
 function unknownOthers({ clusterId, memberId }: StoredMembership): ConfigError {
   return new ConfigError(
     `--initial-cluster: the data directory is that of member ${memberId.toString(16)} of cluster ` +
@@ -278,7 +278,7 @@ function withScheme(url: string, scheme: string): string {
   );
 }
 
-/** One line for each flag that says something else than the data, with the value that counts. */
+/** One line for each flag that differs from the stored data, with the value in use. */
 function differences(options: ServerOptions, { memberId, members, token }: Membership): string[] {
   const self = members.find((member) => member.memberId === memberId);
   const given: [flag: string, value: string | undefined, counts: string | null | undefined][] = [
@@ -309,7 +309,7 @@ function unnoted(options: ServerOptions): string[] {
   ];
 }
 
-/** As `--initial-cluster` has it, in one order. */
+/** In the format of `--initial-cluster`, sorted. */
 function listed(members: readonly InitialMember[] | undefined): string | undefined {
   return sorted(members?.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)));
 }

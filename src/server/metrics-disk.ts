@@ -3,7 +3,7 @@ import { Counter, Gauge, Histogram, type Registry } from 'prom-client';
 import { RecentTimes } from './recent-times.ts';
 import type { StateTimers } from './state.ts';
 
-/** What goes to the disk and comes from it; etcd's names and buckets, durations in seconds. */
+/** Disk metrics with etcd's names and buckets. Durations are in seconds. */
 export interface DiskTimes {
   /** Bytes written to the log. */
   readonly walBytes: Counter;
@@ -11,11 +11,11 @@ export interface DiskTimes {
   readonly slowApplies: Counter;
   /** One durable write to the log. */
   readonly walWrite: Histogram;
-  /** The same, only of late. */
+  /** The same for recent writes only. */
   readonly recentWrites: RecentTimes;
   /** One synced transaction of the state. */
   readonly commit: Histogram;
-  /** One snapshot, from when its state is fixed until its reader has all of it or goes. */
+  /** One snapshot, from capturing its state until its reader finishes or leaves. */
   readonly snapshot: Histogram;
 }
 

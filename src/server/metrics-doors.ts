@@ -16,8 +16,8 @@ export interface MetricsDoorParts {
 }
 
 /**
- * Opens the places for probes and Prometheus. They serve the pages of operators and no data, so
- * that more people may reach them than the client port.
+ * Opens the ports for probes and Prometheus. They serve operator pages and no data, so they can be
+ * exposed more widely than the client port.
  */
 export async function openMetricsDoors(
   { config, io, closers, tlsOf, fail }: MetricsDoorParts,

@@ -1,9 +1,9 @@
 import { GRPC_STATUS, type GrpcStatus, HANDLING_SECONDS, type MethodTally } from '../grpc/index.ts';
 
 /*
- * What gRPC servers in Go count, by the same names and labels (go-grpc-prometheus). The text is
- * made here: with all codes of all methods these are a thousand series, for which prom-client would
- * hold up the event loop for 5 ms at every scrape.
+ * gRPC metrics with the names and labels of go-grpc-prometheus. All codes of all methods make a
+ * thousand series. The text is built here, because prom-client would block the event loop for 5 ms
+ * at every scrape.
  */
 
 /** As Go writes the codes. */
@@ -90,7 +90,7 @@ function counterHead(name: string, help: string): string {
   return `# HELP ${name} ${help}\n# TYPE ${name} counter\n`;
 }
 
-/** All codes, also those that never came: a rate needs the 0 before the first 1. */
+/** Includes codes that never occurred, because a rate needs the 0 before the first 1. */
 function handledOf(tally: MethodTally): Series[] {
   const labels = labelsOf(tally);
   return Object.entries(CODE_NAMES).map(([status, code]) => ({

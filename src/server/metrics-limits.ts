@@ -1,7 +1,7 @@
 import { Counter, type Registry } from 'prom-client';
 import { LIMIT_NAMES, type LimitName } from '../api/index.ts';
 
-/** As the flags of `quorate user limit` say them. */
+/** Named like the flags of `quorate user limit`. */
 const LABELS: Readonly<Record<LimitName, string>> = {
   requestsPerSecond: 'requests_per_second',
   watches: 'watches',

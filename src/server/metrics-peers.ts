@@ -3,7 +3,7 @@ import type { MemberId } from '../raft/index.ts';
 import type { TransportHandlers, TransportMetrics } from '../transport/index.ts';
 import { type RoundTripParts, RoundTrips } from './round-trips.ts';
 
-/** What is said about the links to other members. */
+/** Sources of the metrics about peer links. */
 export interface PeerSources {
   /** Null while there are no links. */
   readonly traffic: () => Pick<TransportMetrics, 'bytesSent' | 'bytesReceived'> | null;
@@ -49,12 +49,12 @@ export function registerPeers(
 }
 
 export interface WatchedPeers extends Omit<PeerSources, 'traffic' | 'connected'> {
-  /** Those that were given, and what is counted on the way to them. */
+  /** The given handlers, wrapped with counters. */
   readonly handlers: TransportHandlers;
   close(): void;
 }
 
-/** Counts messages that were lost, and measures how far the other members are. */
+/** Counts lost messages and measures round trips to the peers. */
 export function watchPeers(
   handlers: TransportHandlers,
   parts: Omit<RoundTripParts, 'onMeasured'>,

@@ -43,7 +43,7 @@ function grpcClient(server: Server): TestClient {
   return client;
 }
 
-/** The page, by name and labels; and of each metric its type. */
+/** The values by name and labels, and the type of each metric. */
 async function scrape(server: Server): Promise<Map<string, number | string>> {
   const text = await (await fetch(`${urlOf(server)}/metrics`)).text();
   const page = new Map<string, number | string>();

@@ -14,14 +14,14 @@ import { grpcMetrics } from './metrics-grpc.ts';
 import { registerLimits } from './metrics-limits.ts';
 import { type PeerSources, registerPeers } from './metrics-peers.ts';
 
-/** What a scrape reads, besides the member's status. */
+/** The sources that a scrape reads, besides the member's status. */
 export interface MetricSources {
   readonly status: () => MemberStatus;
   /** Commands that wait for their answer. */
   readonly parked: () => number;
   /** The machine's clock, milliseconds since 1970. */
   readonly wallMs: () => number;
-  /** Bytes that the disk takes before writes stop; null: it does not say. */
+  /** Bytes that the disk takes before writes stop; null if unknown. */
   readonly roomBytes: () => number | null;
   /** The state, for metrics that have etcd's names. */
   readonly etcd: Pick<EtcdMember, 'usage' | 'feed'>;
@@ -33,7 +33,7 @@ export interface MetricSources {
   readonly refusedByLimit: Readonly<Record<LimitName, number>>;
   /** Members whose state is not this one's: etcd's CORRUPT alarm. */
   readonly disagreeingMembers: () => number;
-  /** Leaders seen, one after the other. */
+  /** Leader changes seen. */
   readonly leaderChanges: () => number;
   /** Counted at this member since its start. */
   readonly failures: Member['failures'];
@@ -42,16 +42,16 @@ export interface MetricSources {
   /** Answers to health requests. */
   readonly health: Readonly<HealthTally>;
   readonly diskTimes: DiskTimes;
-  /** Of all methods served by gRPC; always the same ones. */
+  /** Tallies of all gRPC methods; always the same objects. */
   readonly calls: () => readonly MethodTally[];
   readonly peers: PeerSources;
-  /** Walks over everything stored that found nothing wrong, since the start. */
+  /** Completed scrubs that found no damage, since the start. */
   readonly scrubs: () => number;
-  /** Of the ports that speak TLS. */
+  /** One for each TLS port. */
   readonly certificateEnds: () => readonly CertificateEnd[];
 }
 
-/** When the first certificate of a port ends. */
+/** The earliest expiry among a port's certificates. */
 export interface CertificateEnd {
   readonly port: 'client' | 'peer';
   /** Milliseconds since 1970. */
@@ -142,7 +142,7 @@ function ownGauges(sources: MetricSources): Readings {
   ];
 }
 
-/** What alerts and dashboards made for etcd look at. */
+/** Gauges for alerts and dashboards made for etcd. */
 function etcdGauges(sources: MetricSources): Readings {
   const { etcd, parked, quotaBytes, keys, watchers } = sources;
   const { feed } = etcd;
@@ -233,7 +233,7 @@ function etcdCounters(sources: MetricSources): Readings {
   ];
 }
 
-/** A member on its own has none of them, as with etcd. */
+/** As in etcd, a sole member has none of these counters. */
 function peerCounters({ traffic }: PeerSources): Readings {
   return [
     [

@@ -88,7 +88,7 @@ const TLS_PROTOCOL: OptionNames<TlsProtocolOptions> = {
   maxVersion: true,
 };
 
-/** Warns of options that `startServer` ignores: programs that run with one go on. */
+/** Only warns of options that `startServer` ignores, so programs that pass one keep running. */
 export function warnOfServerOptions(options: ServerOptions): void {
   warnOfUnknown('startServer', options, SERVER);
   warnOfUnknown('startServer, clientTls', options.clientTls, CLIENT_TLS);

@@ -3,9 +3,7 @@ import type { Io, Log } from '../io/index.ts';
 import type { AuditOutput } from './access/audit.ts';
 import type { AuditLevel } from './access/audit-choice.ts';
 
-/**
- * A member of the cluster as everybody is told at the start (etcd: one item of --initial-cluster).
- */
+/** One of the cluster's initial members (etcd: one item of --initial-cluster). */
 export interface InitialMember {
   readonly name: string;
   /** Its peer URLs, `http://host:port` or `https://…`; dialled in turn until one answers. */
@@ -13,17 +11,17 @@ export interface InitialMember {
 }
 
 /**
- * Keys and certificates of the client port. Files are PEM, and are read again when they change:
- * new ones count for new connections.
+ * Keys and certificates of the client port. The files are PEM. They are reloaded when they change,
+ * and then apply to new connections.
  */
 export interface ClientTlsOptions {
   /** This member's certificate, followed by those of intermediate authorities [--cert-file]. */
   readonly certFile?: string;
   /** Its key [--key-file]. */
   readonly keyFile?: string;
-  /** Makes a certificate that nobody signed, and keeps it in the data directory [--auto-tls]. */
+  /** Makes a self-signed certificate, and keeps it in the data directory [--auto-tls]. */
   readonly auto?: boolean;
-  /** Days for which that one is valid [--self-signed-cert-validity, in years; 365]. */
+  /** Days for which that certificate is valid [--self-signed-cert-validity, in years; 365]. */
   readonly autoValidityDays?: number;
   /** Clients must show a certificate of the trusted authority [--client-cert-auth]. */
   readonly clientCertAuth?: boolean;
@@ -34,21 +32,21 @@ export interface ClientTlsOptions {
    * [--client-cert-optional, false].
    */
   readonly certOptional?: boolean;
-  /** Certificates of clients that are believed no longer [--client-crl-file]. */
+  /** Revoked client certificates [--client-crl-file]. */
   readonly crlFile?: string;
-  /** Names of which a client's certificate must have one [--client-cert-allowed-hostname, all]. */
+  /** A client's certificate must have one of these names [--client-cert-allowed-hostname, all]. */
   readonly allowedHostnames?: readonly string[];
 }
 
 /** Keys and certificates between members: both sides always show one. */
 export interface PeerTlsOptions {
-  /** What this member shows to callers, and calling too if no other [--peer-cert-file]. */
+  /** This member's certificate; also for dialling, without `clientCertFile` [--peer-cert-file]. */
   readonly certFile?: string;
   /** Its key [--peer-key-file]. */
   readonly keyFile?: string;
   /**
-   * Without files: makes a certificate, and believes every other one. That hides what members say,
-   * and proves nothing about who they are [--peer-auto-tls].
+   * Without files: makes a certificate and trusts every other one. That encrypts peer traffic but
+   * authenticates no member [--peer-auto-tls].
    */
   readonly auto?: boolean;
   /** Another certificate for dialling [--peer-client-cert-file]. */
@@ -57,9 +55,9 @@ export interface PeerTlsOptions {
   readonly clientKeyFile?: string;
   /** The authority that signs members' certificates [--peer-trusted-ca-file]. */
   readonly trustedCaFile?: string;
-  /** Certificates that are believed no longer [--peer-crl-file]. */
+  /** Revoked certificates [--peer-crl-file]. */
   readonly crlFile?: string;
-  /** Common names of which a member's certificate must have one [--peer-cert-allowed-cn, all]. */
+  /** A member's certificate must have one of these common names [--peer-cert-allowed-cn, all]. */
   readonly allowedCommonNames?: readonly string[];
   /** The same for alternative names [--peer-cert-allowed-hostname, all]. */
   readonly allowedHostnames?: readonly string[];
@@ -70,7 +68,7 @@ export interface PeerTlsOptions {
   readonly skipHostProof?: boolean;
 }
 
-/** Which TLS is spoken, on both ports. */
+/** TLS versions and cipher suites of both ports. */
 export interface TlsProtocolOptions {
   /** Suites of TLS 1.2 by their IANA names [--cipher-suites, all with AEAD and forward secrecy]. */
   readonly cipherSuites?: readonly string[];
@@ -105,7 +103,7 @@ export interface ServerOptions {
   readonly listenClientUrls?: readonly string[];
   /** How clients reach this member [--advertise-client-urls, the listen URLs]. */
   readonly advertiseClientUrls?: readonly string[];
-  /** Further places for clients, which are not advertised [--listen-client-http-urls, none]. */
+  /** More client addresses, which are not advertised [--listen-client-http-urls, none]. */
   readonly listenClientHttpUrls?: readonly string[];
   /** Where only /metrics and the pages about health are served [--listen-metrics-urls, none]. */
   readonly listenMetricsUrls?: readonly string[];
@@ -122,8 +120,8 @@ export interface ServerOptions {
   /** Whether the cluster is being formed now [--initial-cluster-state, "new"]. */
   readonly initialClusterState?: 'new' | 'existing';
   /**
-   * Client URLs of a cluster that this member is added to when its directory is empty; the
-   * `initial…` options then say nothing [--join, none].
+   * Client URLs of a cluster to join if this member's directory is empty. The `initial…` options
+   * are then ignored [--join, none].
    */
   readonly join?: readonly string[];
   /**
@@ -183,15 +181,15 @@ export interface ServerOptions {
   /** Operations in one transaction of etcd's clients, 1 to 128 [--max-txn-ops, 128]. */
   readonly maxTxnOps?: number;
   /**
-   * Milliseconds after which a quiet watch of etcd's clients hears of the revision, if it asked for
-   * that [--watch-progress-notify-interval, 10 min].
+   * Milliseconds after which an idle etcd watch is sent the current revision, if it asked for that
+   * [--watch-progress-notify-interval, 10 min].
    */
   readonly watchProgressNotifyIntervalMs?: number;
   /** Calls that a client may have open on one connection [--max-concurrent-streams]. */
   readonly maxConcurrentStreams?: number;
   /**
-   * Milliseconds after which a connection is asked whether its client is there, and for the answer.
-   * Only what finds a lost client sooner than the defaults counts [--grpc-keepalive-interval,
+   * Milliseconds between keepalive pings, and to wait for the answer. The values apply only if they
+   * detect a lost client sooner than the defaults [--grpc-keepalive-interval,
    * --grpc-keepalive-timeout, 30 s each; etcd: 2 h and 20 s].
    */
   readonly grpcKeepaliveIntervalMs?: number;
@@ -204,8 +202,8 @@ export interface ServerOptions {
    */
   readonly autoCompactionRetention?: number;
   /**
-   * Milliseconds from one walk over everything that is stored to the next, which verifies it; 0:
-   * none [--corrupt-check-time, 12 h; etcd: none].
+   * Milliseconds between two verifications of all stored data; 0: never [--corrupt-check-time, 12
+   * h; etcd: none].
    */
   readonly corruptCheckTimeMs?: number;
   /**
@@ -226,22 +224,22 @@ export interface ServerOptions {
   /** Default: TLS 1.2 and 1.3 with authenticated encryption. */
   readonly tlsProtocol?: TlsProtocolOptions;
   /**
-   * A sole member whose log is damaged gives up what is behind the damage, at this start
+   * At this start, a sole member with a damaged log discards everything after the damage
    * [--truncate-damaged-log, false].
    */
   readonly truncateDamagedLog?: boolean;
   /** Ends a start that still waits for other members. */
   readonly signal?: AbortSignal;
   /**
-   * A file that grows by a line of JSON for each call that is to be remembered, or a function that
-   * takes it [--audit-log, none].
+   * A file that gets one line of JSON for each audited call, or a function that gets the entry
+   * [--audit-log, none].
    */
   readonly auditLog?: AuditOutput;
-  /** Which calls these are [--audit-log-level, "admin"]. */
+  /** Selects the audited calls [--audit-log-level, "admin"]. */
   readonly auditLogLevel?: AuditLevel;
   /** Where log lines go; default: nowhere. */
   readonly log?: Log;
-  /** Another outside world, for tests; default: the machine's. */
+  /** Replaces the real I/O, for tests. */
   readonly io?: Partial<Io>;
 }
 

@@ -4,9 +4,8 @@ import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import { formatUrl, parseUrl } from './url.ts';
 
 /*
- * A member that listens on all addresses of its host cannot tell clients `0.0.0.0`: for them, that
- * is their own machine. It tells the address that others most likely reach, as etcd does: the one
- * of the interface with the default route.
+ * A member that listens on all addresses cannot advertise `0.0.0.0`, which to clients means their
+ * own machine. Like etcd, it advertises the address of the interface with the default route.
  */
 
 type Interfaces = Readonly<Record<string, readonly NetworkInterfaceInfo[] | undefined>>;
@@ -57,9 +56,9 @@ export async function localhostAddress(): Promise<string> {
 }
 
 /**
- * Address of the host for others: of the preferred interface, or of the first one that leads
- * outside; IPv4 where there is one, as a listener on `[::]` takes both. Alone on the machine: the
- * loopback.
+ * The address at which others reach this host: that of the preferred interface, or else of the
+ * first external one, or else the loopback. IPv4 comes first, because a listener on `[::]` accepts
+ * both families.
  */
 export function ownAddress(
   interfaces: Interfaces,
@@ -81,7 +80,7 @@ function hasV4(interfaces: Interfaces): boolean {
   return Object.values(interfaces).some((each) => each?.some(({ family }) => family === 'IPv4'));
 }
 
-/** Name of the interface that packets for the rest of the world take. */
+/** Name of the interface with the default route. */
 export function defaultInterface(routes: string): string | null {
   const lines = routes.split('\n').map((line) => line.split('\t'));
   const [name = null] = lines.find(([, destination]) => destination === '00000000') ?? [];

@@ -4,21 +4,21 @@ import { Worker } from 'node:worker_threads';
 import { type Deferred, deferred } from '../lib/index.ts';
 import { loadBcrypt } from './bcrypt.ts';
 
-/** A password on its way to the thread, … */
+/** A password for the thread to hash or check. */
 export interface PasswordTask {
   readonly password: string;
   readonly work:
     | { readonly type: 'hash'; readonly cost: number }
     | { readonly type: 'verify'; readonly hash: string };
 }
-/** … and what became of it: bcrypt's text, or whether the password is the right one. */
+/** The bcrypt hash, or whether the password is right. */
 export type PasswordResult = string | boolean;
 export type PasswordReply = { readonly result: PasswordResult } | { readonly failure: string };
 
 export interface PasswordThreadOptions {
   /** The program of the thread: compiled code. */
   readonly program: URL;
-  /** A longer task ends with its thread, because nobody could log in meanwhile. */
+  /** The thread is terminated if a task takes longer, because it blocks all logins. */
   readonly taskMsMax: number;
 }
 
@@ -36,7 +36,7 @@ export class PasswordThread {
   /** One task at a time. Rejects when the thread ends, and when it takes too long. */
   async run(task: PasswordTask): Promise<PasswordResult> {
     const { program, taskMsMax } = this.#options;
-    // Source is run as it is by nobody but tests.
+    // Only tests run uncompiled source, where the thread's program does not exist.
     if (!existsSync(fileURLToPath(program))) return runHere(task);
     const running = deferred<PasswordResult>();
     this.#running = running;
@@ -61,7 +61,7 @@ export class PasswordThread {
 
   #start(): Worker {
     const worker = new Worker(this.#options.program);
-    // A member that has nothing else to do may end.
+    // An idle thread must not keep the process alive.
     worker.unref();
     worker.on('message', (reply: PasswordReply) => {
       if ('result' in reply) this.#running?.resolve(reply.result);

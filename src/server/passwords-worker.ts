@@ -16,7 +16,7 @@ function resultOf({ password, work }: PasswordTask): PasswordReply {
       work.type === 'hash' ? hashSync(password, work.cost) : compareSync(password, work.hash);
     return { result };
   } catch (cause) {
-    // Such as a hash that is none: the next password has nothing to do with it.
+    // A malformed hash, for example. It must not affect the next password.
     return { failure: cause instanceof Error ? cause.message : String(cause) };
   }
 }

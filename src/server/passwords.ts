@@ -19,9 +19,9 @@ interface Waiting {
   readonly done: Deferred<PasswordResult>;
 }
 
-/** Passwords that wait to be hashed, … */
+/** Passwords that wait to be hashed. */
 const HASHES = { eachMax: 32, allMax: 32 } as const;
-/** … and to be checked: one address fills the time of some seconds. */
+/** Passwords that wait to be checked. One address can queue a few seconds of work. */
 const CHECKS = { eachMax: 64, allMax: 1_024 } as const;
 const TASK_MS_MAX = 60_000;
 const PROGRAM = new URL('./passwords-worker.js', import.meta.url);
@@ -34,7 +34,7 @@ export class PasswordHasher {
     hash: new FairQueue<Waiting>(HASHES),
     verify: new FairQueue<Waiting>(CHECKS),
   };
-  /** Checks that are not decided, by hash and password. */
+  /** Pending checks, by hash and password. */
   readonly #checks = new Map<string, Promise<PasswordResult>>();
   #isBusy = false;
   #isClosed = false;
@@ -48,20 +48,20 @@ export class PasswordHasher {
     this.#thread = new PasswordThread({ program, taskMsMax });
   }
 
-  /** bcrypt's text; null at once while too many passwords wait. Rejects when it is closed. */
+  /** The bcrypt hash; null at once if too many passwords wait. Rejects after `close`. */
   async hash(password: string): Promise<string | null> {
     const hash = await this.#enter({ password, work: { type: 'hash', cost: this.#cost } }, '');
     return hash as string | null;
   }
 
   /**
-   * Whether `hash`, a text of bcrypt's with any cost, is that of the password; null at once while
-   * too many wait. Rejects when it is closed, and when the check takes too long. `remote`: address
-   * of the client; one that guesses does not hold up the others.
+   * Whether the password matches `hash`, a bcrypt hash of any cost; null at once if too many wait.
+   * Rejects after `close`, and if the check takes too long. `remote` is the client's address, so
+   * that a client that guesses passwords does not delay the others.
    */
   async verify(password: string, hash: string, remote: string): Promise<boolean | null> {
     const key = `${hash}\n${password}`;
-    // A service that starts again logs in from many places at once: one check is enough.
+    // A restarting service logs in from many places at once. One check serves them all.
     const shared = this.#checks.get(key);
     if (shared !== undefined) return (await shared) as boolean;
     const check = this.#enter({ password, work: { type: 'verify', hash } }, remote);

@@ -10,7 +10,7 @@ import type { OpenAskLink } from './ask-terms.ts';
 import type { ServerConfig } from './config.ts';
 import type { Secured, SecuredPorts } from './secured-ports.ts';
 
-/** Links at the same place before there is a member, for one that has to ask the others first. */
+/** Links at the peer address, for a member that must ask the others before it opens. */
 export function askLinks(parts: PeerParts): OpenAskLink {
   return (onMessage, lineage, onRemoved) =>
     openPeerTransport(
@@ -60,7 +60,7 @@ export function openPeerTransport(
   });
 }
 
-/** How peers are reached: plain, or as the certificates have it. */
+/** The network for peers: plain, or TLS with the peer certificates. */
 export function networkOf({ peer }: SecuredPorts, io: Io): Network {
   return peer === null ? io.network : peerNetwork(peer, io);
 }

@@ -2,9 +2,9 @@ import { type Command, decodeCommand, type TxnOperation } from '../api/index.ts'
 import type { Log } from '../io/index.ts';
 import { DecodeError } from '../lib/index.ts';
 
-/** The state is called full at this share of the quota … */
+/** The state is full at this share of the quota. */
 const FULL_SHARE = 1;
-/** … and has room again below this one: so it does not go to and fro. */
+/** The state has room again below this share. The margin prevents flapping. */
 const ROOM_SHARE = 0.95;
 const WARN_SHARE = 0.8;
 
@@ -19,10 +19,9 @@ export interface QuotaParts {
 }
 
 /**
- * Keeps a growing state from filling the disk. Once the quota is reached or the disk is full,
- * commands that may add data are refused before they enter the log; reads, deletes and compaction
- * go on, and when they have made room, everything does. etcd's NOSPACE alarm, which needs no hand
- * to be lifted.
+ * Keeps a growing state from filling the disk. At the quota or on a full disk, commands that may
+ * add data are refused before they enter the log. Reads, deletes and compaction continue, and
+ * writes resume when there is room. This is etcd's NOSPACE alarm, but it clears itself.
  */
 export class Quota {
   readonly #parts: QuotaParts;
@@ -41,7 +40,7 @@ export class Quota {
     return this.#level !== 'room';
   }
 
-  /** Looks at what is used: to be called when it has changed. */
+  /** Checks the usage. Call it after each change. */
   look(): void {
     const { quotaBytes, usedBytes, log } = this.#parts;
     if (quotaBytes === 0) return;
@@ -84,7 +83,7 @@ export function mayChangeData(bytes: Uint8Array): boolean {
   return type !== 'skip' && type !== 'leaseKeepAlive';
 }
 
-/** Null for bytes that are no command: the state machine answers them, and changes nothing. */
+/** Null for a malformed command. The state machine answers it and changes nothing. */
 export function decoded(bytes: Uint8Array): Command | null {
   try {
     return decodeCommand(bytes);

@@ -2,12 +2,12 @@ import type { Log } from '../io/index.ts';
 import { imageBytes } from '../store/index.ts';
 
 const MIB = 1024 * 1024;
-/** Between two lines, if the whole length is not known. */
+/** Bytes between two log lines if the total size is unknown. */
 const STEP_BYTES = 64 * MIB;
 /** Lines for a long transfer. */
 const STEPS = 10;
 
-/** Says how much has come of a state that another member sends. */
+/** Logs the progress of an incoming snapshot. */
 export class Receiving {
   readonly #log: Log;
   #bytes = 0;

@@ -1,9 +1,9 @@
 /** More would not change the picture, and these are sorted at every scrape. */
 const COUNT_MAX = 100;
-/** What was slow longer ago has passed, or comes again. */
+/** Older samples are dropped. A lasting problem shows up in newer ones. */
 const AGE_MAX_MS = 600_000;
 
-/** How long something took of late: the last 100 times, and none older than 10 minutes. */
+/** Recent durations: the last 100, and none older than 10 minutes. */
 export class RecentTimes {
   readonly #nowMs: () => number;
   readonly #seconds = new Float64Array(COUNT_MAX);
@@ -20,7 +20,7 @@ export class RecentTimes {
     this.#next = (this.#next + 1) % COUNT_MAX;
   }
 
-  /** In seconds; 0 when there was nothing of late. */
+  /** In seconds; 0 without recent samples. */
   read(): { readonly median: number; readonly longest: number } {
     const sinceMs = this.#nowMs() - AGE_MAX_MS;
     const recent = this.#seconds.filter((_, at) => (this.#atMs[at] ?? 0) >= sinceMs).sort();

@@ -19,28 +19,28 @@ import { MemberState } from './state.ts';
  *        │                                                       │
  *        └──────────── one transaction ──────────────────────────┘
  *
- * Before that transaction the directory is that of the old member, and behind it that of the new
- * one: its state is ahead of its log, which therefore begins anew (src/wal/reconcile.ts).
+ * Before that transaction the directory belongs to the old member, and after it to the new one. The
+ * new state is ahead of the log, so the log is reset (src/wal/reconcile.ts).
  */
 
-/** What a survivor holds. */
+/** A summary of a survivor's data. */
 export interface Survivor {
   readonly name: string;
   readonly memberId: bigint;
   readonly clusterId: bigint;
   readonly dataDir: string;
-  /** With all that is in its log. */
+  /** The revision after applying its whole log. */
   readonly revision: number;
   readonly keys: number;
-  /** Where its log ends: of several survivors, the one with the highest term lacks least … */
+  /** Term of the last entry. The survivor with the highest term has lost the least. */
   readonly lastTerm: number;
-  /** … and among those, the one with the highest index. */
+  /** Index of the last entry. It decides between survivors with equal terms. */
   readonly lastIndex: number;
   /** When its log or state was last written. */
   readonly written: Date;
-  /** Entries at the end of its log of which it does not know whether they were committed. */
+  /** Entries at the end of its log that it does not know to be committed. */
   readonly uncertain: number;
-  /** What may make it a bad choice, one sentence each. */
+  /** Reasons why it may be a bad choice, one sentence each. */
   readonly doubts: readonly string[];
   /** `name=URL,…` of the other members, none of which may start again with its data. */
   readonly others: readonly string[];
@@ -61,7 +61,7 @@ export interface SurvivorOptions {
 }
 
 /**
- * Reads what a member's directory holds, and changes nothing of it.
+ * Reads a member's directory without changing it.
  * @throws ConfigError, WalError, StoreError: it has no data, is damaged, or its member runs.
  */
 export async function openSurvivor(options: SurvivorOptions): Promise<OpenedSurvivor> {
@@ -112,7 +112,7 @@ export async function openSurvivor(options: SurvivorOptions): Promise<OpenedSurv
 }
 
 /**
- * For scripts that were written for etcd: recovers without being asked again.
+ * Recovers without confirmation, for scripts that were written for etcd.
  * @returns false: there was nothing to do.
  * @throws as `openSurvivor`
  */
@@ -138,7 +138,7 @@ export async function recoverAtStart(options: SurvivorOptions): Promise<boolean>
   }
 }
 
-/** Of log and state; to be asked before they are opened. */
+/** When the log or the state was last written. Call it before they are opened. */
 async function lastWrite(dataDir: string): Promise<Date> {
   const names = await readdir(dataDir, { recursive: true });
   const files = await Promise.all(names.map((name) => stat(`${dataDir}/${name}`)));
@@ -166,7 +166,7 @@ interface Replayed {
   readonly conf: ConfState;
 }
 
-/** Applies the whole log to the state in memory: acknowledged writes may be among its last. */
+/** Applies the whole log in memory, because its last entries may be acknowledged writes. */
 function replay({ state, wal }: Parts): Replayed {
   const { entries, hardState, confState } = wal.recovery;
   let conf = state.durable.confState ?? confState;
@@ -216,7 +216,7 @@ function survey(parts: Parts, { index: lastIndex, term: lastTerm, conf }: Replay
   };
 }
 
-/** All members, by the state or else by what stands beside it. */
+/** All members, from the state or else from the MEMBERS file. */
 function recordsOf({ state, noted }: Parts, conf: ConfState): readonly MemberRecord[] {
   const known = state.machine.members?.members;
   if (known !== undefined) return known;
@@ -244,7 +244,7 @@ async function begin(parts: Parts, { index, nextTerm: term, conf }: Replayed): P
   const level = encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false });
   const found = encodeMemberCommand({ type: 'found', members });
   state.apply({ index: index + 1, term, timeMs, commands: [level, found], confState: null });
-  // All others leave by that, and their ids with them.
+  // This removes all other members and retires their ids.
   const context = encodeMemberCommand({ type: 'put', member: record });
   const base = { index: index + 2, term };
   state.apply({ ...base, timeMs, commands: [], confState: ALONE(memberId), context });

@@ -27,7 +27,7 @@ async function firstSegment(name: string): Promise<string> {
   return join(directory, names.sort()[0] as string);
 }
 
-/** Flips a bit of the second batch behind the preamble: valid batches follow. */
+/** Flips a bit of the second batch after the preamble. Valid batches follow it. */
 async function damageLog(name: string): Promise<void> {
   const path = await firstSegment(name);
   const bytes = await readFile(path);
@@ -67,7 +67,7 @@ describe('a member of three comes back from what it lost (docs/decisions/0007)',
       await cluster.append('5');
       await cluster.agreed();
       expect(cluster.lines.some((line) => /^a: coming back/.test(line))).toBe(true);
-      // Now its vote is needed: of the two that are left it is one.
+      // Its vote is needed now, because only two members are left.
       await cluster.stop('b');
       await cluster.append('6');
       expect(await cluster.read()).toBe('123456');

@@ -24,22 +24,22 @@ import { MemberState, type MemberStateOptions } from './state.ts';
  * A member that may have lost what it promised: docs/decisions/0007 has the rule and its proof.
  */
 
-/** From so many members on, the others can make up for what one has lost. */
+/** The smallest cluster in which the others can replace one member's lost data. */
 const REJOIN_MEMBERS_MIN = 3;
 
-/** What opening a member takes besides, when its directory is new or damaged. */
+/** Extra options for opening a member whose directory is new or damaged. */
 export interface OpenMemberOptions extends MemberOptions {
   readonly openLink: OpenAskLink;
-  /** A sole member gives up what is behind a damage of its log. Default false. */
+  /** A sole member discards its log after the damage. Default false. */
   readonly truncateDamagedLog?: boolean | undefined;
   /** Ends the wait for other members. */
   readonly signal?: AbortSignal | undefined;
 }
 
 /**
- * Opens a member. One of at least three whose directory is empty or damaged first asks the others
- * what it may have lost, and waits for as many answers as it takes; damage of a smaller cluster is
- * refused. Other members ask nobody.
+ * Opens a member. In a cluster of three or more, a member with an empty or damaged directory first
+ * asks the others what it may have lost. It waits until it has enough answers. In a smaller
+ * cluster, damage is an error. No other member asks.
  * @throws WalError, StoreError, ConfigError; the signal's reason.
  */
 export async function openMember(
@@ -64,12 +64,12 @@ function isDamage(error: unknown): error is Damage {
 
 // ── a directory without a log ───────────────────────────────────────────────────────────────────
 
-/** An empty directory is that of a new cluster, or of a member that lost its disk, or is late. */
+/** An empty directory means a new cluster, a lost disk, or a member that starts late. */
 async function beginLog(options: OpenMemberOptions): Promise<void> {
   const { config, io } = options;
   if (await hasWal(walPlace(options))) return;
   const state = await keptState(options);
-  // A state without a log is damage: it has been in use.
+  // A state without a log is damage, because the directory has been used.
   if (state === null || state.position.index > 0) return;
   if (!config.mayCreateLog) {
     throw new ConfigError(
@@ -78,7 +78,7 @@ async function beginLog(options: OpenMemberOptions): Promise<void> {
     );
   }
   const membersMax = membersMaxOf(options);
-  // One that is added to a cluster has promised nothing.
+  // A newly added member has promised nothing.
   const isAdded = !config.confState.voters.includes(config.memberId);
   if (isAdded || membersMax < REJOIN_MEMBERS_MIN) return;
   const graceMs = config.timing.electionTimeoutMs / 2;
@@ -146,7 +146,7 @@ async function heal(options: OpenMemberOptions, damage: Damage): Promise<void> {
   await truncate(options, state.position);
 }
 
-/** Asks, forgets, and leaves what the ordinary start needs to catch up. */
+/** Asks the others, discards the damaged data, and prepares a normal start to catch up. */
 async function rejoin(options: OpenMemberOptions, kept: KeptState | null): Promise<void> {
   const { io } = options;
   const state = kept?.position ?? null;
@@ -164,7 +164,7 @@ async function rejoin(options: OpenMemberOptions, kept: KeptState | null): Promi
   );
   const heard = floorOf(answers, { membersMax, needsAll }) ?? 0;
   const floorTerm = Math.max(heard, salvage.hardState?.term ?? 0);
-  // From here on a crash leaves damage again, or nothing: the next start begins anew.
+  // A crash after this point leaves damage or nothing, so the next start repeats the rejoin.
   if (state === null) await resetState(stateHome(options));
   await replaceLog(options, freshLog(options, { floorTerm, state }));
   io.log.warn('coming back after damage; no vote before a later term brought this member up', {
@@ -203,8 +203,8 @@ function refusal(
 // ── a sole member ───────────────────────────────────────────────────────────────────────────────
 
 /**
- * Gives up what is behind the damage. The entries before it go into the state, in one flush, and
- * the fresh log begins behind them: a crash in between leaves the damaged log, to be cut again.
+ * Discards the log after the damage. The earlier entries go into the state in one flush, and a new
+ * log starts after them. A crash in between leaves the damaged log, which is truncated again.
  */
 async function truncate(options: OpenMemberOptions, before: StatePosition): Promise<void> {
   const { config, io } = options;
@@ -231,7 +231,7 @@ async function truncate(options: OpenMemberOptions, before: StatePosition): Prom
   });
 }
 
-/** What a sole voter has in its log is committed. */
+/** Every entry in a sole voter's log is committed. */
 function applyEntry(state: MemberState, entry: Entry, conf: ConfState): void {
   const { index, term } = entry;
   if (entry.kind === 'confChange') {
@@ -247,7 +247,7 @@ function applyEntry(state: MemberState, entry: Entry, conf: ConfState): void {
 
 // ── what is on the disk ─────────────────────────────────────────────────────────────────────────
 
-/** Whether the log alone holds all that the state did. */
+/** Whether the state can be rebuilt from the log alone. */
 async function isWholeLog(options: OpenMemberOptions): Promise<boolean> {
   return (await salvageWal(walPlace(options))).damage === null;
 }
@@ -256,7 +256,7 @@ function salvageOf(options: OpenMemberOptions, state: StatePosition | null): Pro
   return salvageWal({ ...walPlace(options), base: baseOf(state) });
 }
 
-/** What is left of the state. */
+/** The surviving state. */
 interface KeptState {
   readonly position: StatePosition;
   readonly cluster: ClusterState;
@@ -296,12 +296,12 @@ function baseOf(state: StatePosition | null): LogPosition | null {
   return state === null || state.index === 0 ? null : { index: state.index, term: state.term };
 }
 
-/** All that may have to answer, and this member. */
+/** The number of members that may have to answer, plus this one. */
 function membersMaxOf({ config }: OpenMemberOptions): number {
   return 1 + votersOf(config).filter((id) => id !== config.memberId).length;
 }
 
-/** Who votes now, as far as this member knows. */
+/** The current voters, as far as this member knows. */
 function votersOf({ voters, confState }: OpenMemberOptions['config']): readonly MemberId[] {
   return voters ?? confState.voters;
 }

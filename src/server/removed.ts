@@ -13,7 +13,7 @@ export class MemberRemovedError extends Error {
   }
 }
 
-/** The request to remove a member, and what it is answered when that is done. */
+/** The request to remove a member, and its reply on success. */
 export function removalOf(memberId: MemberId): readonly [request: Uint8Array, reply: Uint8Array] {
   const request = encodeMemberRequest({ type: 'remove', memberId });
   return [request, encodeMemberReply({ type: 'changed', memberId })];

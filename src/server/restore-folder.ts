@@ -5,29 +5,28 @@ import { MEMBERS_FILE } from './members-file.ts';
 import { ConfigError } from './options.ts';
 
 /*
- * A data directory that appears as a whole. While it is made there is the folder RESTORING, which
- * its maker has locked. So the leftover of an interrupted attempt is told from a member's data, and
- * from an attempt that is still running.
+ * Creates a data directory atomically. An unfinished one contains the folder RESTORING, locked by
+ * its creator. That distinguishes an interrupted attempt from a running one and from real data.
  *
- *   a new directory       is made as DIR.part, which holds RESTORING, and then gets its name
- *   one that is there     may be a mount point, which nothing can take the place of: its content is
- *                         made in DIR/RESTORING/data, and moved up. No member starts before that.
+ *   a new directory       is built as DIR.part, which holds RESTORING, and then renamed
+ *   an existing one       may be a mount point, which cannot be replaced. Its content is built in
+ *                         DIR/RESTORING/data and moved up. No member starts before that.
  */
 
-/** Its folder in a directory that is not finished. */
+/** The folder that marks an unfinished directory. */
 export const RESTORE_MARK = 'RESTORING';
 const CONTENT = 'data';
 /** Entries in the root of a new file system. */
 const FILE_SYSTEM_OWN = 'lost+found';
 
-/** Names in an unfinished directory; with any other one it is not removed. */
+/** An unfinished directory is removed only if it has no names but these. */
 const KNOWN_NAMES: readonly string[] = ['LOCK', MEMBERS_FILE, 'state', 'wal', RESTORE_MARK];
 
-/** A data directory in the making. */
+/** A data directory that is being built. */
 export interface UnfinishedFolder {
   /** Where to put the data. */
   readonly path: string;
-  /** Gives it its name, durably. Everything in it must be on the disk. */
+  /** Moves it into place, durably. Its content must already be synced. */
   finish(): Promise<void>;
   /** Removes it. */
   discard(): Promise<void>;
@@ -144,7 +143,7 @@ async function removeLeftover(path: string): Promise<void> {
   await rm(path, { recursive: true });
 }
 
-/** @throws ConfigError while somebody is at work there. */
+/** @throws ConfigError if another restore is running there. */
 async function lockLeftover(path: string): Promise<DiskLock> {
   try {
     return await systemDisk.lock(`${path}/${RESTORE_MARK}`);

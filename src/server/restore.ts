@@ -35,19 +35,19 @@ import { importDatabase, verifyForImport } from './snapshot-import.ts';
 import { isStateOf } from './snapshot-meta.ts';
 
 /*
- * A member's data directory from a snapshot: it becomes a member of a new cluster that begins with
- * the snapshot's state, at the snapshot's place in the log.
+ * Builds a member's data directory from a snapshot. The member belongs to a new cluster, which
+ * starts with the snapshot's state and log position.
  *
  *   DIR.part/state   the snapshot's rows, with the new cluster's configuration and a provisional
- *                    life; of a file of etcd's the rows that its history makes
- *   DIR.part/wal     a log without entries that begins behind them
+ *                    life; for an etcd file, the rows built from its history
+ *   DIR.part/wal     an empty log that starts after them
  *   DIR              DIR.part, when both are durable
  *
- * All that decides is in the file and in what all members are told alike, so members that are
- * restored from the same file agree without having talked.
+ * The result depends only on the file and the shared flags. Members restored from the same file
+ * therefore agree without talking.
  */
 
-/** What the member shall be; the rest is said when it is started. */
+/** The identity of the restored member. Other options are given when it starts. */
 export type RestoredMember = Pick<
   ServerOptions,
   'name' | 'initialCluster' | 'initialClusterToken' | 'initialAdvertisePeerUrls'
@@ -60,12 +60,12 @@ export interface RestoreOptions extends SnapshotFileOptions {
   /** The snapshot: one of ours, or one of etcd's. */
   readonly file: string;
   readonly member: RestoredMember;
-  /** Take a file of etcd's also without its SHA-256, or with a wrong one. */
+  /** Accept an etcd file whose SHA-256 is missing or wrong. */
   readonly skipHashCheck?: boolean;
   /**
-   * The revision rises by so much, and everything before it counts as compacted: every old watcher
-   * of etcd's clients ends as compacted instead of waiting for revisions that it has seen. Default:
-   * revisions go on where the snapshot ends.
+   * Raises the revision by this amount, and marks all earlier revisions as compacted. Old etcd
+   * watchers then fail as compacted, instead of waiting for revisions that they have already seen.
+   * Default: revisions continue from the snapshot.
    */
   readonly bumpRevision?: number;
 }
@@ -73,11 +73,11 @@ export interface RestoreOptions extends SnapshotFileOptions {
 /** More than any cluster writes between a backup and its restore; etcd's documentation: 10^9. */
 const REVISION_BUMP_MAX = 2 ** 40;
 
-/** What was made. */
+/** The result of a restore. */
 export interface Restored {
   /** Where the new cluster begins; `stateHash` is that of the snapshot. */
   readonly position: KvPosition;
-  /** Keys there are; their history is not counted. */
+  /** Live keys; their history is not counted. */
   readonly keys: number;
   readonly dataDir: string;
   readonly clusterId: bigint;
@@ -119,13 +119,13 @@ export async function restoreMember(options: RestoreOptions): Promise<Restored> 
   }
 }
 
-/** What a snapshot was found to hold. */
+/** A summary of a snapshot's content. */
 type Content = Pick<Restored, 'position' | 'keys'>;
 
 /** Puts a snapshot's rows into a new engine. */
 type Fill = (engine: Engine, options: SnapshotFileOptions) => Promise<Content>;
 
-/** Reads the file from end to end, and returns how it is taken over. */
+/** Verifies the whole file, and returns the function that imports it. */
 async function verified(
   { file, skipHashCheck = false }: RestoreOptions,
   stage: (number: 0) => SnapshotFileOptions,
@@ -201,8 +201,8 @@ function finished(restore: SnapshotRestore): Promise<void> {
 }
 
 /**
- * Puts the members of the new cluster in the place of those that the state knew, and a provisional
- * life in the place of its own. Returns where the new cluster begins.
+ * Replaces the state's members with those of the new cluster, and its life with a provisional one.
+ * Returns the new cluster's starting position.
  */
 async function beginLife(
   engine: Engine,
@@ -239,7 +239,7 @@ function settled(start: (done: (error: Error | null) => void) => void): Promise<
   });
 }
 
-/** A log that begins behind the state, as if it had just been installed. */
+/** Creates a log that starts after the state, as if a snapshot had just been installed. */
 async function makeLog({ config, part }: Making, { index, term }: KvPosition): Promise<void> {
   const { clusterId, memberId, confState } = config;
   let onFailure = (_error: Error): void => {};

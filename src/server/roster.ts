@@ -5,26 +5,26 @@ import type { Peer, Transport } from '../transport/index.ts';
 
 export interface RosterParts {
   readonly clusterId: bigint;
-  /** Where the log begins. */
+  /** The configuration at the start of the log. */
   readonly confState: ConfState;
   readonly memberId: MemberId;
-  /** As the state has them; null: it has none yet. */
+  /** The members in the state; null if it has no records yet. */
   readonly known: () => Members | null;
-  /** Those of the configuration, which count until then. */
+  /** The configured members, used until the state has records. */
   readonly first: readonly MemberRecord[];
-  /** Where a member is called; absent: whoever connects members sees to it. */
+  /** The address at which to dial a member. Absent if the caller manages the links. */
   readonly peerOf?: ((member: MemberRecord) => Peer) | undefined;
-  /** Others are members now, or are reached elsewhere. */
+  /** Called when the members or their addresses change. */
   readonly onChange: (members: Members) => void;
   /** This member was removed. */
   readonly onRemoved: () => void;
 }
 
-/** Who the members are, by the replicated records; keeps the links to them in line. */
+/** Tracks the members by the replicated records, and updates the links to them. */
 export class Roster {
   readonly #parts: RosterParts;
   #seen: Members | null = null;
-  /** The members by the newest records: every call of a client asks. */
+  /** The cached member list, because every client call reads it. */
   #listed: { readonly known: Members; readonly members: readonly MemberRecord[] } | null = null;
   #transport: Transport | null = null;
 
@@ -41,8 +41,8 @@ export class Roster {
   }
 
   /**
-   * The configuration is newer than the state that a member starts with, or gets bit by bit: those
-   * of whom the state has not heard yet are members too.
+   * Adds configured members that the state does not know yet. The configuration can be newer than
+   * the state while a member starts or catches up.
    */
   #withComing({ members, removed }: Members): readonly MemberRecord[] {
     const ids = new Set([...members.map(({ memberId }) => memberId), ...removed]);
@@ -51,7 +51,7 @@ export class Roster {
     return [...members, ...coming].sort((a, b) => (a.memberId < b.memberId ? -1 : 1));
   }
 
-  /** As others are told: the first voters are where the log of a new member begins. */
+  /** The members as reported to others. A new member's log starts with the first voters. */
   get told(): KnownMembers {
     const { clusterId, known } = this.#parts;
     const { members } = this;
@@ -59,7 +59,7 @@ export class Roster {
     return { clusterId, members, firstVoters };
   }
 
-  /** Its name; its id while nobody knows that. */
+  /** The member's name, or its id if the name is unknown. */
   nameOf(memberId: MemberId): string {
     const name = this.members.find((member) => member.memberId === memberId)?.name ?? '';
     return name === '' ? memberId.toString(16) : name;

@@ -30,7 +30,7 @@ test('each member is asked now and then what it refuses at once, and its answer 
   const others = [{ id: 2 ** 40, answer: Uint8Array.of(2) }];
   const strange = { ...reply, from: 3n, answers };
   expect(trips.receive(strange)).toBe(strange);
-  // One of somebody else came with it.
+  // The same message carries an answer to another request.
   const mixed = { ...reply, from: 2n, answers: [...answers, ...others] };
   expect(trips.receive(mixed)).toEqual({ ...mixed, answers: others });
   expect(trips.receive(mixed)).toBe(mixed);

@@ -4,11 +4,11 @@ import type { Forward, ForwardReply } from '../transport/index.ts';
 
 /** As etcd. */
 const INTERVAL_MS = 30_000;
-/** After the start: links are there then. */
+/** Delay of the first probe, so that the links are up. */
 const FIRST_MS = 1_000;
-/** Passed on, a command that begins like this is refused at once, whoever leads. */
+/** Any member refuses a forwarded command with this prefix at once. */
 const REFUSED_COMMAND = Uint8Array.of(0);
-/** Ids of commands that clients gave are above. */
+/** Ids of client commands are higher. */
 const IDS_MAX = 2 ** 20;
 
 export interface RoundTripParts {
@@ -21,7 +21,7 @@ export interface RoundTripParts {
   readonly onMeasured: (peer: MemberId, seconds: number) => void;
 }
 
-/** Measures now and then how long a message to each other member and its answer take. */
+/** Periodically measures the round-trip time to each peer. */
 export class RoundTrips {
   readonly #parts: RoundTripParts;
   /** When the last question to each member left, by its id. */
@@ -35,8 +35,8 @@ export class RoundTrips {
   }
 
   /**
-   * Takes the answers to questions from here. What is left is for others: a member sends all that
-   * it has for another one together. Null: nothing.
+   * Consumes the answers to probes, which peers batch with other answers. Returns the rest of the
+   * reply; null if nothing is left.
    */
   receive(reply: ForwardReply): ForwardReply | null {
     const answers = reply.answers.filter(({ id }) => !this.#take(reply.from, id));

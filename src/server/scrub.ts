@@ -2,17 +2,17 @@ import type { Clock, Log, Timer } from '../io/index.ts';
 import { StateCensus } from '../kv/index.ts';
 import { type EngineUsage, type EngineView, type Row, StoreError } from '../store/index.ts';
 
-/** From the start, or from a state that was installed, to the first pass: others come first. */
+/** Delay of the first pass after a start or an installed snapshot, so other work goes first. */
 const FIRST_MS = 5 * 60_000;
-/** A slice of a pass ends after so much work, whichever comes first … */
+/** A slice of a pass ends at the first of these limits. */
 const SLICE_MS = 1;
 const SLICE_ROWS = 256;
 const SLICE_BYTES = 512 * 1024;
-/** … and rests for so many times as long: 2 % of the event loop. */
+/** The pause after a slice, as a multiple of its duration: a pass takes 2 % of the event loop. */
 const REST = 49;
 /**
- * A pass holds a view, which keeps all that is replaced meanwhile. The file may grow for that until
- * so much of it, or an eighth of what is used, is not in use.
+ * A pass holds a view, which pins all rows replaced meanwhile. The file may grow until its unused
+ * part reaches this size, or an eighth of the used part.
  */
 const WASTE_BYTES_MAX = 256 * 1024 * 1024;
 const WASTE_SHARE_MAX = 1 / 8;
@@ -20,15 +20,15 @@ const WASTE_SHARE_MAX = 1 / 8;
 export interface ScrubParts {
   readonly clock: Clock;
   readonly log: Log;
-  /** What is durable now; another one after a snapshot was installed. */
+  /** The durable store. It is replaced when a snapshot is installed. */
   readonly store: () => { view(): EngineView; usage(): EngineUsage };
   /** From the end of a pass to the next one, milliseconds; 0: none. etcd: --corrupt-check-time. */
   readonly intervalMs: number;
-  /** What is stored is not what was stored. Nothing is read any more. */
+  /** Called when stored data is damaged. The scrub then stops. */
   readonly onDamage: (finding: StoreError) => void;
 }
 
-/** A walk over all rows that is under way. */
+/** A running scan of all rows. */
 interface Pass {
   readonly view: EngineView;
   readonly rows: Iterator<Row>;
@@ -38,13 +38,12 @@ interface Pass {
 }
 
 /**
- * Reads everything that is stored, slowly and again and again, because damage to rows that nobody
- * reads would otherwise wait for the day when another member is lost. Each row's checksum is
- * verified, and the hash over all rows must be the one that the state has kept up to date: so a row
- * that is missing as a whole, or an old one in the place of a new one, is noticed too.
+ * Rereads all stored data slowly and repeatedly. Otherwise damage to unread rows would show only
+ * when another member is lost. It verifies each row's checksum, and compares the hash of all rows
+ * with the state's running hash. That also detects missing and stale rows.
  *
- * A pass holds one view, which holds back the space of all that is replaced meanwhile. Where that
- * becomes too much, it goes on in a later view, and the hash is left to the next pass.
+ * A pass holds one view, which pins the space of rows replaced meanwhile. If that space grows too
+ * large, the pass continues in a newer view and leaves the hash to the next pass.
  */
 export class Scrub {
   readonly #parts: ScrubParts;
@@ -54,7 +53,7 @@ export class Scrub {
   /** The row that was read last. */
   #last: Row | null = null;
   #rows = 0;
-  /** Passes that have come to their end and found nothing wrong. */
+  /** Completed passes that found no damage. */
   passes = 0;
 
   constructor(parts: ScrubParts) {
@@ -62,7 +61,7 @@ export class Scrub {
     this.restart();
   }
 
-  /** Begins anew: the state is another one. */
+  /** Starts over, because the state was replaced. */
   restart(): void {
     this.#stop();
     if (this.#closed || this.#parts.intervalMs === 0) return;
@@ -82,7 +81,7 @@ export class Scrub {
     this.#rows = 0;
   }
 
-  /** Of the view, and first of the iteration: one that was left open would keep it. */
+  /** Closes the iterator and then the view, because an open iterator would pin it. */
   #letGo(): void {
     this.#pass?.rows.return?.();
     this.#pass?.view.close();
@@ -108,7 +107,7 @@ export class Scrub {
     }
   }
 
-  /** Reads some rows; true when that were the last ones. */
+  /** Reads some rows. Returns true after the last one. */
   #slice(startMs: number): boolean {
     const { clock } = this.#parts;
     const pass = this.#renewed();
@@ -125,7 +124,7 @@ export class Scrub {
     return false;
   }
 
-  /** The pass as it goes on: in a new view when the old one has become too dear. */
+  /** The current pass, moved to a new view if the old one pins too much space. */
   #renewed(): Pass {
     const store = this.#parts.store();
     const { fileBytes, usedBytes } = store.usage();
@@ -158,7 +157,7 @@ export class Scrub {
   }
 }
 
-/** Rows that are each as they were written, and together another state; null: all is well. */
+/** An error if the rows are intact but do not add up to the state's hash; otherwise null. */
 function hashProblem(census: StateCensus): StoreError | null {
   const { position, stateHash } = census.finish();
   if (stateHash === position.stateHash) return null;

@@ -24,7 +24,7 @@ interface SecuringParts {
   readonly closers: Closers;
 }
 
-/** Reads the certificates, and looks at them again every so often until `closers` are called. */
+/** Reads the certificates, and checks them periodically until `closers` are called. */
 export async function openSecured({ tls, io, closers }: SecuringParts): Promise<SecuredPorts> {
   const open = async (port: PortTls | null): Promise<Secured | null> => {
     if (port === null) return null;
@@ -44,7 +44,7 @@ export function tlsOf(place: Place, { client }: SecuredPorts): DoorTls | null {
   return { material, askCertificate, mayShowNone, allowed };
 }
 
-/** When the first certificate of each port ends. */
+/** The earliest certificate expiry of each port. */
 export function certificateEnds(secured: SecuredPorts): CertificateEnd[] {
   return (['client', 'peer'] as const).flatMap((port) => {
     const material = secured[port]?.material;

@@ -82,21 +82,19 @@ export interface Server {
    */
   readonly stopped: Promise<Error | null>;
   /**
-   * Hands leadership over, finishes the calls under way, and then closes everything. What comes
-   * meanwhile is served as well, or refused so that clients turn to another member by themselves.
-   * Takes a few seconds at most. Safe to call twice.
+   * Hands leadership over, finishes running calls, and then closes everything. New calls are served
+   * meanwhile, or refused so that clients move to another member. Takes a few seconds at most. Safe
+   * to call twice.
    */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 /**
- * Starts a member; resolves when it listens. At the first start of a member of at least three that
- * is not before a majority of them has been started: start them together. The same when its
- * directory is damaged.
+ * Starts a member, and resolves when it listens. In a cluster of three or more, the first start
+ * waits for a majority, so start the members together. A member with a damaged directory waits too.
  * @throws ConfigError, WalError, StoreError, the signal's reason, or an Error whose `code` is
- *   EADDRINUSE etc., each with one clear
- *   line.
+ *   EADDRINUSE etc., each with one clear line.
  */
 export async function startServer(options: ServerOptions = {}): Promise<Server> {
   warnOfServerOptions(options);
@@ -132,7 +130,7 @@ export async function startServer(options: ServerOptions = {}): Promise<Server> 
     await checkPlaces(config, io);
     const secured = await openSecured({ tls, io, closers });
     const rootHash = await readRootHash(options.initialRootHashFile);
-    // Last, because others hear of this member by that.
+    // Joining comes last, because it makes this member known to the others.
     const decided = config.mustJoin
       ? await joined(options, { config, secured, io })
       : options.forceNewCluster === true
@@ -162,7 +160,7 @@ interface Parts {
   readonly diskTimes: DiskTimes;
 }
 
-/** What can go wrong is found now, and not when a majority has been started. */
+/** Reports problems now, before the member waits for a majority. */
 async function checkPlaces(config: ServerConfig, { disk }: Io): Promise<void> {
   if (config.dataDir !== null) await refuseEtcdData(disk, config.dataDir);
   await checkPorts([...config.listenClients, ...config.listenMore, ...config.listenMetrics]);
@@ -183,7 +181,7 @@ async function joined(
       ? await findInCluster({ listed, peers, ask, log })
       : await joinCluster(options, log);
   if (dataDir !== null) {
-    // A start that is interrupted before there is a log goes on with it.
+    // If this start is interrupted before there is a log, the next one resumes from here.
     await disk.makeDirectory(dataDir);
     await keepMembership(disk, dataDir, membership);
   }
@@ -243,9 +241,9 @@ async function openServer(parts: Parts): Promise<Server> {
   const peerUrls = peerUrlsOf(config, transport);
   reportWaitOf(member, links, parts);
   closers.add(() => (transport as PeerTransport).close());
-  // Closed first, so that what is parked gets its answer while the doors are still open.
+  // Closed first, so that pending requests are answered while the doors are still open.
   closers.add(() => member.close());
-  // It may have come to lead again while calls were finished.
+  // The member may have become leader again while calls were draining.
   closers.add(() => member.handOver());
   closers.add(() => doors.drain());
   closers.add(() => member.handOver());
@@ -267,7 +265,7 @@ async function openServer(parts: Parts): Promise<Server> {
   };
 }
 
-/** What happens whenever the cluster has recorded other members. */
+/** The handler for changes of the member records. */
 function membersTold(note: MembersNote, { config, io }: Parts) {
   const progress = new JoinProgress(config.membership, io.log);
   let urls: readonly string[] = [];
@@ -317,7 +315,7 @@ interface DoorParts extends Pick<Parts, 'config' | 'io' | 'closers' | 'diskTimes
   readonly secured: SecuredPorts;
   readonly member: Member;
   readonly access: Access;
-  /** Client URLs of all members; another array when they have changed. */
+  /** Client URLs of all members. Returns a new array after a change. */
   readonly memberUrls: () => readonly string[];
   /** Null while there is none. */
   readonly links: () => PeerTransport | null;
@@ -423,7 +421,7 @@ function metricSources({
   };
 }
 
-/** Opens all places for clients; the URLs are those that may be advertised. */
+/** Opens all client ports. Returns the URLs that may be advertised. */
 async function openPlaces(
   { config, secured, closers }: DoorParts,
   options: Omit<DoorOptions, 'listen' | 'tls'>,
@@ -440,7 +438,7 @@ async function openPlaces(
   return { doors, urls };
 }
 
-/** Of each client port. Above it connections are refused, so that the member can go on. */
+/** The connection limit of each client port, which leaves the member enough descriptors. */
 async function connectionsMax(
   { listenClients, listenMore }: ServerConfig,
   { log }: Io,

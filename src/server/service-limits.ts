@@ -9,12 +9,12 @@ export interface ServiceLimits {
   readonly grpc: Partial<GrpcLimits>;
 }
 
-/** @throws ConfigError for a number that is none. */
+/** @throws ConfigError for an invalid number. */
 export function serviceLimits(options: ServerOptions): ServiceLimits {
   const { maxRequestBytes, maxTxnOps, watchProgressNotifyIntervalMs, maxConcurrentStreams } =
     options;
   const requestBytesMax = atLeastOne('--max-request-bytes', maxRequestBytes);
-  // From there on the store's own bound decides, which does not count the frame.
+  // Otherwise the store's own limit applies, which does not count the frame.
   const isLower = (requestBytesMax ?? Infinity) < API_LIMITS.requestBytesMax;
   const etcd = {
     requestBytesMax: isLower ? requestBytesMax : undefined,
@@ -31,7 +31,7 @@ export function serviceLimits(options: ServerOptions): ServiceLimits {
   const streams = atLeastOne('--max-concurrent-streams', maxConcurrentStreams);
   return {
     etcd: onlyGiven(etcd),
-    // etcd's default is 2^32 − 1: whoever states it wants no bound, and ours is out of reach.
+    // etcd's default of 2^32 − 1 means "no limit". Our own limit is high enough for that.
     grpc: onlyGiven({
       streamsMax: atMost(streams, GRPC_LIMITS.streamsMax),
       keepaliveMs: keepaliveMs(options),
@@ -40,12 +40,12 @@ export function serviceLimits(options: ServerOptions): ServiceLimits {
 }
 
 /**
- * Ours is one time for both: a ping has to be answered before the next one. Two of them find a lost
- * client, as interval and timeout do with etcd.
+ * One period serves as both interval and timeout: a ping must be answered before the next one. Two
+ * periods detect a lost client, as interval plus timeout do in etcd.
  */
 function keepaliveMs(options: ServerOptions): number | undefined {
   const { grpcKeepaliveIntervalMs: intervalMs, grpcKeepaliveTimeoutMs: timeoutMs } = options;
-  // 0: never, with etcd. Clients that are gone would hold their watches for ever.
+  // In etcd, 0 means never. Keep the default, or lost clients would hold their watches forever.
   if (!intervalMs && !timeoutMs) return undefined;
   const { keepaliveMs: defaultMs } = GRPC_LIMITS;
   const lostMs = (intervalMs || defaultMs) + (timeoutMs || defaultMs);

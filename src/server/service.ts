@@ -22,7 +22,7 @@ import type { Refusal, Replica } from '../replica/index.ts';
 import { Followers, type WaitingQuery } from './followers.ts';
 import { type AttemptDone, Forwarder, type ForwarderParts } from './forwarder.ts';
 
-/** What the service stands on. */
+/** Dependencies of the service. */
 export interface ServiceParts {
   readonly replica: Replica;
   /** The machine in force; a snapshot replaces it. */
@@ -49,9 +49,9 @@ export interface ServiceParts {
 export interface MemberFailures {
   /** Commands that were not decided here, unless another member leads. */
   proposals: number;
-  /** Reads that no leader confirmed … */
+  /** Reads that no leader confirmed. */
   reads: number;
-  /** … and those that were not confirmed in time. */
+  /** Reads that were not confirmed in time. */
   slowReads: number;
 }
 
@@ -61,8 +61,8 @@ function countReadFailure(failures: MemberFailures, { type }: Refusal): void {
 }
 
 /**
- * Only the leader itself proposes commands about the cluster and its members: whatever door one
- * comes by, it is refused. Alarms, users and roles are for clients of etcd.
+ * Only the leader itself proposes commands about the cluster and its members, so every door refuses
+ * them. Alarms, users and roles are for clients of etcd.
  */
 const NOT_A_COMMAND = encodeAnswer({
   type: 'error',
@@ -98,13 +98,13 @@ const WITHDRAWN = encodeAnswer({
 
 /** A member's service, until it is closed. */
 export interface MemberService extends KvService {
-  /** Refuses those who wait for changes; the replica refuses the rest when it is closed. */
+  /** Refuses queries that wait for changes. The replica refuses the rest when it closes. */
   close(): void;
 }
 
 /**
- * Commands go through the log, linearizable queries behind a read barrier, the rest to local state;
- * queries that wait for changes are followers of the feed.
+ * Commands go through the log. Linearizable queries wait for a read barrier, and other queries read
+ * local state. Queries that wait for changes follow the feed.
  */
 export function createService(
   parts: ServiceParts,
@@ -169,20 +169,20 @@ export function createService(
   };
 }
 
-/** One that is not well-formed is refused at once, with the others. */
+/** A malformed query does not wait. It takes the normal path and is refused at once. */
 function isWaiting(query: Query): query is Query & { readonly query: WaitingQuery } {
   const { serializable, query: asked } = query;
   if (serializable || asked.type !== 'changes' || asked.from === null) return false;
   return asked.waitMs > 0 && validateQuery(query) === null;
 }
 
-/** What a member needs to pass commands on. */
+/** Dependencies for forwarding commands. */
 export type ForwarderPeers = Pick<
   ForwarderParts,
   'memberId' | 'clock' | 'random' | 'requestTimeoutMs' | 'send' | 'isConnected' | 'appliedIndex'
 >;
 
-/** The same for clients that know nothing of leaders: served at any member. */
+/** The service for clients that do not track the leader. It works at any member. */
 export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): Forwarder {
   const { replica, machine } = parts;
   const encoded = (refusal: Refusal): Uint8Array => encodeRefusal(refusal, 'command', parts);

@@ -12,19 +12,19 @@ import {
 } from './snapshot-file.ts';
 
 /*
- * A file of etcd's: a database of bbolt (src/bbolt), and behind it its SHA-256, if `etcdctl
- * snapshot save` wrote it. A copy of a member's own file has none.
+ * An etcd file is a bbolt database (src/bbolt), followed by its SHA-256 if `etcdctl snapshot save`
+ * wrote it. A copy of a member's own file has no SHA-256.
  */
 
 const SHA256_BYTES = 32;
-/** By the length etcdctl knows whether there is a SHA-256: pages are multiples of this. */
+/** Pages are multiples of this, so the file length tells etcdctl whether there is a SHA-256. */
 const SECTOR_BYTES = 512;
-/** What tells the two kinds of files apart stands in so many bytes. */
+/** Bytes needed to tell the two file formats apart. */
 const START_BYTES = 8_192;
-/** Rows that are gone through before others have their turn. */
+/** Rows read per turn of the event loop. */
 const TURN_ROWS = 1_000;
 
-/** What a file of etcd's holds. */
+/** A summary of an etcd file. */
 export interface DatabaseSummary {
   /** The newest revision. */
   readonly revision: number;
@@ -33,9 +33,9 @@ export interface DatabaseSummary {
   /** Rows of bucket `key`: changes that are kept. */
   readonly changes: number;
   readonly leases: number;
-  /** Of all buckets; `etcdctl snapshot status` calls them keys. */
+  /** Rows of all buckets; `etcdctl snapshot status` calls them keys. */
   readonly rows: number;
-  /** Of the database. */
+  /** Size of the database. */
   readonly bytes: number;
   /** CRC-32C over names and rows, as `etcdctl snapshot status` prints it. */
   readonly hash: number;
@@ -43,7 +43,7 @@ export interface DatabaseSummary {
   readonly sha256: string | null;
 }
 
-/** Whether this is a file of etcd's, sound or not. @throws SnapshotError (rejects) */
+/** Whether this is an etcd file, intact or not. @throws SnapshotError (rejects) */
 export async function isDatabaseFile(path: string): Promise<boolean> {
   const chunks = readChunks(path, {});
   const first = await chunks.next();
@@ -51,14 +51,14 @@ export async function isDatabaseFile(path: string): Promise<boolean> {
   return first.done !== true && looksLikeBolt(first.value.subarray(0, START_BYTES));
 }
 
-/** A file of etcd's that is open. */
+/** An open etcd file. */
 export interface OpenedDatabase {
   readonly reader: BoltReader;
-  /** Of the database. */
+  /** Size of the database. */
   readonly bytes: number;
-  /** As it stands in the file; null when there is none. */
+  /** As stored in the file; null if there is none. */
   readonly sha256: string | null;
-  /** Bytes that were read, for who wants to know how far it is. */
+  /** Bytes read so far, for progress reports. */
   readonly bytesRead: number;
   close(): void;
 }
@@ -160,12 +160,12 @@ export async function checkDatabaseFile(
   }
 }
 
-/** Lets others have their turn. */
+/** Yields to the event loop. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-/** Rows of the buckets that matter, counted; and the hash over all. */
+/** Counts the rows of the relevant buckets, and hashes all rows. */
 class Totals {
   #hash = 0;
   #rows = 0;
@@ -203,7 +203,7 @@ class Totals {
   }
 }
 
-/** How far a history goes. */
+/** The oldest and newest revision of a history. */
 export class HistoryEnds {
   #newest = 1;
   #compactRevision = 0;

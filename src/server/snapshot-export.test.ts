@@ -21,7 +21,7 @@ const MEMBERS = [
 const INDEX_7 = '\0\0\0\0\0\0\0\x07';
 const REVISION_3 = '\0\0\0\0\0\0\0\x03_\0\0\0\0\0\0\0\0';
 
-/** What an export stands on. */
+/** Dependencies of an export. */
 function parts(world: MachineWorld, options: { clock?: Clock; signal?: AbortSignal } = {}) {
   const disk = memoryDisk();
   const { clock = systemClock, signal = new AbortController().signal } = options;
@@ -140,7 +140,7 @@ test('a state of 64 MiB comes whole, and no turn makes much of it', async () => 
     }
   }
   view.close();
-  // One value that is larger than a batch has one for itself, or ends it.
+  // A value larger than a batch gets its own batch, or ends the current one.
   expect(largest).toBeLessThan(MIB + 128 * 1024);
   expect(most).toBeLessThanOrEqual(256);
   const file = await exportDatabase(parts(world));

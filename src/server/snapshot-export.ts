@@ -5,7 +5,7 @@ import type { Clock, Disk, DiskFile } from '../io/index.ts';
 import { positionOf, StateView } from '../kv/index.ts';
 import type { EngineView } from '../store/index.ts';
 
-/** What goes into a file for etcd, and where that is made. */
+/** The content and location of an export in etcd's format. */
 export interface DatabaseParts {
   readonly disk: Disk;
   readonly clock: Clock;
@@ -15,14 +15,14 @@ export interface DatabaseParts {
   readonly view: EngineView;
   readonly members: readonly ClusterMember[];
   readonly signal: AbortSignal;
-  /** The file was made, and is gone. Default: nobody is told. */
+  /** Called after the finished file is closed and gone. */
   readonly onClosed?: (() => void) | undefined;
 }
 
 /**
- * A state as the file of an etcd, made on the disk: its pages are in no order in which a client
- * could be given them while they are made, and a client that reads slowly does not hold back the
- * space of the view. The file has no name: it goes with whoever has it open, also in a crash.
+ * Exports a state as an etcd file. It is built on disk, because its pages are not produced in
+ * streaming order. That also keeps a slow client from pinning the view. The file is unlinked, so it
+ * disappears when it is closed or the process crashes.
  * @throws StoreError, DiskError (rejects); the signal's reason.
  */
 export async function exportDatabase(parts: DatabaseParts): Promise<DatabaseFile> {
@@ -41,7 +41,7 @@ export async function exportDatabase(parts: DatabaseParts): Promise<DatabaseFile
   }
 }
 
-/** Counts the files of this process, whose names are there for a moment only. */
+/** Numbers the temporary file names of this process. */
 let files = 0;
 
 async function openNameless({ disk, directory }: DatabaseParts): Promise<DiskFile> {

@@ -3,12 +3,12 @@ import { StateCensus } from '../kv/index.ts';
 import { SnapshotParser } from '../store/index.ts';
 import { decodeSnapshotMeta, isStateOf, type KvSnapshotMeta } from './snapshot-meta.ts';
 
-/** A snapshot ends with the SHA-256 of all before: docs/SNAPSHOT.md. */
+/** A snapshot ends with the SHA-256 of all preceding bytes; see docs/SNAPSHOT.md. */
 const SHA256_BYTES = 32;
 /** Bytes of a file that are read at a time. */
 const READ_BYTES = 512 * 1024;
 
-/** A snapshot that is not whole and right, or can't be read; one line. */
+/** A snapshot is incomplete, damaged or unreadable. The message is one line. */
 export class SnapshotError extends Error {
   constructor(message: string, options: { cause?: unknown } = {}) {
     super(message, options);
@@ -16,23 +16,23 @@ export class SnapshotError extends Error {
   }
 }
 
-/** What a verified snapshot holds. */
+/** A summary of a verified snapshot. */
 export interface SnapshotSummary extends KvSnapshotMeta {
-  /** Keys there are; their history is not counted. */
+  /** Live keys; their history is not counted. */
   readonly keys: number;
   readonly sessions: number;
   readonly leases: number;
-  /** Of all tables. */
+  /** Rows of all tables. */
   readonly rows: number;
-  /** Of the whole stream. */
+  /** Size of the whole stream. */
   readonly bytes: number;
   /** Hexadecimal; the last bytes of the stream. */
   readonly sha256: string;
 }
 
 /**
- * Verifies a snapshot from chunks of any size, as it comes: every checksum, the SHA-256, and that
- * its rows are the state that its head speaks of. After an error it is of no further use.
+ * Verifies a snapshot from chunks of any size. It checks every checksum, the SHA-256, and that the
+ * rows match the state described in the header. It cannot be used after an error.
  */
 export class SnapshotCheck {
   readonly #parser = new SnapshotParser();
@@ -74,9 +74,9 @@ function describing<T>(run: () => T): T {
   }
 }
 
-/** How a file is gone through. */
+/** Options for reading a snapshot file. */
 export interface SnapshotFileOptions {
-  /** Told after each piece: bytes so far and of the whole file. */
+  /** Called after each chunk with the bytes read so far and the file size. */
   readonly onProgress?: (bytes: number, totalBytes: number) => void;
   readonly signal?: AbortSignal;
 }
@@ -124,7 +124,7 @@ export async function* readChunks(
   }
 }
 
-/** Runs what reads the file. @throws SnapshotError, whose message begins with the path. */
+/** Runs a reader of the file. @throws SnapshotError, whose message begins with the path. */
 export function inFile<T>(path: string, run: () => T): T {
   try {
     return run();

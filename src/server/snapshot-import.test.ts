@@ -47,7 +47,7 @@ describe('a snapshot that a real etcd made', () => {
 
   beforeAll(() => {
     path = fileOf(golden('etcd-3.4.db'));
-    // Ids are beyond what a number can say.
+    // The ids are too large for a `number`.
     const text = golden('etcd-3.4.jsonl')
       .toString()
       .replace(/"(lease|id)":(\d+)/g, '"$1":"$2"');
@@ -152,7 +152,7 @@ describe('a state that goes through a file of etcd', () => {
     world.apply({ type: 'leaseGrant', lease: 5n, ttlMs: 8_400 });
     const again = await imported(fileOf(await world.database()));
     again.apply();
-    // etcd counts in seconds: nobody loses a part of one.
+    // etcd counts in seconds. Rounding must not shorten a lease.
     expect(again.machine.nextLeaseDeadlineMs).toBeGreaterThan(0);
     const query = { type: 'leaseTimeToLive', lease: 5n, keys: false } as const;
     const answer = again.machine.query({ serializable: true, query });

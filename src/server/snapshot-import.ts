@@ -25,13 +25,13 @@ import {
 } from './snapshot-database.ts';
 import { inFileError, SnapshotError, type SnapshotFileOptions } from './snapshot-file.ts';
 
-/** A new cluster's log begins behind an entry that nobody has: the file itself. */
+/** The new cluster's log starts after this virtual entry, which stands for the file. */
 const START = { index: 1, term: 1 } as const;
-/** Rows that are taken over before others have their turn … */
+/** Rows imported per turn of the event loop. */
 const TURN_ROWS = 500;
-/** … and bytes of them. */
+/** Bytes imported per turn. */
 const TURN_BYTES = 512 * 1024;
-/** Rows in memory that are worth a commit. */
+/** Buffered bytes that trigger a commit. */
 const COMMIT_BYTES = 8 * 1024 * 1024;
 
 export interface ImportOptions extends SnapshotFileOptions {
@@ -39,13 +39,13 @@ export interface ImportOptions extends SnapshotFileOptions {
   readonly skipHashCheck?: boolean;
 }
 
-/** What was taken over. */
+/** The result of an import. */
 export interface ImportedState extends ImportTotals {
   readonly position: KvPosition;
 }
 
 /**
- * Whether all is well with the bytes of a file of etcd's.
+ * Verifies the bytes of an etcd file.
  * @throws SnapshotError (rejects), whose message begins with the path; the signal's reason.
  */
 export async function verifyForImport(path: string, options: ImportOptions): Promise<void> {
@@ -64,10 +64,10 @@ export async function verifyForImport(path: string, options: ImportOptions): Pro
 }
 
 /**
- * Makes a state in a new engine from a file of etcd's: keys with their history, and leases. All of
- * it follows from the file, so that members which import the same one agree.
+ * Imports keys, their history and leases from an etcd file into a new engine. The result depends
+ * only on the file, so members that import the same file agree.
  * @throws SnapshotError (rejects), whose message begins with the path; StoreError; the signal's
- * reason. What is in the engine is then of no use.
+ *   reason. The engine's content is then unusable.
  */
 export async function importDatabase(
   path: string,
@@ -95,7 +95,7 @@ export async function importDatabase(
   }
 }
 
-/** What goes wrong is the file's fault, or that of the engine, which says so itself. */
+/** Blames errors on the file, except the engine's own. */
 function nextStep<T>(path: string, steps: Iterator<void, T, undefined>): IteratorResult<void, T> {
   try {
     return steps.next();
@@ -110,7 +110,7 @@ function flushed(store: DurableStore): Promise<void> {
   });
 }
 
-/** Row after row from the buckets into the state. */
+/** Copies rows from the buckets into the state. */
 class Taking {
   readonly #state: StateImport;
   readonly #ends = new HistoryEnds();

@@ -15,7 +15,7 @@ let close: () => Promise<void> = async () => {};
 
 afterEach(() => close());
 
-/** One member of a cluster of so many, of which the others do not exist. */
+/** One member of a cluster of this size. The others do not exist. */
 async function alone(members: number) {
   const initialCluster = Array.from({ length: members }, (_, i) => ({
     name: `m${i + 1}`,

@@ -10,7 +10,7 @@ import { ByteReader, ByteWriter, DecodeError } from '../lib/index.ts';
 const VERSION = 1;
 const HASH_BYTES = 16;
 
-/** Whose state a snapshot holds, and how far it goes. */
+/** The cluster and position of a snapshot's state. */
 export interface KvSnapshotMeta {
   readonly clusterId: bigint;
   readonly position: KvPosition;
@@ -47,7 +47,7 @@ export function decodeSnapshotMeta(bytes: Uint8Array): KvSnapshotMeta {
   return { clusterId, position: { index, term, revision, logTimeMs, stateHash, conf } };
 }
 
-/** Whether rows with this position are the state that the head of the snapshot speaks of. */
+/** Whether this position matches the snapshot's header. */
 export function isStateOf(meta: KvSnapshotMeta, found: KvPosition): boolean {
   const { index, term, revision, stateHash } = meta.position;
   return (

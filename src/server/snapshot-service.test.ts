@@ -10,7 +10,7 @@ import { type OpenedSnapshot, snapshotMethods } from './snapshot-service.ts';
 
 const LIMITS = { streamsMax: 2, bufferedBytesMax: 250, stallMs: 1_000 };
 
-/** A reader of so many chunks of 100 bytes; what it throws instead of the last. */
+/** Yields chunks of 100 bytes, and can throw in place of the last one. */
 class FakeReader implements SnapshotReader {
   readonly position = { index: 7, term: 3, confState: null };
   readonly #failure: Error | null;
@@ -57,7 +57,7 @@ class FakeStream implements GrpcStream {
   resume(): void {}
 }
 
-// All that the method looks at of a call, whose class cannot be made without a stream.
+// Only the field that the method reads, because a real call needs a stream.
 const CALL = { remote: '10.0.0.9:1234' } as Partial<GrpcCall> as GrpcCall;
 
 /** The method over scripted sources, in time that the test moves. */

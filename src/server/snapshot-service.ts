@@ -14,15 +14,15 @@ import type { RowsReader } from './state.ts';
 /** A member's state on its way to an operator. */
 export interface OpenedSnapshot {
   readonly reader: RowsReader;
-  /** Of the whole stream, roughly. */
+  /** Approximate size of the whole stream. */
   readonly estimatedBytes: number;
 }
 
-/** What the method streams from. */
+/** The source of the streamed state. */
 export interface SnapshotSource {
   /**
-   * The durable state, flushed for this: with all that was acknowledged before the call, or, if
-   * `local`, with what this member has. Rejects with an Error whose message is for the operator.
+   * Flushes and opens the durable state. It includes all writes acknowledged before the call or,
+   * with `local`, those that this member has. Rejects with a message for the operator.
    */
   openSnapshot(options: { readonly local: boolean }): Promise<OpenedSnapshot>;
 }
@@ -31,7 +31,7 @@ export interface SnapshotMethodsOptions {
   readonly source: SnapshotSource;
   readonly clock: Clock;
   readonly log: Log;
-  /** Called with the damage when a row was not what was stored: the member has to stop. */
+  /** Called for a damaged row. The member has to stop. */
   readonly onDamage: (error: Error) => void;
   /** Default SNAPSHOT_LIMITS. */
   readonly limits?: Partial<SnapshotLimits>;
@@ -77,8 +77,8 @@ function isLocal(request: Uint8Array): boolean {
 }
 
 /**
- * One snapshot on its way. A chunk is made in each turn of the event loop while the client keeps
- * up; when `bufferedBytesMax` wait for it, nothing is made until they have left.
+ * One outgoing snapshot. It produces one chunk per turn while the client keeps up. Once
+ * `bufferedBytesMax` are buffered, it pauses until they are sent.
  */
 class Outgoing {
   readonly #options: SnapshotMethodsOptions & { readonly limits: SnapshotLimits };
@@ -86,7 +86,7 @@ class Outgoing {
   readonly #remote: string;
   #opened: OpenedSnapshot | null = null;
   #isOver = false;
-  /** A call of `pump` is on its way. */
+  /** A call of `pump` is scheduled. */
   #isScheduled = false;
   /** Ends a stream whose client does not read; null while it does. */
   #stall: Timer | null = null;

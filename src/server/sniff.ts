@@ -1,11 +1,11 @@
 import { METHODS } from 'node:http';
 
-/** Who a client is, by its first bytes; null while they do not say yet. */
+/** A client's protocol, judged by its first bytes; null until enough have arrived. */
 export type Protocol = 'http1' | 'http2' | 'tls' | 'unknown';
 
 const SPACE = 0x20;
 const TLS_HANDSHAKE = 0x16;
-/** What HTTP/2's preface begins with (RFC 9113, section 3.4): no HTTP/1 request has that method. */
+/** The start of HTTP/2's preface (RFC 9113, section 3.4). No HTTP/1 request has this method. */
 const HTTP2_METHOD = 'PRI';
 const HTTP1_METHODS: ReadonlySet<string> = new Set(METHODS);
 const METHOD_BYTES_MAX = Math.max(...METHODS.map((method) => method.length));
@@ -32,8 +32,8 @@ function isMethodByte(byte: number): boolean {
 const HEAD_END = '\r\n\r\n';
 
 /**
- * Whether a connection of HTTP/1.1 begins with a request for a WebSocket; null while its head says
- * so half. Other upgrades are not for this server: such a request is served as it is.
+ * Whether an HTTP/1.1 connection starts with a WebSocket request; null if more of the header is
+ * needed. Other upgrades are ignored, and such a request is served normally.
  */
 export function asksForWebSocket(bytes: Uint8Array): boolean | null {
   const text = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');

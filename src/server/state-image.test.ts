@@ -82,7 +82,7 @@ test('a state goes to another member as an image, and is in force there, also af
     expect(reading.reader.position.index).toBe(index);
     const { machine } = from;
     const hash = machine.stateHash();
-    // It stays what it was, whatever comes later.
+    // Later writes do not change the image.
     while (index < 4 * KEYS) put(from, ++index);
     await settled((done) => from.flush(done));
     const writer = await send(reading, into);

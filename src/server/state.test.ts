@@ -54,7 +54,7 @@ function settled(start: (done: (error: Error | null) => void) => void): Promise<
   });
 }
 
-/** The state of another member, on its way into this one, complete but for the installation. */
+/** Receives another member's state completely, without installing it. */
 async function received(from: MemberState, into: MemberState): Promise<SnapshotWriter> {
   const writer = await new Promise<SnapshotWriter>((resolve, reject) => {
     into.receiveSnapshot((error, made) => (made === null ? reject(error) : resolve(made)));

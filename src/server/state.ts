@@ -37,8 +37,8 @@ import { Receiving } from './receiving.ts';
 import { decodeSnapshotMeta, encodeSnapshotMeta, isStateOf } from './snapshot-meta.ts';
 
 /**
- * Bytes of one piece of a snapshot on its way to another member; bounds what one turn costs. With
- * the head of its frame it stays below 256 KiB: a receiver keeps the buffer that it joins it in.
+ * Bytes in one snapshot chunk, which bounds the work per turn. With its frame header it stays below
+ * 256 KiB, so the receiver can reuse its reassembly buffer.
  */
 const CHUNK_BYTES_MAX = 240 * 1024;
 
@@ -47,24 +47,24 @@ export interface RowsReader extends SnapshotReader {
   next(): Uint8Array | null;
 }
 
-/** What `writeImage` and `writeSnapshot` have in common. */
+/** The common interface of `writeImage` and `writeSnapshot`. */
 interface PieceStream<Piece> {
   next(): Piece;
   recycle?(piece: Uint8Array): void;
   close(): void;
 }
 
-/** Told when something begins; what it returns is called when that has come to its end. */
+/** Each method is called when an operation starts. Its result is called when it ends. */
 export interface StateTimers {
-  /** Changes go into the store, in one synced transaction; it has no end when that fails. */
+  /** One synced transaction of the store. No end is reported if it fails. */
   flush(): () => void;
-  /** A state is fixed, for a member or an operator, until nobody reads from it any more. */
+  /** A snapshot for a member or an operator, until its reader is done. */
   snapshot(): () => void;
   /** An entry of the log is applied. */
   apply(): () => void;
 }
 
-/** Where a member's state is, and what it is kept with. */
+/** The location and storage of a member's state. */
 export interface MemberStateOptions {
   readonly disk: Disk;
   readonly engines: Engines;
@@ -75,9 +75,9 @@ export interface MemberStateOptions {
 }
 
 /**
- * The key/value machine on a durable store, as a replica drives it. What is applied is in memory at
- * once and durable after the next flush; the log holds whatever is between. A snapshot of another
- * member is built beside the own state and takes its place in one step.
+ * The key/value machine on a durable store, driven by a replica. Applied changes are in memory at
+ * once and durable after the next flush. The log covers the gap. A received snapshot is built
+ * beside the current state and replaces it atomically.
  */
 export class MemberState implements StateMachine {
   readonly #options: MemberStateOptions;
@@ -91,15 +91,15 @@ export class MemberState implements StateMachine {
   #isBusy = false;
   readonly #waiting: (() => void)[] = [];
   #closing: Promise<void> | null = null;
-  /** Set by whoever looks at the disk. */
+  /** Set by the monitor of disk space. */
   lacksRoom = false;
-  /** For who wants to know how long that takes. */
+  /** Optional timers for metrics. */
   timers: StateTimers | null = null;
-  /** Told after every batch, and after the state of another member took this one's place. */
+  /** Called after every batch, and after a snapshot is installed. */
   onApplied: ((index: number) => void) | null = null;
-  /** Told whenever more has become durable. */
+  /** Called whenever more has become durable. */
   onFlushed: (() => void) | null = null;
-  /** Told after the state of another member took this one's place. */
+  /** Called after a snapshot is installed. */
   onReplaced: (() => void) | null = null;
 
   private constructor(options: MemberStateOptions, home: StateHome) {
@@ -125,7 +125,7 @@ export class MemberState implements StateMachine {
     }
   }
 
-  /** The machine in force: another one after a snapshot was installed. */
+  /** The current machine. Installing a snapshot replaces it. */
   get machine(): KvStateMachine {
     return this.#machine;
   }
@@ -169,7 +169,7 @@ export class MemberState implements StateMachine {
     return answers;
   }
 
-  /** One after the other, whoever asks: a replica, or an operator who wants a snapshot. */
+  /** Flushes run one at a time, whether for the replica or for an operator's snapshot. */
   flush(done: (error: Error | null) => void): void {
     this.#exclusively((finished) => {
       if (this.#closing !== null) {
@@ -183,7 +183,7 @@ export class MemberState implements StateMachine {
         if (error === null) {
           ended?.();
           this.#durable = position;
-          // A store that is being closed answers nobody who looks at it.
+          // A closing store can no longer be queried.
           if (this.#closing === null) this.onFlushed?.();
         }
         finished();
@@ -205,7 +205,7 @@ export class MemberState implements StateMachine {
     );
   }
 
-  /** The same row by row: the format of backups, which every member takes. */
+  /** The snapshot as rows: the backup format, which every member accepts. */
   readRows(): RowsReader {
     const view = this.#store.view();
     const { position, meta } = this.#headOf(view);
@@ -240,7 +240,7 @@ export class MemberState implements StateMachine {
     );
   }
 
-  /** What is stored is damaged: the next start will refuse it. */
+  /** Marks the stored state as damaged, so that the next start refuses it. */
   reportDamage(finding: StoreError): void {
     this.#home.reportDamage(finding);
   }
@@ -251,7 +251,7 @@ export class MemberState implements StateMachine {
     return this.#closing;
   }
 
-  /** Runs what may not meet another of its kind when the one before has finished. */
+  /** Runs a task after the previous exclusive task has finished. */
   #exclusively(run: (finished: () => void) => void): void {
     if (this.#isBusy) {
       this.#waiting.push(() => this.#exclusively(run));
@@ -293,7 +293,7 @@ export class MemberState implements StateMachine {
     };
   }
 
-  /** A snapshot whose rows are not what its head says, or of another cluster; null: all is well. */
+  /** An error if the snapshot's rows contradict its header, or it is from another cluster. */
   #problemOf(fresh: FreshState, meta: Uint8Array | null): Error | null {
     if (meta === null) return new Error('the snapshot has no head');
     const claimed = decodeSnapshotMeta(meta);
@@ -309,7 +309,7 @@ export class MemberState implements StateMachine {
       : new Error('the snapshot is of another life of the cluster: this member keeps its data');
   }
 
-  /** The transport has seen to it; but what is replaced here does not come back. */
+  /** The transport has checked this already, but replacing the state cannot be undone. */
   #isOfThisLife({ life }: ClusterState): boolean {
     const own = this.#machine.life;
     return own === null || own.id === life?.id || own.id === life?.previous;

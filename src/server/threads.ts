@@ -3,12 +3,12 @@ import { KeysHasher } from './keys-hash.ts';
 import { PasswordHasher } from './passwords.ts';
 import type { MemberState } from './state.ts';
 
-/** The threads of a member, for what would stop its event loop. */
+/** A member's threads, for work that would block its event loop. */
 export class MemberThreads {
   readonly keys: KeysHasher;
   readonly passwords: PasswordHasher;
 
-  /** `passwordCost`: of new hashes. */
+  /** `passwordCost`: bcrypt cost of new hashes. */
   constructor(state: MemberState, log: Log, passwordCost: number | undefined) {
     this.keys = new KeysHasher(state, log);
     this.passwords = new PasswordHasher({ cost: passwordCost });

@@ -1,10 +1,10 @@
 import { performance } from 'node:perf_hooks';
 import type { Disk, DiskFile } from '../io/index.ts';
 
-/** Told of each durable write to a log's file. */
+/** Called after each durable write to a log file. */
 export type OnDurable = (seconds: number, bytes: number) => void;
 
-/** A disk that tells how long they took, and how much was written. */
+/** A disk that reports the duration and size of durable writes. */
 export function timedDisk(disk: Disk, onDurable: OnDurable): Disk {
   return {
     async open(path, options) {

@@ -181,7 +181,7 @@ async function start(options: ServerOptions, log: Log = silentLog): Promise<Serv
   return server;
 }
 
-/** The machine's clock, but for timers that are due long after the test: it runs them on demand. */
+/** The system clock, except that very long timers run on demand. */
 class LeapingClock implements Clock {
   readonly #late = new Map<number, Set<() => void>>();
   readonly nowMs = systemClock.nowMs;
@@ -277,7 +277,7 @@ describe('the client port with TLS', () => {
     const halfway = connectPlain({ host: '127.0.0.1', port: portOf(server) });
     halfway.write(Uint8Array.of(0x16, 3, 1, 2, 0, 1));
     await once(halfway, 'connect');
-    // Whoever comes later is served: the half hello has been read.
+    // Once a later client is served, the partial hello has been read.
     await page(server.clientUrls[0] ?? '');
     const closed = [silent, halfway].map((socket) => once(socket.resume(), 'close'));
     await server.close();

@@ -23,9 +23,9 @@ import {
 } from './options.ts';
 import { parseUrl } from './url.ts';
 
-/** What one port needs for TLS, checked. */
+/** The checked TLS settings of one port. */
 export interface PortTls {
-  /** What was given, file by flag. */
+  /** The given files, by flag. */
   readonly flags: ReadonlyMap<string, string>;
   readonly files: TlsFiles;
   /** A certificate is made and kept at `files` for these hosts; null: it is the operator's. */
@@ -33,10 +33,10 @@ export interface PortTls {
   readonly protocol: TlsProtocol;
   /** Callers must show a certificate. */
   readonly askCertificate: boolean;
-  /** With `askCertificate`: those who show none come in too. */
+  /** With `askCertificate`: callers without a certificate are accepted too. */
   readonly mayShowNone: boolean;
   readonly allowed: AllowedNames;
-  /** Members prove by it which host they are. */
+  /** Members prove their host with their certificate. */
   readonly proveHosts: boolean;
 }
 
@@ -50,7 +50,7 @@ const DAY_MS = 24 * 3_600_000;
 const VALIDITY_DEFAULT_DAYS = 365;
 
 /**
- * Brings `https` URLs and certificates together.
+ * Matches `https` URLs with certificates.
  * @throws ConfigError with one line: which option, what is wrong, what to do.
  */
 export function resolveTls(options: ServerOptions, config: ServerConfig): ServerTls {
@@ -63,7 +63,7 @@ export function resolveTls(options: ServerOptions, config: ServerConfig): Server
   };
 }
 
-/** Files are read again for as long as the member runs, also after its process went elsewhere. */
+/** The files are reloaded while the member runs, and the working directory may change. */
 function absoluteFiles<Options extends ClientTlsOptions | PeerTlsOptions>(
   given: Options | undefined,
 ): Options {
@@ -75,7 +75,7 @@ function absoluteFiles<Options extends ClientTlsOptions | PeerTlsOptions>(
 }
 
 /**
- * Reads the files of a port, and goes on looking at them until the material is closed.
+ * Reads a port's files, and watches them until the material is closed.
  * @throws ConfigError for files that cannot be used.
  */
 export async function openPortTls(
@@ -231,7 +231,7 @@ function resolvePeer(
     ]);
     return null;
   }
-  // As in etcd, files count when both are given.
+  // As in etcd, files take precedence over `auto`.
   if (given.auto === true && flags.size === 0) return unprovenPeer(config, protocol);
   checkPair(flags, '--peer-cert-file', '--peer-key-file');
   checkPair(flags, '--peer-client-cert-file', '--peer-client-key-file');
@@ -257,7 +257,7 @@ function resolvePeer(
   };
 }
 
-/** Encrypted, and nobody proves anything. */
+/** Encrypted, but not authenticated. */
 function unprovenPeer(config: ServerConfig, protocol: TlsProtocol): PortTls {
   const { dataDir } = config;
   if (dataDir === null) {
@@ -330,14 +330,14 @@ function flagsOf(given: Readonly<Record<string, string | undefined>>): ReadonlyM
   );
 }
 
-/** A certificate without its key is nothing, and the other way round. */
+/** A certificate and its key must be given together. */
 function checkPair(flags: ReadonlyMap<string, string>, cert: string, key: string): void {
   if (flags.has(cert) === flags.has(key)) return;
   const [missing, present] = flags.has(cert) ? [key, cert] : [cert, key];
   throw new ConfigError(`${present}: needs ${missing} too`);
 }
 
-/** Who configured certificates believes that the port is encrypted: it must not be plain. */
+/** An operator who configures certificates expects encryption, so a plain port is an error. */
 function refuseUnused(listen: string, [flag]: readonly string[]): void {
   if (flag === undefined) return;
   throw new ConfigError(`${flag}: no URL of ${listen} is https: write https:// there`);
@@ -347,7 +347,7 @@ function protocolOf({ tlsProtocol: wanted }: ServerOptions): TlsProtocol {
   if (wanted === undefined) return TLS_PROTOCOL;
   const { cipherSuites = [], minVersion = null, maxVersion = null } = wanted;
   const versions = { minVersion, maxVersion };
-  // The versions alone first, so that the line can name the right flag.
+  // Check the versions first, so that the error names the right flag.
   attempt('--tls-min-version', () => tlsProtocol({ cipherSuites: [], ...versions }));
   return attempt('--cipher-suites', () => tlsProtocol({ cipherSuites, ...versions }));
 }

@@ -39,7 +39,7 @@ export function parseUrl(option: string, text: string): Place {
   return { host, port, tls: scheme === 'https' };
 }
 
-/** Whether a member can be reached there. Without a slash at the end: etcd takes none. */
+/** Whether this is a valid peer URL. As in etcd, a trailing slash is not allowed. */
 export function isPeerUrl(text: string): boolean {
   try {
     return parseUrl('', text).port > 0 && !text.endsWith('/');

@@ -1,7 +1,7 @@
 import type { Clock, Log } from '../io/index.ts';
 import type { ConfiguredMember } from './membership.ts';
 
-/** Without a word from any other member for so long, a line says who is awaited. */
+/** After this long without hearing any peer, a log line names the awaited members. */
 const PATIENCE_MS = 15_000;
 /** Between two such lines. */
 const REPORT_EVERY_MS = 60_000;
@@ -18,9 +18,9 @@ export interface WaitingParts {
 }
 
 /**
- * Tells an operator whom a member waits for. One that was removed while it was down, and knows only
- * addresses where nobody is any more, has no way to hear of that.
- * @returns ends it
+ * Logs which members this one waits for. If it was removed while it was down and knows only
+ * outdated addresses, it cannot learn of its removal.
+ * @returns a function that stops the reports
  */
 export function reportWaiting(parts: WaitingParts): () => void {
   const { clock, log, dataDir, others, hears } = parts;

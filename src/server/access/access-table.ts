@@ -3,9 +3,9 @@
  *
  * - `open`: nothing
  * - `login`: a user, or a client certificate
- * - `own`: the same, who may ask about themselves only, unless with the role `root`
- * - `keys`: a user with rights to the keys of the call; the state decides that in the order of the
- *   log (`src/kv/guard.ts`)
+ * - `own`: like `login`, but users without the role `root` may only ask about themselves
+ * - `keys`: a user with rights to the keys of the call; the state checks them in log order
+ *   (`src/kv/guard.ts`)
  * - `root`: a user with the role `root`
  */
 export type Need = 'open' | 'login' | 'own' | 'keys' | 'root';
@@ -48,7 +48,7 @@ const SERVICES: Readonly<Record<string, Service>> = {
   },
   'etcdserverpb.Auth': {
     Authenticate: 'open',
-    // The method looks whom it is about.
+    // The method checks which user the request is about.
     UserGet: 'own',
     RoleGet: 'own',
     AuthStatus: 'root',
@@ -77,7 +77,7 @@ const SERVICES: Readonly<Record<string, Service>> = {
   'grpc.health.v1.Health': { Check: 'open', Watch: 'open' },
   'quorate.v1.Clerk': {
     Execute: 'keys',
-    // A session belongs to the user who opened it: the state looks.
+    // A session belongs to the user who opened it. The state checks that.
     OpenSession: 'login',
     CloseSession: 'login',
     Resolve: 'login',
@@ -102,7 +102,7 @@ const METHODS: ReadonlyMap<string, Need> = new Map(
   ),
 );
 
-/** Null: there is no such method, or nobody has decided about it: it is refused. */
+/** Null if the method is not in the table. Such a call is refused. */
 export function needOf(path: string): Need | null {
   return METHODS.get(path) ?? null;
 }

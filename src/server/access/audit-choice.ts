@@ -8,7 +8,7 @@
 export const AUDIT_LEVELS = ['admin', 'write', 'all'] as const;
 export type AuditLevel = (typeof AUDIT_LEVELS)[number];
 
-/** The level from which on a method is kept; null: never. By service, then by method. */
+/** The lowest level that records a method; null: never. By service, then by method. */
 const METHODS: Readonly<Record<string, Readonly<Record<string, AuditLevel | null>>>> = {
   'etcdserverpb.KV': {
     Range: 'all',
@@ -89,8 +89,8 @@ const METHODS: Readonly<Record<string, Readonly<Record<string, AuditLevel | null
 };
 
 /**
- * Outcomes of callers who may not do what they tried. etcd's API also says INVALID_ARGUMENT to
- * those who are not logged in, or whose token is old.
+ * Outcomes of refused calls. etcd's API also returns INVALID_ARGUMENT if the caller is not logged
+ * in or has an old token.
  */
 const REFUSED: ReadonlySet<string> = new Set([
   'PERMISSION_DENIED',
@@ -110,7 +110,7 @@ export function isRecorded(method: string, outcome: string, level: AuditLevel): 
   return isRefusal(outcome) || AUDIT_LEVELS.indexOf(from) <= AUDIT_LEVELS.indexOf(level);
 }
 
-/** A method that nobody has sorted is kept. */
+/** A method that is missing from the table is recorded. */
 function levelOf(path: string): AuditLevel | null {
   const [, service = '', method = ''] = path.split('/');
   const levels = METHODS[service];
@@ -118,7 +118,7 @@ function levelOf(path: string): AuditLevel | null {
   return level === undefined ? 'admin' : level;
 }
 
-/** Paths of all methods that were sorted. */
+/** Paths of all methods in the table. */
 export const SORTED_METHODS: readonly string[] = Object.entries(METHODS).flatMap(
   ([service, methods]) => Object.keys(methods).map((method) => `/${service}/${method}`),
 );

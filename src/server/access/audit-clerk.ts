@@ -16,23 +16,23 @@ import { GRPC_STATUS } from '../../grpc/index.ts';
 import { DecodeError } from '../../lib/index.ts';
 import { joined, rangeText, textOf } from './audit-target.ts';
 
-/** The call of all commands of a clerk, which share one stream. */
+/** The streaming method that carries all commands of a clerk. */
 export const EXECUTE = '/quorate.v1.Clerk/Execute';
 
 /** The kind of a command or query, and its target. */
 interface Deed {
   readonly target: string;
-  /** The method of etcd's API that would do the same: its level counts. */
+  /** The equivalent method of etcd's API, whose audit level applies. */
   readonly sortedAs: string;
 }
 
-/** Hears of a deed once it is answered; `status`: the number of a gRPC status, 0 for OK. */
+/** Called when a request is answered. `status` is a gRPC status code, 0 for OK. */
 export type OnDeed = (deed: Deed, status: number) => void;
 
-/** An error is shorter; only the beginning of a long answer would have to be read. */
+/** Errors are shorter than this, so longer answers need not be decoded. */
 const ERROR_BYTES_MAX = 4 * 1024;
 
-/** Follows what is asked and answered on one stream. */
+/** Tracks the requests and answers of one stream. */
 export class ClerkDeeds {
   readonly #onDeed: OnDeed;
   /** Not answered yet, by request. The member bounds how many there are. */
@@ -51,13 +51,13 @@ export class ClerkDeeds {
     }
   }
 
-  /** The client is gone: nobody hears what became of the rest, which may have happened. */
+  /** The client is gone. The outcome of its pending requests is unknown. */
   ended(): void {
     for (const deed of this.#waiting.values()) this.#onDeed(deed, GRPC_STATUS.UNKNOWN);
     this.forget();
   }
 
-  /** Nothing will become of the rest. */
+  /** Drops the pending requests, which will not be executed. */
   forget(): void {
     this.#waiting.clear();
   }
@@ -76,7 +76,7 @@ export class ClerkDeeds {
   }
 }
 
-/** The member refuses what is no message, and says so. */
+/** Null for a malformed message. The member reports that error itself. */
 function decoded<T>(read: () => T): T | null {
   try {
     return read();

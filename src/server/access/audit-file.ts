@@ -16,7 +16,7 @@ const FLAGS =
   constants.O_APPEND |
   constants.O_CREAT |
   constants.O_WRONLY |
-  // A named pipe without a reader is an error then, and stops nobody.
+  // With this flag, a named pipe without a reader fails instead of blocking.
   constants.O_NONBLOCK;
 const MODE = 0o600;
 
@@ -24,28 +24,28 @@ export interface AuditFileParts {
   readonly path: string;
   readonly clock: Clock;
   readonly log: Log;
-  /** The line that reports so many lost ones, line feed included. */
+  /** Builds the line that reports the number of lost lines, line feed included. */
   readonly lossLine: (lines: number) => string;
 }
 
 /**
- * A file of lines that grows at its end. No caller ever waits for the disk:
+ * An append-only file of lines. No caller ever waits for the disk:
  *
  *      write(line) ──► pending (≤ 1 MiB) ──► one write under way ──► file
  *                         └─ full: count ──► "n lost" as soon as there is room again
  *
- * When the file was moved away, as programs do that rotate logs, the next lines begin a new one.
+ * If the file was moved, as in log rotation, the next lines start a new file.
  */
 export class AuditFile {
   readonly #parts: AuditFileParts;
   #file: FileHandle;
   #pending: Buffer[] = [];
   #pendingBytes = 0;
-  /** Being written, from `#offset` on. Null: nothing is. */
+  /** The bytes being written, from `#offset` on. Null when idle. */
   #leaving: Buffer | null = null;
   #offset = 0;
   #lostLines = 0;
-  /** The system has not answered yet. */
+  /** A system call is pending. */
   #isWriting = false;
   /** The operator was told that lines do not arrive. */
   #isWarned = false;
@@ -94,7 +94,7 @@ export class AuditFile {
       });
     }
     this.#retry?.cancel();
-    // Where the disk hangs, closing would hang too.
+    // If the disk hangs, closing would hang too.
     if (!this.#isWriting) await this.#file.close();
   }
 
@@ -152,7 +152,7 @@ export class AuditFile {
     }
   }
 
-  /** The path leads to another file than the one that is open, or nowhere. */
+  /** Whether the path no longer names the open file. */
   async #wasMoved(): Promise<boolean> {
     const own = await this.#file.stat();
     try {
@@ -164,7 +164,7 @@ export class AuditFile {
     }
   }
 
-  /** Once, until lines arrive again. */
+  /** Warns only once until a write succeeds again. */
   #warn(reason: string): void {
     if (this.#isWarned) return;
     this.#isWarned = true;

@@ -3,12 +3,12 @@ import { decodeChangeMembers, decodeLimitUser, decodeQuotaChange } from '../../a
 import { ETCD_EXCHANGES } from '../../etcd/index.ts';
 import { DecodeError, equalBytes } from '../../lib/index.ts';
 
-/** Things named in one record; further ones are left out. */
+/** Names in one record; further ones are left out. */
 const PARTS_MAX = 16;
-/** Transactions inside one another. */
+/** Nesting depth of transactions. */
 const DEPTH_MAX = 4;
 
-/** From this key on. */
+/** The range end that means "no upper bound". */
 const TO_THE_END = Uint8Array.of(0);
 
 /** A request by the names of its fields. */
@@ -33,14 +33,14 @@ export function targetOf(path: string, request: Uint8Array): string | undefined 
   }
 }
 
-/** Each thing once, and not too many. */
+/** Joins a bounded number of names, without duplicates. */
 export function joined(names: readonly string[]): string {
   const parts = [...new Set(names)];
   if (parts.length > PARTS_MAX) parts.splice(PARTS_MAX, parts.length, '…');
   return parts.join(', ');
 }
 
-/** Alarms are asked for, raised and lifted by one method. */
+/** One method lists, raises and disarms alarms, so the request has to be read. */
 export function listsAlarms(path: string, request: Uint8Array): boolean {
   if (path !== '/etcdserverpb.Maintenance/Alarm') return false;
   try {
@@ -93,8 +93,8 @@ export function rangeText(key: Uint8Array, end: Uint8Array | null): string {
 }
 
 /**
- * Text with escapes: `\\`, and `\xNN` for each byte of what cannot be seen. No name can look like a
- * range or like two names, because a `[` in front and a space behind a comma are escaped too.
+ * Escapes a backslash as `\\` and each unprintable byte as `\xNN`. A leading `[` and a space after
+ * a comma are escaped too, so no name looks like a range or like two names.
  */
 export function textOf(value: string | Uint8Array): string {
   const bytes = Buffer.from(value as Uint8Array);

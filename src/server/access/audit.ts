@@ -15,7 +15,7 @@ export interface AuditRecord {
   readonly outcome: string;
   /** The key or range, or the name of the user or role: see `audit-target.ts`. */
   readonly target?: string;
-  /** Another method whose level counts, if this one does different things. It is not kept. */
+  /** For a method with several uses: another method whose audit level applies. Not recorded. */
   readonly sortedAs?: string;
 }
 
@@ -27,18 +27,18 @@ export interface AuditEntry extends Omit<AuditRecord, 'sortedAs'> {
 
 /** Takes a record of every call, and keeps those that its level asks for. */
 export interface Audit {
-  /** Whether `record` may keep calls of this method: there is no need to follow the others. */
+  /** Whether `record` may keep calls of this method. Other calls need not be tracked. */
   follows(method: string): boolean;
   /** Returns at once and never throws. */
   record(entry: AuditRecord): void;
-  /** Resolves when the last records have left, or after a bounded time. Safe to call twice. */
+  /** Resolves when the last records are written, or after a timeout. Safe to call twice. */
   close(): Promise<void>;
 }
 
 /** Keeps nothing. */
 export const noAudit: Audit = { follows: () => false, record: () => {}, close: async () => {} };
 
-/** Where records go: a file, or whoever takes them. */
+/** The destination of records: a file path or a callback. */
 export type AuditOutput = string | ((entry: AuditEntry) => void);
 
 /** Characters of a name or key that are kept. */
@@ -78,7 +78,7 @@ function auditTo(take: (entry: AuditEntry) => void, level: AuditLevel, clock: Cl
   };
 }
 
-/** A function of somebody else's must not end a call, nor fill the log. */
+/** An error in the user's callback must not fail a call or flood the log. */
 function guarded(take: (entry: AuditEntry) => void, log: Log): (entry: AuditEntry) => void {
   let hasFailed = false;
   return (entry) => {

@@ -26,7 +26,7 @@ import { auditedMethods, Callers } from './audited.ts';
 const REPLY: GrpcReply = { answer() {}, answerFrom() {}, fail() {} };
 const DENIED = new GrpcError('PERMISSION_DENIED', 'permission denied');
 
-/** Calls one method of a member; what was recorded, without time and address. */
+/** Calls one method of a member. Returns the records, without time and address. */
 async function entriesOf(
   path: string,
   run: (method: GrpcMethod, call: GrpcCall, leave: () => void) => void,

@@ -39,7 +39,7 @@ export class Callers {
     this.#users.set(call, user);
   }
 
-  /** The login does not count. A stream may stay open in spite of that. */
+  /** Notes that the login was refused. A stream may stay open anyway. */
   refused(call: GrpcCall, error: unknown): void {
     this.#refusals.set(call, error);
   }
@@ -59,8 +59,8 @@ const NAMES: ReadonlyMap<number, string> = new Map(
 );
 
 /**
- * The same methods. Each call is recorded when it has ended, a stream too; commands of a clerk one
- * by one, when they are answered.
+ * Wraps the methods so that each call or stream is recorded when it ends. A clerk's commands are
+ * recorded one by one, when they are answered.
  */
 export function auditedMethods(
   methods: ReadonlyMap<string, GrpcMethod>,
@@ -69,7 +69,7 @@ export function auditedMethods(
 ): ReadonlyMap<string, GrpcMethod> {
   const follow = (call: GrpcCall, request: Uint8Array | null): Finish => {
     const { path: method, remote } = call;
-    // At once, as the bytes may not last.
+    // Read now, because the bytes may not stay valid.
     const target = request === null ? undefined : callers.targetOf(method, request);
     const sortedAs = request !== null && listsAlarms(method, request) ? STATUS : method;
     const more = target === undefined ? { sortedAs } : { sortedAs, target };
@@ -92,7 +92,7 @@ export function auditedMethods(
   };
   return new Map(
     [...methods].map(([path, method]) => {
-      // Such as questions about health.
+      // Health checks, for example.
       if (!audit.follows(path)) return [path, method];
       const followedMethod = followed(method, follow);
       const isClerk = path === EXECUTE && followedMethod.type === 'bidi';
@@ -140,10 +140,10 @@ function withDeeds(
   };
 }
 
-/** Null: it went well. Only the first one counts. */
+/** `error` is null on success. Only the first call counts. */
 type Finish = (error: unknown) => void;
 
-/** Programs that watch over a cluster list its alarms all the time: that is such a question. */
+/** Monitors list alarms all the time, so that call has the audit level of `Status`. */
 const STATUS = '/etcdserverpb.Maintenance/Status';
 
 function followed(
@@ -218,7 +218,7 @@ function replyThat(reply: GrpcReply, finish: Finish): GrpcReply {
 }
 
 function streamThat(stream: GrpcStream, call: GrpcCall, finish: Finish): GrpcStream {
-  // The client may go without a word from us.
+  // The client may leave before the server ends the stream.
   call.signal.addEventListener('abort', () => finish(null), { once: true });
   return streamWith(stream, {
     end(error) {

@@ -16,16 +16,16 @@ const NOT_A_COMMAND = encodeAnswer({
 });
 
 /**
- * A member's service as one user has it: the state sees who sends a command or asks a query, and
- * decides. `caller` undefined: somebody who is not logged in. Only this function says who sent
- * something, so every door stands behind it.
+ * A member's service for one user. It attaches the caller to each command and query, so that the
+ * state can check the rights. `caller` is undefined for a client that is not logged in. Only this
+ * function names the caller, so every door must use it.
  */
 export function serviceOf(service: KvService, caller: Caller | undefined): KvService {
   // All commands of the user begin with it.
   const head = caller === undefined ? null : encodeCall({ caller, command: EMPTY_BYTES });
   return {
     execute(command, reply) {
-      // A client that writes a caller into its command wants to be somebody else.
+      // A client that writes a caller into its command is trying to impersonate a user.
       if (isCall(command)) return reply(NOT_A_COMMAND);
       service.execute(head === null ? command : behind(head, command), reply);
     },
@@ -42,12 +42,12 @@ function behind(head: Uint8Array, command: Uint8Array): Uint8Array {
   return bytes;
 }
 
-/** Field by field: a copy by spread costs more than the rest of the way to the state. */
+/** Copies field by field, because a spread costs more than the rest of the path to the state. */
 function queryOf(asked: Query, caller: Caller): Query {
   const { serializable, answerBytesMax, page, query } = asked;
   if (page === true) return { ...asked, caller };
   if (answerBytesMax === undefined) return { serializable, caller, query };
-  // This type reminds of a new field.
+  // This type makes the compiler report a field that is not copied.
   const whole: Required<Omit<Query, 'page'>> = { serializable, answerBytesMax, caller, query };
   return whole;
 }

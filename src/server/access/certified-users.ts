@@ -13,7 +13,7 @@ export class CertifiedUsers {
     this.#parts = parts;
   }
 
-  /** At once for a user whom this member knows. Whether there is one, the rights tell later. */
+  /** Synchronous if this member knows the user. The later check of rights refuses unknown users. */
   callerOf(user: string): Caller | Promise<Caller> {
     const access = this.#parts.view();
     const known = this.#known.get(user);

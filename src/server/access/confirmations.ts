@@ -2,12 +2,12 @@ import type { Clock } from '../../io/index.ts';
 import { deferred } from '../../lib/index.ts';
 import { unconfirmed } from './login-errors.ts';
 
-/** Confirms that this member has everything that was acknowledged before; many calls share one. */
+/** Confirms that this member has all acknowledged writes. Many calls share one round. */
 export class Confirmations {
   readonly #confirm: () => Promise<void>;
   readonly #clock: Pick<Clock, 'setTimer'>;
   #running: Promise<void> | null = null;
-  /** For calls that came while one was running: it may have begun too early for them. */
+  /** The round for calls that arrive during a running one, which may have begun too early. */
   #next: Promise<void> | null = null;
 
   /** `confirm` rejects when nobody confirms in time. */

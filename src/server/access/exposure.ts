@@ -7,7 +7,7 @@ import { askBarrier, type BarrierMember } from './barrier.ts';
 export interface Protection {
   /** Where clients are served. */
   readonly places: readonly Place[];
-  /** TLS ports let nobody in who has no certificate of the trusted authority. */
+  /** TLS ports require a client certificate from the trusted authority. */
   readonly needsCertificate: boolean;
   /** Clients have to log in. */
   readonly needsLogin: boolean;
@@ -51,11 +51,11 @@ export interface ExposureParts extends Omit<Protection, 'needsLogin'> {
 
 /**
  * Warns once after the start, when the member knows whether clients have to log in.
- * @returns ends it
+ * @returns a function that cancels the warning
  */
 export function reportExposure(parts: ExposureParts): () => void {
   const { clock, log, member } = parts;
-  // Most members need no look at their state.
+  // Most members need not check their state.
   if (exposureOf({ ...parts, needsLogin: false }) === null) return () => {};
   let timer: Timer | null = null;
   let isEnded = false;

@@ -36,7 +36,7 @@ afterEach(async () => {
   await member.close();
 });
 
-/** Does as a member that was started with the setting, and waits until that has come to an end. */
+/** Acts as a member that was started with the setting, and waits until it has finished. */
 async function begin(passwordHash = HASH): Promise<void> {
   const { etcd } = member;
   const root = new FirstRoot({ clock: systemClock, log: silentLog, member: etcd, passwordHash });

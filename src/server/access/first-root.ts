@@ -26,9 +26,9 @@ import { askBarrier } from './barrier.ts';
 export interface FirstRootParts {
   readonly clock: Clock;
   readonly log: Log;
-  /** bcrypt's text. */
+  /** A bcrypt hash. */
   readonly passwordHash: string;
-  /** Any member will do: it hands commands on to the leader. */
+  /** Any member will do, because it forwards commands to the leader. */
   readonly member: Pick<EtcdMember, 'hasLeader' | 'service' | 'rows'>;
 }
 
@@ -72,7 +72,7 @@ export class FirstRoot {
     return this.#isSettled;
   }
 
-  /** The same methods; before it is settled, only those about health are served. */
+  /** Wraps the methods. Until `isSettled`, only health checks are served. */
   guard(methods: ReadonlyMap<string, GrpcMethod>): ReadonlyMap<string, GrpcMethod> {
     const check = (): void => {
       if (!this.#isSettled) throw notYet();
@@ -114,7 +114,7 @@ export class FirstRoot {
         if (step.type === 'enable') log.info('access control is on: log in as root');
         return this.#look();
       }
-      // Refused: another member was faster. Otherwise no leader is there, or not all members can.
+      // A refusal means another member was faster. Other errors mean no leader, or an old member.
       if (reply === null) log.debug('access control waits', reasonOf(decodeAnswer(bytes)));
       this.#lookLater();
     });
@@ -126,7 +126,7 @@ export class FirstRoot {
   }
 }
 
-/** Null: somebody has taken over, or all is done. */
+/** Null if all steps are done, or an operator has taken over. */
 function nextStep(
   rows: Pick<StateRows, 'auth' | 'user' | 'userNames'>,
   passwordHash: string,

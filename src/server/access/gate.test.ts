@@ -17,7 +17,7 @@ const NEW = '/etcdserverpb.KV/SomethingNew';
 
 const EVE: Caller = { user: 'eve', revision: 1 };
 
-/** Methods that say for whom they are. */
+/** Methods that answer with their caller. */
 function methodsOf(caller: Caller | undefined): ReadonlyMap<string, GrpcMethod> {
   const user = new TextEncoder().encode(caller?.user ?? 'nobody');
   const say: GrpcMethod = { type: 'unary', handle: (_request, _call, reply) => reply.answer(user) };

@@ -12,22 +12,19 @@ export type Methods = ReadonlyMap<string, GrpcMethod>;
 
 export interface GateParts {
   readonly access: AccessView;
-  /**
-   * The methods as one user has them: all that they do, they do as that user. Undefined: somebody
-   * who is not logged in.
-   */
+  /** The methods that act as one user. `caller` is undefined if the client is not logged in. */
   readonly methodsOf: (caller: Caller | undefined) => Methods;
   /** Throws or rejects with a GrpcError when a call does not prove who sent it. */
   readonly callerOf: (proof: Proof) => Caller | Promise<Caller>;
-  /** Refuses calls beyond the limits of their user. Default: nobody does. */
+  /** Refuses calls beyond the limits of their user. Default: no limits. */
   readonly usage?: Pick<UserUsage, 'admit'>;
-  /** Hears whose call it is, before anything is decided. */
+  /** Is told the caller of each call, before anything is decided. */
   readonly callers?: Pick<Callers, 'saw' | 'refused'>;
-  /** The method that says to a caller why the proof does not count. @throws the error itself. */
+  /** The method that tells a caller why its proof was refused. @throws the error itself. */
   readonly refusedMethod: (path: string, error: unknown) => GrpcMethod;
 }
 
-/** Sets of methods that are kept, one for each user; then all are made again. */
+/** Cached method sets, one per user. A full cache is cleared. */
 const KEPT_MAX = 1_000;
 
 /**
@@ -95,7 +92,7 @@ class Gate {
     }
   }
 
-  /** The method as the caller has it. @throws GrpcError for a call that is not allowed. */
+  /** The method that acts as the caller. @throws GrpcError for a call that is not allowed. */
   #methodFor<T extends GrpcMethod['type']>(path: string, call: GrpcCall): Found<GrpcMethod> {
     const need = needOf(path);
     if (need === null) throw errorOf(new KvError('PERMISSION_DENIED', 'no rule for this method'));

@@ -10,8 +10,8 @@ import {
 import { promisify } from 'node:util';
 
 /*
- * Signed tokens (RFC 7515, compact form) under one method that the configuration fixes: the header
- * of a token has no say in how it is checked.
+ * Signed tokens (RFC 7515, compact form). The configuration fixes the signing method, so a token's
+ * header cannot choose how it is verified.
  */
 
 /** `--auth-token … sign-method`. */
@@ -34,7 +34,7 @@ export type Claims = Readonly<Record<string, unknown>>;
 
 const signOnThread = promisify<string | null, Uint8Array, SignKeyObjectInput, Buffer>(sign);
 
-/** The token that says `claims`. @throws Error for keys that do not fit the method. */
+/** Signs a token with these claims. @throws Error for keys that do not fit the method. */
 export async function signJws(
   { method, privateKey }: JwsKeys & { readonly privateKey: KeyObject },
   claims: object,
@@ -56,7 +56,7 @@ export function readJws({ method, publicKey }: JwsKeys, token: string): Claims |
   const [, head, body, tail] = COMPACT.exec(token) ?? [];
   if (head === undefined || body === undefined || tail === undefined) return null;
   const header = decoded(head);
-  // A header with `crit` demands that its reader knows more than this one does.
+  // A header with `crit` requires extensions that this reader does not support.
   if (header?.['alg'] !== method || 'crit' in header) return null;
   const signed = `${head}.${body}`;
   const signature = Buffer.from(tail, 'base64url');
@@ -76,7 +76,7 @@ function hmacOf(method: SignMethod, secret: KeyObject, signed: string): Buffer {
     .digest();
 }
 
-/** Ed25519 has its own. */
+/** Null for Ed25519, which has a built-in digest. */
 function digestOf(method: SignMethod): string | null {
   return method === 'EdDSA' ? null : `sha${method.slice(2)}`;
 }

@@ -57,7 +57,7 @@ function claimsIn(token: string): Claims {
   return JSON.parse(Buffer.from(token.split('.')[1] ?? '', 'base64url').toString());
 }
 
-/** Signed with the right secret, whatever it says. */
+/** Signs any header and claims with the right secret. */
 function forged(header: object, claims: unknown): string {
   const parts = [header, claims].map((part) =>
     Buffer.from(JSON.stringify(part)).toString('base64url'),

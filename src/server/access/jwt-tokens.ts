@@ -8,15 +8,15 @@ import type { TokenParts, Tokens } from './tokens.ts';
 
 /** How tokens are signed and checked. */
 export interface JwtSettings extends JwsKeys {
-  /** Life of a new token, which no use prolongs. */
+  /** Lifetime of a new token. Use does not extend it. */
   readonly ttlMs: number;
 }
 
 interface KnownToken {
   readonly caller: Caller;
-  /** Wall time, milliseconds: not valid any more. */
+  /** Expiry in wall time, milliseconds. */
   readonly endMs: number;
-  /** Auth revision at which the token was found in force last. */
+  /** Auth revision at which the token was last found valid. */
   checkedRevision: number | null;
 }
 
@@ -29,7 +29,7 @@ export function isJwt(token: string): boolean {
 export class JwtTokens implements Tokens {
   readonly #parts: TokenParts;
   readonly #settings: JwtSettings;
-  /** Those whose signature was right, so that a call costs no other check of it. */
+  /** Tokens with a verified signature, so that later calls skip that check. */
   readonly #known = new RecentMap<string, KnownToken>(LOGIN_LIMITS.knownTokensMax);
 
   constructor(parts: TokenParts, settings: JwtSettings) {
@@ -101,7 +101,7 @@ export class JwtTokens implements Tokens {
   #isOld({ user: name, revision }: Caller): boolean {
     const view = this.#parts.view();
     const user = view.user(name);
-    // Without one, only a token from before the last change can be about a user who was deleted.
+    // A missing user can only have been deleted if the token predates the last change.
     const since = user === null ? view.state.revision : user.since;
     return revision < Math.max(since, view.state.since);
   }

@@ -33,12 +33,12 @@ function parsed(file: string, what: string, parse: () => KeyObject): KeyObject {
   }
 }
 
-/** Whatever an editor or a copy did to it: marks at its beginning, line ends, indentation. */
+/** Tolerates changes by editors: a byte order mark, other line ends, indentation. */
 function readPem(file: string): string {
   const bytes = readBytes(file);
   const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
   const lines = bytes.toString(isUtf16 ? 'utf16le' : 'utf8').split(/\\n|\r\n?|\n/);
-  // `trim` takes a byte order mark for space.
+  // `trim` treats a byte order mark as white space.
   return lines.map((line) => line.trim()).join('\n');
 }
 

@@ -9,8 +9,8 @@ import type {
 import { GrpcError } from '../../grpc/index.ts';
 
 /*
- * Streams whose method is found a little later, because it takes a moment to know who calls. What
- * the client sends until then waits: the stream is paused, so that is one window at most.
+ * Streams whose method is chosen late, because identifying the caller takes a moment. The client's
+ * messages are buffered until then. The stream is paused, so they fill one window at most.
  */
 
 /** Keeps the events of a stream until its handlers are known. */
@@ -19,7 +19,7 @@ class Waiting<Handlers extends { onClosed(): void; onStopping(): void }> {
   #events: ((handlers: Handlers) => void)[] = [];
   #isClosed = false;
 
-  /** Now, or as soon as somebody serves the stream. */
+  /** Delivers the event now, or as soon as the stream has handlers. */
   tell(event: (handlers: Handlers) => void): void {
     if (this.#handlers === null) this.#events.push(event);
     else event(this.#handlers);
@@ -79,7 +79,7 @@ export function laterServerStream(
   };
 }
 
-/** Anything else is a bug; the stream cannot say more than that. */
+/** Any other error is a bug, and the client gets no details. */
 function asGrpcError(error: unknown): GrpcError {
   return error instanceof GrpcError
     ? error

@@ -2,8 +2,8 @@ import { encodeAnswer, type KvError, type KvService, type Query } from '../../ap
 import type { UserUsage } from './user-usage.ts';
 
 /**
- * A member's service for the `Execute` streams of a user, whose requests all count: many of them
- * come on one stream. Those beyond a limit are refused one by one, and clerks send them again.
+ * A member's service for the `Execute` streams of a user. Each request on a stream counts towards
+ * the user's limits. Requests beyond a limit are refused one by one, and clerks retry them.
  */
 export function limitedService(service: KvService, usage: UserUsage, user: string): KvService {
   return {
@@ -29,7 +29,7 @@ export function limitedService(service: KvService, usage: UserUsage, user: strin
   };
 }
 
-/** A clerk's watch is a question that is asked again and again. */
+/** A clerk's watch is a repeated query. */
 function waitsForChanges({ query }: Query): boolean {
   return query.type === 'changes' && query.waitMs > 0;
 }

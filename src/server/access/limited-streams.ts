@@ -11,8 +11,8 @@ export interface LimitedBy {
 }
 
 /**
- * etcd's methods for a user: each request on their streams counts. Beyond the limit the next one
- * waits, because clients of etcd take an error for the end of their watches and leases.
+ * etcd's methods for a user. Each request on a stream counts towards the limit. Requests beyond it
+ * are delayed, because etcd's clients treat an error as the end of their watches and leases.
  */
 export function limitedStreams(methods: Methods, by: LimitedBy): Methods {
   const limited = (path: string, method: GrpcMethod): GrpcMethod => {
@@ -52,7 +52,7 @@ function limitedStream(method: GrpcBidiMethod, { usage, user, clock }: LimitedBy
     type: method.type,
     open(call, stream) {
       let timer: Timer | null = null;
-      /** By the method itself. */
+      /** Paused by the method itself. */
       let isPaused = false;
       const seen = streamWith(stream, {
         pause() {

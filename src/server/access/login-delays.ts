@@ -15,7 +15,7 @@ export interface Visitor {
 interface Failures {
   count: number;
   lastMs: number;
-  /** The next login may be tried then. */
+  /** Earliest time of the next login attempt. */
   nextMs: number;
 }
 
@@ -34,7 +34,7 @@ export class LoginDelays {
   /**
    * Resolves when the visitor may try a password: at once, unless it was wrong too often.
    * Rejects when the member is closed.
-   * @returns 0; or the milliseconds after which another attempt makes sense: this one is refused
+   * @returns 0 if admitted; otherwise the milliseconds to wait before another attempt
    */
   async admit(visitor: Visitor): Promise<number> {
     const failures = this.#lately(keyOf(visitor));
@@ -43,7 +43,7 @@ export class LoginDelays {
     const startMs = Math.max(nowMs, failures.nextMs);
     const waitMs = startMs - nowMs;
     if (waitMs > LOGIN_LIMITS.waitMsMax) return waitMs;
-    // The next one waits for this one, whatever becomes of it.
+    // The next attempt waits for this one, whatever its outcome.
     failures.nextMs = startMs + delayMsAfter(failures.count);
     if (waitMs > 0) await this.#wait(waitMs);
     return 0;

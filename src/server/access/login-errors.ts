@@ -10,7 +10,7 @@ import {
 import { errorOf, etcdError } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 
-/** Nobody has the token, or not any more: clients log in again. */
+/** The token is unknown or no longer valid. Clients log in again. */
 export function tokenInvalid(): GrpcError {
   return errorOf({ code: 'TOKEN_INVALID', message: 'invalid auth token' });
 }

@@ -2,19 +2,19 @@
 export const LOGIN_LIMITS = {
   /** Tokens that a member remembers, so that a call costs no hash and no signature. */
   knownTokensMax: 8_192,
-  /** Tokens of which a member remembers that nobody has them. */
+  /** Invalid tokens that a member remembers. */
   voidTokensMax: 1_024,
-  /** A longer token is none. */
+  /** A longer token is invalid. */
   tokenCharactersMax: 4_096,
-  /** How long a call with an unknown token waits until this member has what others have. */
+  /** How long a call with an unknown token waits for this member to catch up. */
   unknownTokenMs: 1_000,
-  /** How often a login begins anew because users were changed meanwhile. */
+  /** Attempts at one login while users are being changed. */
   attemptsMax: 5,
   /** Wrong passwords of one user from one address before the next one is delayed. */
   freeFailuresMax: 5,
-  /** The delay after the first failure beyond those; it doubles with each further one … */
+  /** The first delay. It doubles with each further failure. */
   delayMsMin: 250,
-  /** … up to this. */
+  /** The longest delay. */
   delayMsMax: 5_000,
   /** A login that would have to wait longer, because others wait before it, is refused. */
   waitMsMax: 10_000,

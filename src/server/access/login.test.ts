@@ -146,7 +146,7 @@ describe('repeated wrong passwords', () => {
     expect(isIn).toBe(false);
     await clock.advance(1);
     await delayed;
-    // The right password ends it.
+    // The right password ends the delays.
     await member.authenticate(ann);
   });
 

@@ -51,14 +51,14 @@ export interface LoginRequest extends Visitor {
   readonly password: string;
 }
 
-/** Makes tokens out of passwords, and callers out of tokens and certificates. */
+/** Issues tokens for passwords, and identifies callers by token or certificate. */
 export class Login {
   readonly #parts: LoginParts;
   readonly #confirmations: Confirmations;
   readonly #delays: LoginDelays;
   readonly #certified: CertifiedUsers;
   readonly #simple: Tokens;
-  /** Null: this member has no key for them. */
+  /** Null if this member has no key for signed tokens. */
   readonly #jwt: Tokens | null;
 
   constructor(parts: LoginParts) {
@@ -92,8 +92,8 @@ export class Login {
   }
 
   /**
-   * The user whom a call comes from; at once for a token that this member knows. Asked only while
-   * clients have to log in. Throws or rejects with a GrpcError in etcd's words.
+   * Identifies the caller, synchronously if this member knows the token. Called only while clients
+   * have to log in. Throws or rejects with a GrpcError in etcd's words.
    */
   callerOf({ token, commonName }: Proof): Caller | Promise<Caller> {
     if (token === null) {
@@ -102,7 +102,7 @@ export class Login {
       }
       return this.#certified.callerOf(commonName);
     }
-    // Simple ones count beside signed ones, so that members can be changed over one by one.
+    // Both kinds of token are accepted, so that members can be switched one by one.
     if (!isJwt(token)) return this.#simple.callerOf(token);
     if (this.#jwt === null) throw tokenInvalid();
     return this.#jwt.callerOf(token);
@@ -123,7 +123,7 @@ export class Login {
       const text = 'auth: authentication failed, password was given for no password user';
       throw new GrpcError('UNKNOWN', text);
     }
-    // A name that nobody has must not be told from a wrong password, by the time either.
+    // An unknown name must look like a wrong password, and take as long.
     const hash = user?.passwordHash || decoyHash(view.user('root')?.passwordHash ?? '');
     const { password, remote } = request;
     const isRight = await this.#parts.passwords.verify(password, hash, remote);

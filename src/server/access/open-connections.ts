@@ -1,12 +1,12 @@
 import type { GrpcConnection } from '../../grpc/index.ts';
 
-/** Closed connections are looked for when there are at least so many. */
+/** Smallest size at which closed connections are swept. */
 const LOOK_MIN = 16;
 
 /** Connections over which a user has called, as long as they are open. */
 export class OpenConnections {
   readonly #all = new Set<GrpcConnection>();
-  /** The size at which closed ones are looked for: twice what was open then. */
+  /** The size that triggers the next sweep: twice the number open after the last one. */
   #lookAt = LOOK_MIN;
 
   /** Whether the connection is one of the first `max`. */

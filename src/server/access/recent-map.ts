@@ -1,4 +1,4 @@
-/** A map of bounded size: entries that were not asked for lately make room for new ones. */
+/** A map of bounded size that evicts entries not used recently. */
 export class RecentMap<Key, Value> {
   readonly #sizeMax: number;
   /** When the young half is full, it becomes the old one, and the old one is forgotten. */

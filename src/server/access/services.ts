@@ -21,15 +21,15 @@ import { UserUsage } from './user-usage.ts';
 export interface ServicesParts {
   readonly member: Member;
   readonly io: Io;
-  /** Client URLs of all members; another array when they have changed. */
+  /** Client URLs of all members. Returns a new array after a change. */
   readonly memberUrls: () => readonly string[];
   readonly etcdLimits: NonNullable<EtcdOptions['limits']>;
   readonly login: Pick<GateParts, 'callerOf'> & {
     readonly authenticate: NonNullable<EtcdOptions['login']>;
   };
-  /** Hears whose call it is. */
+  /** Is told the caller of each call. */
   readonly callers: NonNullable<GateParts['callers']>;
-  /** A row was not what was stored: the member has to stop. */
+  /** Called for a damaged row. The member has to stop. */
   readonly onDamage: (error: Error) => void;
 }
 
@@ -52,7 +52,7 @@ export function openServices(parts: ServicesParts): Services {
     limits: parts.etcdLimits,
     login: (request) => login.authenticate(request),
   });
-  // Nothing in it depends on the caller, and its bounds are for all together.
+  // These methods do not depend on the caller, and all callers share their limits.
   const snapshots = snapshotMethods({ ...io, source: member, onDamage: parts.onDamage });
   const usage = new UserUsage(member.access, clock);
   const streamedFor = (service: KvService, caller: Caller | undefined) =>
@@ -78,7 +78,7 @@ export function openServices(parts: ServicesParts): Services {
   return { methods, watchers, refusedByLimit: usage.refusals };
 }
 
-/** The member as one user sees it: everything that is asked of it is asked by that user. */
+/** A view of the member that makes every request as one user. */
 function memberOf(
   { etcd, access }: Pick<Member, 'etcd' | 'access'>,
   caller: Caller | undefined,
@@ -106,7 +106,7 @@ function servedOf(member: Member, etcd: EtcdMember) {
   };
 }
 
-/** The same object but for some properties: its others may change at any time. */
+/** Overrides some properties. It is not a copy, because the others may change at any time. */
 function withChanges<T extends object>(object: T, changes: Partial<T>): T {
   return Object.create(object, Object.getOwnPropertyDescriptors(changes)) as T;
 }

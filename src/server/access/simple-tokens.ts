@@ -10,20 +10,20 @@ import type { TokenParts, Tokens } from './tokens.ts';
 const TOKEN_BYTES = 16;
 const TOKEN = /^[\w-]{22}$/;
 
-/** A token is renewed when less than this part of its idle life is left … */
+/** A token is renewed when less than this fraction of its idle life is left. */
 const RENEW_BELOW = 1 / 2;
-/** … and again after this part of it, if that failed. */
+/** A failed renewal is retried after this fraction of the idle life. */
 const RENEW_AGAIN_AFTER = 1 / 16;
 
 interface KnownToken {
   readonly hash: Uint8Array;
-  /** The owner by the last look at the state. Null: the state has to be asked. */
+  /** The cached owner. Null if the state has to be read. */
   caller: Caller | null;
-  /** That holds at this auth revision, … */
+  /** The auth revision at which `caller` is valid. */
   revision: number;
-  /** … and until then. */
+  /** The time until which `caller` is valid. */
   lookMs: number;
-  /** Not renewed before. */
+  /** Earliest time of the next renewal. */
   renewMs: number;
 }
 
@@ -33,7 +33,7 @@ export class SimpleTokens implements Tokens {
   readonly #ttlMs: number;
   /** By token, so that a call costs no hash. */
   readonly #known = new RecentMap<string, KnownToken>(LOGIN_LIMITS.knownTokensMax);
-  /** Nobody has these, and nobody will: the state knows a token before its user gets it. */
+  /** Invalid tokens. They stay invalid, because the state knows a token before its user does. */
   readonly #void = new RecentMap<string, true>(LOGIN_LIMITS.voidTokensMax);
 
   /** `ttlMs`: idle life of new tokens. */

@@ -22,15 +22,15 @@ export interface AccessParts {
 
 /** Wraps all methods, and the gate around them. */
 export interface Access {
-  /** The gate says here whose call it is. */
+  /** The gate reports the caller of each call here. */
   readonly callers: Pick<Callers, 'saw' | 'refused'>;
-  /** The same methods, recorded, and closed while a new cluster gets its first user. */
+  /** Adds auditing, and refuses calls while a new cluster gets its first user. */
   around(methods: Methods): Methods;
 }
 
 type Methods = ReadonlyMap<string, GrpcMethod>;
 
-/** Begins what a member does about access control by itself. */
+/** Starts the background tasks of access control. */
 export function startAccess(parts: AccessParts): Access {
   const { config, secured, io, closers, rootHash, audit } = parts;
   const member = parts.member.etcd;

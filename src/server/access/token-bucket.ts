@@ -1,15 +1,15 @@
-/** At least so many requests may come at once, however low the rate is. */
+/** The smallest burst, however low the rate is. */
 const BURST_MIN = 10;
 /**
- * After a refusal nothing passes for so long, milliseconds, and it is answered only then: a client
- * that calls again at once would cost more than one that is served. A command of a clerk cannot
- * overtake one that was refused before it.
+ * Pause after a refusal, milliseconds. No request passes, and the refusal is sent only afterwards.
+ * Otherwise a client that retries at once would cost more than one that is served. The pause also
+ * keeps a clerk's command from overtaking a refused one.
  */
 const PAUSE_MS = 500;
 
 /**
- * Requests at a rate: what a quiet time has left over is there for a burst, up to what one second
- * allows. Times are milliseconds of one clock.
+ * Limits the request rate. Unused tokens allow a burst of up to one second's requests. Times are
+ * milliseconds of one clock.
  */
 export class TokenBucket {
   readonly #perSecond: number;
@@ -38,7 +38,7 @@ export class TokenBucket {
     return false;
   }
 
-  /** How long after `take` has said no the client is to hear of it, milliseconds. */
+  /** How long to delay the answer after `take` has refused, milliseconds. */
   pauseMs(nowMs: number): number {
     return Math.max(0, this.#notBeforeMs - nowMs);
   }
@@ -54,7 +54,7 @@ export class TokenBucket {
     return Math.max(0, (-this.#tokens / this.#perSecond) * 1000);
   }
 
-  /** Nobody can tell it from a new one. */
+  /** A full bucket behaves like a new one. */
   isFull(nowMs: number): boolean {
     this.#fill(nowMs);
     return this.#tokens === this.#sizeMax;

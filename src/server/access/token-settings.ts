@@ -38,7 +38,7 @@ export function resolveAccess(options: ServerOptions): AccessConfig {
   return { passwordCost, tokens: { ttlMs, jwt: authToken === 'simple' ? null : jwtOf(authToken) } };
 }
 
-/** One line for each setting that works and protects little. */
+/** One warning for each valid but weak setting. */
 export function accessWarnings({ tokens: { jwt } }: AccessConfig): string[] {
   if (jwt === null || !jwt.method.startsWith('HS')) return [];
   const bytes = jwt.publicKey.symmetricKeySize ?? 0;

@@ -2,7 +2,7 @@ import type { AccessView, Caller } from '../../api/index.ts';
 import type { Clock, Log, Random } from '../../io/index.ts';
 import type { Confirmations } from './confirmations.ts';
 
-/** One kind of token: how it is made, and whose it is. */
+/** Issues one kind of token and finds its owner. */
 export interface Tokens {
   /**
    * A token for a user whose password was right at `caller.revision`. Null: the user was changed
@@ -21,7 +21,7 @@ export interface Tokens {
 export interface TokenParts {
   readonly view: () => AccessView;
   readonly confirmations: Confirmations;
-  /** An encoded `AuthCommand` as the cluster itself; the encoded reply. */
+  /** Runs an encoded `AuthCommand` as the cluster itself. Returns the encoded reply. */
   readonly execute: (command: Uint8Array) => Promise<Uint8Array>;
   readonly clock: Clock;
   readonly random: Random;

@@ -12,7 +12,7 @@ import type { Clock } from '../../io/index.ts';
 import { OpenConnections } from './open-connections.ts';
 import { TokenBucket } from './token-bucket.ts';
 
-/** Above it, users without anything open are forgotten. The state has half as many at most. */
+/** Above this count, users with nothing open are evicted. The state has at most half as many. */
 const USERS_MAX = 20_000;
 
 /** Refused requests of one user that wait for their answer; further ones get it at once. */
@@ -20,18 +20,18 @@ const LATE_MAX = 10_000;
 
 /** Open watches, connections and recent requests of one user. */
 interface Usage {
-  /** The limits are those of this state of access control. */
+  /** The auth state from which the limits were read. */
   state: AuthState | null;
   limits: UserLimits;
   /** Refusals that were made, by limit. */
   errors: Partial<Record<LimitName, KvError>>;
-  /** Null without a limit of the requests. */
+  /** Null without a rate limit. */
   bucket: TokenBucket | null;
-  /** Counted also without a limit: there may be one later. */
+  /** Counted even without a limit, because one may be set later. */
   watches: number;
   /** Answers that wait until the pause after a refusal is over; null: none do. */
   late: (() => void)[] | null;
-  /** Null without a limit: those that are open are met with their next call. */
+  /** Null without a limit. Once one is set, open connections are counted at their next call. */
   connections: OpenConnections | null;
 }
 
@@ -61,9 +61,9 @@ export class UserUsage {
   }
 
   /**
-   * A call begins. Null: it may go on; otherwise the method that refuses it. Streams are not
-   * refused for their rate, unless they come in masses: clients of etcd would take that for the end
-   * of their watches.
+   * Returns null if a new call may proceed, otherwise a method that refuses it. The rate limit
+   * refuses streams only in a flood, because etcd's clients would treat that as the end of their
+   * watches.
    * @throws GrpcError RESOURCE_EXHAUSTED
    */
   admit(
@@ -91,7 +91,7 @@ export class UserUsage {
     };
   }
 
-  /** Runs when the pause is over that follows a refused request. */
+  /** Runs `answer` after the pause that follows a refused request. */
   answerLate(user: string, answer: () => void): void {
     const usage = this.#of(user);
     if (usage.bucket === null || (usage.late?.length ?? 0) >= LATE_MAX) return answer();
@@ -140,7 +140,7 @@ export class UserUsage {
     this.#of(user).watches--;
   }
 
-  /** Always the same error, because making one costs more than all the rest. */
+  /** Reuses the error, because creating one costs more than the rest of the refusal. */
   #refuse(name: LimitName, { limits, errors }: Usage): KvError {
     this.refusals[name]++;
     const error = errors[name] ?? new KvError('OVERLOADED', TEXTS[name](limits[name] ?? 0));
@@ -194,7 +194,7 @@ const TEXTS: Readonly<Record<LimitName, (limit: number) => string>> = {
     `too many connections: this user may have ${limit} to a member; close some, ${ADVICE}`,
 };
 
-/** The status of a refused call, with our code beside it: clerks come back after a pause. */
+/** The status of a refused call. It carries our error code, so clerks retry after a pause. */
 export function limitReached(error: KvError): GrpcError {
   const trailers = { 'quorate-code': 'OVERLOADED', 'quorate-outcome': 'notApplied' };
   const status = STATUSES.get(error) ?? etcdError('RESOURCE_EXHAUSTED', error.message, trailers);

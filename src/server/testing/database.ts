@@ -36,7 +36,7 @@ export class MachineWorld {
     return this.machine.apply(batch).map(decodeAnswer);
   }
 
-  /** Applies empty entries until all is removed that is compacted. */
+  /** Applies empty entries until all compacted rows are removed. */
   compactToTheEnd(): void {
     while (this.machine.compacting) this.apply();
   }
@@ -71,7 +71,7 @@ export class MachineWorld {
     return answers;
   }
 
-  /** Ids of those that there are. */
+  /** Ids of the existing leases. */
   leases(): readonly bigint[] {
     const answer = this.#query({ type: 'leases' });
     return answer.type === 'leases' ? answer.leases : [];
@@ -89,7 +89,7 @@ export class MachineWorld {
     });
     const leases = this.leases().map((lease) => {
       const answer = this.#query({ type: 'leaseTimeToLive', lease, keys: true });
-      // How much is left of it is the log's affair.
+      // The remaining time depends on the log.
       return { ...answer, remainingMs: 0 };
     });
     const lines = [{ revision, compactRevision }, ...this.revisions(), ...events, ...leases];

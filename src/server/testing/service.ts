@@ -19,13 +19,13 @@ export function testStatus(): MemberStatus {
   };
 }
 
-/** What reached the service, unanswered until the test answers. */
+/** Holds the requests that reach the service until the test answers them. */
 export class TestService implements KvService {
   readonly commands: { readonly command: Uint8Array; readonly reply: Reply }[] = [];
   readonly queries: { readonly query: Query; readonly reply: Reply }[] = [];
   /** Queries that were withdrawn, by their place among those that reached the service. */
   readonly withdrawn: number[] = [];
-  /** Of the cluster; null while it has none. */
+  /** The cluster's life; null while it has none. */
   life: string | null = null;
   /** Called after every arrival. */
   onArrival: () => void = () => {};

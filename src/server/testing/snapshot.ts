@@ -4,13 +4,13 @@ import { utf8Bytes } from '../../lib/index.ts';
 import { durableStore, memoryEngines, writeSnapshot } from '../../store/index.ts';
 import { encodeSnapshotMeta } from '../snapshot-meta.ts';
 
-/** What a made snapshot says. */
+/** A snapshot made for a test. */
 export interface MadeSnapshot {
   readonly bytes: Uint8Array;
   readonly position: KvPosition;
 }
 
-/** A snapshot of cluster 5 at entry 7 of term 3: so many keys, each with a value of 128 bytes. */
+/** A snapshot of cluster 5 at entry 7 of term 3. Each key has a value of 128 bytes. */
 export async function makeSnapshot(
   keys: number,
   { claim = {} }: { claim?: Partial<KvPosition> } = {},

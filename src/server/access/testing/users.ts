@@ -22,7 +22,7 @@ export class Users {
   readonly #startMs = this.#kv.timeMs;
   /** Types of the commands that members sent. */
   readonly commands: string[] = [];
-  /** Answers the next one of them. */
+  /** The refusal for the next command. */
   refuseNext: AuthRefusal | null = null;
 
   constructor(clock: Pick<Clock, 'nowMs'>) {
