@@ -1,12 +1,12 @@
 import { ByteReader, ByteWriter, DecodeError } from '../lib/index.ts';
 
 /*
- * What a command entry's data holds: all commands that one turn of the event loop gathered.
+ * The data of a command entry: all commands gathered in one turn of the event loop.
  *
  *   batch := version:u8 (1 | 2)  timeMs:varint  count:varint  command:bytes*
  *
- * Version 2 says that a command in it is unknown to the first builds: they stop at such an entry
- * instead of passing over it.
+ * Version 2 marks a batch with a command that the first builds do not know. They stop at such an
+ * entry instead of skipping it.
  */
 const VERSION = { common: 1, needsNewerBuild: 2 } as const;
 

@@ -1,20 +1,21 @@
 import type { CompactionLimits } from './limits.ts';
 
 /*
- * How long entries live. All of them are in the log on disk until the state machine has them
- * durably; behind that they stay for followers, as far as the bound allows:
+ * Log retention. Entries stay on disk until the state machine has flushed them. After that they
+ * stay for followers, as far as the bound allows:
  *
  *      first                        flushed            applied      last
  *   ─────┼─────────────────────────────┼──────────────────┼───────────┤
  *        │  may go: the state has them │   must stay      │ must stay │
  *
- *   live log        what happens
- *   > 1             the oldest entries go, down to 3/4, save those that a live follower, or one
- *                   that receives a snapshot, needs next
- *   > 1 1/2         … those too: that follower needs a (further) snapshot
- *   2               nothing more is taken before a flush has made room
+ *   live log        action
+ *   > 1             drop the oldest entries, down to 3/4, except those needed next by a live
+ *                   follower or one that receives a snapshot
+ *   > 1 1/2         drop those too; that follower then needs a (further) snapshot
+ *   2               accept nothing more until a flush has made room
  *
- *   (in bounds; a flush begins when 1/4 of a bound was applied since the last one began)
+ * Sizes are multiples of the bound. A flush begins when 1/4 of the bound was applied since the last
+ * one began.
  */
 const CUT_TO = 3 / 4;
 const SPARED_UP_TO = 3 / 2;
@@ -23,23 +24,23 @@ const FLUSH_AFTER = 1 / 4;
 /** Below this share of the entries a cut is not worth its copying. */
 const CUT_WORTH = 1 / 8;
 
-/** What lives, in memory. */
+/** The log entries in memory. */
 export interface LiveLog {
   /** Index of the oldest entry; lastIndex + 1 when there is none. */
   readonly firstIndex: number;
   readonly lastIndex: number;
   /** Size of the entries. */
   readonly logBytes: number;
-  /** The lowest index behind which at most `bytesMax` are left. */
+  /** The lowest index after which at most `bytesMax` are left. */
   tailAfter(bytesMax: number): number;
 }
 
-/** What was applied since the last flush began. */
+/** The amount applied since the last flush began. */
 export interface Unflushed {
   readonly entries: number;
   /** Size of the entries: what a restart would read and apply again. */
   readonly logBytes: number;
-  /** What the state machine holds in memory. */
+  /** Bytes that the state machine holds in memory. */
   readonly stateBytes: number;
 }
 
@@ -80,7 +81,7 @@ export function cutIndex(
   return index < firstIndex ? null : index;
 }
 
-/** True when a log of so many bytes could not take `moreBytes` within twice its bound. */
+/** True if adding `more` bytes would take the log above twice its bound. */
 export function isFull(bytes: { log: number; more: number }, limits: CompactionLimits): boolean {
   return bytes.log + bytes.more > LIVE_MAX * limits.bytesMax;
 }

@@ -1,36 +1,34 @@
 import type { HardState, Ready, SnapshotMeta } from '../raft/index.ts';
 import type { Wal } from '../wal/index.ts';
 
-/** Takes Readies to the disk and reports them, in order, once what they promise is durable. */
+/** Writes Readies to disk, and reports them in order once they are durable. */
 export interface DiskPipeline {
   write(ready: Ready): void;
 }
 
-/** What the pipeline is made of. */
+/** Dependencies of the pipeline. */
 export interface DiskPipelineOptions {
   readonly wal: Wal;
-  /** Puts the received state in the place of the own one; durable when `done` is called. */
+  /** Replaces the local state with the received one. It is durable when `done` is called. */
   readonly install: (snapshot: SnapshotMeta, done: () => void) => void;
   /** A Ready and all before it are durable. */
   readonly onDurable: (ready: Ready) => void;
 }
 
 /**
- * A Ready with nothing to sync does not wait for the disk itself, but it stays behind those before
- * it: its messages may speak of what they wrote. A commit index alone is not worth a sync; it rides
- * along with the next write.
+ * A Ready with nothing to sync still waits for earlier ones, because its messages may refer to
+ * their writes. A commit index alone is not worth a sync, and is saved with the next write.
  *
- * A Ready with a snapshot goes in three steps, and what comes later waits for the second:
+ * A Ready with a snapshot takes three steps. Later Readies wait for the second:
  *
- *   term and vote to the log ──▶ state installed ──▶ log begins anew behind it
+ *   term and vote to the log ──▶ state installed ──▶ log reset to start after it
  *
- * So all earlier writes are done when the state is replaced, and a crash at any place leaves a pair
- * that the next start understands: the old state with the old log, or the new state with a log that
- * does not reach it, which is then begun anew (`openWal`). The term comes first because the log
- * must never be behind the term of the state.
+ * All earlier writes are thus done before the state is replaced. A crash leaves the old state with
+ * the old log, or the new state with a log that ends too early. `openWal` resets such a log. The
+ * term comes first, because the log's term must never be lower than the state's.
  */
 export function openDiskPipeline({ wal, install, onDurable }: DiskPipelineOptions): DiskPipeline {
-  /** Behind the newest write: Readies that have nothing to write themselves. */
+  /** Readies with nothing to write, which wait for the newest write. */
   let followers: Ready[] = [];
   let writesInFlight = 0;
   /** The newest hard state, and whether the log has been given it. */

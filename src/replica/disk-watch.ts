@@ -6,13 +6,13 @@ export class DiskWatch {
   readonly #wal: Wal;
   readonly #clock: Clock;
   readonly #stalledMs: number;
-  /** When the last pause of the process ended: before that nobody could see a write finish. */
+  /** When the last process pause ended. No write could be seen to finish during it. */
   #awokeMs: number;
 
   constructor(options: {
     readonly wal: Wal;
     readonly clock: Clock;
-    /** A write that takes so long means that the disk is dead. */
+    /** A write that takes this long means that the disk is dead. */
     readonly stalledMs: number;
   }) {
     this.#wal = options.wal;
@@ -21,7 +21,7 @@ export class DiskWatch {
     this.#awokeMs = options.clock.nowMs();
   }
 
-  /** The process stood still until now. */
+  /** The process was paused until now. */
   awoke(): void {
     this.#awokeMs = this.#clock.nowMs();
   }

@@ -1,22 +1,22 @@
 /**
- * The loop that drives one member. Commands, reads and messages of a turn are gathered; at its end
- * the core is asked for a `Ready`, which goes to disk and network in parallel; what is committed
- * and durable is applied; everybody who waits is answered, also when the answer is a refusal. Now
- * and then the state is flushed and the log cut; who then lacks entries is sent the whole state.
+ * The loop that drives one member. It gathers the commands, reads and messages of a turn. At the
+ * end of the turn it takes a `Ready` from the core, and sends it to disk and network in parallel.
+ * It applies committed, durable entries, and answers or refuses every waiting request. From time to
+ * time it flushes the state and cuts the log. A follower that then lacks entries gets a snapshot.
  *
  *   replica.ts            the turn: commands, reads, Readies, time
- *   options.ts            what a replica is made of; status.ts: how it sees itself
- *   batch.ts  parked.ts  reads.ts  log-time.ts  ticker.ts     what it holds meanwhile
- *   notices.ts            what need not be said at once: how far the log is committed
- *   disk-pipeline.ts      Readies to the disk, in order, installations among them
- *   disk-watch.ts         how long the disk takes, pauses of the process left out
+ *   options.ts            a replica's dependencies; status.ts: its status
+ *   batch.ts  parked.ts  reads.ts  log-time.ts  ticker.ts     pending requests and time
+ *   notices.ts            delays messages that only carry the commit index
+ *   disk-pipeline.ts      writes Readies and installs snapshots, in order
+ *   disk-watch.ts         how long the disk takes, excluding process pauses
  *   state-keeper.ts       flushes, cuts, transfers; compaction.ts: when, and how much
  *   snapshot-sender.ts    the leader's side of a transfer
  *   snapshot-receiver.ts  the other side
- *   recovery.ts           what a start finds in state and log
+ *   recovery.ts           starts the core from state and log
  *   saved-machine.ts      a StateMachine of three functions; state-file.ts: its file
  *
- * Generic over `StateMachine`: replicate one of your own with it.
+ * It is generic over `StateMachine`, so you can replicate your own.
  */
 export { type Batch, decodeBatch, encodeBatch } from './batch.ts';
 export {

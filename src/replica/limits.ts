@@ -8,7 +8,7 @@ export interface ReplicaLimits {
   readonly queuedBytesMax: number;
   /** Reads that wait for their read index or for the state machine to reach it. */
   readonly readsMax: number;
-  /** How long a leader may keep to itself what is committed, when nothing else has to be said. */
+  /** How long a leader may delay sending the commit index if it has nothing else to send. */
   readonly noticeDelayMs: number;
   /** A disk that has not finished a write for this long ends the process (CockroachDB's figure). */
   readonly diskStalledMs: number;
@@ -27,9 +27,9 @@ export const REPLICA_LIMITS: ReplicaLimits = {
 };
 
 /**
- * How much of the log lives. Within the bound, entries stay for followers that may need them; it is
- * exceeded up to half for a follower that is alive and slow or receives a snapshot, and never
- * beyond twice: then nothing is taken until the state is flushed.
+ * Bounds of the live log. Within the bound, entries stay for followers that may need them. The log
+ * may grow to 1.5 times the bound for a live follower that is slow or receives a snapshot. At twice
+ * the bound, it accepts nothing until the state is flushed.
  */
 export interface CompactionLimits {
   /**
@@ -40,9 +40,9 @@ export interface CompactionLimits {
   /** Entries in memory. Default 100,000; etcd: --snapshot-count. */
   readonly entriesMax: number;
   /**
-   * Unflushed bytes of the state machine after which it is flushed. Puts to random keys of a large
-   * state write a page each; the more of them a flush takes, the more share one. A restart applies
-   * them again, and its own turn of the event loop gets longer. Default 8 MiB.
+   * Unflushed bytes of the state machine that trigger a flush. In a large state each random put
+   * writes a page, and a larger flush lets more puts share one. But it also lengthens the flush's
+   * turn of the event loop, and the replay after a restart. Default 8 MiB.
    */
   readonly unflushedBytesMax: number;
 }
@@ -57,9 +57,9 @@ export const COMPACTION_LIMITS: CompactionLimits = {
 export interface SnapshotLimits {
   /** Transfers that a leader has under way at once; further members wait their turn. */
   readonly transfersMax: number;
-  /** Bytes sent and not yet taken by the receiver, in one transfer; one chunk always may. */
+  /** Unacknowledged bytes in one transfer. One chunk is always allowed. */
   readonly windowBytesMax: number;
-  /** Bytes that a receiver holds while its disk is busy; what exceeds them must come again. */
+  /** Bytes that a receiver buffers while its disk is busy. Further chunks must be resent. */
   readonly receivedBytesMax: number;
   /** Chunks without a reply are sent again after this long. */
   readonly resendMs: number;
@@ -69,7 +69,7 @@ export interface SnapshotLimits {
   readonly resendsMax: number;
   /** After a failed transfer the member waits this long for a fresh one. */
   readonly retryMs: number;
-  /** A receiver gives up what nobody goes on sending for this long. */
+  /** A receiver abandons a transfer that is idle for this long. */
   readonly idleMs: number;
 }
 

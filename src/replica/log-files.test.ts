@@ -43,7 +43,7 @@ class TurnClock implements Clock {
     });
   }
 
-  /** Until nothing runs any more: neither a turn, nor what the disk in memory calls back with. */
+  /** Waits until no turn and no disk callback is pending. */
   async settle(): Promise<void> {
     for (let idle = 0; idle < 3; idle++) {
       if (this.#waiting > 0) idle = 0;
@@ -92,7 +92,7 @@ async function follower(): Promise<Scene> {
   return { clock, wal, replica: made, failures };
 }
 
-/** From the leader of `term`, with the entries behind `after` up to `upTo`, which are committed. */
+/** From the leader of `term`, with the committed entries in (`after`, `upTo`]. */
 function append(term: number, after: number, upTo: number, entryTerm = term): AppendEntries {
   const entries = Array.from({ length: upTo - after }, (_, i) => {
     const data = encodeBatch({ timeMs: 0, commands: [Uint8Array.of(1)] });

@@ -1,18 +1,18 @@
-/** A follower's time may lose this part of what passes. No two machines' clocks differ so much. */
+/** The fraction of elapsed time by which a follower may slow down. Real clocks drift less. */
 const CORRECTION_MAX = 0.001;
 
 /**
- * The time that decides about sessions lives in the log. A leader stamps its entries with the
- * newest applied time plus what has passed on its own monotonic clock since, so the time never runs
- * backwards and no wall clock can make it jump (thesis §6.3: the cluster's clock).
+ * Log time decides when sessions expire. A leader stamps its entries with the newest applied time,
+ * plus the time elapsed since then on its monotonic clock. Log time thus never runs backwards, and
+ * no wall clock can make it jump (thesis §6.3: the cluster's clock).
  *
- * A follower keeps its idea of the time close to the leader's, to go on from there when it leads.
- * Each stamp that it applies is a little old. So a later one sets its time forward at once, and an
- * earlier one sets it back slowly: faster than clocks drift, and slower than time passes.
+ * A follower keeps its estimate close to the leader's time, and continues from there when it leads.
+ * Each stamp that it applies is slightly old. So a later stamp moves the estimate forward at once.
+ * An earlier stamp moves it back slowly: faster than clocks drift, and slower than time passes.
  */
 export class LogTime {
   readonly #nowMs: () => number;
-  /** A log time, with fractions, and when on our own clock it was that time. */
+  /** A fractional log time, and the local clock's reading at that moment. */
   #baseMs: number;
   #baseAtMs: number;
   /** Log time of the newest applied entry. */
@@ -37,9 +37,9 @@ export class LogTime {
   }
 
   /**
-   * Takes an applied entry's stamp, or the time of a state that took the place of the own one;
-   * returns the log time then, never below an earlier one. `leads`: this member makes the stamps,
-   * and applies each a moment later, so none sets its time back.
+   * Takes the time of an applied entry or an installed snapshot. Returns the log time, which never
+   * decreases. With `leads`, the stamps are this member's own and slightly old, so they never set
+   * its time back.
    */
   applyMs(stampMs: number, { leads = false }: { readonly leads?: boolean } = {}): number {
     const nowMs = this.#nowMs();

@@ -2,11 +2,10 @@ import type { Clock, Timer } from '../io/index.ts';
 import type { AppendEntries, MemberId, Message } from '../raft/index.ts';
 
 /**
- * Holds back for a moment what says nothing but how far the log is committed: AppendEntries without
- * entries. While clients go on writing, the next entries say the same, so two of the four messages
- * that a write costs each follower never leave, and the answer to the client leaves before them.
- * Lost ones are repeated by heartbeats, as ever, so nothing depends on them but the time at which
- * followers apply.
+ * Briefly delays empty AppendEntries, which only carry the commit index. While clients keep
+ * writing, the next entries carry it too. That saves two of the four messages per write and
+ * follower, and the client's answer goes out first. Heartbeats repeat lost notices, so notices only
+ * affect when followers apply.
  */
 export class CommitNotices {
   readonly #clock: Clock;
@@ -27,7 +26,7 @@ export class CommitNotices {
     this.#send = options.send;
   }
 
-  /** Takes what is to be sent, returns what leaves now: never in another order. */
+  /** Returns the messages to send now, in order. */
   sift(messages: readonly Message[]): readonly Message[] {
     const leaving: Message[] = [];
     for (const message of messages) {
@@ -38,7 +37,7 @@ export class CommitNotices {
           continue;
         }
       } else if (message.type === 'readIndexReply') {
-        // Whoever waits for this reads what is committed: it must learn that it is.
+        // The receiver has a pending read, which needs the commit index.
         this.#release(leaving);
       }
       leaving.push(message);
@@ -46,7 +45,7 @@ export class CommitNotices {
     return leaving;
   }
 
-  /** Sends what this member is owed at once: it waits for it. */
+  /** Sends this member's notice at once, because the member waits for it. */
   releaseTo(memberId: MemberId): void {
     const notice = this.#held.get(memberId);
     if (notice === undefined) return;
@@ -54,7 +53,7 @@ export class CommitNotices {
     this.#send([notice]);
   }
 
-  /** What is held back counts for nothing any more. */
+  /** Discards the delayed notices. */
   drop(): void {
     this.#held.clear();
     this.#timer?.cancel();

@@ -6,12 +6,12 @@ import type { CompactionLimits, ReplicaLimits, SnapshotLimits } from './limits.t
 import type { StateMachine } from './state-machine.ts';
 import type { ReplicaStatus } from './status.ts';
 
-/** What a replica is made of. */
+/** Dependencies and settings of a replica. */
 export interface ReplicaOptions {
   readonly id: MemberId;
   /** The log, opened with the state's durable position; the replica closes it. */
   readonly wal: Wal;
-  /** As it was made durable last; the log behind that is applied to it. Its owner closes it. */
+  /** In its last durable state. Later log entries are applied to it. Its owner closes it. */
   readonly stateMachine: StateMachine;
   /** Hands messages to the other members. */
   readonly send: (messages: readonly Message[]) => void;
@@ -28,11 +28,14 @@ export interface ReplicaOptions {
   /** Role, term or leader changed. */
   readonly onChange?: (status: ReplicaStatus) => void;
   /**
-   * Another configuration is in force here, committed or not. Nobody has been told yet that this
-   * member has it.
+   * Called when another configuration takes effect here, committed or not. No peer has been told
+   * yet that this member has it.
    */
   readonly onConfiguration?: (confState: ConfState) => void;
-  /** A bug, damaged data or a dead disk: the replica has stopped, and the process should. Once. */
+  /**
+   * Called once for a bug, damaged data or a dead disk. The replica has stopped, and the process
+   * should stop too.
+   */
   readonly onFailure: (error: Error) => void;
 }
 
@@ -42,6 +45,6 @@ export interface ReplicaTiming {
   readonly tickMs: number;
   readonly heartbeatMs: number;
   readonly electionTimeoutMs: number;
-  /** A command that is undecided, or a read not served, for so long is answered `timeout`. */
+  /** A command or read that is pending for this long is answered with `timeout`. */
   readonly requestTimeoutMs: number;
 }

@@ -1,6 +1,6 @@
 import type { MemberId } from '../raft/index.ts';
 
-/** Why a command or read was not served, and by that whether it may have happened. */
+/** Why a command or read was not served. The type tells whether it may have happened. */
 export type Refusal =
   /** Not applied: this member does not lead. */
   | { readonly type: 'notLeader'; readonly leader: MemberId | null }
@@ -13,11 +13,8 @@ export type Refusal =
   /** Not applied: this member is stopping. */
   | { readonly type: 'stopped' };
 
-/** The end of one proposed command. */
+/** The outcome of one proposed command. */
 export type ProposeOutcome = { readonly type: 'applied'; readonly answer: Uint8Array } | Refusal;
 
-/**
- * The end of one read barrier: `confirmed` means that the local state is fresh enough to serve the
- * read.
- */
+/** The outcome of a read barrier. `confirmed`: the local state is fresh enough for the read. */
 export type ReadOutcome = { readonly type: 'confirmed' } | Refusal;

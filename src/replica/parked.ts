@@ -1,7 +1,7 @@
 import { assert } from '../lib/index.ts';
 import type { ProposeOutcome, Refusal } from './outcome.ts';
 
-/** Receives a command's end, exactly once. */
+/** Receives a command's outcome, exactly once. */
 export type ProposeDone = (outcome: ProposeOutcome) => void;
 
 interface ParkedEntry {
@@ -18,8 +18,8 @@ interface ParkedEntry {
  */
 export class ParkedCommands {
   /**
-   * Few, and ascending by index, because a leader only appends. No `Map`: its former tables would
-   * keep what they held from the garbage collector (see `IntMap`).
+   * Few, and ascending by index, because a leader only appends. Not a `Map`, whose old tables would
+   * keep deleted values alive (see `IntMap`).
    */
   #entries: ParkedEntry[] = [];
   #count = 0;
@@ -66,7 +66,7 @@ export class ParkedCommands {
     for (const entry of entries) refuse(entry, refusal);
   }
 
-  /** Refuses what was proposed before `deadlineMs`. */
+  /** Refuses the commands proposed before `deadlineMs`. */
   refuseOlderThan(deadlineMs: number): void {
     let old = 0;
     for (const entry of this.#entries) {
@@ -78,7 +78,7 @@ export class ParkedCommands {
     for (const entry of entries) refuse(entry, { type: 'timeout' });
   }
 
-  /** To be called before any of those who wait hears: it may park the next command. */
+  /** Call this before answering any waiter, because a waiter may park its next command. */
   #forget(entries: readonly ParkedEntry[]): void {
     for (const entry of entries) this.#count -= entry.waiters.length;
     assert(this.#entries.length > 0 || this.#count === 0, 'parked commands drift', {

@@ -2,7 +2,7 @@ import { assert, IntMap } from '../lib/index.ts';
 import type { ReadState } from '../raft/index.ts';
 import type { ReadOutcome, Refusal } from './outcome.ts';
 
-/** Receives a read's end, exactly once. */
+/** Receives a read's outcome, exactly once. */
 export type ReadDone = (outcome: ReadOutcome) => void;
 
 /** Reads that one round confirms together. */
@@ -18,7 +18,7 @@ interface Round {
 export class PendingReads {
   /** Since the last `startRound`. */
   #gathered: ReadDone[] = [];
-  /** By request id: on its way. Raft answers each within an election timeout. */
+  /** Rounds in flight, by request id. Raft answers each within an election timeout. */
   readonly #rounds = new IntMap<Round>();
   /** Confirmed, waiting for the state machine; in the order of confirmation. */
   #confirmed: (Round & { readonly readIndex: number })[] = [];
@@ -53,12 +53,12 @@ export class PendingReads {
     this.#confirmed.push({ ...round, readIndex: state.readIndex });
   }
 
-  /** Serves what the state machine has reached. */
+  /** Serves the reads whose read index has been applied. */
   serve(applied: number): void {
     this.#endConfirmed(({ readIndex }) => readIndex <= applied, { type: 'confirmed' });
   }
 
-  /** Refuses what was confirmed, began before `deadlineMs`, and the state has not reached. */
+  /** Refuses confirmed reads that began before `deadlineMs` and still wait for the state. */
   refuseOlderThan(deadlineMs: number): void {
     this.#endConfirmed(({ startedMs }) => startedMs < deadlineMs, { type: 'timeout' });
   }

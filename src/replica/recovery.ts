@@ -10,9 +10,8 @@ export type RaftStart = Pick<
 >;
 
 /**
- * What the core starts from: the state as its snapshot, and the log behind it. Entries that the
- * state has already are kept too, for slow followers, back to where the configuration in force is
- * known to be that of the state.
+ * The core's starting point: the state as its snapshot, and the log after it. Applied entries are
+ * kept too, for slow followers, as far back as the state's configuration is known to hold.
  * @throws InvariantViolation when log and state are of different histories.
  */
 export function raftStart(durable: StatePosition, recovery: WalRecovery): RaftStart {

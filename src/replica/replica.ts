@@ -47,7 +47,7 @@ export class Replica {
   readonly #disk: DiskPipeline;
   readonly #keeper: StateKeeper;
   readonly #ticker: Ticker;
-  /** Times all that waits, and the log: a pause of the process ends no command and no lease. */
+  /** Clock for timeouts and log time. It skips process pauses, so they expire nothing. */
   readonly #awake: Clock;
   readonly #diskWatch: DiskWatch;
   readonly #logTime: LogTime;
@@ -109,7 +109,7 @@ export class Replica {
       },
     });
     this.#ticker.start();
-    // A lone voter need not wait for anybody's silence.
+    // A sole voter need not wait for an election timeout.
     const { voters } = this.#raft.confState;
     if (voters.length === 1 && voters[0] === options.id) this.#raft.campaign();
     this.#schedule();
@@ -193,7 +193,7 @@ export class Replica {
     return this.#raft.confState;
   }
 
-  /** What this leader knows of another member; null: nothing, or it does not lead. */
+  /** The leader's view of a peer; null if there is none, or this member does not lead. */
   progressOf(memberId: MemberId): MemberProgress | null {
     return this.#stopped ? null : this.#raft.progressOf(memberId);
   }
@@ -224,7 +224,7 @@ export class Replica {
     return this.#logTime.stampMs();
   }
 
-  /** Tells a member at once how far the log is committed: it waits until it has applied that. */
+  /** Sends the commit index at once to a member that is waiting to apply it. */
   announceCommit(memberId: MemberId): void {
     if (!this.#stopped) this.#notices.releaseTo(memberId);
   }
@@ -311,7 +311,7 @@ export class Replica {
     this.#reads.serve(this.#applied);
   }
 
-  /** Raft's order for a snapshot starts the transfer of the state itself, on the bulk lane. */
+  /** Raft's InstallSnapshot starts the transfer of the state, on the bulk lane. */
   #send(messages: readonly Message[]): void {
     const snapshots = messages.filter((message) => message.type === 'installSnapshot');
     if (this.#raft.role === 'leader') for (const order of snapshots) this.#keeper.send(order);
@@ -323,7 +323,7 @@ export class Replica {
     if (leaving.length > 0) this.#options.send(leaving);
   }
 
-  /** A Ready has reached the disk: what it promised may leave now. */
+  /** A Ready is durable, so its held messages may be sent. */
   #durable(ready: Ready): void {
     if (this.#stopped) return;
     this.#guard(() => {
@@ -334,7 +334,7 @@ export class Replica {
     this.#schedule();
   }
 
-  /** The state of another member has taken the place of the own one. */
+  /** A received snapshot has replaced the local state. */
   #installed({ index }: SnapshotMeta): void {
     assert(index > this.#applied, 'the state went back', { index, applied: this.#applied });
     this.#applied = index;
@@ -402,7 +402,7 @@ export class Replica {
         ? this.#logTime.appliedMs
         : this.#logTime.applyMs(batch.timeMs, { leads: this.#raft.role === 'leader' });
     const commands = batch?.commands ?? [];
-    // The first entry leaves a position behind that needs no other source for its configuration.
+    // The first entry carries the configuration, so that every position includes one.
     const brings = entry.kind === 'confChange' || index === 1;
     const confState = brings ? this.#raft.confAt(index) : null;
     const applied = { index, term, timeMs, commands, confState };
@@ -416,7 +416,7 @@ export class Replica {
     this.#parked.resolve({ index, term, answers });
   }
 
-  /** Who proposed it waits for one answer. */
+  /** The proposer of a change waits for exactly one answer. */
   #applyChange(batch: CommandBatch, { context }: ConfChange): Uint8Array[] {
     this.#options.stateMachine.apply({ ...batch, context });
     return [EMPTY_BYTES];
@@ -446,7 +446,7 @@ export class Replica {
     this.#schedule();
   }
 
-  /** A leader whose disk stands still must not go on leading; a dead disk ends the process. */
+  /** A leader with a stalled disk must step down. A dead disk ends the process. */
   #watchDisk(): void {
     const waitingMs = this.#diskWatch.waitingMs();
     const isSlow = waitingMs >= this.#options.timing.electionTimeoutMs;
@@ -462,7 +462,7 @@ export class Replica {
 
   // ── the end ──────────────────────────────────────────────────────────────────────────────────
 
-  /** Whatever breaks in here ends the replica: it must not go on half alive. */
+  /** Any error in `run` stops the replica, which must not continue in a broken state. */
   #guard(run: () => void): void {
     try {
       run();

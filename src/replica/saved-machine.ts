@@ -12,7 +12,7 @@ import type {
 } from './state-machine.ts';
 
 /*
- * What is stored, and sent to other members in pieces:
+ * The format that is stored, and sent to other members in pieces:
  *
  *   saved := version:u8 (1)  index:varint  term:varint  logTimeMs:varint
  *            hasConf:bool  [confState]  state:bytes  crc32 of everything before:u32
@@ -25,7 +25,7 @@ const CHUNK_BYTES_MAX = 256 * 1024;
 export interface SimpleMachine {
   /** Executes a command and answers it. Deterministic; must not throw on any bytes. */
   apply(command: Uint8Array, at: { readonly index: number; readonly timeMs: number }): Uint8Array;
-  /** The whole state. What is returned must not change afterwards. */
+  /** The whole state. The returned bytes must not change afterwards. */
   save(): Uint8Array;
   /** Replaces the whole state by one that `save` returned; not called for a fresh start. */
   restore(state: Uint8Array): void;
@@ -33,9 +33,9 @@ export interface SimpleMachine {
 
 /** Keeps one byte string: a file, a row of a database. */
 export interface StateStorage {
-  /** What it held when it was opened; null: nothing was ever written. */
+  /** The content when it was opened; null if nothing was ever written. */
   readonly initial: Uint8Array | null;
-  /** Replaces what it holds, atomically and durably. One at a time. */
+  /** Replaces the content, atomically and durably. One call at a time. */
   write(bytes: Uint8Array, done: Done): void;
 }
 
@@ -64,10 +64,10 @@ class SavedMachine implements StateMachine {
   readonly #storage: StateStorage;
   readonly #clock: Pick<Clock, 'defer'>;
   readonly #chunkBytesMax: number;
-  /** What was applied last. */
+  /** The last applied position. */
   #position: StatePosition = { index: 0, term: 0, confState: null };
   #durable = this.#position;
-  /** What `#durable` stands for; null before the first flush. */
+  /** The saved bytes at `#durable`; null before the first flush. */
   #saved: Uint8Array | null = null;
   #logTimeMs = 0;
   #unflushedBytes = 0;

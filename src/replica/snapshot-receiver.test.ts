@@ -20,7 +20,7 @@ let receiver: SnapshotReceiver;
 /** Steps of the writer that wait to be ended by the test. */
 let steps: { readonly name: string; readonly done: Done }[];
 let written: number[];
-/** What was written, each time, lay in. */
+/** The buffer behind each write. */
 let memory: ArrayBufferLike[];
 let replies: SnapshotChunkReply[];
 let received: ReceivedSnapshot[];

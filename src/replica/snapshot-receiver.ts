@@ -6,9 +6,9 @@ import type { SnapshotLimits } from './limits.ts';
 import type { Done, SnapshotWriter, StateMachine } from './state-machine.ts';
 
 /*
- * The receiving side of a transfer. Chunks are taken in any order and written one at a time, in
- * order; a chunk is acknowledged once it is written, so a slow disk slows the sender down. The core
- * hears of the snapshot only when everything has arrived and is verified.
+ * The receiving side of a transfer. Chunks are accepted in any order, and written one at a time, in
+ * order. A chunk is acknowledged once it is written, so a slow disk slows the sender down. The core
+ * learns of the snapshot only when it is complete and verified.
  *
  *   (none) ─first chunk─▶ opening ─▶ receiving ⇄ writing ─last─▶ finishing ─▶ installing
  *     ▲                                   │          (verified)                  │  │
@@ -16,9 +16,9 @@ import type { Done, SnapshotWriter, StateMachine } from './state-machine.ts';
  *     ├──────────────── discarding ◀──────────────────────────────────┴─ ignored ╯  │
  *     ╰────────────────────────────────────────────────────────────────── installed ╯
  *
- * There is one transfer at a time. One of a later term, or a later one of the same leader, puts an
- * end to it, save when it is already installing; its chunks are not answered until the place is
- * free, and come again.
+ * One transfer runs at a time. A newer one, from a later term or the same leader, cancels it unless
+ * it is already installing. The new chunks get no answer until the old transfer has ended, and the
+ * leader resends them.
  */
 type Phase = 'opening' | 'receiving' | 'writing' | 'finishing' | 'installing' | 'discarding';
 
@@ -55,7 +55,7 @@ export interface ReceivedSnapshot {
   install(done: Done): void;
 }
 
-/** What the receiver is made of. */
+/** Dependencies of the receiver. */
 export interface SnapshotReceiverOptions {
   readonly id: MemberId;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -65,7 +65,7 @@ export interface SnapshotReceiverOptions {
   readonly send: (reply: SnapshotChunkReply) => void;
   /** Everything is here; `release` must follow. */
   readonly onReceived: (snapshot: ReceivedSnapshot) => void;
-  /** Runs what the disk calls back with; a throw in there ends the replica. */
+  /** Runs disk callbacks. An exception in one stops the replica. */
   readonly guard: (run: () => void) => void;
 }
 
@@ -73,7 +73,7 @@ export interface SnapshotReceiverOptions {
 export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
   #transfer: Transfer | null = null;
-  /** The newest transfer that has ended, to answer what comes late or again. */
+  /** The newest finished transfer, kept to answer late or repeated chunks. */
   #ended: (TransferKey & { readonly status: Status }) | null = null;
   #stopped = false;
   readonly #onIdle: (() => void)[] = [];
@@ -88,8 +88,8 @@ export class SnapshotReceiver {
   }
 
   /**
-   * The chunk's data are copied before this returns.
-   * `term`, `commitIndex`: the core's, which tell what is of no use any more.
+   * The chunk's data is copied before this returns. The core's `term` and `commitIndex` identify
+   * obsolete transfers.
    */
   handleChunk(chunk: SnapshotChunk, core: { term: number; commitIndex: number }): void {
     if (this.#stopped) return;
@@ -106,12 +106,12 @@ export class SnapshotReceiver {
     if (order < 0) return this.#answer(chunk, 0, 'refused');
     if (ended !== null && order === 0) return this.#answer(chunk, 0, ended.status);
     if (chunk.sequence > 0) return this.#answer(chunk, 0, 'more');
-    // The log has it all already: the leader need only ask.
+    // The log already covers this snapshot, so the leader only needs to probe again.
     if (chunk.position.index <= core.commitIndex) return this.#answer(chunk, 0, 'installed');
     this.#open(chunk);
   }
 
-  /** What became of the received snapshot: part of the state now, or of no use. */
+  /** Reports whether the received snapshot was installed or ignored. */
   release(fate: 'installed' | 'ignored'): void {
     const transfer = this.#transfer;
     assert(transfer?.phase === 'installing', 'no snapshot to release');
@@ -121,7 +121,7 @@ export class SnapshotReceiver {
     this.#reply(transfer, 'installed');
   }
 
-  /** Gives up what nobody goes on sending. */
+  /** Abandons an idle transfer. */
   tick(): void {
     const transfer = this.#transfer;
     if (transfer === null) return;
@@ -129,7 +129,7 @@ export class SnapshotReceiver {
     if (idleMs >= this.#options.limits.idleMs) this.#cancel(transfer, 'nobody goes on sending it');
   }
 
-  /** Takes nothing any more; calls back once nothing is in progress. */
+  /** Accepts no more chunks, and calls back once nothing is in progress. */
   stop(done: () => void): void {
     this.#stopped = true;
     const transfer = this.#transfer;
@@ -166,7 +166,7 @@ export class SnapshotReceiver {
     });
   }
 
-  /** Takes a chunk if it is new and there is room; a repeated one is told what is awaited. */
+  /** Accepts a new chunk if there is room. Answers a duplicate with the expected sequence. */
   #take(transfer: Transfer, chunk: SnapshotChunk): void {
     transfer.heardMs = this.#options.clock.nowMs();
     if (transfer.cancelled || transfer.phase === 'discarding') return;
@@ -212,7 +212,7 @@ export class SnapshotReceiver {
     this.#options.onReceived({ from, term, position, install });
   }
 
-  /** A step of the writer has ended: goes on, unless there is no reason to. */
+  /** Continues after a step of the writer, unless the transfer failed or was cancelled. */
   #proceed(transfer: Transfer, error: Error | null, next: () => void): void {
     this.#options.guard(() => {
       if (error !== null) {
@@ -272,7 +272,7 @@ export class SnapshotReceiver {
   }
 }
 
-/** The bytes in memory of their own: that of a spare one of the same length, or new. */
+/** Copies the bytes into a spare buffer of the same length, or into a new one. */
 function copied(bytes: Uint8Array, spare: Uint8Array[]): Uint8Array {
   const target = spare.at(-1);
   if (target?.length !== bytes.length) return bytes.slice();

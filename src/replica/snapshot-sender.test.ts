@@ -25,7 +25,7 @@ let takes: boolean;
 let flushing: boolean;
 /** Its disk is awaited. */
 let slow: boolean;
-/** How it was asked for, each time. */
+/** The `plain` argument of each read. */
 let plains: boolean[];
 /** The pieces, by their number, whose memory was given back. */
 let recycled: number[];
@@ -84,7 +84,7 @@ function reply(nextSequence: number, changes = {}): void {
   sender.handleReply({ ...head, nextSequence, status, ...changes });
 }
 
-/** Turns until nothing more leaves; returns what did. */
+/** Runs turns until nothing more is sent. Returns the sent messages. */
 function run(): string[] {
   sent = [];
   for (let i = 0; i < 20; i++) sender.run();

@@ -5,21 +5,21 @@ import type { SnapshotLimits } from './limits.ts';
 import type { SnapshotReader } from './state-machine.ts';
 
 /*
- * A leader's side of the transfer of its state (Raft §7). Chunks are numbered and acknowledged by
- * the number of the next one wanted:
+ * The leader's side of a snapshot transfer (Raft §7). Chunks are numbered. An acknowledgement names
+ * the next chunk wanted:
  *
  *     taken by the receiver │ sent, kept for resending │ read next
  *   ────────────────────────┼──────────────────────────┼──────────▶
  *                       unacked[0]               nextSequence
  *                           ╰── at most a window ──────╯
  *
- * A transfer survives lost chunks and a broken connection: what stays without an answer is sent
- * again from the first unacknowledged chunk on, the last one until the whole is installed. It fails
- * when the receiver is silent for too long, refuses, or has forgotten what it had taken; then the
- * core is told, and asks for a fresh one.
+ * A transfer survives lost chunks and a broken connection. Without an answer, it resends from the
+ * first unacknowledged chunk. It resends the last chunk until the snapshot is installed. It fails
+ * if the receiver is silent for too long, refuses, or has lost acknowledged chunks. The core is
+ * then told, and asks for a new transfer.
  */
 
-/** What the sender is made of. */
+/** Dependencies of the sender. */
 export interface SnapshotSenderOptions {
   readonly id: MemberId;
   readonly clock: Pick<Clock, 'nowMs'>;
@@ -46,7 +46,7 @@ interface Transfer {
   /** In order of their sequence. */
   unacked: SnapshotChunk[];
   unackedBytes: number;
-  /** Of `unacked`, those that need not be sent (again) now. */
+  /** The number of `unacked` chunks that need not be sent or resent now. */
   sent: number;
   /** Chunks below this sequence were sent again: a copy may still be on its way out. */
   resentBelow: number;
@@ -55,15 +55,15 @@ interface Transfer {
   /** The last chunk was read. */
   readAll: boolean;
   resendAtMs: number;
-  /** Nothing is sent before, because the transport took nothing. */
+  /** Sending pauses until then, because the transport refused a chunk. */
   pausedUntilMs: number;
   /** Resends since the receiver was last heard. */
   silentResends: number;
-  /** Resends since it last took something. */
+  /** Resends since the receiver last made progress. */
   vainResends: number;
 }
 
-/** A member that the core wants to have a snapshot, and that waits for its turn. */
+/** A member that needs a snapshot and waits for its turn. */
 interface Waiting {
   readonly to: MemberId;
   readonly term: number;
@@ -75,9 +75,9 @@ export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
   readonly #transfers = new Map<MemberId, Transfer>();
   #waiting: Waiting[] = [];
-  /** Members that refused what they were sent last. */
+  /** Members that refused their last snapshot. */
   readonly #refusals = new Set<MemberId>();
-  /** Ends of the waits after failures. */
+  /** Earliest retry after a failure, by member. */
   readonly #notBeforeMs = new Map<MemberId, number>();
   #lastId = 0;
 
@@ -97,8 +97,8 @@ export class SnapshotSender {
   }
 
   /**
-   * The core wants this member to have a snapshot, at least up to where its log begins. A transfer
-   * that is under way goes on unless what it brings is not enough.
+   * Starts sending a snapshot that reaches at least to the start of the leader's log. A running
+   * transfer continues, unless its snapshot is too old.
    */
   start({ to, term, snapshot }: Pick<InstallSnapshot, 'to' | 'term' | 'snapshot'>): void {
     const running = this.#transfers.get(to);
@@ -125,7 +125,7 @@ export class SnapshotSender {
     if (reply.nextSequence === 0 && acked > 0 && transfer.vainResends > 0) {
       return this.#fail(transfer, 'the receiver has forgotten it');
     }
-    // The last chunk stays until the receiver says what became of the whole.
+    // The last chunk is kept until the receiver reports the outcome of the transfer.
     const count = Math.min(
       reply.nextSequence - acked,
       transfer.unacked.length - (transfer.readAll ? 1 : 0),
@@ -157,7 +157,7 @@ export class SnapshotSender {
     if (more) this.#options.schedule();
   }
 
-  /** Time passes: looks for answers that stayed away and for members that are gone. */
+  /** Checks for missing answers and removed members. */
   tick(isMember: (id: MemberId) => boolean): void {
     const nowMs = this.#options.clock.nowMs();
     const { resendMs, resendsMax } = this.#options.limits;
@@ -176,7 +176,7 @@ export class SnapshotSender {
     if (this.#transfers.size > 0 || this.#waiting.length > 0) this.#options.schedule();
   }
 
-  /** The leadership is over, or the replica: nothing is sent any more and nobody is told. */
+  /** Ends all transfers without reporting them, when the leadership or the replica ends. */
   stop(): void {
     for (const transfer of [...this.#transfers.values()]) this.#close(transfer);
     this.#waiting = [];

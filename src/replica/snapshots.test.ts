@@ -97,7 +97,7 @@ describe('a member that is too far behind', () => {
 });
 
 describe('lost power during a transfer', () => {
-  /** Runs a transfer for `stepMs`, takes power from one side, and looks whether all ends well. */
+  /** Runs a transfer for `stepMs`, cuts the power of one side, and checks the outcome. */
   function crashAfter(stepMs: number, side: 'leader' | 'laggard'): string {
     const all = lag(100 + stepMs);
     const { group, laggard } = all;
@@ -358,7 +358,7 @@ describe('the live log', () => {
     expect(entries.length).toBeGreaterThan(200);
     expect(firstIndex).toBeGreaterThan(90);
     const held = () => entries.flatMap((ref) => ref.deref()?.index ?? []);
-    // Not always by the first one: V8 compiles on other threads, which may hold what they look at.
+    // One collection may not be enough, because V8's compiler threads can hold references.
     for (let i = 0; i < 20 && Math.min(...held()) < firstIndex; i++) await collectGarbage();
     expect(Math.min(...held())).toBeGreaterThanOrEqual(firstIndex);
   });

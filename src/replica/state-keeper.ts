@@ -22,7 +22,7 @@ import { SerialTasks } from './tasks.ts';
 /** Between two attempts to flush while the disk is full. */
 const ROOM_RETRY_MS = 500;
 
-/** What the keeper is made of. */
+/** Dependencies of the keeper. */
 export interface StateKeeperOptions {
   readonly id: MemberId;
   readonly machine: StateMachine;
@@ -55,7 +55,7 @@ export class StateKeeper {
   /** Entries applied since the last flush began, and their size. */
   #unflushed = { entries: 0, logBytes: 0 };
   #flushBeganMs: number | null = null;
-  /** The disk was full at the last flush: no other one before this time; null: it was not. */
+  /** Earliest time of the next flush if the last one found the disk full; otherwise null. */
   #fullUntilMs: number | null = null;
   /** Received and verified, on its way through the core and the disk. */
   #received: ReceivedSnapshot | null = null;
@@ -97,8 +97,8 @@ export class StateKeeper {
   }
 
   /**
-   * Makes room for entries that come. What of a message can be taken now; null: nothing before a
-   * flush has made room. It is as good as lost on the way, and the leader sends it again.
+   * Makes room for incoming entries, and returns the part of the message that fits. Null if nothing
+   * fits before a flush. The rest counts as lost, and the leader resends it.
    */
   admit(message: Message): Message | null {
     if (message.type !== 'appendEntries' || message.entries.length === 0) return message;
@@ -110,7 +110,7 @@ export class StateKeeper {
     if (!this.isFull(bytes)) return message;
     if (this.#mayFlush() && this.#unflushed.entries > 0) this.#flush();
     if (!this.#tasks.idle || raft.commitIndex > machine.durable.index) return null;
-    // Nothing here is known to be committed. What the leader knows about it makes room.
+    // No local entry is known to be committed. The leader's commit index will make room.
     const known = entries.filter(({ index }) => index <= raft.lastIndex);
     const told = Math.min(leaderCommit, prevLogIndex + known.length);
     return told > raft.commitIndex ? { ...message, entries: known } : message;
@@ -157,7 +157,7 @@ export class StateKeeper {
 
   // ── a state that comes in ────────────────────────────────────────────────────────────────────
 
-  /** Offers the core what has arrived; it may know better by now, or somebody of a later term. */
+  /** Offers the snapshot to the core, which may have caught up or seen a later term by now. */
   #offer(received: ReceivedSnapshot): void {
     if (this.#stopped) return;
     this.#received = received;
@@ -168,13 +168,13 @@ export class StateKeeper {
     this.#receiver.release('ignored');
   }
 
-  /** A Ready carries the snapshot: the core starts anew behind it. */
+  /** A Ready carries the snapshot, so the core's log now starts after it. */
   accept(snapshot: SnapshotMeta): void {
     assert(this.#received?.position === snapshot, 'a snapshot that never arrived', { snapshot });
     this.#accepted = true;
   }
 
-  /** Earlier writes are durable: puts the received state in force. */
+  /** Installs the received state. All earlier writes are durable. */
   install(snapshot: SnapshotMeta, done: () => void): void {
     const { guard, machine } = this.#options;
     const received = this.#received;
@@ -194,7 +194,7 @@ export class StateKeeper {
     });
   }
 
-  /** The log has begun anew behind the installed state, durably. */
+  /** The log has been durably reset to start after the installed state. */
   installed(): void {
     this.#received = null;
     this.#accepted = false;
@@ -216,7 +216,7 @@ export class StateKeeper {
     return this.#tasks.idle && !isResting;
   }
 
-  /** True when the files are too long, and nothing but a flush lets the oldest ones go. */
+  /** True if the log files are too large and only a flush can release the oldest ones. */
   #holdsSegments(): boolean {
     const { wal, machine, limits } = this.#options;
     if (this.#unflushed.entries === 0) return false;
@@ -249,7 +249,7 @@ export class StateKeeper {
     });
   }
 
-  /** The log has what was not flushed, and it takes nothing more before there is room. */
+  /** Postpones the flush. The log keeps the entries, and takes no more until there is room. */
   #putOff({ entries, logBytes }: { entries: number; logBytes: number }, error: Error): void {
     const { clock, log } = this.#options;
     if (this.#fullUntilMs === null) {
@@ -267,7 +267,7 @@ export class StateKeeper {
     const needs = [raft.neededIndex, this.#sender.neededIndex].filter((index) => index !== null);
     const neededIndex = needs.length === 0 ? null : Math.min(...needs);
     const flushedIndex = machine.durable.index;
-    // Every segment that goes makes room for the next one.
+    // Each deleted segment makes room for the next one.
     if (this.#lacksRoom()) return this.#cut(Math.min(flushedIndex, raft.commitIndex));
     const live: LiveLog = {
       firstIndex: raft.firstIndex,
@@ -290,7 +290,7 @@ export class StateKeeper {
 
   // ── the end ──────────────────────────────────────────────────────────────────────────────────
 
-  /** Begins nothing any more. */
+  /** Starts no new work. */
   stop(): void {
     this.#stopped = true;
     this.#sender.stop();

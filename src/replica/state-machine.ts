@@ -1,6 +1,6 @@
 import type { ConfState } from '../raft/index.ts';
 
-/** What one log entry does to the state. */
+/** One log entry, as the state machine gets it. */
 export interface CommandBatch {
   /** The entry's index: each exactly once, ascending without a gap. */
   readonly index: number;
@@ -16,7 +16,7 @@ export interface CommandBatch {
    * stays. The first entry of all brings the configuration that the log began with.
    */
   readonly confState: ConfState | null;
-  /** What whoever proposed that change said with it. Absent when the entry changed none. */
+  /** The proposer's data for the configuration change. Absent for other entries. */
   readonly context?: Uint8Array;
 }
 
@@ -30,20 +30,20 @@ export interface StatePosition {
   readonly confState: ConfState | null;
 }
 
-/** Called exactly once, and never before the call that was given it has returned. */
+/** Called exactly once, and never synchronously. */
 export type Done = (error: Error | null) => void;
 
 /**
- * What a `Replica` replicates. Deterministic: the same batches yield the same state and answers
- * everywhere. What was applied lives in memory until a flush makes it durable; the log keeps
- * whatever is between. `savedMachine` makes one of three functions.
+ * The state that a `Replica` replicates. It must be deterministic: the same batches yield the same
+ * state and answers everywhere. Applied changes stay in memory until a flush makes them durable,
+ * and the log covers the gap. `savedMachine` builds one from three functions.
  */
 export interface StateMachine {
-  /** What survives a crash. Moves forward with `flush` and `install`, before their `done`. */
+  /** The position that survives a crash. `flush` and `install` advance it before `done`. */
   readonly durable: StatePosition;
   /** Log time of the last entry applied, in milliseconds; 0 before the first. */
   readonly logTimeMs: number;
-  /** About what a flush would write now, in bytes. */
+  /** Approximate bytes that a flush would write now. */
   readonly unflushedBytes: number;
   /** Its disk is full: the log is kept as short as possible meanwhile. Absent: it never is. */
   readonly lacksRoom?: boolean;
@@ -60,19 +60,19 @@ export interface StateMachine {
    * during this flush, ask again.
    */
   readSnapshot(options: SnapshotReadOptions): SnapshotReader | null;
-  /** Begins to receive another member's state beside the own one; one at a time. */
+  /** Starts receiving another member's state beside the local one. One at a time. */
   receiveSnapshot(done: (error: Error | null, writer: SnapshotWriter | null) => void): void;
 }
 
 /** How a state is to be read. */
 export interface SnapshotReadOptions {
-  /** The receiver refused what was sent before: in the form that everybody takes. */
+  /** Use the format that all members accept, because the receiver refused the last snapshot. */
   readonly plain: boolean;
   /** Called when `next` said `later` and has something now. */
   readonly wake: () => void;
 }
 
-/** A state on its way out. */
+/** An outgoing snapshot. */
 export interface SnapshotReader {
   readonly position: StatePosition;
   /**
@@ -80,18 +80,18 @@ export interface SnapshotReader {
    * disk is awaited; null: no more.
    */
   next(): Uint8Array | 'later' | null;
-  /** A piece is of no use any more: another may take its memory. */
+  /** Returns a piece that is no longer needed, so that its memory can be reused. */
   recycle(piece: Uint8Array): void;
   close(): void;
 }
 
-/** A state on its way in. One call at a time; after an error only `discard` may follow. */
+/** An incoming snapshot. One call at a time; after an error only `discard` may follow. */
 export interface SnapshotWriter {
-  /** Takes a piece, which may change once `done` is called: then the next may come. */
+  /** Writes a piece. After `done`, the caller may reuse its memory and write the next one. */
   write(chunk: Uint8Array, done: Done): void;
-  /** Verifies the whole and makes it durable, still beside the state in force. */
+  /** Verifies the snapshot and makes it durable, still beside the current state. */
   finish(done: Done): void;
-  /** Puts it in the place of the state in force, atomically; no flush runs meanwhile. */
+  /** Replaces the current state atomically. No flush runs meanwhile. */
   install(done: Done): void;
   /** Removes it. */
   discard(done: Done): void;

@@ -1,7 +1,7 @@
 /** One at a time, in order; a task calls `finished` once, when the next may begin. */
 export type Task = (finished: () => void) => void;
 
-/** What changes the durable state: flushes and the installation of a snapshot never overlap. */
+/** Serializes changes of the durable state, so flushes and snapshot installs never overlap. */
 export class SerialTasks {
   readonly #waiting: Task[] = [];
   readonly #onIdle: (() => void)[] = [];

@@ -1,9 +1,9 @@
 import type { Clock, Timer } from '../io/index.ts';
 
 /**
- * Turns time into ticks. After a stall of the process (a pause, a long collection) the time spent
- * asleep does not count: what waits in the sockets is read first, and only then does one tick
- * follow, so that nobody campaigns because it was itself asleep.
+ * Turns time into ticks. A process stall, such as a pause or a long garbage collection, counts as
+ * one tick. The sockets are read before that tick, so a member does not campaign because of its own
+ * stall.
  */
 export class Ticker {
   readonly #clock: Clock;

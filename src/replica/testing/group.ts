@@ -44,13 +44,13 @@ export interface TestMember {
   applied: number;
 }
 
-/** What became of a call, as it happens: `null` while it waits. */
+/** The outcome of a call; `null` while it waits. */
 export interface Pending<T> {
   outcome: T | null;
   endedMs: number | null;
 }
 
-/** What replicas send each other. */
+/** A message between replicas. */
 export type GroupMessage = Message | SnapshotMessage;
 
 export interface GroupOptions {
@@ -72,7 +72,7 @@ export class Group {
   readonly #cut = new Set<string>();
   readonly #confState: ConfState;
   readonly #prng: Prng;
-  /** What was applied first at each index, anywhere: everybody must apply the same. */
+  /** The first commands applied at each index. Every member must apply the same. */
   readonly #history = new Map<string, string>();
   /** Looks at every message about to leave; false: it is lost. */
   filter: (message: GroupMessage) => boolean = () => true;
@@ -177,7 +177,7 @@ export class Group {
     this.start(member);
   }
 
-  /** Stops a member in order; time goes on meanwhile. */
+  /** Stops a member gracefully while time goes on. */
   async stop(member: TestMember): Promise<void> {
     let ended = false;
     const closed = member.replica.close().finally(() => {

@@ -10,20 +10,20 @@ interface Waiting {
 }
 
 /**
- * A log in memory whose disk takes `syncMs`, or stands still, as the test wants. Group commit as in
- * the real one: what comes during a sync waits for it, and is then synced together.
+ * A log in memory whose disk takes `syncMs` or stalls, as the test chooses. Like the real log it
+ * uses group commit: writes that arrive during a sync share the next one.
  */
 export class MemoryWal implements Wal {
   readonly recovery: WalRecovery;
   readonly #clock: Clock;
-  /** What the entries follow. */
+  /** The position before the first entry. */
   #base: LogPosition = { index: 0, term: 0 };
   #entries: Entry[] = [];
   #hardState: HardState | null = null;
   #waiting: Waiting[] = [];
-  /** Of the waiting ones, so many are being synced; 0: the disk is idle. */
+  /** The number of waiting batches being synced; 0 if the disk is idle. */
   #syncing = 0;
-  /** The disk has had its time for them. */
+  /** The time for that sync has elapsed. */
   #isDue = false;
   #closed = false;
   syncMs = 1;
@@ -72,7 +72,7 @@ export class MemoryWal implements Wal {
     return this.#base.index + this.#entries.length;
   }
 
-  /** What a restart would find. */
+  /** The log that a restart would find. */
   get durable(): { readonly hardState: HardState | null; readonly lastIndex: number } {
     return { hardState: this.#hardState, lastIndex: this.#lastIndex };
   }
@@ -110,7 +110,7 @@ export class MemoryWal implements Wal {
     this.#closed = true;
   }
 
-  /** The power goes: of the batches that are not synced, the first `kept` survive all the same. */
+  /** Cuts the power. The first `kept` unsynced batches survive. */
   cutPower(kept: number): void {
     this.#closed = true;
     for (const { batch } of this.#waiting.slice(0, kept)) this.#store(batch);

@@ -52,7 +52,7 @@ export class Recorder implements SimpleMachine {
   }
 }
 
-/** What a machine saved, in memory; writing takes `writeMs`, or stands still, or fails. */
+/** Storage in memory. A write takes `writeMs`, stalls, or fails. */
 export class MemoryStorage implements StateStorage {
   readonly #clock: Clock;
   readonly initial: Uint8Array | null;
@@ -87,7 +87,7 @@ export class MemoryStorage implements StateStorage {
     this.#finish();
   }
 
-  /** The power goes; what is being written may have reached the disk all the same. */
+  /** Cuts the power. A write in progress may still have reached the disk. */
   cutPower(kept: boolean): void {
     if (kept && this.#waiting !== null) this.#held = this.#waiting.bytes;
     this.#waiting = null;
