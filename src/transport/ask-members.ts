@@ -13,8 +13,8 @@ export interface AskMembersOptions {
 }
 
 /**
- * Asks a member who the members are, without being one.
- * @returns what its owner gave for that
+ * Asks a member for the member list. The caller need not be a member.
+ * @returns the list as that transport's owner encoded it
  * @throws Error (rejects) with the reason, in a few words.
  */
 export function askMembers(options: AskMembersOptions): Promise<Uint8Array> {

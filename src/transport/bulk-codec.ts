@@ -88,7 +88,7 @@ export function encodeBulkMessage(writer: ByteWriter, message: BulkMessage): voi
   }
 }
 
-/** A chunk up to its data, which are the rest of it. */
+/** Encodes a chunk without its data, which comes last. */
 export function encodeChunkHead(writer: ByteWriter, chunk: SnapshotChunk): void {
   encodeHead(writer, chunk);
   writer.varint(chunk.transferId);

@@ -208,7 +208,7 @@ test('chunks lost with their connection are reported, and the next chunk dials a
   expect(one.unreachable).toEqual([2n]);
   expect(two.bulk).toEqual([]);
   world.clock.advance(LIMITS.backoffMaxMs);
-  // Nobody dials for nothing.
+  // A member does not dial if it has nothing to send.
   expect(world.network.endsAt(host(1n)).length).toBe(4);
   expect(one.transport.sendBulk(chunk(1n, 2n, 1))).toBe(true);
   world.clock.advance(10);

@@ -8,7 +8,7 @@ import { FIRST_LINEAGE, type Lineage } from './lineage.ts';
 import { newCounters, type TransportCounters } from './metrics.ts';
 import type { TransportOptions } from './types.ts';
 
-/** What all connections of one transport share. */
+/** State shared by all connections of one transport. */
 export class TransportContext {
   readonly network: Network;
   readonly clock: Clock;
@@ -39,8 +39,8 @@ export class TransportContext {
   }
 
   /**
-   * The data of a member belong to another life of the cluster. Both sides notice it on every lane
-   * and at every attempt: one line a minute is enough.
+   * Logs that a peer's data belongs to another life of the cluster. Both sides notice that on every
+   * lane and attempt, so it is logged once a minute.
    */
   reportOtherLife(fields: LogFields): void {
     const message =
@@ -88,7 +88,7 @@ export interface LaneLimits {
   readonly queueBytesMax: number;
 }
 
-/** Counts connections that the network has not let go of: what `close` waits for. */
+/** Counts the connections that the network has not closed yet. `close` waits for them. */
 export class OpenConnections {
   #count = 0;
   #drained: Deferred<void> | null = null;
@@ -110,7 +110,7 @@ export class OpenConnections {
   }
 }
 
-/** A member or cluster id as people see it. */
+/** Formats a member or cluster id for display. */
 export function idText(id: MemberId | bigint): string {
   return id.toString(16);
 }

@@ -24,7 +24,7 @@ describe('a lost peer', () => {
     const pauses = lane.slice(1).map((ms, i) => ms - (lane[i] as number));
     expect(pauses[0]).toBeLessThan(120);
     expect(Math.max(...pauses)).toBeLessThan(LIMITS.backoffMaxMs + 100);
-    // Spread by chance, so that members that lost the same peer do not call it in step.
+    // Jitter keeps members that lost the same peer from dialling it in step.
     const late = pauses.slice(6);
     expect(Math.min(...late)).toBeLessThan(0.75 * LIMITS.backoffMaxMs);
     expect(Math.max(...late)).toBeGreaterThan(0.75 * LIMITS.backoffMaxMs);
@@ -168,7 +168,7 @@ describe('a dead link', () => {
   });
 });
 
-/** Which of member 2's ends of connections with member 1 takes member 1's entries. */
+/** Finds member 2's end of the connection that carries member 1's entries. */
 function appendEnd(world: World, one: Member): number {
   const ends = world.ends(2n, 1n);
   for (const end of ends) end.paused = true;

@@ -22,10 +22,10 @@ export const HEADER_BYTES = 12;
 
 const KEEP_ALIVE_KIND = 0;
 
-/** From here on a batch gets a buffer of its own instead of a copy out of the shared one. */
+/** A batch of this size or more gets its own buffer, instead of a copy of the shared one. */
 const OWN_BUFFER_BYTES_MIN = 64 * 1024;
 
-/** What a payload says. */
+/** A decoded payload. */
 export type Frame =
   | { readonly kind: 'keepAlive' }
   | { readonly kind: 'message'; readonly message: PeerMessage }
@@ -56,7 +56,7 @@ const BULK_TYPES: ReadonlySet<PeerMessage['type']> = new Set<BulkMessage['type']
   'forwardReply',
 ]);
 
-/** Passes by Raft’s core. */
+/** Bulk messages bypass the Raft core. */
 export function isBulk(message: PeerMessage): message is BulkMessage {
   return BULK_TYPES.has(message.type);
 }
@@ -66,11 +66,11 @@ export function messageFrameBytes(message: PeerMessage): number {
   return HEADER_BYTES + (isBulk(message) ? bulkMessageBytes(message) : messageBytes(message));
 }
 
-/** Encodes frames through one reused buffer. What it returns belongs to the caller. */
+/** Encodes frames through one reused buffer. The returned bytes belong to the caller. */
 export class FrameWriter {
   readonly #shared = new ByteWriter(OWN_BUFFER_BYTES_MIN);
 
-  /** Frames one behind the other; `bytesMax` is an upper bound of their size. */
+  /** Consecutive frames; `bytesMax` is an upper bound of their size. */
   messages(messages: readonly PeerMessage[], bytesMax: number): Uint8Array {
     if (bytesMax > OWN_BUFFER_BYTES_MIN) {
       const writer = new ByteWriter(bytesMax);
@@ -82,7 +82,7 @@ export class FrameWriter {
     return this.#shared.finish();
   }
 
-  /** A chunk's frame up to its data, which follow as they are: nobody need copy them. */
+  /** A chunk's frame without its data, which is sent next without being copied. */
   chunkHead(chunk: SnapshotChunk): Uint8Array {
     this.#shared.clear();
     const start = beginFrame(this.#shared);
@@ -132,24 +132,24 @@ function endFrame(writer: ByteWriter, start: number, rest: Uint8Array = EMPTY_BY
   const frame = writer.view().subarray(start);
   const checksum = crc32(frame.subarray(HEADER_BYTES));
   writer.setU32(start, frame.length - HEADER_BYTES + rest.length);
-  // Of no bytes that are nowhere, as an empty array may be, zlib says 0, whatever came before.
+  // For an empty array without backing memory, zlib returns 0 and ignores the initial value.
   writer.setU32(start + 4, rest.length === 0 ? checksum : crc32(rest, checksum));
   writer.setU32(start + 8, crc32(frame.subarray(0, 8)));
 }
 
-/** A buffer for a join has at most this much room behind the frame that is being joined. */
+/** A join buffer has at most this much room after the frame that is being joined. */
 const SPARE_ROOM_BYTES_MAX = 256 * 1024;
 
 /**
- * A joined buffer up to this size is kept for the next join: that of a chunk of a snapshot is, or
- * each chunk would be joined in buffers of its own, three times its size together.
+ * A join buffer up to this size is reused. That covers snapshot chunks, each of which would
+ * otherwise allocate three times its size.
  */
 const KEPT_BUFFER_BYTES_MAX = 2 * SPARE_ROOM_BYTES_MAX;
 
 /**
- * Cuts a byte stream into payloads. Chunks that hold whole frames are read in place; a frame that
- * spans chunks is joined in one buffer that doubles as bytes arrive, so that every byte is copied a
- * bounded number of times and memory stays below twice what was received.
+ * Cuts a byte stream into payloads. Chunks that hold whole frames are read in place. A frame that
+ * spans chunks is joined in one buffer, which doubles as bytes arrive. Each byte is thus copied a
+ * bounded number of times, and memory stays below twice the received size.
  */
 export class FrameReader {
   /** Largest payload accepted; may be changed between frames. */
@@ -159,7 +159,7 @@ export class FrameReader {
   #bytes: Uint8Array = EMPTY_BYTES;
   #start = 0;
   #end = 0;
-  /** Ours to append to; null until a frame spanned two chunks. */
+  /** The reader's own join buffer; null until a frame spans two chunks. */
   #joined: Uint8Array | null = null;
   /** Payload length of the frame whose header was verified; null between frames. */
   #length: number | null = null;
@@ -217,7 +217,7 @@ export class FrameReader {
     return length;
   }
 
-  /** Nothing more to hand out: lets go of what was read. */
+  /** No complete frame is left. Releases the consumed bytes. */
   #wait(): null {
     if (this.#start < this.#end) return null;
     this.#bytes = EMPTY_BYTES;
@@ -227,7 +227,7 @@ export class FrameReader {
     return null;
   }
 
-  /** A buffer of ours that holds the rest and has `more` bytes of room behind it. */
+  /** A join buffer that holds the unread bytes and has room for `more`. */
   #room(rest: number, more: number): Uint8Array {
     const joined = this.#joined;
     if (joined !== null && this.#bytes === joined && this.#end + more <= joined.length) {

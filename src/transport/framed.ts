@@ -19,7 +19,7 @@ export interface CloseReason {
   readonly text: string;
 }
 
-/** What a framed connection tells its owner. None is called after `onClose`, which comes once. */
+/** Events of a framed connection. `onClose` is called once, and last. */
 export interface FramedHandlers {
   onOpen(): void;
   /** Any frame but keep-alives. */
@@ -30,7 +30,7 @@ export interface FramedHandlers {
 }
 
 /**
- * A connection as a stream of frames: checks what arrives, keeps the link alive, finds it dead.
+ * A connection as a stream of frames. It checks input, sends keep-alives and detects dead links.
  *
  * `greeting` ── greeted() ──► `greeted`;  every state ends with one `onClose`.
  */
@@ -71,7 +71,7 @@ export class FramedConnection {
     return this.#writable;
   }
 
-  /** First bytes that ever arrived; null before. To name a foreign protocol. */
+  /** The first bytes received, used to name a foreign protocol; null before that. */
   get firstBytes(): Uint8Array | null {
     return this.#firstBytes;
   }
@@ -97,7 +97,7 @@ export class FramedConnection {
     });
   }
 
-  /** The handshake is complete: frames up to the lane's limit, keep-alives, death by silence. */
+  /** Ends the handshake. Enables the lane's frame limit, keep-alives and the silence timeout. */
   greeted(payloadBytesMax: number): void {
     this.#greeted = true;
     this.#reader.payloadBytesMax = payloadBytesMax;
@@ -124,7 +124,7 @@ export class FramedConnection {
     if (this.#silentTicks > silentTicksMax) {
       return this.#timeout(`silent for ${silentTicksMax * keepAliveMs} ms`);
     }
-    // Bytes that still wait will be sign of life enough; more must not pile up behind them.
+    // Buffered bytes will serve as a keep-alive, and more must not pile up.
     if (this.#greeted && !this.#wrote && this.#connection.bufferedBytes === 0) {
       this.write(KEEP_ALIVE_FRAME, 1);
     }

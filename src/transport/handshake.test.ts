@@ -40,7 +40,7 @@ const LINEAGE: Lineage = {
 const IDS = { clusterId: 0xc1n, memberId: 1n, incarnation: 0x11n };
 const ONE = { ...IDS, info: INFO, lineage: LINEAGE };
 const TWO = { ...ONE, memberId: 2n, incarnation: 0x22n, info: { ...INFO, name: 'n2' } };
-/** Of a cluster that began from the snapshot with the provisional life `p`. */
+/** The lineage of a cluster restored from the snapshot with the provisional life `p`. */
 const LINEAGE_OF_P = { ...LINEAGE, life: lifeOf('a', { previous: lifeOf('p').id }) };
 const HELLO = helloOf(ONE, 2n, 'append');
 const WELCOME = answerHello(HELLO, TWO, 'known') as Welcome;

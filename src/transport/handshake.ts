@@ -34,7 +34,7 @@ const MAGIC = 0x50545251;
 /** Protocol versions this program speaks. */
 export const VERSIONS = { min: 1, max: 1 } as const;
 
-/** What a connection is for. */
+/** The purpose of a connection. */
 export type Lane = keyof typeof LANE_CODE;
 
 const LANE_CODE = { control: 1, append: 2, bulk: 3 } as const;
@@ -46,7 +46,7 @@ const REJECT_CODE = {
   removedMember: 4,
   unknownMember: 5,
   wrongCertificate: 6,
-  /** Only for callers that told a lineage: older ones do not know this code. */
+  /** Only for callers that sent a lineage, because older builds do not know this code. */
   wrongLife: 7,
 } as const;
 
@@ -88,18 +88,18 @@ export interface Reject {
   readonly text: string;
 }
 
-/** The sender's lineage has changed since its hello or welcome; only for those who told theirs. */
+/** The sender's lineage changed after the handshake. Sent only to peers that sent theirs. */
 export interface LineageChange {
   readonly kind: 'lineage';
   readonly lineage: Lineage;
 }
 
-/** Instead of a hello: somebody who is to join wants to know who the members are. */
+/** Sent instead of a hello by a joining member, to get the member list. */
 export interface AskMembers {
   readonly kind: 'askMembers';
 }
 
-/** The answer; its form is the owner's. */
+/** The member list, encoded by the transport's owner. */
 export interface MembersAnswer {
   readonly kind: 'members';
   readonly members: Uint8Array;
@@ -107,16 +107,16 @@ export interface MembersAnswer {
 
 export type HandshakeFrame = Hello | Welcome | Reject | LineageChange | AskMembers | MembersAnswer;
 
-/** Who speaks. */
+/** The identity of one side of a handshake. */
 export type Speaker = TransportSelf & { readonly lineage: Lineage };
 
 /**
- * How a listener stands to the member that calls it. `unproven`: known, but the caller has not
+ * The listener's view of a calling member. `unproven`: the member is known, but the caller has not
  * proved that it is at that member's address.
  */
 export type Standing = 'known' | 'unproven' | 'guest' | 'removed' | 'crowded';
 
-/** The answer to a hello. Pure: what it depends on is all in the arguments. */
+/** The answer to a hello. A pure function. */
 export function answerHello(hello: Hello, self: Speaker, standing: Standing): Welcome | Reject {
   const version = Math.min(hello.versionMax, VERSIONS.max);
   if (version < hello.versionMin || version < VERSIONS.min) {
@@ -137,7 +137,7 @@ export function answerHello(hello: Hello, self: Speaker, standing: Standing): We
     const [own, yours] = [lifeText(self.lineage), lifeText(hello.lineage)];
     return reject(code, `my data are of life ${own}, yours of life ${yours}`);
   }
-  // Only one whose data belong to this very cluster hears that: it then stops for good.
+  // Only a caller with data of this very cluster is told so, because it then stops for good.
   if (standing === 'removed') return reject('removedMember', 'you were removed from the cluster');
   if (standing === 'crowded') return reject('unknownMember', 'I do not know you');
   const { clusterId, memberId: from, incarnation, info, lineage } = self;
@@ -145,7 +145,7 @@ export function answerHello(hello: Hello, self: Speaker, standing: Standing): We
   return { kind: 'welcome', version, ...identity };
 }
 
-/** As people see it. */
+/** Formats a life for display. */
 export function lifeText({ life }: Lineage): string {
   return life?.id ?? 'none';
 }
@@ -159,7 +159,7 @@ function levelText(own: Lineage, other: Lineage): string {
         'start a newer build here';
 }
 
-/** What a dialler thinks of the welcome it got: null when all is well, otherwise what is wrong. */
+/** Checks a welcome for the dialler. Returns the problem, or null. */
 export function checkWelcome(welcome: Welcome, self: Speaker, wanted: MemberId): RejectCode | null {
   if (welcome.version < VERSIONS.min || welcome.version > VERSIONS.max) return 'version';
   if (welcome.clusterId !== self.clusterId) return 'wrongCluster';
@@ -169,7 +169,7 @@ export function checkWelcome(welcome: Welcome, self: Speaker, wanted: MemberId):
   return conflict === 'level' ? 'version' : 'wrongLife';
 }
 
-/** For the log of either side: what a reject means to who runs the cluster. */
+/** Advice to the operator for each reject code, logged on both sides. */
 export const REJECT_ADVICE: Readonly<Record<RejectCode, string>> = {
   version: 'the builds of the two members do not fit together: upgrade the older one',
   wrongCluster: 'the cluster ids differ: a peer address points into another cluster',
@@ -286,7 +286,7 @@ function decodeIdentity(reader: ByteReader): Identity {
   const count = reader.count(1);
   if (count > WIRE_LIMITS.urlsMax) throw new DecodeError(`${count} URLs`, reader.offset);
   const clientUrls = Array.from({ length: count }, () => text(reader, 'urlBytesMax'));
-  // The first builds end here.
+  // Frames of the first builds end here.
   const lineage = reader.remaining === 0 ? FIRST_LINEAGE : decodeLineage(reader);
   return { ...ids, incarnation, info: { name, clientUrls }, lineage };
 }

@@ -7,11 +7,11 @@ import type { Lineage } from './lineage.ts';
 import { laneOf, SendQueue, type SendResult } from './send-queue.ts';
 import type { PeerMessage } from './types.ts';
 
-/** What an accepted connection tells the transport. */
+/** Events of an accepted connection. */
 export interface InboundEvents {
   /** Decides on the caller. */
   onHello(hello: Hello): Welcome | Reject;
-  /** Who the members are; null: that is not told here. */
+  /** The encoded member list; null if this transport does not provide it. */
   members(): Uint8Array | null;
   /** The caller was welcomed. */
   onOpen(hello: Hello): void;
@@ -22,14 +22,14 @@ export interface InboundEvents {
 }
 
 /**
- * A connection that somebody opened to us.
+ * An accepted connection.
  *
  * `greeting` ── hello ──► `open` | `rejected` ──► `closed`
  *
- * After a reject the caller closes; if it does not, silence does.
+ * After a reject the caller should close. Otherwise the silence timeout closes the connection.
  */
 export class Inbound {
-  /** What the caller said; null before. */
+  /** The caller's hello; null until it arrives. */
   hello: Hello | null = null;
   readonly #context: TransportContext;
   readonly #events: InboundEvents;
@@ -72,7 +72,7 @@ export class Inbound {
     this.#queue?.flush(this.#framed);
   }
 
-  /** Tells a guest of a new lineage; peers hear of it on the connection to them. */
+  /** Sends a new lineage to a guest. Peers get it on the outbound connection. */
   tell(lineage: Lineage): void {
     if (this.open)
       this.#framed.write(this.#context.writer.handshake({ kind: 'lineage', lineage }), 1);
@@ -91,7 +91,7 @@ export class Inbound {
     if (this.#state === 'greeting' && frame.kind === 'hello') return this.#handleHello(frame);
     const members = frame.kind === 'askMembers' ? this.#events.members() : null;
     if (this.#state === 'greeting' && members !== null) {
-      // Whoever asked hangs up.
+      // The caller closes the connection.
       this.#state = 'rejected';
       return this.#framed.write(this.#context.writer.handshake({ kind: 'members', members }), 1);
     }
@@ -153,7 +153,7 @@ export class Inbound {
       if (reason.kind !== 'badFrame') return log.debug('connection of peer closed', fields);
       return log.error(`bad frame ${peer}`, 'peer sent a bad frame', fields);
     }
-    // A probe of the port that says nothing is no trouble, nor is a question that was answered.
+    // A silent port probe or an answered question is not an error.
     if (
       this.#state === 'rejected' ||
       reason.kind === 'shutdown' ||

@@ -1,13 +1,13 @@
 /**
- * Carries Raft's messages and snapshots between members: checksummed frames over TCP, one outgoing
- * connection per peer and lane, so that a heartbeat never waits behind entries, nor entries behind
- * a snapshot (docs/PEER-PROTOCOL.md).
+ * Carries Raft's messages and snapshots between members, as checksummed frames over TCP. Each peer
+ * has one outgoing connection per lane. So a heartbeat never waits behind entries, nor entries
+ * behind a snapshot (docs/PEER-PROTOCOL.md).
  *
  *   send ─► member ─► outbound (dial, handshake, backoff) ─► send queue ─► frame ─► connection
  *   connection ─► framed (cut, check, keep alive) ─► inbound (handshake) ─► onMessage, onBulk
  *
- * At most once: whatever can't be sent now is dropped and reported; Raft, and who sends a snapshot,
- * send again.
+ * Delivery is at most once. A message that cannot be sent now is dropped and reported. Raft and the
+ * snapshot sender retry.
  */
 export { askMembers } from './ask-members.ts';
 export { decodeBulkMessage, encodeBulkMessage } from './bulk-codec.ts';

@@ -14,7 +14,7 @@ export interface TransportLimits {
   readonly controlQueueBytesMax: number;
   /** Messages that wait for one peer's append lane. */
   readonly appendQueueMessagesMax: number;
-  /** Their encoded size; one message always fits. Above raft's inflight window: it rarely acts. */
+  /** Their encoded size; one message always fits. Raft's smaller window usually limits first. */
   readonly appendQueueBytesMax: number;
   /** Chunks that wait for one peer's bulk lane. */
   readonly bulkQueueMessagesMax: number;
@@ -36,7 +36,7 @@ export interface TransportLimits {
   readonly backoffMaxMs: number;
   /** `onUnreachable` is called at most this often for one peer. */
   readonly unreachableIntervalMs: number;
-  /** Accepted connections whose handshake is not complete; the oldest makes room. */
+  /** Accepted connections with an unfinished handshake. Beyond this, the oldest is closed. */
   readonly pendingConnectionsMax: number;
   /** Members outside the configured peers that may be connected to us. */
   readonly guestsMax: number;
@@ -83,7 +83,7 @@ export const WIRE_LIMITS = {
   frameBytesMax: 256 * 1024 * 1024,
 } as const;
 
-/** Removed members that are remembered, to tell them so; the longest removed is forgotten first. */
+/** Removed members that are remembered, so that they can be told. The oldest is evicted first. */
 export const REMOVED_MEMBERS_MAX = 1024;
 
 /**

@@ -17,7 +17,7 @@ const HAS_PREVIOUS = 4;
 const IS_EMPTY = 8;
 const HAS_VOTERS = 16;
 
-/** What a member says about the cluster that its data belong to. */
+/** A member's description of the cluster that its data belongs to. */
 export interface Lineage {
   /** Highest feature level that its build knows. */
   readonly levelMax: number;
@@ -28,8 +28,8 @@ export interface Lineage {
   /** It has no data of its own, so it may join every life. */
   readonly isEmpty: boolean;
   /**
-   * Who votes by the last configuration in its log, committed or not, and by the one before while
-   * both count; ascending. Absent: it does not say.
+   * The voters of the last configuration in its log, committed or not, ascending. A joint
+   * configuration includes the old voters. Absent if not reported.
    */
   readonly voters?: readonly bigint[] | undefined;
 }
@@ -43,7 +43,7 @@ export interface LineageLife {
   readonly isProvisional: boolean;
 }
 
-/** Of a build that says nothing about it. */
+/** The lineage assumed for a build that sends none. */
 export const FIRST_LINEAGE: Lineage = { levelMax: 1, level: 1, life: null, isEmpty: false };
 
 /** Why two members must not talk: `level`: one of the builds is too old. */
@@ -98,7 +98,7 @@ export function encodeLineage(writer: ByteWriter, lineage: Lineage): void {
   for (const id of voters) writer.u64(id);
 }
 
-/** What follows belongs to later versions. @throws DecodeError */
+/** Leaves trailing bytes, which belong to later versions. @throws DecodeError */
 export function decodeLineage(reader: ByteReader): Lineage {
   const levelMax = reader.varint();
   const level = reader.varint();

@@ -11,7 +11,7 @@ import type { MemberInfo, PeerMessage } from './types.ts';
 
 const LANES: readonly Lane[] = ['control', 'append', 'bulk'];
 
-/** What a member tells the transport. */
+/** Events that a member reports to the transport. */
 export interface MemberEvents {
   onMessage(message: PeerMessage): void;
   /** A connection to it was lost, and messages perhaps with it. */
@@ -21,14 +21,14 @@ export interface MemberEvents {
 }
 
 /**
- * Another member: the connections to it and from it, one of each per lane. A peer has an address
- * and is called there; a guest has none, only calls, and is answered on its control connection.
+ * Another member, with one inbound and one outbound connection per lane. A peer has an address and
+ * is dialled there. A guest has none, so it is answered on its own control connection.
  */
 export class Member {
   readonly memberId: MemberId;
-  /** What it last said about itself; null before. */
+  /** Its last reported info; null before the first contact. */
   info: MemberInfo | null = null;
-  /** What it last said that its data belong to; null before. */
+  /** Its last reported lineage; null before the first contact. */
   #lineage: Lineage | null = null;
   /** Messages to it were lost, and `onUnreachable` has not been called since. */
   lossUnreported = false;
@@ -53,7 +53,7 @@ export class Member {
     return this.#addresses.length === 0;
   }
 
-  /** Whoever is at the other end may be this member: a peer has to prove that it is at its host. */
+  /** Whether the caller may be this member. A peer has to prove that it is at its host. */
   isProvedBy(connection: Connection): boolean {
     return this.isGuest || this.#addresses.some(({ host }) => connection.provesHost(host));
   }
@@ -91,7 +91,7 @@ export class Member {
     }
   }
 
-  /** Takes over a connection that it opened, in place of an older one. It is there: call it now. */
+  /** Adopts an inbound connection in place of an older one. The member is up, so dials it now. */
   admit(inbound: Inbound, hello: Hello): void {
     const older = this.#inbound.get(hello.lane);
     this.#inbound.set(hello.lane, inbound);
@@ -116,7 +116,7 @@ export class Member {
     this.leaveIfUnfit();
   }
 
-  /** Tells it that this member's lineage has changed, unless it is of a build that has none. */
+  /** Sends it the local member's new lineage, unless its build knows no lineages. */
   tellLineage(): void {
     if (this.#lineage === null || this.#lineage.levelMax === 1) return;
     this.#outbound.get('control')?.tellLineage();
@@ -162,7 +162,7 @@ export class Member {
     for (const inbound of this.#inbound.values()) inbound.close(reason);
   }
 
-  /** It presented itself. Connections bound to an earlier process of it lead nowhere now. */
+  /** Handles its handshake. Connections to an earlier process of it are now dead. */
   #meet({ incarnation, info, lineage }: Pick<Hello, 'incarnation' | 'info' | 'lineage'>): void {
     this.info = info;
     this.#lineage = lineage;

@@ -114,8 +114,8 @@ function encodeBody(writer: ByteWriter, message: Message): void {
 }
 
 /**
- * Reads one message. What it returns holds copies only, nothing of the input.
- * @throws DecodeError for bytes that are no message.
+ * Reads one message. The result shares no memory with the input.
+ * @throws DecodeError for a malformed message.
  */
 export function decodeMessage(reader: ByteReader): Message {
   const kind = reader.u8();

@@ -1,4 +1,4 @@
-/** What the transport has done since it was opened. Counters only grow. */
+/** Counters since the transport was opened. They only grow. */
 export interface TransportMetrics {
   /** Frames and bytes handed to connections, keep-alives and handshakes included. */
   readonly framesSent: number;
@@ -38,7 +38,7 @@ export interface TransportMetrics {
   readonly pendingEvicted: number;
 }
 
-/** The same, for those who count. */
+/** The writable form of the counters. */
 export type TransportCounters = { -readonly [Name in keyof TransportMetrics]: number };
 
 export function newCounters(): TransportCounters {

@@ -19,7 +19,7 @@ import type { PeerMessage } from './types.ts';
 
 const UNREACHED = 'peer cannot be reached';
 
-/** What an outbound connection tells the transport. */
+/** Events of an outbound connection. */
 export interface OutboundEvents {
   onWelcome(welcome: Welcome): void;
   /** The peer does not fit: it belongs to another life, or to a build that is too old. */
@@ -58,12 +58,12 @@ export class Outbound {
   #attempt = 0;
   #framed: FramedConnection | null = null;
   #retry: Timer | null = null;
-  /** Losses in a row; a connection that lasted `backoffMaxMs` ends the row. */
+  /** Consecutive losses. A connection that lasts `backoffMaxMs` resets the count. */
   #losses = 0;
   #openedAtMs = 0;
   /** Ticks since the last message came, or was under way; only the bulk lane counts them. */
   #idleTicks = 0;
-  /** What the peer heard last of this member's lineage. */
+  /** The lineage last sent to the peer. */
   #told: Lineage | null = null;
 
   constructor(
@@ -112,9 +112,9 @@ export class Outbound {
   }
 
   /**
-   * Queues; `flush` sends. While dialling, messages wait for the outcome; after a loss they go.
-   * Nobody asks for an answer to a forwarded command again, so those wait for the next connection:
-   * who passed the command on was there a moment ago. Its sender keeps a command better itself.
+   * Queues a message for `flush`. Messages wait during dialling, and are dropped after a loss.
+   * Answers to forwarded commands wait for the next connection instead: they are never requested
+   * again, and the peer was up a moment ago. Forwarded commands are left to their sender.
    */
   push(message: PeerMessage): SendResult {
     if (this.#state === 'idle') this.#dial();
@@ -146,13 +146,13 @@ export class Outbound {
     this.#framed?.close({ kind: 'idle', text: 'nothing more to send' });
   }
 
-  /** The process at the other end is gone: leaves the connection to it and dials its successor. */
+  /** The peer's process is gone. Closes the connection and dials the new process. */
   reopen(): void {
     this.#framed?.close({ kind: 'replaced', text: 'the peer was restarted' });
     this.wake();
   }
 
-  /** Leaves the connection, to dial again later: the peer does not fit any more. */
+  /** Closes the connection because the peer no longer fits, and dials again later. */
   cut(reason: CloseReason): void {
     this.#framed?.close(reason);
   }
@@ -211,7 +211,7 @@ export class Outbound {
     const key = `rejected ${idText(this.memberId)} ${code}`;
     const fields = { ...this.#where(), text };
     if (code === 'wrongLife') this.#context.reportOtherLife(fields);
-    // Who hears that says so itself, once, and ends.
+    // The removed member logs this itself, once, and stops.
     else if (code === 'removedMember') log.debug('peer says that this member was removed', fields);
     else {
       const advice = REJECT_ADVICE[code];
@@ -250,7 +250,7 @@ export class Outbound {
     log.warn(`${trouble} ${idText(this.memberId)}`, `${trouble}; trying again`, fields);
   }
 
-  /** Doubles from `backoffMinMs` to `backoffMaxMs`; of that a random half to the whole. */
+  /** Doubles from `backoffMinMs` to `backoffMaxMs`. Jitter scales it by 0.5 to 1. */
   #backoffMs(): number {
     const { backoffMinMs, backoffMaxMs } = this.#context.limits;
     const whole = Math.min(backoffMaxMs, backoffMinMs * 2 ** Math.min(this.#losses, 30));

@@ -13,7 +13,7 @@ export function laneOf(message: PeerMessage): Lane {
   return message.type === 'snapshotChunk' ? 'bulk' : 'control';
 }
 
-/** What became of a message that was to be sent. */
+/** The result of queueing a message. */
 export type SendResult = 'queued' | 'full' | 'oversized' | 'unconnected';
 
 /** Where messages to one member and lane go. */
@@ -74,7 +74,7 @@ export class SendQueue {
     }
   }
 
-  /** The data are written as they are: they are most of what this process sends. */
+  /** Writes the chunk's data without a copy, because it is most of the traffic. */
   #write(framed: FramedConnection, chunk: SnapshotChunk): void {
     framed.write(this.#context.writer.chunkHead(chunk), 1);
     if (chunk.data.length > 0) framed.write(chunk.data, 0);
@@ -93,7 +93,7 @@ export class SendQueue {
     this.#bytes = 0;
   }
 
-  /** Drops all but answers to forwarded commands; returns how many messages that were. */
+  /** Drops all but answers to forwarded commands. Returns the number dropped. */
   lose(): number {
     const kept = this.#messages.filter(({ type }) => type === 'forwardReply');
     const dropped = this.#messages.length - kept.length;
@@ -132,7 +132,7 @@ export class SendQueue {
   }
 }
 
-/** The receiver would take it for damage, whatever the limits of this transport. */
+/** Whether the message breaks the wire limits, which the receiver would treat as damage. */
 function isBeyondWire(message: PeerMessage): boolean {
   if (message.type === 'appendEntries') return message.entries.length > WIRE_LIMITS.entriesMax;
   if (message.type === 'forward') return message.commands.length > WIRE_LIMITS.forwardsMax;

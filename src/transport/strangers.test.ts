@@ -5,7 +5,7 @@ import { guessProtocol } from './inbound.ts';
 import { FIRST_LINEAGE } from './lineage.ts';
 import { append, heartbeat, host, question, rawFrame, World } from './testing/index.ts';
 
-/** A member that expects member 2, and whoever calls its port by hand. */
+/** A member that expects member 2, for tests that call its port by hand. */
 async function listening(limits = {}) {
   const world = new World();
   const one = await world.start(1n, [2n], { limits });
@@ -17,7 +17,7 @@ async function listening(limits = {}) {
   return { world, one, call, advance: (ms: number) => world.clock.advance(ms) };
 }
 
-/** What an operator reads about callers; that member 2 does not answer is another matter. */
+/** Logged problems with callers, without those about the absent member 2. */
 function troublesWithCallers(world: World): string[] {
   return world.log.troubles.filter((message) => !message.startsWith('peer cannot be reached'));
 }
@@ -279,7 +279,7 @@ describe('after the handshake', () => {
       const { world, one, call, advance } = await listening();
       const caller = call();
       caller.hello({ lane });
-      // Only the header: what counts is whether the length is believed.
+      // The header is enough to test whether the length is accepted.
       caller.write(rawFrame(new Uint8Array(bytes)).subarray(0, 12));
       advance(5);
       expect(caller.closed).toBe(false);

@@ -20,7 +20,7 @@ interface Member {
   readonly peer: Peer;
 }
 
-/** A member on the loopback, at 127.0.0.1 for all the others know. */
+/** A member on the loopback, which the others know as 127.0.0.1. */
 async function start(id: bigint, peers: readonly Peer[], wanted: Wanted = {}): Promise<Member> {
   const received: PeerMessage[] = [];
   const log = new RecordingLog();

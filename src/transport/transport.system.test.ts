@@ -11,8 +11,8 @@ import { openTransport } from './transport.ts';
 import type { BulkMessage, Peer, PeerMessage, PeerTransport, SnapshotChunk } from './types.ts';
 
 /*
- * The same transport over real sockets on the loopback. What depends on time is tested with a fake
- * clock elsewhere; here nothing waits for more than an event.
+ * The transport over real loopback sockets. These tests only wait for events. Timing is tested
+ * elsewhere, with a fake clock.
  */
 
 const closers: (() => Promise<unknown>)[] = [];
@@ -57,7 +57,7 @@ async function start(
   return { transport, received, bulk, peer: { memberId: id, address: transport.address } };
 }
 
-/** Waits for what must become true; fails after ten seconds. */
+/** Waits for the condition; fails after ten seconds. */
 function until(check: () => boolean): Promise<void> {
   return vi.waitFor(() => expect(check()).toBe(true), { timeout: 10_000, interval: 5 });
 }

@@ -113,7 +113,7 @@ class NetworkTransport implements PeerTransport {
     return sender !== null;
   }
 
-  /** Queues a message; returns who is to send it, or null when it was dropped. */
+  /** Queues a message. Returns the sender to flush, or null if the message was dropped. */
   #push(message: PeerMessage): Sender | null {
     const member = this.#members.get(message.to);
     const sender = member?.sender(laneOf(message)) ?? null;
@@ -206,7 +206,7 @@ class NetworkTransport implements PeerTransport {
     return answer;
   }
 
-  /** Who has waited longest makes room: an honest caller needs one round trip only. */
+  /** Evicts the oldest pending connection, because an honest caller needs only one round trip. */
   #evictPending(): void {
     if (this.#pending.size <= this.#context.limits.pendingConnectionsMax) return;
     for (const oldest of this.#pending) {
@@ -258,7 +258,7 @@ class NetworkTransport implements PeerTransport {
     this.#forget(member.memberId);
   }
 
-  /** A peer keeps its links for a while, so that it hears what happened, and is heard. */
+  /** A removed peer keeps its links briefly, so that it learns of the removal and can reply. */
   #letLeave(memberId: MemberId): void {
     const member = this.#members.get(memberId);
     if (member === undefined || member.isGuest) return this.#forget(memberId);
@@ -301,7 +301,7 @@ class NetworkTransport implements PeerTransport {
   }
 
   #dropped(member: Member, message: PeerMessage, result: Exclude<SendResult, 'queued'>): void {
-    // Who sends a chunk is told by `sendBulk` itself: a full bulk queue says nothing of the peer.
+    // `sendBulk` reports this itself, and a full bulk queue says nothing about the peer.
     if (!isBulk(message)) this.#unreachable(member);
     if (result !== 'oversized') return;
     const peer = idText(member.memberId);

@@ -13,14 +13,14 @@ export interface Peer {
   readonly alsoAt?: readonly Address[];
 }
 
-/** What a member tells the others about itself when a connection opens; plain text, bounded. */
+/** A member's self-description, sent when a connection opens; plain text, bounded. */
 export interface MemberInfo {
   readonly name: string;
   /** URLs under which clients reach it. */
   readonly clientUrls: readonly string[];
 }
 
-/** Who this process is, towards its peers. */
+/** The identity that this process shows its peers. */
 export interface TransportSelf {
   readonly clusterId: bigint;
   readonly memberId: MemberId;
@@ -38,7 +38,7 @@ export interface SnapshotChunk {
   readonly transferId: number;
   /** The sender's term; never below the snapshot's. */
   readonly term: number;
-  /** What the snapshot stands for; the same in every chunk of a transfer. */
+  /** The snapshot's log position; the same in every chunk of a transfer. */
   readonly position: SnapshotMeta;
   /** Position of the chunk in its transfer; the first has 0. */
   readonly sequence: number;
@@ -48,7 +48,7 @@ export interface SnapshotChunk {
   readonly data: Uint8Array;
 }
 
-/** What the receiver of a snapshot has to say about a transfer. */
+/** The receiver's report on a snapshot transfer. */
 export interface SnapshotChunkReply {
   readonly type: 'snapshotChunkReply';
   readonly from: MemberId;
@@ -61,10 +61,10 @@ export interface SnapshotChunkReply {
   readonly status: 'more' | 'installed' | 'refused';
 }
 
-/** What belongs to the transfer of a snapshot. */
+/** The messages of a snapshot transfer. */
 export type SnapshotMessage = SnapshotChunk | SnapshotChunkReply;
 
-/** How a member's state looks at some place of the log, for the others to compare with theirs. */
+/** A member's state hash at a log index, for its peers to compare. */
 export interface StateHash {
   readonly type: 'stateHash';
   readonly from: MemberId;
@@ -75,18 +75,18 @@ export interface StateHash {
   readonly hash: Uint8Array;
 }
 
-/** Commands that a member got from clients and passes on to whom it takes for the leader. */
+/** Client commands that a member forwards to the presumed leader. */
 export interface Forward {
   readonly type: 'forward';
   readonly from: MemberId;
   readonly to: MemberId;
-  /** Of the first command; the next one's is one more, and so on. Chosen by the sender. */
+  /** Id of the first command, chosen by the sender. The others count up from it. */
   readonly firstId: number;
   /** Encoded; at most `WIRE_LIMITS.forwardsMax`. */
   readonly commands: readonly Uint8Array[];
 }
 
-/** What became of commands that were passed on. */
+/** The outcomes of forwarded commands. */
 export interface ForwardReply {
   readonly type: 'forwardReply';
   readonly from: MemberId;
@@ -94,19 +94,19 @@ export interface ForwardReply {
   /** At most `WIRE_LIMITS.forwardsMax`. */
   readonly answers: readonly ForwardAnswer[];
   /**
-   * The sender had applied the log up to here when it answered, so all these commands. Null from
-   * the first builds, and to them.
+   * The sender's applied index when it answered, which covers all these commands. Null from and to
+   * the first builds.
    */
   readonly appliedIndex: number | null;
 }
 
 export interface ForwardAnswer {
   readonly id: number;
-  /** Encoded; null: whoever was asked does not lead, and nothing happened. */
+  /** Encoded; null if the asked member does not lead, and nothing happened. */
   readonly answer: Uint8Array | null;
 }
 
-/** What Raft's core never sees. */
+/** Messages that bypass the Raft core. */
 export type BulkMessage = SnapshotMessage | StateHash | Forward | ForwardReply;
 
 /** Everything that members send each other. */
@@ -122,32 +122,29 @@ export interface Transport {
   /** Sends or drops; a full queue, a dead link or an unknown receiver drops (Raft sends again). */
   send(messages: readonly Message[]): void;
   /**
-   * Sends a message of a snapshot's transfer. Chunks have a connection of their own, which is
-   * opened when the first one comes; replies travel with the control messages.
-   * False: dropped (no link, full queue, too large, unknown receiver). True is no promise of
-   * delivery: whoever sends a chunk repeats it when the reply stays away.
+   * Sends a message of a snapshot transfer. Chunks have their own connection, opened on demand.
+   * Replies travel with the control messages.
+   * False: dropped (no link, full queue, too large, unknown receiver). True does not promise
+   * delivery, so the caller must resend a chunk that gets no reply.
    */
   sendBulk(message: BulkMessage): boolean;
-  /** What the peer last told about itself; null before the first contact. */
+  /** The peer's last reported info; null before the first contact. */
   peerInfo(memberId: MemberId): MemberInfo | null;
-  /**
-   * What the peer last told about the cluster that its data belong to, also if it was refused for
-   * it; null before the first contact.
-   */
+  /** The peer's last reported lineage, even if it was refused; null before the first contact. */
   lineageOf(memberId: MemberId): Lineage | null;
   /**
-   * Tells the peers what this member's data belong to now. Connections to members that do not fit
-   * any more are cut; new ones are refused, on both sides.
+   * Sends this member's new lineage to the peers. Connections to members that no longer fit are
+   * closed, and both sides refuse new ones.
    */
   setLineage(lineage: Lineage): void;
   /** Peers with an established outgoing control connection, ascending. */
   connectedPeers(): readonly MemberId[];
   /**
-   * Replaces the set of peers: new ones are connected, and missing ones cut; one with a new address
-   * is called there. This member's own entry is skipped. Call it when a configuration is applied:
-   * who is on the way out must be heard.
-   * `removed`: members that left the cluster. One that is a peer keeps its links for
-   * `linkTimeoutMs`; then it is told when it calls, as are all others.
+   * Replaces the set of peers: connects new ones, disconnects missing ones, and redials changed
+   * addresses. This member's own entry is skipped. Call it when a configuration is applied, because
+   * a leaving member must be heard until then.
+   * `removed`: members that left the cluster. A removed peer keeps its links for `linkTimeoutMs`.
+   * After that, any removed member that calls is told of its removal.
    */
   setPeers(peers: readonly Peer[], removed?: readonly MemberId[]): void;
   /** Cuts everything and stops listening. Safe to call twice. */
@@ -160,12 +157,12 @@ export interface PeerTransport extends Transport {
   readonly metrics: TransportMetrics;
 }
 
-/** What the transport reports; set once when it is opened. Never called from inside `send`. */
+/** The transport's events; set once when it is opened. Never called from inside `send`. */
 export interface TransportHandlers {
   onMessage(message: Message): void;
   /**
-   * What passes by Raft's core. A chunk's data are memory that the next message overwrites; the
-   * rest is the owner's to keep.
+   * Gets the messages that bypass the Raft core. The next message overwrites a chunk's data. The
+   * owner may keep everything else.
    */
   onBulk(message: BulkMessage): void;
   /** Messages to this peer were lost (dead link, full queue); at most once a second and peer. */
@@ -173,13 +170,13 @@ export interface TransportHandlers {
   /** A peer says that this member was removed from the cluster. Default: it is only logged. */
   onRemoved?(): void;
   /**
-   * Who the members are, in a form of the owner's, for somebody who is to join; at most 16 KiB.
-   * Default: nobody is told.
+   * The member list for a joining member, in the owner's encoding; at most 16 KiB. Default: no list
+   * is given out.
    */
   members?(): Uint8Array;
 }
 
-/** What a transport is made of. */
+/** Dependencies and settings of a transport. */
 export interface TransportOptions {
   readonly network: Network;
   readonly clock: Clock;
@@ -190,7 +187,7 @@ export interface TransportOptions {
   /** Where to listen as well. Default nowhere. */
   readonly alsoListen?: readonly Address[];
   readonly self: TransportSelf;
-  /** What this member's data belong to; until `setLineage` says more. Default: FIRST_LINEAGE. */
+  /** This member's lineage until `setLineage` is called. Default: FIRST_LINEAGE. */
   readonly lineage?: Lineage;
   readonly peers: readonly Peer[];
   readonly limits?: Partial<TransportLimits>;

@@ -27,7 +27,7 @@ const confChange: fc.Arbitrary<ConfChange> = fc.oneof(
   fc.record({ type: fc.constant('leaveJoint'), context: bytes }),
 );
 
-/** What an entry carries; index and term are given by its place. */
+/** An entry's content. Its index and term follow from its position. */
 const entryBody = fc.oneof(
   fc.record({ kind: fc.constant('command'), data: bytes }),
   fc.record({ kind: fc.constant('empty') }),
@@ -115,7 +115,7 @@ export const anyMessage: fc.Arbitrary<Message> = fc.oneof(
 
 const transfer = { from: id, to: id, transferId: anyIndex };
 
-/** Every message that is none of Raft's. */
+/** Every non-Raft message. */
 export const anyBulkMessage: fc.Arbitrary<BulkMessage> = fc.oneof(
   fc
     .record({

@@ -6,7 +6,7 @@ interface Alarm extends Timer {
   readonly run: () => void;
 }
 
-/** Time that passes only when a test says so. What is due together runs in the order it was set. */
+/** Time that passes only when a test says so. Timers due together run in the order set. */
 export class FakeClock implements Clock {
   #nowMs = 0;
   #order = 0;
@@ -35,7 +35,7 @@ export class FakeClock implements Clock {
     this.setTimer(0, run);
   }
 
-  /** Timers not yet run or called off. */
+  /** Timers not yet run or cancelled. */
   get timers(): number {
     return this.#alarms.size;
   }

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 
-/** Any payload in a frame with right checksums, built by hand: what a peer with a bug sends. */
+/** Frames any payload with valid checksums, as a buggy peer might. */
 export function rawFrame(payload: Uint8Array): Uint8Array {
   const frame = new Uint8Array(12 + payload.length);
   const view = new DataView(frame.buffer);

@@ -24,7 +24,7 @@ const PORT = 7;
 export interface Member {
   readonly transport: PeerTransport;
   readonly received: Message[];
-  /** What came for `onBulk`. */
+  /** Messages passed to `onBulk`. */
   readonly bulk: BulkMessage[];
   readonly unreachable: bigint[];
 }
@@ -213,7 +213,7 @@ export function append(from: bigint, to: bigint, index = 1, bytes = 10): Message
   return { type: 'appendEntries', from, to, term: 1, ...place, entries: [entry] };
 }
 
-/** The message, to be kept beyond the call that brings it: a chunk with data of its own. */
+/** Copies a chunk's data, so that the message can outlive the call that delivers it. */
 export function kept<M extends PeerMessage>(message: M): M {
   return message.type === 'snapshotChunk' ? { ...message, data: message.data.slice() } : message;
 }
