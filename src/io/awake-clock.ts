@@ -1,9 +1,9 @@
 import type { Clock } from './clock.ts';
 
 /**
- * A clock to measure waits with: time in which the process stood still hardly counts. Whatever was
- * waited for may have come meanwhile, and nobody could look. Of the time between
- * two looks at it at most `gapMaxMs` counts, so it has to be looked at more often than that.
+ * A clock for timeouts that mostly ignores process pauses, because the awaited event may have
+ * arrived unseen during one. At most `gapMaxMs` counts between two readings, so read it more often
+ * than that.
  */
 export function awakeClock(clock: Clock, gapMaxMs: number): Clock {
   let lastMs = clock.nowMs();

@@ -1,6 +1,6 @@
 import { type LookupAddress, type LookupOptions, lookup } from 'node:dns';
 
-/** What `net.connect` wants of a lookup. */
+/** The lookup callback of `net.connect`. */
 export type LookupDone = (
   error: NodeJS.ErrnoException | null,
   address: string | LookupAddress[],
@@ -10,9 +10,9 @@ export type LookupDone = (
 export type Lookup = (hostname: string, options: LookupOptions, done: LookupDone) => void;
 
 /**
- * Looks names up, at most so many at once; more wait in line. Node resolves names on the four
- * threads that also write to the disk: with the name server gone, each lookup holds one of them for
- * seconds, and a member whose log can't be written stops leading.
+ * Resolves at most `inFlightMax` names at once, and queues the rest. Node resolves names on the
+ * four threads that also write to the disk. If the name server is down, each lookup blocks a thread
+ * for seconds. A leader that cannot write its log steps down.
  */
 export function boundedLookup(inFlightMax: number, resolve: Lookup = lookup): Lookup {
   const waiting: (() => void)[] = [];

@@ -1,4 +1,4 @@
-/** A timer that can be called off; calling it off twice, or after it fired, does nothing. */
+/** A timer that can be cancelled. Cancelling it twice, or after it fired, does nothing. */
 export interface Timer {
   cancel(): void;
 }
@@ -7,7 +7,7 @@ export interface Timer {
 export interface Clock {
   /** Milliseconds since an arbitrary start, with fractions; never runs backwards. */
   nowMs(): number;
-  /** Milliseconds since 1970 for people's eyes (logs, certificates); may jump. */
+  /** Milliseconds since 1970, for logs and certificates; may jump. */
   wallMs(): number;
   /** Calls `run` once, `delayMs` (≥ 0) from now or later. */
   setTimer(delayMs: number, run: () => void): Timer;
@@ -15,12 +15,12 @@ export interface Clock {
   defer(run: () => void): void;
 }
 
-/** A timer that fires so late shows that the process stood still, or was busy for long. */
+/** A timer that fires this late shows that the process was paused or busy. */
 const LATE_MS = 100;
 
 /**
- * The machine's clock. A timer that fires late runs only after what has arrived meanwhile was read:
- * often it is a time-out, and what it waited for is there.
+ * The system clock. A late timer runs only after pending input is read, because it is often a
+ * timeout whose answer has arrived.
  */
 export const systemClock: Clock = {
   nowMs: () => performance.now(),

@@ -1,12 +1,12 @@
 import { realpath } from 'node:fs/promises';
 import { dirname, isAbsolute, join, parse, resolve } from 'node:path';
 
-/** A backslash is an ordinary letter of a name where it does not divide names. */
+/** Outside Windows, a backslash is an ordinary character in a name. */
 const DIVIDER = process.platform === 'win32' ? /[/\\]/ : '/';
 
 /**
- * The same file or directory whatever the working directory becomes; links and dots stay as they
- * are, because `a/../b` is elsewhere when `a` is a link.
+ * Makes a path independent of the working directory. Links and dots are kept, because `a/../b` is
+ * not `b` if `a` is a link.
  */
 export function absolutePath(path: string): string {
   if (isAbsolute(path)) return path;
@@ -14,9 +14,8 @@ export function absolutePath(path: string): string {
 }
 
 /**
- * The one spelling that all paths of a directory have in common: absolute, without dots, double
- * slashes and symbolic links. It leads where the operating system goes with `path`. The directory
- * and its parents need not exist.
+ * The canonical path of a directory: absolute, without dots, double slashes and symbolic links. It
+ * resolves as the operating system resolves `path`. The directory and its parents need not exist.
  */
 export async function realPath(path: string): Promise<string> {
   const absolute = absolutePath(path);
@@ -29,12 +28,12 @@ export async function realPath(path: string): Promise<string> {
   return at;
 }
 
-/** Where a path without links before its last name leads; the path itself if that is unknown. */
+/** Resolves a link in the last component. Returns the path itself if that fails. */
 async function followed(path: string): Promise<string> {
   try {
     return await realpath(path);
   } catch (cause) {
-    // It is not there yet, or can't be entered: then whoever opens it gets the same error.
+    // The path is missing or inaccessible. Opening it will report the same error.
     if (cause instanceof Error && 'code' in cause) return path;
     throw cause;
   }

@@ -5,9 +5,9 @@
  */
 export interface Disk {
   /**
-   * Makes sure of a private directory: creates it and its parents with mode 0700, durably. An
-   * existing one is narrowed to 0700 while it is empty, if its owner lets us; rejects with EACCES
-   * when all may enter it and it holds files of others, with ENOTDIR when it is something else.
+   * Creates a private directory and its parents with mode 0700, durably. An existing empty one is
+   * narrowed to 0700 if that is permitted. Rejects with EACCES if it is open to all and holds
+   * foreign files, and with ENOTDIR if it is not a directory.
    */
   makeDirectory(path: string): Promise<void>;
   /** Names in the directory, sorted; rejects with code ENOENT when it does not exist. */
@@ -17,10 +17,7 @@ export interface Disk {
    * one. `writeThrough`: for files whose writes are mostly `writeDurably`.
    */
   open(path: string, options: { create: boolean; writeThrough?: boolean }): Promise<DiskFile>;
-  /**
-   * Gives a file a new name in the same directory, replacing what bore it. Durable after
-   * `syncDirectory`.
-   */
+  /** Renames a file within its directory, replacing any target. Durable after `syncDirectory`. */
   rename(from: string, to: string): Promise<void>;
   /** Removes a file. Durable after `syncDirectory`. */
   remove(path: string): Promise<void>;
@@ -36,12 +33,12 @@ export interface DiskFile {
   size(): Promise<number>;
   /** Reads exactly `length` bytes, or fewer only where the file ends. */
   read(range: { offset: number; length: number }): Promise<Uint8Array>;
-  /** Writes all parts one behind the other, looping over short writes. */
+  /** Writes all parts consecutively, looping over short writes. */
   write(offset: number, parts: readonly Uint8Array[]): Promise<void>;
   /**
-   * Writes and makes durable in one step; `done` is called once, later, with null on success. The
-   * bytes must not change until then. A callback, because one system call (O_DSYNC) and no promise
-   * save a single writer a tenth of its latency. Makes no promise about earlier plain writes.
+   * Writes and syncs in one step. `done` is called once, asynchronously, with null on success. The
+   * bytes must not change until then. Earlier plain writes may stay unsynced. One system call
+   * (O_DSYNC) and a callback instead of a promise cut a single writer's latency by a tenth.
    */
   writeDurably(offset: number, bytes: Uint8Array, done: (error: DiskError | null) => void): void;
   /** Makes all data written before this call durable (fdatasync). Never retried after a failure. */
@@ -58,7 +55,7 @@ export interface DiskLock {
   release(): Promise<void>;
 }
 
-/** What the operating system said: `code` is its errno name (ENOSPC, EIO, …). */
+/** An error of the operating system. `code` is its errno name (ENOSPC, EIO, …). */
 export class DiskError extends Error {
   readonly code: string;
   readonly path: string;

@@ -15,18 +15,18 @@ import { ALL_NAMES } from './tls-rules.ts';
 import { createTlsServer } from './tls-server.ts';
 
 export interface EncryptedNetworkOptions {
-  /** Its certificate may be one that nobody has signed. */
+  /** Its certificate may be self-signed. */
   readonly material: TlsMaterial;
   readonly clock: Clock;
   readonly log: Log;
 }
 
-/** Nobody proves anything: every host is believed, as without TLS. */
+/** Every host is trusted, as without TLS. */
 const UNPROVEN: SocketKind = { openEvent: 'secureConnect', provesHost: () => true };
 
 /**
- * TCP in TLS without any proof of who is at the other end: it keeps those out who only listen, not
- * those who take part. etcd: `--peer-auto-tls`.
+ * TLS without authentication. It stops eavesdroppers, but not active attackers. etcd:
+ * `--peer-auto-tls`.
  */
 export function encryptedNetwork({ material, clock, log }: EncryptedNetworkOptions): Network {
   return {

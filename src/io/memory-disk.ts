@@ -26,9 +26,9 @@ export interface DiskCall {
 }
 
 /**
- * What becomes of a call: it runs, fails, or never returns (a dead process). A call that fails has
- * no effect, save a sync: it leaves the bytes readable but clean, so that no later sync saves them
- * (Rebello et al., "Can Applications Recover from fsync Failures?", ATC 2020).
+ * A call runs, fails, or never returns (a dead process). A failed call has no effect, except for a
+ * sync. That leaves the bytes readable but clean, so no later sync saves them (Rebello et al., "Can
+ * Applications Recover from fsync Failures?", ATC 2020).
  */
 export type DiskVerdict = 'run' | 'stall' | DiskError;
 
@@ -44,26 +44,23 @@ export type UnsyncedChange =
 /** A disk in memory that remembers what was synced and what was not. */
 export interface MemoryDisk extends Disk {
   /**
-   * Judges every call before it runs; by default all run. A durable write asks as write, then as
-   * sync.
+   * Judges every call before it runs; by default all run. A durable write is judged as a write,
+   * then as a sync.
    */
   intercept: (call: DiskCall) => DiskVerdict;
   /**
    * The disk that a new process finds after this one was killed: nothing is lost, nothing synced.
    */
   afterKill(): MemoryDisk;
-  /** The disk after a power cut: of the unsynced changes those that `keep` says, in their order. */
+  /** The disk after a power cut. The unsynced changes that `keep` selects survive, in order. */
   afterPowerCut(keep: (change: UnsyncedChange) => boolean): MemoryDisk;
-  /** What the unsynced changes are, in the order in which `keep` would see them. */
+  /** The unsynced changes, in the order in which `keep` would see them. */
   unsynced(): UnsyncedChange[];
   /** All files' paths, sorted. */
   paths(): string[];
   /** A copy of the file's present bytes. */
   peek(path: string): Uint8Array;
-  /**
-   * Puts durable bytes in the place of a file's, or makes the file; null removes it: damage by
-   * hand.
-   */
+  /** Replaces or creates a file durably, to simulate damage. Null removes the file. */
   poke(path: string, bytes: Uint8Array | null): void;
 }
 
@@ -78,9 +75,9 @@ type FileChange =
 
 /** A file without its name. */
 class Inode {
-  /** What reads see. */
+  /** The bytes that reads see. */
   cache: Bytes;
-  /** What a power cut leaves if it keeps none of `pending`. */
+  /** The bytes that a power cut leaves if it keeps none of `pending`. */
   readonly durable: Bytes;
   pending: FileChange[];
 
@@ -109,7 +106,7 @@ class Inode {
     this.pending = [];
   }
 
-  /** Makes durable what touches the range, and lengths; other writes stay unsynced. */
+  /** Syncs length changes and the writes that touch the range. Other writes stay unsynced. */
   syncRange(start: number, end: number): void {
     const touches = (change: FileChange): boolean =>
       change.kind === 'size' ||
@@ -118,7 +115,7 @@ class Inode {
     this.pending = this.pending.filter((change) => !touches(change));
   }
 
-  /** What a failed sync does. */
+  /** The effect of a failed sync. */
   forgetUnsynced(): void {
     this.pending = [];
   }
@@ -162,7 +159,7 @@ class Bytes {
     return copy;
   }
 
-  /** Makes sure of an array of its own with room for `length` bytes. */
+  /** Ensures an unshared array with room for `length` bytes. */
   #own(length: number): void {
     const hasRoom = length <= this.#bytes.length;
     if (hasRoom && !this.#isShared) return;

@@ -23,13 +23,13 @@ export interface Listener {
   close(): Promise<void>;
 }
 
-/** What a connection tells its owner. Set once with `Connection.start`, before any event. */
+/** Events of a connection. Set once with `Connection.start`, before any event. */
 export interface ConnectionHandlers {
   /** An outgoing connection is established. */
   onOpen?(): void;
   /** Bytes arrived; the array is the owner's to keep. */
   onData(bytes: Uint8Array): void;
-  /** What was buffered has left: `write` may go on. */
+  /** The buffered bytes were sent, so `write` may continue. */
   onDrain?(): void;
   /** The connection has ended, once, for whatever reason; `error` is null after a clean end. */
   onClose(error: Error | null): void;

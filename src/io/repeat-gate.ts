@@ -24,17 +24,17 @@ export class RepeatGate {
     this.#log.debug(message, fields);
   }
 
-  /** Something an operator may have to look at; `key` names the trouble and who has it. */
+  /** Logs a warning. `key` identifies the problem and its source. */
   warn(key: string, message: string, fields: LogFields): void {
     if (this.#passes(key)) this.#log.warn(message, fields);
   }
 
-  /** Something that will not heal by itself. */
+  /** Logs a problem that will not heal by itself. */
   error(key: string, message: string, fields: LogFields): void {
     if (this.#passes(key)) this.#log.error(message, fields);
   }
 
-  /** The trouble is over: when it comes back it is written again. */
+  /** Marks the problem as over, so that it is logged again if it returns. */
   forget(key: string): void {
     this.#lastMs.delete(key);
   }

@@ -17,7 +17,7 @@ export class SocketConnection implements Connection {
     socket.on('error', (error) => {
       this.#error = error;
     });
-    // The other side will not speak again, and neither side of ours lives on half a connection.
+    // The other side has finished sending, and our protocols use no half-open connections.
     socket.on('end', () => socket.destroy());
     socket.on('close', () => this.#handlers?.onClose(this.#error));
   }
@@ -55,7 +55,7 @@ export class SocketConnection implements Connection {
   }
 }
 
-/** Refused before it began (a port out of range): the owner learns it as any other failure. */
+/** A connection that failed early (port out of range). It reports that like any other failure. */
 export function failedConnection(error: unknown, remote: string, kind: SocketKind): Connection {
   const socket = new Socket();
   const connection = new SocketConnection(socket, remote, kind);
@@ -63,7 +63,7 @@ export function failedConnection(error: unknown, remote: string, kind: SocketKin
   return connection;
 }
 
-/** What differs between plain sockets and TLS. */
+/** The differences between plain sockets and TLS. */
 export interface SocketKind {
   /** The event after which an outgoing connection may be written to. */
   readonly openEvent: 'connect' | 'secureConnect';
@@ -84,7 +84,7 @@ export function startListening(server: Server, address: Address): Promise<Listen
     server.once('error', reject);
     server.listen({ host: address.host, port: address.port }, () => {
       server.off('error', reject);
-      // A failed accept (out of descriptors) concerns one connection: who wanted it dials again.
+      // A failed accept (out of descriptors) affects one connection, whose caller dials again.
       server.on('error', () => {});
       const bound = server.address();
       const port = typeof bound === 'object' && bound !== null ? bound.port : address.port;

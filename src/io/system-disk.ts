@@ -7,8 +7,8 @@ const { O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR } = 
 const DIRECTORY_MODE = 0o700;
 const FILE_MODE = 0o600;
 /**
- * Those who are neither the owner nor of its group. Volumes of Kubernetes belong to a group, and
- * get their modes anew whenever they are mounted.
+ * The mode bits for "others". Group bits are allowed, because Kubernetes volumes belong to a group
+ * and get their modes reset at every mount.
  */
 const OTHERS_MASK = 0o007;
 /** Files that every data directory has from the start. */
@@ -29,7 +29,7 @@ export const systemDisk: Disk = {
       fs.mkdir(path, { recursive: true, mode: DIRECTORY_MODE }, done),
     );
     if (made === undefined) return checkPrivate(path);
-    // The name of each new directory stands in its parent.
+    // A new directory's name is stored in its parent.
     for (let each = resolve(path); each.length >= resolve(made).length; each = dirname(each)) {
       await syncDirectory(dirname(each));
     }
@@ -122,7 +122,7 @@ class SystemFile implements DiskFile {
   }
 }
 
-/** What is left of `parts` once their first `length` bytes are written. */
+/** The rest of `parts` after their first `length` bytes. */
 function withoutFirst(parts: readonly Uint8Array[], length: number): Uint8Array[] {
   const rest: Uint8Array[] = [];
   let skip = length;
@@ -134,8 +134,8 @@ function withoutFirst(parts: readonly Uint8Array[], length: number): Uint8Array[
 }
 
 /**
- * A directory that was there before us: ours already, private, or empty and made so as far as its
- * owner lets us. What we put there is private in any case. CVE-2020-15113.
+ * An existing directory must be ours, private, or empty. An empty one is made private if that is
+ * permitted. Our own files are private in any case. CVE-2020-15113.
  */
 async function checkPrivate(path: string): Promise<void> {
   const stats = await call<fs.Stats>(path, (done) => fs.stat(path, done));
@@ -208,8 +208,8 @@ async function lock(directory: string): Promise<DiskLock> {
 }
 
 /**
- * Loads the binary itself: the package's JavaScript loads others, of which a user's installation
- * takes the newest versions. Loaded on first use, because a member in memory needs no native code.
+ * Loads the binary directly, because the package's JavaScript loads dependencies with unpinned
+ * versions. Loaded on first use, because a member in memory needs no native code.
  */
 function nativeLocks(path: string): NativeLocks {
   const name = 'fs-native-extensions';

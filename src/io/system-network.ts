@@ -22,15 +22,15 @@ function listen(
 }
 
 function connect(address: Address): Connection {
-  // Not as options of connect(), which ignores them: Nagle's algorithm would wait for a delayed
-  // acknowledgement, 40 ms, behind every small message on a lane where nothing flows back.
+  // Set here, because connect() ignores these options. On a one-way lane, Nagle's algorithm would
+  // wait 40 ms for a delayed acknowledgement after every small message.
   const socket = new Socket().setNoDelay(true).setKeepAlive(true);
   const connection = new SocketConnection(socket, `${address.host}:${address.port}`, PLAIN);
   try {
     const { host, port } = address;
     socket.connect({ host, port, lookup: lookUp });
   } catch (error) {
-    // Refused before it began (a port out of range): the owner learns it as any other failure.
+    // An early failure (port out of range) is reported like any other.
     socket.destroy(error instanceof Error ? error : new Error(String(error)));
   }
   return connection;

@@ -22,13 +22,13 @@ export interface Subject {
   readonly usage: readonly ('serverAuth' | 'clientAuth')[];
 }
 
-/** From when to when, milliseconds since 1970. */
+/** The validity period, in milliseconds since 1970. */
 export interface Lifetime {
   readonly fromMs: number;
   readonly toMs: number;
 }
 
-/** Signs certificates that all who know its own one believe. */
+/** A certificate authority. */
 export class TlsAuthority {
   readonly pair: KeyPair;
   readonly #signer: Signer;
@@ -46,7 +46,7 @@ export class TlsAuthority {
     return new TlsAuthority({ certificate, key: pemOfKey(privateKey) }, signer);
   }
 
-  /** One that was created earlier. @throws Error when the two do not fit together. */
+  /** Opens an existing authority. @throws Error if certificate and key do not match. */
   static open(pair: KeyPair): TlsAuthority {
     const certificate = new X509Certificate(pair.certificate);
     const key = createPrivateKey(pair.key);

@@ -34,19 +34,19 @@ import {
 } from '@peculiar/asn1-x509';
 
 /*
- * Certificates of our own making (RFC 5280): the one of --auto-tls, and those of tests. Whoever
- * imports this file pays a tenth of a second for it: load it when it is needed.
+ * Creates certificates (RFC 5280), such as those for --auto-tls and tests. Importing this file
+ * takes a tenth of a second, so load it on demand.
  */
 
-/** Who signs: with an EC key, by SHA-256. */
+/** The issuer, which signs with an EC key and SHA-256. */
 export interface Signer {
   readonly commonNames: readonly string[];
   readonly key: KeyObject;
 }
 
-/** What a certificate shall say. */
+/** The content of a new certificate. */
 export interface CertificateText {
-  /** Of the subject; empty: no subject at all. */
+  /** The subject's common names; empty: no subject at all. */
   readonly commonNames: readonly string[];
   /** Names and IP addresses that it is valid for. */
   readonly hosts: readonly string[];
@@ -88,7 +88,7 @@ export function makeCertificate(
   return pemOf('CERTIFICATE', AsnConvert.serialize(new Certificate(certificate)));
 }
 
-/** A structure that somebody signs. */
+/** Signs a DER structure. */
 export function signatureOf(der: ArrayBuffer, { key }: Signer): ArrayBuffer {
   return bufferOf(sign('sha256', new Uint8Array(der), key));
 }

@@ -10,12 +10,12 @@ export interface TlsFiles {
   /** Own certificate, followed by those of intermediate authorities. */
   readonly certFile: string;
   readonly keyFile: string;
-  /** What is shown when dialling; null: the same. etcd: `--peer-client-cert-file`. */
+  /** The certificate for dialling; null: `certFile`. etcd: `--peer-client-cert-file`. */
   readonly clientCertFile: string | null;
   readonly clientKeyFile: string | null;
-  /** Authorities whose certificates are believed; null: those that Node brings. */
+  /** Trusted authorities; null: Node's built-in ones. */
   readonly trustedCaFile: string | null;
-  /** Certificates that are believed no longer. etcd: `--peer-crl-file`, `--client-crl-file`. */
+  /** Revoked certificates. etcd: `--peer-crl-file`, `--client-crl-file`. */
   readonly crlFile: string | null;
 }
 
@@ -30,21 +30,21 @@ export class TlsError extends Error {
   }
 }
 
-/** What was read from the files at one moment, found usable and fitting together. */
+/** The content of the files at one moment, checked to be usable and consistent. */
 export interface TlsCredentials {
-  /** For those who listen. */
+  /** For listening. */
   readonly server: SecureContextOptions;
-  /** For those who dial. */
+  /** For dialling. */
   readonly client: SecureContext;
-  /** Serial numbers of the certificates that are believed no longer. */
+  /** Serial numbers of revoked certificates. */
   readonly revoked: ReadonlySet<bigint>;
-  /** The own certificate that ends first. */
+  /** The local certificate that expires first. */
   readonly firstEnd: CertificateEnd;
   /** Same bytes in all files, same fingerprint. */
   readonly fingerprint: string;
 }
 
-/** Until when a certificate is valid. */
+/** The expiry of a certificate. */
 export interface CertificateEnd {
   readonly file: string;
   readonly subject: string;

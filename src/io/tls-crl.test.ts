@@ -33,7 +33,7 @@ test('a list that revokes nothing is empty', async () => {
 
 test('all lists of a file count', async () => {
   const other = new Authority('other');
-  // Authorities count alike: the fourth certificate's number is none of the first two.
+  // All authorities number alike, so take the fourth serial, which differs from the first two.
   const [, , , fourth] = Array.from({ length: 4 }, () => other.issue());
   if (fourth !== undefined) other.revoke(fourth);
   const both = Buffer.concat([readFileSync(other.crlFile), two]);

@@ -12,7 +12,7 @@ const PEM_BLOCK = /-----BEGIN X509 CRL-----([A-Za-z0-9+/=\s]*)-----END X509 CRL-
  * @throws RangeError for bytes that are no list.
  */
 export async function revokedSerials(file: Uint8Array): Promise<ReadonlySet<bigint>> {
-  // Loaded here, so that only those who have such a file wait for it.
+  // Loaded here, so that only members with a revocation list pay for it.
   const { AsnConvert } = await import('@peculiar/asn1-schema');
   const { CertificateList } = await import('@peculiar/asn1-x509');
   const blocks = [...Buffer.from(file).toString('latin1').matchAll(PEM_BLOCK)];

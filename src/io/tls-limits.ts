@@ -4,16 +4,16 @@ const DAY_MS = 24 * 3_600_000;
 export const TLS_LIMITS = {
   /** One file with keys, certificates or a revocation list. */
   fileBytesMax: 1024 * 1024,
-  /** How often the files are looked at. */
+  /** How often the files are checked. */
   reloadIntervalMs: 10_000,
-  /** A certificate with less time left is warned of, … */
+  /** A certificate with less time left causes a warning. */
   expiryWarningMs: 30 * DAY_MS,
-  /** … this often. */
+  /** Time between two such warnings. */
   expiryWarningIntervalMs: DAY_MS,
   /** From accepted connection to completed TLS handshake. */
   handshakeTimeoutMs: 5000,
-  /** Accepted connections whose TLS handshake is not complete; the oldest makes room. */
+  /** Accepted connections with an unfinished TLS handshake. Beyond this, the oldest is closed. */
   handshakesMax: 64,
-  /** Certificates of one chain that are looked at. */
+  /** Certificates of one chain that are checked. */
   chainLengthMax: 16,
 } as const;

@@ -21,7 +21,7 @@ afterEach(() => {
 
 const DAY_MS = 24 * 3_600_000;
 
-/** Certificates here are valid for the year 2000; the clock says when in it we are. */
+/** These certificates are valid for the year 2000. The clock gives the date within it. */
 class CalendarClock extends FakeClock {
   readonly #startMs: number;
 
@@ -37,7 +37,7 @@ class CalendarClock extends FakeClock {
 
 const THE_YEAR_2000 = { validFrom: new Date('2000-01-01'), validTo: new Date('2001-01-01') };
 
-/** The files have been looked at, and will be again. */
+/** Resolves when the files have been checked and the next check is scheduled. */
 function rearmed(clock: FakeClock): Promise<void> {
   return vi.waitFor(() => expect(clock.timers).toBe(1), { timeout: 10_000, interval: 1 });
 }
@@ -46,7 +46,7 @@ interface Opened {
   readonly material: TlsMaterial;
   readonly log: RecordingLog;
   readonly clock: CalendarClock;
-  /** Lets the files be looked at once, and waits until that is done. */
+  /** Triggers one check of the files and waits for it. */
   poll(): Promise<void>;
 }
 

@@ -11,16 +11,16 @@ import { TLS_LIMITS } from './tls-limits.ts';
 import { TLS_PROTOCOL, type TlsProtocol } from './tls-protocol.ts';
 
 /**
- * The credentials in force, read again whenever the files change. Files that change into something
- * unusable change nothing: a warning is logged until they are put right.
+ * The current credentials, reloaded whenever the files change. If the new files are unusable, the
+ * old credentials stay, and a warning is logged until the files are fixed.
  */
 export interface TlsMaterial {
   readonly current: TlsCredentials;
-  /** Calls `listener` when others have come into force; returns how to stop that. */
+  /** Calls `listener` when new credentials take effect. Returns a function that unsubscribes. */
   onChange(listener: () => void): () => void;
-  /** Looks at the files at once; true when others have come into force. Never rejects. */
+  /** Checks the files now; true if new credentials took effect. Never rejects. */
   reload(): Promise<boolean>;
-  /** Stops looking at the files. Safe to call twice. */
+  /** Stops watching the files. Safe to call twice. */
   close(): void;
 }
 
@@ -49,7 +49,7 @@ class WatchedMaterial implements TlsMaterial {
   readonly #complaints: RepeatGate;
   readonly #listeners = new Set<() => void>();
   #timer: Timer | null = null;
-  /** When the end of a certificate was last warned of; null before. */
+  /** Time of the last expiry warning; null before the first. */
   #warnedMs: number | null = null;
   #closed = false;
 
@@ -62,7 +62,7 @@ class WatchedMaterial implements TlsMaterial {
     this.#complaints = new RepeatGate(options.log, options.clock);
   }
 
-  /** Warns if there is reason to, and looks at the files again after a while. */
+  /** Warns if necessary, and schedules the next check of the files. */
   watch(): void {
     if (this.#closed) return;
     this.#warnOfEnd();

@@ -39,7 +39,7 @@ async function side(
   const material = await openTlsMaterial({ files, clock: systemClock, log });
   cleanups.push(() => material.close());
   const network = tlsNetwork({ material, clock: systemClock, log, ...options });
-  // That the certificates are made for two days only is no news.
+  // Ignore the warning that the certificates expire in two days.
   log.lines.length = 0;
   return { network, material, log };
 }

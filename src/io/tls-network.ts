@@ -25,7 +25,7 @@ import {
 import { createTlsServer, ShownSockets, type TlsServerOptions } from './tls-server.ts';
 
 export interface TlsNetworkOptions {
-  /** Must name a trusted authority: whoever it has signed belongs to us. */
+  /** Must name a trusted authority. Every certificate that it signed counts as ours. */
   readonly material: TlsMaterial;
   /** Default: everybody the authority has signed. */
   readonly allowed?: AllowedNames;
@@ -41,8 +41,8 @@ export interface TlsNetworkOptions {
 }
 
 /**
- * TCP with mutual TLS: both sides show a certificate of the trusted authority, and the one that is
- * dialled must cover the host that was dialled. Who fails is cut off before a byte is exchanged.
+ * TCP with mutual TLS. Both sides show a certificate from the trusted authority, and the listener's
+ * must cover the dialled host. A connection that fails is closed before any data is exchanged.
  * @throws InvariantViolation when the material has no `trustedCaFile`.
  */
 export function tlsNetwork(options: TlsNetworkOptions): Network {
@@ -83,7 +83,7 @@ class MutualTlsNetwork implements Network {
         host,
         port,
         lookup: lookUp,
-        // Server names are names: addresses must not be sent as such (RFC 6066, section 3).
+        // An IP address must not be sent as a server name (RFC 6066, section 3).
         servername: isIP(host) === 0 ? host : '',
         secureContext: this.#options.material.current.client,
         rejectUnauthorized: true,

@@ -1,7 +1,7 @@
 import { constants } from 'node:crypto';
 import type { SecureContextOptions, SecureVersion } from 'node:tls';
 
-/** Which versions and cipher suites of TLS are spoken. */
+/** The allowed TLS versions and cipher suites. */
 export interface TlsProtocol {
   readonly minVersion: SecureVersion;
   readonly maxVersion: SecureVersion;
@@ -60,9 +60,9 @@ export function tlsProtocol(wanted: {
   return { minVersion, maxVersion, ciphers };
 }
 
-/** What every context of ours has, besides keys and certificates. */
+/** The options shared by all our contexts, apart from keys and certificates. */
 export function contextBase(protocol: TlsProtocol): SecureContextOptions {
-  // No session is ever resumed: each connection shows its certificate to the rules of that moment.
+  // Sessions are never resumed, so each connection's certificate meets the current rules.
   const secureOptions = constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION;
   return { ...protocol, secureOptions, honorCipherOrder: true };
 }

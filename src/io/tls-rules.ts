@@ -4,8 +4,8 @@ import type { DetailedPeerCertificate } from 'node:tls';
 import { TLS_LIMITS } from './tls-limits.ts';
 
 /**
- * Which certificates are accepted, beyond being signed by the trusted authority. Both lists empty:
- * all of them; otherwise one that is in either list.
+ * Restricts the certificates accepted from the trusted authority. A certificate must match either
+ * list. If both are empty, all are accepted.
  */
 export interface AllowedNames {
   /** Common names, compared exactly. etcd: `--peer-cert-allowed-cn`. */
@@ -16,18 +16,18 @@ export interface AllowedNames {
 
 export const ALL_NAMES: AllowedNames = { commonNames: [], hostnames: [] };
 
-/** What the other side has shown: its own certificate, and its issuers' as far as it sent them. */
+/** The other side's certificate, and the issuers that it sent. */
 export interface ShownCertificate {
   readonly leaf: X509Certificate;
   /** null when there is none, or more than one. */
   readonly commonName: string | null;
-  /** Of the whole chain. */
+  /** Serial numbers of the whole chain. */
   readonly serials: readonly bigint[];
 }
 
 /**
- * Reads what `TLSSocket.getPeerCertificate(true)` returned; null when nothing was shown. To be
- * called once the authority's signature was found good: what strangers show is not looked into.
+ * Reads the result of `TLSSocket.getPeerCertificate(true)`; null if there was no certificate. Call
+ * it only after the signature is verified, so that untrusted certificates are never parsed.
  */
 export function readShown(peer: DetailedPeerCertificate): ShownCertificate | null {
   if (peer.raw === undefined) return null;

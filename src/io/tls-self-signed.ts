@@ -19,9 +19,8 @@ export interface SelfSignedOptions {
 }
 
 /**
- * Sees to it that there is a certificate that nobody but itself has signed: the one that is there,
- * or a new one when it is broken, ends soon or does not cover a host. The key is for the owner's
- * eyes (mode 0600).
+ * Ensures that a self-signed certificate exists. It is replaced if it is broken, expires soon or
+ * does not cover a host. The key has mode 0600.
  * @throws TlsError when the files cannot be written.
  */
 export async function keepSelfSigned(options: SelfSignedOptions): Promise<void> {
@@ -68,13 +67,13 @@ async function isUsable(options: SelfSignedOptions): Promise<boolean> {
     const lasts = leftMs > Math.min(TLS_LIMITS.expiryWarningMs, validityMs / 2);
     return fits && lasts && hosts.every((host) => coversHost(certificate, host));
   } catch (error) {
-    // Missing or broken, whatever the reason: it is made anew, which says what is really wrong.
+    // A missing or broken file is recreated, and that step reports any real problem.
     if (error instanceof Error) return false;
     throw error;
   }
 }
 
-/** Not into the old file, whose mode may be another. */
+/** Writes a new file, because the old one may have another mode. */
 async function writeAnew(file: string, text: string): Promise<void> {
   await rm(file, { force: true });
   await writeFile(file, text, { mode: 0o600, flag: 'wx', flush: true });

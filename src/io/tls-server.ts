@@ -19,11 +19,11 @@ export interface TlsServerOptions {
   readonly material: TlsMaterial;
   /** Callers must show a certificate of the trusted authority; otherwise none is asked for. */
   readonly askCertificate: boolean;
-  /** With `askCertificate`: who shows none comes in too. Default false. */
+  /** With `askCertificate`: callers without a certificate are accepted too. Default false. */
   readonly mayShowNone?: boolean;
   /** Which of those certificates are accepted. */
   readonly allowed: AllowedNames;
-  /** What is spoken inside (ALPN), the preferred first; empty: that is not negotiated. */
+  /** ALPN protocols, the preferred one first; empty: no negotiation. */
   readonly protocols: readonly string[];
   readonly clock: Clock;
   readonly log: Log;
@@ -35,13 +35,13 @@ export interface TlsServerOptions {
 export type OnCaller = (socket: TLSSocket, shown: ShownCertificate | null) => void;
 
 /**
- * A TLS server, not yet listening: hands out callers that passed every check, counts and bounds
- * those that have not yet, takes new certificates into force, and cuts callers once revoked.
+ * A TLS server that does not listen yet. It hands out connections that pass every check, and limits
+ * pending handshakes. It adopts new certificates, and disconnects revoked callers.
  * @throws InvariantViolation when certificates are asked for and no `trustedCaFile` is given.
  */
 export function createTlsServer(options: TlsServerOptions, onCaller: OnCaller): Server {
   const { material, allowed } = options;
-  // Otherwise everybody with a certificate of a public authority would be believed.
+  // Otherwise any certificate from a public authority would be trusted.
   const ownAuthority = material.current.server.ca !== undefined;
   assert(!options.askCertificate || ownAuthority, 'certificates asked for without a trusted CA');
   const limits = { ...TLS_LIMITS, ...options.limits };
@@ -51,7 +51,7 @@ export function createTlsServer(options: TlsServerOptions, onCaller: OnCaller): 
   const server = createServer({
     ...material.current.server,
     requestCert: options.askCertificate,
-    // Node would cut such a caller without a word for the log: `invalidityOf` finds the word.
+    // Node would disconnect such a caller silently. `invalidityOf` finds a reason for the log.
     rejectUnauthorized: false,
     handshakeTimeout: limits.handshakeTimeoutMs,
     ...(options.protocols.length > 0 ? { ALPNProtocols: [...options.protocols] } : {}),
@@ -86,7 +86,7 @@ export function createTlsServer(options: TlsServerOptions, onCaller: OnCaller): 
   return server;
 }
 
-/** Why what a caller showed proves nothing; null when the trusted authority has signed it. */
+/** Why the caller's certificate is invalid; null if the trusted authority signed it. */
 function invalidityOf(socket: TLSSocket): string | null {
   if (socket.authorized) return null;
   if (socket.getPeerX509Certificate() === undefined) return 'no certificate was shown';
@@ -98,14 +98,14 @@ function refuser(log: RepeatGate): (socket: Socket, reason: string | null) => vo
   return (socket, reason) => {
     const remote = remoteOf(socket);
     socket.destroy();
-    // Gone before it said anything: a probe of the port is no trouble.
+    // The caller left without sending anything. A port probe is not worth a log line.
     if (reason === null) return;
     const host = remote.replace(/:\d+$/, '');
     log.warn(`${host} ${reason}`, 'TLS: caller refused', { remote, reason });
   };
 }
 
-/** What went wrong in a handshake, without OpenSSL's addresses; null when the caller just left. */
+/** The handshake error without OpenSSL's addresses; null if the caller just left. */
 function reasonOf(error: Error): string | null {
   const { code, reason } = error as { code?: unknown; reason?: unknown };
   if (code === 'ECONNRESET') return null;
@@ -113,7 +113,7 @@ function reasonOf(error: Error): string | null {
   return typeof reason === 'string' ? reason : error.message;
 }
 
-/** Connections with the certificates they rest on: cut when those are revoked. */
+/** Tracks connections by certificate, and closes them when it is revoked. */
 export class ShownSockets {
   readonly #sockets = new Map<TLSSocket, ShownCertificate>();
   readonly #forget: () => void;
@@ -169,7 +169,7 @@ class Handshakes {
   }
 }
 
-/** Names a connection: a TLS socket and the plain one beneath it have the same. */
+/** A connection's key, which is the same for a TLS socket and its plain socket. */
 function linkOf(socket: Socket): string {
   const { remoteAddress, remotePort, localAddress, localPort } = socket;
   return `${remoteAddress}:${remotePort}>${localAddress}:${localPort}`;

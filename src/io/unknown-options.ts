@@ -8,8 +8,8 @@ const TOLD_MAX = 1_000;
 const told = new Set<string>();
 
 /**
- * Warns once of each option that a function does not know. It is no error, because programs that
- * run would stop. `meanings`: the known option for words that look like none.
+ * Warns once about each unknown option. An error would stop programs that work today. `meanings`
+ * maps words that resemble no option to the intended one.
  */
 export function warnOfUnknown(
   what: string,
@@ -43,7 +43,7 @@ export function unknownOptions(
     });
 }
 
-/** Also the option that only has a unit more, as `ttlMs` for `ttl`. */
+/** Also matches an option that only adds a unit, such as `ttlMs` for `ttl`. */
 function closest(name: string, known: readonly string[]): string | null {
   const begun = known.find((each) => name.length > 1 && each.startsWith(name));
   return begun ?? suggest(name, known);

@@ -28,7 +28,7 @@ export interface Issued {
   readonly keyFile: string;
 }
 
-/** What a certificate says; the defaults suit a member on the loopback for the next two days. */
+/** A certificate's content. The defaults suit a member on the loopback for two days. */
 export interface Wanted {
   /** Empty: no subject at all. */
   readonly commonName?: string | readonly string[];
@@ -73,7 +73,7 @@ export class Authority {
     return this.#write(`cert${text.serial}`, certificate, privateKey);
   }
 
-  /** A certificate that nobody but itself has signed, with a negative serial number. */
+  /** A self-signed certificate with a negative serial number. */
   selfSigned(): Issued {
     const { publicKey, privateKey } = newKeys();
     const commonNames = ['self'];
@@ -82,7 +82,7 @@ export class Authority {
     return this.#write('self', makeCertificate(text, publicKey, signer), privateKey);
   }
 
-  /** Writes `crlFile` anew, with these certificates and all revoked before. */
+  /** Rewrites `crlFile` with these certificates and all revoked before. */
   revoke(...certificates: readonly Issued[]): void {
     for (const { certFile } of certificates) {
       const { serialNumber } = new X509Certificate(readFileSync(certFile));
@@ -109,7 +109,7 @@ export class Authority {
     copyFileSync(newer.certFile, older.certFile);
   }
 
-  /** Files for somebody who shows this certificate and believes this authority. */
+  /** Files for a party that shows this certificate and trusts this authority. */
   files(issued: Issued, changes: Partial<TlsFiles> = {}): TlsFiles {
     const own = { ...issued, clientCertFile: null, clientKeyFile: null };
     return { ...own, trustedCaFile: this.caFile, crlFile: null, ...changes };

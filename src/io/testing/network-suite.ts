@@ -59,7 +59,7 @@ export interface Pair {
   readonly listener: Listener;
 }
 
-/** Connects over the loopback; whoever calls closes. */
+/** Connects over the loopback. The caller must close the pair. */
 export async function connectPair(network: Network, dialling = network): Promise<Pair> {
   const accepted = deferred<Connection>();
   const listener = await network.listen(LOCAL, accepted.resolve);
@@ -68,7 +68,7 @@ export async function connectPair(network: Network, dialling = network): Promise
   return { near, far: watch(await accepted.promise), listener };
 }
 
-/** What every network of the machine promises. `network` is called when the tests run. */
+/** The conformance suite for real networks. `network` is called when the tests run. */
 export function networkSuite(name: string, network: () => Network): void {
   const cleanups: (() => unknown)[] = [];
   afterEach(async () => {
