@@ -1,4 +1,4 @@
-/** A promise made inside this program was broken: a bug. Whoever owns the process stops it. */
+/** A broken invariant, which is a bug. The owner of the process must stop it. */
 export class InvariantViolation extends Error {
   /** The values that show the breach. */
   readonly details: Readonly<Record<string, unknown>>;

@@ -22,7 +22,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && compareBytes(a, b) === 0;
 }
 
-/** Up to here a loop copies faster than `set`, which is a call out of the compiled code. */
+/** Up to this size a loop is faster than `set`, which calls out of compiled code. */
 const LOOP_COPY_BYTES_MAX = 24;
 
 /** Copies `source` into `target`, from `at` on, where there must be room. */

@@ -1,8 +1,7 @@
 /**
- * Ground that every other folder stands on: assertions, bytes, our own binary reader and writer,
- * the protobuf wire format, UTF-8, a seeded generator, a map for what comes and goes fast, the
- * interface of ordered bytes. Pure: no
- * Node, no clock, no I/O.
+ * Basics for every other folder: assertions, bytes, our binary reader and writer, the protobuf wire
+ * format, UTF-8, a seeded generator, a map for short-lived entries, and the interface of an ordered
+ * store. Pure: no Node, no clock, no I/O.
  */
 export { assert, InvariantViolation, unreachable } from './assert.ts';
 export {

@@ -8,13 +8,12 @@ const SPREAD = 0x9e37_79b1;
 const FREE = -1;
 
 /**
- * A map for what comes and goes fast, by whole numbers. Unlike JavaScript's own it lets go of what
- * was in it: when a `Map` is rehashed, which constant coming and going makes it do, its former
- * table keeps its entries and points to the next one. Once such a table has become old, V8 cannot
- * collect it before a full collection, and every table since then, with all that was in them,
- * becomes old as well.
+ * A map for short-lived entries with integer keys. Unlike `Map`, it does not retain deleted values.
+ * Constant churn makes a `Map` rehash, and each old table keeps its entries and points to the next
+ * table. Once such a table is in the old generation, only a full collection frees it. All later
+ * tables and their entries are then promoted too.
  *
- * Open addressing with linear probing; removal moves what follows up, so no marks are left.
+ * Open addressing with linear probing. Removal shifts later entries back, leaving no tombstones.
  */
 export class IntMap<V> {
   #keys = new Array<number>(SLOTS_MIN).fill(FREE);
@@ -47,7 +46,7 @@ export class IntMap<V> {
     const mask = keys.length - 1;
     for (let slot = (hole + 1) & mask; keys[slot] !== FREE; slot = (slot + 1) & mask) {
       const home = homeOf(keys[slot] as number, mask);
-      // It stays when its home is behind the hole: no search for it passes there.
+      // An entry stays if its home is after the hole, because no search for it passes the hole.
       if (((slot - home) & mask) < ((slot - hole) & mask)) continue;
       keys[hole] = keys[slot] as number;
       this.#values[hole] = this.#values[slot];

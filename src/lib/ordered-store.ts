@@ -1,9 +1,9 @@
 /**
- * An ordered map per table, keys as `memcmp` orders them. Synchronous; bytes in, bytes out.
+ * An ordered map per table, with keys in `memcmp` order. Synchronous; bytes in, bytes out.
  *
- * `put` copies what it is given. What `get` and `range` return are views that live until the next
- * `put` or `remove` in the same table: whoever keeps one longer copies it. Views must not be
- * changed, and not be handed to `put` of the table they come from.
+ * `put` copies its arguments. `get` and `range` return views that are valid until the next `put` or
+ * `remove` in the same table. Copy a view to keep it longer. Do not change a view, or pass it to
+ * `put` of its own table.
  */
 export interface OrderedStore {
   /** The value, or null when there is none. A view, see above. */

@@ -103,7 +103,7 @@ describe('ProtoWriter', () => {
     const writer = new ProtoWriter();
     const sizes = new Prng(20_260_103);
     const messages = Array.from({ length: 600 }, (_, i) => {
-      // Some are given up, some outgrow what small ones share, or what is kept.
+      // Some messages are abandoned. Others outgrow the shared slab or the retained buffer.
       if (sizes.below(5) === 0) {
         writer.bytes(1, new Uint8Array(sizes.below(20_000)).fill(0xff));
         writer.clear();

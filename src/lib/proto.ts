@@ -22,17 +22,17 @@ const FIXED32 = 5;
 
 /** A buffer that grew beyond this is given back after the message. */
 const RETAINED_BYTES_MAX = 256 * 1024;
-/** Up to here numbers are shifted; beyond it they are divided, which costs more. */
+/** Numbers up to this are shifted. Larger ones are divided, which is slower. */
 const UINT31_MAX = 0x7fff_ffff;
 /** Longest varint of a uint64. */
 const VARINT_BYTES_MAX = 10;
-/** Messages up to here are cut from one allocation, as Node's Buffers are: 400 ns for each less. */
+/** Messages up to this size share one allocation, like Node's Buffers. That saves 400 ns each. */
 const SHARED_BYTES_MAX = 1024;
 const SLAB_BYTES = 8192;
 
 /**
- * Writes one protobuf message after another: behind each other into a slab, from which those up
- * to SHARED_BYTES_MAX are cut where they stand; larger ones are copied out.
+ * Writes protobuf messages consecutively into a slab. Messages up to SHARED_BYTES_MAX are returned
+ * as views of it. Larger ones are copied out.
  */
 export class ProtoWriter {
   #slab = new Uint8Array(SLAB_BYTES);
@@ -40,10 +40,10 @@ export class ProtoWriter {
   #slabAt = 0;
   /** For messages that have no room in a slab; null until there was one. */
   #large: Uint8Array<ArrayBuffer> | null = null;
-  /** The one of the two that is being written, */
+  /** The buffer being written: `#slab` or `#large`. */
   #bytes = this.#slab;
   #view = new DataView(this.#bytes.buffer);
-  /** where the message begins in it, and where it ends so far. */
+  /** The start and current end of the message in that buffer. */
   #start = 0;
   #length = 0;
 
@@ -67,7 +67,7 @@ export class ProtoWriter {
   uint64Always(field: number, value: bigint): void {
     this.#reserve(2 * VARINT_BYTES_MAX);
     this.#varint((field << 3) | VARINT);
-    // Taken apart by way of memory: every step of arithmetic with a bigint makes another one.
+    // Split through memory, because every bigint operation allocates.
     this.#view.setBigUint64(this.#length, value, true);
     let low = this.#view.getUint32(this.#length, true);
     let high = this.#view.getUint32(this.#length + 4, true);
@@ -119,14 +119,14 @@ export class ProtoWriter {
     this.bytesAlways(field, utf8Bytes(value));
   }
 
-  /** Begins a message inside the message. Give what it returns to `end` once its fields stand. */
+  /** Begins a nested message. Write its fields, then pass the result to `end`. */
   begin(field: number): number {
     this.#reserve(VARINT_BYTES_MAX + 1);
     this.#varint((field << 3) | LENGTH);
     return ++this.#length - this.#start;
   }
 
-  /** Ends the message that `begin` began: its length goes before it, where a byte was kept. */
+  /** Ends a nested message, and writes its length in front, where one byte was reserved. */
   end(begun: number): void {
     let start = this.#start + begun;
     const length = this.#length - start;
@@ -144,8 +144,8 @@ export class ProtoWriter {
   }
 
   /**
-   * What was written; nobody writes to it any more, and the writer is empty again. Messages up to
-   * SHARED_BYTES_MAX share a slab: who keeps one holds on to SLAB_BYTES.
+   * Returns the message, which will not change, and empties the writer. Messages up to
+   * SHARED_BYTES_MAX share a slab, so keeping one retains SLAB_BYTES.
    */
   finish(): Uint8Array {
     const length = this.#length - this.#start;
@@ -181,7 +181,7 @@ export class ProtoWriter {
     if (this.#length + bytes > this.#bytes.length) this.#move(bytes);
   }
 
-  /** Goes on in a new slab, or in a larger buffer, with room for so many bytes more. */
+  /** Moves to a new slab or a larger buffer, with room for `bytes` more. */
   #move(bytes: number): void {
     const written = this.#bytes.subarray(this.#start, this.#length);
     const needed = written.length + bytes;
@@ -239,7 +239,7 @@ export class ProtoReader {
   #field = 0;
   #wire = 0;
 
-  /** @param depthMax how many messages may stand inside one another, the outermost not counted. */
+  /** @param depthMax maximum nesting depth, not counting the outermost message. */
   constructor(bytes: Uint8Array, depthMax: number) {
     this.#bytes = bytes;
     this.#end = bytes.length;
@@ -273,7 +273,7 @@ export class ProtoReader {
     return this.#varint64();
   }
 
-  /** What this field adds to a list of integers: one, or several in the packed form. */
+  /** The elements of a repeated integer field: one, or several in the packed form. */
   uint64s(): bigint[] {
     if (this.#wire === VARINT) return [this.#varint64()];
     const length = this.#length();
@@ -301,8 +301,8 @@ export class ProtoReader {
   }
 
   /**
-   * Bytes as a view of the input: whoever keeps them longer than the input copies them. Never a
-   * Buffer, whatever the input is: the `slice` of a Buffer does not copy.
+   * Bytes as a view of the input; copy them if they must outlive it. The result is never a Buffer,
+   * because a Buffer's `slice` does not copy.
    */
   bytes(): Uint8Array {
     const length = this.#length();
@@ -330,7 +330,7 @@ export class ProtoReader {
     return value;
   }
 
-  /** Passes over a field that this version does not know. */
+  /** Skips a field that this version does not know. */
   skip(): void {
     switch (this.#wire) {
       case VARINT:
@@ -350,7 +350,7 @@ export class ProtoReader {
     }
   }
 
-  /** An error that names where reading stands, for what only the caller can judge. */
+  /** An error with the current offset, for problems that only the caller can detect. */
   error(message: string): DecodeError {
     return new DecodeError(message, this.#at);
   }
@@ -403,7 +403,7 @@ export class ProtoReader {
     throw this.error('varint longer than 10 bytes');
   }
 
-  /** A varint whose value nobody wants may have all 64 bits. */
+  /** A skipped varint may use all 64 bits. */
   #skipVarint(): void {
     for (let i = 0; i < VARINT_BYTES_MAX; i++) {
       if ((this.#bytes[this.#advance(1)] as number) < 0x80) return;

@@ -75,7 +75,7 @@ export class ByteReader {
     return this.#bytes.subarray(start, start + length);
   }
 
-  /** Bytes behind their varint length, as a view of the input. */
+  /** Bytes prefixed by their varint length, as a view of the input. */
   bytes(): Uint8Array {
     return this.raw(this.varint());
   }
@@ -98,7 +98,7 @@ export class ByteReader {
       throw new DecodeError(`${this.remaining} bytes too many`, this.#offset);
   }
 
-  /** Of bytes that are there: a `DataView` would cost more than most of what is read. */
+  /** The caller checks the bounds. A `DataView` would cost more than most reads. */
   #u32At(at: number): number {
     const bytes = this.#bytes;
     const high = ((bytes[at + 3] as number) << 8) | (bytes[at + 2] as number);

@@ -2,7 +2,7 @@ import { assert } from './assert.ts';
 import { copyBytes } from './bytes.ts';
 
 const CAPACITY_MIN_BYTES = 64;
-/** Up to here numbers are shifted; beyond it they are divided, which costs more. */
+/** Numbers up to this are shifted. Larger ones are divided, which is slower. */
 const UINT31_MAX = 0x7fff_ffff;
 
 /**
@@ -65,7 +65,7 @@ export class ByteWriter {
     this.#length += bytes.length;
   }
 
-  /** Bytes behind their varint length. */
+  /** Bytes prefixed by their varint length. */
   bytes(bytes: Uint8Array): void {
     this.varint(bytes.length);
     this.raw(bytes);
@@ -77,12 +77,12 @@ export class ByteWriter {
     this.#view.setUint32(offset, value, true);
   }
 
-  /** What was written, as a view of the writer's own buffer: valid until the next write. */
+  /** The written bytes as a view of the writer's buffer, valid until the next write. */
   view(): Uint8Array {
     return this.#bytes.subarray(0, this.#length);
   }
 
-  /** What was written, as a copy that the caller owns. */
+  /** The written bytes as a copy that the caller owns. */
   finish(): Uint8Array {
     return this.#bytes.slice(0, this.#length);
   }
