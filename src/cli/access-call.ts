@@ -5,7 +5,7 @@ import type { Host } from './host.ts';
 
 /* Shared by `quorate user`, `role` and `auth`. */
 
-/** How the cluster is reached whose users or roles a command is about. */
+/** Connection options for a command about users or roles. */
 export async function accessOptions(flags: ClientFlags, host: Host): Promise<MembersOptions> {
   const tls = await tlsOf(flags, host);
   const endpoints = endpointsOf(flags, host);
@@ -13,7 +13,7 @@ export async function accessOptions(flags: ClientFlags, host: Host): Promise<Mem
   return { ...callerOptions(flags, host), endpoints, tls };
 }
 
-/** Here, so that every INVALID_ARGUMENT that comes later is a refusal of the cluster. */
+/** Checked early, so that any later INVALID_ARGUMENT comes from the cluster. */
 function checkEndpoint(text: string, isTls: boolean): void {
   try {
     parseEndpoint(text, isTls);

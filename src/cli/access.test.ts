@@ -8,7 +8,7 @@ import { PASSWORD_WARNING } from './login.ts';
 import { run } from './program.ts';
 import { TestHost } from './testing/host.ts';
 
-/* `quorate user`, `role` and `auth` on a member. What they print is what etcdctl prints. */
+/* `quorate user`, `role` and `auth` on a member. Their output matches etcdctl's. */
 
 let server: Server;
 let directory: string;

@@ -5,8 +5,8 @@ import { placeNamed } from './log-outputs.ts';
 const STANDARD_OUTPUT_FD = 1;
 
 /**
- * The sink for `--audit-log -`, `stdout` or `stderr`: the one of the log lines, with its bounds.
- * Nothing for a file, which the server writes itself.
+ * `--audit-log -`, `stdout` and `stderr` share the log's sink and its limits. A file needs no sink,
+ * because the server writes it.
  */
 export function auditOptions(
   name: string | undefined,

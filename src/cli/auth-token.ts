@@ -64,7 +64,7 @@ function located(file: string): string {
   return file.startsWith('~/') ? `${homedir()}${file.slice(1)}` : file;
 }
 
-/** Longer ones are possible, because a key may be for tokens that others sign. */
+/** Long lifetimes are allowed, because a key may be for tokens that others sign. */
 const LIFE_MAX_MS = 366 * DURATION_MAX_MS;
 
 function lifeOf(text: string): number {

@@ -14,7 +14,7 @@ import {
 import { CliError, EXIT, type ExitCode, oneLine, reasonOf, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 
-/** A longer line is no call: the largest value that the store takes has 1.5 MiB. */
+/** A longer line cannot be a call, because values have at most 1.5 MiB. */
 const LINE_CHARACTERS_MAX = 64 * 1024 * 1024;
 
 /** More calls make a page that no browser shows quickly. */
@@ -86,7 +86,7 @@ function stepsOf(text: string): number {
   throw new InvalidArgumentError('It is not a whole number from 1 on.');
 }
 
-/** Both exist, and are one file: under whatever names. */
+/** Whether both paths name the same existing file. */
 async function isSameFile(a: string, b: string): Promise<boolean> {
   const [one, other] = await Promise.all([a, b].map((path) => stat(path).catch(() => null)));
   return one?.isFile() === true && one.dev === other?.dev && one.ino === other.ino;

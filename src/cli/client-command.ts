@@ -37,9 +37,9 @@ export interface CallOptions {
   readonly signal: AbortSignal;
 }
 
-/** The same for what is asked without a clerk, and whose it is. */
+/** Options for calls without a clerk, including the caller. */
 export interface CallerOptions extends CallOptions {
-  /** Absent: nobody's, or who the certificate names. */
+  /** Absent: anonymous, or the user named by the certificate. */
   readonly auth?: Login;
 }
 
@@ -91,8 +91,8 @@ export async function read(
 }
 
 /**
- * Runs what lasts until it is over or the user stops it, with a clerk of its own. Nothing in it is
- * in doubt in a way that matters: what it leaves behind ends with its lease.
+ * Runs a long-lived command with its own clerk, until it ends or the user stops it. An unknown
+ * outcome is harmless, because everything it leaves behind expires with its lease.
  */
 export async function last(
   flags: ClientFlags,
@@ -109,10 +109,7 @@ export async function last(
   });
 }
 
-/**
- * Finds out within --timeout that there is a cluster, before something is begun that waits for one
- * as long as it takes.
- */
+/** Checks within --timeout that the cluster is reachable, before a wait without a limit. */
 export async function findCluster(clerk: Clerk, options: CallOptions): Promise<void> {
   try {
     await clerk.range({ prefix: '' }, { ...options, limit: 1, keysOnly: true });
@@ -159,7 +156,7 @@ export function endpointsOf(flags: ClientFlags, host: Host): string[] {
   throw usageError(`${source}: '${oneLine(text ?? '')}' names nothing; write host:port,host:port`);
 }
 
-/** What https endpoints need, by flag or variable; undefined when nothing was said. */
+/** TLS settings from flags or variables; undefined if none are set. */
 export async function tlsOf(flags: ClientFlags, host: Host): Promise<ClerkTls | undefined> {
   const file = async (flag: 'cacert' | 'cert' | 'key'): Promise<Uint8Array | null> => {
     const { text, source } = settingOf(flags[flag], flag, host);
@@ -184,7 +181,7 @@ export async function tlsOf(flags: ClientFlags, host: Host): Promise<ClerkTls | 
 
 /** The value of a flag or variable. */
 export interface Setting {
-  /** Null: nothing was said. */
+  /** Null if not set. */
   readonly text: string | null;
   /** The flag or variable, for messages. */
   readonly source: string;
@@ -281,7 +278,7 @@ function writeFailure(error: KvError, session: string | null, seq: number | null
   }
 }
 
-/** A whole number from 1 on, given with a flag; null for none. */
+/** A flag's value as a positive integer; null if not set. */
 export function positiveFlag(flag: string, text: string | undefined): number | null {
   if (text === undefined) return null;
   const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
@@ -289,7 +286,7 @@ export function positiveFlag(flag: string, text: string | undefined): number | n
   throw usageError(`${flag}: '${oneLine(text)}' is not a whole number from 1 on`);
 }
 
-/** A word as a shell reads it back. */
+/** Quotes a word for a shell. */
 export function quoted(word: string): string {
   return /^[\w./:@,=+-]+$/.test(word) ? word : `'${oneLine(word).replaceAll("'", "'\\''")}'`;
 }

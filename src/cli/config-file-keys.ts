@@ -1,8 +1,8 @@
 import { namesOf, SETTING_NAMES } from './setting-names.ts';
 
 /**
- * Keys of etcd's configuration file that stand in a section of their own, by section, with the
- * setting that each is. All others are named as their flags.
+ * The nested keys of etcd's configuration file, by section, each with its setting. All other keys
+ * are named like their flags.
  */
 const SECTIONS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'client-transport-security': {

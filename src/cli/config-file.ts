@@ -22,7 +22,7 @@ const FILE_BYTES_MAX = 1024 * 1024;
 /** The value of one setting in the file, written as its flag would be. */
 export interface FileValue {
   readonly text: string;
-  /** As it stands there, with its sections. */
+  /** The key as written, with its sections. */
   readonly key: string;
   /** Counted from 1. */
   readonly line: number;
@@ -46,7 +46,7 @@ export async function readConfigFile(path: string): Promise<ConfigFile> {
   }
 }
 
-/** Also of a pipe, whose size nobody knows. */
+/** Also works for a pipe, whose size is unknown. */
 async function readWhole(path: string): Promise<Uint8Array> {
   const parts: Uint8Array[] = [];
   let length = 0;
@@ -61,7 +61,7 @@ async function readWhole(path: string): Promise<Uint8Array> {
 /** @throws Error when the bytes are no text. */
 export function parseConfig(path: string, bytes: Uint8Array): ConfigFile {
   const lines = new LineCounter();
-  // Every value stays the text that was written: its setting knows what it means.
+  // Values stay text, because each setting parses its own.
   const text = decodeText(bytes);
   const document = parseDocument(text, {
     schema: 'failsafe',
@@ -89,8 +89,8 @@ function syntaxProblem(path: string, text: string, message: string): string {
 }
 
 /**
- * By the mark at its beginning, as editors on Windows write it; else UTF-8. With one kind of line
- * end, and of space: what a web page is copied from has others.
+ * Decodes by the byte order mark that Windows editors write, or else as UTF-8. Normalizes line ends
+ * and spaces, because text copied from web pages has unusual ones.
  */
 function decodeText(bytes: Uint8Array): string {
   const [first, second] = bytes;
@@ -122,7 +122,7 @@ class Reading implements ConfigFile {
     this.#resolve = resolve;
   }
 
-  /** `section`: its keys from the outermost to the innermost, with dots; of the file itself ''. */
+  /** `section`: the dotted path of keys; '' for the top level. */
   readSection(section: string, map: YAMLMap): void {
     const keys = KEYS.get(section) ?? new Map<string, string>();
     for (const pair of map.items) {

@@ -5,7 +5,7 @@ import type { InitialMember } from '../server/index.ts';
 /** The lookups that discovery needs. */
 export interface Dns {
   srv(name: string): Promise<readonly SrvRecord[]>;
-  /** As connecting to the host finds them. */
+  /** The addresses that a connection to the host would use. */
   addresses(host: string): Promise<readonly string[]>;
 }
 
@@ -24,7 +24,7 @@ export interface Discovery {
   readonly domain: string;
   /** Tells clusters of one domain apart [--discovery-srv-name]. */
   readonly service: string | undefined;
-  /** This member's. */
+  /** This member's name. */
   readonly name: string;
   /** How other members reach this one. */
   readonly peerUrls: readonly string[];
@@ -69,7 +69,7 @@ export async function discoverMembers(discovery: Discovery, dns: Dns): Promise<I
   ];
 }
 
-/** None when the DNS has none; one of the two lists may be missing. */
+/** Empty if the DNS has no records, because one of the two lists may be missing. */
 async function records(dns: Dns, question: string): Promise<readonly SrvRecord[]> {
   try {
     return await dns.srv(question);

@@ -27,7 +27,7 @@ async function start(flags: readonly string[] = []): Promise<void> {
 
 interface Report {
   readonly code: number | null;
-  /** Without those of the disk: it is shared with other tests. */
+  /** Without disk problems, because other tests share the disk. */
   readonly problems: readonly Problem[];
   readonly members: readonly { readonly name: string }[];
 }

@@ -5,7 +5,7 @@ import { type ReadSettings, readSettings } from './serve-settings.ts';
 import { serverOptions } from './server-options.ts';
 import { flagOf, namesOf, variableOf } from './setting-names.ts';
 
-/** Flags of etcd 3.4, 3.5 and 3.6, without those whose `experimental-` name is the only other. */
+/** Flags of etcd 3.4, 3.5 and 3.6, without variants that only add `experimental-`. */
 const ALL = `
   name data-dir wal-dir listen-peer-urls initial-advertise-peer-urls listen-client-urls
   advertise-client-urls listen-metrics-urls listen-client-http-urls initial-cluster

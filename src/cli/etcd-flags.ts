@@ -2,11 +2,11 @@
  * Every flag of etcd 3.4 to 3.6, so that a unit file, an environment or a configuration file that
  * was written for etcd starts a member here.
  *
- * - `taken`: it is one of ours too (serve-flags.ts).
- * - `met`: what it asks for is always so here, or is about something that is not there. No word.
- * - `ignored`: tuning without a meaning here. A warning.
- * - `fixed`: only etcd's default is possible, another value is an error. To leave it out silently
- *   would change who may read the data, how durable it is, or which cluster this is.
+ * - `taken`: Quorate has the flag too (serve-flags.ts).
+ * - `met`: accepted silently, because it always holds here or concerns a missing feature.
+ * - `ignored`: tuning that has no meaning here. It causes a warning.
+ * - `fixed`: any value but etcd's default is an error. Ignoring it would change who may read the
+ *   data, how durable it is, or which cluster this is.
  */
 export type EtcdVerdict = 'taken' | 'met' | 'ignored' | 'fixed';
 
@@ -20,7 +20,7 @@ export interface EtcdFlag {
   readonly defaults: readonly string[];
   /** Advice for a user who sets another value. */
   readonly advice?: string;
-  /** It says who the members are at the first start, and nothing once there are data. */
+  /** The flag defines the members at the first start, and is ignored once there is data. */
   readonly founds?: boolean;
 }
 
@@ -161,7 +161,7 @@ const FLAGS: Readonly<Record<string, EtcdFlag>> = {
   'log-level': taken('text', 'info'),
   'log-format': taken('text', 'json'),
   'log-outputs': taken('list', 'default'),
-  // All of them are always there.
+  // All metrics are always on.
   metrics: met('text', 'basic', 'extensive'),
   logger: ignored('text', 'zap', 'capnslog'),
   'log-output': ignored('list', 'default'),
@@ -220,7 +220,7 @@ const FLAGS: Readonly<Record<string, EtcdFlag>> = {
 export const ETCD_FLAGS: ReadonlyMap<string, EtcdFlag> = new Map(Object.entries(FLAGS));
 
 /**
- * Those that some version of etcd calls `experimental-…`. What is taken has that name as its alias
+ * Flags that some etcd version calls `experimental-…`. A `taken` flag has that name as its alias
  * (serve-flags.ts).
  */
 export const EXPERIMENTAL: ReadonlySet<string> = new Set([
@@ -249,7 +249,7 @@ export const EXPERIMENTAL: ReadonlySet<string> = new Set([
   'txn-mode-write-with-shared-buffer',
 ]);
 
-/** Whether a value says no more than etcd's default. */
+/** Whether a value equals etcd's default. */
 export function isDefault({ kind, defaults }: EtcdFlag, text: string): boolean {
   const same = (value: string): boolean => plain(kind, value) === plain(kind, text);
   return defaults.some(same) || (text === '' && (kind === 'urls' || kind === 'list'));

@@ -1,7 +1,7 @@
-/** What the process tells its caller; documented in docs/CLI.md. */
+/** Exit codes; documented in docs/CLI.md. */
 export const EXIT = {
   ok: 0,
-  /** It failed and certainly did not happen; `get` also says so of a missing key. */
+  /** The command failed and certainly did not happen. `get` also uses it for a missing key. */
   failed: 1,
   /** The command line, a variable or the input is wrong: nothing was sent. */
   usage: 2,
@@ -9,11 +9,11 @@ export const EXIT = {
   applied: 3,
   /** It may or may not have happened, or may happen yet. */
   unknown: 4,
-  /** The user stopped it before it came to an end, as shells number SIGINT. */
+  /** The user interrupted the command. This is the shell's code for SIGINT. */
   interrupted: 130,
 } as const;
 
-/** One of `EXIT`; after `lock NAME COMMAND` what the command ended with. */
+/** One of `EXIT`, or the exit code of the command in `lock NAME COMMAND`. */
 export type ExitCode = number;
 
 /**

@@ -1,9 +1,7 @@
 import { suggest } from '../lib/index.ts';
 import { parseBoolean, parseList } from './serve-values.ts';
 
-/**
- * Feature gates of etcd 3.6. `met`: what it turns on is always so here; otherwise it tunes etcd.
- */
+/** Feature gates of etcd 3.6. A `met` feature is always on here. The others only tune etcd. */
 const GATES: ReadonlyMap<string, 'met' | 'ignored'> = new Map([
   ['InitialCorruptCheck', 'met'],
   ['CompactHashCheck', 'met'],

@@ -8,7 +8,7 @@ import { run } from './program.ts';
 import { TestHost } from './testing/host.ts';
 import { eventually, quorate, quorateCommand, Running } from './testing/process.ts';
 
-/* Commands that last, and leases, as real processes against one member. */
+/* Long-running commands and leases, as real processes against one member. */
 
 let directory: string;
 let cluster: ProcessCluster;

@@ -20,8 +20,8 @@ const CONFIG_VARIABLES = (['QUORATE', 'ETCD'] as const).map((prefix) =>
 );
 
 /**
- * What flags, variables, the configuration file and the DNS say together.
- * `dns`: default the machine's.
+ * Combines the settings from flags, variables, the configuration file and the DNS.
+ * `dns` defaults to the system's resolver.
  * @throws CliError (usage) with a line for each thing that is wrong.
  */
 export async function gatherSettings(
@@ -64,7 +64,7 @@ async function configFileOf(flags: Texts, environment: Texts): Promise<ConfigFil
   return readConfigFile(path);
 }
 
-/** With the members that SRV records name, if the settings say that they do. */
+/** Adds the members from SRV records, if discovery is configured. */
 async function discovered(
   read: ReadSettings,
   options: ServerOptions,

@@ -13,7 +13,7 @@ Examples:
   quorate get greeting
   quorate get greeting -w json`;
 
-/** What is asked is a range of one key, because its answer tells the revision, too. */
+/** `get` sends a range of one key, because that answer includes the revision. */
 function failAsGet(error: unknown): never {
   if (!(error instanceof KvError)) throw error;
   throw new KvError(error.code, error.message.replace(/^range: /, 'get: '), { cause: error });

@@ -53,7 +53,7 @@ test('the flag is known in both of its spellings, and no other is taken for it',
   expect(isGrowthFlag('--max-old-space-size=4096')).toBe(false);
 });
 
-/** How often all of its heap was collected while a process made 2400 large arrays and kept 40. */
+/** Counts full collections while a process makes 2400 large arrays and keeps 40. */
 async function collections(setUp: string, flags: string[] = []): Promise<number> {
   const folder = pathToFileURL(`${dirname(inject('quorateMain'))}/`).href;
   const source = `

@@ -1,17 +1,17 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 
-/** What the heap may grow by between two collections of all of it, bytes. */
+/** Allowed heap growth between two full collections, bytes. */
 const GROWTH_BYTES = 256 * 1024 * 1024;
-/** A heap of a few megabytes would be let grow to a hundred times its size otherwise. */
+/** Without this cap, a heap of a few megabytes could grow a hundredfold. */
 const PERCENT_MAX = 1500;
-/** The heap is not let grow beyond this share of the largest that V8 allows. */
+/** The heap may not grow beyond this share of V8's limit. */
 const LIMIT_SHARE = 1 / 4;
-/** The heap is looked at again after this time. */
+/** Time between checks of the heap. */
 const LOOK_MS = 10_000;
-/** What changes by less is left as it is. */
+/** Changes by a smaller factor are ignored. */
 const CHANGE_MIN = 1.5;
 
-/** V8's name of it; in percent of what was found alive at the last collection. */
+/** V8's flag, in percent of the live size at the last collection. */
 const FLAG = '--heap-growing-percent';
 
 /** A heap, bytes. */
@@ -22,10 +22,10 @@ export interface HeapSize {
 }
 
 /**
- * Lets the heap of this process grow by some 256 MiB between two collections of all of it. V8
- * collects a small heap each time a few megabytes of buffers were made, because what it allows is a
- * multiple of what is alive (docs/decisions/0011 has what that costs). For a process that is ours;
- * nothing happens when whoever started it set the flag (which NODE_OPTIONS cannot).
+ * Lets the heap grow by about 256 MiB between two full collections. V8 allows a multiple of the
+ * live size, so it collects a small heap after every few megabytes of buffers. The cost is in
+ * docs/decisions/0011. Call this only in our own process. It does nothing if the flag was set on
+ * the command line (NODE_OPTIONS cannot set it).
  */
 export function letHeapGrow(): void {
   if (process.execArgv.some(isGrowthFlag)) return;
@@ -42,7 +42,7 @@ export function letHeapGrow(): void {
   setInterval(look, LOOK_MS).unref();
 }
 
-/** By how much such a heap may grow, percent, 1 to 1500; 0: as V8 thinks right. */
+/** The allowed growth of this heap in percent, 1 to 1500; 0: V8 decides. */
 export function growthPercent({ usedBytes, limitBytes }: HeapSize): number {
   if (usedBytes >= GROWTH_BYTES) return 0;
   const percent = Math.min(Math.round((100 * GROWTH_BYTES) / usedBytes), PERCENT_MAX);
@@ -55,7 +55,7 @@ export function isOtherGrowth(before: number, now: number): boolean {
   return Math.max(before, now) / Math.min(before, now) >= CHANGE_MIN;
 }
 
-/** V8 takes dashes and underscores for the same. */
+/** V8 treats dashes and underscores alike. */
 export function isGrowthFlag(argument: string): boolean {
   return argument.replaceAll('_', '-').startsWith(FLAG);
 }

@@ -1,12 +1,12 @@
 import type { Readable } from 'node:stream';
 import { CliError, EXIT, reasonOf } from './exit.ts';
 
-/** What a command sees of the process it runs in; tests hand it another. */
+/** A command's view of its process. Tests replace it. */
 export interface Host {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly stdin: Readable;
   /**
-   * Writes to standard output; resolves when it has left, or with false: the reader is gone.
+   * Writes to standard output. Resolves when it is written, or with false if the reader is gone.
    * @throws CliError when it cannot be written, such as to a full disk.
    */
   out(data: string | Uint8Array): Promise<boolean>;

@@ -25,7 +25,7 @@ Examples:
   quorate put lamp on --lease 32695410dcc0ca06
   quorate lease keep-alive 32695410dcc0ca06`;
 
-/** How often a lease is kept alive in its life. */
+/** Keep-alives per time to live. */
 const KEEP_ALIVES_PER_LIFE = 3;
 
 type Finish = (code: ExitCode) => void;
@@ -207,7 +207,7 @@ async function change(
   }
 }
 
-/** Resolves after so long, or when the signal is aborted. */
+/** Resolves after `ms`, or when the signal is aborted. */
 function pause(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

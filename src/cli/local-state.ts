@@ -10,7 +10,7 @@ const MEMBER_STRIDE = 10_000;
 const DEFAULT_MEMBERS_MAX = 5;
 export const LOCAL_MEMBERS_MAX = 9;
 
-/** What was asked for; null: not said. */
+/** The requested cluster; null means not specified. */
 export interface LocalRequest {
   readonly directory: string;
   readonly members: number | null;

@@ -159,7 +159,7 @@ function sleep(delayMs: number, signal: AbortSignal): Promise<void> {
   });
 }
 
-/** How this command is called here: by its name where it is installed for all, else through npx. */
+/** How to invoke this command: by name if it is installed globally, else through npx. */
 function ownName(): string {
   const path = process.argv[1] ?? '';
   return basename(path) === 'quorate' && !path.includes('node_modules') ? 'quorate' : 'npx quorate';

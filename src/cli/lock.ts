@@ -67,7 +67,7 @@ function lockJson(lock: Lock): string {
   return JSON.stringify({ key: coded, fencing_token: fencingToken, lease: id(lease.id) });
 }
 
-/** Runs the command to its end; a stop of ours, or the loss of the lock, is passed on to it. */
+/** Runs the command to its end. Signals it if this process is stopped or loses the lock. */
 async function runUnder(lock: Lock, command: readonly string[], host: Host): Promise<ExitCode> {
   const [program = '', ...args] = command;
   const { key, fencingToken } = lock;
@@ -95,7 +95,7 @@ async function runUnder(lock: Lock, command: readonly string[], host: Host): Pro
   }
 }
 
-/** As shells number the end by a signal. */
+/** The shell's exit code for a process killed by a signal. */
 function exitCodeOf(signal: NodeJS.Signals | null): ExitCode {
   return 128 + (signal === null ? 0 : constants.signals[signal]);
 }

@@ -18,7 +18,7 @@ export function placeNamed(name: string): number | null {
 }
 
 /**
- * Opens what --log-outputs names, for as long as the process lives; a file grows at its end.
+ * Opens the --log-outputs for the lifetime of the process. Files are appended to.
  * @throws CliError for a file that cannot be written.
  */
 export function openLogOutputs(names: readonly string[] = ['default']): readonly number[] {

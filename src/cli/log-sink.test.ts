@@ -106,7 +106,7 @@ async function checkStalledReader(
   expect(code).toBe(0);
   const { arrived, lost } = tally(await reading);
   expect(lost).toBeGreaterThan(0);
-  // The one line more may be among the lost.
+  // The extra line may be among the lost ones.
   expect([LINES, LINES + 1]).toContain(arrived + lost);
 }
 

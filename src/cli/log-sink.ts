@@ -10,13 +10,13 @@ const LIMITS = {
   retryMs: 50,
 } as const;
 
-/** Writes some bytes without ever blocking; says how many left, or why none ever will. */
+/** Writes without blocking. Reports the bytes written, or a permanent error. */
 type WriteSome = (bytes: Uint8Array, done: (error: Error | null, written: number) => void) => void;
 
 /**
- * Where log lines leave the process. Never blocks, however slow the reader: what it does not take
- * waits up to a bound, lines beyond that are dropped and counted, and the loss is reported in the
- * log itself as soon as there is room again. While it is open nobody else writes to its descriptor.
+ * Writes log lines without blocking, however slow the reader is. Unread lines are buffered up to a
+ * limit. Further lines are dropped and counted, and the loss is logged as soon as there is room.
+ * Nothing else may write to the descriptor while the sink is open.
  *
  *      write(line) ──► pending (≤ 1 MiB) ──► one write under way ──► pipe, terminal or file
  *                         └─ full: drop, count ──► "n lines lost" once it has drained
@@ -109,9 +109,9 @@ export class LogSink {
 }
 
 /**
- * A pipe or socket goes through libuv, which makes it non-blocking: a thread of the pool that hangs
- * in a blocking write would also hang the exit of the process. A terminal is opened once more,
- * non-blocking, for us alone: a stopped one (Ctrl-S, a dead ssh connection) must not stop a member.
+ * A pipe or socket goes through libuv, which makes it non-blocking. A pool thread stuck in a write
+ * would also hang the exit of the process. A terminal is reopened in non-blocking mode, because a
+ * stopped one (Ctrl-S, a dead ssh connection) must not stop a member.
  */
 function openWriter(fd: number): WriteSome {
   const stat = fstatSync(fd);

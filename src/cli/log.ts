@@ -7,10 +7,10 @@ import { LogSink } from './log-sink.ts';
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 export type LogFormat = 'json' | 'pretty';
 
-/** Bounds of one line: whoever logs must not be able to fill the log with one request. */
+/** Bounds of one line, so that one request cannot fill the log. */
 const LIMITS = { textCharsMax: 2_000, itemsMax: 64, depthMax: 4 } as const;
 
-/** A log with its own end. */
+/** A log that can be flushed before exit. */
 export interface ProcessLog extends Log {
   /** Waits, `timeoutMs` at most, until the lines have left the process. */
   flush(timeoutMs: number): Promise<void>;
@@ -97,7 +97,7 @@ function toPlain(fields: LogFields | undefined): Record<string, unknown> {
   return plain;
 }
 
-/** `value` as JSON can say it: 64-bit ids and bytes in hexadecimal, errors with their causes. */
+/** Converts `value` for JSON: 64-bit ids and bytes in hexadecimal, errors with their causes. */
 export function plainValue(value: unknown, depth: number): unknown {
   switch (typeof value) {
     case 'bigint':

@@ -35,7 +35,7 @@ async function at(
   args: readonly string[],
   options: ConstructorParameters<typeof TestHost>[0] = {},
 ): Promise<Ended> {
-  // As a variable: a flag behind `--` would be the other command's, and the default be asked.
+  // A flag after `--` would go to the other command, leaving the default endpoint in use.
   const environment = { QUORATE_ENDPOINTS: server.address, ...options.environment };
   const host = new TestHost({ ...options, environment });
   const code = await run(args, host);

@@ -15,7 +15,7 @@ export const PASSWORD_WARNING =
   'warning: other users of this machine can read a password on the command line: ' +
   'use --password-file, or QUORATE_PASSWORD';
 
-/** Puts into the flags of a client command as whom it comes, before it runs. */
+/** Adds the login to a client command's flags before it runs. */
 export async function addLogin(command: Command, host: Host): Promise<void> {
   if (!command.options.some(({ long }) => long === '--password-file')) return;
   const auth = await authOf(command.opts<ClientFlags>(), host);
@@ -75,7 +75,7 @@ function passwordOf(
   return [null, file.text === null ? null : { path: file.text, source: file.source }];
 }
 
-/** A file is read for each login, since a command that lasts may outlive the password. */
+/** Reads the file at each login, because a long-running command may outlive the password. */
 async function reader(file: PasswordFile, host: Host): Promise<Secret> {
   const password = await readPasswordFile(file, host);
   return (await isRegular(file)) ? () => readPasswordFile(file, host) : password;

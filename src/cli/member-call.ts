@@ -3,13 +3,13 @@ import { type ClientFlags, callerOptions, endpointsOf, tlsOf } from './client-co
 import { CliError, EXIT, oneLine } from './exit.ts';
 import type { Host } from './host.ts';
 
-/** How the members are reached that a command is about. */
+/** Connection options for a command about the members. */
 export async function membersOptions(flags: ClientFlags, host: Host): Promise<MembersOptions> {
   const options = { ...callerOptions(flags, host), endpoints: endpointsOf(flags, host) };
   return { ...options, tls: await tlsOf(flags, host) };
 }
 
-/** Runs a question about the members: what fails has changed nothing. */
+/** Runs a query about the members. A failure has changed nothing. */
 export async function asked<T>(run: () => Promise<T>): Promise<T> {
   try {
     return await run();

@@ -3,11 +3,11 @@ import { quoted } from './client-command.ts';
 import { CliError, EXIT, oneLine, usageError } from './exit.ts';
 import { id } from './output.ts';
 
-/* What `quorate member` reads and prints. */
+/* Input and output of `quorate member`. */
 
 const ROLE_WORDS = { voter: 'voter', learner: 'learner', joining: 'starting' } as const;
 
-/** The member that is called so or has this id, in hexadecimal. */
+/** The member with this name or hexadecimal id. */
 export function memberOf({ members }: ClusterMembers, wanted: string): MemberRecord {
   const named = members.find(({ name }) => name === wanted && name !== '');
   const wantedId = /^[0-9a-f]{1,16}$/i.test(wanted) ? BigInt(`0x${wanted}`) : null;
@@ -65,7 +65,7 @@ export function memberLine(member: MemberRecord): string {
   ].join('  ');
 }
 
-/** With etcd's field names; one that gets its vote by itself is no learner to etcd. */
+/** Uses etcd's field names. A joining member is not shown as a learner. */
 export function memberJson(member: MemberRecord): object {
   const { memberId, name, role, peerUrls, clientUrls, replaces } = member;
   return {

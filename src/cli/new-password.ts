@@ -21,7 +21,7 @@ export function withNewPassword(command: Command): Command {
     .option('--new-user-password-file <FILE>', 'holds the new one; - for standard input');
 }
 
-/** `beside`: a password that stood behind the name; null for none. */
+/** `beside`: the password given after the name; null for none. */
 export async function newPassword(
   user: string,
   flags: NewPasswordFlags,

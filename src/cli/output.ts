@@ -2,10 +2,10 @@ import type { MemberStatus } from '../api/index.ts';
 import type { CommandOutcome, Entry, Resolution, WatchBatch } from '../client/index.ts';
 import { oneLine } from './exit.ts';
 
-/** What a command did. */
+/** The result of a command. */
 export type Result = CommandOutcome<'bytes'>;
 
-/** What a read found. */
+/** The result of a read. */
 export type RangeResult = Extract<Result, { type: 'range' }>;
 
 /** How results are written: for people and pipes, or as JSON with etcd's field names. */
@@ -48,13 +48,13 @@ export function formatKeys(result: RangeResult): Uint8Array {
   return lines(result.entries.map((entry) => entry.key));
 }
 
-/** Each piece as it is, a line feed behind it. */
+/** Each piece unchanged, followed by a line feed. */
 export function lines(pieces: readonly Uint8Array[]): Uint8Array {
   const lineFeed = Buffer.from('\n');
   return Buffer.concat(pieces.flatMap((piece) => [piece, lineFeed]));
 }
 
-/** What became of a command: its state, and its answer as the command itself would print it. */
+/** A command's outcome: its state, and its answer as the command itself would print it. */
 export function formatResolution(resolution: Resolution, format: OutputFormat): Uint8Array {
   const { state } = resolution;
   if (format === 'json') {
@@ -129,8 +129,8 @@ function entryJson(entry: Entry<'bytes'>): object {
 }
 
 /**
- * What a watch has seen, as etcdctl prints it: PUT or DELETE, what was before if that was asked
- * for, then key and value, an empty one after a deletion.
+ * Watch events as etcdctl prints them: PUT or DELETE, the previous pair if requested, then key and
+ * value. The value of a deletion is empty.
  */
 export function formatBatch(batch: WatchBatch<'bytes'>, format: OutputFormat): Uint8Array {
   if (format === 'json') return Buffer.from(`${JSON.stringify(batchJson(batch))}\n`);
@@ -159,7 +159,7 @@ function batchJson({ revision, events }: WatchBatch<'bytes'>): object {
   };
 }
 
-/** Whole seconds of a time to live, as etcdctl counts: never less than there are. */
+/** A time to live in whole seconds, as in etcdctl, rounded up. */
 export function seconds(ms: number): number {
   return Math.ceil(ms / 1000);
 }
@@ -182,7 +182,7 @@ export function statusLine(endpoint: string, status: MemberStatus): string {
   ].join('  ');
 }
 
-/** What a member says of its cluster's level; nothing from the first builds. */
+/** The cluster's level as a member reports it. Empty for the first builds. */
 function clusterWords({ level, life = null, awaited = [] }: MemberStatus): string[] {
   if (level === undefined) return [];
   const words = [`level=${level}`, `life=${life === null ? 'none' : oneLine(life)}`];

@@ -6,10 +6,10 @@ import { type Readable, Writable } from 'node:stream';
 import { CliError, EXIT, oneLine, reasonOf, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 
-/** Passwords have 72 bytes at most; a longer file is another one. */
+/** Passwords have at most 72 bytes, so a file above this size is the wrong file. */
 const FILE_BYTES_MAX = 4_096;
 
-/** Where a password stands: in a file, or with `-` in the first line of standard input. */
+/** The source of a password: a file, or with `-` the first line of standard input. */
 export interface PasswordFile {
   readonly path: string;
   /** The flag or variable that names it. */
@@ -40,7 +40,7 @@ export function isTerminal(stdin: Readable): boolean {
   return 'isTTY' in stdin && stdin.isTTY === true;
 }
 
-/** It can be read again; pipes cannot. */
+/** A regular file can be read again, unlike a pipe. */
 export async function isRegular({ path }: PasswordFile): Promise<boolean> {
   return path !== '-' && (await stat(expanded(path))).isFile();
 }

@@ -9,8 +9,8 @@ import { readVersion } from './version.ts';
 type MakeCommand = (host: Host, finish: (code: ExitCode) => void) => Command;
 
 /**
- * Every command, in the order of the help. A new one is one file and one line here. Only the one
- * that is called is loaded: a client command needs no server, and is done before that were there.
+ * Every command, in the order of the help. A new one needs one file and one line here. Only the
+ * called command is loaded, because loading the server takes longer than a client command.
  */
 const COMMANDS: ReadonlyMap<string, () => Promise<MakeCommand>> = new Map([
   ['init', async () => (await import('./init.ts')).initCommand],

@@ -35,7 +35,7 @@ interface RangeFlags extends ClientFlags {
   readonly countOnly?: true;
 }
 
-/** etcdctl's names of what to sort by. */
+/** etcdctl's names for sort targets. */
 const SORT_TARGETS = {
   CREATE: 'createRevision',
   KEY: 'key',
@@ -109,7 +109,7 @@ async function range(
   });
 }
 
-/** What the flags ask for. */
+/** The range options from the flags. */
 function wantedOf(flags: RangeFlags): RangeOptions {
   const numbers = {
     limit: positiveFlag('--limit', flags.limit),

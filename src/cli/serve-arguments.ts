@@ -3,7 +3,7 @@ import { suggest } from '../lib/index.ts';
 import type { Texts } from './serve-settings.ts';
 import { namesOf, SETTING_NAMES } from './setting-names.ts';
 
-/** A command that takes every word, so that all that is wrong can be told at once. */
+/** A command that accepts every argument, so that all mistakes can be reported together. */
 export class ServeArguments extends Command {
   /** The last word, if it is a flag that needs a value. */
   #openFlag: string | null = null;
@@ -40,7 +40,7 @@ export class ServeArguments extends Command {
   }
 }
 
-/** Programs of etcd's that are called by its first argument. */
+/** etcd's subcommands. */
 const PROGRAMS: readonly string[] = ['gateway', 'grpc-proxy'];
 
 function unknownWords(words: readonly string[]): string[] {

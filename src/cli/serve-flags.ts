@@ -28,7 +28,7 @@ export interface ServeFlag<T> {
   readonly repeatable?: boolean;
   /** Given without a value it means `true`. */
   readonly boolean?: boolean;
-  /** What etcd calls it, where that is another name. */
+  /** etcd's name for the flag, if it differs. */
   readonly alias?: string;
   /** Left out of the help: for the machinery that starts clusters. */
   readonly hidden?: boolean;
@@ -423,7 +423,7 @@ export function aliasOf(flag: ServeFlagName): string | null {
   return (SERVE_FLAGS[flag] as ServeFlag<unknown>).alias ?? null;
 }
 
-/** What was set, by flag; a flag that was not set is missing. */
+/** The values by flag. Unset flags are missing. */
 export type ServeSettings = {
   readonly [Flag in ServeFlagName]?: ReturnType<(typeof SERVE_FLAGS)[Flag]['parse']>;
 };
@@ -432,7 +432,7 @@ const parseFormat = oneOf<LogFormat>('json', 'pretty');
 
 const LEVELS: readonly LogLevel[] = ['debug', 'info', 'warn', 'error'];
 
-/** etcd has levels above `error`, for lines that end it. */
+/** etcd has fatal levels above `error`. */
 function parseLevel(text: string): LogLevel {
   const level = text.toLowerCase();
   if (/^(dpanic|panic|fatal)$/.test(level)) return 'error';

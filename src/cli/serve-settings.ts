@@ -8,12 +8,12 @@ import { unknownVariables } from './unknown-variables.ts';
 /** Texts by name; one that was not given is missing. */
 export type Texts = Readonly<Record<string, string | undefined>>;
 
-/** All that may set something. */
+/** All sources of settings. */
 export interface GivenSettings {
   /** By the names that were written, without dashes. */
   readonly flags: Texts;
   readonly environment: Texts;
-  /** Counts alone, except for settings that etcd does not have; null: there is none. */
+  /** Overrides all other sources, except for settings that etcd lacks; null: no file. */
   readonly file: ConfigFile | null;
 }
 
@@ -36,7 +36,7 @@ export interface ResolvedSettings {
 export interface ReadSettings extends ResolvedSettings {
   /** One line for each value that cannot be used; the setting is left out then. */
   readonly problems: readonly string[];
-  /** The same for what does not count once there are data. */
+  /** The same for settings that are ignored once there is data. */
   readonly foundingProblems: readonly string[];
 }
 
@@ -64,8 +64,8 @@ export function refuseProblems(problems: readonly string[]): void {
 }
 
 /**
- * Brings everything together. A flag wins over QUORATE_…, that over ETCD_…; an empty variable is as
- * one that is not set, as with etcd.
+ * Combines all sources. A flag wins over QUORATE_…, which wins over ETCD_…. As in etcd, an empty
+ * variable counts as unset.
  */
 export function readSettings(given: GivenSettings): ReadSettings {
   const settings: Record<string, unknown> = {};
@@ -106,8 +106,8 @@ export function readSettings(given: GivenSettings): ReadSettings {
 }
 
 /**
- * A line about a flag, with what it was set by: `--name: … (from ETCD_NAME)`. It does not repeat
- * the text of a variable, which may be a password that stands in the wrong place.
+ * Adds the source to a line about a flag: `--name: … (from ETCD_NAME)`. It omits the variable's
+ * value, which may be a misplaced password.
  */
 export function withSource(line: string, variables: ReadonlyMap<string, Origin>): string {
   const origin = variables.get(/^--([a-z0-9-]+):/.exec(line)?.[1] ?? '');
@@ -116,7 +116,7 @@ export function withSource(line: string, variables: ReadonlyMap<string, Origin>)
   return oneLine(`${told} (from ${origin.label})`);
 }
 
-/** Without the quotes of a text, of an item in it, or of what an item `name=…` says. */
+/** Removes quotations of the text, of its items, and of the values of `name=…` items. */
 function withoutText(line: string, text: string): string {
   const items = text.split(',').map((item) => item.trim());
   const values = items.map((item) => item.slice(item.indexOf('=') + 1).trim());
@@ -130,7 +130,7 @@ function withoutText(line: string, text: string): string {
 function findText(setting: string, given: GivenSettings): Found | null {
   const { file } = given;
   const inFile = file?.values.get(setting);
-  // No file that was written for etcd can hold what etcd does not have: its flag counts beside one.
+  // An etcd file cannot hold settings that etcd lacks, so their flags apply even with a file.
   const isAlone = file !== null && ETCD_FLAGS.has(setting);
   const found = isAlone ? null : findFlag(setting, given.flags);
   if (found !== null) return found;
@@ -161,7 +161,7 @@ function findVariable(setting: string, environment: Texts): Found | null {
   return null;
 }
 
-/** @throws Error for more than etcd's default. */
+/** @throws Error for any value but etcd's default. */
 function refuseOther(flag: EtcdFlag, text: string): void {
   if (isDefault(flag, text)) return;
   const [value = ''] = flag.defaults;

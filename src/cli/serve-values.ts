@@ -28,7 +28,7 @@ export function parseBoolean(text: string): boolean {
   throw new Error(`'${text}' is not true or false`);
 }
 
-/** `a, b,`: spaces, line breaks and commas too many are no items. */
+/** `a, b,`: extra spaces, line breaks and commas are ignored. */
 export function parseList(text: string): string[] {
   const items = text.split(',').map((item) => item.trim());
   const given = items.filter((item) => item !== '');

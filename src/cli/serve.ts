@@ -146,7 +146,7 @@ function parentGone(): AbortSignal {
 function reportToParent(server: Server): void {
   if (process.send === undefined) return;
   const tell = (message: MemberMessage): void => {
-    // A failure needs no look: 'disconnect' follows.
+    // A failure can be ignored, because 'disconnect' follows.
     if (process.connected) process.send?.(message, undefined, undefined, () => {});
   };
   process.on('message', (message) => {

@@ -4,17 +4,17 @@ import { reasonOf } from './exit.ts';
 import { type SendDatagram, unixDatagrams } from './unix-datagram.ts';
 
 /*
- * What systemd is told, as sd_notify(3) has it:
+ * Notifications to systemd, as in sd_notify(3):
  *
- *   start            nothing yet; while other members are awaited, every 10 s: do not give up
- *   a leader known   READY=1, and from then on WATCHDOG=1 twice in the time that the unit allows
+ *   start            nothing yet; while other members are awaited, ask for more time every 10 s
+ *   a leader known   READY=1, then WATCHDOG=1 twice per watchdog period
  *   stop             STOPPING=1
  */
 
 /** While other members are awaited: how often systemd is asked for more time, and for how much. */
 const EXTEND_EVERY_MS = 10_000;
 const EXTEND_BY_MS = 90_000;
-/** A full queue of systemd's is tried again; each time after so long, so often. */
+/** Delay and number of retries when systemd's queue is full. */
 const RETRY_MS = 100;
 const TRIES_MAX = 50;
 
@@ -26,7 +26,7 @@ export interface ServiceManager {
   stopping(): void;
 }
 
-/** How messages leave; tests hand in their own. */
+/** Ways to send a message. Tests replace them. */
 export interface Ways {
   /** From this process itself; null where the machine or the installation has no such way. */
   readonly datagram: SendDatagram | null;
@@ -61,13 +61,13 @@ export function serviceManager(
     },
     stopping() {
       clearInterval(extend);
-      // Its pings go on: systemd still expects them, and a stop that hangs shall end.
+      // Watchdog pings continue, because systemd still expects them and must end a hung stop.
       tell('STOPPING=1', 'STATUS=stopping');
     },
   };
 }
 
-/** Half of what the unit allows; null when it watches nothing, or another process. */
+/** Half the watchdog period; null if there is no watchdog for this process. */
 function watchdogMs(environment: Readonly<Record<string, string | undefined>>): number | null {
   const { WATCHDOG_USEC: usec = '', WATCHDOG_PID: pid = '' } = environment;
   if (!/^[1-9]\d{0,14}$/.test(usec) || (pid !== '' && pid !== String(process.pid))) return null;
@@ -96,7 +96,7 @@ function send(message: Message, triesLeft: number): void {
   setTimeout(() => send(message, triesLeft - 1), RETRY_MS).unref();
 }
 
-/** In the name of this process: systemd takes it from the main process only, unless told so. */
+/** Notifies on behalf of this process, because by default systemd accepts only the main one. */
 function notifyCommand(lines: readonly string[], done: (error: Error | null) => void): void {
   execFile('systemd-notify', [`--pid=${process.pid}`, ...lines], done);
 }

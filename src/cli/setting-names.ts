@@ -6,7 +6,7 @@ export const SETTING_NAMES: readonly string[] = [
   ...new Set([...Object.keys(SERVE_FLAGS), ...ETCD_FLAGS.keys()]),
 ];
 
-/** The flag of ours that a setting is; undefined: only etcd has it. */
+/** Our flag for a setting; undefined if only etcd has it. */
 export function flagOf(setting: string): ServeFlag<unknown> | undefined {
   return Object.hasOwn(SERVE_FLAGS, setting) ? SERVE_FLAGS[setting as ServeFlagName] : undefined;
 }

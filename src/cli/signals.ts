@@ -1,12 +1,12 @@
 import type { Log } from '../io/index.ts';
 
-/** What runs on its own is told to look at its files or logs again by one of these. */
+/** Signals that usually ask a daemon to reload its files or reopen its logs. */
 const REQUESTS = ['SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const;
 
 /**
- * Signals as operators expect them of a service: a request to reload is no reason to end, which is
- * what Node would do. SIGHUP of a closing terminal stops the member in good order.
- * @returns aborted when the terminal is gone.
+ * Handles signals as operators expect from a service. A reload request does not end the process,
+ * unlike Node's default. SIGHUP from a closing terminal stops the member gracefully.
+ * @returns a signal that is aborted when the terminal is gone.
  */
 export function heedSignals(
   log: Pick<Log, 'info'>,

@@ -1,6 +1,6 @@
 import type { Campaign, Caught, Counters, FaultRecord, Report, RunResult } from '../sim/index.ts';
 
-/** Of what is said about a planted bug. */
+/** Maximum length of the verdict on a planted bug. */
 const VERDICT_CHARACTERS = 120;
 
 /** One line for a run. */
@@ -17,7 +17,7 @@ export function runLine(report: Report): string {
   ].join('  ');
 }
 
-/** What a failure needs, and how it ended. */
+/** The faults that a failure needs, and how it ended. */
 export function failureLines(
   { seed, virtualMs, failure, faults, plan }: RunResult,
   { found, last, replay }: { found: number; last: readonly string[]; replay: string },
@@ -53,7 +53,7 @@ export function caughtLine({ bug, seeds, violation }: Caught): string {
 
 export const CAUGHT_HEAD = 'seeds faults    found by   bug | verdict\n';
 
-/** What all planted bugs together have shown. */
+/** The summary for all planted bugs. */
 export function caughtSummary(caught: readonly Caught[]): string {
   const seeds = caught.map((one) => one.seeds).sort((a, b) => a - b);
   const found = caught.filter(({ violation }) => violation !== null);
@@ -66,7 +66,7 @@ export function caughtSummary(caught: readonly Caught[]): string {
   );
 }
 
-/** What a campaign has shown, and how fast. */
+/** The results and speed of a campaign. */
 export function summary(campaign: Campaign, { realMs, jobs }: { realMs: number; jobs: number }) {
   const { runs, virtualMs, cpuMs, calls, counters, failures, missed } = campaign;
   const hours = (virtualMs / 3_600_000).toFixed(2);

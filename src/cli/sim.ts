@@ -31,7 +31,7 @@ import {
 } from './sim-words.ts';
 
 const SEED_MAX = 999_999;
-/** Seeds when nobody says how many. */
+/** The default number of seeds. */
 const SEEDS_DEFAULT = 20;
 /** Runs that a planted bug may survive. */
 const PLANTED_SEEDS_MAX = 1_000;
@@ -181,7 +181,7 @@ async function campaign(
   return result.failures.length + result.missed.length === 0 ? EXIT.ok : EXIT.failed;
 }
 
-/** One job runs in this process, several in one of their own each. */
+/** A single job runs in this process. Several jobs get one process each. */
 async function withRunners<T>(
   jobs: number,
   work: (runners: readonly Runner[]) => Promise<T>,
@@ -216,7 +216,7 @@ async function planted(
   return caught.every(({ violation }) => violation !== null) ? EXIT.ok : EXIT.failed;
 }
 
-/** One run for the eye: its trace, its picture, or both. */
+/** Shows one run: its trace, its picture, or both. */
 async function shown(
   seed: number,
   { changes, flags, host }: { changes: PlanChanges; flags: SimFlags; host: Host },
@@ -248,7 +248,7 @@ async function write(path: string, text: string): Promise<void> {
   }
 }
 
-/** Runs a failed seed with the faults it needs, listening: the last events, and how to replay. */
+/** Reruns a failed seed with the faults it needs, for the last events and the replay command. */
 async function explain(
   { seed }: Report,
   { changes, host }: { changes: PlanChanges; host: Host },

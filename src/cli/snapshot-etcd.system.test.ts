@@ -35,7 +35,7 @@ async function snapshot(...args: string[]) {
   return { code, output: host.output, errors: host.errors };
 }
 
-/** One member, as the restored directory and the server are told alike. */
+/** One member's flags, for both the restore and the server. */
 const MEMBER = ['--name', 'm1', '--initial-cluster', 'm1=http://127.0.0.1:2380'];
 
 async function started(dataDir: string) {

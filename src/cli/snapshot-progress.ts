@@ -4,14 +4,14 @@ import cliProgress from 'cli-progress';
 const QUIET_MS = 500;
 const MIB = 1024 * 1024;
 
-/** How far a long command is. */
+/** The progress of a long command. */
 export interface Progress {
   update(doneBytes: number, totalBytes: number): void;
   /** Leaves the terminal as it was. Safe to call twice. */
   stop(): void;
 }
 
-/** A bar on a terminal, for work that takes its time; nothing where nobody looks. */
+/** Shows a progress bar for slow work, but only on a terminal. */
 export function showProgress(what: string, stream: NodeJS.WriteStream = process.stderr): Progress {
   if (!stream.isTTY) return { update: () => {}, stop: () => {} };
   const startMs = performance.now();

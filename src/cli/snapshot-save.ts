@@ -86,7 +86,7 @@ async function receive(
     let bytes = 0;
     for await (const { data, estimatedBytes } of fetchSnapshot(options)) {
       check.push(data);
-      // A pipe whose reader stands still takes nothing, for ever.
+      // A write to a pipe with a stalled reader never finishes.
       await Promise.race([target.write(data), stopped]);
       bytes += data.length;
       progress.update(bytes, estimatedBytes);

@@ -8,21 +8,21 @@ import { systemDisk } from '../io/index.ts';
 import { CliError, EXIT, oneLine, reasonOf, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 
-/** The state is everything that its clients ever wrote: for its owner alone. */
+/** Only the owner may read a snapshot, because it holds all client data. */
 const FILE_MODE = 0o600;
-/** How often a named pipe is tried that nobody reads yet. */
+/** Retry interval for a named pipe that has no reader yet. */
 const PIPE_RETRY_MS = 50;
 
 /** Where a snapshot goes. After `open`, exactly one of `finish` and `discard` is called. */
 export interface Target {
   write(data: Uint8Array): Promise<void>;
-  /** The snapshot is whole and right: it takes its place. */
+  /** Moves the complete, verified snapshot into place. */
   finish(): Promise<void>;
-  /** It is not: what can be removed is removed. */
+  /** Removes a failed snapshot as far as possible. */
   discard(): Promise<void>;
   /** For messages: what became of the bytes after `discard`. */
   readonly leftover: string;
-  /** Standard output carries the snapshot: words must go elsewhere. */
+  /** Standard output carries the snapshot, so messages must go elsewhere. */
   readonly isStandardOutput: boolean;
 }
 
@@ -52,7 +52,7 @@ export async function openTarget(path: string, options: TargetOptions): Promise<
   throw usageError(`${oneLine(path)} is ${kindOf(found)}: name a file or a pipe, or - for a pipe`);
 }
 
-/** What the path leads to, links followed; null when there is nothing. */
+/** The path's stats, following links; null if it does not exist. */
 async function look(path: string): Promise<Stats | null> {
   try {
     return await stat(path);
@@ -113,7 +113,7 @@ class FileTarget implements Target {
 
   static async open(named: string, force: boolean): Promise<FileTarget> {
     const exists = await refuseToReplace(named, force);
-    // A link stays one: what it leads to is replaced.
+    // Keep a link, and replace its target.
     const path = exists ? await realpath(named) : named;
     return new FileTarget(path, force, await createPart(`${path}.part`, force));
   }
@@ -168,8 +168,8 @@ async function createPart(part: string, force: boolean): Promise<FileHandle> {
 }
 
 /**
- * A named pipe. To open it would block until somebody reads: it is tried again instead. Its writes
- * go through libuv, so that a reader that stops cannot hang the exit of this process.
+ * Opens a named pipe by polling, because a normal open blocks until there is a reader. Writes go
+ * through libuv, so that a stalled reader cannot hang the exit of this process.
  */
 async function openPipe(path: string, { host, timeoutMs }: TargetOptions): Promise<Target> {
   const endMs = performance.now() + timeoutMs;

@@ -2,7 +2,7 @@ import type { DatabaseSummary, SnapshotSummary } from '../server/index.ts';
 import { oneLine } from './exit.ts';
 import { id, type OutputFormat } from './output.ts';
 
-/** What a verified snapshot holds: one line, or JSON. */
+/** The summary of a verified snapshot: one line, or JSON. */
 export function summaryText(file: string, summary: SnapshotSummary, format: OutputFormat): string {
   return format === 'json' ? `${JSON.stringify(summaryJson(summary))}\n` : line(file, summary);
 }
@@ -41,7 +41,7 @@ function summaryJson({ position, ...summary }: SnapshotSummary): object {
   };
 }
 
-/** The same of a file of etcd's. */
+/** The same for an etcd file. */
 export function databaseText(file: string, summary: DatabaseSummary, format: OutputFormat): string {
   const { revision, compactRevision, changes, leases, rows, bytes, sha256 } = summary;
   const hash = summary.hash.toString(16);

@@ -93,7 +93,7 @@ class Cluster {
     return found.clientUrls[0];
   }
 
-  /** What all members are, once they have applied the same. */
+  /** The members' common state, once they have applied the same entries. */
   async agreed(): Promise<{ revision: number; stateHash: string; sessions: number }> {
     return await eventually('all members in the same state', 20_000, () => {
       const [first, ...others] = this.servers.map((server) => server.status());
@@ -198,7 +198,7 @@ describe('a backup of a running cluster', () => {
     } finally {
       await second.close();
     }
-    // Members that were restored keep their data over a restart, as any.
+    // Restored members keep their data over a restart, like any others.
     const third = await Cluster.start(root, members, 'second');
     const reader = await Clerk.connect({ endpoints: third.endpoints });
     expect(await reader.get('late')).toBe('written after the restore');
@@ -319,7 +319,7 @@ describe('a stream', () => {
   });
 });
 
-/** The bytes with one bit of the byte at `at` turned round. */
+/** The bytes with one bit flipped in the byte at `at`. */
 function flipped(bytes: Uint8Array, at: number): Uint8Array {
   const place = Math.floor(at);
   return Buffer.from(bytes).fill((bytes[place] as number) ^ 1, place, place + 1);
@@ -371,7 +371,7 @@ describe('a file', () => {
     const file = write('b.snap', bytes);
     const dataDir = join(work, 'data');
     mkdirSync(dataDir, { mode: 0o700 });
-    // What an interrupted restore leaves.
+    // The leftovers of an interrupted restore.
     mkdirSync(join(work, 'data.part', 'state'), { recursive: true });
     mkdirSync(join(work, 'data.part', 'RESTORING'), { mode: 0o700 });
     expect(await snapshot('restore', file, '--data-dir', dataDir)).toMatchObject({ code: EXIT.ok });

@@ -9,7 +9,7 @@ export interface SpanWords {
   readonly end: Uint8Array | null;
   /** All keys that begin with `key`; with an empty one, all keys. */
   readonly prefix: boolean;
-  /** `key` and all keys behind it; with an empty one, all keys. */
+  /** `key` and all keys after it; with an empty one, all keys. */
   readonly fromKey: boolean;
 }
 

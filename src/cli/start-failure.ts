@@ -23,14 +23,14 @@ const DIRECTORY_ADVICE: Readonly<Record<string, string>> = {
   ENOSPC: 'its file system is full; make room',
 };
 
-/** What `listen` or the resolving of its host name said. */
+/** An error from `listen` or from resolving its host name. */
 interface ListenError extends NodeJS.ErrnoException {
   readonly address?: string;
   readonly port?: number;
   readonly hostname?: string;
 }
 
-/** What one line to print, and which code to exit with, when a member could not start. */
+/** The error line and exit code for a member that could not start. */
 export function startFailure(error: unknown, resolved: ResolvedSettings): CliError {
   const exitCode = error instanceof ConfigError ? EXIT.usage : EXIT.failed;
   const line = withSource(lineOf(error, resolved.settings), resolved.variables);
@@ -69,7 +69,7 @@ function portOf(url: string): number {
 }
 
 function directoryLine(error: DiskError): string {
-  // One that does not come from the operating system says itself what to do.
+  // Errors that are not from the operating system carry their own advice.
   const advice =
     error.cause === undefined && error.code !== 'ELOCKED'
       ? undefined

@@ -18,7 +18,7 @@ exit code is 1. On a terminal the lines are a table, and the feature level is ex
 Example:
   quorate status --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379`;
 
-/** What one endpoint said of itself, or why it said nothing. */
+/** An endpoint's status, or why it gave none. */
 export interface Report {
   readonly endpoint: string;
   readonly status: MemberStatus | KvError;
@@ -87,7 +87,7 @@ function levelWords(reports: readonly Report[]): readonly string[] {
   ];
 }
 
-/** A leader of the first release does not know that its kind holds the others back. */
+/** A leader of the first release does not know that such builds block the feature level. */
 function reasonsOfOld(statuses: readonly MemberStatus[]): readonly string[] {
   const old = statuses.filter(({ level }) => level === undefined);
   if (old.length === statuses.length) return [];

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { type CliError, oneLine, usageError } from './exit.ts';
 
-/** For a command that does nothing by itself: which of its commands was called is not clear. */
+/** The error for a missing or unknown subcommand. */
 export function noSubcommand(self: Command): CliError {
   const [given] = self.args;
   const what = given === undefined ? 'needs a command' : `has no command '${oneLine(given)}'`;

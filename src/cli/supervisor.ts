@@ -1,24 +1,24 @@
 import type { MemberExit, MemberProcess } from './cluster/index.ts';
 import { reasonOf } from './exit.ts';
 
-/** When a dead member is started again. */
+/** The restart policy for dead members. */
 const LIMITS = {
   /** Pause before the first new start; doubles with each further one. */
   pauseFirstMs: 250,
   pauseMaxMs: 8_000,
-  /** A member that lived so long starts with the first pause again. */
+  /** A member that ran this long starts with the first pause again. */
   healthyMs: 30_000,
-  /** Short lives in a row after which a member is left alone. */
+  /** Consecutive short runs after which the supervisor gives up. */
   startsMax: 8,
 } as const;
 
-/** What a supervisor needs of a member. */
+/** The part of a member that a supervisor uses. */
 export type Supervised = Pick<MemberProcess, 'spec' | 'pid' | 'start'>;
 
-/** What a supervisor has to say, one line each. */
+/** Takes the supervisor's messages, one line each. */
 export type Say = (line: string) => void;
 
-/** Starts members again that have died; gives up on one that keeps dying. */
+/** Restarts dead members, and gives up on one that keeps dying. */
 export class Supervisor {
   readonly #say: Say;
   readonly #shortLives = new Map<string, number>();
@@ -65,7 +65,7 @@ export class Supervisor {
     );
   }
 
-  /** Starts nothing any more. */
+  /** Stops restarting members. */
   stop(): void {
     this.#stopping = true;
     for (const timer of this.#timers.values()) clearTimeout(timer);

@@ -1,13 +1,13 @@
 import { createRequire } from 'node:module';
 
 /*
- * Node has no datagram sockets of the local machine, which systemd listens on, and systemd looks at
- * the number of the process that sends: so the operating system is called from this one.
+ * systemd listens on a Unix datagram socket, which Node does not support, and checks the sender's
+ * process id. So this process makes the system calls itself.
  */
 
 /**
  * Sends one datagram to a path, or to `@NAME`, an abstract address. Never blocks.
- * @returns `full`: the receiver's queue is; otherwise why it could not be sent.
+ * @returns `sent`, `full` if the receiver's queue is full, or the error.
  */
 export type SendDatagram = (address: string, text: string) => 'sent' | 'full' | `error ${number}`;
 
@@ -32,7 +32,7 @@ export function unixDatagrams(): SendDatagram | null {
   try {
     functions = createRequire(import.meta.url)('koffi');
   } catch {
-    // Optional packages may be left out, and their binaries may not fit: the command is there too.
+    // The optional package may be missing or incompatible. `systemd-notify` is the fallback.
     return null;
   }
   const system = functions.load(null);
@@ -54,7 +54,7 @@ export function unixDatagrams(): SendDatagram | null {
   };
 }
 
-/** `sockaddr_un`: the family, then a path with its end, or a zero and the abstract name. */
+/** `sockaddr_un`: the family, then a zero-terminated path, or a zero and the abstract name. */
 function socketAddress(address: string): Buffer {
   const family = Buffer.from(new Uint16Array([AF_UNIX]).buffer);
   const isAbstract = address.startsWith('@');

@@ -36,7 +36,7 @@ export function unknownVariables(
     const ours = PREFIXES.find(({ prefix }) => variable.startsWith(`${prefix}_`));
     if (ours === undefined || value === '' || ours.known.has(variable)) continue;
     if (isServiceLink(variable, value)) continue;
-    // The prefix is right, so it must not make the word look longer, and a guess likelier.
+    // Compare without the prefix, which would lengthen the word and allow looser guesses.
     const { length } = ours.prefix;
     const words = ours.settings.map((name) => name.slice(length));
     const meant = suggest(variable.slice(length), words);

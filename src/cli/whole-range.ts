@@ -7,7 +7,7 @@ import {
 } from '../client/index.ts';
 import type { RangeResult } from './output.ts';
 
-/** Values that are asked for at the same time: as many of the largest as one answer holds. */
+/** Values requested at once: as many maximum-size values as fit into one answer. */
 const VALUES_AT_A_TIME = 5;
 
 /**

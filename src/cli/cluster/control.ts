@@ -1,8 +1,8 @@
 import type { MemberStatus } from '../../api/index.ts';
 
 /**
- * What passes over the IPC channel between a member process and whoever started it. The channel
- * does not depend on the network under test; when it closes, the member stops: no orphans.
+ * Messages on the IPC channel between a member process and its parent. The channel does not depend
+ * on the network under test. The member stops when it closes, so there are no orphans.
  */
 export type MemberMessage =
   | {
@@ -15,7 +15,7 @@ export type MemberMessage =
   | { readonly type: 'ready' }
   | { readonly type: 'status'; readonly requestId: number; readonly status: MemberStatus };
 
-/** What the starter asks. */
+/** The parent's request. */
 export interface StatusQuestion {
   readonly type: 'status';
   readonly requestId: number;

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 /** Bytes a flow holds back before it stops reading from its source. */
 const QUEUED_BYTES_MAX = 1024 * 1024;
 
-/** What a flow asks of, and tells, the link it belongs to. */
+/** The link that a flow belongs to. */
 export interface FlowOwner {
   /** How long a byte that arrives now is held back, milliseconds. */
   delayMs(): number;
@@ -49,7 +49,7 @@ export class Flow {
     return this.#finished;
   }
 
-  /** Bytes this flow has lost: the stream behind them has a hole. */
+  /** Bytes that this flow has dropped, leaving a hole in the stream. */
   get droppedBytes(): number {
     return this.#droppedBytes;
   }

@@ -2,18 +2,18 @@ import { randomInt } from 'node:crypto';
 import { createServer, type Server } from 'node:net';
 
 /**
- * Where free ports are looked for. Below the range from which operating systems number outgoing
- * connections (Linux: 32768 on), so that none of those takes a member's port while it is down.
+ * The range to search. It lies below the ephemeral ports (Linux: from 32768), so no outgoing
+ * connection takes the port of a member that is down.
  */
 const RANGE = { from: 15_000, to: 32_000 } as const;
 /**
- * Ports in a row that belong to one process: to the one that listens on the first of them, as long
- * as it lives. So no other one is given a port whose member is down.
+ * A process reserves a block of consecutive ports by listening on the first one until it exits. No
+ * other process then gets the port of a member that is down.
  */
 const BLOCK_PORTS = 50;
 const BLOCKS = (RANGE.to - RANGE.from) / BLOCK_PORTS;
 
-/** What is left of this process's newest block. */
+/** Unused ports of this process's newest block. */
 const rest: number[] = [];
 
 /**

@@ -2,21 +2,22 @@ import { connect, createServer, type Server, type Socket } from 'node:net';
 import { Flow } from './flow.ts';
 
 /**
- * What a link does with bytes.
+ * How a link treats bytes.
  *
- * `open`: carries them. `reset`: breaks every connection at once, new ones too. `silent`: carries
- * nothing and breaks nothing, as a network that drops packets: bytes wait in the senders, and go on
- * after `heal`. `dropReplies`: requests arrive, their answers are lost; `heal` then breaks the
- * connections that lost some.
+ * - `open`: carries them.
+ * - `reset`: breaks every connection at once, including new ones.
+ * - `silent`: carries and breaks nothing, like a network that drops packets. Bytes wait in the
+ *   senders until `heal`.
+ * - `dropReplies`: delivers requests and drops answers. `heal` breaks the affected connections.
  */
 export type LinkMode = 'open' | 'reset' | 'silent' | 'dropReplies';
 
-/** What passed through a link since it was opened. */
+/** A link's traffic since it was opened. */
 export interface LinkCounts {
   readonly connections: number;
   /** Bytes delivered towards the target. */
   readonly requestBytes: number;
-  /** Bytes delivered back to who dialled. */
+  /** Bytes delivered back to the dialler. */
   readonly replyBytes: number;
   /** Bytes lost by `dropReplies`. */
   readonly droppedReplyBytes: number;

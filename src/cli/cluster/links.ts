@@ -37,7 +37,7 @@ export class Links {
     return link;
   }
 
-  /** The link of one client, by a name of its own, to a member; opened at first use. */
+  /** The link from a named client to a member; opened at first use. */
   async client(client: string, member: string): Promise<LinkProxy> {
     const key = keyOf(client, member);
     const known = this.#clients.get(key);

@@ -117,7 +117,7 @@ export class MemberProcess {
     }
   }
 
-  /** Stops the member in good order, or kills it when that takes too long. Safe to call twice. */
+  /** Stops the member gracefully, or kills it if that takes too long. Safe to call twice. */
   async close(): Promise<void> {
     const run = this.#run;
     if (run === null) return;
@@ -184,7 +184,7 @@ export class MemberProcess {
   }
 }
 
-/** Resolves when the process is gone, also when it never came to be. */
+/** Resolves when the process has exited or failed to spawn. */
 function exitOf(child: ChildProcess): Promise<MemberExit> {
   return new Promise((resolve) => {
     child.on('exit', (code, signal) => resolve({ code, signal }));

@@ -27,7 +27,7 @@ export interface ProcessClusterOptions {
   readonly onExit?: (member: string, exit: MemberExit) => void;
 }
 
-/** Variables that say who a member is, and would count before or against the flags made here. */
+/** Variables that would override or contradict the identity flags set here. */
 const MEMBER_VARIABLES = /^(QUORATE|ETCD)_(CONFIG_FILE|DISCOVERY.*)$/;
 
 function withoutMembers(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
@@ -35,7 +35,7 @@ function withoutMembers(environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   return Object.fromEntries(others);
 }
 
-/** A cluster of real processes under one's thumb. */
+/** A cluster of real processes that the caller controls. */
 export class ProcessCluster {
   /** Members by name, in order. */
   readonly members: ReadonlyMap<string, MemberProcess>;
@@ -119,7 +119,7 @@ export class ProcessCluster {
     return (await Promise.all(links)).map((link) => link.url);
   }
 
-  /** What every running member says of itself; a frozen or dead one is left out. */
+  /** The status of every running member. Frozen and dead ones are left out. */
   async statuses(): Promise<Map<string, MemberStatus>> {
     const running = [...this.members].filter(([, member]) => member.running);
     const answers = await Promise.allSettled(running.map(([, member]) => member.status()));

@@ -24,10 +24,7 @@ export async function readAll(clerk: Clerk): Promise<Map<string, Held>> {
   }
 }
 
-/**
- * What every member says of its state once all have applied the same entries, or after a time
- * that is long enough for that.
- */
+/** Every member's state, once all have applied the same entries or the wait has timed out. */
 export async function readReplicas(
   cluster: ProcessCluster,
   signal: AbortSignal,

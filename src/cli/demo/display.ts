@@ -28,7 +28,7 @@ export interface Display {
   close(): void;
 }
 
-/** Lines for files and pipes: events, and now and then how far it is. */
+/** Output for files and pipes: events and occasional progress lines. */
 export function plainDisplay(write: (text: string) => void): Display {
   let nextMs = PLAIN_PROGRESS_MS;
   return {

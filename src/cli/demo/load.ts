@@ -5,7 +5,7 @@ import type { Issued } from './verify.ts';
 
 /** Bounds of one clerk's load. */
 export const LOAD_LIMITS = {
-  /** Commands of a clerk on their way at once. */
+  /** A clerk's commands in flight. */
   inFlightMax: 16,
   /** At most `burst` new commands every `tickMs`: 500 a second. */
   burst: 5,
@@ -22,20 +22,20 @@ export const KEY_PREFIX = 'demo/';
 /** A command on its way or answered. */
 export type Command = { -readonly [Field in keyof Issued]: Issued[Field] };
 
-/** What an answer says of a command. */
+/** The result of a command. */
 export interface CommandAnswer {
   readonly seq: number;
   readonly revision: number;
   readonly valueBytes: number | null;
 }
 
-/** One clerk under load: always some commands on their way, every one written down. */
+/** One clerk under load. It keeps some commands in flight, and records every one. */
 export class LoadClerk {
   /** Also the name of its session. */
   readonly name: string;
   /** In the order of the calls. */
   readonly commands: Command[] = [];
-  /** What went against a promise, one sentence each. */
+  /** Broken guarantees, one sentence each. */
   readonly anomalies: string[] = [];
   readonly #group: string;
   readonly #prng: Prng;
@@ -76,7 +76,7 @@ export class LoadClerk {
     this.#timer ??= setInterval(() => this.#tick(), LOAD_LIMITS.tickMs);
   }
 
-  /** Issues nothing more; what is on its way goes on. */
+  /** Stops issuing commands. Those in flight continue. */
   pause(): void {
     if (this.#timer !== null) clearInterval(this.#timer);
     this.#timer = null;
@@ -87,7 +87,7 @@ export class LoadClerk {
     await Promise.all([...this.#open.values()].map(({ settled }) => settled));
   }
 
-  /** Issues the next command, whatever is on its way. */
+  /** Issues the next command, regardless of how many are in flight. */
   issue(): void {
     const command = this.#nextCommand();
     this.commands.push(command);
@@ -117,7 +117,7 @@ export class LoadClerk {
     this.#onAcknowledged();
   }
 
-  /** A token of a key of the appends that nobody else uses; its outcome is to be `notApplied`. */
+  /** Adds an append with a unique token. Its outcome must be `notApplied`. */
   addRefused(): Command {
     const { name: clerk } = this;
     const key = this.#appendKey();

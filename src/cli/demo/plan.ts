@@ -1,6 +1,6 @@
 import { Prng } from '../../lib/index.ts';
 
-/** What goes wrong, and for which clerk (0 … clerks − 1). */
+/** A fault, and the affected clerk (0 … clerks − 1). */
 export type Fault =
   /** SIGKILL to the leader while the replies to one clerk are being lost. */
   | { readonly type: 'killLeader'; readonly clerk: number }

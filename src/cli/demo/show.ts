@@ -10,14 +10,14 @@ import { type Evidence, type Held, type Judgement, judge, type ReplicaState } fr
 
 const UPDATE_MS = 200;
 
-/** What a run came to. */
+/** The result of a run. */
 export interface Outcome {
   readonly evidence: Evidence;
   readonly judgement: Judgement;
   readonly pausesMs: readonly number[];
 }
 
-/** How a run goes. */
+/** The settings of a run. */
 export interface ShowOptions {
   readonly seed: number;
   /** How long the clerks load the cluster at least. */
@@ -99,7 +99,7 @@ function startUpdates(
   }, UPDATE_MS);
 }
 
-/** Waits, but no longer than until the user asks to stop. */
+/** Waits for the work, or until the user asks to stop. */
 export async function untilAborted<T>(work: Promise<T>, signal: AbortSignal): Promise<T> {
   signal.throwIfAborted();
   let stop = (): void => {};

@@ -19,7 +19,7 @@ export class Stage {
   readonly watch: Watch;
   readonly meter = new Meter(performance.now());
   readonly loads: LoadClerk[] = [];
-  /** Asks without loading: its links are never touched. */
+  /** A clerk that only observes. Its links are never cut. */
   readonly witness: Clerk;
   readonly #clerks: Clerk[];
   readonly #signal: AbortSignal;

@@ -75,7 +75,7 @@ async function executeUnheard(load: LoadClerk, witness: Clerk, signal: AbortSign
   }
 }
 
-/** Asks what became of each command, writes down what ran, and gives back what did not. */
+/** Resolves each command in doubt. Records those that ran, and returns the others. */
 async function resolveAll(load: LoadClerk, inDoubt: readonly Command[]): Promise<Command[]> {
   const { clerk } = load;
   const lastSeq = clerk.session?.lastSeq ?? 0;

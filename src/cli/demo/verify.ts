@@ -16,7 +16,7 @@ export interface Issued {
   readonly answer: { readonly revision: number; readonly valueBytes: number | null } | null;
 }
 
-/** What a key holds at the end. */
+/** A key's final content. */
 export interface Held {
   readonly text: string;
   /** Changes of the key since it was created. */
@@ -35,15 +35,15 @@ export interface Takeover {
   readonly clerk: string;
   /** Commands the dropped clerk had heard nothing of: `executed` + `repeated`. */
   readonly inDoubt: number;
-  /** Of those, the ones the successor found executed. */
+  /** Commands in doubt that the successor found executed. */
   readonly executed: number;
-  /** And the ones it found not executed and sent again under their own seq. */
+  /** Commands in doubt that had not run, and that the successor resent under the same seq. */
   readonly repeated: number;
   /** How a further command of the dropped clerk was refused; null when it was not. */
   readonly refusal: string | null;
 }
 
-/** What was done to the cluster. */
+/** The injected faults. */
 export interface FaultCounts {
   readonly kills: number;
   readonly freezes: number;
@@ -60,11 +60,11 @@ export interface Evidence {
   readonly replicas: readonly ReplicaState[];
   readonly faults: FaultCounts;
   readonly takeovers: readonly Takeover[];
-  /** What went against a promise while the load ran, one sentence each. */
+  /** Guarantees broken while the load ran, one sentence each. */
   readonly anomalies: readonly string[];
 }
 
-/** What the evidence says. */
+/** The verdict on the evidence. */
 export interface Judgement {
   readonly issued: number;
   readonly acknowledged: number;
@@ -84,7 +84,7 @@ const FINDING_OF: Readonly<Record<string, Finding>> = {
   order: 'outOfOrder',
 };
 
-/** Counts contradictions and keeps what to say of them. */
+/** Counts contradictions and keeps their descriptions. */
 class Findings {
   readonly failures: string[] = [];
   readonly counts: Record<Finding, number> = { missing: 0, repeated: 0, outOfOrder: 0, other: 0 };

@@ -6,7 +6,7 @@ const ASK_MS = 200;
 /** An answer that takes longer is of no use for a live table, milliseconds. */
 const ANSWER_MS_MAX = 1_000;
 
-/** What is being done to a member. */
+/** A member's condition in the demo. */
 export type Condition = 'starting' | 'serving' | 'killed' | 'frozen';
 
 /** One member as the table shows it. */
@@ -17,7 +17,7 @@ export interface MemberView {
   readonly status: MemberStatus | null;
 }
 
-/** Asks every member again and again how it sees itself, each at its own pace. */
+/** Polls each member's status independently. */
 export class Watch {
   readonly #cluster: ProcessCluster;
   readonly #conditions = new Map<string, Condition>();

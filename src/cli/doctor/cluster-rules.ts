@@ -11,7 +11,7 @@ import {
 } from './examination.ts';
 import { CLOCK_DRIFT_MS_MAX, ENTRIES_BEHIND_MAX } from './thresholds.ts';
 
-/** What concerns the cluster as a whole, the gravest first. */
+/** Rules about the whole cluster, the most serious first. */
 export const CLUSTER_RULES: readonly Rule[] = [
   wrongEndpoints,
   missingMembers,
@@ -114,7 +114,7 @@ function silenceOf({ endpoints, reason }: Missing): string {
 function leadership({ present, missing }: Examination): readonly Problem[] {
   const voters = present.filter(({ role }) => role === 'voter');
   const all = voters.length + missing.filter(({ role }) => role === 'voter').length;
-  // Without a majority there is no leader, which is said already.
+  // A missing majority is already reported, and explains the missing leader.
   if (voters.length * 2 <= all) return [];
   const leaderless = present.filter(({ status }) => status.leader === null);
   if (leaderless.length === 0) return [];
@@ -218,7 +218,7 @@ function versions({ present }: Examination): readonly Problem[] {
   ];
 }
 
-/** The first release tells no feature level, and has the version of the builds after it. */
+/** The first release reports no feature level, and shares its version with later builds. */
 function buildOf({ version, level }: Present['status']): string {
   return level === undefined ? `the first release, ${oneLine(version)}` : oneLine(version);
 }

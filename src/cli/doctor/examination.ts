@@ -24,7 +24,7 @@ export interface Present extends Listed {
   readonly alarms: readonly Alarm[];
 }
 
-/** A member that did not. */
+/** A member that did not answer. */
 export interface Missing extends Listed {
   /** Where it was asked. */
   readonly endpoints: readonly string[];
@@ -34,7 +34,7 @@ export interface Missing extends Listed {
 /** A member's clock, against the one of this machine. */
 export interface ClockReading {
   readonly offsetMs: number;
-  /** The offset is right to so much. */
+  /** The offset's margin of error. */
   readonly uncertaintyMs: number;
 }
 
@@ -55,20 +55,20 @@ export interface Examination {
   readonly present: readonly Present[];
   readonly missing: readonly Missing[];
   readonly strays: readonly Stray[];
-  /** Why the list of members could not be read: then only those that were named are known. */
+  /** Why the member list could not be read. Only the given endpoints are known then. */
   readonly unlisted: string | null;
   /** Milliseconds since 1970 on this machine. */
   readonly nowMs: number;
 }
 
-/** What is wrong, in sentences for a person. */
+/** A problem, described for a person. */
 export interface Problem {
   /** For programs; always the same for the same kind of problem. */
   readonly kind: ProblemKind;
   /** Names of the members that it is about. */
   readonly members: readonly string[];
   readonly text: string;
-  /** What to do. */
+  /** The next step. */
   readonly next: string;
 }
 
@@ -106,7 +106,7 @@ export function counted(count: number, word: string): string {
   return `${count} ${word}${count === 1 ? '' : 's'}`;
 }
 
-/** The end of a sentence that is a reason in somebody else's words. */
+/** Ends a sentence with a reason quoted from elsewhere. */
 export function ended(reason: string): string {
   return /[.?!]$/.test(reason) ? reason : `${reason}.`;
 }

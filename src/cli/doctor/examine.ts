@@ -69,7 +69,7 @@ async function ask(endpoint: string, options: ExamineOptions): Promise<Answer | 
   }
 }
 
-/** The sentence around it names the endpoint, and that it was about a status. */
+/** Removes the endpoint and the call, which the surrounding sentence already names. */
 function withoutPlace(reason: string): string {
   return reason.replace(/^(status|(https?:\/\/)?\S+:\d+): /, '').replace(/, not applied$/, '');
 }
@@ -138,7 +138,7 @@ async function readPages(
   }
 }
 
-/** None while there is no leader: a member lists alarms only if it knows of all. */
+/** Empty without a leader, because a member lists alarms only if it is up to date. */
 async function alarmsAt(place: Endpoint, options: ExamineOptions): Promise<readonly Alarm[]> {
   const path = '/v3/maintenance/alarm';
   try {

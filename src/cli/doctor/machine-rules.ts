@@ -15,7 +15,7 @@ import {
   WRITE_MEDIAN_SECONDS_MAX,
 } from './thresholds.ts';
 
-/** What concerns single members and their machines. */
+/** Rules about single members and their machines. */
 export const MACHINE_RULES: readonly Rule[] = [
   room,
   quotas,
@@ -27,7 +27,7 @@ export const MACHINE_RULES: readonly Rule[] = [
 
 const DAY_MS = 86_400_000;
 
-/** A state that cannot fill the disk before its quota ends it is no danger. */
+/** There is no danger if the state reaches its quota before it fills the disk. */
 function room({ present }: Examination): readonly Problem[] {
   return present.flatMap((member) => {
     const roomBytes = member.metrics?.value('quorate_disk_room_bytes') ?? Number.POSITIVE_INFINITY;
@@ -114,7 +114,7 @@ function certificates({ present, nowMs }: Examination): readonly Problem[] {
   );
 }
 
-/** Members raise alarms themselves for what other rules explain better; the rest is by hand. */
+/** Reports alarms raised by hand. Other rules explain the automatic ones better. */
 function alarms(examination: Examination): readonly Problem[] {
   const { present } = examination;
   const causes: Readonly<Record<string, readonly Rule[]>> = {

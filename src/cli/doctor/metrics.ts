@@ -7,7 +7,7 @@ interface Sample {
 const LINE = /^([a-zA-Z_:][\w:]*)(?:\{(.*)\})? (\S+)/;
 const LABEL = /(\w+)="((?:[^"\\]|\\.)*)"/g;
 
-/** What a member's page `/metrics` says. */
+/** A member's parsed `/metrics` page. */
 export class Metrics {
   readonly #samples = new Map<string, Sample[]>();
 

@@ -2,13 +2,13 @@ import { type ClientRequest, type IncomingMessage, request as requestPlain } fro
 import { request as requestTls } from 'node:https';
 import type { ClerkTls, Endpoint, Login } from '../../client/index.ts';
 
-/** A page of metrics has some 200 KB; more than this is no page of a member. */
+/** A metrics page has about 200 KB. A page above this limit is not from a member. */
 const PAGE_BYTES_MAX = 16 * 1024 * 1024;
 
 /** How pages are asked for. */
 export interface PageOptions {
   readonly tls: ClerkTls | undefined;
-  /** As whom; it has logged in before. Absent: nobody. */
+  /** The user, who has already logged in. Absent: anonymous. */
   readonly auth?: Login;
   readonly timeoutMs: number;
   readonly signal: AbortSignal;

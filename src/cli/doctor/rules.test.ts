@@ -20,7 +20,7 @@ etcd_server_quota_backend_bytes ${2 * GIB}
 
 interface Changes {
   readonly status?: Partial<MemberStatus>;
-  /** Lines that stand before those of a healthy member, so that they count. */
+  /** Lines that precede a healthy member's lines, and so override them. */
   readonly metrics?: string;
   readonly offsetMs?: number;
   readonly alarms?: Present['alarms'];

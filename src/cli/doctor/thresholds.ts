@@ -1,12 +1,12 @@
 /*
- * From where on something is a problem. Each is chosen so that there is still time to act, and that
- * a healthy cluster under load stays below it.
+ * Thresholds for problems. Each leaves time to act, and a healthy cluster under load does not reach
+ * it.
  */
 
 /** Log lines of several members can be put in order up to about this difference. */
 export const CLOCK_DRIFT_MS_MAX = 1_000;
 
-/** Disks of SSDs take a tenth of it, and a spinning one half, also when others use them. */
+/** An SSD takes a tenth of this and a spinning disk half, even when shared. */
 export const WRITE_MEDIAN_SECONDS_MAX = 0.025;
 
 /** Two of the default election timeouts: such a pause can cost a leader its leadership. */
@@ -18,7 +18,7 @@ export const DISK_ROOM_BYTES_MIN = 1024 ** 3;
 /** Where a member begins to warn and to compact by itself. */
 export const QUOTA_SHARE_MAX = 0.8;
 
-/** Tools that renew certificates do it earlier, so this one was forgotten. */
+/** Renewal tools act earlier, so a certificate this close to expiry was forgotten. */
 export const CERTIFICATE_DAYS_MIN = 14;
 
 /** Some seconds of a fast load: a healthy follower is never so far behind. */

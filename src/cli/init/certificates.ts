@@ -54,9 +54,9 @@ export async function addUsers(directory: string, names: readonly string[]): Pro
 }
 
 /**
- * Replaces every certificate but those of the authorities by a new one that says the same. Members
- * take theirs into force by themselves.
- * @returns the files, without their endings
+ * Renews every certificate except those of the authorities, with the same content. Members reload
+ * theirs automatically.
+ * @returns the files, without their extensions
  */
 export async function renewAll(directory: string): Promise<readonly string[]> {
   const { clients, peers } = await openAuthorities(directory);
@@ -64,7 +64,7 @@ export async function renewAll(directory: string): Promise<readonly string[]> {
   const renewed: string[] = [];
   for (const path of paths.toSorted()) {
     const file = path.replace(/\.crt$/, '');
-    // The authorities' own have no key beside them in a member's directory, and stay in any case.
+    // Authority certificates are never renewed. In a member's directory they have no key.
     if (file === path || !paths.includes(`${file}.key`) || /(^|-)ca$/.test(file)) continue;
     const former = await attempt(async () => {
       return new X509Certificate(await readFile(join(directory, path)));
@@ -93,7 +93,7 @@ function subjectOf(former: X509Certificate): Subject {
   };
 }
 
-/** Those of an earlier run. @throws CliError when they are not there. */
+/** Opens the authorities of an earlier run. @throws CliError if they are missing. */
 export async function openAuthorities(directory: string): Promise<Authorities> {
   return {
     clients: await openAuthority(directory, 'clientCa', 'clientCaKey'),

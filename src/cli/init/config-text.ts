@@ -12,7 +12,7 @@ export interface CommonPlan {
 /** A new cluster. */
 export interface ClusterPlan extends CommonPlan {
   readonly members: readonly MemberPlan[];
-  /** Tells it apart from all others. */
+  /** Distinguishes this cluster from all others. */
   readonly token: string;
 }
 

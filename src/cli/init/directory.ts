@@ -32,7 +32,7 @@ export async function addFiles(
 }
 
 /**
- * Writes the files for their owner's eyes, `marker` last; all of them, or none.
+ * Writes all files or none, readable only by their owner. `marker` is written last.
  * @throws CliError when that fails.
  */
 export async function writeFiles(
@@ -41,7 +41,7 @@ export async function writeFiles(
   marker: string,
 ): Promise<void> {
   const paths = [...texts.keys()].filter((path) => path !== marker);
-  // Where two of these run, only one gets beyond its first file or folder.
+  // If two runs race, only one gets past its first file or folder.
   const made = new Set<string>();
   try {
     await mkdir(directory, { recursive: true, mode: 0o700 });

@@ -9,7 +9,7 @@ const DAY_MS = 24 * 3_600_000;
 /** Clocks of other machines may be behind this one. */
 const SLACK_MS = 3_600_000;
 const AUTHORITY_DAYS = 3_650;
-/** Some systems believe no certificate that is valid for more than 825 days. */
+/** Some systems reject certificates that are valid for more than 825 days. */
 const CERTIFICATE_DAYS = 730;
 
 /** Files of the whole cluster; those of a member: `MEMBER_FILES`. */
@@ -37,7 +37,7 @@ export async function makeFiles(
   directoryOf: (member: MemberPlan) => string,
 ): Promise<MadeFiles> {
   const [long, short] = [lifetimeOf(AUTHORITY_DAYS), certificateLifetime()];
-  // Two, so that nobody with a client's certificate is ever taken for a member.
+  // Two authorities, so that a client's certificate never passes as a member's.
   const clients = await TlsAuthority.create('Quorate clients', long);
   const peers = await TlsAuthority.create('Quorate members', long);
   const root = await clients.issue({ commonName: 'root', usage: ['clientAuth'] }, short);

@@ -4,9 +4,9 @@ import { oneLine, usageError } from '../exit.ts';
 
 /** A member that gets certificates and a configuration. */
 export interface MemberPlan {
-  /** Also of its directory: the first host, with dashes for colons. */
+  /** The first host, with dashes for colons. It also names the member's directory. */
   readonly name: string;
-  /** Names and addresses by which others reach it, the one that they use first. */
+  /** Names and addresses by which others reach it. They use the first one. */
   readonly hosts: readonly [string, ...string[]];
 }
 

@@ -9,7 +9,7 @@ export type Zone = Readonly<
 const TYPES = { A: 1, SRV: 33 } as const;
 const NAME_ERROR = 3;
 
-/** A DNS server on the loopback that answers for one zone, and that others do not exist. */
+/** A DNS server on the loopback for one zone. It reports that other names do not exist. */
 export class DnsServer {
   readonly #socket: Socket;
 
