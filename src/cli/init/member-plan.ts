@@ -13,7 +13,7 @@ export interface MemberPlan {
 /** A cluster on this machine alone. */
 const LOCAL: MemberPlan = { name: 'localhost', hosts: ['localhost', '127.0.0.1', '::1'] };
 
-/** Common names of certificates have no room for more. */
+/** The longest name that the DNS allows. */
 const HOST_CHARACTERS_MAX = 253;
 
 /**
