@@ -73,9 +73,7 @@ async function startedAgain(): Promise<void> {
   await members.start('m3');
   await put(20, 'after');
   await agreed();
-  expect(said('m3', 'coming back') || said('m3', 'the state is made again from the log')).toBe(
-    true,
-  );
+  expect(said('m3', 'coming back') || said('m3', 'the state is rebuilt from the log')).toBe(true);
   expect(members.servers.size).toBe(3);
 }
 
@@ -127,7 +125,7 @@ describe('a sole member with a damaged row', () => {
     expect(utf8String(await readFile(note))).toMatch(/^generation 1\n.*checksum of the row/);
     await members.start('m1');
     expect(said('m1', 'damage was met in it before')).toBe(true);
-    expect(said('m1', 'the state is made again from the log')).toBe(true);
+    expect(said('m1', 'the state is rebuilt from the log')).toBe(true);
     const clerk = await members.clerk();
     for (let n = 0; n < 5; n++) {
       expect(await clerk.get(`key-${n}`)).toBe('a value that can be found');

@@ -62,15 +62,15 @@ test('~/ is the home directory, which no shell puts into a word', () => {
 });
 
 test.each([
-  ['', "'' is no kind of token; write simple, or jwt,"],
-  ['paseto', "'paseto' is no kind of token"],
+  ['', "'' is not a token type; write simple, or jwt,"],
+  ['paseto', "'paseto' is not a token type"],
   ['simple,ttl=5m', "'simple' takes no settings"],
   ['jwt', 'needs sign-method'],
-  ['jwt,sign-method=RS256,pubkey=a', "'pubkey' is no setting of jwt; write pub-key"],
+  ['jwt,sign-method=RS256,pubkey=a', "'pubkey' is not a setting of jwt; write pub-key"],
   ['jwt,sign-method=RS256,pub-key', 'pub-key has no value'],
   ['jwt,sign-method=RS256,sign-method=PS256', 'sign-method is given twice'],
-  ['jwt,sign-method=RS256,ttl=5', "ttl: '5' is no duration"],
-  ['jwt,sign-method=RS256,ttl=1ms', "ttl: '1ms' is no duration"],
+  ['jwt,sign-method=RS256,ttl=5', "ttl: '5' is not a duration"],
+  ['jwt,sign-method=RS256,ttl=1ms', "ttl: '1ms' is not a duration"],
 ])('%j is refused: %s', (text, reason) => {
   expect(() => parseAuthToken(text)).toThrow(reason);
 });

@@ -21,7 +21,7 @@ export function parseAuthToken(text: string): 'simple' | JwtOptions {
     throw new Error(`'simple' takes no settings; for signed tokens write ${EXAMPLE}`);
   }
   if (type.toLowerCase() !== 'jwt') {
-    throw new Error(`'${type}' is no kind of token; write simple, or ${EXAMPLE}`);
+    throw new Error(`'${type}' is not a token type; write simple, or ${EXAMPLE}`);
   }
   const settings = settingsIn(given);
   const signMethod = settings.get('sign-method');
@@ -46,7 +46,7 @@ function settingsIn(items: readonly string[]): ReadonlyMap<Key, string> {
     if (key === undefined) {
       const meant = suggest(name, KEYS);
       const right = meant === null ? `one of ${KEYS.join(', ')}` : meant;
-      throw new Error(`'${name}' is no setting of jwt; write ${right}`);
+      throw new Error(`'${name}' is not a setting of jwt; write ${right}`);
     }
     const value = at < 0 ? '' : unquoted(item.slice(at + 1).trim());
     if (value === '') throw new Error(`${key} has no value; write ${EXAMPLE}`);
@@ -70,5 +70,5 @@ const LIFE_MAX_MS = 366 * DURATION_MAX_MS;
 function lifeOf(text: string): number {
   const ttlMs = parseDurationMs(text, LIFE_MAX_MS);
   if (ttlMs !== null && ttlMs >= 1_000) return ttlMs;
-  throw new Error(`ttl: '${text}' is no duration from 1s to a year; write it as 5m`);
+  throw new Error(`ttl: '${text}' is not a duration from 1s to a year; write it as 5m`);
 }

@@ -49,7 +49,7 @@ async function enable(options: MembersOptions): Promise<void> {
     await changeAccess(options, { type: 'enable' });
   } catch (error) {
     if (isRefusal(error, 'root user does not exist')) {
-      const said = 'there is no user root, who could switch this off: quorate user add root';
+      const said = 'access control needs the user root; add it first: quorate user add root';
       throw new KvError('INVALID_ARGUMENT', said, { cause: error });
     }
     if (!isRefusal(error, 'root user does not have root role')) throw error;

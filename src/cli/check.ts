@@ -40,7 +40,7 @@ export function checkCommand(host: Host, finish: (code: ExitCode) => void): Comm
   return new Command('check')
     .description('Judges a recorded history: linearizable or not.')
     .argument('<history>', 'a file of JSON lines')
-    .option('--html <FILE>', 'draw it: one page that needs nothing else')
+    .option('--html <FILE>', 'draw the history as a self-contained page')
     .option('--checker <NAME>', 'auto, search or revisions', checkerOf, 'auto')
     .option('--steps <N>', 'bound on search steps for each key', stepsOf, JUDGE_BOUNDS.stepsMax)
     .addHelpText('after', EXAMPLES)

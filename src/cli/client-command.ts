@@ -51,11 +51,11 @@ export function clientCommand(name: string, description: string): Command {
       '--endpoints <LIST>',
       `members' client addresses, host:port or URL, comma separated (default: ${DEFAULT_ENDPOINT})`,
     )
-    .option('--cacert <FILE>', 'the authority whose certificates are believed; for https endpoints')
+    .option('--cacert <FILE>', 'the trusted certificate authority; for https endpoints')
     .option('--cert <FILE>', 'the certificate to show')
     .option('--key <FILE>', 'its key')
-    .option('--insecure-skip-tls-verify', 'believe anybody: for tests only')
-    .option('--user <NAME[:PASSWORD]>', 'who calls, where clients have to log in')
+    .option('--insecure-skip-tls-verify', 'trust any certificate; for tests only')
+    .option('--user <NAME[:PASSWORD]>', 'the user, if clients have to log in')
     .option('--password <PASSWORD>', 'the password; others on this machine can read it')
     .option('--password-file <FILE>', 'holds the password; - for the first line of standard input')
     .option('--timeout <TIME>', 'how long to wait for the answer', '5s')

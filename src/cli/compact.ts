@@ -5,7 +5,7 @@ import type { Host } from './host.ts';
 import { formatResult } from './output.ts';
 
 const EXAMPLES = `
-Keys stay as they are; what they were before that revision can no longer be read.
+Current values stay. Revisions before the given one can no longer be read.
 The space is freed bit by bit afterwards.
 
 Examples:

@@ -111,7 +111,7 @@ describe('a configuration file gives a warning for', () => {
       'etcd.yml, line 2: peer-transport-security.trusted-ca-fil is not known and ignored ' +
         '(did you mean trusted-ca-file?)',
     ],
-    ['name: a\nname: b', 'etcd.yml, lines 1 and 2: name stands twice; the last one counts'],
+    ['name: a\nname: b', 'etcd.yml, lines 1 and 2: name appears twice; the last one counts'],
     ['# nothing', 'etcd.yml holds no settings'],
     ['max-wals: 6', 'settings of etcd without a meaning here are ignored: max-wals (line 1)'],
   ])('%j', (text, warning) => {
@@ -187,7 +187,7 @@ describe('beside a configuration file', () => {
     expect(settings).toMatchObject({ name: 'file' });
     expect(settings).not.toHaveProperty('data-dir');
     expect(warnings).toEqual([
-      'etcd.yml counts alone; these have no effect beside it: --name, ETCD_NAME, ETCD_DATA_DIR',
+      'etcd.yml takes precedence, so these have no effect: --name, ETCD_NAME, ETCD_DATA_DIR',
     ]);
   });
 

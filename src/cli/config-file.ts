@@ -100,7 +100,7 @@ function decodeText(bytes: Uint8Array): string {
     const text = new TextDecoder(isUtf16 ? utf16 : 'utf-8', { fatal: true }).decode(bytes);
     return text.replace(/\r\n?/g, '\n').replaceAll('\u00a0', ' ');
   } catch (cause) {
-    throw new Error('is no UTF-8 text: save it as that', { cause });
+    throw new Error('is not UTF-8 text: save it as UTF-8', { cause });
   }
 }
 
@@ -155,7 +155,7 @@ class Reading implements ConfigFile {
     const earlier = this.values.get(setting);
     if (earlier?.key.toLowerCase() === key.toLowerCase()) {
       const at = `lines ${earlier.line} and ${line}`;
-      this.warnings.push(`${this.path}, ${at}: ${key} stands twice; the last one counts`);
+      this.warnings.push(`${this.path}, ${at}: ${key} appears twice; the last one counts`);
     } else if (earlier !== undefined && key.toLowerCase().startsWith('experimental-')) return;
     if (texts.length === 0) this.values.delete(setting);
     else {

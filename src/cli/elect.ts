@@ -15,9 +15,9 @@ import { firstOf } from './lock.ts';
 import { id, lines, type OutputFormat } from './output.ts';
 
 const EXAMPLES = `
-Campaigns, together with etcdctl elect, until it leads; then prints its key and what it proclaims,
-each on a line of its own, and leads until Ctrl-C. With --listen prints who leads, now and whenever
-that or what is proclaimed changes, and does not take part.
+Campaigns until it leads, prints its key and its value on separate lines, and leads until Ctrl-C.
+It shares elections with etcdctl elect. With --listen it does not campaign. It prints the leader
+now, and again whenever the leader or its value changes.
 
 Examples:
   quorate elect scheduler host-7
@@ -34,7 +34,7 @@ export function electCommand(host: Host, finish: (code: ExitCode) => void): Comm
     .argument('<name>')
     .argument('[value]', 'what to proclaim; - reads it from standard input')
     .option('-l, --listen', 'observe who leads')
-    .option('--ttl <TTL>', 'leadership ends so long after its holder: seconds, or 1m', '60')
+    .option('--ttl <TTL>', 'how long leadership outlives its holder: seconds, or 1m', '60')
     .addHelpText('after', EXAMPLES)
     .action(async (name: string, value: string | undefined, flags: ElectFlags) => {
       if (name === '') throw usageError('the name is empty; give it at least one byte');

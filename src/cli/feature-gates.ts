@@ -22,7 +22,7 @@ export function parseGates(text: string): ReadonlyMap<string, boolean> {
       if (!GATES.has(name)) {
         const meant = suggest(name, GATES.keys());
         const hint = meant === null ? '' : ` (did you mean ${meant}?)`;
-        throw new Error(`'${name}' is no feature gate of etcd${hint}`);
+        throw new Error(`'${name}' is not a feature gate of etcd${hint}`);
       }
       return [name, parseBoolean(value)];
     }),

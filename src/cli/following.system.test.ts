@@ -121,7 +121,7 @@ describe('lease', () => {
     expect((await at(['get', 'leased'])).code).toBe(EXIT.failed);
     const { code, err } = await at(['lease', 'timetolive', id]);
     expect(code).toBe(EXIT.failed);
-    expect(err).toBe(`error: lease ${id} expired, was revoked, or never was\n`);
+    expect(err).toBe(`error: lease ${id} expired, was revoked, or never existed\n`);
   });
 
   test('keep-alive goes on until the lease is over: exit code 1', async () => {
@@ -133,7 +133,7 @@ describe('lease', () => {
     const { code, stderr } = await keeping.end(null);
     expect({ code, stderr }).toEqual({
       code: EXIT.failed,
-      stderr: `error: lease ${granted.id} expired, was revoked, or never was\n`,
+      stderr: `error: lease ${granted.id} expired, was revoked, or never existed\n`,
     });
   });
 });

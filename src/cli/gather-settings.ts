@@ -52,7 +52,7 @@ export async function gatherSettings(
   if (isFirstStart) return discovered(read, options, { dns, signal });
   const unneeded = read.foundingProblems.map((line) => line.replace(/:.*/, ''));
   if (unneeded.length === 0) return read;
-  const warning = `${unneeded.join(', ')}: not looked at, for the member has data`;
+  const warning = `${unneeded.join(', ')}: ignored because the member has data`;
   return { ...read, warnings: [...read.warnings, warning] };
 }
 

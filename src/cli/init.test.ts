@@ -125,9 +125,9 @@ test.each([
   [['--host', 'a,,b'], /^error: --host: 'a,,b' holds an empty name$/],
   [['--host', 'a b'], /is neither a host name nor an IP address$/],
   [['--host', '10.0.0'], /is neither a host name nor an IP address$/],
-  [['--host', 'a', '--host', 'b,A'], /^error: --host: 'a' stands twice/],
-  [['--client-port', '70000'], /^error: --client-port: '70000' is no port/],
-  [['--peer-port', '2379'], /^error: --peer-port: 2379 is that of clients/],
+  [['--host', 'a', '--host', 'b,A'], /^error: --host: 'a' appears twice/],
+  [['--client-port', '70000'], /^error: --client-port: '70000' is not a port/],
+  [['--peer-port', '2379'], /^error: --peer-port: 2379 is the client port/],
   [['--data-dir', ''], /^error: --data-dir: is empty/],
 ])('%j is refused in one line, and nothing is written', async (args, line) => {
   const refused = await init(join(root, 'c'), ...args);

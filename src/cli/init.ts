@@ -14,7 +14,7 @@ Makes what a cluster needs to be safe from its first start: certificates for bot
 member, a configuration file for each, and a user root with a password and a certificate. Nothing
 is ever overwritten.
 
-Without --host: one member, for this machine alone. Otherwise --host stands once for each member,
+Without --host: one member, for this machine alone. Otherwise give --host once for each member,
 with all names and addresses of its machine.
 
 A user may log in with a certificate instead of a password: --user makes one. A later run can add
@@ -75,7 +75,7 @@ async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCo
   const clientPort = portIn('--client-port', flags.clientPort);
   const peerPort = portIn('--peer-port', flags.peerPort);
   if (clientPort === peerPort) {
-    throw usageError(`--peer-port: ${peerPort} is that of clients: name another`);
+    throw usageError(`--peer-port: ${peerPort} is the client port: name another`);
   }
   checkUserNames(flags.user);
   const cluster = { members, clientPort, peerPort, dataDir };
@@ -149,5 +149,5 @@ function placesOf(
 function portIn(flag: string, text: string): number {
   const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
   if (port >= 1 && port <= 65_535) return port;
-  throw usageError(`${flag}: '${text}' is no port: give a number from 1 to 65535`);
+  throw usageError(`${flag}: '${text}' is not a port: give a number from 1 to 65535`);
 }

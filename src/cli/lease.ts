@@ -34,7 +34,7 @@ type Finish = (code: ExitCode) => void;
 export function leaseCommand(host: Host, finish: Finish): Command {
   return new Command('lease')
     .summary('grant, keep alive, revoke and list leases')
-    .description('Leases: keys that were put with one end with it.')
+    .description('Manages leases. A key that was put with a lease is deleted when it ends.')
     .addCommand(grantCommand(host, finish))
     .addCommand(revokeCommand(host, finish))
     .addCommand(keepAliveCommand(host, finish))
@@ -86,7 +86,7 @@ function revokeCommand(host: Host, finish: Finish): Command {
 function keepAliveCommand(host: Host, finish: Finish): Command {
   return clientCommand('keep-alive', 'Keeps a lease alive until Ctrl-C, or until it is over.')
     .argument('<id>')
-    .option('--once', 'once, and no more')
+    .option('--once', 'renew the lease once and exit')
     .action(async (text: string, flags: ClientFlags & { readonly once?: true }) => {
       const lease = leaseId(text);
       finish(
@@ -181,7 +181,7 @@ async function keepAliveOf(clerk: Clerk, lease: bigint, options: CallOptions): P
 }
 
 function isOver(lease: bigint): CliError {
-  return new CliError(EXIT.failed, `lease ${idText(lease)} expired, was revoked, or never was`);
+  return new CliError(EXIT.failed, `lease ${idText(lease)} expired, was revoked, or never existed`);
 }
 
 /** Runs a command about a lease; `doubt` is what to do when its outcome is unknown. */

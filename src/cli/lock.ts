@@ -28,8 +28,8 @@ interface LockFlags extends ClientFlags {
 export function lockCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return clientCommand('lock', 'Holds a lock, while a command runs or until Ctrl-C.')
     .argument('<name>')
-    .argument('[command...]', 'what to run under the lock, behind --')
-    .option('--ttl <TTL>', 'the lock ends so long after its holder: seconds, or 1500ms, 1m', '10')
+    .argument('[command...]', 'the command to run under the lock, after --')
+    .option('--ttl <TTL>', 'how long the lock outlives its holder: seconds, or 1500ms, 1m', '10')
     .addHelpText('after', EXAMPLES)
     .action(async (name: string, command: string[], flags: LockFlags) => {
       finish(await hold(name, command, flags, host));

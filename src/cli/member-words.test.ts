@@ -101,7 +101,7 @@ test('peer URLs have a scheme, a host and a port, and nothing else', () => {
   ]);
   const wrong = ['', 'a:1', 'http://a', 'http://a:0', 'http://a:65536', 'http://a:1/', 'ftp://a:1'];
   for (const url of [...wrong, 'http://a:1/x', 'http://:1', 'http://u@a:1', 'unix://s:1']) {
-    expect(() => peerUrlsOf(`http://b:1,${url}`), url).toThrow(`--peer-urls: '${url}' is no URL`);
+    expect(() => peerUrlsOf(`http://b:1,${url}`), url).toThrow(`--peer-urls: '${url}' is not a`);
   }
 });
 

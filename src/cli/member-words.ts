@@ -27,9 +27,7 @@ export function peerUrlsOf(text: string): string[] {
   const urls = text.split(',').map((url) => url.trim());
   const wrong = urls.find((url) => !isPeerUrl(url));
   if (wrong === undefined) return urls;
-  throw usageError(
-    `--peer-urls: '${oneLine(wrong)}' is no URL of a member: write http://HOST:PORT`,
-  );
+  throw usageError(`--peer-urls: '${oneLine(wrong)}' is not a peer URL: write http://HOST:PORT`);
 }
 
 function isPeerUrl(url: string): boolean {

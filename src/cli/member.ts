@@ -43,7 +43,7 @@ type Finish = (code: ExitCode) => void;
 export function memberCommand(host: Host, finish: Finish): Command {
   return new Command('member')
     .summary('list, add, update, promote and remove members')
-    .description('The members of the cluster, and changes of them while it runs.')
+    .description('Lists and changes the members of a running cluster.')
     .addCommand(listCommand(host, finish))
     .addCommand(addCommand(host, finish))
     .addCommand(updateCommand(host, finish))
@@ -107,7 +107,7 @@ function addCommand(host: Host, finish: Finish): Command {
 }
 
 function updateCommand(host: Host, finish: Finish): Command {
-  return clientCommand('update', 'Tells the others where they reach a member from now on.')
+  return clientCommand('update', 'Changes the peer URLs of a member.')
     .argument('<member>', 'its name or id')
     .requiredOption('--peer-urls <URLS>', 'the addresses that it has now')
     .action(async (wanted: string, flags: ClientFlags & { readonly peerUrls: string }) => {

@@ -139,7 +139,7 @@ function nextPart(stdin: Readable, signal: AbortSignal): Promise<void> {
 function textOf(bytes: Uint8Array, { path, source }: PasswordFile): string {
   const where = `${source}: ${oneLine(path)}`;
   if (bytes.length > FILE_BYTES_MAX) {
-    throw usageError(`${where} has more than ${FILE_BYTES_MAX} bytes: it is no password`);
+    throw usageError(`${where} has more than ${FILE_BYTES_MAX} bytes: too long for a password`);
   }
   let text: string;
   try {

@@ -8,8 +8,8 @@ import type { Host } from './host.ts';
 import { noSubcommand } from './subcommands.ts';
 
 const HELP = `
-A write that would take more is refused. Deletes always pass. Keys count with their values as they
-are now, not with their past. A user whose keys have a prefix of their own is limited by that one.
+A write that would exceed the quota is refused. Deletes always pass. Keys and their current values
+count, but their history does not. To limit a user, set a quota on the prefix of that user's keys.
 
 Examples:
   quorate quota set orders/ 500MiB

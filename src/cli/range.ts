@@ -50,8 +50,8 @@ export function rangeCommand(host: Host, finish: (code: ExitCode) => void): Comm
     .argument('<key>')
     .argument('[range_end]', 'print from <key> up to here, this key not included')
     .option('--prefix', 'all keys that begin with <key>')
-    .option('--from-key', '<key> and all keys behind it')
-    .option('--limit <N>', 'at most so many keys')
+    .option('--from-key', '<key> and all keys after it')
+    .option('--limit <N>', 'at most N keys')
     .option('--rev <N>', 'the state as of this revision')
     .addOption(
       new Option('--sort-by <TARGET>', 'what to sort by (default: KEY)').choices(

@@ -14,8 +14,8 @@ again, start it: nothing is lost then. If several members are left, run this on 
 ends with the highest term, and among those with the highest entry.
 
 The directory becomes that of a cluster of one, with everything that is in the member's log. Members
-that still have data of the old cluster are refused, and keep them. It is shown what the directory
-holds, and asked before anything is changed.
+that still have data of the old cluster are refused, and keep them. The command shows what the
+directory holds, and asks before it changes anything.
 
 Example:
   quorate recover --data-dir /var/lib/quorate
@@ -84,7 +84,7 @@ function described(survivor: Survivor): string[] {
       : [
           `  It cannot tell whether its last ${uncertain} entries were acknowledged; all are kept.`,
         ]),
-    '  Missing is what other members acknowledged after that.',
+    '  Writes that other members acknowledged after that are missing.',
     ...doubts.map((doubt) => `  ${doubt}`),
     ...(others.length === 0
       ? ['  It is the only member.']

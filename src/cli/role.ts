@@ -94,7 +94,7 @@ function listCommand(host: Host, finish: Finish): Command {
 function keysCommand(name: string, description: string): Command {
   return clientCommand(name, description)
     .option('--prefix', 'all keys that begin with <key>')
-    .option('--from-key', '<key> and all keys behind it');
+    .option('--from-key', '<key> and all keys after it');
 }
 
 const TYPES = new Map<string, Permission['type']>([

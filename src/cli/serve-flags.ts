@@ -52,7 +52,7 @@ export const SERVE_FLAGS = {
   },
   'config-file': {
     argument: 'FILE',
-    help: "settings in etcd's YAML; flags and variables that etcd has too do not count beside it",
+    help: "settings in etcd's YAML; etcd's flags and variables are then ignored",
     parse: parseFile,
   },
   'listen-client-urls': {
@@ -72,7 +72,7 @@ export const SERVE_FLAGS = {
   },
   'listen-client-http-urls': {
     argument: 'URLS',
-    help: 'more places for clients, not advertised (default: none)',
+    help: 'more client addresses, not advertised (default: none)',
     parse: parseList,
   },
   cors: {
@@ -122,7 +122,7 @@ export const SERVE_FLAGS = {
   },
   'join-user': {
     argument: 'NAME',
-    help: 'with --join: a user with the role root, if the cluster takes commands of users only',
+    help: 'with --join: a user with the role root, if clients have to log in',
     parse: (text: string) => text,
   },
   'join-password-file': {
@@ -155,7 +155,7 @@ export const SERVE_FLAGS = {
   },
   'discovery-srv': {
     argument: 'DOMAIN',
-    help: 'instead: SRV records of this domain name the members',
+    help: 'find the initial members in the SRV records of this domain',
     parse: parseDomain,
   },
   'discovery-srv-name': {
@@ -190,19 +190,19 @@ export const SERVE_FLAGS = {
   },
   'quota-backend-bytes': {
     argument: 'BYTES',
-    help: 'size of the state from which only deletes are taken; 0: none (default: 2147483648)',
+    help: 'state size at which new data is refused; 0: none (default: 2147483648)',
     parse: quota,
   },
   'max-request-bytes': {
     argument: 'BYTES',
-    help: "the largest request of etcd's clients (default: 1572864, which is also the most)",
+    help: "the largest request of etcd's clients (default: 1572864, also the maximum)",
     parse: countFromOne,
     note: (bytes: number) =>
       atMost(bytes, API_LIMITS.requestBytesMax, 'bytes of a key and its value'),
   },
   'max-txn-ops': {
     argument: 'N',
-    help: "operations in a transaction of etcd's clients (default: 128, which is also the most)",
+    help: "operations in a transaction of etcd's clients (default: 128, also the maximum)",
     parse: countFromOne,
     note: (operations: number) =>
       atMost(operations, API_LIMITS.txnOperationsMax, 'operations in one transaction'),
@@ -214,17 +214,17 @@ export const SERVE_FLAGS = {
   },
   'grpc-keepalive-interval': {
     argument: 'TIME',
-    help: 'after this time a connection is asked whether its client is there (default: 30s)',
+    help: 'time between keepalive pings to a client (default: 30s)',
     parse: parseInterval,
   },
   'grpc-keepalive-timeout': {
     argument: 'TIME',
-    help: 'and is closed when no answer came within this time (default: 30s)',
+    help: 'close a connection if a ping gets no answer within this time (default: 30s)',
     parse: parseInterval,
   },
   'watch-progress-notify-interval': {
     argument: 'TIME',
-    help: 'a quiet watch that asked for it hears of the revision this often (default: 10m)',
+    help: 'time between progress notifications to idle watches that want them (default: 10m)',
     alias: 'experimental-watch-progress-notify-interval',
     parse: parseDuration,
   },
@@ -240,13 +240,13 @@ export const SERVE_FLAGS = {
   },
   'corrupt-check-time': {
     argument: 'TIME',
-    help: 'from one walk over all that is stored to the next, to verify it; 0: none (default: 12h)',
+    help: 'time between two verifications of all stored data; 0: none (default: 12h)',
     alias: 'experimental-corrupt-check-time',
     parse: parseInterval,
   },
   'feature-gates': {
     argument: 'GATE=BOOL,...',
-    help: "etcd's; those that it has are known, and none is needed here",
+    help: "etcd's feature gates; all are accepted, and none is needed here",
     parse: parseGates,
     note: gatesWithoutMeaning,
   },
@@ -262,12 +262,12 @@ export const SERVE_FLAGS = {
   },
   'log-outputs': {
     argument: 'PLACES',
-    help: 'stderr, stdout or files that grow (default: stderr)',
+    help: 'stderr, stdout or files to append to (default: stderr)',
     parse: parseList,
   },
   'auth-token': {
     argument: 'TOKEN',
-    help: 'what users get when they log in: simple, or jwt,sign-method=...,... (default: simple)',
+    help: 'the type of login tokens: simple, or jwt,sign-method=...,... (default: simple)',
     parse: parseAuthToken,
   },
   'auth-token-ttl': {
@@ -283,7 +283,7 @@ export const SERVE_FLAGS = {
   },
   'audit-log': {
     argument: 'FILE',
-    help: 'who did what from where, a line of JSON for each; stderr, stdout, - (default: none)',
+    help: 'log audited calls as JSON lines to a file, stderr, stdout or - (default: none)',
     parse: parseFile,
   },
   'audit-log-level': {
@@ -299,13 +299,13 @@ export const SERVE_FLAGS = {
   'key-file': { argument: 'FILE', help: 'the key of --cert-file', parse: parseFile },
   'auto-tls': {
     argument: 'BOOL',
-    help: 'instead: make a certificate that nobody has signed, keep it in the data directory',
+    help: 'make a self-signed certificate and keep it in the data directory',
     boolean: true,
     parse: parseBoolean,
   },
   'self-signed-cert-validity': {
     argument: 'YEARS',
-    help: 'how long the one of --auto-tls is valid (default: 1)',
+    help: 'how long the certificate of --auto-tls is valid (default: 1)',
     parse: count,
   },
   'trusted-ca-file': {
@@ -315,24 +315,24 @@ export const SERVE_FLAGS = {
   },
   'client-cert-auth': {
     argument: 'BOOL',
-    help: 'the same; needs --trusted-ca-file',
+    help: 'clients must show a certificate; needs --trusted-ca-file',
     boolean: true,
     parse: parseBoolean,
   },
   'client-cert-optional': {
     argument: 'BOOL',
-    help: 'who shows none may log in with a password; needs --trusted-ca-file (default: false)',
+    help: 'allow passwords in place of certificates; needs --trusted-ca-file (default: false)',
     boolean: true,
     parse: parseBoolean,
   },
   'client-crl-file': {
     argument: 'FILE',
-    help: "clients' certificates that are believed no longer",
+    help: "revocation list for clients' certificates",
     parse: parseFile,
   },
   'client-cert-allowed-hostname': {
     argument: 'NAMES',
-    help: "names of which a client's certificate must have one (default: any)",
+    help: "a client's certificate must have one of these names (default: any)",
     parse: parseList,
   },
   'peer-cert-file': {
@@ -348,7 +348,7 @@ export const SERVE_FLAGS = {
   },
   'peer-auto-tls': {
     argument: 'BOOL',
-    help: 'instead: encrypt with a certificate that proves nothing, and believe every other',
+    help: 'encrypt with a self-signed certificate, without authenticating members',
     boolean: true,
     parse: parseBoolean,
   },
@@ -360,18 +360,18 @@ export const SERVE_FLAGS = {
   'peer-client-key-file': { argument: 'FILE', help: 'its key', parse: parseFile },
   'peer-client-cert-auth': {
     argument: 'BOOL',
-    help: 'members with https URLs always check each other, whatever it says',
+    help: 'has no effect: members with https URLs always check each other',
     boolean: true,
     parse: parseBoolean,
   },
   'peer-crl-file': {
     argument: 'FILE',
-    help: "members' certificates that are believed no longer",
+    help: "revocation list for members' certificates",
     parse: parseFile,
   },
   'peer-cert-allowed-cn': {
     argument: 'NAMES',
-    help: "common names of which a member's certificate must have one (default: any)",
+    help: "a member's certificate must have one of these common names (default: any)",
     parse: parseList,
   },
   'peer-cert-allowed-hostname': {
@@ -403,7 +403,7 @@ export const SERVE_FLAGS = {
   },
   'truncate-damaged-log': {
     argument: 'BOOL',
-    help: 'a sole member with a damaged log gives up what is behind the damage (default: false)',
+    help: 'a sole member discards its damaged log from the damage on (default: false)',
     boolean: true,
     parse: parseBoolean,
   },
@@ -444,7 +444,7 @@ const SWIFT_COST_MAX = 14;
 
 function slowLogins(cost: number): string | null {
   if (cost <= SWIFT_COST_MAX) return null;
-  return `${cost} makes logins wait for each other: each takes seconds, twice as many a step`;
+  return `${cost} makes logins wait for each other: each takes seconds, and each step doubles that`;
 }
 
 function atMost(value: number, max: number, what: string): string | null {

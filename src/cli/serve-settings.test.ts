@@ -170,7 +170,7 @@ describe('a variable', () => {
       QUORATE_DISCOVERY_PASSWORD: 'secret',
     };
     expect(resolveSettings({}, environment).warnings).toEqual([
-      'variables that are no settings: ETCD_CFG_NAME, ETCD_ROOT_PASSWORD, ETCD_PORT',
+      'variables that are not settings: ETCD_CFG_NAME, ETCD_ROOT_PASSWORD, ETCD_PORT',
       'settings of etcd without a meaning here are ignored: QUORATE_DISCOVERY_PASSWORD',
     ]);
   });

@@ -178,5 +178,5 @@ function besideFile({ flags, environment, file }: GivenSettings): string[] {
     return found.flatMap((each) => (each === null ? [] : [each.spelling]));
   });
   if (spellings.length === 0) return [];
-  return [`${file.path} counts alone; these have no effect beside it: ${spellings.join(', ')}`];
+  return [`${file.path} takes precedence, so these have no effect: ${spellings.join(', ')}`];
 }

@@ -18,7 +18,7 @@ export function parseFile(text: string): string {
 
 export function parseDomain(text: string): string {
   if (/^[\w-]+(\.[\w-]+)*\.?$/.test(text)) return text;
-  throw new Error(`'${text}' is no name in the DNS; write it as example.org`);
+  throw new Error(`'${text}' is not a DNS name; write it as example.org`);
 }
 
 /** As Go's flags read it. */

@@ -16,7 +16,7 @@ export function heedSignals(
   for (const name of REQUESTS) {
     process.on(name, () => {
       if (name === 'SIGHUP' && isOnTerminal) return gone.abort('SIGHUP: the terminal was closed');
-      log.info(`${name}: nothing to do; changed certificates are read by themselves`);
+      log.info(`${name}: nothing to do; changed certificates are reloaded automatically`);
     });
   }
   return gone.signal;

@@ -66,7 +66,7 @@ describe('quorate sim', () => {
     expect(host.output).toMatch(/ 0 faults /);
     for (const wrong of ['kill', 'fire#1', 'kill#0', 'kill#1#2']) {
       expect(await run([...command, wrong], host)).toBe(EXIT.usage);
-      expect(host.errors.at(-1)).toContain(`'${wrong}' is no fault such as kill#3`);
+      expect(host.errors.at(-1)).toContain(`'${wrong}' is not a fault such as kill#3`);
     }
   });
 

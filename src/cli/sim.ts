@@ -79,16 +79,16 @@ export function simCommand(host: Host, finish: (code: ExitCode) => void): Comman
     .summary('look for broken promises in a simulated world')
     .description('Looks for broken promises in a simulated world.')
     .option('--seed <N>', 'run this seed only')
-    .option('--seeds <N>', `run so many seeds (default: ${SEEDS_DEFAULT})`)
+    .option('--seeds <N>', `the number of seeds to run (default: ${SEEDS_DEFAULT})`)
     .option('--from <N>', 'the first seed (default: 1)')
     .option('--minutes <M>', 'run seeds until the time is over')
     .option('--jobs <N>', 'processes that run seeds side by side (default: one for each core)')
     .option('--members <N>', 'members of every cluster, 1 to 7 (default: drawn)')
     .option('--without <faults>', 'leave these classes of faults out, separated by commas')
-    .option('--only <faults>', 'of single faults only these: kill#3,isolate#7')
+    .option('--only <faults>', 'inject only these single faults: kill#3,isolate#7')
     .option('--quiet', 'networks without faults of their own')
     .option('--trace', 'with --seed: print everything that happens')
-    .option('--html <FILE>', 'with --seed: draw the run, one page that needs nothing else')
+    .option('--html <FILE>', 'with --seed: draw the run as a self-contained page')
     .option('--matrix', 'print which calls were made during which class of faults')
     .option(
       '--planted [name]',
@@ -142,7 +142,7 @@ function faultNames(text: string): string[] {
         const [kind, position = '', ...more] = name.split('#');
         const isKnown = FAULT_KINDS.some((one) => one === kind) && /^[1-9]\d*$/.test(position);
         if (isKnown && more.length === 0) return name;
-        throw usageError(`--only: '${name}' is no fault such as kill#3`);
+        throw usageError(`--only: '${name}' is not a fault such as kill#3`);
       });
 }
 

@@ -43,8 +43,8 @@ export function restoreCommand(host: Host, finish: (code: ExitCode) => void): Co
   const command = new Command('restore')
     .description("Makes a member's data directory from a snapshot.")
     .argument('<file>', 'the snapshot')
-    .option('--skip-hash-check', "take a file of etcd's also without its SHA-256")
-    .option('--bump-revision <count>', 'raise the revision by so much; needs --mark-compacted')
+    .option('--skip-hash-check', "accept etcd's file without checking its SHA-256")
+    .option('--bump-revision <count>', 'add this to the revision; needs --mark-compacted')
     .option('--mark-compacted', 'old revisions count as compacted, so that old watchers end')
     .addHelpText('after', EXAMPLES);
   for (const name of FLAGS) {
@@ -104,7 +104,7 @@ function revisionBump(command: Command): number | null {
     throw usageError('--bump-revision and --mark-compacted go together: give both');
   }
   if (/^[1-9][0-9]{0,12}$/.test(count)) return Number(count);
-  throw usageError(`--bump-revision: '${count}' is no number of revisions, from 1`);
+  throw usageError(`--bump-revision: '${count}' is not a whole number from 1`);
 }
 
 function memberOf(settings: ServeSettings): RestoredMember {

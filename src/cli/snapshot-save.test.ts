@@ -84,7 +84,7 @@ describe('a snapshot that is saved to', () => {
     const { code, host } = await save('-');
     expect(code).toBe(EXIT.failed);
     expect(host.errors).toEqual([
-      expect.stringMatching(/ends too early.*\(what standard output got is no snapshot\)$/),
+      expect.stringMatching(/ends too early.*\(standard output got no valid snapshot\)$/),
     ]);
   });
 

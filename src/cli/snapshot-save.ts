@@ -39,8 +39,8 @@ interface SaveFlags extends ClientFlags {
 /** `quorate snapshot save FILE`. */
 export function saveCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return clientCommand('save', 'Writes the state of a running cluster into a file.')
-    .argument('<file>', 'where to; a file must not exist; - for standard output')
-    .option('--local', 'what the asked member has, also when no leader answers')
+    .argument('<file>', 'the target; a file must not exist yet; - for standard output')
+    .option('--local', 'save the local state of the member, even without a leader')
     .option('--force', 'replace the file, and FILE.part that an interrupted command left')
     .addHelpText('after', EXAMPLES)
     .action(async (file: string, flags: SaveFlags) => finish(await save(file, flags, host)));

@@ -86,13 +86,13 @@ function standardOutput(host: Host): Target {
     },
     finish: async () => {},
     discard: async () => {},
-    leftover: 'what standard output got is no snapshot',
+    leftover: 'standard output got no valid snapshot',
     isStandardOutput: true,
   };
 }
 
 function terminalError(): CliError {
-  return usageError('a snapshot is no text for a terminal: redirect it, as in save - | gzip');
+  return usageError('a snapshot cannot go to a terminal: redirect it, as in save - | gzip');
 }
 
 /** A file that gets its name when it is whole and on the disk. */
@@ -219,7 +219,7 @@ async function openDevice(path: string): Promise<Target> {
 }
 
 function throughTo(path: string): Pick<Target, 'leftover' | 'isStandardOutput'> {
-  return { leftover: `what ${oneLine(path)} got is no snapshot`, isStandardOutput: false };
+  return { leftover: `${oneLine(path)} got no valid snapshot`, isStandardOutput: false };
 }
 
 function settled(start: (done: (error?: Error | null) => void) => void): Promise<void> {

@@ -15,9 +15,9 @@ Examples:
   quorate snapshot restore backup.snap --data-dir /var/lib/quorate`;
 
 const STATUS_EXAMPLES = `
-Reads the file from end to end: checksums, SHA-256, and that its rows are the state that its head
-speaks of. Of a file of etcd's: its SHA-256, if there is one, and that it can be read; what is
-printed is what etcdctl snapshot status prints, and more. A damaged file is one line on standard
+Verifies the whole file: its checksums, its SHA-256, and that its rows match its header.
+For an etcd file, it checks the SHA-256 if there is one, and that the file can be read. It then
+prints the fields of etcdctl snapshot status, and more. A damaged file gives one line on standard
 error and exit code 1.
 
 Example:
@@ -27,7 +27,7 @@ Example:
 export function snapshotCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('snapshot')
     .summary('save, verify and restore backups')
-    .description('Saves the state of a cluster, verifies what was saved, begins anew from it.')
+    .description('Saves, verifies and restores snapshots of a cluster.')
     .addCommand(saveCommand(host, finish))
     .addCommand(statusCommand(host, finish))
     .addCommand(restoreCommand(host, finish))

@@ -44,7 +44,7 @@ export function unknownVariables(
     else
       warnings.push(`${variable} is not known and ignored (did you mean ${ours.prefix}${meant}?)`);
   }
-  if (others.length > 0) warnings.push(`variables that are no settings: ${others.join(', ')}`);
+  if (others.length > 0) warnings.push(`variables that are not settings: ${others.join(', ')}`);
   return warnings;
 }
 

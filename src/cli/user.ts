@@ -65,7 +65,7 @@ function addCommand(host: Host, finish: Finish): Command {
 
 /** A flag of its own: commander would take it for the opposite of the caller's --password. */
 function noPasswordOption(): Option {
-  const option = new Option('--no-password', 'the user comes by client certificate only');
+  const option = new Option('--no-password', 'the user logs in by client certificate only');
   option.negate = false;
   return option;
 }

@@ -38,10 +38,10 @@ export function watchCommand(host: Host, finish: (code: ExitCode) => void): Comm
     .argument('<key>')
     .argument('[range_end]', 'watch from <key> up to here, this key not included')
     .option('--prefix', 'all keys that begin with <key>')
-    .option('--from-key', '<key> and all keys behind it')
+    .option('--from-key', '<key> and all keys after it')
     .option('--rev <N>', 'begin with this revision (default: from now on)')
-    .option('--prev-kv', 'print also what each key was before')
-    .option('--progress-notify', 'say how far the watch is while nothing happens')
+    .option('--prev-kv', 'also print the previous value of each key')
+    .option('--progress-notify', 'report the current revision while nothing changes')
     .addHelpText('after', EXAMPLES)
     .action(async (key: string, rangeEnd: string | undefined, flags: WatchFlags) => {
       finish(await watch(spanFrom(key, rangeEnd ?? null, flags), flags, host));

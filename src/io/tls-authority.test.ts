@@ -36,7 +36,7 @@ test('an authority that was kept signs for those who believe the first certifica
   expect(new X509Certificate(certificate).verify(authority.publicKey)).toBe(true);
   expect(new X509Certificate(certificate).issuer).toBe('CN=members');
   const other = await TlsAuthority.create('members', LIFETIME);
-  expect(() => TlsAuthority.open({ ...pair, key: other.pair.key })).toThrow(/not that of the/);
+  expect(() => TlsAuthority.open({ ...pair, key: other.pair.key })).toThrow(/not match the/);
 });
 
 test.skipIf(spawnSync('openssl', ['version']).status !== 0)(

@@ -50,7 +50,7 @@ export class TlsAuthority {
   static open(pair: KeyPair): TlsAuthority {
     const certificate = new X509Certificate(pair.certificate);
     const key = createPrivateKey(pair.key);
-    if (!certificate.checkPrivateKey(key)) throw new Error('the key is not that of the authority');
+    if (!certificate.checkPrivateKey(key)) throw new Error('the key does not match the authority');
     const commonNames = certificate.subject
       .split('\n')
       .flatMap((line) => (line.startsWith('CN=') ? [line.slice('CN='.length)] : []));

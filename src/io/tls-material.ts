@@ -85,7 +85,7 @@ class WatchedMaterial implements TlsMaterial {
       if (!(error instanceof TlsError)) throw error;
       this.#complaints.warn(error.message, 'certificates on disk cannot be used', {
         problem: error.message,
-        advice: 'those in force stay in force until the files are put right',
+        advice: 'the current certificates stay in use until the files are fixed',
       });
       return false;
     }

@@ -126,7 +126,7 @@ export class SnapshotReceiver {
     const transfer = this.#transfer;
     if (transfer === null) return;
     const idleMs = this.#options.clock.nowMs() - transfer.heardMs;
-    if (idleMs >= this.#options.limits.idleMs) this.#cancel(transfer, 'nobody goes on sending it');
+    if (idleMs >= this.#options.limits.idleMs) this.#cancel(transfer, 'the sender went silent');
   }
 
   /** Accepts no more chunks, and calls back once nothing is in progress. */

@@ -108,7 +108,7 @@ describe('resolveConfig', () => {
     ['a path', { listenClientUrls: ['http://h:1/x'] }, /without a path/],
     ['no URL', { listenClientUrls: [] }, /needs at least one URL/],
     ['a name not in the cluster', { name: 'z', initialCluster: CLUSTER }, /name 'z' is not in it/],
-    ['a name with a space', { name: 'a b' }, /'a b' is no member name/],
+    ['a name with a space', { name: 'a b' }, /'a b' is not a member name/],
     [
       'two members of one name',
       { name: 'a', initialCluster: [...CLUSTER, { name: 'a', peerUrls: ['http://h:9'] }] },

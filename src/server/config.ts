@@ -262,7 +262,7 @@ function undialable(option: string, urls: readonly string[]): string[] {
   return urls.flatMap((url) => {
     const { host } = parseUrl(option, url);
     if (isAnyHost(host)) {
-      return [`${option}: '${url}': nobody can dial '${host}': an address of this host is told`];
+      return [`${option}: '${url}': nobody can dial '${host}': advertising a real address instead`];
     }
     // For example `member.1`, which some clients accept and ours do not.
     if (URL.canParse(url)) return [];
@@ -293,7 +293,7 @@ function isVoter({ role = 'voter' }: ConfiguredMember): boolean {
 function checkMs(option: string, value: number): void {
   if (!Number.isSafeInteger(value) || value < 1) {
     throw new ConfigError(
-      `${option}: ${value} is no number of milliseconds: give an integer from 1`,
+      `${option}: ${value} is not a number of milliseconds: give an integer from 1`,
     );
   }
 }

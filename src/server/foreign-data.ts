@@ -21,7 +21,7 @@ export async function refuseEtcdData(disk: Disk, directory: string): Promise<voi
   }
   if (!names.includes(ETCD_FOLDER) || names.includes(OUR_FOLDER)) return;
   throw new ConfigError(
-    `--data-dir: '${directory}' holds data of etcd, which are taken over by a snapshot: ` +
+    `--data-dir: '${directory}' holds data of etcd, which must be imported from a snapshot: ` +
       "'etcdctl snapshot save FILE', then 'quorate snapshot restore FILE --data-dir ANOTHER'",
   );
 }

@@ -17,7 +17,7 @@ const FREED_LOOK_MS = 200;
 /** Applies if no retention is configured and space is low. */
 const SCARCE_POLICY: AutoCompactionPolicy = { mode: 'periodic', retentionMs: 3_600_000 };
 const SCARCE_INTERVAL_MS = 60_000;
-const SCARCE_REASON = 'there is little room left, and what is older than an hour goes';
+const SCARCE_REASON = 'there is little room left, so history older than an hour is compacted';
 
 export interface HousekeepingParts {
   readonly clock: Clock;

@@ -22,7 +22,7 @@ export class JoinProgress {
     const role = members.find(({ memberId }) => memberId === this.#memberId)?.role;
     if (role === undefined) return;
     // In the log, the member's own record comes after all earlier data.
-    if (this.#role === 'new') this.#log.info('joining: has all that the cluster held before it');
+    if (this.#role === 'new') this.#log.info('joining: received all earlier data of the cluster');
     if (role === 'voter') this.#log.info('joined: caught up, and has its vote');
     if (role === 'learner') this.#log.info('joined: follows without a vote, as a learner');
     this.#role = role === 'joining' ? 'joining' : 'done';

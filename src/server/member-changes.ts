@@ -101,7 +101,7 @@ export class MemberChanges {
     if (denial !== null) return done(errorAnswer(denial));
     const request = decoded(command);
     if (request === null) return done(refusal('invalidUrls', 'not a request'));
-    if (this.#waiting.length >= WAITING_MAX) return done(refusal('changing', 'too many wait'));
+    if (this.#waiting.length >= WAITING_MAX) return done(refusal('changing', 'too many requests'));
     this.#waiting.push({ request, done, deadlineMs: clock.nowMs() + requestTimeoutMs });
     this.#next();
   }
@@ -300,7 +300,7 @@ export class MemberChanges {
       );
     }
     if (this.#parts.clock.nowMs() < deadlineMs) this.#waiting.unshift(waiting);
-    else done(refusal('changing', 'the change before is not finished yet: ask again later'));
+    else done(refusal('changing', 'the previous change is not finished: ask again later'));
   }
 
   #carryOut(

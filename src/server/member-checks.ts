@@ -131,7 +131,7 @@ function refusalOfPromote(id: MemberId, standing: Standing): Refused {
   const quorum = quorumOf(voters.length + 1);
   if (standing.isStrict && startedOf(voters) + 1 < quorum) return notEnoughStarted(voters, quorum);
   if (member.role !== 'learner') {
-    return refused('notLearner', `${nameOf(member)} is no learner, or gets its vote by itself`);
+    return refused('notLearner', `${nameOf(member)} is not a learner, or gets its vote by itself`);
   }
   // etcd does not check this, but an unreachable voter may cost the quorum.
   return standing.isStrict && !standing.isSeen(id)
@@ -199,7 +199,7 @@ function unhealthy(voters: readonly MemberRecord[], quorum: number, standing: St
   return refused(
     'unhealthy',
     `${quorum} voters are needed for that, and ${missing.join(', ') || 'too many'} ` +
-      'cannot be reached, or only for a few seconds',
+      'cannot be reached, or connected only seconds ago',
   );
 }
 

@@ -67,7 +67,7 @@ export class MemberSnapshots {
     });
     if (outcome === 'confirmed') return;
     throw new Error(
-      'no leader confirmed that this member is up to date: ask for what it has itself (--local)',
+      'no leader confirmed that this member is up to date: ask for its local state (--local)',
     );
   }
 }

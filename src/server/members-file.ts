@@ -96,7 +96,7 @@ async function noteMembers(
     await keepMembership(disk, dataDir, membership);
   } catch (error) {
     if (!(error instanceof DiskError)) throw error;
-    log.warn(`the members could not be noted beside the data: ${error.message}`);
+    log.warn(`the members could not be saved in the data directory: ${error.message}`);
   }
 }
 

@@ -26,12 +26,12 @@ describe('once a member has data,', () => {
     [
       'with another token',
       { ...FIRST, initialClusterToken: 't2' },
-      [/^--initial-cluster-token: 't2' is ignored, .*'t1' counts$/],
+      [/^--initial-cluster-token: 't2' is ignored .*'t1' counts$/],
     ],
     [
       'with other members',
       { ...FIRST, initialCluster: CLUSTER.slice(0, 1) },
-      [/^--initial-cluster: 'a=http:\/\/127.0.0.1:1' is ignored, .*,b=http:.* counts$/],
+      [/^--initial-cluster: 'a=http:\/\/127.0.0.1:1' is ignored .*,b=http:.* counts$/],
     ],
     [
       'with another address of its own',
@@ -40,7 +40,7 @@ describe('once a member has data,', () => {
         listenPeerUrls: ['http://127.0.0.1:9'],
         initialAdvertisePeerUrls: ['http://127.0.0.1:9'],
       },
-      [/^--initial-advertise-peer-urls: '.*:9' is ignored, .*'.*:1' counts$/],
+      [/^--initial-advertise-peer-urls: '.*:9' is ignored .*'.*:1' counts$/],
     ],
     [
       'with flags that make no cluster',

@@ -225,7 +225,7 @@ function checkName(option: string, name: string): void {
 /** Null for a name that a member can have. */
 export function problemOfName(name: string): string | null {
   if (name !== '' && Buffer.byteLength(name) <= NAME_BYTES_MAX && !/[\s=,]/.test(name)) return null;
-  return `'${name}' is no member name: 1 to ${NAME_BYTES_MAX} bytes, no space, '=' or ','`;
+  return `'${name}' is not a member name: 1 to ${NAME_BYTES_MAX} bytes, no space, '=' or ','`;
 }
 
 // ── with data ───────────────────────────────────────────────────────────────────────────────────
@@ -248,7 +248,7 @@ function keepStored(
   if (other !== undefined && other.memberId !== memberId) {
     const own = noted.members.find(isMember(noted))?.name;
     throw new ConfigError(
-      `--name: '${name}' is another member of this cluster, and the data directory is that of ` +
+      `--name: '${name}' is another member of this cluster, and the data directory belongs to ` +
         `'${own}': correct --data-dir or --name`,
     );
   }
@@ -266,7 +266,7 @@ function keepStored(
 /** The error must not suggest an empty directory, because that would be another member. */
 function unknownOthers({ clusterId, memberId }: StoredMembership): ConfigError {
   return new ConfigError(
-    `--initial-cluster: the data directory is that of member ${memberId.toString(16)} of cluster ` +
+    `--initial-cluster: the data directory belongs to member ${memberId.toString(16)} of cluster ` +
       `${clusterId.toString(16)}, which these flags do not describe: start it with the ` +
       '--initial-... flags of its first start (once: then they are noted), or correct --data-dir',
   );
@@ -292,7 +292,7 @@ function differences(options: ServerOptions, { memberId, members, token }: Membe
   ];
   return given.flatMap(([flag, value, counts]) => {
     if (value === undefined || value === (counts ?? value)) return [];
-    return [`${flag}: '${value}' is ignored, for the member has data; '${counts}' counts`];
+    return [`${flag}: '${value}' is ignored because the member has data; '${counts}' counts`];
   });
 }
 
@@ -304,7 +304,7 @@ function unnoted(options: ServerOptions): string[] {
   ].filter((flag) => typeof flag === 'string');
   const flags = given.length === 0 ? 'the peer URLs' : given.join(', ');
   return [
-    `${flags}: not what this member was made with, and ignored, for it has data; ` +
+    `${flags}: ignored because this member has data and was created with other values; ` +
       'it stays the only member of its cluster',
   ];
 }

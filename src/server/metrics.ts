@@ -94,7 +94,7 @@ export function createMetrics(sources: MetricSources): () => Promise<string> {
   const { memberId } = sources.status();
   registerPeers(registry, memberId, sources.peers);
   labelled('etcd_server_id', 'This member.', { server_id: memberId.toString(16) });
-  labelled('etcd_server_version', 'The etcd that this one is like.', {
+  labelled('etcd_server_version', 'The compatible etcd version.', {
     server_version: ETCD_VERSION,
   });
   labelled('etcd_cluster_version', 'Likewise.', {
@@ -102,7 +102,7 @@ export function createMetrics(sources: MetricSources): () => Promise<string> {
   });
   new Gauge({
     name: 'quorate_tls_certificate_expires_seconds',
-    help: 'End of the own certificate that ends first, seconds since 1970.',
+    help: 'Earliest expiry of the local certificates, seconds since 1970.',
     labelNames: ['port'],
     registers: [registry],
     collect() {
@@ -168,8 +168,8 @@ function etcdGauges(sources: MetricSources): Readings {
       () => etcd.usage().fileBytes,
     ],
     ['etcd_mvcc_db_total_size_in_use_in_bytes', 'Bytes in use.', () => etcd.usage().usedBytes],
-    ['etcd_debugging_mvcc_keys_total', 'Keys that there are.', () => keys().count],
-    ['etcd_debugging_mvcc_watcher_total', 'Who watches keys.', () => watchers().watchers],
+    ['etcd_debugging_mvcc_keys_total', 'Number of keys.', () => keys().count],
+    ['etcd_debugging_mvcc_watcher_total', 'Number of watchers.', () => watchers().watchers],
     [
       'etcd_debugging_mvcc_slow_watcher_total',
       'Watchers that have not got everything yet.',
@@ -177,7 +177,7 @@ function etcdGauges(sources: MetricSources): Readings {
     ],
     [
       'etcd_debugging_mvcc_pending_events_total',
-      'Revisions that wait for these, all together.',
+      'Total revisions pending for slow watchers.',
       () => watchers().pending,
     ],
     ['etcd_debugging_mvcc_current_revision', 'Newest revision.', () => feed.revision],
@@ -238,7 +238,7 @@ function peerCounters({ traffic }: PeerSources): Readings {
   return [
     [
       'etcd_network_peer_received_bytes_total',
-      'Bytes of all other members.',
+      'Bytes from all other members.',
       () => traffic()?.bytesReceived ?? 0,
     ],
     [

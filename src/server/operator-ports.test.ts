@@ -102,5 +102,5 @@ test('a request for a host that is not on the list is refused', async () => {
 });
 
 test('--peer-auto-tls says that it proves nothing', () => {
-  expect(troubles).toEqual([expect.stringMatching(/^--peer-auto-tls: .*whoever/)]);
+  expect(troubles).toEqual([expect.stringMatching(/^--peer-auto-tls: .*anyone/)]);
 });

@@ -48,7 +48,7 @@ export class Quota {
     const share = bytes / quotaBytes;
     const fields = { usedBytes: bytes, quotaBytes };
     if (share >= FULL_SHARE) {
-      if (this.#level !== 'full') log.error('the quota is reached: only what frees space', fields);
+      if (this.#level !== 'full') log.error('the quota is reached: new data is refused', fields);
       this.#level = 'full';
     } else if (share >= WARN_SHARE) {
       if (this.#level === 'full' && share >= ROOM_SHARE) return;

@@ -192,7 +192,7 @@ function survey(parts: Parts, { index: lastIndex, term: lastTerm, conf }: Replay
   }
   if (machine.members?.removed.includes(memberId) === true) {
     throw new ConfigError(
-      `--data-dir: '${dataDir}' is that of a member that was removed: take another survivor`,
+      `--data-dir: '${dataDir}' belongs to a member that was removed: take another survivor`,
     );
   }
   const records = recordsOf(parts, conf);

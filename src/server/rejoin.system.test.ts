@@ -89,7 +89,7 @@ describe('a member of three comes back from what it lost (docs/decisions/0007)',
       await cluster.append('2');
       await cluster.agreed();
       expect(cluster.lines).toContain(
-        'a: the state is made again from the log, which holds everything from the first entry',
+        'a: the state is rebuilt from the log, which holds everything from the first entry',
       );
     },
     30_000,

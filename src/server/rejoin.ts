@@ -93,7 +93,7 @@ async function beginLog(options: OpenMemberOptions): Promise<void> {
   if (!hasHistory(answers)) return;
   const floorTerm = floorOf(answers, { membersMax, needsAll: true }) ?? 0;
   await replaceLog(options, freshLog(options, { floorTerm, state: state.position }));
-  io.log.warn('coming back with an empty directory; no vote before a later term brought it up', {
+  io.log.warn('coming back with an empty directory; no vote until caught up in a later term', {
     floorTerm,
   });
 }
@@ -135,7 +135,7 @@ async function heal(options: OpenMemberOptions, damage: Damage): Promise<void> {
   log.error(`damaged: ${damage.message}`, { file: damage.file, offset });
   const state = await keptState(options);
   if (state === null && (await isWholeLog(options))) {
-    log.warn('the state is made again from the log, which holds everything from the first entry');
+    log.warn('the state is rebuilt from the log, which holds everything from the first entry');
     return await resetState(stateHome(options));
   }
   const membersMax = membersMaxOf(options);
@@ -167,7 +167,7 @@ async function rejoin(options: OpenMemberOptions, kept: KeptState | null): Promi
   // A crash after this point leaves damage or nothing, so the next start repeats the rejoin.
   if (state === null) await resetState(stateHome(options));
   await replaceLog(options, freshLog(options, { floorTerm, state }));
-  io.log.warn('coming back after damage; no vote before a later term brought this member up', {
+  io.log.warn('coming back after damage; no vote until caught up in a later term', {
     floorTerm,
     stateKeptUpTo: state?.index ?? 0,
     damagedLog: `${walPlace(options).directory}/wal/*.damaged`,
@@ -191,7 +191,7 @@ function refusal(
     'move the directory away and start with an empty one; the other member brings it up to date';
   if (isAlone) advice = 'restore the member from its backup';
   if (isAlone && isStateGood) {
-    advice += ', or start once with --truncate-damaged-log to give up what is behind the damage';
+    advice += ', or start once with --truncate-damaged-log to discard the log after the damage';
   }
   const message = `${damage.message}. What to do: ${advice}`;
   const { file, cause } = damage;
@@ -224,7 +224,7 @@ async function truncate(options: OpenMemberOptions, before: StatePosition): Prom
     base: baseOf(after),
     rejoinFloorTerm: null,
   });
-  io.log.warn('the damaged log was cut, as told: what was behind the damage is lost', {
+  io.log.warn('the damaged log was cut as requested: entries after the damage are lost', {
     ...salvage.damage,
     lastIndex: after.index,
     damagedLog: `${walPlace(options).directory}/wal/*.damaged`,

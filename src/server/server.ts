@@ -111,8 +111,8 @@ export async function startServer(options: ServerOptions = {}): Promise<Server> 
   for (const warning of config.warnings) given.log.warn(warning);
   if (tls.peer?.askCertificate === false) {
     given.log.warn(
-      '--peer-auto-tls: members hide what they say, but prove nothing about who they are: ' +
-        'whoever reaches the peer port can take part',
+      '--peer-auto-tls: peer traffic is encrypted, but members are not authenticated: ' +
+        'anyone who reaches the peer port can take part',
     );
   }
   const times = diskTimes();

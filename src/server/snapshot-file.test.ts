@@ -64,7 +64,7 @@ describe('a snapshot that is verified', () => {
       { stateHash: '0'.repeat(32) },
     ]) {
       const { bytes } = await makeSnapshot(3, { claim });
-      expect(() => check(bytes, 4_096)).toThrow('it holds another state than it says');
+      expect(() => check(bytes, 4_096)).toThrow('its rows do not match its header');
     }
   });
 });

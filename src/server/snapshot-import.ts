@@ -124,7 +124,7 @@ class Taking {
     const buckets = new Map<string, BoltBucket>();
     for (const bucket of reader.buckets()) buckets.set(bytesKey(bucket.name), bucket);
     const keys = buckets.get('key');
-    if (keys === undefined) throw new SnapshotError("it has no bucket 'key': it is none of etcd's");
+    if (keys === undefined) throw new SnapshotError("it has no bucket 'key': not an etcd file");
     yield* this.#takeUsers(buckets);
     for (const row of buckets.get('meta')?.rows() ?? []) this.#ends.addMeta(row);
     yield* this.#takeLeases(buckets.get('lease'));
@@ -186,7 +186,7 @@ class Taking {
 }
 
 const AUTH_IS_ON =
-  'the cluster that it is of asks its clients who they are, and this one would not: run ' +
+  'its cluster requires clients to log in, and this one would not: run ' +
   '`etcdctl auth disable` there, if that is meant, and take another snapshot; users and roles ' +
   'stay in it';
 
@@ -205,7 +205,7 @@ function refuseTooLong(key: Uint8Array, valueBytes: number): void {
     .toString('latin1')
     .replace(/[^ -~]/g, '.');
   throw new SnapshotError(
-    `the key '${shown}' has ${key.length} bytes and its value ${valueBytes}: possible are ` +
+    `the key '${shown}' has ${key.length} bytes and its value ${valueBytes}: the limits are ` +
       `${API_LIMITS.keyBytesMax} and ${KV_LIMITS.valueBytesMax}`,
   );
 }

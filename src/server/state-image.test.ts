@@ -132,7 +132,7 @@ test('an image of another cluster is refused', () =>
     const options = { disk: systemDisk, engines: lmdbEngines(), log: silentLog };
     const place = join(directory, 'into');
     const into = await MemberState.open({ ...options, directory: place, clusterId: 6n });
-    await expect(send(read(from), into)).rejects.toThrow('of another cluster');
+    await expect(send(read(from), into)).rejects.toThrow('from another cluster');
     await Promise.all([into.close(), from.close()]);
   }));
 
@@ -149,7 +149,7 @@ test('a state takes no snapshot of another life; one without a life takes any', 
     found(from, 2, 'a');
     found(other, 1, 'b');
     await settled((done) => from.flush(done));
-    await expect(send(read(from), other)).rejects.toThrow('of another life');
+    await expect(send(read(from), other)).rejects.toThrow('from another life');
     const writer = await send(read(from), blank);
     await settled((done) => writer.install(done));
     expect(blank.machine.life?.id).toBe('a'.repeat(32));

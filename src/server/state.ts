@@ -298,15 +298,15 @@ export class MemberState implements StateMachine {
     if (meta === null) return new Error('the snapshot has no head');
     const claimed = decodeSnapshotMeta(meta);
     if (claimed.clusterId !== this.#options.clusterId) {
-      return new Error('the snapshot is of another cluster');
+      return new Error('the snapshot is from another cluster');
     }
     const get: RowLookup = (table, key) => fresh.engine.get(table, key);
     if (!isStateOf(claimed, positionOf(get))) {
-      return new Error('the snapshot holds another state than its head says');
+      return new Error('the snapshot does not match its header');
     }
     return this.#isOfThisLife(clusterOf(get))
       ? null
-      : new Error('the snapshot is of another life of the cluster: this member keeps its data');
+      : new Error('the snapshot is from another life of the cluster: this member keeps its data');
   }
 
   /** The transport has checked this already, but replacing the state cannot be undone. */

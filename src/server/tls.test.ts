@@ -131,7 +131,7 @@ describe('certificates and URLs that do not go together are one line that names 
     [
       'members of which one is plain',
       { ...PEER_URL, peerTls: PEER, ...cluster('http://127.0.0.1:3') },
-      /^--initial-cluster: 'http:.*' is http but 'default' listens with https: members speak TLS/,
+      /^--initial-cluster: 'http:.*' is http but 'default' listens with https: either all/,
     ],
     [
       'a plain listener among TLS members',

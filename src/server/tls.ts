@@ -315,7 +315,7 @@ function checkPeerSchemes(options: ServerOptions, config: ServerConfig, isTls: b
     const [scheme, others] = isTls ? ['http', 'https'] : ['https', 'http'];
     throw new ConfigError(
       `${option}: '${url}' is ${scheme} but '${config.name}' listens with ${others}: ` +
-        'members speak TLS with each other all, or none of them: write the same scheme everywhere',
+        'either all members use TLS with each other, or none: write the same scheme everywhere',
     );
   }
 }

@@ -18,7 +18,7 @@ export function parseUrl(option: string, text: string): Place {
   const match = /^(?<scheme>[a-z][a-z0-9+.-]*):\/\/(?<rest>.*)$/i.exec(text);
   const scheme = match?.groups?.['scheme']?.toLowerCase();
   if (scheme === undefined) {
-    throw new ConfigError(`${option}: '${text}' is no URL: write http://HOST:PORT`);
+    throw new ConfigError(`${option}: '${text}' is not a URL: write http://HOST:PORT`);
   }
   if (scheme !== 'http' && scheme !== 'https') {
     throw new ConfigError(

@@ -40,7 +40,7 @@ export function askMembers(options: AskMembersOptions): Promise<Uint8Array> {
           else reject(new Error('it does not know the question: is its build an older one?'));
         } catch (cause) {
           if (!(cause instanceof DecodeError)) throw cause;
-          reject(new Error('it is no member of ours', { cause }));
+          reject(new Error('it is not a Quorate member', { cause }));
         }
         connection.destroy();
       },

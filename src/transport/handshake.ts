@@ -126,7 +126,7 @@ export function answerHello(hello: Hello, self: Speaker, standing: Standing): We
     return reject('wrongCluster', 'this is a member of another cluster');
   }
   if (hello.to !== self.memberId) return reject('wrongMember', 'another member listens here');
-  if (hello.from === self.memberId) return reject('wrongMember', 'you bear my member id');
+  if (hello.from === self.memberId) return reject('wrongMember', 'you have my member id');
   if (standing === 'unproven') {
     return reject('wrongCertificate', 'your certificate does not cover your address');
   }

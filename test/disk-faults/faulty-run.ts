@@ -43,7 +43,7 @@ export interface FaultyRun {
 const OWN_ERROR = /^(?:error: |\{"level":"(?:error|fatal)").*$/gm;
 
 /** A line of a member that can go on without what it did not write. */
-const GOES_ON = /^\{"level":"warn".*the members could not be noted beside the data: E.*$/gm;
+const GOES_ON = /^\{"level":"warn".*the members could not be saved in the data directory: E.*$/gm;
 
 /** What a program prints that has not thought of an error. */
 const STACK = /^\s+at |uncaught|unhandled/im;

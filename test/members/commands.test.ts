@@ -91,7 +91,7 @@ describe('quorate member', () => {
     await join('d', peerUrl);
     await expect.poll(async () => (await run('member promote d')).code, within).toBe(EXIT.ok);
     expect(await says('member list')).toMatch(/name=d {2}role=voter /);
-    expect(await refusal('member promote d')).toContain('d is no learner');
+    expect(await refusal('member promote d')).toContain('d is not a learner');
 
     await members.stop('d');
     const movedUrl = await newPeerUrl();
@@ -141,7 +141,7 @@ describe('quorate member', () => {
     expect(await refusal(`member add e --peer-urls ${taken}`)).toContain(`${taken} belongs to m1`);
     expect(await refusal(`member update m2 --peer-urls ${taken}`)).toContain('belongs to m1');
     expect(await refusal(`member add a=b --peer-urls ${free}`)).toContain(
-      "'a=b' is no member name",
+      "'a=b' is not a member name",
     );
     const [one, two] = await findFreePorts(2);
     expect(
@@ -151,7 +151,7 @@ describe('quorate member', () => {
       const { code, stderr } = await run(`member add e --peer-urls ${url}`);
       expect({ code, stderr }).toEqual({
         code: EXIT.usage,
-        stderr: `error: --peer-urls: '${url}' is no URL of a member: write http://HOST:PORT\n`,
+        stderr: `error: --peer-urls: '${url}' is not a peer URL: write http://HOST:PORT\n`,
       });
     }
   });

@@ -30,7 +30,7 @@ test('serve --join adds a member, tells how far it is, and goes on at the next s
     .toEqual([
       `info joining: asking ${cluster.place('a').clientUrl} for the members of the cluster`,
       'info joining: added to the cluster; its state comes next',
-      'info joining: has all that the cluster held before it',
+      'info joining: received all earlier data of the cluster',
       'info joined: caught up, and has its vote',
     ]);
   const memberId = await cluster.idOf('b');
@@ -44,7 +44,7 @@ test('serve --join adds a member, tells how far it is, and goes on at the next s
 test('a new member that is killed on its way in goes on at the next start', async () => {
   await cluster.found('a');
   const flags = ['--join', cluster.place('a').clientUrl];
-  const moments = ['joining: added', 'serving', ...(IS_FULL ? ['log created', 'has all'] : [])];
+  const moments = ['joining: added', 'serving', ...(IS_FULL ? ['log created', 'all earlier'] : [])];
   for (const [at, moment] of moments.entries()) {
     const place = await cluster.make(`n${at}`, flags);
     const started = place.process.start().catch(() => {});

@@ -144,7 +144,7 @@ export class Machines {
     if (!command.startsWith('quorate ')) return await this.#bash(command, mapped);
     return await eventually(command, READY_MS, async () => {
       const result = await this.#quorate(command, mapped);
-      return result.errors.includes('or only for a few seconds') ? null : result;
+      return result.errors.includes('or connected only seconds ago') ? null : result;
     });
   }
 

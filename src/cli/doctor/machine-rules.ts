@@ -38,10 +38,10 @@ function room({ present }: Examination): readonly Problem[] {
       kind: isFull ? ('disk-full' as const) : ('disk-filling' as const),
       members: [name],
       text: isFull
-        ? `The disk of ${name} is full: it refuses what adds data.`
+        ? `The disk of ${name} is full: it refuses writes that add data.`
         : `The disk of ${name} takes only ${sizeOf(roomBytes)} more before writes are refused.`,
       next:
-        'Make the disk larger, or delete what else lies on it. `quorate compact REVISION` ' +
+        'Make the disk larger, or delete other files on it. `quorate compact REVISION` ' +
         "forgets old versions of keys, and makes room within the member's files.",
     };
   });
@@ -107,7 +107,7 @@ function certificates({ present, nowMs }: Examination): readonly Problem[] {
           kind: 'certificate' as const,
           members: [name],
           text: `The certificate of ${name}'s ${port} port ${end}.`,
-          next: `Put a new one in the place of the file of ${flag}: it is read without a restart.`,
+          next: `Write a new certificate to the file of ${flag}: it is read without a restart.`,
         };
       },
     ),

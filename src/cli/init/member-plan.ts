@@ -34,7 +34,7 @@ export function planMembers(texts: readonly string[]): readonly MemberPlan[] {
   for (const { hosts } of members) {
     for (const host of hosts) {
       if (seen.has(host)) {
-        throw usageError(`--host: '${host}' stands twice: each member has hosts of its own`);
+        throw usageError(`--host: '${host}' appears twice: each member needs its own hosts`);
       }
       seen.add(host);
     }

@@ -32,7 +32,7 @@ export function report({ directory, cluster, directoryOf, made }: ReportParts): 
       `${day(made.authoritiesEndMs)}.`,
     '',
     `Keep ${file('clientCaKey')} and ${file('peerCaKey')} to yourself:`,
-    'who has them can make certificates for every user and member. No member needs them.',
+    'their holder can make certificates for every user and member. No member needs them.',
     '',
     ...copying(directory, moved, directoryOf),
     members.length === 1 ? 'Start the member:' : 'Start all members together:',

@@ -48,7 +48,7 @@ export async function readRootHash(file: string | undefined): Promise<string | n
     text = (await readFile(file, 'utf8')).trim();
   } catch (cause) {
     const said = cause instanceof Error ? cause.message : String(cause);
-    const advice = 'once the cluster has users, the setting can go';
+    const advice = 'once the cluster has users, the setting can be removed';
     throw new ConfigError(`${flag}: ${said} (${advice})`, { cause });
   }
   if (BCRYPT_TEXT.test(text)) return text;

@@ -44,7 +44,7 @@ export function accessWarnings({ tokens: { jwt } }: AccessConfig): string[] {
   const bytes = jwt.publicKey.symmetricKeySize ?? 0;
   const bytesMin = Number(jwt.method.slice(2)) / 8;
   if (bytes >= bytesMin) return [];
-  const advice = `whoever sees a token can guess it: use ${bytesMin} random bytes`;
+  const advice = `anyone who sees a token can guess the secret: use ${bytesMin} random bytes`;
   return [`--auth-token: the secret in priv-key has ${bytes} bytes: ${advice}`];
 }
 
