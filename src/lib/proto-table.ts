@@ -24,9 +24,9 @@ export interface Field<T> {
   readonly number: number;
   readonly kind: Kind;
   readonly isList: boolean;
-  /** Of a oneof: null when absent, and written also when it is the default. */
+  /** A oneof member is null when absent, and is written even if it has the default value. */
   readonly isMember: boolean;
-  /** What a message without the field says. Lists: a new one each time. */
+  /** The value of an absent field. Lists get a new array each time. */
   readonly initial: T;
   /** The message inside; null for other kinds. A function, as messages may hold themselves. */
   readonly message: (() => MessageType<unknown>) | null;
@@ -47,7 +47,7 @@ export type ValuesOf<F extends Fields> = {
   readonly [Name in keyof F]: F[Name] extends Field<infer T> ? T : never;
 };
 
-/** What a message type decodes to. */
+/** The decoded form of a message type. */
 export type MessageOf<M> = M extends MessageType<infer T> ? T : never;
 
 /** The same as it may be given to `encode`: every field may be left out. */

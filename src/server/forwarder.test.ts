@@ -23,7 +23,7 @@ class World {
   hasLinks = true;
   /** True: messages are taken and lost. */
   loses = false;
-  /** What was executed, in order. */
+  /** The executed commands, in order. */
   readonly executed: string[] = [];
   readonly members = new Map<MemberId, Forwarder>();
   /** Index of the last entry that each has applied; a command is an entry. */

@@ -25,8 +25,8 @@ export interface ExistingParts {
 }
 
 /**
- * @throws ConfigError: the list is not that of the cluster; JoinError: nobody answers. Either with
- *   one line.
+ * @throws ConfigError if the list differs from the cluster's; JoinError if no member answers. Both
+ *   messages are one line.
  */
 export async function findInCluster(parts: ExistingParts): Promise<Membership> {
   const { listed, log } = parts;

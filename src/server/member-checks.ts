@@ -111,7 +111,7 @@ function riskOfRemove(id: MemberId, standing: Standing): Refused {
   if (startedOf(rest) < quorumOf(rest.length)) return notEnoughStarted(rest, quorumOf(rest.length));
   const quorum = quorumOf(present.length);
   if (!standing.isSeen(id)) {
-    // It may be back in a moment, and be needed.
+    // An unreachable member may return in a moment, and the quorum may need it.
     const seen = present.filter(({ memberId }) => standing.isSeen(memberId)).length;
     return seen < quorum ? unhealthy(present, quorum, standing) : null;
   }

@@ -66,7 +66,7 @@ export class RoundTrips {
 
   #ask(): void {
     const { memberId, peers, clock, send } = this.#parts;
-    // A request that is unanswered for so long will get no answer.
+    // A probe that is still unanswered after a whole interval is lost.
     this.#asked.clear();
     for (const peer of peers()) {
       const id = this.#nextId;

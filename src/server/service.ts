@@ -25,7 +25,7 @@ import { type AttemptDone, Forwarder, type ForwarderParts } from './forwarder.ts
 /** Dependencies of the service. */
 export interface ServiceParts {
   readonly replica: Replica;
-  /** The machine in force; a snapshot replaces it. */
+  /** The current machine. A snapshot replaces it. */
   readonly machine: () => KvStateMachine;
   /** How clients reach the leader. */
   readonly hintOf: (leader: MemberId) => LeaderHint;

@@ -108,7 +108,7 @@ describe('a snapshot that a real etcd made', () => {
     const random = { uint32: () => 0, bytes: (length: number) => new Uint8Array(length) };
     const context = { member, clock: systemClock, random, limits: ETCD_LIMITS };
     const { hash } = await hashKeys(context, 0);
-    // What etcdctl printed, as JSON; a wrong shape has no hash to compare.
+    // etcdctl's JSON output. The cast is safe, because a wrong shape fails the comparison.
     const [hashKv] = said[1] as unknown as { HashKV: { hash: number } }[];
     expect(hash).toBe(hashKv?.HashKV.hash);
   });

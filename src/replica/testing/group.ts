@@ -131,7 +131,7 @@ export class Group {
     return pending;
   }
 
-  /** Asks whoever leads until the command is applied on `count` members that are up. */
+  /** Retries at the current leader until `count` running members have applied the command. */
   commit(text: string, count: number): void {
     const deadlineMs = this.clock.nowMs() + 60_000;
     for (;;) {
