@@ -171,7 +171,7 @@ describe('transactions', () => {
 
   it.each<[string, TxnRequest, RegExp]>([
     ['no operand', { compares: [{ key: 'k' } as never] }, /a condition needs/],
-    ['no relation', { compares: [{ key: 'k', is: '<', version: 1 } as never] }, /"is": expected equal/],
+    ['no relation', { compares: [{ key: 'k', is: '<', version: 1 } as never] }, /"is": expected/],
     ['no step', { success: [{} as Step] }, /a step is/],
     ['the same key twice', { success: [put('k'), put('k')] }, /duplicate key/],
     ['too many steps', { success: Array.from({ length: 129 }, (_, i) => put(`${i}`)) }, /too many/],

@@ -15,6 +15,7 @@ const MESSAGE_BYTES_MAX = 2 * API_LIMITS.streamMessageBytesMax;
 /** One behind each piece of 2 MiB that are on their way. */
 const PINGS_MAX = 64;
 const OK = '0';
+const FOR_ETCD = "on etcd, a clerk needs store: 'etcd'";
 const UNIMPLEMENTED = '12';
 
 /** What a call tells its owner; never from inside the constructor or a method. */
@@ -199,7 +200,7 @@ export class GrpcCall {
     const accessCode = accessCodeOf(status);
     const said = `gRPC status ${code}: ${message}`;
     if (accessCode !== null) this.#end(denialBy(this.#place, accessCode, message));
-    else if (code === UNIMPLEMENTED) this.#bad(`does not serve Quorate: ${said}`);
+    else if (code === UNIMPLEMENTED) this.#bad(`does not serve Quorate: ${said}; ${FOR_ETCD}`);
     else this.#end(this.#lossOf(said));
   }
 

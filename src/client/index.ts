@@ -19,6 +19,7 @@
  *   fetchMembers, changeMembers, moveLeader   who the members are  members.ts unary.ts
  *   Login, MemberCall   as whom: one token for all calls         login.ts member-call.ts
  *   changeAccess, fetchUsers, …   users, roles and their rights  access.ts user-limits.ts quotas.ts
+ *   store: 'etcd'   the same channel on an etcd cluster          on-etcd/
  *   ClerkChannel an Execute stream: gRPC, or a virtual network   channel.ts grpc-*.ts upload.ts
  *
  * A command takes the session's next seq when it is first sent, and is sent again under that seq,

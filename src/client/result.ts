@@ -206,6 +206,7 @@ export function resolutionOf(answer: Answer): Resolution {
     case 'skip':
       return { state: 'skipped' };
     case 'error':
+      if (answer.code === 'SESSION_STALE') return { state: 'acknowledged' };
       return { state: 'refused', error: new KvError(answer.code, answer.message) };
     case 'openSession':
     case 'closeSession':

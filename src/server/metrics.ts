@@ -149,7 +149,7 @@ function etcdGauges(sources: MetricSources): Readings {
   return [
     ['etcd_server_has_leader', '1 when a leader is known.', hasLeader],
     ['etcd_server_is_leader', '1 when this member leads.', isLeader],
-    ['etcd_server_is_learner', '1 when this member does not vote.', () => 0],
+    ['etcd_server_is_learner', '1 when this member does not vote.', () => Number(etcd.isLearner)],
     ['etcd_server_proposals_pending', 'Commands waiting for their answer.', parked],
     [
       'etcd_server_quota_backend_bytes',

@@ -336,6 +336,8 @@ async function caughtUp(learner: string): Promise<void> {
 
 /** What d answers while it is a learner. */
 async function learnerServes(): Promise<void> {
+  const metrics = async () => (await fetch(`${sides[1].clientUrl('d')}/metrics`)).text();
+  await expect.poll(metrics, { timeout: 10_000 }).toContain('\netcd_server_is_learner 1');
   const key = utf8Bytes('k');
   const said = (outcome: Outcome<object | null>): unknown =>
     outcome.ok ? 'served' : { code: outcome.code, text: outcome.text };
