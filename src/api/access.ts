@@ -4,26 +4,26 @@ import type { KvError } from './errors.ts';
 import type { KeyRange } from './key-range.ts';
 import type { Quota } from './quota.ts';
 
-/** A token that is in force. */
+/** The owner of a valid token. */
 export interface TokenOwner {
   readonly caller: Caller;
-  /** Idle life, milliseconds of log time, and what is left of it. */
+  /** Idle timeout and the time remaining, in milliseconds of log time. */
   readonly ttlMs: number;
   readonly restMs: number;
 }
 
 /**
- * The rights of users in the state of one member as it is now. Another member may know a later
- * change: commands are checked again when they are applied.
+ * User rights in one member's current state. Another member may know a later change, so commands
+ * are checked again when they are applied.
  */
 export interface AccessView {
   /** Whether clients have to log in; the revision rises with every change of users and roles. */
   readonly state: AuthState;
   /** Ascending by prefix. */
   quotas(): readonly Quota[];
-  /** Null: there is none of that name. */
+  /** Null if no user has that name. */
   user(name: string): User | null;
-  /** `hash`: SHA-256 of the token. Null: nobody has it, or not any more. */
+  /** `hash`: SHA-256 of the token. Null if the token is unknown or no longer valid. */
   tokenOwner(hash: Uint8Array): TokenOwner | null;
   /** Null: allowed. Otherwise the refusal. */
   refusalOf(caller: Caller, need: AccessNeed): KvError | null;

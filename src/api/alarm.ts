@@ -1,8 +1,7 @@
 import { ByteReader, ByteWriter, DecodeError } from '../lib/index.ts';
 
 /*
- * Alarms that somebody raises by hand for the whole cluster, as etcd's clients can. The bytes are
- * drawn in docs/STATE.md.
+ * Cluster-wide alarms that a client raises manually, as in etcd. See docs/STATE.md for the format.
  */
 
 /** No protobuf message begins with this byte: a field has a number above 0. */
@@ -19,7 +18,7 @@ export interface Alarm {
   readonly kind: AlarmKind;
 }
 
-/** Raises or disarms one alarm; one that is raised, or is not, stays as it is. */
+/** Raises or disarms one alarm. Idempotent. */
 export interface AlarmCommand {
   readonly alarm: Alarm;
   readonly isRaised: boolean;
@@ -33,12 +32,12 @@ export function encodeAlarmCommand({ alarm, isRaised }: AlarmCommand): Uint8Arra
   return writer.finish();
 }
 
-/** True for bytes that are an alarm command or no command at all. */
+/** Checks only the first byte; the rest may be malformed. */
 export function isAlarmCommand(bytes: Uint8Array): boolean {
   return bytes[0] === ALARM_COMMAND;
 }
 
-/** @throws DecodeError for bytes that are no alarm command. */
+/** @throws DecodeError if the bytes are not an alarm command. */
 export function decodeAlarmCommand(bytes: Uint8Array): AlarmCommand {
   const reader = new ByteReader(bytes);
   const first = reader.u8();
@@ -49,7 +48,7 @@ export function decodeAlarmCommand(bytes: Uint8Array): AlarmCommand {
   return { alarm, isRaised };
 }
 
-/** A list of alarms, one behind the other. */
+/** Concatenates the encoded alarms. */
 export function encodeAlarms(alarms: readonly Alarm[]): Uint8Array {
   const writer = new ByteWriter();
   for (const alarm of alarms) writeAlarm(writer, alarm);

@@ -23,7 +23,7 @@ const AUTH_COMMAND = 4;
 export const PERMISSION_TYPES = ['read', 'write', 'readWrite'] as const;
 export type PermissionType = (typeof PERMISSION_TYPES)[number];
 
-/** What a role allows. The pair is kept as it was granted, because a revoke names it exactly. */
+/** One grant of a role. The range is stored as granted, because a revoke must match it exactly. */
 export interface Permission {
   readonly type: PermissionType;
   readonly key: Uint8Array;
@@ -33,21 +33,21 @@ export interface Permission {
 
 export interface User {
   readonly name: string;
-  /** bcrypt's text; empty: no password fits. */
+  /** bcrypt hash. If empty, no password matches. */
   readonly passwordHash: string;
   /** May log in by certificate only, whatever password is set later. */
   readonly noPassword: boolean;
   /** Names, ascending by their bytes. */
   readonly roles: readonly string[];
-  /** Auth revision at which the user was added or got this password: earlier proofs are void. */
+  /** Auth revision at which the user was added or got this password. Earlier logins are void. */
   readonly since: number;
-  /** Absent: without any. */
+  /** Absent if the user has no limits. */
   readonly limits?: UserLimits;
 }
 
 export interface Role {
   readonly name: string;
-  /** Ascending by key; those of one key in the order in which they were granted. */
+  /** Sorted by key, then in the order granted. */
   readonly permissions: readonly Permission[];
 }
 
@@ -57,11 +57,11 @@ export interface AuthState {
   readonly enabled: boolean;
   /** Counts the changes of users and roles, from 1. */
   readonly revision: number;
-  /** Auth revision at which it was switched off last: earlier proofs are void. */
+  /** Auth revision at which access control was last disabled. Earlier logins are void. */
   readonly since: number;
 }
 
-/** SHA-256 of a token: the state keeps no token itself, so that a backup lets nobody in. */
+/** SHA-256 of a token. The state stores only hashes, so a backup does not leak tokens. */
 export const TOKEN_HASH_BYTES = 32;
 
 /** This role allows everything, to every user that has it. */
@@ -87,25 +87,25 @@ export type AuthCommand =
       readonly key: Uint8Array;
       readonly rangeEnd: Uint8Array;
     }
-  /** From now on clients have to log in, or no longer. */
+  /** Turns the login requirement on or off. */
   | { readonly type: 'enable' | 'disable'; readonly name: '' }
   | {
-      /** The user has given the right password: the token stands for that. */
+      /** Registers a token for a user who gave the right password. */
       readonly type: 'login';
       readonly name: string;
       readonly tokenHash: Uint8Array;
       /** Auth revision at which the password was right. */
       readonly revision: number;
-      /** Idle life of the token in log time, milliseconds. */
+      /** Idle timeout of the token, in milliseconds of log time. */
       readonly ttlMs: number;
     }
-  /** The token was used: its idle life begins again. */
+  /** Restarts the idle timeout of a token that was used. */
   | { readonly type: 'renew'; readonly name: ''; readonly tokenHash: Uint8Array }
-  /** The auth revision stays: nobody's rights change. */
+  /** Does not raise the auth revision, because no rights change. */
   | ({ readonly type: 'quota'; readonly name: '' } & QuotaChange)
   | { readonly type: 'userLimit'; readonly name: string; readonly limits: LimitsChange };
 
-/** A number on the wire and in the log: only append. */
+/** Append only: the position is the number on the wire and in the log. */
 const TYPES = [
   'userAdd',
   'userDelete',
@@ -124,7 +124,7 @@ const TYPES = [
   'quota',
 ] as const satisfies readonly AuthCommand['type'][];
 
-/** Why a command changed nothing. A number on the wire: only append. */
+/** Reasons for refusing a command. Append only: the position sets the number on the wire. */
 export const AUTH_REFUSALS = [
   'userNameEmpty',
   'userExists',
@@ -144,13 +144,13 @@ export const AUTH_REFUSALS = [
   /** `enable`: there is no user `root`, or it does not have the role of that name. */
   'rootUserMissing',
   'rootRoleMissing',
-  /** While clients have to log in, the user `root` and its role stay. */
+  /** The user `root` and its role cannot be removed while access control is enabled. */
   'rootNeeded',
-  /** `login`: nobody has to. */
+  /** `login`: access control is disabled. */
   'notEnabled',
-  /** `login`: the user's password was changed after it was checked, or the user is another one. */
+  /** `login`: the password changed, or the user was replaced, after the password check. */
   'changedMeanwhile',
-  /** There are as many tokens as the state keeps. */
+  /** The token limit is reached. */
   'tooManyTokens',
   /** `renew`: there is no such token any more. */
   'tokenUnknown',
@@ -204,12 +204,12 @@ export function encodeAuthCommand(command: AuthCommand): Uint8Array {
   return writer.finish();
 }
 
-/** True for bytes that are a change of users and roles, or no command at all. */
+/** Checks only the first byte; the rest may be malformed. */
 export function isAuthCommand(bytes: Uint8Array): boolean {
   return bytes[0] === AUTH_COMMAND;
 }
 
-/** Byte strings are views of the input. @throws DecodeError for bytes that are no such command. */
+/** Byte strings are views of the input. @throws DecodeError if it is not an auth command. */
 export function decodeAuthCommand(bytes: Uint8Array): AuthCommand {
   const reader = new ByteReader(bytes);
   if (!isAuthCommand(bytes)) throw new DecodeError('no command about users', 0);
@@ -278,7 +278,7 @@ export function encodeAuthReply(refusal: AuthRefusal | null): Uint8Array {
   return Uint8Array.of(AUTH_COMMAND, refusal === null ? 0 : 1 + AUTH_REFUSALS.indexOf(refusal));
 }
 
-/** Null for an encoded `Answer`, which is an error then. @throws DecodeError */
+/** Null if the bytes are an encoded error `Answer`. @throws DecodeError */
 export function decodeAuthReply(bytes: Uint8Array): { refusal: AuthRefusal | null } | null {
   if (!isAuthCommand(bytes)) return null;
   const reader = new ByteReader(bytes);

@@ -12,12 +12,12 @@ import { readText } from './member-record.ts';
 /** No protobuf message begins with this byte: a field has a number above 0. */
 const CALL = 5;
 
-/** A user who has proved who they are. */
+/** An authenticated user. */
 export interface Caller {
   readonly user: string;
   /**
-   * Auth revision at which that was proved. The proof is void for a user of the same name who was
-   * added later, or whose password was changed later.
+   * Auth revision at the time of authentication. It is void if the user was added again, or got a
+   * new password, after this revision.
    */
   readonly revision: number;
 }
@@ -41,17 +41,17 @@ export function encodeCall({ caller, command }: Call): Uint8Array {
   return writer.finish();
 }
 
-/** True for bytes that are a command with its caller, or no command at all. */
+/** Checks only the first byte; the rest may be malformed. */
 export function isCall(bytes: Uint8Array): boolean {
   return bytes[0] === CALL;
 }
 
-/** The head of the last command that was read, as most come from the same few users. */
+/** Caches the last decoded header, because most commands come from the same few users. */
 let recent: { readonly head: Uint8Array; readonly caller: Caller | null } | null = null;
 
 /** The command is a view of the input. @throws DecodeError */
 export function decodeCall(bytes: Uint8Array): Call {
-  // A head says where it ends, so no other one begins with the same bytes.
+  // A header encodes its own length, so it is never a prefix of another header.
   if (recent !== null && startsWith(bytes, recent.head)) {
     return { caller: recent.caller, command: bytes.subarray(recent.head.length) };
   }
@@ -63,7 +63,7 @@ export function decodeCall(bytes: Uint8Array): Call {
   return { caller, command: reader.raw(reader.remaining) };
 }
 
-/** The command itself, whoever sent it. @throws DecodeError */
+/** Returns the command without its caller. @throws DecodeError */
 export function commandOf(bytes: Uint8Array): Uint8Array {
   return isCall(bytes) ? decodeCall(bytes).command : bytes;
 }

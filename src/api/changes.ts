@@ -3,42 +3,41 @@ import type { KeyRange } from './key-range.ts';
 import { API_LIMITS } from './limits.ts';
 
 /*
- * The history as whoever watches it reads it: page by page, from a revision on. Catching up and
- * following are the same: at the end of the history a page is empty, and `next` is the revision
- * that comes next.
+ * A watcher reads the history page by page, from a given revision. Catching up and following work
+ * the same way. At the end of the history the page is empty, and `next` is the upcoming revision.
  */
 
-/** Which changes are wanted. */
+/** Selects changes from the history. */
 export interface ChangesRequest {
-  /** The first revision, ≥ 1; one that does not exist yet is waited for. */
+  /** The first revision, ≥ 1. It may be a future revision to wait for. */
   readonly from: number;
-  /** Changes of other keys are passed over. */
+  /** Changes to other keys are skipped. */
   readonly range: KeyRange;
-  /** Say also what each key was before. */
+  /** Include each key's previous version. */
   readonly prevKv: boolean;
-  /** Changes looked at, ≥ 1; a revision is never split, so its last one may go beyond. */
+  /** Changes to scan, ≥ 1. The last revision may exceed this, because it is never split. */
   readonly changesMax: number;
-  /** Key and value bytes in the page; likewise. */
+  /** Key and value bytes in the page. The last revision may exceed this too. */
   readonly bytesMax: number;
 }
 
-/** What a revision made of one key. */
+/** One change to one key. */
 export interface ChangeEvent {
   readonly type: 'put' | 'delete';
-  /** After the change; of a deleted key only the key and the revision of the deletion. */
+  /** The key after the change. A deletion has only the key and the revision. */
   readonly kv: KeyValue;
-  /** Null when not asked for, when there was none, and when it is compacted. */
+  /** Null if not requested, if the key did not exist, or if that version is compacted. */
   readonly prevKv: KeyValue | null;
 }
 
 export interface ChangesPage {
-  /** In order of revision, then as the command made them; whole revisions. */
+  /** Whole revisions, ordered by revision and then by execution order. */
   readonly events: readonly ChangeEvent[];
-  /** Where the next page begins: every wanted change below it was in a page up to this one. */
+  /** First revision of the next page. All matching changes below it have been returned. */
   readonly next: number;
 }
 
-/** What a query asks the history for, when the newest revision is `revision`. */
+/** Converts a query to a history request. `revision` is the newest revision. */
 export function changesRequestOf(query: Changes, revision: number): ChangesRequest {
   return {
     from: query.from ?? revision + 1,
@@ -50,8 +49,8 @@ export function changesRequestOf(query: Changes, revision: number): ChangesReque
 }
 
 /**
- * The answer to a query that the page was read for: without what was told already, and cut where
- * one answer is full. That happens inside a revision only if its changes alone fill more than one.
+ * Builds a query's answer from its page. Omits changes already delivered, and stops when the answer
+ * is full. A revision is split only if it does not fit in one answer by itself.
  */
 export function changesResultOf(
   query: Changes,
@@ -60,7 +59,7 @@ export function changesResultOf(
 ): ChangesResult {
   const events: ChangeEvent[] = [];
   let bytes = 0;
-  /** The revision in hand, and how many of its events came before. */
+  /** The current revision, and the number of its events seen so far. */
   let [current, inside] = [query.from, 0];
   for (const event of page.events) {
     const { modRevision } = event.kv;
@@ -76,7 +75,7 @@ export function changesResultOf(
   return { type: 'changes', revision, events, next: page.next, skip: 0 };
 }
 
-/** Numbers and tags of one key with its value in an answer, at most. */
+/** Maximum size of the numbers and tags of one key/value pair in an answer. */
 const KEY_VALUE_OVERHEAD_BYTES = 64;
 
 function bytesOf({ key, value }: KeyValue): number {

@@ -45,7 +45,7 @@ import {
   understood,
 } from './testing/schema.ts';
 
-/** Fixed, so that a run is repeated by running it again; raise `runs` to search wider. */
+/** The seed is fixed, so runs are reproducible. Raise `numRuns` to search wider. */
 const CHECK = { seed: 20_260_101, numRuns: 300 };
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);

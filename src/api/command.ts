@@ -14,16 +14,17 @@ export interface KeyValue {
   readonly modRevision: number;
   /** 1 when created, +1 with every change since. */
   readonly version: number;
-  /** The lease that the key ends with; only when it has one. */
+  /** The key's lease, if it has one. */
   readonly lease?: bigint;
 }
 
 // ── commands: change the state, go through the log ─────────────────────────────────────────────
 
 /**
- * Which command of which session this is.
- * `seq` counts a session's commands from 1 without a gap; `ackedSeq` (< seq) says that the answers
- * up to it have arrived and may be forgotten; `incarnation` fences clients that were replaced.
+ * Identifies a command within a session.
+ * - `seq` numbers the session's commands from 1, without gaps.
+ * - `ackedSeq` (< seq): the client has all answers up to here, so they may be discarded.
+ * - `incarnation` fences clients that were replaced.
  */
 export interface SessionRef {
   readonly sessionId: number;
@@ -37,13 +38,13 @@ export interface Put {
   readonly type: 'put';
   readonly key: Uint8Array;
   readonly value: Uint8Array;
-  /** Answer with what the key held before. */
+  /** Return the key's previous version. */
   readonly prevKv: boolean;
-  /** The lease that the key ends with from now on; absent: none, also if it had one. */
+  /** The key's new lease. If absent, the key is detached from any lease. */
   readonly lease?: bigint;
-  /** Keep the value that is there (`value` is empty); refused for a missing key. */
+  /** Keep the current value (`value` is empty). Refused for a missing key. */
   readonly ignoreValue?: true;
-  /** Keep the lease that is there (`lease` is absent); refused for a missing key. */
+  /** Keep the current lease (`lease` is absent). Refused for a missing key. */
   readonly ignoreLease?: true;
 }
 
@@ -63,13 +64,13 @@ export interface Delete {
   readonly prevKv: boolean;
 }
 
-/** In which order a range answers; keys of equal rank in the order of their bytes. */
+/** Sort order of a range result. Ties are ordered by key bytes. */
 export interface RangeOrder {
   readonly target: 'key' | 'version' | 'createRevision' | 'modRevision' | 'value';
   readonly descending: boolean;
 }
 
-/** Which keys of a range are wanted, by their revisions: inclusive, null for no bound. */
+/** Filters the keys of a range by revision. Bounds are inclusive; null means no bound. */
 export interface RevisionBounds {
   readonly minModRevision: number | null;
   readonly maxModRevision: number | null;
@@ -96,8 +97,8 @@ export interface Range {
 }
 
 /**
- * A condition on every key of a range; a missing single key compares as all zeros (VALUE: as
- * false), a key without lease as one with lease 0.
+ * A condition on every key of a range. A missing single key compares as all zeros, and fails any
+ * VALUE compare. A key without a lease has lease 0.
  */
 export interface Compare {
   readonly range: KeyRange;
@@ -120,34 +121,34 @@ export interface Txn {
 
 export type TxnOperation = Put | Append | Delete | Range | Txn | Increment | Move;
 
-/** Uses up its seq and does nothing: fills the place of a command that the client gave up. */
+/** Uses up its seq and does nothing. It replaces a command that the client gave up. */
 export interface Skip {
   readonly type: 'skip';
 }
 
 /**
- * Forgets the past: reads below `revision` are refused from now on, and what only they could see is
- * removed little by little. Makes no revision of its own.
+ * Discards history. Reads below `revision` are refused from now on, and the old versions are
+ * removed gradually. Does not create a revision.
  */
 export interface Compact {
   readonly type: 'compact';
-  /** Stays readable. Above the one compacted to before, and not above the newest revision. */
+  /** Stays readable. Must be above the compact revision, and at most the newest revision. */
   readonly revision: number;
 }
 
 /**
- * Makes a lease: keys put with it are deleted when it ends. It ends when it was not kept alive for
- * its time to live, in log time, or when it is revoked.
+ * Creates a lease. Its keys are deleted when it expires or is revoked. It expires if no keep-alive
+ * arrives within its time to live, measured in log time.
  */
 export interface LeaseGrant {
   readonly type: 'leaseGrant';
-  /** Chosen by whoever asks; 64 bits, not 0. One in use is refused. */
+  /** Chosen by the caller; 64 bits, not 0. An id in use is refused. */
   readonly lease: bigint;
-  /** Milliseconds; raised to the least that is granted. */
+  /** Milliseconds. A value below the minimum is raised to it. */
   readonly ttlMs: number;
 }
 
-/** The lease's time to live begins again. */
+/** Restarts the lease's time to live. */
 export interface LeaseKeepAlive {
   readonly type: 'leaseKeepAlive';
   readonly lease: bigint;
@@ -161,20 +162,20 @@ export interface LeaseRevoke {
 
 export type LeaseOperation = LeaseGrant | LeaseKeepAlive | LeaseRevoke;
 
-/** What a session's command does. */
+/** The action of a session's command. */
 export type Operation = Put | Append | Delete | Txn | Skip | Compact | LeaseOperation;
 
 /**
- * Opens a session, or resumes the one of that name under a new incarnation.
- * `nonce`: 16 random bytes of this attempt, the same in all its retries, so that a repetition
- * is recognised and does not fence its own client.
+ * Opens a session, or resumes the named session under a new incarnation.
+ * `nonce` is 16 random bytes, the same in all retries of one attempt. It lets the server recognise
+ * a retry, which would otherwise fence its own client.
  */
 export interface OpenSession {
   readonly type: 'openSession';
   /** Empty for an anonymous session. */
   readonly name: Uint8Array;
   readonly nonce: Uint8Array;
-  /** Idle life in log time, milliseconds; clamped to the limits. */
+  /** Idle timeout in milliseconds of log time, clamped to the limits. */
   readonly ttlMs: number;
 }
 
@@ -186,8 +187,8 @@ export interface CloseSession {
 }
 
 /**
- * What one entry of a batch in the log says. `session` null: executed once per appearance, without
- * dedupe.
+ * One command of a batch in the log. If `session` is null, it is not deduplicated and runs each
+ * time it appears.
  */
 export type Command =
   | {
@@ -200,61 +201,61 @@ export type Command =
 
 // ── queries: read only, never in the log ───────────────────────────────────────────────────────
 
-/** What became of a command: looked up by session id. */
+/** Looks up a command's outcome by session id. */
 export interface Resolve {
   readonly type: 'resolve';
   readonly sessionId: number;
   readonly seq: number;
 }
 
-/** How long a lease has to live, and on request its keys. */
+/** Asks for a lease's remaining time and, optionally, its keys. */
 export interface LeaseTimeToLive {
   readonly type: 'leaseTimeToLive';
   readonly lease: bigint;
   readonly keys: boolean;
 }
 
-/** Which leases there are. */
+/** Lists all leases. */
 export interface LeaseList {
   readonly type: 'leases';
 }
 
 /**
- * A page of the history, for who follows it. Every member has the same history, so what there is
- * to tell is told at once by any of them; that there is nothing more, up to what was acknowledged
- * before the answer, is confirmed like any read.
+ * Asks for a page of the history. All members share one history, so any member returns the changes
+ * it has at once. An answer of "no more changes" is confirmed like any read. It covers all writes
+ * acknowledged before the answer.
  */
 export interface Changes {
   readonly type: 'changes';
-  /** Changes of other keys are passed over. */
+  /** Changes to other keys are skipped. */
   readonly range: KeyRange;
-  /** The first revision, ≥ 1; null: what comes behind the newest one, so there is nothing yet. */
+  /** The first revision, ≥ 1. Null starts after the newest revision, so the page is empty. */
   readonly from: number | null;
-  /** So many wanted changes of revision `from` were told already; 0 at the start of a revision. */
+  /** Number of matching changes of revision `from` already delivered; 0 at a revision's start. */
   readonly skip: number;
-  /** Say also what each key was before. */
+  /** Include each key's previous version. */
   readonly prevKv: boolean;
-  /** The answer may stay away so long while there is nothing to tell, milliseconds; 0: at once. */
+  /** Longest wait for a change, in milliseconds. 0 answers at once. */
   readonly waitMs: number;
 }
 
 /**
- * `serializable`: answered from local state without asking the others; may be stale.
- * A transaction must be one that changes nothing (`isReadTxn`): so it needs no place in the log.
+ * A `serializable` query is answered from local state alone and may be stale.
+ * A transaction must be read-only (`isReadTxn`), because a query does not enter the log.
  */
 export interface Query {
   readonly serializable: boolean;
   /**
-   * The asker of a range turns pages. The answer may hold fewer keys than the limit, and its
-   * `count` means nothing, so it costs only what it returns.
+   * Reads a range as one page, which costs only what it returns. The answer may hold fewer keys
+   * than the limit, and its `count` is meaningless.
    */
   readonly page?: true;
   /**
-   * A range or transaction that would cost more than an answer of so many bytes is TOO_LARGE: for a
-   * door that then reads it piece by piece. Never sent. Default: the state machine's own limit.
+   * A range or transaction is TOO_LARGE if it costs more than an answer of this size. The door can
+   * then read it in pieces. Never sent. Default: the state machine's own limit.
    */
   readonly answerBytesMax?: number;
-  /** The user who asks, null: the cluster itself; never sent. Default: nobody is logged in. */
+  /** The calling user, or null for the cluster itself. Never sent. Default: not logged in. */
   readonly caller?: Caller | null;
   readonly query: Range | Txn | Resolve | LeaseTimeToLive | LeaseList | Changes;
 }
@@ -359,14 +360,14 @@ export interface LeaseListResult {
   readonly leases: readonly bigint[];
 }
 
-/** The page goes up to, and without, wanted change number `skip` (from 0) of revision `next`. */
+/** The page ends just before matching change number `skip` (from 0) of revision `next`. */
 export interface ChangesResult {
   readonly type: 'changes';
-  /** The store's revision: a page that ends above it has told everything. */
+  /** The store's revision. A page that ends above it has reached the end of the history. */
   readonly revision: number;
-  /** In order of revision, then as the command made them. */
+  /** Ordered by revision, then by execution order. */
   readonly events: readonly ChangeEvent[];
-  /** Where the next page begins: the `from` and `skip` to ask with. */
+  /** Start of the next page. Pass `next` and `skip` as `from` and `skip`. */
   readonly next: number;
   /** Above 0 only when the changes of one revision were too many for one answer. */
   readonly skip: number;
@@ -382,7 +383,7 @@ export interface OpenSessionResult {
   readonly lastSeq: number;
   /** Encoded answer of `lastSeq`; null when there is none or it was acknowledged. */
   readonly lastAnswer: Uint8Array | null;
-  /** Idle life granted, milliseconds of log time. */
+  /** Granted idle timeout, in milliseconds of log time. */
   readonly ttlMs: number;
 }
 
@@ -402,7 +403,7 @@ export interface ErrorResult {
   readonly type: 'error';
   readonly code: ErrorCode;
   readonly message: string;
-  /** Who leads, as far as the answerer knows. */
+  /** The leader, as far as the answering member knows. */
   readonly leader: LeaderHint | null;
   /** Only with COMPACTED: the oldest revision that can still be read. */
   readonly compactRevision?: number;

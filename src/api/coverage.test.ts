@@ -46,7 +46,7 @@ import {
 } from './index.ts';
 import { messageType, schema } from './testing/schema.ts';
 
-/** How our codec reads a message and writes it again. */
+/** Decodes and re-encodes each message with our codec. */
 const RECODE: Readonly<Record<string, (bytes: Uint8Array) => Uint8Array>> = {
   Command: (bytes) => encodeCommand(decodeCommand(bytes)),
   Answer: (bytes) => encodeAnswer(decodeAnswer(bytes)),
@@ -105,7 +105,7 @@ function unwrapped<T extends Answer['type']>(name: T, bytes: Uint8Array): Answer
   return answer as Answer & { type: T };
 }
 
-/** Every message that takes part in an RPC, and whatever stands inside one. */
+/** Every message used by an RPC, including nested ones. */
 function messagesOf(type: Type, seen: Set<Type> = new Set()): Set<Type> {
   if (seen.has(type)) return seen;
   seen.add(type);
@@ -117,8 +117,7 @@ function messagesOf(type: Type, seen: Set<Type> = new Set()): Set<Type> {
 }
 
 /**
- * One object for each field of the message, in which that field is set to something that is no
- * default, with no more around it than makes it valid.
+ * One minimal valid object per field of the message, with that field set to a non-default value.
  */
 function examples(type: Type, depth: number): { field: string; object: Record<string, unknown> }[] {
   return type.fieldsArray.flatMap((field) => {

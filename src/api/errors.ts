@@ -1,12 +1,14 @@
 /**
- * Whether a refused command happened.
- * `notApplied`: never, by this request. `unknown`: perhaps, now or later. `applied`: yes, earlier.
+ * Whether a failed command took effect.
+ * - `notApplied`: this request did not apply it and never will.
+ * - `unknown`: it may have been applied, or may be applied later.
+ * - `applied`: it was applied earlier.
  */
 export type Outcome = 'notApplied' | 'unknown' | 'applied';
 
 /**
- * `elsewhere`: at another member at once; `later`: after a pause; `never`: the same request fails
- * again.
+ * How to retry: at another member at once (`elsewhere`), or after a pause (`later`). `never` means
+ * that the same request would fail again.
  */
 export type Retry = 'elsewhere' | 'later' | 'never';
 
@@ -33,9 +35,9 @@ const UNAVAILABLE = 14;
 const DATA_LOSS = 15;
 const UNAUTHENTICATED = 16;
 
-/** One row for every way to be refused: the outcome comes from here, never from the caller. */
+/** One row per error code. The outcome always comes from this table, never from the caller. */
 export const ERRORS = {
-  // who serves
+  // leadership and availability
   NOT_LEADER: { number: 1, outcome: 'notApplied', retry: 'elsewhere', grpcStatus: UNAVAILABLE },
   LEADERSHIP_LOST: { number: 2, outcome: 'unknown', retry: 'elsewhere', grpcStatus: UNAVAILABLE },
   READ_UNCONFIRMED: {
@@ -130,14 +132,14 @@ export const ERRORS = {
     retry: 'never',
     grpcStatus: INVALID_ARGUMENT,
   },
-  /** No token of the member, or no longer. A new login helps. */
+  /** The token is unknown to the member, or has expired. Log in again. */
   TOKEN_INVALID: {
     number: 51,
     outcome: 'notApplied',
     retry: 'never',
     grpcStatus: UNAUTHENTICATED,
   },
-  /** The token is older than a change of users and roles that it does not survive. Likewise. */
+  /** A later change of users and roles invalidated the token. Log in again. */
   TOKEN_OLD: { number: 52, outcome: 'notApplied', retry: 'never', grpcStatus: INVALID_ARGUMENT },
   PERMISSION_DENIED: {
     number: 53,
@@ -211,7 +213,7 @@ const CODE_BY_NUMBER: ReadonlyMap<number, ErrorCode> = new Map(
   Object.entries(ERRORS).map(([code, row]) => [row.number, code as ErrorCode]),
 );
 
-/** The code with this wire number; null for one of a newer version. */
+/** The code with this wire number; null if only a newer version knows it. */
 export function errorCodeOf(number: number): ErrorCode | null {
   return CODE_BY_NUMBER.get(number) ?? null;
 }

@@ -113,7 +113,7 @@ function mutated(bytes: Uint8Array, prng: Prng): Uint8Array {
   return out;
 }
 
-/** Words of our own in a decoded value: shared constants, no memory of the input's making. */
+/** Fields that hold shared constants, so the input causes no allocation for them. */
 const CONSTANTS = new Set(['type', 'state', 'role', 'target', 'relation', 'code']);
 /** Text that we put before the text of the input ("error 4000: …"). */
 const FIXED_TEXT_BYTES_MAX = 64;

@@ -24,9 +24,9 @@ import {
 } from './index.ts';
 
 /*
- * One line for each message: its name and its bytes. Commands stand in logs on disk and answers in
- * snapshots, so these bytes are for ever. UPDATE_GOLDEN=1 adds lines of new messages; a line that
- * changes is a break of the format.
+ * One line per message, with its name and bytes. These bytes must never change, because logs store
+ * commands and snapshots store answers. UPDATE_GOLDEN=1 adds lines for new messages. A changed line
+ * breaks the format.
  */
 const GOLDEN = fileURLToPath(new URL('./golden/quorate-v1.txt', import.meta.url));
 

@@ -1,7 +1,7 @@
 /**
- * The words that both sides share: commands, queries and answers as plain data, their encoding
- * (`proto/quorate/v1/quorate.proto`), the error table, key ranges, limits, and the service a
- * member offers to its doors.
+ * Definitions shared by client and server: commands, queries and answers as plain data, and their
+ * encoding (`proto/quorate/v1/quorate.proto`). The folder also holds the error table, key ranges,
+ * limits, and the service that a member offers to its doors.
  */
 export type { AccessNeed, AccessView, TokenOwner } from './access.ts';
 export {

@@ -40,7 +40,7 @@ export function keyRange(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   return { from: key, to: rangeEnd };
 }
 
-/** The pair that says the same on the wire; undoes `keyRange`. */
+/** The `rangeEnd` for the wire; the inverse of `keyRange`. */
 export function rangeEndOf(range: KeyRange): Uint8Array {
   if (range.to === null) return ZERO_BYTE;
   return isSingleKey(range) ? EMPTY_BYTES : range.to;
@@ -78,7 +78,7 @@ function prefixEnd(prefix: Uint8Array): Uint8Array | null {
   for (let length = prefix.length; length > 0; length--) {
     const last = prefix[length - 1] as number;
     if (last === 0xff) continue;
-    // Not `slice`: that of a Buffer shares its memory.
+    // Avoid `slice`, because on a Buffer it shares memory.
     const end = new Uint8Array(prefix.subarray(0, length));
     end[length - 1] = last + 1;
     return end;

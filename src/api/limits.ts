@@ -5,8 +5,8 @@ export const API_LIMITS = {
   /** Key and value bytes of one command together (etcd: --max-request-bytes). */
   requestBytesMax: 1.5 * 1024 * 1024,
   /**
-   * Bytes of one key. Keys stand in the key of a row, and with an id before them in that of
-   * another, and LMDB bounds those; nobody's key is that long. (etcd has no limit of its own.)
+   * Bytes of one key. A key becomes part of row keys, one of them prefixed by an id, and LMDB
+   * limits their length. Real keys are shorter. (etcd has no separate key limit.)
    */
   keyBytesMax: 1536,
   /** Room for the framing around those bytes in one encoded command. */
@@ -17,7 +17,7 @@ export const API_LIMITS = {
   txnDepthMax: 8,
   /** Keys that one move takes. */
   moveKeysMax: 1_000,
-  /** A move, and a page of a range, end with the key that reaches so many key and value bytes. */
+  /** A move or a range page ends with the key that reaches this many key and value bytes. */
   pageBytes: 1024 * 1024,
   /** Longest time to live of a lease, milliseconds (etcd: 9,000,000,000 s). */
   leaseTtlMsMax: 9_000_000_000_000,
@@ -25,9 +25,9 @@ export const API_LIMITS = {
   sessionNameBytesMax: 256,
   /** Bytes of an OpenSession nonce, exactly. */
   sessionNonceBytes: 16,
-  /** Changes of the history that one query looks at; a revision is looked at as a whole. */
+  /** Changes that one history query scans. A revision is never split. */
   changesPerPageMax: 1_000,
-  /** Key and value bytes in one page of the history; likewise. */
+  /** Key and value bytes in one page of the history. A revision is never split. */
   changesPageBytesMax: 256 * 1024,
   /** Bytes of one answer with a page in it; a single change may exceed it. */
   changesAnswerBytesMax: 3 * 1024 * 1024,

@@ -1,9 +1,6 @@
 import { ByteReader, ByteWriter, DecodeError, utf8Bytes, utf8String } from '../lib/index.ts';
 
-/*
- * Records of the cluster's members, as the log carries them and the state keeps them. The bytes are
- * drawn in docs/STATE.md.
- */
+/* Member records, as stored in the log and in the state. See docs/STATE.md for the format. */
 
 /** No protobuf message begins with this byte: a field has a number above 0. */
 const MEMBER_COMMAND = 2;
@@ -16,24 +13,24 @@ export type MemberRole = (typeof ROLES)[number];
 
 const ROLES = ['voter', 'learner', 'joining'] as const;
 
-/** What the cluster knows of a member. */
+/** The cluster's record of a member. */
 export interface MemberRecord {
   readonly memberId: bigint;
-  /** Empty until the member has been met. */
+  /** Empty until first contact with the member. */
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** None until the member has been met. */
+  /** Empty until first contact with the member. */
   readonly clientUrls: readonly string[];
   readonly role: MemberRole;
   /** The member that leaves when this one gets its vote; null: none. */
   readonly replaces: bigint | null;
 }
 
-/** What the leader tells the state of the members. */
+/** A leader's update to the member records. */
 export type MemberCommand =
-  /** The members that the cluster began with. Counts once. */
+  /** The founding members. Only the first such command takes effect. */
   | { readonly type: 'found'; readonly members: readonly MemberRecord[] }
-  /** A new member, or what is known of one now. */
+  /** Adds or updates a member. */
   | { readonly type: 'put'; readonly member: MemberRecord };
 
 const TYPES = ['found', 'put'] as const;
@@ -52,7 +49,7 @@ export function isMemberCommand(bytes: Uint8Array): boolean {
   return bytes[0] === MEMBER_COMMAND;
 }
 
-/** @throws DecodeError for bytes that are no member command. */
+/** @throws DecodeError if the bytes are not a member command. */
 export function decodeMemberCommand(bytes: Uint8Array): MemberCommand {
   const reader = new ByteReader(bytes);
   const first = reader.u8();

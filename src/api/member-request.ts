@@ -2,8 +2,8 @@ import { ByteReader, ByteWriter, DecodeError, utf8Bytes, utf8String } from '../l
 import { readText, readTexts } from './member-record.ts';
 
 /*
- * What somebody wants changed about the members of the cluster. It goes to the leader as a command
- * does, by way of any member, and never enters the log itself.
+ * A request to change the cluster's members. Any member forwards it to the leader like a command,
+ * but the request itself never enters the log.
  *
  *   request   03, type, fields          answer   03, 00, u64 id of the member that was changed
  *                                                03, number of the reason, text
@@ -16,7 +16,7 @@ const MEMBER_REQUEST = 3;
 export type MemberRequest =
   | {
       readonly type: 'add';
-      /** Empty: it says its name itself when it is met. */
+      /** If empty, the member reports its name on first contact. */
       readonly name: string;
       readonly peerUrls: readonly string[];
       /** True: it never votes, unless it is promoted. */
@@ -30,13 +30,13 @@ export type MemberRequest =
 
 const TYPES = ['add', 'remove', 'update', 'promote'] as const;
 
-/** Why a request was refused; nothing was changed. A number on the wire: only append. */
+/** Reasons for a refusal, which changes nothing. Append only: the position sets the wire number. */
 export const MEMBER_REFUSALS = [
   /** A URL is missing or not `http(s)://host:port`. */
   'invalidUrls',
   /** No member has that id; or it was removed. */
   'notFound',
-  /** A member with the id of the new one is there. */
+  /** The new member's id is in use. */
   'idTaken',
   'urlTaken',
   'nameTaken',
@@ -46,13 +46,13 @@ export const MEMBER_REFUSALS = [
   'notLearner',
   /** The learner lacks too much of the log. */
   'notCaughtUp',
-  /** Too few voters have ever been started to carry the change. */
+  /** Too few voters have ever been started for this change. */
   'notEnoughStarted',
-  /** Too few voters are connected to carry the change. */
+  /** Too few voters are connected for this change. */
   'unhealthy',
   /** Another change is under way. */
   'changing',
-  /** Builds that know no changes of members may still be in use. */
+  /** Some members may still run a build without membership changes. */
   'levelTooLow',
   /** The last voter cannot leave. */
   'lastVoter',
@@ -62,7 +62,7 @@ export const MEMBER_REFUSALS = [
 export type MemberRefusal = (typeof MEMBER_REFUSALS)[number];
 
 export type MemberReply =
-  /** The change is committed, and applied by who answers. */
+  /** The change is committed, and the answering member has applied it. */
   | { readonly type: 'changed'; readonly memberId: bigint }
   | { readonly type: 'refused'; readonly reason: MemberRefusal; readonly text: string };
 
@@ -86,7 +86,7 @@ export function isMemberRequest(bytes: Uint8Array): boolean {
   return bytes[0] === MEMBER_REQUEST;
 }
 
-/** @throws DecodeError for bytes that are none. */
+/** @throws DecodeError if the bytes are not a member request. */
 export function decodeMemberRequest(bytes: Uint8Array): MemberRequest {
   const reader = new ByteReader(bytes);
   if (reader.u8() !== MEMBER_REQUEST) throw new DecodeError('no member request', 0);
@@ -132,7 +132,7 @@ export function encodeMemberReply(reply: MemberReply): Uint8Array {
   return writer.finish();
 }
 
-/** Null for an encoded `Answer`, which is an error then. @throws DecodeError */
+/** Null if the bytes are an encoded error `Answer`. @throws DecodeError */
 export function decodeMemberReply(bytes: Uint8Array): MemberReply | null {
   if (!isMemberRequest(bytes)) return null;
   const reader = new ByteReader(bytes);

@@ -2,7 +2,7 @@ import { ProtoReader, utf8String } from '../lib/index.ts';
 import { MESSAGE_DEPTH_MAX, writeMessage } from './codec/writing.ts';
 import type { ErrorCode } from './errors.ts';
 
-/* How many bytes all keys under a prefix may take, with their values. */
+/* A quota limits the total bytes of keys and values under a prefix. */
 
 /** A change of one quota; `limitBytes` null deletes it. */
 export interface QuotaChange {
@@ -13,7 +13,7 @@ export interface QuotaChange {
 export interface Quota {
   readonly prefix: Uint8Array;
   readonly limitBytes: number;
-  /** Bytes of keys and values, as they are now: the past of a key does not count. */
+  /** Bytes of the current keys and values. History does not count. */
   readonly usedBytes: number;
   /** Keys that were there before the quota are still being counted. */
   readonly isCounting: boolean;
@@ -35,8 +35,8 @@ export function quotaRefusal({ prefix, limitBytes }: Quota, wantedBytes: number)
 }
 
 /**
- * NO_SPACE has two sources. This one is the state's own decision, which stays the same when the
- * command is repeated. The other is a full member, which says nothing about an earlier attempt.
+ * Tells the two sources of NO_SPACE apart. A quota refusal comes from the state machine, so a retry
+ * gets the same answer. A refusal by a full member says nothing about an earlier attempt.
  */
 export function isQuotaRefusal(error: {
   readonly code: ErrorCode;

@@ -5,29 +5,27 @@ import type { LeaderHint, Query } from './command.ts';
 export type Reply = (answer: Uint8Array) => void;
 
 /**
- * Says that nobody waits for the answer any more: it comes at once, a refusal, and costs nothing.
- * Too late is safe, and so is twice.
+ * Cancels a waiting query, which is then refused at once and at no cost. Safe to call late or
+ * twice.
  */
 export type Withdraw = () => void;
 
-/** What a member serves to its doors (quorate.v1, etcd, HTTP): everything goes through here. */
+/** The service behind all of a member's doors (quorate.v1, etcd, HTTP). */
 export interface KvService {
   /**
-   * Replicates and executes an encoded `Command`; its bytes are final and enter the log as they
-   * are.
-   * Refusals are answers too (type `error`).
+   * Replicates and executes an encoded `Command`. Its bytes enter the log unchanged. Refusals are
+   * answers of type `error`.
    */
   execute(command: Uint8Array, reply: Reply): void;
   /**
-   * Answers a query: linearizable unless it says otherwise. One for changes that says so may wait
-   * for them, and is answered with a refusal when the member stops; for one that waits, a way is
-   * returned to end that when its asker is gone.
+   * Answers a query, linearizably unless the query says otherwise. A query for changes may wait,
+   * and is refused if the member stops. Returns a cancel function if the query waits.
    */
   read(query: Query, reply: Reply): Withdraw | undefined;
   status(): MemberStatus;
 }
 
-/** The state of one member, for who follows it: what is applied here, perhaps later elsewhere. */
+/** One member's applied state, for watchers. Other members may be further ahead. */
 export interface StateFeed {
   /** Revision of the newest change. */
   readonly revision: number;
@@ -41,8 +39,8 @@ export interface StateFeed {
    */
   changes(request: ChangesRequest): ChangesPage;
   /**
-   * Calls `listener` whenever something was applied, also when it changed nothing; what is returned
-   * ends that.
+   * Calls `listener` after each apply, even if nothing changed. Returns a function that
+   * unsubscribes.
    */
   onApplied(listener: () => void): () => void;
 }
@@ -50,10 +48,10 @@ export interface StateFeed {
 /** A member of the cluster as this one knows it. */
 export interface ClusterMember {
   readonly memberId: bigint;
-  /** Empty while it has not been met. */
+  /** Empty until first contact with the member. */
   readonly name: string;
   readonly peerUrls: readonly string[];
-  /** None while it has not been met. */
+  /** Empty until first contact with the member. */
   readonly clientUrls: readonly string[];
   readonly isLearner: boolean;
 }
@@ -78,13 +76,13 @@ export interface MemberStatus {
   readonly sessions: number;
   /** Bytes of the log on disk. */
   readonly logBytes: number;
-  /** Feature level of the cluster. Builds that know no levels leave out this and what follows. */
+  /** Feature level of the cluster. Builds without levels omit this and the following fields. */
   readonly level?: number;
   /**
-   * The life of the cluster, 32 hexadecimal digits; null while it has none. Undefined from a new
-   * leader that may still have to apply the entry that gave it.
+   * Id of the cluster's life, 32 hexadecimal digits; null until assigned. Undefined on a new leader
+   * that may not yet have applied the entry that assigned it.
    */
   readonly life?: string | null | undefined;
-  /** The members that a rise of the level waits for, each with the reason; the leader knows. */
+  /** The members that block a level upgrade, each with the reason. Known to the leader. */
   readonly awaited?: readonly string[];
 }

@@ -1,20 +1,20 @@
 import type { ByteReader, ByteWriter } from '../lib/index.ts';
 
 /*
- * The limits of a user. Each member counts for itself.
+ * The limits of a user. Each member enforces them separately.
  *
- *   limits   for each name: v the limit, 0 for none
- *   change   for each name: v 0: it stays; else 1 + the limit, of which 0 is none
+ *   limits   a varint per name: the limit, or 0 for no limit
+ *   change   a varint per name: 0 keeps the limit, 1 removes it, n + 1 sets it to n
  */
 
-/** In the order of the bytes: only append. */
+/** Append only: this is the encoding order. */
 export const LIMIT_NAMES = ['requestsPerSecond', 'watches', 'connections'] as const;
 export type LimitName = (typeof LIMIT_NAMES)[number];
 
 /** Null: no limit. Otherwise 1 … USER_LIMIT_MAX. */
 export type UserLimits = Readonly<Record<LimitName, number | null>>;
 
-/** Limits that are not in it stay as they are. */
+/** Omitted limits stay unchanged. */
 export type LimitsChange = Partial<UserLimits>;
 
 export const USER_LIMIT_MAX = 1_000_000_000;
@@ -47,7 +47,7 @@ export function readLimitsChange(reader: ByteReader): LimitsChange {
   return change;
 }
 
-/** Asks for one limit after the other. */
+/** Calls `read` for each limit, in order. */
 export function limitsOf(read: (name: LimitName) => number | null): UserLimits {
   const [requestsPerSecond, watches, connections] = LIMIT_NAMES.map(read);
   return {

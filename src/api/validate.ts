@@ -6,10 +6,9 @@ import { API_LIMITS } from './limits.ts';
 import { type Move, movedRange } from './steps.ts';
 
 /*
- * What can be said against a request without looking at any state. One set of rules for all three
- * who ask: the Clerk before it takes a seq, the server before it proposes, and the state machine
- * when it applies, which must give the same answer to bytes that came past the other two.
- * Texts are etcd's where etcd has one: its clients compare them.
+ * Stateless request validation. The Clerk runs it before taking a seq, and the server before
+ * proposing. The state machine runs it again, so a request that bypassed both gets the same answer.
+ * Error texts match etcd's where it has one, because its clients compare them.
  */
 
 /** Why a request is refused. */
@@ -103,8 +102,8 @@ function validateWrite(key: Uint8Array, value: Uint8Array): Refusal | null {
 }
 
 /**
- * An empty key is no key; as the start of a longer range it means "from the first one". A bound may
- * be a byte longer than a key: whoever turns pages goes on behind the last key, at key + zero byte.
+ * An empty key is invalid, except as the start of a range, where it means "from the first key". A
+ * bound may be one byte longer than a key, because paging resumes at the last key + a zero byte.
  */
 function validateRange(range: KeyRange): Refusal | null {
   const { keyBytesMax } = API_LIMITS;
@@ -139,7 +138,7 @@ function rangeBytes(range: KeyRange): number {
 
 // ── transactions ───────────────────────────────────────────────────────────────────────────────
 
-/** What a transaction holds, nested ones included. */
+/** Totals of a transaction, including nested ones. */
 interface TxnTotals {
   compares: number;
   success: number;
@@ -147,7 +146,7 @@ interface TxnTotals {
   bytes: number;
 }
 
-/** True for a transaction of nothing but ranges, and of others like it. */
+/** True if the transaction contains only ranges and read-only transactions. */
 export function isReadTxn({ success, failure }: Txn): boolean {
   return [...success, ...failure].every(
     (operation) => operation.type === 'range' || (operation.type === 'txn' && isReadTxn(operation)),
@@ -163,7 +162,7 @@ function validateTxn(txn: Txn): Refusal | null {
   return unique ? null : DUPLICATE_KEY;
 }
 
-/** Adds the transaction to `totals` and looks at each of its parts. */
+/** Adds the transaction to `totals` and validates each of its parts. */
 function validateTxnParts(txn: Txn, totals: TxnTotals, depthLeft: number): Refusal | null {
   if (depthLeft === 0) return TOO_DEEP;
   totals.compares += txn.compares.length;
@@ -228,10 +227,10 @@ interface Writes {
 }
 
 /**
- * Null when two operations of the list may write the same key: two puts or appends, or one of them
- * inside a deleted range. Two deletes may overlap. The two branches of a nested transaction never
- * run both, so they may write the same keys. (etcd lets one case pass that is refused here: a put
- * and a delete of its key in two nested transactions side by side.)
+ * Null if two operations may write the same key: two puts or appends, or one inside a deleted
+ * range. Two deletes may overlap. The branches of a nested transaction may write the same keys,
+ * because only one runs. Unlike etcd, this also refuses a put and a delete of one key in two
+ * sibling transactions.
  */
 function writesOf(operations: readonly TxnOperation[]): Writes | null {
   const all: Writes = { keys: new Map(), deleted: [], filled: [] };

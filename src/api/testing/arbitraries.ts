@@ -1,4 +1,4 @@
-/** Random values of every word of the API, for property tests (fast-check). */
+/** Random values of every API type, for property tests (fast-check). */
 import fc from 'fast-check';
 import {
   type Answer,
@@ -42,7 +42,7 @@ const arbCount = arbUint.map((value) => (value === 0 ? null : value));
 export const arbId = fc.bigInt({ min: 0n, max: 2n ** 64n - 1n });
 export const arbText = fc.string({ unit: 'binary', maxLength: 12 });
 
-/** Ranges as the wire can say them. */
+/** Ranges that the wire format can express. */
 export const arbRange: fc.Arbitrary<KeyRange> = fc
   .tuple(fc.uint8Array({ maxLength: 8 }), fc.uint8Array({ maxLength: 8 }))
   .map(([key, rangeEnd]) => keyRange(key, rangeEnd));
@@ -384,12 +384,12 @@ const arbOwnStatus = fc.record({
   logBytes: arbUint,
 });
 
-/** Also of a build that knows no levels. */
+/** Includes the status of a build without levels. */
 export const arbMemberStatus: fc.Arbitrary<MemberStatus> = fc
   .tuple(arbOwnStatus, fc.oneof(fc.constant({}), arbClusterStatus))
   .map(([own, cluster]) => ({ ...own, ...cluster }));
 
-/** A record in which each of `optional` is there or not. */
+/** A record with a random subset of the `optional` fields. */
 function withSome<T extends object, O extends object>(
   required: { [K in keyof T]: fc.Arbitrary<T[K]> },
   optional: { [K in keyof O]: fc.Arbitrary<O[K]> },

@@ -1,4 +1,4 @@
-/** Random members, and what is said about them, for property tests (fast-check). */
+/** Random members and member messages, for property tests (fast-check). */
 import fc from 'fast-check';
 import {
   type KnownMembers,

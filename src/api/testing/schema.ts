@@ -30,7 +30,7 @@ export function reencode(type: protobuf.Type, bytes: Uint8Array): Uint8Array {
   return type.encode(type.decode(bytes)).finish();
 }
 
-/** What protobufjs read, as plain data: 64-bit numbers as decimal strings, bytes as hexadecimal. */
+/** Decodes with protobufjs to plain data: 64-bit numbers as decimal strings, bytes as hex. */
 export function understood(type: protobuf.Type, bytes: Uint8Array): unknown {
   const object = type.toObject(type.decode(bytes), { longs: String, enums: String });
   return plain(object);
@@ -38,7 +38,7 @@ export function understood(type: protobuf.Type, bytes: Uint8Array): unknown {
 
 type Plain = { [name: string]: unknown };
 
-/** Our value by the names of the .proto file; what is a default there is left out. */
+/** Our value with the field names of the .proto file, without default values. */
 function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return `0x${Buffer.from(value).toString('hex')}`;
   if (Array.isArray(value)) return value.map(plain);
