@@ -9,19 +9,19 @@ import {
 import { assert, DecodeError, EMPTY_BYTES } from '../lib/index.ts';
 import { ALARMS_KEY, type Tables } from './tables.ts';
 
-/** The feature level from which on the state knows alarms. */
+/** First feature level that supports alarms. */
 export const ALARMS_LEVEL = 2;
 
 /**
- * The alarms of a state: those that were raised by hand, and stay until they are disarmed by hand.
- * What a member sees itself, as a full disk, is not in here.
+ * Manually raised alarms, which stay until they are manually disarmed. Conditions that a member
+ * detects itself, such as a full disk, are not stored here.
  */
 export class Alarms {
   readonly #tables: Tables;
   readonly #countMax: number;
   #raised: readonly Alarm[];
 
-  /** `countMax`: alarms at one time. @throws DecodeError */
+  /** `countMax`: limit on simultaneous alarms. @throws DecodeError */
   constructor(tables: Tables, countMax: number) {
     this.#tables = tables;
     this.#countMax = countMax;

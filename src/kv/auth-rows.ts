@@ -11,7 +11,7 @@ import {
 import { ByteReader, ByteWriter, DecodeError, utf8Bytes, utf8String } from '../lib/index.ts';
 import type { ROLE_PREFIX, USER_PREFIX } from './tables.ts';
 
-/* The rows of users and roles in the table `counters`; the pictures are in docs/STATE.md. */
+/* The rows of users and roles in the table `counters`. See docs/STATE.md for the format. */
 
 /** First byte of the keys of one kind of row. */
 export type NamePrefix = typeof USER_PREFIX | typeof ROLE_PREFIX;
@@ -25,7 +25,7 @@ export function nameKey(prefix: NamePrefix, name: string): Uint8Array {
   return key;
 }
 
-/** Where the rows of one kind stand, ascending by name. */
+/** Key range of the rows of one kind, ascending by name. */
 export function namesSpan(prefix: NamePrefix): { from: Uint8Array; to: Uint8Array } {
   return { from: Uint8Array.of(prefix), to: Uint8Array.of(prefix + 1) };
 }
@@ -44,7 +44,7 @@ export function encodeAuthRow({ enabled, revision, since }: AuthState): Uint8Arr
   return writer.finish();
 }
 
-/** Without a row nothing was ever changed. @throws DecodeError */
+/** Returns the initial state if there is no row. @throws DecodeError */
 export function readAuthRow(row: Uint8Array | null): AuthState {
   if (row === null) return { enabled: false, revision: 1, since: 1 };
   const reader = new ByteReader(row);

@@ -50,7 +50,7 @@ function expectSuccess(kv: Harness, ...commands: AuthCommand[]): void {
   for (const command of commands) expect(say(kv, command), JSON.stringify(command)).toBeNull();
 }
 
-/** The state's hash is that of its rows, also for a machine that begins on them. */
+/** Checks that the state hash matches the rows, also after reopening. */
 function expectSoundHash({ machine }: Harness): void {
   expect(machine.stateHash()).toBe(machine.recomputeStateHash());
 }

@@ -36,10 +36,10 @@ import type { StateTime } from './state-time.ts';
 import { AUTH_KEY, ROLE_PREFIX, type Tables, USER_PREFIX } from './tables.ts';
 import { Tokens } from './tokens.ts';
 
-/** The feature level from which on the state knows users and roles. */
+/** First feature level that supports users and roles. */
 export const AUTH_LEVEL = 2;
 
-/** While clients have to log in, this user is there and has the role `root`. */
+/** While access control is enabled, this user exists and has the role `root`. */
 const ROOT_USER = 'root';
 
 type CommandOf<T extends AuthCommand['type']> = AuthCommand & { readonly type: T };
@@ -60,7 +60,7 @@ export class Auth {
   #state: AuthState;
   /** Cached rights by user name, since the last change. */
   readonly #rights = new Map<string, { rights: UserRights; since: number }>();
-  /** Rows there are; null until the first new one asks. */
+  /** Row counts; null until the first insert needs them. */
   readonly #counts: Record<NamePrefix, number | null> = {
     [USER_PREFIX]: null,
     [ROLE_PREFIX]: null,
@@ -84,7 +84,7 @@ export class Auth {
     return this.#quotas.list;
   }
 
-  /** Null: there is none of that name. */
+  /** Null if no user has that name. */
   user(name: string): User | null {
     const row = this.#tables.get('counters', nameKey(USER_PREFIX, name));
     return row === null ? null : readUserRow(name, row);
@@ -92,7 +92,7 @@ export class Auth {
 
   /**
    * The rights of a user.
-   * @throws KvError TOKEN_OLD for a proof that is void, PERMISSION_DENIED for an unknown user.
+   * @throws KvError TOKEN_OLD for an outdated login, PERMISSION_DENIED for an unknown user.
    */
   rightsOf({ user: name, revision }: Caller): UserRights {
     const known = this.#rights.get(name) ?? this.#readRights(name);
@@ -112,7 +112,7 @@ export class Auth {
     return known;
   }
 
-  /** The encoded reply; null for bytes that are no command. */
+  /** Returns the encoded reply, or null for a malformed command. */
   execute(bytes: Uint8Array): Uint8Array | null {
     const command = decodedCommand(bytes);
     if (command === null) return null;
@@ -174,7 +174,7 @@ export class Auth {
 
   // ── logging in ───────────────────────────────────────────────────────────────────────────────
 
-  /** As in etcd, it adds nothing to the revision. */
+  /** As in etcd, enabling does not raise the auth revision. */
   #enable(): AuthRefusal | 'unchanged' {
     if (this.#state.enabled) return 'unchanged';
     const root = this.user(ROOT_USER);
@@ -200,7 +200,7 @@ export class Auth {
       : 'tooManyTokens';
   }
 
-  /** `nowMs`: a log time. Null: nobody has the token, or not any more. */
+  /** `nowMs` is log time. Null if the token is unknown or no longer valid. */
   tokenOwner(hash: Uint8Array, nowMs: number): TokenOwner | null {
     const found = this.#tokens.find(hash, nowMs);
     if (found === null) return null;
@@ -255,7 +255,7 @@ export class Auth {
     return this.#saveUser(isLimited ? { ...rest, limits } : rest);
   }
 
-  /** The revision that the change under way makes. */
+  /** Auth revision of the change in progress. */
   get #next(): number {
     return this.#state.revision + 1;
   }
@@ -274,7 +274,7 @@ export class Auth {
     return this.#saveRole({ name, permissions: [] });
   }
 
-  /** The role is taken from all users, too: the only change that looks at every one. */
+  /** Also revokes the role from all users. No other change scans every user. */
   #deleteRole(name: string): AuthRefusal | 'changed' {
     if (this.#state.enabled && name === ROOT_ROLE) return 'rootNeeded';
     if (!this.#remove(ROLE_PREFIX, name)) return 'roleNotFound';
@@ -322,7 +322,7 @@ export class Auth {
 
   // ── rows ─────────────────────────────────────────────────────────────────────────────────────
 
-  /** A row that shrinks is always taken. */
+  /** A row that shrinks is always accepted. */
   #save(prefix: NamePrefix, name: string, row: Uint8Array): AuthRefusal | 'changed' {
     const key = nameKey(prefix, name);
     const was = this.#tables.get('counters', key);
@@ -362,7 +362,7 @@ function decodedCommand(bytes: Uint8Array): AuthCommand | null {
   }
 }
 
-/** As etcd orders names: by their bytes, which is not the order of JavaScript's strings. */
+/** Compares by bytes, as etcd does. JavaScript's string order differs. */
 function compareText(a: string, b: string): number {
   return compareBytes(utf8Bytes(a), utf8Bytes(b));
 }

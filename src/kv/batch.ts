@@ -1,16 +1,16 @@
 import type { ConfigurationChange } from './members.ts';
 
-/** What one log entry says to the state machine. */
+/** One log entry, as input to the state machine. */
 export interface CommandBatch {
   /** The entry's index: ascending. */
   readonly index: number;
   readonly term: number;
-  /** Log time, milliseconds: integer; one that runs back counts as the latest so far. */
+  /** Log time in whole milliseconds. If it goes backwards, the latest time so far is used. */
   readonly timeMs: number;
   /** Encoded commands; none in an entry that only moves the position. */
   readonly commands: readonly Uint8Array[];
-  /** The cluster's configuration, encoded, when this entry changed it; kept as it is. */
+  /** The encoded cluster configuration, if this entry changed it. Stored verbatim. */
   readonly conf: Uint8Array | null;
-  /** What the same entry says of the members. Default: nothing. */
+  /** The entry's membership change. Default: none. */
   readonly change?: ConfigurationChange | null;
 }

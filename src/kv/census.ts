@@ -2,13 +2,13 @@ import { type KvPosition, positionOf, type StateRow } from './position.ts';
 import { RowSetHash } from './row-hash.ts';
 import { COUNTERS_KEY, HASHED_TABLES, POSITION_TABLE } from './tables.ts';
 
-/** What a state holds, by its rows alone. */
+/** Totals of a state, computed from its rows. */
 export interface StateTotals {
-  /** As the state says itself. */
+  /** The position that the state has stored. */
   readonly position: KvPosition;
-  /** Of the rows as they were counted: unlike `position.stateHash`, something was changed. */
+  /** Hash of the counted rows. If it differs from `position.stateHash`, the state was altered. */
   readonly stateHash: string;
-  /** Keys there are; their history is not counted. */
+  /** Live keys, without their history. */
   readonly keys: number;
   readonly sessions: number;
   readonly leases: number;
@@ -18,7 +18,7 @@ export interface StateTotals {
 export class StateCensus {
   readonly #hash = new RowSetHash();
   readonly #rows = new Map<string, number>();
-  /** The few rows that say how far the state goes, by table and first byte of the key. */
+  /** The rows that hold the state's position, by table and first key byte. */
   readonly #position = new Map<string, Uint8Array>();
 
   add({ table, key, value }: StateRow): void {

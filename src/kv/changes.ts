@@ -54,7 +54,7 @@ function eventOf(
   { revision, change, prevKv }: { revision: number; change: Change; prevKv: boolean },
 ): ChangeEvent {
   const { key, before, after } = change;
-  // As etcd: what was before is a read at the revision before, and that may be compacted.
+  // As in etcd, prevKv is a read at the previous revision, which may be compacted.
   const isKnown = prevKv && before.type === 'live' && revision > compactRevision;
   const was = isKnown ? changeAt(tables, before.by).after : null;
   return {

@@ -188,7 +188,7 @@ test('a state whose revision was bumped has the present keys, and no past', () =
   expect(history).toHaveLength(2);
 });
 
-/** Commands stand in logs and rows on disks: these bytes are for ever. */
+/** These bytes must never change, because commands and rows are stored on disk. */
 describe('golden bytes', () => {
   test('of the command', () => {
     expect(hex(command(A))).toBe(`000200${A}`);

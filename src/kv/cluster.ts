@@ -2,8 +2,8 @@ import { assert, ByteReader, ByteWriter, DecodeError, hex } from '../lib/index.t
 import { CLUSTER_KEY } from './tables.ts';
 
 /*
- * What the replicated state knows of its cluster: by which rules its members give answers, and
- * which life of the cluster it is. The bytes are drawn in docs/STATE.md.
+ * The cluster's feature level, which selects the rules for answers, and its current life. Both are
+ * replicated. See docs/STATE.md for the format.
  */
 
 /** Highest feature level that this build knows. Level 1 is the build without levels. */
@@ -23,33 +23,33 @@ const HAS_PREVIOUS = 4;
 export interface ClusterLife {
   /** 32 hexadecimal digits. */
   readonly id: string;
-  /** The provisional life that this one took the place of; null for none. */
+  /** The provisional life that this one replaced; null for none. */
   readonly previous: string | null;
-  /** Known to whoever restored the same snapshot: the first leader replaces it. */
+  /** A provisional id is shared by restores of the same snapshot. The first leader replaces it. */
   readonly isProvisional: boolean;
 }
 
 /** A row of `counters`; part of the replicated state. */
 export interface ClusterState {
-  /** Feature level: results that differ between builds follow it. 1 … LEVEL_MAX, never falls. */
+  /** Feature level, 1 … LEVEL_MAX; never falls. It decides results that differ between builds. */
   readonly level: number;
-  /** Null until a leader gave one. */
+  /** Null until a leader assigns one. */
   readonly life: ClusterLife | null;
 }
 
-/** What a leader tells the state of its cluster. */
+/** A leader's command to set the level and the life. */
 export interface ClusterCommand {
   /** The state's level becomes at least this one. */
   readonly level: number;
   /**
-   * 32 hexadecimal digits. Counts if the state has no life, or a provisional one. Null: the command
-   * only raises the level.
+   * 32 hexadecimal digits. Takes effect if the state has no life, or a provisional one. If null,
+   * the command only raises the level.
    */
   readonly life: string | null;
   readonly isProvisional: boolean;
 }
 
-/** A state or a command of a newer build: nothing was changed. */
+/** The state or command comes from a newer build. Nothing was changed. */
 export class ClusterLevelError extends Error {
   /** The level found. */
   readonly level: number;
@@ -82,13 +82,13 @@ export function isClusterCommand(bytes: Uint8Array): boolean {
   return bytes[0] === CLUSTER_COMMAND;
 }
 
-/** Null for bytes that are no cluster command. @throws ClusterLevelError */
+/** Null if the bytes are not a cluster command. @throws ClusterLevelError */
 export function decodeClusterCommand(bytes: Uint8Array): ClusterCommand | null {
   if (!isClusterCommand(bytes)) return null;
   try {
     const reader = new ByteReader(bytes);
     reader.u8();
-    // First of all: what follows the level may have another form in a newer build.
+    // Check the level first, because a newer build may encode the rest differently.
     const level = readLevel(reader);
     const flags = reader.u8();
     const life = reader.remaining === 0 ? null : hex(reader.raw(LIFE_BYTES));
@@ -100,7 +100,7 @@ export function decodeClusterCommand(bytes: Uint8Array): ClusterCommand | null {
   }
 }
 
-/** The state after a command; its life is another object only if the command's life counts. */
+/** The state after a command. `life` is a new object only if the command's life took effect. */
 export function afterClusterCommand(state: ClusterState, command: ClusterCommand): ClusterState {
   const level = Math.max(state.level, command.level);
   const { life: id, isProvisional } = command;
@@ -110,8 +110,8 @@ export function afterClusterCommand(state: ClusterState, command: ClusterCommand
 }
 
 /**
- * How many session ids a new life passes over, 1 … 2^32: so an id that another life of the cluster
- * gave out does not come up again.
+ * Number of session ids that a new life skips, 1 … 2^32. This avoids reusing an id that another
+ * life of the cluster issued.
  */
 export function sessionIdsPassedOver(life: string): number {
   return 1 + Number.parseInt(life.slice(0, 8), 16);
@@ -147,7 +147,7 @@ export function readClusterRow(row: Uint8Array | null): ClusterState {
 }
 
 /**
- * Level and life of a state from its rows alone: of a store, of a view, of a snapshot restored.
+ * Reads level and life from the rows of a store, a view or a restored snapshot.
  * @throws ClusterLevelError
  */
 export function clusterOf(

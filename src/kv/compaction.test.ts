@@ -27,7 +27,7 @@ function forgotten(kv: Harness): string[] {
   return rows.map(({ key }) => string(key));
 }
 
-/** Empty batches until nothing is left to remove; how many. */
+/** Applies empty batches until compaction ends. Returns their number. */
 function finish(kv: Harness): number {
   let batches = 0;
   for (; kv.machine.compacting; batches++) kv.apply();

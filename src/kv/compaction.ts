@@ -9,7 +9,7 @@ import {
 } from './rows.ts';
 import type { Tables } from './tables.ts';
 
-/** A row of `history` that was looked at, with bytes of its own. */
+/** A copy of a scanned `history` row. */
 interface Seen {
   readonly change: ChangeId;
   readonly key: Uint8Array;
@@ -18,14 +18,15 @@ interface Seen {
 }
 
 /**
- * Removes what no read at the compact revision C or later can see. It passes over the changes up to
- * C once, in order. Each that it meets makes the change before it of the same key superfluous; a
- * deletion below C is superfluous itself, and with it what `deleted` says of the key. So of every
- * key that lives at C exactly its last change stays, and what is done for a row does not depend on
- * how many there are. Deletions of C itself stay until the next time: a watch may begin at C.
+ * Removes versions that no read at or after the compact revision C can see.
  *
- * How far it has come is part of the state, and it does a bounded number of rows in each batch:
- * every member does the same ones at the same index.
+ * It scans the changes up to C once, in order. Each change makes the key's previous change
+ * obsolete. A deletion below C is obsolete too, along with the key's row in `deleted`. So each key
+ * that is live at C keeps exactly its last change, and the work per row is constant. Deletions at C
+ * stay until the next compaction, because a watch may begin at C.
+ *
+ * Progress is part of the state, and each batch handles a bounded number of rows. Every member
+ * therefore removes the same rows at the same index.
  */
 export class Compaction {
   readonly #tables: Tables;
@@ -43,15 +44,15 @@ export class Compaction {
     return this.#next;
   }
 
-  /** After a rise from `previous`: deletions of `previous` are looked at again. */
+  /** Call after the compact revision rose from `previous`. Rescans the deletions at `previous`. */
   start(previous: number): void {
     if (this.#next !== null && this.#next.revision < previous) return;
     this.#next = { revision: previous, sub: 0 };
   }
 
   /**
-   * Once in each batch. `changes`: how many the batch made; twice as many are looked at besides the
-   * fixed share, so that there is an end to it however fast new ones come.
+   * Call once per batch, with the number of changes that the batch made. It scans a fixed share
+   * plus twice that number, so compaction finishes at any write rate.
    */
   advance(compactRevision: number, changes: number): void {
     if (this.#next === null) return;
@@ -91,7 +92,7 @@ export class Compaction {
     this.#tables.remove('deleted', key, deletion);
   }
 
-  /** It may have gone already: deletions of an earlier compact revision are met twice. */
+  /** The row may be gone, because deletions at an earlier compact revision are scanned twice. */
   #removeChange(id: ChangeId): void {
     const key = changeKey(id);
     const row = this.#tables.get('history', key);

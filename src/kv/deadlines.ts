@@ -1,23 +1,22 @@
 import { ExpiryHeap } from './expiry-heap.ts';
 
-/** Entries that have gone are swept out of the heap beyond twice those that are there and this. */
+/** The heap is swept when its size exceeds twice the live entries plus this slack. */
 const HEAP_SLACK = 1024;
-/** When more outdated entries come up at once, and one in 32, the heap is built anew: cheaper. */
+/** Rebuilding the heap is cheaper if more stale entries than this, and 1 in 32, are due at once. */
 const OUTDATED_MAX = 1024;
 const OUTDATED_SHARE = 1 / 32;
 
 /**
- * When which session or lease ends. `Life` is what its deadline follows from.
+ * Expiry times of sessions or leases. `Life` is the data that determines a deadline.
  *
- * Sessions and leases are used all the time, and each use moves the deadline on. So a use only
- * changes a map. The heap holds each with a deadline that it had at some time, never a later one
- * than its own; what comes up too early goes back with its own. After a quiet time, or a change of
- * leader, all of them come up at once: that needs no look at a row, and the heap is built anew when
- * they are many.
+ * Uses are frequent and each extends the deadline, so a use only updates a map. A deadline in the
+ * heap may be stale, but is never later than the real one. An entry that pops too early is pushed
+ * back with its real deadline. After an idle period or a leader change, all entries pop at once.
+ * That reads no rows, and the heap is rebuilt if there are many.
  *
- * All of it is derived from rows. From level 2 on nothing shows how it came about: one is let out
- * only with its own deadline. At level 1 it is let out with whatever the heap has, so that order
- * depends on when the member was started; the build without levels does the same, to the entry.
+ * Everything here is derived from rows. From level 2, entries expire in the order of their real
+ * deadlines, so the heap's history is invisible. At level 1 they expire in heap order, which
+ * depends on when the member started. That matches the build without levels exactly.
  */
 export class Deadlines<Id extends number | bigint, Life> {
   readonly #lives = new Map<Id, Life>();
@@ -47,7 +46,7 @@ export class Deadlines<Id extends number | bigint, Life> {
     this.#heap.push(this.#deadlineOf(life), id);
   }
 
-  /** After a use. A deadline that became earlier is told to `hasten` too. */
+  /** Call after a use. If the deadline moved earlier, also call `hasten`. */
   update(id: Id, life: Life): void {
     this.#lives.set(id, life);
   }
@@ -61,8 +60,8 @@ export class Deadlines<Id extends number | bigint, Life> {
   }
 
   /**
-   * Takes out one whose deadline has come, in order of (deadline, id); null: none. The caller ends
-   * it. `level`: the cluster's feature level.
+   * Pops the next due id in (deadline, id) order, or returns null. The caller ends that session or
+   * lease. `level` is the cluster's feature level.
    */
   takeDue(nowMs: number, level: number): Id | null {
     let outdated = 0;

@@ -197,8 +197,8 @@ function field(number: number, bytes: Uint8Array): Uint8Array<ArrayBuffer> {
 
 describe('golden', () => {
   /*
-   * These bytes are in logs and in the answers kept for clients: a change of any of them breaks
-   * members of two versions in one cluster.
+   * These bytes are stored in logs and in retained answers. Changing them breaks clusters that mix
+   * two versions.
    */
   test('answers and state hash of a fixed history', () => {
     const kv = new Harness();

@@ -27,8 +27,8 @@ export interface UserRights extends Rights {
 }
 
 /**
- * Whether users may do what they ask for: the rules of etcd, call by call, with every branch of a
- * transaction at every depth. While nobody has to log in, everybody may do everything.
+ * Checks permissions by etcd's rules for each call, including every branch of nested transactions.
+ * Everything is allowed while access control is disabled.
  */
 export class Guard {
   readonly #auth: Auth;
@@ -40,8 +40,8 @@ export class Guard {
   }
 
   /**
-   * The rights of the sender; null: it may do everything.
-   * @throws KvError LOGIN_REQUIRED, TOKEN_OLD; PERMISSION_DENIED for a user who is not there.
+   * The sender's rights, or null if it may do everything.
+   * @throws KvError LOGIN_REQUIRED, TOKEN_OLD; PERMISSION_DENIED for an unknown user.
    */
   rightsOf(sender: Sender): UserRights | null {
     if (!this.#auth.state.enabled || sender === THE_CLUSTER) return null;
@@ -49,7 +49,7 @@ export class Guard {
     return this.#auth.rightsOf(sender);
   }
 
-  /** Null: the sender may. */
+  /** Null if the sender is allowed. */
   refusalOf(sender: Sender, need: AccessNeed): KvError | null {
     try {
       const rights = this.rightsOf(sender);
@@ -125,7 +125,7 @@ export class Guard {
       case 'put': {
         demandKey(rights, 'write', step.key);
         if (step.prevKv) demandKey(rights, 'read', step.key);
-        // Its holder could delete them by ending the lease.
+        // The lease's holder could delete the attached keys by ending the lease.
         if (step.lease !== undefined) this.#demandAttached(rights, 'write', step.lease);
         return;
       }
@@ -137,7 +137,7 @@ export class Guard {
         return;
       case 'increment':
       case 'move': {
-        // The answer tells the values, and which targets exist.
+        // The answer reveals the values, and which targets exist.
         const ranges =
           step.type === 'move' ? [step.range, movedRange(step)] : [singleKey(step.key)];
         for (const range of ranges) {
@@ -154,7 +154,7 @@ export class Guard {
     }
   }
 
-  /** All keys that end with a lease. It jumps over those that one permission covers. */
+  /** Checks all keys attached to a lease. Skips ahead over keys that one permission covers. */
   #demandAttached(rights: Rights, access: 'read' | 'write', lease: bigint): void {
     let from: Uint8Array | null = EMPTY_BYTES;
     while (from !== null) {

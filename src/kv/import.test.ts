@@ -6,7 +6,7 @@ import { del, Harness, put, readable, span, text } from './testing/harness.ts';
 
 const END = { revision: 9, compactRevision: 0, index: 1, term: 1 };
 
-/** A put, with what etcd says of it. */
+/** A put with etcd's metadata. */
 function made(
   [revision, sub]: readonly [number, number],
   key: string,

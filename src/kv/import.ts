@@ -36,18 +36,18 @@ export interface ImportedChange extends ChangeId {
   readonly after: ChangedTo | null;
 }
 
-/** How far an imported history goes, and where the new state begins in its log. */
+/** The end of the imported history, and the new state's log position. */
 export interface ImportEnd {
   /** The newest revision; at least that of the last change, and `compactRevision`. */
   readonly revision: number;
-  /** The oldest that can be read; 0 while nothing was compacted. */
+  /** The oldest readable revision; 0 if nothing was compacted. */
   readonly compactRevision: number;
   /** As if an entry with this index and term had made the state. */
   readonly index: number;
   readonly term: number;
 }
 
-/** What was taken over. */
+/** Counts of the imported data. */
 export interface ImportTotals {
   readonly keys: number;
   readonly leases: number;
@@ -55,10 +55,9 @@ export interface ImportTotals {
 }
 
 /**
- * Makes a state from the history of another store, into tables that are empty. The same history
- * makes the same state, whoever imports it. Leases get their whole time to live from the first
- * entry of the log on, because that begins a term. What the other store had still to compact, this
- * one has.
+ * Builds a state in empty tables from another store's history. The result is deterministic. Leases
+ * get their full time to live from the first log entry, because it starts a term. A compaction that
+ * was pending in the source stays pending.
  */
 export class StateImport {
   readonly #store: OrderedStore;
@@ -82,7 +81,7 @@ export class StateImport {
     this.#leases.grant({ type: 'leaseGrant', lease, ttlMs });
   }
 
-  /** Nobody has to log in to the new state, whatever was so in the other one. */
+  /** Access control is disabled in the new state, even if the source had it enabled. */
   setAuthRevision(revision: number): void {
     this.#tables.put(
       'counters',
@@ -96,13 +95,13 @@ export class StateImport {
     this.#tables.put('counters', nameKey(USER_PREFIX, user.name), encodeUserRow(user), null);
   }
 
-  /** Permissions that allow nothing, which early etcds take, are left out. */
+  /** Drops permissions that allow nothing. Early etcd versions accept those. */
   addRole({ name, permissions }: Role): void {
     const row = encodeRoleRow(permissions.filter(isSoundPermission));
     this.#tables.put('counters', nameKey(ROLE_PREFIX, name), row, null);
   }
 
-  /** In the order of revision and sub. The deletion of a key that is not there is passed over. */
+  /** Call in (revision, sub) order. The deletion of a missing key is skipped. */
   addChange(change: ImportedChange): void {
     const { revision, sub, key, after } = change;
     const last = this.#last;
@@ -116,7 +115,7 @@ export class StateImport {
     this.#changes++;
   }
 
-  /** Once, when all changes and leases are there. */
+  /** Call once, after adding all changes and leases. */
   finish({ revision, compactRevision, index, term }: ImportEnd): ImportTotals {
     const isSound = revision >= Math.max(this.#last.revision, compactRevision, FIRST_REVISION);
     assert(isSound, 'the history goes beyond its end', { revision, compactRevision });
@@ -167,7 +166,7 @@ export class StateImport {
     this.#keys--;
   }
 
-  /** What a key that comes into being was before; a deleted one is no longer one. */
+  /** Returns the previous state of a key being created, and removes its row from `deleted`. */
   #revive(key: Uint8Array): KeyState {
     const row = this.#tables.get('deleted', key);
     if (row === null) return ABSENT;

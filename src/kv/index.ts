@@ -1,30 +1,30 @@
 /**
- * The deterministic state machine: encoded commands in log order in, encoded answers out. Pure: no
- * clock, no randomness, no I/O; time comes with the log, and all state is rows in an
- * `OrderedStore`.
+ * The deterministic state machine. It takes encoded commands in log order and returns encoded
+ * answers. It uses no clock, randomness or I/O. Time comes from the log, and all state is rows in
+ * an `OrderedStore`.
  *
  *   state-machine.ts   decodes, dispatches, keeps counters and position
- *   sessions.ts        who may execute which seq; answers kept; expiry by log time
- *   mvcc.ts, txn.ts    revisions, versions, history; compares and all-or-nothing
- *   leases.ts          keys that end with their lease; expiry by log time
- *   lease-commands.ts  leases and their keys change together
- *   deadlines.ts       which of them, and of the sessions, is over next
- *   state-time.ts      what the log's time and its terms mean for both
+ *   sessions.ts        seq checks, retained answers, expiry by log time
+ *   mvcc.ts, txn.ts    revisions, versions, history; compares and atomicity
+ *   leases.ts          leases and their attached keys; expiry by log time
+ *   lease-commands.ts  changes leases and their keys together
+ *   deadlines.ts       finds the next lease or session to expire
+ *   state-time.ts      the effect of log time and terms on leases and sessions
  *   changes.ts         the history as a watch reads it
- *   compaction.ts      forgets the past, a bounded number of rows in each batch
+ *   compaction.ts      discards history, a bounded number of rows per batch
  *   cluster.ts         feature level and life of the cluster; the command that sets them
- *   alarms.ts          alarms that were raised by hand
- *   members.ts         who the cluster's members are, and who was removed
+ *   alarms.ts          manually raised alarms
+ *   members.ts         current and removed members
  *   auth.ts            users and roles, and the commands that change them
- *   quotas.ts          how many bytes the keys under a prefix may take
- *   permissions.ts     what the roles of a user allow
- *   guard.ts           decides by them, before a command or query runs
- *   tokens.ts          hashes of the tokens of users who are logged in
- *   position.ts        how far a state goes, readable from its rows alone; the format's version
- *   import.ts          a state from the history of another store
- *   census.ts          what a state holds, counted and hashed from its rows alone
- *   state-view.ts      the same for who reads what it holds
- *   tables.ts          the tables with their incremental hash; docs/STATE.md draws the rows
+ *   quotas.ts          byte limits for key prefixes
+ *   permissions.ts     the combined rights of a user's roles
+ *   guard.ts           checks those rights before a command or query runs
+ *   tokens.ts          hashes of login tokens
+ *   position.ts        a state's log position and format version, read from its rows
+ *   import.ts          builds a state from another store's history
+ *   census.ts          counts and hashes a state's rows
+ *   state-view.ts      reads a state's contents from its rows
+ *   tables.ts          the tables with their incremental hash; row formats are in docs/STATE.md
  */
 export { ALARMS_LEVEL } from './alarms.ts';
 export { AUTH_LEVEL } from './auth.ts';

@@ -9,7 +9,7 @@ export interface LeaseParts {
   readonly mvcc: Mvcc;
 }
 
-/** @throws KvError for a lease that is not there, or cannot be granted. */
+/** @throws KvError if the lease does not exist or cannot be granted. */
 export function changeLease(operation: LeaseOperation, parts: LeaseParts): Answer {
   const { leases, mvcc } = parts;
   const { lease } = operation;

@@ -25,7 +25,7 @@ function ask(kv: Harness, query: Query['query']): Answer {
   return decodeAnswer(kv.machine.query({ serializable: true, query }));
 }
 
-/** What a lease has left when so much of log time has passed since the start, and no entry came. */
+/** A lease's remaining time at `passedMs` of log time after the start, without a new entry. */
 function leftAfter(kv: Harness, lease: bigint, passedMs: number): unknown {
   const query = { type: 'leaseTimeToLive', lease, keys: false } as const;
   const answer = kv.machine.query({ serializable: true, query }, START_MS + passedMs);

@@ -15,29 +15,29 @@ import type { Tables } from './tables.ts';
 const EVERYTHING = { from: new Uint8Array(0), to: null } as const;
 const LEASE_MAX = 2n ** 64n - 1n;
 
-/** A lease, as its row in `leases` says. */
+/** A row of `leases`. */
 interface Lease {
   /** Time to live, milliseconds of log time. */
   readonly ttlMs: number;
-  /** Log time when it was granted or kept alive last, milliseconds. */
+  /** Log time of the grant or the last keep-alive, in milliseconds. */
   readonly renewedMs: number;
 }
 
 type TimeOfLeases = Pick<StateTime, 'logTimeMs' | 'termStart' | 'awaitsTerm'>;
 
 /**
- * Leases. A keep-alive is a command, and a lease is over when the log's time has reached
+ * Leases. A keep-alive is a logged command, and a lease expires when log time reaches
  *
  *   max(last keep-alive, start of the newest term) + time to live.
  *
- * So every member ends it at the same entry, a keep-alive that was answered has counted, and no
- * leader decides by a clock of its own; while there was no leader nobody could keep a lease alive,
- * so a new term gives every lease its full time again, without a row being written.
+ * So every member expires it at the same entry, and no leader decides by its own clock. An answered
+ * keep-alive has always taken effect. Clients cannot renew without a leader, so a new term restarts
+ * every lease's time to live. That writes no row.
  */
 export class Leases {
   readonly #tables: Tables;
   readonly #limits: KvLimits;
-  /** All leases, as their rows say. */
+  /** All leases, mirrored from their rows. */
   readonly #leases = new Deadlines<bigint, Lease>((lease) => this.#deadlineOf(lease));
   readonly #row = new ByteWriter();
   readonly #time: TimeOfLeases;
@@ -55,14 +55,14 @@ export class Leases {
     }
   }
 
-  /** Leases there are, those included that are over and not removed yet. */
+  /** Number of leases, including expired ones that are not yet removed. */
   get count(): number {
     return this.#leases.count;
   }
 
   /**
-   * Log time, milliseconds, at which a lease may be over; null without leases. Never too late, and
-   * at most one time to live too early. Now, when a term is to be started: they live on from there.
+   * Log time (ms) of the next possible expiry; null without leases. Never late, and at most one
+   * time to live early. If a term has yet to start, it is now, because leases restart from there.
    */
   get nextDeadlineMs(): number | null {
     if (this.count > 0 && this.#time.awaitsTerm) return this.#time.logTimeMs;
@@ -71,12 +71,12 @@ export class Leases {
 
   // ── time ─────────────────────────────────────────────────────────────────────────────────────
 
-  /** Before the commands of each batch, when the time has gone on. */
+  /** Call before each batch's commands, after advancing the time. */
   startBatch(): void {
     this.#leases.sweep();
   }
 
-  /** A lease that is over and has to be ended, in order of (deadline, id); null: none. */
+  /** The next expired lease to end, in (deadline, id) order; null for none. */
   takeExpired(level: number): bigint | null {
     return this.#leases.takeDue(this.#time.logTimeMs, level);
   }
@@ -135,8 +135,8 @@ export class Leases {
   }
 
   /**
-   * At `nowMs`, a log time that may be later than that of the last entry: until an entry says that
-   * a lease is over, it is there, with no time left. Before a new term starts it has its full time.
+   * Remaining time at log time `nowMs`, which may be after the last entry. An overdue lease has 0
+   * left until an entry expires it. While a new term has yet to start, a lease has its full time.
    * @throws KvError LEASE_NOT_FOUND.
    */
   timeToLive(id: bigint, nowMs: number): Pick<LeaseTimeToLiveResult, 'remainingMs' | 'ttlMs'> {
@@ -147,7 +147,7 @@ export class Leases {
     return { remainingMs: Math.max(leftMs, 0), ttlMs };
   }
 
-  /** Ids of those that are not over, ascending. */
+  /** Ids of unexpired leases, ascending. */
   list(): LeaseListResult['leases'] {
     const ids: bigint[] = [];
     for (const { key, value } of this.#tables.range('leases', EVERYTHING)) {
@@ -171,21 +171,21 @@ export class Leases {
 
   // ── their keys ───────────────────────────────────────────────────────────────────────────────
 
-  /** A key goes from one lease to another; null for none. */
+  /** Moves a key between leases. Null means no lease. */
   move(key: Uint8Array, from: bigint | null, to: bigint | null): void {
     if (from === to) return;
     if (from !== null) this.#tables.remove('leaseKeys', attachmentKey(from, key), EMPTY_BYTES);
     if (to !== null) this.#tables.put('leaseKeys', attachmentKey(to, key), EMPTY_BYTES, null);
   }
 
-  /** The first key from `from` on that ends with a lease; a copy. Null: there is none. */
+  /** A copy of the lease's first key at or after `from`; null for none. */
   nextKeyOf(id: bigint, from: Uint8Array): Uint8Array | null {
     const span = { from: attachmentKey(id, from), to: attachmentsOf(id).to };
     for (const { key } of this.#tables.range('leaseKeys', span)) return attachedKeyOf(key).slice();
     return null;
   }
 
-  /** The keys that end with a lease, in order; copies. */
+  /** Copies of the lease's keys, in order. */
   keysOf(id: bigint): Uint8Array[] {
     const keys: Uint8Array[] = [];
     for (const { key } of this.#tables.range('leaseKeys', attachmentsOf(id))) {

@@ -1,13 +1,13 @@
 import { API_LIMITS } from '../api/index.ts';
 
 /**
- * Bounds of the state machine. They decide answers, so every member must have the same ones: they
- * are part of the replicated contract, and no command line flag. Another value is another version.
+ * Limits of the state machine. They affect answers, so all members must use the same values. No
+ * command line flag sets them, and changing one makes a new version.
  */
 export interface KvLimits {
   /**
-   * Bytes of one value. As large as a Put can make it, so that whatever can be read can be
-   * written back; an Append beyond it is refused with TOO_LARGE and not applied.
+   * Bytes of one value. It equals the largest Put, so any value read can be written back. An Append
+   * beyond it is refused with TOO_LARGE and not applied.
    */
   readonly valueBytesMax: number;
   /** Key and value bytes in one answer; beyond it TOO_LARGE, and a command is not applied. */
@@ -22,22 +22,22 @@ export interface KvLimits {
   readonly sessionAnswerBytesMax: number;
   /** Nonces of replaced incarnations that a named session remembers. */
   readonly sessionOldNoncesMax: number;
-  /** Shortest idle life of a session, milliseconds of log time. */
+  /** Shortest idle timeout of a session, in milliseconds of log time. */
   readonly sessionTtlMsMin: number;
-  /** Longest idle life of a session, milliseconds of log time. */
+  /** Longest idle timeout of a session, in milliseconds of log time. */
   readonly sessionTtlMsMax: number;
   /** Leases at one time; beyond it LEASES_FULL. */
   readonly leasesMax: number;
   /** Shortest time to live of a lease, milliseconds of log time: less is raised to it. */
   readonly leaseTtlMsMin: number;
   /**
-   * Rows that expired sessions, and again expired leases, may cost at the start of one batch; the
-   * rest waits for the next. (The keys of one lease go together, however many.)
+   * Rows that expiry may remove at the start of a batch, for sessions and for leases separately.
+   * The rest waits for the next batch. All keys of one lease are always removed together.
    */
   readonly expiryRowsPerBatchMax: number;
   /** Alarms raised by hand at one time; beyond it INVALID_ARGUMENT. */
   readonly alarmsMax: number;
-  /** Users at one time. The end of a role looks at all of them in one go: some 50 ms. */
+  /** Users at one time. Deleting a role scans all of them at once, in about 50 ms. */
   readonly usersMax: number;
   /** Roles at one time. */
   readonly rolesMax: number;
@@ -52,12 +52,12 @@ export interface KvLimits {
   readonly quotaBytesPerBatch: number;
   /** Tokens at one time; a login beyond it is refused. */
   readonly tokensMax: number;
-  /** Shortest and longest idle life of a token, milliseconds of log time. */
+  /** Shortest and longest idle timeout of a token, in milliseconds of log time. */
   readonly tokenTtlMsMin: number;
   readonly tokenTtlMsMax: number;
-  /** Rows of the history that compaction looks at in one batch, besides two for each change. */
+  /** History rows that compaction scans per batch, plus two for each change in the batch. */
   readonly compactionRowsPerBatch: number;
-  /** The same, however many changes the batch makes. */
+  /** Upper limit on those rows, however many changes the batch makes. */
   readonly compactionRowsPerBatchMax: number;
 }
 

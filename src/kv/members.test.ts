@@ -20,7 +20,7 @@ function state(): Harness {
   return kv;
 }
 
-/** An entry that changed the configuration: these get the log from now on. */
+/** Applies a configuration entry whose members are `memberIds`. */
 function change(kv: Harness, memberIds: readonly bigint[], member?: MemberRecord): void {
   const context = member ? encodeMemberCommand({ type: 'put', member }) : EMPTY_BYTES;
   kv.applyChange({ context, memberIds });

@@ -8,24 +8,24 @@ import {
 import { ByteReader, ByteWriter, DecodeError } from '../lib/index.ts';
 import { MEMBERS_KEY, type Tables } from './tables.ts';
 
-/** The feature level from which on the state knows the members. */
+/** First feature level that stores member records. */
 export const MEMBERS_LEVEL = 2;
 
-/** What the state knows of the cluster's members. The bytes are drawn in docs/STATE.md. */
+/** The replicated membership. See docs/STATE.md for the format. */
 export interface Members {
-  /** Voters at the beginning of the log: where a member without data begins. */
+  /** Voters at the start of the log. A member without data starts with these. */
   readonly firstVoters: readonly bigint[];
   /** Ascending by id. */
   readonly members: readonly MemberRecord[];
-  /** Ids that were removed, and never come back; in the order in which they left. */
+  /** Removed ids, in order of removal. They are never reused. */
   readonly removed: readonly bigint[];
 }
 
-/** A change of the configuration, as its entry tells it. */
+/** A configuration change from a log entry. */
 export interface ConfigurationChange {
   /** An encoded `MemberCommand`, or nothing. */
   readonly context: Uint8Array;
-  /** All that get the log from now on, ascending. */
+  /** All members that receive the log from now on, ascending. */
   readonly memberIds: readonly bigint[];
 }
 
@@ -40,12 +40,12 @@ export class MemberRows {
     this.#present = readMembersRow(tables.get('counters', MEMBERS_KEY));
   }
 
-  /** Null until a leader told them. A change makes another object. */
+  /** Null until a leader records the members. Each change creates a new object. */
   get present(): Members | null {
     return this.#present;
   }
 
-  /** False for bytes that are no command. */
+  /** False for a malformed command. */
   execute(bytes: Uint8Array): boolean {
     const command = decodedCommand(bytes);
     if (command === null) return false;
@@ -62,7 +62,7 @@ export class MemberRows {
     return true;
   }
 
-  /** Who is new gets a record; who gets the log no more loses it for good. */
+  /** Adds the record of a new member, and permanently removes members that left. */
   follow({ context, memberIds }: ConfigurationChange): void {
     if (this.#present === null) return;
     const command = context.length === 0 ? null : decodedCommand(context);
@@ -110,7 +110,7 @@ function encodeMembersRow({ firstVoters, members, removed }: Members): Uint8Arra
   return writer.finish();
 }
 
-/** Null without a row, and for an empty one: a restored state has other members. */
+/** Null if the row is missing or empty. A restore empties it, because the members change. */
 export function readMembersRow(row: Uint8Array | null): Members | null {
   if (row === null || row.length === 0) return null;
   const reader = new ByteReader(row);

@@ -28,13 +28,13 @@ const LIMITS = {
   compactionRowsPerBatch: 2,
 };
 
-/** A command of a session, said relative to where the session is when it comes up. */
+/** A session command, relative to the session's state when the command runs. */
 interface Relative {
   readonly type: 'relative';
   readonly sessionId: number;
   /** 0 is the next seq, -1 the last one again, 1 a gap. */
   readonly seqStep: number;
-  /** From the newest answer backwards that is acknowledged; null for no acknowledgement. */
+  /** Number of newest answers left unacknowledged; null for no acknowledgement. */
   readonly unacked: number | null;
   /** 0 is the current incarnation. */
   readonly incarnationStep: number;
@@ -52,10 +52,10 @@ interface Batch {
   readonly restart: boolean;
 }
 
-/** Its life passes over one session id. */
+/** Its life skips one session id. */
 const RAISE = encodeClusterCommand({ level: 2, life: '0'.repeat(32), isProvisional: false });
 
-/** Everything that must have come up, or the test proves less than it says. */
+/** Cases that must all occur, or the test proves less than it claims. */
 const REACHED = [
   ...['put', 'append', 'delete', 'txn', 'skip', 'openSession', 'closeSession'],
   ...['leaseGrant', 'leaseKeepAlive', 'leaseRevoke', 'LEASE_NOT_FOUND', 'LEASE_EXISTS'],
@@ -125,7 +125,7 @@ function count(reached: Map<string, number>, name: string): void {
   reached.set(name, (reached.get(name) ?? 0) + 1);
 }
 
-/** What this command and its answer are examples of. */
+/** The cases that this command and its answer cover. */
 function namesOf(command: Command | undefined, bytes: Uint8Array): string[] {
   const answer = decodeAnswer(bytes);
   const names: string[] = [answer.type === 'error' ? answer.code : answer.type];
@@ -157,7 +157,7 @@ function rowsOf(store: OrderedStore): ReturnType<Model['rowsKept']> {
 
 function absolute(relative: Relative, model: Model): Command {
   const { seqStep, unacked, incarnationStep, operation } = relative;
-  // Level 2 came with a life, which passed over an id.
+  // Level 2 came with a life, which skipped an id.
   const sessionId = relative.sessionId + model.level - 1;
   const known = model.sessions.get(sessionId);
   const lastSeq = known?.answers.length ?? 0;
@@ -202,7 +202,7 @@ function expectSameReads(machine: KvStateMachine, model: Model): void {
   }
 }
 
-/** The history from a revision on, in pages of one change; in a revision in the order of keys. */
+/** Reads the history from a revision, one change per page. Sorts each revision by key. */
 function changesOf(machine: KvStateMachine, from: number): unknown {
   const range = { from: new Uint8Array(0), to: null };
   const events: unknown[] = [];
@@ -216,7 +216,7 @@ function changesOf(machine: KvStateMachine, from: number): unknown {
   return readable(events);
 }
 
-/** The answer as the model would say it. */
+/** The answer in the model's form. */
 function plain(bytes: Uint8Array): unknown {
   return plainAnswer(decodeAnswer(bytes));
 }
@@ -298,7 +298,7 @@ const compact: fc.Arbitrary<Operation> = fc
   .integer({ min: 1, max: 25 })
   .map((revision) => ({ type: 'compact', revision }));
 
-/** Valid by form: each part of a transaction writes keys of its own. */
+/** Always well-formed, because the parts of a transaction write different keys. */
 function operation(): fc.Arbitrary<Operation> {
   const keys = ['a', 'b', '\x00', '\xff', '__proto__'];
   const any = fc.constantFrom(...keys);
@@ -422,7 +422,7 @@ function span(): fc.Arbitrary<KeyRange> {
   const single = fc.constantFrom('a', 'b', '__proto__').map((key) => rangeOf(key).range);
   const bound = fc.constantFrom('\x00', 'a', 'a0', 'b', '\xff').map(bytesOf);
   const range = fc.record({ from: bound, to: fc.option(bound) });
-  // Below a zero byte there is no key, and the wire cannot say it: see `writeKeyRange`.
+  // No key sorts below a zero byte, and the wire cannot express that end: see `writeKeyRange`.
   const sayable = range.filter(({ to }) => to === null || to.length !== 1 || to[0] !== 0);
   return fc.oneof(single, sayable);
 }

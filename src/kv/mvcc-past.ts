@@ -13,7 +13,7 @@ import {
 } from './rows.ts';
 import type { Tables } from './tables.ts';
 
-/** Where the rows are: the tables, or a view of them. */
+/** A source of rows: the tables, or a view of them. */
 type Rows = Pick<Tables, 'get' | 'range'>;
 
 /** The keys of a range as they were at a revision that is not compacted, in order; views. */
@@ -28,9 +28,9 @@ export function* keysAt(tables: Tables, range: KeyRange, revision: number): Gene
 }
 
 /**
- * The keys that were there at a revision that is not compacted, in order, each with its last change
- * by then; views, see `OrderedStore`. A key of that time is in `keys` or in `deleted` now; from
- * there its changes are followed back, newest first, as many steps as there were since.
+ * Yields the keys that existed at an uncompacted revision, in order, each with its last change by
+ * then. They are views; see `OrderedStore`. Each such key is now in `keys` or `deleted`. The search
+ * walks back from there, one step per later change.
  */
 export function* lastChangesAt(
   rows: Rows,
@@ -43,7 +43,7 @@ export function* lastChangesAt(
   }
 }
 
-/** Every key of a range that is, or that was and is not forgotten yet. */
+/** All keys of a range that are live, or deleted but not yet compacted. */
 function* keysEver(tables: Rows, range: KeyRange): Generator<{ key: Uint8Array; state: KeyState }> {
   const live = tables.range('keys', range)[Symbol.iterator]();
   const gone = tables.range('deleted', range)[Symbol.iterator]();
@@ -80,12 +80,12 @@ function stateAt(tables: Rows, now: KeyState, revision: number): KeyState {
   return state;
 }
 
-/** Where the rows of `history` are. */
+/** A source of `history` rows. */
 interface HistoryRows {
   get(table: 'history', key: Uint8Array): Uint8Array | null;
 }
 
-/** A change that must be there; views of its row. */
+/** Reads a change that must exist. Returns views of its row. */
 export function changeAt(tables: HistoryRows, id: ChangeId): Change {
   return readChange(rowAt(tables, id));
 }

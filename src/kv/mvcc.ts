@@ -39,7 +39,7 @@ import {
 import type { Tables } from './tables.ts';
 import type { OperationTally } from './tally.ts';
 
-/** What a key was and is to be; its new value comes in two parts. */
+/** A key's old and new state. The new value comes in two parts. */
 interface NewVersion {
   readonly before: KeyRow | null;
   readonly lease: bigint | null;
@@ -47,20 +47,19 @@ interface NewVersion {
   readonly tail: Uint8Array;
 }
 
-/** What a key and its numbers cost in an answer besides their bytes, at most. */
+/** Maximum size of a key/value pair in an answer, beyond its key and value bytes. */
 const KEY_VALUE_OVERHEAD_BYTES = 56;
 
 /** Cost of reading a key, counted against the caller's limit, in bytes. */
 const LOOK_BYTES = 64;
 
 /**
- * Keys with all their versions: etcd's multi-version semantics. Every command that changes
- * something makes one new revision, and all its changes share it.
+ * Keys with all their versions, with etcd's semantics. Every command that changes something makes
+ * one new revision, and all its changes share it.
  *
- * `history` has a row for each change, in order, with what it made of its key and which change came
- * before: it is written at its end only, and a watch follows it. `keys` says of each key which
- * change was its last, `deleted` of those that are no more which change deleted them. A value is
- * written once, with its change.
+ * `history` has one row per change, with the new version and a link to the previous change. Rows
+ * are only appended, and watches read them in order. `keys` points to each live key's last change,
+ * and `deleted` to each deleted key's deletion. A value is stored once, with its change.
  */
 export class Mvcc {
   readonly quotas: Quotas;
@@ -72,9 +71,9 @@ export class Mvcc {
   #revision: number;
   /** Changes of the command in progress; each makes a sub-revision. */
   #changes = 0;
-  /** What the answer of the command or query in progress may still hold. */
+  /** Bytes left for the answer of the current command or query. */
   #answerBytesLeft = 0;
-  /** The asker set that limit: it stands for time, too. */
+  /** True if the caller set that limit. It then also limits the scanning time. */
   #isMetered = false;
   /** The oldest revision that can be read; 0 while nothing was compacted. */
   #compactRevision: number;
@@ -103,7 +102,7 @@ export class Mvcc {
     return this.#revision;
   }
 
-  /** The revision that a read sees now: inside a command that of its changes, if there are any. */
+  /** The revision that a read sees. Inside a command, it includes the command's own changes. */
   get visibleRevision(): number {
     return this.#changes > 0 ? this.#revision + 1 : this.#revision;
   }
@@ -113,8 +112,8 @@ export class Mvcc {
   }
 
   /**
-   * Before each command and each query; forgets what a refused command left unfinished. A query may
-   * set a limit of its own.
+   * Call before each command and query. Discards the leftovers of a refused command. A query may
+   * set its own limit.
    */
   begin(answerBytesMax?: number): void {
     this.#changes = 0;
@@ -123,7 +122,7 @@ export class Mvcc {
     this.#isMetered = answerBytesMax !== undefined;
   }
 
-  /** After a command that was not refused: its changes, so many, become a revision if any. */
+  /** Call after a successful command. Makes its changes, if any, a revision; returns the count. */
   commit(): number {
     const changes = this.#changes;
     this.#revision = this.visibleRevision;
@@ -138,8 +137,8 @@ export class Mvcc {
   }
 
   /**
-   * Reads below `revision` are refused from now on; the rows go later, see `Compaction`.
-   * @throws KvError COMPACTED when it is not above the last one, FUTURE_REVISION.
+   * Refuses reads below `revision` from now on. `Compaction` removes the rows later.
+   * @throws KvError COMPACTED if it is not above the compact revision; FUTURE_REVISION.
    */
   compactTo(revision: number): void {
     if (revision <= this.#compactRevision) throw compacted(this.#compactRevision);
@@ -168,7 +167,7 @@ export class Mvcc {
   }
 
   /**
-   * Keys and values in the result are views: copied by whoever changes the state before encoding.
+   * Keys and values in the result are views. Copy them if the state changes before encoding.
    * @throws KvError FUTURE_REVISION, COMPACTED, TOO_LARGE.
    */
   range(range: Range): RangeResult {
@@ -181,7 +180,7 @@ export class Mvcc {
     return isSingleKey(range.range) ? this.#rangeOfOne(range) : this.#rangeOfFirst(range);
   }
 
-  /** The first keys of a range, without a look at the others: see `Query.page`. */
+  /** The first keys of a range, without scanning the rest. See `Query.page`. */
   page(range: Range): RangeResult {
     if (range.countOnly || (range.order ?? range.bounds) !== undefined) return this.range(range);
     this.tally.ranges++;
@@ -239,7 +238,7 @@ export class Mvcc {
     return { type: 'range', revision: this.visibleRevision, kvs, more: false, count };
   }
 
-  /** The first keys as they are: the others are counted, not looked at. */
+  /** Reads the first current keys, and only counts the rest. */
   #rangeOfFirst(range: Range): RangeResult {
     const count = this.#tables.count('keys', range.range);
     const kvs: KeyValue[] = [];
@@ -272,7 +271,7 @@ export class Mvcc {
   }
 
   /**
-   * The keys that end with a lease, in order; copies.
+   * Copies of the lease's keys, in order.
    * @throws KvError TOO_LARGE.
    */
   attachedKeys(lease: bigint): Uint8Array[] {
@@ -297,8 +296,8 @@ export class Mvcc {
   // ── changing ─────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * @throws KvError LEASE_NOT_FOUND; INVALID_ARGUMENT for a missing key that is to keep parts;
-   *   NO_SPACE beyond a quota, as `append`.
+   * @throws KvError LEASE_NOT_FOUND; INVALID_ARGUMENT for `ignoreValue` or `ignoreLease` on a
+   *   missing key; NO_SPACE beyond a quota, like `append`.
    */
   put(put: Put): PutResult {
     this.tally.puts++;
@@ -349,7 +348,7 @@ export class Mvcc {
     return { type: 'delete', revision: this.visibleRevision, deleted: doomed.length, prevKvs };
   }
 
-  /** Deletes the keys that end with a lease; returns how many. */
+  /** Deletes the lease's keys and returns their number. */
   deleteAttached(lease: bigint): number {
     const keys = this.#leases.keysOf(lease);
     for (const key of keys) {
@@ -376,7 +375,7 @@ export class Mvcc {
     this.#tables.remove('keys', key, old);
   }
 
-  /** A new version of a key. `old`: its row so far. */
+  /** Writes a new version of a key. `old` is its previous row. */
   #writeKey(key: Uint8Array, old: Uint8Array | null, version: NewVersion): void {
     const { before, lease, head, tail } = version;
     if (this.quotas.covers(key)) this.#countBytes(key, version);
@@ -405,17 +404,17 @@ export class Mvcc {
   #countBytes(key: Uint8Array, { before, head, tail }: NewVersion): void {
     const usedBytes = before === null ? 0 : key.length + this.valueOf(before).length;
     this.quotas.add(key, key.length + head.length + tail.length - usedBytes);
-    // A transaction counts as a whole, and can be taken back.
+    // A transaction is checked as a whole, because it can be rolled back.
     if (!this.#tables.hasJournal) this.quotas.demandRoom();
   }
 
-  /** Puts the row that was written to the end of the history. */
+  /** Appends the encoded row to the history. */
   #putChange(change: ChangeId): void {
     setChangeKey(this.#changeKey, change);
     this.#tables.put('history', this.#changeKey, this.#row.view(), null);
   }
 
-  /** What a key that is to be created was before; a deleted one is no longer one. */
+  /** Returns the previous state of a key being created, and removes its row from `deleted`. */
   #revive(key: Uint8Array): KeyState {
     const deletion = this.#tables.get('deleted', key);
     if (deletion === null) return ABSENT;
@@ -441,7 +440,7 @@ function compacted(compactRevision: number): KvError {
   return new KvError('COMPACTED', 'required revision has been compacted', { compactRevision });
 }
 
-/** A key with bytes of its own. */
+/** Copies the key and value bytes. */
 export function ownedKeyValue(kv: KeyValue): KeyValue {
   return { ...kv, key: kv.key.slice(), value: kv.value.slice() };
 }

@@ -5,7 +5,7 @@ import { compareBytes } from '../lib/index.ts';
 import { isAllowed, isKeyAllowed, rightsOf } from './permissions.ts';
 import { text } from './testing/harness.ts';
 
-/** All keys of up to three bytes out of three, in order. */
+/** All keys of up to three bytes over a three-byte alphabet, in order. */
 const BYTES = [0, 1, 2];
 const KEYS = BYTES.flatMap((a) => [
   [a],

@@ -1,13 +1,13 @@
 import { type KeyRange, keyRange, type Permission, ROOT_ROLE, type Role } from '../api/index.ts';
 import { compareBytes } from '../lib/index.ts';
 
-/** What a user may do with keys: that of all roles together. */
+/** A user's rights to keys, combined from all roles. */
 export interface Rights {
-  /** Everything, also what has nothing to do with keys. */
+  /** Allows everything, including operations that involve no keys. */
   readonly isRoot: boolean;
   /** Ascending; no two of them touch or overlap. */
   readonly read: readonly KeyRange[];
-  /** The same for changes. It says nothing about reading. */
+  /** The same for writes. Write access does not imply read access. */
   readonly write: readonly KeyRange[];
 }
 
@@ -31,20 +31,20 @@ export function isAllowed(rights: Rights, access: 'read' | 'write', range: KeyRa
   return range.to === null ? allowed.to === null : isWithinEnd(range.to, allowed.to);
 }
 
-/** The same for one key. It runs for every put: no range is made here. */
+/** The same for one key. It allocates no range, because it runs for every put. */
 export function isKeyAllowed(rights: Rights, access: 'read' | 'write', key: Uint8Array): boolean {
   if (rights.isRoot) return true;
   return allowedAround(rights, access, key.length === 0 ? SMALLEST_KEY : key) !== null;
 }
 
-/** The widest allowed range that a key is in; null: it is in none. The role `root` has no say. */
+/** The widest allowed range that contains the key, or null. Ignores the role `root`. */
 export function allowedAround(
   rights: Rights,
   access: 'read' | 'write',
   key: Uint8Array,
 ): KeyRange | null {
   const ranges = rights[access];
-  // The last one that begins at or before the key: joined ranges leave no other candidate.
+  // Ranges are merged, so only the last one that begins at or before the key can contain it.
   let low = 0;
   let high = ranges.length;
   while (low < high) {

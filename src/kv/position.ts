@@ -13,13 +13,13 @@ import {
 } from './tables.ts';
 
 /**
- * Version of all row formats together (docs/STATE.md). It stands in the position row; a state of a
- * newer one is refused. Both versions have the same rows: the second one says that the cluster has
- * reached level 2, so that a build without levels refuses the state.
+ * Version of all row formats (docs/STATE.md), stored in the position row. A newer version is
+ * refused. Versions 1 and 2 have the same rows. Version 2 marks a cluster at level 2, so that a
+ * build without levels refuses the state.
  */
 const FORMAT_VERSION_MAX = 2;
 
-/** An empty store has revision 1, as etcd's: so 0 can mean "never" in a compare. */
+/** An empty store has revision 1, as in etcd, so 0 can mean "never" in a compare. */
 export const FIRST_REVISION = 1;
 export const FIRST_SESSION_ID = 1;
 
@@ -38,12 +38,12 @@ export class StateFormatError extends Error {
   }
 }
 
-/** How far a state goes: which entry of the log it contains last, and what it is then. */
+/** A state's last applied entry, and a summary of the state at that entry. */
 export interface KvPosition {
   /** Index and term of the last entry applied; both 0 for none. */
   readonly index: number;
   readonly term: number;
-  /** The cluster's configuration as the log gave it last, encoded; null while it never did. */
+  /** The latest encoded cluster configuration from the log; null before the first. */
   readonly conf: Uint8Array | null;
   /** Revision of the newest change; 1 in an empty store. */
   readonly revision: number;
@@ -64,7 +64,7 @@ export interface StateRow {
 export type RowLookup = (table: string, key: Uint8Array) => Uint8Array | null;
 
 /**
- * The position of a state from its rows alone: of a store, of a view, of a snapshot restored.
+ * Reads the position from the rows of a store, a view or a restored snapshot.
  * @throws StateFormatError, ClusterLevelError
  */
 export function positionOf(get: RowLookup): KvPosition {
@@ -77,19 +77,19 @@ export function positionOf(get: RowLookup): KvPosition {
 }
 
 /**
- * The row that makes a state one of other members: put in the place of the state's own, it is
- * where a cluster that begins from this state has its first configuration from.
+ * A replacement row that gives a state different members. A cluster that starts from the state
+ * reads its first configuration from this row.
  */
 export function configurationRow(conf: Uint8Array): StateRow {
   return { table: POSITION_TABLE, key: POSITION_KEYS.conf, value: conf };
 }
 
 /**
- * The rows that make a state the beginning of another life of its cluster, at level 2: put in the
- * place of the state's own. `life` is provisional: whoever restores the same snapshot for the same
- * cluster gives the same one, and the first leader replaces it. `revisionBump`: the revision rises
- * by so much, and everything before it counts as compacted. `keepsMembers`: the members' records
- * are those of the new life already; default: they go, for the members are others.
+ * Replacement rows that start a new life of the cluster, at level 2.
+ * - `life` is provisional. Every restore of the same snapshot for the same cluster passes the same
+ *   id, and the first leader replaces it.
+ * - `revisionBump` is added to the revision. All earlier revisions count as compacted.
+ * - `keepsMembers`: the member records already describe the new life. By default they are dropped.
  * @throws StateFormatError, ClusterLevelError
  */
 export function provisionalLifeRows(
@@ -131,7 +131,7 @@ export function provisionalLifeRows(
 
 function bumped(counters: Counters, revisionBump: number): Counters {
   const revision = counters.revision + revisionBump;
-  // As after a compaction to that revision: the rows go with the next batches.
+  // The next batches remove the old rows, as after a compaction to that revision.
   const compactionNext = counters.compactionNext ?? { revision: counters.compactRevision, sub: 0 };
   return { ...counters, revision, compactRevision: revision, compactionNext };
 }
@@ -142,11 +142,11 @@ function bumped(counters: Counters, revisionBump: number): Counters {
 export interface PositionRow {
   readonly index: number;
   readonly term: number;
-  /** As `RowSetHash.save` gave it. */
+  /** The result of `RowSetHash.save`. */
   readonly hash: Uint8Array;
 }
 
-/** The cluster's feature level decides about the row's version. */
+/** The cluster's feature level determines the row's version. */
 export interface NewPositionRow extends PositionRow {
   readonly level: number;
 }
@@ -158,7 +158,7 @@ export function writePositionRow(writer: ByteWriter, row: NewPositionRow): void 
   writer.raw(row.hash);
 }
 
-/** Of an empty store when there is no row. @throws StateFormatError */
+/** Returns an empty store's position if there is no row. @throws StateFormatError */
 export function readPositionRow(row: Uint8Array | null): PositionRow {
   if (row === null) return { index: 0, term: 0, hash: new Uint8Array(ROW_SET_HASH_BYTES) };
   const reader = new ByteReader(row);
@@ -173,7 +173,7 @@ export function readPositionRow(row: Uint8Array | null): PositionRow {
 
 // ── the counters row ───────────────────────────────────────────────────────────────────────────
 
-/** What is counted for ever; part of the replicated state. */
+/** Persistent counters; part of the replicated state. */
 export interface Counters {
   /** Revision of the newest change. */
   readonly revision: number;
@@ -201,7 +201,7 @@ export function writeCounters(writer: ByteWriter, counters: Counters): void {
   writer.varint(counters.compactionNext.sub);
 }
 
-/** Those of an empty store when there is no row. */
+/** Returns an empty store's counters if there is no row. */
 export function readCounters(row: Uint8Array | null): Counters {
   if (row === null) {
     return {

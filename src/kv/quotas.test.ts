@@ -145,7 +145,7 @@ function randomOperation(prng: Prng): Operation {
   return all[prng.chance(0.5) ? prng.below(2) : prng.below(all.length)] as Operation;
 }
 
-/** Bytes of all keys under a prefix, counted anew. */
+/** Recounts the bytes of all keys under a prefix. */
 function countedBytes(kv: Harness, prefix: string): number {
   const all = kv.read(prefixRange(text(prefix)));
   if (all.type !== 'range') throw new Error('not read');

@@ -4,7 +4,7 @@ import type { KvLimits } from './limits.ts';
 import { type KeyRow, readKeyRow } from './rows.ts';
 import { QUOTA_PREFIX, type Tables } from './tables.ts';
 
-/** A quota in memory; its row follows at the end of each batch. */
+/** A quota in memory. Its row is written at the end of each batch. */
 interface Kept {
   readonly prefix: Uint8Array;
   limitBytes: number;
@@ -13,7 +13,7 @@ interface Kept {
   next: Uint8Array | null;
   /** Bytes that the command in progress adds. */
   addedBytes: number;
-  /** The quota with the longest shorter prefix of this one. */
+  /** The nearest enclosing quota. */
   parent: Kept | null;
 }
 
@@ -23,11 +23,11 @@ export interface QuotasParts {
 }
 
 /**
- * How many bytes the keys under a prefix take, and may take. Quotas stand in the order of their
- * prefixes, so that those of a key are found by search.
+ * Tracks and limits the bytes under key prefixes. Quotas are sorted by prefix, so a search finds
+ * those of a key.
  *
- * Keys that are there before their quota are counted a bounded number in each batch, in order. A
- * change of a key counts if the key was counted. So all members have the same sums after a batch.
+ * A new quota counts the existing keys in order, a bounded number per batch. A change affects the
+ * sum only if its key is already counted. So all members have the same sums after a batch.
  */
 export class Quotas {
   readonly #tables: Tables;
@@ -35,7 +35,7 @@ export class Quotas {
   readonly #row = new ByteWriter();
   /** Ascending by prefix. */
   #all: Kept[] = [];
-  /** Those that the command in progress changes. */
+  /** Quotas that the current command changes. */
   #touched: Kept[] = [];
   readonly #unsaved = new Set<Kept>();
 
@@ -63,7 +63,7 @@ export class Quotas {
 
   // ── the command in progress ──────────────────────────────────────────────────────────────────
 
-  /** Forgets what a refused command left. */
+  /** Discards the leftovers of a refused command. */
   begin(): void {
     for (const quota of this.#touched) quota.addedBytes = 0;
     if (this.#touched.length > 0) this.#touched = [];
@@ -74,7 +74,7 @@ export class Quotas {
     return this.#all.length > 0 && this.#innermost(key) !== null;
   }
 
-  /** A key and its value take so many bytes more, or less. */
+  /** Records a change in the size of a key and its value. `bytes` may be negative. */
   add(key: Uint8Array, bytes: number): void {
     for (let quota = this.#innermost(key); quota !== null; quota = quota.parent) {
       if (quota.next !== null && compareBytes(key, quota.next) >= 0) continue;
@@ -93,7 +93,7 @@ export class Quotas {
     }
   }
 
-  /** The command was not refused. */
+  /** Call after a successful command. */
   commit(): void {
     for (const quota of this.#touched) {
       quota.usedBytes += quota.addedBytes;
@@ -105,7 +105,7 @@ export class Quotas {
 
   // ── the end of a batch ───────────────────────────────────────────────────────────────────────
 
-  /** Counts on where that is not done, and writes the rows that have changed. */
+  /** Continues unfinished counts, and writes the changed rows. */
   endBatch(readValue: (row: KeyRow) => Uint8Array): void {
     const uncounted = this.#all.find(({ next }) => next !== null);
     if (uncounted !== undefined) this.#count(uncounted, readValue);
@@ -144,7 +144,7 @@ export class Quotas {
 
   // ── changes of quotas ────────────────────────────────────────────────────────────────────────
 
-  /** Another limit keeps what was counted. */
+  /** Changing the limit keeps the count. */
   set(prefix: Uint8Array, limitBytes: number): AuthRefusal | null {
     const at = this.#placeOf(prefix);
     const before = this.#all[at - 1];
@@ -179,7 +179,7 @@ export class Quotas {
 
   // ── search ───────────────────────────────────────────────────────────────────────────────────
 
-  /** How many quotas have a prefix that is not above `key`. */
+  /** Number of quotas whose prefix sorts at or before `key`. */
   #placeOf(key: Uint8Array): number {
     let [from, to] = [0, this.#all.length];
     while (from < to) {
@@ -191,8 +191,8 @@ export class Quotas {
   }
 
   /**
-   * The quota of a key with the longest prefix. Whichever quotas the key has, they are also those
-   * of the last prefix that is not above the key.
+   * The key's quota with the longest prefix. Every quota that covers the key also covers the last
+   * prefix that sorts at or before the key.
    */
   #innermost(key: Uint8Array): Kept | null {
     let quota = this.#all[this.#placeOf(key) - 1] ?? null;

@@ -8,7 +8,7 @@ export interface FoundKey {
   readonly row: KeyRow;
 }
 
-/** What is left of a range when it has been bounded, ordered and cut. */
+/** A range's keys after filtering, sorting and limiting. */
 export interface Selection {
   readonly found: readonly FoundKey[];
   /** Keys were left out because of the limit. */
@@ -18,9 +18,9 @@ export interface Selection {
 }
 
 /**
- * etcd's rules: the count knows neither bounds nor limit; bounds come before the order, the order
- * before the limit. (etcd cuts before it orders when a target is given without a direction. That
- * answers no question, and here it is ascending.)
+ * Follows etcd: filter by bounds, then sort, then limit. The count ignores bounds and limit. One
+ * case differs: given a target without a direction, etcd limits before it sorts. That result is
+ * useless, so we sort ascending first.
  */
 export function select(
   range: Range,
@@ -28,7 +28,7 @@ export function select(
   readValue: (row: KeyRow) => Uint8Array,
 ): Selection {
   const { limit, countOnly, order, bounds } = range;
-  // One more than the limit tells that there are more; to order them, all are needed.
+  // One key beyond the limit shows that there are more. Sorting needs all keys.
   const neededMax = limit === null || order !== undefined ? Number.MAX_SAFE_INTEGER : limit + 1;
   const found: FoundKey[] = [];
   let count = 0;
@@ -52,7 +52,7 @@ function isWithin({ modRevision, createRevision }: KeyRow, bounds: RevisionBound
   );
 }
 
-/** `found` is in the order of the keys, and sorting is stable: so equal ones stay in it. */
+/** Ties stay in key order, because `found` is in key order and the sort is stable. */
 function inOrder(
   found: FoundKey[],
   { target, descending }: RangeOrder,

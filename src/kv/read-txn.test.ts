@@ -15,7 +15,7 @@ import { KvStateMachine } from './state-machine.ts';
 const KEYS = ['a', 'b', 'c', 'd'];
 const bytes = (text: string): Uint8Array => new TextEncoder().encode(text);
 
-/** What `execute` answers to an operation, as the next entry of the log. */
+/** Executes an operation as the next log entry and returns its answer. */
 function withLog(machine: KvStateMachine): (operation: Operation) => Uint8Array {
   let index = 0;
   return (operation) => {

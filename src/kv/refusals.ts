@@ -13,7 +13,7 @@ import {
 } from '../api/index.ts';
 import { DecodeError } from '../lib/index.ts';
 
-/* Refusals of the state machine: thrown inside, answers outside. */
+/* The state machine throws refusals internally and returns them as answers. */
 
 export const NOT_A_COMMAND: ErrorResult = error('INVALID_ARGUMENT', 'not a command');
 
@@ -37,12 +37,12 @@ export function decodedCall(bytes: Uint8Array): Call | null {
   return decodedBy(decodeCall, bytes);
 }
 
-/** @throws KvError for a request whose form is refused. */
+/** @throws KvError for a malformed request. */
 export function refuse(refusal: Refusal | null): void {
   if (refusal !== null) throw new KvError(refusal.code, refusal.message);
 }
 
-/** What `run` answers, or its refusal as an answer. */
+/** Returns the answer of `run`, or its refusal as an answer. */
 export function answerOf(run: () => Answer): Answer {
   try {
     return run();
@@ -51,7 +51,7 @@ export function answerOf(run: () => Answer): Answer {
   }
 }
 
-/** A refusal is an answer; anything else that is thrown is a bug, and goes on. */
+/** Converts a refusal to an answer. Any other error is a bug and is rethrown. */
 export function errorOf(cause: unknown): ErrorResult {
   if (!(cause instanceof KvError)) throw cause;
   const refusal = error(cause.code, cause.message);

@@ -8,11 +8,11 @@ import { inSession, nonce, openSession } from './testing/harness.ts';
 import { SMALL_LIMITS, Workload } from './testing/workload.ts';
 
 /*
- * All state is in rows. What a machine has in memory beside them (heaps of deadlines, caches) may
- * save work, and must never show: members were started at different times, and have to agree.
+ * All state is in rows. Deadline heaps and caches may save work, but must never affect results.
+ * Members start at different times and still have to agree.
  */
 
-/** A machine that runs on, and one that is made from its rows again now and then. */
+/** One machine that keeps running, and one that is sometimes reopened from its rows. */
 class Pair {
   readonly #limits: KvLimits;
   readonly #store = memoryStore();
@@ -95,7 +95,7 @@ describe('from level 2 on, a machine made from the rows does what the one that r
 });
 
 describe('at level 1, members of the released build run beside this one', () => {
-  /** What `hashOfStates` says there. */
+  /** Results of `hashOfStates` in the released build. */
   const RELEASED = [
     {
       seed: 1,
@@ -131,7 +131,7 @@ test('at level 2 the states are what they are for ever: later builds run beside 
   }
 });
 
-/** A hash over the state hashes after each batch; `isReopened`: made from its rows now and then. */
+/** Hashes the state hashes after each batch. `isReopened`: sometimes reopen from the rows. */
 function hashOfStates(
   workload: Workload,
   isReopened: boolean,

@@ -11,17 +11,16 @@ const C2 = 0xab0e9789;
 const C3 = 0x38b34ae5;
 const C4 = 0xa1e38b93;
 
-/** What becomes of a row: its value so far, and the new one. */
+/** A row's old and new value. */
 export interface RowChange {
   readonly was: Uint8Array;
   readonly value: Uint8Array;
 }
 
 /**
- * A hash of a set of rows that is kept up to date by adding and taking away single rows: the sum,
- * lane by lane modulo 2^32, of a 128-bit hash of each (table, key, value). Equal sets have equal
- * sums in whatever order they came about; different sets have different ones but for chance.
- * It finds divergence between members, it does not withstand somebody who wants a collision
+ * An incremental hash of a set of rows. It sums a 128-bit hash of each (table, key, value), lane by
+ * lane modulo 2^32. Equal sets have equal sums in any order, and different sets collide only by
+ * chance. It detects divergence between members, but does not resist deliberate collisions
  * (Bellare, Micciancio: "A New Paradigm for Collision-Free Hashing", 1997, on AdHash).
  */
 export class RowSetHash {
@@ -67,12 +66,12 @@ export class RowSetHash {
   }
 
   /**
-   * `table` ≥ 1. The key's hash seeds the value's, so that no byte can move from one to the other.
-   * Zeros hash to 0 if the seed is their number: seeds are larger than any row is long.
+   * `table` ≥ 1. The key's hash seeds the value's, so moving a byte between them changes the hash.
+   * A run of n zeros hashes to 0 with seed n, so seeds exceed any row's length.
    */
   #hashKey(table: number, key: Uint8Array): void {
     const seed = Math.imul(table, SEED_STEP);
-    // Loops, as `fill` and `set` of so few lanes cost more than they do.
+    // For four lanes, a loop is faster than `fill` or `set`.
     for (let i = 0; i < 4; i++) this.#key[i] = seed;
     absorb(this.#key, key);
   }
@@ -185,7 +184,7 @@ function word(bytes: Uint8Array, at: number): number {
   );
 }
 
-/** As `word`, with zeros for what lies beyond the end. */
+/** Like `word`, but pads with zeros past the end. */
 function tailWord(bytes: Uint8Array, at: number): number {
   let value = 0;
   for (let i = Math.min(at + 4, bytes.length) - 1; i >= at; i--) {

@@ -1,24 +1,24 @@
 import { ByteReader, type ByteWriter, DecodeError } from '../lib/index.ts';
 
-/* Keys and rows of the tables as bytes; the pictures are in docs/STATE.md. */
+/* Encodes the keys and rows of the tables. See docs/STATE.md for the format. */
 
 // ── keys and their history ─────────────────────────────────────────────────────────────────────
 
-/** Where in `history` a change stands. */
+/** A change's position in `history`. */
 export interface ChangeId {
   readonly revision: number;
   /** Counts the changes of one revision from 0. */
   readonly sub: number;
 }
 
-/** A row of `keys`: a key as it is, without its value, which stands with its last change. */
+/** A row of `keys`: a key's current metadata. The value is stored with its last change. */
 export interface KeyRow {
   readonly createRevision: number;
   readonly modRevision: number;
-  /** With `modRevision` the change that made this row. */
+  /** Together with `modRevision`, identifies the change that wrote this row. */
   readonly modSub: number;
   readonly version: number;
-  /** The lease that the key ends with; null for none. */
+  /** The key's lease; null for none. */
   readonly lease: bigint | null;
 }
 
@@ -55,14 +55,14 @@ function readChangeIdFrom(reader: ByteReader): ChangeId {
   return { revision, sub: reader.varint() };
 }
 
-/** What a key was at some time, and which change had made it so. */
+/** A key's state at some time, with the change that produced it. */
 export type KeyState =
   | { readonly type: 'absent' }
   | { readonly type: 'live' | 'deleted'; readonly by: ChangeId };
 
 export const ABSENT: KeyState = { type: 'absent' };
 
-/** A row of `history`: what a change made of a key, and what the key was before. */
+/** A row of `history`: a key's state after and before one change. */
 export interface Change {
   readonly key: Uint8Array;
   readonly before: KeyState;
@@ -96,7 +96,7 @@ export function writeUpdate(
   if (after.lease !== null) writer.u64(after.lease);
 }
 
-/** A change that deletes the key that `by` had made. */
+/** Writes a deletion. `by` is the change that wrote the deleted version. */
 export function writeDeletion(writer: ByteWriter, key: Uint8Array, by: ChangeId): void {
   writer.bytes(key);
   writer.u8(DELETES | WAS_LIVE);
@@ -116,7 +116,7 @@ export function readChange(bytes: Uint8Array): Change {
   return { key, before, after: { createRevision, version, lease, value } };
 }
 
-/** Only the value of an update, which is what most reads want: nothing is made on the way to it. */
+/** Reads only an update's value, without intermediate objects. Most reads need nothing else. */
 export function readValue(bytes: Uint8Array): Uint8Array {
   const reader = new ByteReader(bytes);
   reader.raw(reader.varint());
@@ -151,13 +151,13 @@ export function changeKey(id: ChangeId): Uint8Array {
 
 export const CHANGE_KEY_BYTES = 12;
 
-/** The same, into bytes that are there. */
+/** The same, into an existing buffer. */
 export function setChangeKey(key: Uint8Array, { revision, sub }: ChangeId): void {
   writeUint64(key, 0, revision);
   writeUint32(key, 8, sub);
 }
 
-/** The change whose key in `history` this is. */
+/** Decodes a key of `history`. */
 export function changeIdOf(key: Uint8Array): ChangeId {
   return { revision: readUint32(key, 0) * 2 ** 32 + readUint32(key, 4), sub: readUint32(key, 8) };
 }
@@ -171,7 +171,7 @@ export function sessionKey(sessionId: number): Uint8Array {
   return key;
 }
 
-/** Key of an answer in `answers`: those of one session stand together in order of seq. */
+/** Key of an answer in `answers`, ordered by session and then by seq. */
 export function answerKey(sessionId: number, seq: number): Uint8Array {
   const key = new Uint8Array(16);
   writeUint64(key, 0, sessionId);
@@ -188,7 +188,7 @@ export function leaseKey(lease: bigint): Uint8Array {
   return key;
 }
 
-/** Key in `leaseKeys` that says that a key ends with a lease. */
+/** Key in `leaseKeys` that attaches a key to a lease. */
 export function attachmentKey(lease: bigint, key: Uint8Array): Uint8Array {
   const row = new Uint8Array(LEASE_ID_BYTES + key.length);
   writeLeaseId(row, lease);

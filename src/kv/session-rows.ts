@@ -1,9 +1,9 @@
 import { ByteReader, type ByteWriter, equalBytes, utf8Bytes, utf8String } from '../lib/index.ts';
 
-/** A session, as its row in `sessions` says. */
+/** A row of `sessions`. */
 export interface Session {
   readonly id: number;
-  /** Starts with 1, grows by 1; commands of smaller ones are refused for ever. */
+  /** Counts from 1. Commands of earlier incarnations are always refused. */
   incarnation: number;
   /** Last executed seq; 0 for none. */
   lastSeq: number;
@@ -11,13 +11,13 @@ export interface Session {
   ackedSeq: number;
   /** Session time (`StateTime`) of the last command that was executed or answered, milliseconds. */
   activityMs: number;
-  /** Idle life, milliseconds: the session ends at activityMs + ttlMs. */
+  /** Idle timeout in milliseconds. The session expires at activityMs + ttlMs. */
   ttlMs: number;
   /** Bytes of the answers kept. */
   answerBytes: number;
   /** Its key in `names`. */
   readonly nameKey: Uint8Array;
-  /** The user who opened it; null: nobody had to log in then. */
+  /** The user who opened it; null if access control was disabled then. */
   owner: string | null;
 }
 
@@ -52,7 +52,7 @@ export function readSession(id: number, row: Uint8Array): Session {
   return { id, ...numbers, nameKey: owned.raw(owned.remaining), owner };
 }
 
-/** When a session ends, by its row; milliseconds of session time. */
+/** Reads a session's deadline from its row, in milliseconds of session time. */
 export function readDeadlineMs(row: Uint8Array): number {
   const reader = new ByteReader(row);
   for (let i = 0; i < 3; i++) reader.varint();
@@ -63,7 +63,7 @@ export function readDeadlineMs(row: Uint8Array): number {
 
 const BY_NONCE = 0;
 const BY_NAME = 1;
-/** In the row of a session, in front of the user's name; its key in `names` follows. */
+/** Marker in a session row. The owner's name follows it, then the session's key in `names`. */
 const OWNED = 2;
 
 /** A session is found by its name, an anonymous one by the nonce that opened it. */
@@ -80,10 +80,10 @@ export function isAnonymous(nameKey: Uint8Array): boolean {
   return nameKey[0] === BY_NONCE;
 }
 
-/** Where a name leads. */
+/** A row of `names`. */
 export interface NameRow {
   readonly sessionId: number;
-  /** Nonces of its incarnations, newest first; none for an anonymous session: the key has it. */
+  /** Nonces of its incarnations, newest first. Empty if anonymous: the row key holds the nonce. */
   readonly nonces: readonly Uint8Array[];
 }
 

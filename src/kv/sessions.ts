@@ -28,22 +28,22 @@ import type { StateTime } from './state-time.ts';
 import type { Tables } from './tables.ts';
 
 const EVERYTHING = { from: new Uint8Array(0), to: null } as const;
-/** Sessions in the cache between two batches; a fuller one is emptied. */
+/** The cache is cleared between batches if it holds more sessions than this. */
 const CACHED_SESSIONS_MAX = 10_000;
 
-/** What becomes of a session's command: it runs, or an answer is there already. */
+/** An admitted command either runs or already has an answer. */
 export type Admission =
   | { readonly type: 'execute'; readonly session: Session }
   | { readonly type: 'answered'; readonly answer: Uint8Array };
 
 /**
- * Sessions: each command of one executes exactly once and in the order of its seq; its answer is
- * kept until the client says it has it. Who is refused here has not used up its seq, and has
- * changed nothing but that its acknowledgement may have counted. (Ongaro, Raft thesis §6.3; here
- * with named sessions and many commands in flight.)
+ * A session executes each command exactly once, in seq order. It keeps each answer until the client
+ * acknowledges it. A command refused here does not use up its seq, and only its acknowledgement may
+ * take effect. This extends Ongaro's Raft thesis §6.3 with named sessions and many commands in
+ * flight.
  *
- * The rows are the state. In memory, derived from them: sessions in use, so that a batch of
- * commands reads and writes their rows once, and the heap of deadlines.
+ * The rows are the state. The deadline heap and a cache of active sessions are derived from them.
+ * With the cache, a batch reads and writes each session row once.
  */
 export class Sessions {
   readonly #tables: Tables;
@@ -73,7 +73,7 @@ export class Sessions {
     }
   }
 
-  /** Sessions there are, those included that are past their deadline and not swept yet. */
+  /** Number of sessions, including expired ones that are not yet removed. */
   get count(): number {
     return this.#deadlines.count;
   }
@@ -82,7 +82,7 @@ export class Sessions {
     return this.#nextId;
   }
 
-  /** So many of the next ids are not given out. */
+  /** Skips the next `count` ids. */
   passOverIds(count: number): void {
     this.#nextId += count;
   }
@@ -90,10 +90,10 @@ export class Sessions {
   // ── time ─────────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * At the start of each batch, when the time has gone on: sessions whose idle life is over end.
-   * They are refused from now on; their rows go in order of (deadline, id), at most so many in one
-   * batch, so that a hundred thousand clients that vanished together do not stop the member for a
-   * second. About the order at level 1 see `Deadlines`.
+   * Ends expired sessions. Call at the start of each batch, after advancing the time. They are
+   * refused at once, but their rows are removed in (deadline, id) order, a limited number per
+   * batch. Otherwise 100,000 clients that vanish together would stall the member for a second. See
+   * `Deadlines` for the order at level 1.
    */
   endExpired(level: number): void {
     const nowMs = this.#time.sessionTimeMs;
@@ -208,7 +208,7 @@ export class Sessions {
     return { type: 'openSession', sessionId: id, incarnation, resumed, lastSeq, lastAnswer, ttlMs };
   }
 
-  /** Ends a session: nothing of it stays but its id, which is never given out again. */
+  /** Removes a session completely. Its id is never reused. */
   #remove(session: Session): number {
     const answers = this.#dropAnswers(session, session.lastSeq);
     const name = this.#tables.get('names', session.nameKey);
@@ -226,10 +226,10 @@ export class Sessions {
   // ── commands ─────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * Decides about a command before it is executed. After `execute` comes `record`.
+   * Checks a command before it runs. If the result is `execute`, call `record` afterwards.
    * @throws KvError SESSION_UNKNOWN, SESSION_EXPIRED, SESSION_FENCED, SESSION_STALE, OUT_OF_ORDER,
-   * SESSION_WINDOW_FULL, INVALID_ARGUMENT for a reference that no client can mean,
-   * PERMISSION_DENIED for the session of another user.
+   *   SESSION_WINDOW_FULL, INVALID_ARGUMENT for an impossible reference, PERMISSION_DENIED for the
+   *   session of another user.
    */
   admit(ref: SessionRef, user: string | null = null): Admission {
     const session = this.#find(ref.sessionId);
@@ -263,8 +263,8 @@ export class Sessions {
   }
 
   /**
-   * What became of a command. `notExecuted` is final only when its incarnation is fenced: it may
-   * still be on its way.
+   * Looks up a command's outcome. `notExecuted` is final only once its incarnation is fenced,
+   * because the command may still be in flight.
    * @throws KvError SESSION_UNKNOWN, SESSION_EXPIRED, PERMISSION_DENIED.
    */
   resolve({ sessionId, seq }: Resolve, user: string | null = null): ResolveResult {
@@ -283,7 +283,7 @@ export class Sessions {
     }
   }
 
-  /** An answer is never dropped for room: the client has to say that it arrived. */
+  /** Answers are never evicted to make room. The client must acknowledge them. */
   #checkWindow(session: Session): void {
     const { sessionAnswersMax, sessionAnswerBytesMax } = this.#limits;
     const answers = session.lastSeq - session.ackedSeq;
@@ -329,7 +329,7 @@ export class Sessions {
     if (this.#cache.size > CACHED_SESSIONS_MAX) this.#cache.clear();
   }
 
-  /** @throws KvError SESSION_EXPIRED when it is over, SESSION_UNKNOWN when it never was. */
+  /** @throws KvError SESSION_EXPIRED if it has ended, SESSION_UNKNOWN if it never existed. */
   #find(id: number): Session {
     const session = this.#load(id);
     if (session !== null && !this.#isOver(session)) return session;

@@ -76,9 +76,9 @@ export interface KvStateMachineOptions {
 }
 
 /**
- * The key/value state machine. The same batches yield the same answers and the same state, on every
- * member and every time. All state is in the store's tables (docs/STATE.md); a machine that is made
- * on the store of another goes on where that one was after its last batch.
+ * The key/value state machine. The same batches always yield the same answers and state, on every
+ * member. All state is in the store's tables (docs/STATE.md). A machine opened on an existing store
+ * resumes after the last applied batch.
  */
 export class KvStateMachine {
   readonly #store: OrderedStore;
@@ -102,9 +102,9 @@ export class KvStateMachine {
   #changes = 0;
 
   /**
-   * `firstLevel`: feature level of a state that begins here; default the newest one. A member
-   * begins at 1, because members of older builds may execute the same log.
-   * @throws ClusterLevelError, StateFormatError when a newer build wrote the store's rows.
+   * `firstLevel` is the feature level of a new state; default: the newest. A member starts at 1,
+   * because older builds may execute the same log.
+   * @throws ClusterLevelError, StateFormatError if a newer build wrote the store's rows.
    */
   constructor({ store, limits = KV_LIMITS, firstLevel = LEVEL_MAX }: KvStateMachineOptions) {
     this.#store = store;
@@ -132,17 +132,17 @@ export class KvStateMachine {
     this.#guard = new Guard(this.#auth, this.#leases);
   }
 
-  /** How far the state goes: up to the last batch applied. */
+  /** Position after the last applied batch. */
   get position(): KvPosition {
     return positionOf((table, key) => this.#store.get(table, key));
   }
 
-  /** Feature level of the cluster: which results the state gives. */
+  /** The cluster's feature level, which selects the rules for results. */
   get level(): number {
     return this.#cluster.level;
   }
 
-  /** Which life of the cluster this is; null until a leader gave one. */
+  /** The cluster's current life; null until a leader assigns one. */
   get life(): ClusterLife | null {
     return this.#cluster.life;
   }
@@ -152,17 +152,17 @@ export class KvStateMachine {
     return this.#alarms.raised;
   }
 
-  /** Users, and who of them is logged in. */
+  /** Users and their logins. */
   get auth(): Pick<Auth, 'state' | 'user' | 'tokenOwner' | 'quotas'> {
     return this.#auth;
   }
 
-  /** Why the sender may not do that, by the state as it is now; null: allowed. */
+  /** Checks the sender's rights against the current state. Null if allowed. */
   refusalOf(sender: Sender, need: AccessNeed): KvError | null {
     return this.#guard.refusalOf(sender, need);
   }
 
-  /** Null until a leader told who the members are; another object after each change. */
+  /** Null until a leader records the members. Each change creates a new object. */
   get members(): Members | null {
     return this.#members.present;
   }
@@ -178,14 +178,14 @@ export class KvStateMachine {
   }
 
   /**
-   * True while rows below the compact revision wait for their removal. It goes on with every batch,
-   * also an empty one: whoever wants the room soon sees to it that there are some.
+   * True while rows below the compact revision await removal. Every batch removes some, so
+   * proposing empty batches frees the space sooner.
    */
   get compacting(): boolean {
     return this.#compaction.next !== null;
   }
 
-  /** The same, or while a quota counts the keys that were there before it. */
+  /** True while compacting, or while a new quota counts the existing keys. */
   get hasSteps(): boolean {
     return this.compacting || this.#mvcc.quotas.isCounting;
   }
@@ -206,8 +206,8 @@ export class KvStateMachine {
   }
 
   /**
-   * Log time, milliseconds, at which a lease may be over; null without leases. A leader sees to it
-   * that an entry, if only an empty one, reaches that time: only entries end leases.
+   * Log time (ms) of the next possible lease expiry; null without leases. Only entries expire
+   * leases, so the leader must append one at that time, even an empty one.
    */
   get nextLeaseDeadlineMs(): number | null {
     return this.#leases.nextDeadlineMs;
@@ -224,8 +224,8 @@ export class KvStateMachine {
   }
 
   /**
-   * Hash over the whole replicated state, 32 hexadecimal digits: equal states have equal hashes,
-   * however they came about. Costs nothing: it is kept up to date.
+   * Hash of the whole replicated state, 32 hexadecimal digits. Equal states have equal hashes. The
+   * call is cheap, because the hash is maintained incrementally.
    */
   stateHash(): string {
     return this.#tables.hash;
@@ -237,15 +237,15 @@ export class KvStateMachine {
   }
 
   /**
-   * Executes a batch: one encoded `Answer` for each command, in order. Nothing that a door lets in
-   * makes it throw.
-   * @throws InvariantViolation when `index` is not above the one applied before; ClusterLevelError
-   * when the cluster has outgrown this build. Nothing was changed then.
+   * Executes a batch and returns one encoded `Answer` per command, in order. No command that a door
+   * admits makes it throw.
+   * @throws InvariantViolation if `index` is not above the last applied one; ClusterLevelError if
+   *   the cluster's level is too new for this build. Both leave the state unchanged.
    */
   apply(batch: CommandBatch): Uint8Array[] {
     const { index, term, timeMs } = batch;
     assert(index > this.#index, 'batch applied again', { index, applied: this.#index });
-    // A level that this build does not know is found before anything changes.
+    // Detect an unsupported level before changing anything.
     for (const command of batch.commands) decodeClusterCommand(command);
     this.#time.advance({ term, timeMs }, this.level);
     this.#sessions.endExpired(this.level);
@@ -265,16 +265,16 @@ export class KvStateMachine {
   }
 
   /**
-   * Answers a query from the state after the last batch: an encoded `Answer`. Changes nothing.
-   * @param nowMs log time now, as far as this member knows: for what is counted down till the next
+   * Returns the encoded `Answer` to a query, from the state after the last batch. Changes nothing.
+   * @param nowMs this member's estimate of the current log time, for countdowns between entries
    */
   query(query: Query, nowMs: number = this.#time.logTimeMs): Uint8Array {
     return encodeAnswer(answerOf(() => this.#read(query, nowMs)));
   }
 
   /**
-   * A page of the history, from a revision on. Keys and values are views: they live until the next
-   * batch. Whoever follows asks again when `revision` has risen.
+   * A page of the history. Keys and values are views, valid until the next batch. A watcher asks
+   * again when `revision` has risen.
    * @throws KvError COMPACTED.
    */
   changes(request: ChangesRequest): ChangesPage {
@@ -317,7 +317,7 @@ export class KvStateMachine {
     if (isMemberCommand(bytes)) return encodeAnswer(this.#applyMemberCommand(bytes));
     const call = this.level >= AUTH_LEVEL && isCall(bytes) ? decodedCall(bytes) : null;
     const sender = call === null ? undefined : call.caller;
-    // An answer that says who may not is given before anything else is looked at.
+    // Access errors take precedence over all other checks.
     try {
       return this.#applyFrom(sender, call?.command ?? bytes);
     } catch (cause) {
@@ -325,7 +325,7 @@ export class KvStateMachine {
     }
   }
 
-  /** @throws KvError for a sender who may not do that, or is not known. */
+  /** @throws KvError if the sender is unknown or lacks permission. */
   #applyFrom(sender: Sender, bytes: Uint8Array): Uint8Array {
     const rights = this.#guard.rightsOf(sender);
     if (isAlarmCommand(bytes)) {
@@ -392,8 +392,8 @@ export class KvStateMachine {
   }
 
   /**
-   * Exactly once: what comes again gets the kept answer; also a refused operation has one.
-   * @throws KvError for what has no place in the session: it uses up no seq.
+   * Executes exactly once. A retry gets the stored answer, even if that was a refusal.
+   * @throws KvError if the session rejects the command, which then uses up no seq.
    */
   #applyInSession(ref: SessionRef, operation: Operation, rights: UserRights | null): Uint8Array {
     const admission = this.#sessions.admit(ref, rights?.user ?? null);
@@ -404,7 +404,7 @@ export class KvStateMachine {
   }
 
   #execute(operation: Operation, rights: UserRights | null): Answer {
-    // Not through `answerOf`: a closure for every command counts.
+    // Avoid `answerOf`, because a closure per command is too costly.
     try {
       refuse(validateOperation(operation));
       this.#guard.demandOperation(rights, operation);
@@ -418,7 +418,7 @@ export class KvStateMachine {
     }
   }
 
-  /** Refused single operations have changed nothing yet; of a transaction parts may have run. */
+  /** A refused single operation has changed nothing. A refused transaction may have partly run. */
   #change(operation: Exclude<Operation, Skip>): Answer {
     switch (operation.type) {
       case 'put':
@@ -462,7 +462,7 @@ export class KvStateMachine {
 
   // ── leases ───────────────────────────────────────────────────────────────────────────────────
 
-  /** Those whose time is over: each with its keys in one revision, so many rows in one batch. */
+  /** Deletes each expired lease with its keys in one revision, up to the batch's row limit. */
   #endExpiredLeases(): void {
     let rowsLeft = this.#limits.expiryRowsPerBatchMax;
     while (rowsLeft > 0) {

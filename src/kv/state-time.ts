@@ -8,23 +8,23 @@ export interface TermStart {
 }
 
 /**
- * The time that the log tells, in milliseconds, and what it means for who has to be heard of from
- * time to time. While nobody leads no client can keep anything alive, so
+ * Log time in milliseconds, and its effect on leases and sessions. Clients cannot keep either alive
+ * without a leader, so:
  *
  * - a lease gets its full time again when a term starts (`termStart`);
- * - a session does not grow older between two terms: `sessionTimeMs` stands still then.
+ * - a session does not age between terms, because `sessionTimeMs` pauses.
  *
- * A term starts with its first entry that moves log time on. The very first one does not: it is
- * empty and has no time of its own. (At level 1 the term starts with that one nevertheless, and
- * sessions grow older at any time.)
+ * A term starts with its first entry that advances log time. The leader's initial entry does not
+ * count, because it is empty and has no time of its own. At level 1 that entry does start the term,
+ * and sessions always age.
  */
 export class StateTime {
   readonly #tables: Tables;
   #logTimeMs: number;
   #termStart: TermStart;
-  /** Of the last entry; not yet `termStart.term` before that term starts. */
+  /** Term of the last entry. Differs from `termStart.term` until that term starts. */
   #term: number;
-  /** Log time that passed between terms, all together. */
+  /** Total log time that passed between terms. */
   #pausedMs: number;
 
   constructor(options: {
@@ -46,7 +46,7 @@ export class StateTime {
     return this.#logTimeMs;
   }
 
-  /** Log time without what passed between terms. */
+  /** Log time minus the time between terms. */
   get sessionTimeMs(): number {
     return this.#logTimeMs - this.#pausedMs;
   }

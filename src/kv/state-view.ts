@@ -33,9 +33,9 @@ import {
 import { ALARMS_KEY, AUTH_KEY, COUNTERS_KEY, ROLE_PREFIX, USER_PREFIX } from './tables.ts';
 
 /**
- * What a state holds, read from its rows alone, of a store or of a view of one, for who translates
- * it into something else. Bytes are views with the lifetime that the rows have there. Everything
- * throws DecodeError on rows that are not those of a state.
+ * Reads a state's contents from the rows of a store or a view, for conversion to other formats.
+ * Returned bytes are views, valid as long as the rows. All methods throw DecodeError on malformed
+ * rows.
  */
 export class StateView {
   readonly #rows: Pick<OrderedStore, 'get' | 'range'>;
@@ -45,8 +45,8 @@ export class StateView {
   }
 
   /**
-   * How far the history goes: the newest revision, the oldest that can be read (0 while nothing was
-   * compacted), and whether rows that only older ones could see wait for their removal.
+   * The newest revision, the oldest readable one (0 if nothing was compacted), and whether
+   * compacted rows still await removal.
    */
   get span(): { revision: number; compactRevision: number; compacting: boolean } {
     const counters = readCounters(this.#rows.get('counters', COUNTERS_KEY));
@@ -54,7 +54,7 @@ export class StateView {
     return { revision, compactRevision, compacting: compactionNext !== null };
   }
 
-  /** The changes from one on, ascending. */
+  /** The changes starting at `from`, ascending. */
   *history(from: ChangeId): Generator<{ readonly id: ChangeId; readonly change: Change }> {
     for (const { key, value } of this.#rows.range('history', { from: changeKey(from), to: null })) {
       yield { id: changeIdOf(key), change: readChange(value) };
@@ -68,8 +68,8 @@ export class StateView {
   }
 
   /**
-   * The keys of a range that were there at a revision, which must not be compacted, in order, each
-   * with its last change by then.
+   * The keys of a range that existed at an uncompacted revision, in order, each with its last
+   * change by then.
    */
   keysAt(
     range: KeyRange,
@@ -78,7 +78,7 @@ export class StateView {
     return lastChangesAt(this.#rows, range, revision);
   }
 
-  /** The last change of a key that had one and is not forgotten. */
+  /** A key's last change; null if it never existed or compaction removed it. */
   lastChangeOf(key: Uint8Array): ChangeId | null {
     const live = this.#rows.get('keys', key);
     if (live !== null) {
@@ -89,13 +89,13 @@ export class StateView {
     return deleted === null ? null : readChangeId(deleted);
   }
 
-  /** The change of the same key before one that is in the history; null when there was none. */
+  /** The previous change to the same key, or null. `id` must be in the history. */
   changeBefore(id: ChangeId): ChangeId | null {
     const before: KeyState = changeAt(this.#rows, id).before;
     return before.type === 'absent' ? null : before.by;
   }
 
-  /** Those that were raised by hand. */
+  /** Manually raised alarms. */
   alarms(): readonly Alarm[] {
     return decodeAlarms(this.#rows.get('counters', ALARMS_KEY) ?? EMPTY_BYTES);
   }

@@ -11,9 +11,9 @@ import {
 } from '../api/index.ts';
 import type { Mvcc } from './mvcc.ts';
 
-/* These steps run only inside transactions, which take their writes back after a refusal. */
+/* These steps run only inside transactions, which roll back after a refusal. */
 
-/** @throws KvError INVALID_ARGUMENT for a value that is no counter; as `Mvcc.put`. */
+/** @throws KvError INVALID_ARGUMENT if the value is not a counter; the errors of `Mvcc.put`. */
 export function executeIncrement(mvcc: Mvcc, { key, by, lease }: Increment): IncrementResult {
   const row = mvcc.find(key);
   const { value, bytes } = incremented(row === null ? null : mvcc.valueOf(row), by);

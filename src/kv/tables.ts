@@ -18,38 +18,38 @@ export const HASHED_TABLES = {
 export type TableName = keyof typeof HASHED_TABLES;
 
 /**
- * How the tables are stored: of the history, which every put adds a row to, 16 revisions lie
- * together (`changeKey` in mvcc-past.ts). Nothing of this is in the replicated state or its hash.
+ * Storage layout. Every put adds a history row, so 16 revisions are packed together (`changeKey` in
+ * rows.ts). Packing does not affect the replicated state or its hash.
  */
 export const PACKED_TABLES: ReadonlyMap<string, { prefixBytes: number; freeBits: number }> =
   new Map([['history', { prefixBytes: 8, freeBits: 4 }]]);
 
-/** Keys of `counters`: what is counted for ever, and the rows of other files. */
+/** Keys of the table `counters`, which holds the persistent counters and other modules' rows. */
 export const COUNTERS_KEY = Uint8Array.of(0);
 export const CLUSTER_KEY = Uint8Array.of(1);
 export const PAUSE_KEY = Uint8Array.of(2);
 export const ALARMS_KEY = Uint8Array.of(3);
 export const MEMBERS_KEY = Uint8Array.of(4);
 export const AUTH_KEY = Uint8Array.of(5);
-/** First byte of the keys of many rows: a name follows. */
+/** Key prefixes that are followed by a name. */
 export const USER_PREFIX = 6;
 export const ROLE_PREFIX = 7;
-/** First byte of the keys of tokens, and of the same in the order in which their time is over. */
+/** Key prefixes of tokens, and of their index by expiry time. */
 export const TOKEN_PREFIX = 8;
 export const TOKEN_END_PREFIX = 9;
-/** First byte of the keys of quotas: the prefix follows that one limits. */
+/** First byte of a quota's key. The limited prefix follows. */
 export const QUOTA_PREFIX = 10;
 
 /**
- * This member's own rows, which are not hashed. `applied`: the entry applied last and the hash
- * there. `conf`: the configuration that the log gave last.
+ * This member's own rows, which are not hashed. `applied` holds the last applied entry and the
+ * state hash. `conf` holds the latest configuration from the log.
  */
 export const POSITION_TABLE = 'position';
 export const POSITION_KEYS = { applied: Uint8Array.of(0), conf: Uint8Array.of(1) } as const;
 
 const EVERYTHING = { from: new Uint8Array(0), to: null } as const;
 
-/** How one row was before it was changed. */
+/** A row's value before a change. */
 interface JournalEntry {
   readonly table: TableName;
   readonly key: Uint8Array;
@@ -57,35 +57,35 @@ interface JournalEntry {
 }
 
 /**
- * The replicated state's tables on an `OrderedStore`: keeps their hash up to date with every
- * change, and can take back the changes of one command. Whoever changes a row says what it was:
- * they have just read it, and a second look would cost as much as the change.
+ * The replicated state's tables on an `OrderedStore`. Updates their hash with every change, and can
+ * roll back one command. Callers pass the old row, which they have just read. A second lookup would
+ * cost as much as the change.
  */
 export class Tables {
   readonly tally: OperationTally = newTally();
   readonly #store: OrderedStore;
   readonly #hash = new RowSetHash();
-  /** Keys that there are; null until somebody asks. */
+  /** Number of keys; null until first needed. */
   #keys: number | null = null;
-  /** Changes since `startJournal`, oldest first; null while nothing has to be taken back. */
+  /** Changes since `startJournal`, oldest first; null when not journaling. */
   #journal: JournalEntry[] | null = null;
 
   constructor(store: OrderedStore) {
     this.#store = store;
   }
 
-  /** The row, or null; a view with the store's lifetime: until the table's next change. */
+  /** The row, or null. It is a view, valid until the table's next change. */
   get(table: TableName, key: Uint8Array): Uint8Array | null {
     return this.#store.get(table, key);
   }
 
-  /** Keys that there are. The first time they are counted: 30 ms for a million. */
+  /** Number of keys. The first call counts them, at 30 ms per million. */
   get keys(): number {
     this.#keys ??= this.count('keys', EVERYTHING);
     return this.#keys;
   }
 
-  /** `was`: the row so far; null for a new one. */
+  /** `was`: the old row; null for an insert. */
   put(table: TableName, key: Uint8Array, row: Uint8Array, was: Uint8Array | null): void {
     this.#journal?.push({ table, key: key.slice(), was: was?.slice() ?? null });
     if (was === null && this.#keys !== null && table === 'keys') this.#keys++;
@@ -117,7 +117,7 @@ export class Tables {
     this.#journal = [];
   }
 
-  /** Whether the changes that are made now can be taken back. */
+  /** Whether current changes can be rolled back. */
   get hasJournal(): boolean {
     return this.#journal !== null;
   }
@@ -126,7 +126,7 @@ export class Tables {
     this.#journal = null;
   }
 
-  /** Takes back every change since `startJournal`, newest first. */
+  /** Undoes every change since `startJournal`, newest first. */
   rollBack(): void {
     const journal = this.#journal;
     assert(journal !== null, 'nothing to roll back');
@@ -145,7 +145,7 @@ export class Tables {
     return this.#hash.toString();
   }
 
-  /** The same from a full scan: for tests, and for doubt. */
+  /** The same from a full scan, for tests and verification. */
   recomputeHash(): string {
     const hash = new RowSetHash();
     for (const [table, number] of Object.entries(HASHED_TABLES)) {
@@ -156,7 +156,7 @@ export class Tables {
     return hash.toString();
   }
 
-  /** The hash as it stands in the position row. */
+  /** The hash as stored in the position row. */
   saveHash(): Uint8Array {
     return this.#hash.save();
   }

@@ -5,14 +5,14 @@ import type { StateTime } from './state-time.ts';
 import { type Tables, TOKEN_END_PREFIX, TOKEN_PREFIX } from './tables.ts';
 
 /*
- * A token has two rows in `counters`: one that says whose it is, and one that orders tokens by the
- * end of their idle life (docs/STATE.md).
+ * A token has two rows in `counters`. One names its owner, and the other orders tokens by expiry
+ * time (docs/STATE.md).
  *
- *   08, hash                     → end, idle life, auth revision, user
+ *   08, hash                     → end, idle timeout, auth revision, user
  *   09, end (8 bytes), hash      → nothing
  */
 
-/** Tokens that one login removes at most, when their time is over: more than one login adds. */
+/** Most expired tokens that one login removes. It adds only one, so cleanup keeps up. */
 const REMOVED_AT_ONCE_MAX = 64;
 const END_BYTES = 8;
 
@@ -49,7 +49,7 @@ export class Tokens {
     return true;
   }
 
-  /** Its idle life begins again. False: there is no such token. */
+  /** Restarts the token's idle timeout. False if there is no such token. */
   renew(hash: Uint8Array): boolean {
     const token = this.#load(hash);
     if (token === null || token.endMs <= this.#time.logTimeMs) return false;

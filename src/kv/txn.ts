@@ -11,7 +11,7 @@ import { type Mvcc, ownedKeyValue } from './mvcc.ts';
 import type { KeyRow } from './rows.ts';
 import { executeIncrement, executeMove } from './steps.ts';
 
-/** Which way a transaction goes: decided for it and all inside it before anything is written. */
+/** The chosen branches of a transaction and all nested ones, decided before any write. */
 interface Plan {
   readonly succeeded: boolean;
   readonly steps: readonly Step[];
@@ -20,8 +20,8 @@ interface Plan {
 type Step = Exclude<TxnOperation, Txn> | { readonly type: 'nested'; readonly plan: Plan };
 
 /**
- * Executes a transaction whose form is valid.
- * @throws KvError when a part is refused; what was written by then has to be taken back.
+ * Executes a well-formed transaction.
+ * @throws KvError if a part is refused. The caller must then roll back the earlier writes.
  */
 export function executeTxn(mvcc: Mvcc, txn: Txn): TxnResult {
   const plan = planTxn(mvcc, txn);
@@ -61,7 +61,7 @@ function runStep(mvcc: Mvcc, step: Step): TxnOperationResult {
       return mvcc.delete(step);
     case 'range': {
       const result = mvcc.range(step);
-      // What follows may change the table that these are views of.
+      // Copy the views, because later operations may change their table.
       return { ...result, kvs: result.kvs.map(ownedKeyValue) };
     }
     case 'increment':
@@ -86,8 +86,8 @@ const MISSING: KeyRow = {
 };
 
 /**
- * True when the condition holds for every key of the range. Without any key it is asked of one
- * with all numbers zero, so `createRevision equal 0` tests absence; a value is never anything then.
+ * True if the condition holds for every key of the range. An empty range acts as one key whose
+ * numbers are all zero, so `createRevision equal 0` tests absence. A value compare then fails.
  */
 function holds(mvcc: Mvcc, compare: Compare): boolean {
   const { range, operand } = compare;
@@ -124,7 +124,7 @@ function holdsFor(mvcc: Mvcc, { operand, relation }: Compare, row: KeyRow): bool
   }
 }
 
-/** How the key stands to the operand: negative, 0 or positive. Leases are in the order of int64. */
+/** Compares the key with the operand: negative, 0 or positive. Leases compare as int64. */
 function orderOf(mvcc: Mvcc, operand: Compare['operand'], row: KeyRow): number {
   switch (operand.target) {
     case 'value':

@@ -16,7 +16,7 @@ import { memoryStore, type OrderedStore } from '../../store/index.ts';
 import { fragileStore } from '../../store/testing/index.ts';
 import { type ConfigurationChange, KV_LIMITS, type KvLimits, KvStateMachine } from '../index.ts';
 
-/** A machine with a log of its own: each call is one batch, on a store whose views really die. */
+/** Drives a machine with one batch per call. Its store destroys views when they expire. */
 export class Harness {
   readonly store: OrderedStore;
   readonly #limits: KvLimits;

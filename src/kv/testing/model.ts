@@ -11,9 +11,9 @@ import type { KvLimits } from '../index.ts';
 import { string } from './harness.ts';
 
 /*
- * The state machine once more, as naively as can be: the whole state copied for each revision, all
- * answers in a list, keys as strings. Shares no code with the real one but the types of the words.
- * Answers are plain values: bytes as strings, errors by their code.
+ * A naive reference state machine. It copies the whole state for each revision, keeps all answers
+ * in a list, and uses string keys. It shares only the API types with the real one. Answers are
+ * plain values: bytes as strings, errors as codes.
  */
 
 interface Kv {
@@ -107,7 +107,7 @@ export class Model {
     for (const [id] of over) this.#endLease(id);
   }
 
-  /** The cluster reaches level 2 with a life that passes over as few session ids as possible. */
+  /** Raises the cluster to level 2, with a life that skips as few session ids as possible. */
   raiseLevel(): void {
     this.level = 2;
     this.#nextId++;
@@ -350,7 +350,7 @@ export class Model {
     return { type: 'range', revision: visible, kvs, more, count: all.length };
   }
 
-  /** What the revisions from `from` on made of each key, in order of revision and key. */
+  /** The changes from revision `from` on, ordered by revision and key. */
   changes(from: number): unknown[] {
     const events: unknown[] = [];
     for (let revision = Math.max(from, 2); revision <= this.revision; revision++) {
@@ -367,7 +367,7 @@ export class Model {
     return events;
   }
 
-  /** What has to be kept for reads and watches from the compact revision on: rows of each table. */
+  /** Rows per table that reads and watches from the compact revision still need. */
   rowsKept(): { keys: number; deleted: number; history: number } {
     const oldest = Math.max(this.compactRevision, 1);
     let history = this.states[oldest]?.size ?? 0;

@@ -3,7 +3,7 @@ import { Prng } from '../../lib/index.ts';
 import { type CommandBatch, encodeClusterCommand, KV_LIMITS, type KvLimits } from '../index.ts';
 import { append, closeSession, compare, del, openSession, put, span, txn } from './harness.ts';
 
-/** So small that every bound is met all the time. */
+/** Limits small enough to be hit constantly. */
 export const SMALL_LIMITS: KvLimits = {
   ...KV_LIMITS,
   valueBytesMax: 40,
@@ -21,7 +21,7 @@ const KEYS = 12;
 const NAMES = 10;
 const LEASES = 24;
 
-/** What the workload remembers of a session, as a client would. */
+/** The client-side state of a session. */
 interface Client {
   sessionId: number;
   incarnation: number;
@@ -29,9 +29,9 @@ interface Client {
 }
 
 /**
- * Random batches of all commands, for a state machine with `SMALL_LIMITS`: many leases and sessions
- * that are used, replaced with another time to live, closed, and forgotten; quiet times after which
- * many end at once; terms that change, also several times before anything is said.
+ * Random batches of all commands, for a state machine with `SMALL_LIMITS`. Many leases and sessions
+ * are used, replaced with another time to live, closed and abandoned. Idle periods make many expire
+ * at once. Terms change, sometimes repeatedly between two commands.
  */
 export class Workload {
   readonly #prng: Prng;
@@ -93,7 +93,7 @@ export class Workload {
     return { type: 'operation', session, operation: this.#operation() };
   }
 
-  /** Now and then a repetition, so that a nonce of an old incarnation comes up too. */
+  /** Sometimes repeats an open, so that nonces of old incarnations occur too. */
   #open(): Command {
     const prng = this.#prng;
     const name = prng.chance(0.3) ? '' : `name${prng.below(NAMES)}`;
