@@ -33,7 +33,7 @@ export function encodeEntry(writer: ByteWriter, entry: Entry): void {
   }
 }
 
-/** Command data is a copy: an entry never holds on to the buffer it came in. */
+/** Copies command data, so an entry never retains the input buffer. */
 export function decodeEntry(reader: ByteReader): Entry {
   const kind = choose(reader, ENTRY_KINDS, 'entry kind');
   const index = reader.varint();
@@ -136,7 +136,7 @@ export function encodeConfState(writer: ByteWriter, state: ConfState): void {
   writer.bool(state.autoLeave);
 }
 
-/** The lists come back sorted and without duplicates, or not at all. */
+/** Rejects lists that are unsorted or contain duplicates. */
 export function decodeConfState(reader: ByteReader): ConfState {
   const list = (): MemberId[] => {
     const ids = Array.from({ length: reader.count(8) }, () => reader.u64());

@@ -28,7 +28,7 @@ function enterJoint(changes: MemberChange[], autoLeave = false): ConfChange {
 
 const leaveJoint: ConfChange = { type: 'leaveJoint', context };
 
-/** Changes one after another; throws on the first problem. */
+/** Applies the changes in order; throws on the first problem. */
 function changed(start: ConfState, ...changes: ConfChange[]): ConfState {
   return changes.reduce((from, change) => {
     const outcome = applyConfChange(from, change);

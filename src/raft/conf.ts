@@ -15,7 +15,7 @@ import type { ConfChange, ConfState, MemberChange, MemberId } from './types.ts';
  * safe without stopping the cluster (Raft §6, thesis §4.1). `conf.test.ts` checks it.
  */
 
-/** The outcome of a change: the configuration after it, or why there is none. */
+/** The configuration after a change, or the reason why the change is invalid. */
 export type ConfOutcome = { readonly conf: ConfState } | { readonly problem: string };
 
 /** True between `enterJoint` and `leaveJoint`. */
@@ -28,22 +28,22 @@ export function isVoter(conf: ConfState, id: MemberId): boolean {
   return conf.voters.includes(id) || conf.outgoingVoters.includes(id);
 }
 
-/** True for everybody who gets the log. */
+/** True for voters and learners. */
 export function isMember(conf: ConfState, id: MemberId): boolean {
   return isVoter(conf, id) || conf.learners.includes(id);
 }
 
-/** Everybody whose vote counts, ascending, each once. */
+/** All voters, ascending, without duplicates. */
 export function votersOf(conf: ConfState): MemberId[] {
   return sorted(new Set([...conf.voters, ...conf.outgoingVoters]));
 }
 
-/** Everybody who gets the log, ascending, each once. */
+/** All voters and learners, ascending, without duplicates. */
 export function membersOf(conf: ConfState): MemberId[] {
   return sorted(new Set([...conf.voters, ...conf.outgoingVoters, ...conf.learners]));
 }
 
-/** What is wrong with a configuration, or null. The configuration without anybody is valid. */
+/** Describes why a configuration is invalid, or returns null. The empty one is valid. */
 export function confProblem(conf: ConfState): string | null {
   const { voters, outgoingVoters, learners, learnersNext } = conf;
   for (const ids of [voters, outgoingVoters, learners, learnersNext]) {
@@ -80,7 +80,7 @@ export function applyConfChange(conf: ConfState, change: ConfChange): ConfOutcom
   }
 }
 
-/** The same for a change that stands in a log, where it was checked. */
+/** The same for a change from a log, which was already validated. */
 export function confAfter(conf: ConfState, change: ConfChange): ConfState {
   const outcome = applyConfChange(conf, change);
   assert('conf' in outcome, 'a configuration change in the log does not fit', {
@@ -114,7 +114,7 @@ function changeMembers(
     voters.delete(memberId);
     learners.delete(memberId);
     if (action === 'addVoter') voters.add(memberId);
-    // Who still votes in the old configuration may listen only once that is left.
+    // An outgoing voter becomes a learner only after the joint configuration ends.
     else if (action === 'addLearner') {
       if (from.outgoingVoters.includes(memberId)) learnersNext.add(memberId);
       else learners.add(memberId);
@@ -153,8 +153,8 @@ interface ConfRecord {
 }
 
 /**
- * The configurations of a log: the one it starts with and one per confChange entry. The last is in
- * force, committed or not (Raft §6), and cutting the log off brings its predecessor back.
+ * A log's initial configuration, plus one per confChange entry. The last is in force, committed or
+ * not (Raft §6). Truncating its entry restores the previous one.
  */
 export class ConfHistory {
   /** Ascending by index, never empty; the first is the one at the log's start. */
@@ -183,18 +183,18 @@ export class ConfHistory {
     return record.conf;
   }
 
-  /** Puts a change into force. A leader checked it, so here it fits. */
+  /** Puts a change into force. A leader has already validated it. */
   push(index: number, change: ConfChange): void {
     assert(index > this.latestIndex, 'configurations out of order', { index });
     this.#records.push({ index, conf: confAfter(this.latest, change) });
   }
 
-  /** Takes back all configurations of entries from `index` on. */
+  /** Discards the configurations of entries from `index` on. */
   truncate(index: number): void {
     while (this.#records.length > 1 && this.latestIndex >= index) this.#records.pop();
   }
 
-  /** Forgets what nobody can ask for when the log starts after `index`. */
+  /** Discards the configurations that are obsolete once the log starts after `index`. */
   compact(index: number): void {
     const kept = this.#records.findLastIndex((each) => each.index <= index);
     this.#records.splice(0, kept);

@@ -18,7 +18,7 @@ import {
 } from './state.ts';
 import type { MemberId } from './types.ts';
 
-/** Everybody but the leader: campaigns when nothing was heard for the drawn timeout. Raft §5.2. */
+/** A non-leader campaigns when its randomised election timeout expires. Raft §5.2. */
 export function tickElection(state: State): void {
   if (state.tick - state.timerTick >= state.timeoutTicks) campaign(state);
 }
@@ -38,7 +38,7 @@ export function campaign(state: State): void {
   countPreVote(state, state.id, true);
 }
 
-/** The leader asks this member to take over: no PreVote, for everybody still hears that leader. */
+/** Campaigns at the leader's request. Skips PreVote, because the others still hear that leader. */
 export function campaignForTransfer(state: State): void {
   if (mayCampaign(state)) startCampaign(state, true);
 }
@@ -52,10 +52,9 @@ function startCampaign(state: State, leadershipTransfer: boolean): void {
 }
 
 /**
- * Only voters campaign, and not while their state machine waits for a snapshot. Who lost its vote
- * by a change that is not known to be committed counts as one: it may hold the only log that can
- * win, and then it leads until the change is committed (thesis §4.2.2). It never counts its own
- * vote.
+ * Only voters campaign, and not while their state machine waits for a snapshot. A removed voter may
+ * campaign until it knows that the change is committed, because it may hold the only log that can
+ * win. It then leads until the change commits (thesis §4.2.2). It never counts its own vote.
  */
 function mayCampaign(state: State): boolean {
   const { id, log } = state;
@@ -69,9 +68,8 @@ function isRejoining({ log, settings: { rejoinFloorTerm } }: State): boolean {
 }
 
 /**
- * The poll did not need this member's knowledge of the configuration: learners and removed members
- * answer too, because theirs may be old; the candidate counts only its voters. Changes nothing
- * here.
+ * Answers without changing any state. Learners and removed members answer too, because their
+ * configuration may be stale. The candidate counts only its own voters.
  */
 export function handlePreVote(state: State, message: PreVote): void {
   const granted = mayVoteFor(state, message) && !hearsLeader(state);
@@ -103,9 +101,8 @@ function isTermOpen(state: State, { from, term }: PreVote | RequestVote): boolea
 }
 
 /**
- * True while a leader is known to be alive: it leads, or it was heard within the minimum election
- * timeout. Then nobody needs another one, so votes are refused (Raft §6 end, thesis §4.2.3). A
- * leader that lost its quorum steps down by itself.
+ * True if this member leads, or heard the leader within the minimum election timeout. Votes are
+ * then refused (Raft §6 end, thesis §4.2.3). A leader that lost its quorum steps down by itself.
  */
 export function hearsLeader(state: State): boolean {
   if (state.role.name === 'leader') return true;
@@ -113,7 +110,7 @@ export function hearsLeader(state: State): boolean {
   return leaderOf(state) !== null && state.tick - state.timerTick < electionTimeoutTicks;
 }
 
-/** A grant names the term asked for: one for an earlier campaign in another term does not count. */
+/** A grant carries the requested term, so grants from a campaign for another term are ignored. */
 export function handlePreVoteReply(state: State, message: PreVoteReply): void {
   if (message.granted && message.term !== state.term + 1) return;
   countPreVote(state, message.from, message.granted);
@@ -139,7 +136,7 @@ function countVote(state: State, voter: MemberId, granted: boolean): void {
   if (role.name !== 'candidate') return;
   switch (poll(state, role, voter, granted)) {
     case 'won':
-      // Leading a term that the disk does not know could happen again after a crash.
+      // Its own vote must be durable first, or it could lead this term again after a crash.
       if (role.votes.has(state.id)) startLeading(state, becomeLeader(state));
       return;
     case 'lost':
@@ -147,7 +144,7 @@ function countVote(state: State, voter: MemberId, granted: boolean): void {
   }
 }
 
-/** Keeps a voter's first answer (repeated messages count once) and says how the poll stands. */
+/** Records a voter's first answer, ignoring duplicates, and returns the result so far. */
 function poll(
   { log }: State,
   { votes }: PreCandidateRole | CandidateRole,
@@ -158,12 +155,12 @@ function poll(
   return voteResult(log.conf, (each) => votes.get(each));
 }
 
-/** A Ready was taken: if it carries the candidate's own vote, this is where it becomes durable. */
+/** Records which Ready carries the candidate's own vote to the disk. */
 export function noteVoteHandedOut({ role }: State, sequence: number): void {
   if (role.name === 'candidate') role.voteSequence ??= sequence;
 }
 
-/** A candidate counts itself once its vote is on disk: it promises as much as any other vote. */
+/** A candidate's own vote counts only once it is durable, like any other vote. */
 export function countOwnVote(state: State, durableSequence: number): void {
   const { role } = state;
   if (role.name !== 'candidate' || role.voteSequence === null) return;

@@ -6,7 +6,7 @@ import { becomeFollower, restartElectionTimer } from './roles.ts';
 import { envelope, type FollowerRole, type State } from './state.ts';
 import type { MemberId } from './types.ts';
 
-/** What a follower does with a message of its own term. */
+/** Handles a message of the follower's current term. */
 export function stepFollower(state: State, role: FollowerRole, message: Message): void {
   switch (message.type) {
     case 'appendEntries':
@@ -44,8 +44,8 @@ function hearLeader(state: State, role: FollowerRole, leader: MemberId): void {
 }
 
 /**
- * Raft Fig. 2, AppendEntries RPC. What is committed here equals the leader's log, so of a message
- * that begins earlier (it is late, or repeated) only the rest is looked at.
+ * Raft Fig. 2, AppendEntries RPC. Committed entries already match the leader's log. If a late or
+ * repeated message overlaps them, only its remaining entries are checked.
  */
 function handleAppendEntries(state: State, message: AppendEntries): void {
   const { log } = state;
@@ -58,7 +58,7 @@ function handleAppendEntries(state: State, message: AppendEntries): void {
     return rejectAppend(state, message, { hintIndex, hintTerm });
   }
   log.merge(entries.slice(committed));
-  // What this log holds beyond the message may differ from the leader's: it counts for nothing.
+  // Entries after the message may differ from the leader's, so they do not count.
   const matchIndex = Math.max(prevLogIndex + entries.length, log.commitIndex);
   log.commitTo(Math.min(leaderCommit, matchIndex));
   const reply = { ...envelope(state, from), accepted: true, matchIndex } as const;
@@ -79,7 +79,7 @@ function handleHeartbeat(state: State, { from, commitIndex, readAttempt }: Heart
   replyHeartbeat(state, from, readAttempt);
 }
 
-/** Raft §7, Fig. 13; the state itself came outside the core. */
+/** Raft §7, Fig. 13. The state itself was transferred outside the core. */
 function handleInstallSnapshot(state: State, { from, snapshot }: InstallSnapshot): void {
   const { log } = state;
   if (log.matches(snapshot)) log.commitTo(snapshot.index);
@@ -97,9 +97,9 @@ function replyHeartbeat(state: State, to: MemberId, readAttempt: number | null):
 }
 
 /**
- * A leader of an earlier term is told the current one, so that it steps down: it may be one that
- * this member left behind by an unlucky campaign, and that everybody else still follows (etcd raft:
- * "a stuck node with a higher term").
+ * Sends the current term to a stale leader, so that it steps down. A failed campaign may have
+ * raised this member's term while all others still follow that leader (etcd raft: "a stuck node
+ * with a higher term").
  */
 export function refuseStaleLeader(
   state: State,
@@ -107,7 +107,7 @@ export function refuseStaleLeader(
 ): void {
   switch (message.type) {
     case 'appendEntries':
-      // Only the term matters to it; logs always match before their first entry.
+      // The stale leader reads only the term. The hint is safe, because all logs match at index 0.
       return rejectAppend(state, message, { hintIndex: 0, hintTerm: 0 });
     case 'heartbeat':
       return replyHeartbeat(state, message.from, null);

@@ -1,17 +1,17 @@
 /**
- * The consensus core: Raft as a pure machine. Messages, ticks and proposals go in by verbs; one
- * `Ready` value comes out and says what to persist, send and apply, and in which order. No I/O, no
- * clock, no promise, no randomness of its own: the same calls yield the same Readies.
+ * The consensus core: Raft as a pure machine. Method calls pass in messages, ticks and proposals. A
+ * `Ready` comes out and lists what to persist, send and apply, and in which order. The core has no
+ * I/O, clock, promises or randomness of its own, so the same calls yield the same Readies.
  *
- *   raft.ts         the verbs, and how a Ready is put together; state.ts: what a member knows
- *   step.ts         a message: its term first, then the votes, then by role
- *   election.ts     timeouts, PreVote, votes        roles.ts      who writes term, vote and role
- *   leader.ts       what a leader does              follower.ts   what a follower does
- *   replication.ts  proposals, appends, commit      progress.ts   what a leader knows of a peer
- *   membership.ts   changes as the leader sees them conf.ts       configurations as values
- *   read-index.ts   linearizable reads              transfer.ts   handing leadership over
- *   log.ts          entries and how far they came   writes.ts     what waits for the disk
- *   quorum.ts       majorities, joint or not        outbox.ts     what may leave when
+ *   raft.ts         public methods; builds Readies  state.ts      a member's state
+ *   step.ts         dispatches a message: term first, then votes, then by role
+ *   election.ts     timeouts, PreVote, votes        roles.ts      writes term, vote and role
+ *   leader.ts       the leader's handlers           follower.ts   the follower's handlers
+ *   replication.ts  proposals, appends, commit      progress.ts   the leader's view of a peer
+ *   membership.ts   the leader's side of changes    conf.ts       configurations as values
+ *   read-index.ts   linearizable reads              transfer.ts   leadership transfer
+ *   log.ts          entries and their indexes       writes.ts     pending disk writes
+ *   quorum.ts       simple and joint majorities     outbox.ts     outgoing messages
  */
 export {
   decodeConfState,

@@ -1,4 +1,4 @@
-/** One AppendEntries with entries that is on its way. */
+/** One non-empty AppendEntries in flight. */
 interface Inflight {
   /** Index of its last entry. */
   readonly lastIndex: number;
@@ -6,7 +6,7 @@ interface Inflight {
   readonly bytes: number;
 }
 
-/** The AppendEntries on their way to one follower, oldest first; bounded in count and bytes. */
+/** The AppendEntries in flight to one follower, oldest first; bounded in count and bytes. */
 export class InflightWindow {
   readonly #appendsMax: number;
   readonly #bytesMax: number;
@@ -18,12 +18,12 @@ export class InflightWindow {
     this.#bytesMax = limits.bytesMax;
   }
 
-  /** Appends on their way. */
+  /** Appends in flight. */
   get count(): number {
     return this.#appends.length;
   }
 
-  /** Entry bytes on their way. */
+  /** Entry bytes in flight. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -33,13 +33,13 @@ export class InflightWindow {
     return this.#appends.length >= this.#appendsMax || this.#bytes >= this.#bytesMax;
   }
 
-  /** Notes an append; appends follow each other in the log. */
+  /** Records an append. Appends must be added in log order. */
   add(lastIndex: number, bytes: number): void {
     this.#appends.push({ lastIndex, bytes });
     this.#bytes += bytes;
   }
 
-  /** The follower has everything up to `index`: what ended there or before has arrived. */
+  /** Frees the appends that end at or before the acknowledged `index`. */
   freeTo(index: number): void {
     let freed = 0;
     for (const append of this.#appends) {
@@ -50,7 +50,7 @@ export class InflightWindow {
     if (freed > 0) this.#appends.splice(0, freed);
   }
 
-  /** Nothing that is still under way is waited for any more. */
+  /** Stops waiting for all appends in flight. */
   clear(): void {
     this.#appends = [];
     this.#bytes = 0;

@@ -21,13 +21,13 @@ import { becomeFollower } from './roles.ts';
 import { envelope, type LeaderRole, type State } from './state.ts';
 import { maybeTimeoutNow, sendTimeoutNow, tickTransfer } from './transfer.ts';
 
-/** A new leader's first act: an empty entry, to commit what earlier terms left. Raft §8. */
+/** A new leader appends an empty entry, which commits the entries of earlier terms. Raft §8. */
 export function startLeading(state: State, role: LeaderRole): void {
   updatePeers(state, role, null);
   appendAsLeader(state, role, { kind: 'empty' });
 }
 
-/** What a leader does with a message of its own term. */
+/** Handles a message of the leader's current term. */
 export function stepLeader(state: State, role: LeaderRole, message: Message): void {
   switch (message.type) {
     case 'appendEntriesReply':
@@ -77,7 +77,7 @@ function stepPeerReply(
   }
 }
 
-/** Draws the consequences after every change of progress, durability or configuration. */
+/** Call after every change of progress, durability or configuration, to act on it. */
 export function settle(state: State, role: LeaderRole): void {
   const { commitIndex } = state.log;
   advanceCommit(state, role);
@@ -114,7 +114,7 @@ function lostQuorum({ id, log, tick, settings }: State, role: LeaderRole): boole
   return heardTick !== null && tick - heardTick >= settings.electionTimeoutTicks;
 }
 
-/** Carries the latest read round again: the heartbeat that began it may be lost. */
+/** Repeats the latest read round, because its first heartbeat may have been lost. */
 function sendHeartbeats(state: State, role: LeaderRole): void {
   role.heartbeatTick = state.tick;
   for (const [to, { matchIndex }] of role.peers) {

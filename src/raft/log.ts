@@ -15,10 +15,10 @@ import { PendingWrites } from './writes.ts';
  *
  * snapshot ≤ applied ≤ handedOut ≤ min(commit, durable) and durable ≤ written ≤ last always hold;
  * commit and durable may stand in either order. While a snapshot waits to become durable,
- * everything left of it is the snapshot itself: durable < snapshot, and nothing is handed out.
+ * it replaces all earlier entries. Then durable < snapshot, and nothing is handed out.
  */
 
-/** What it means, and what to do: no correct disk and no correct leader come here. */
+/** Cause and remedy for a failure that cannot occur with a correct disk and leader. */
 const LOST_ENTRIES =
   'the log lost entries that it had acknowledged: its directory was restored from an older copy, ' +
   'or the disk lied about a sync. Move the directory away and start with an empty one: it ' +
@@ -30,7 +30,7 @@ export interface LogPosition {
   readonly term: number;
 }
 
-/** What the log starts from; see RaftOptions. */
+/** The log's initial state; see RaftOptions. */
 export interface LogOptions {
   readonly snapshot: SnapshotMeta;
   readonly entries: readonly Entry[];
@@ -38,7 +38,7 @@ export interface LogOptions {
   readonly applied: number;
 }
 
-/** Entries, configurations and how far each of them has come. */
+/** Entries and configurations, with their written, durable, committed and applied indexes. */
 export class RaftLog {
   #snapshot: SnapshotMeta;
   /** Entries from snapshot.index + 1 on, without a gap, terms never descending. */
@@ -68,7 +68,7 @@ export class RaftLog {
     assert(applied >= snapshot.index, 'applied lies before the snapshot', { applied });
   }
 
-  /** Index of the first entry that is still here; lastIndex + 1 when none is. */
+  /** Index of the first retained entry; lastIndex + 1 if there is none. */
   get firstIndex(): number {
     return this.#snapshot.index + 1;
   }
@@ -81,7 +81,7 @@ export class RaftLog {
     return this.#entries[this.#entries.length - 1]?.term ?? this.#snapshot.term;
   }
 
-  /** Size of the entries that are here, in bytes. */
+  /** Size of the retained entries, in bytes. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -101,7 +101,7 @@ export class RaftLog {
     return this.#applied;
   }
 
-  /** What the entries follow; index 0, term 0 for the beginning of time. */
+  /** The snapshot that the entries follow; index 0 and term 0 if there is none. */
   get snapshot(): SnapshotMeta {
     return this.#snapshot;
   }
@@ -121,7 +121,7 @@ export class RaftLog {
     return this.#confs.at(this.#commitIndex);
   }
 
-  /** Index of the entry that brought `conf`. */
+  /** Index of the entry that set `conf`. */
   get confIndex(): number {
     return this.#confs.latestIndex;
   }
@@ -132,7 +132,7 @@ export class RaftLog {
     return this.#entries[index - this.firstIndex]?.term ?? null;
   }
 
-  /** True when the log holds this very entry. */
+  /** True if the log has an entry with this index and term. */
   matches({ index, term }: LogPosition): boolean {
     return this.termAt(index) === term;
   }
@@ -143,14 +143,14 @@ export class RaftLog {
   }
 
   /**
-   * The highest index ≤ `index` whose term is ≤ `term`: beyond it, this log can't match one that
-   * has (index, term). Below what is here the answer is a guess that leads to the snapshot.
+   * The highest index ≤ `index` whose term is ≤ `term`. Later entries cannot match a log that has
+   * (index, term). For compacted entries the result is a guess that leads to sending the snapshot.
    */
   lastNotAfter({ index, term }: LogPosition): number {
     const { index: baseIndex, term: baseTerm } = this.#snapshot;
     if (index < baseIndex) return index;
     if (baseTerm > term) return baseIndex - 1;
-    // Terms never descend, so halving finds the last one: O(log n) for a log of n entries.
+    // Terms never decrease, so a binary search finds it in O(log n).
     let low = baseIndex;
     let high = Math.min(index, this.lastIndex);
     while (low < high) {
@@ -162,8 +162,8 @@ export class RaftLog {
   }
 
   /**
-   * Entries `from` … `to` with their size: at least one (if from ≤ to), otherwise at most
-   * `bytesMax`. The entries are shared, not copied.
+   * Entries `from` … `to` with their size, up to `bytesMax` but at least one if from ≤ to. The
+   * entries are shared, not copied.
    */
   slice({ from, to, bytesMax }: { from: number; to: number; bytesMax: number }): {
     readonly entries: readonly Entry[];
@@ -186,7 +186,7 @@ export class RaftLog {
     return bytes;
   }
 
-  /** Puts one entry at the end. A change of the configuration is in force from here on. */
+  /** Appends one entry. A configuration change takes effect at once. */
   append(entry: Entry): void {
     assert(entry.index === this.lastIndex + 1, 'entry leaves a gap or overwrites', {
       index: entry.index,
@@ -199,9 +199,9 @@ export class RaftLog {
   }
 
   /**
-   * Takes a leader's entries, which follow something that matches. What is here already stays, so
-   * late and repeated messages remove nothing; from the first conflict on the leader's word counts.
-   * Raft §5.3.
+   * Merges a leader's entries, whose predecessor matches this log. Matching entries stay, so late
+   * and repeated messages remove nothing. The leader's entries overwrite the log from the first
+   * conflict on. Raft §5.3.
    */
   merge(entries: readonly Entry[]): void {
     for (const [i, entry] of entries.entries()) {
@@ -229,7 +229,7 @@ export class RaftLog {
     this.#durableIndex = Math.min(this.#durableIndex, from - 1);
   }
 
-  /** Raises the commit index, as only `restore` does besides; false when it was as high before. */
+  /** Raises the commit index; false if it was already that high. Only `restore` also sets it. */
   commitTo(index: number): boolean {
     if (index <= this.#commitIndex) return false;
     assert(index <= this.lastIndex, LOST_ENTRIES, {
@@ -262,7 +262,7 @@ export class RaftLog {
     return this.#unwrittenSnapshot !== null || this.#writtenIndex < this.lastIndex;
   }
 
-  /** What the disk has not been asked for yet, and the number under which it is confirmed. */
+  /** Takes the unwritten snapshot and entries, with the sequence that will confirm them. */
   takeUnwritten(): { sequence: number; snapshot: SnapshotMeta | null; entries: readonly Entry[] } {
     const snapshot = this.#unwrittenSnapshot;
     const entries = this.#entries.slice(this.#writtenIndex + 1 - this.firstIndex);
@@ -271,7 +271,7 @@ export class RaftLog {
     return { sequence: this.#writes.add(this.lastIndex), snapshot, entries };
   }
 
-  /** Everything up to this number is durable. */
+  /** Marks all writes up to this sequence as durable. */
   confirmWritten(sequence: number): void {
     const index = this.#writes.confirm(sequence);
     if (index <= this.#durableIndex) return;
@@ -285,7 +285,7 @@ export class RaftLog {
     return this.#handedOutIndex < this.#applicableIndex;
   }
 
-  /** What is committed, durable and not yet handed out; beyond one entry at most `bytesMax`. */
+  /** Hands out the next committed, durable entries. Only a single entry may exceed `bytesMax`. */
   takeApplicable(bytesMax: number): readonly Entry[] {
     if (!this.hasApplicable) return [];
     const from = this.#handedOutIndex + 1;
@@ -304,7 +304,7 @@ export class RaftLog {
     this.#applied = Math.max(this.#applied, index);
   }
 
-  /** The lowest index behind which at most `bytesMax` of entries are left. */
+  /** The lowest index that is followed by at most `bytesMax` of entries. */
   tailAfter(bytesMax: number): number {
     let index = this.lastIndex;
     for (let bytes = 0; index >= this.firstIndex; index--) {
@@ -319,7 +319,7 @@ export class RaftLog {
     return this.#confs.at(index);
   }
 
-  /** Forgets entries up to an applied index; one that is compacted already changes nothing. */
+  /** Discards entries up to an applied index. Does nothing if it is already compacted. */
   compact(index: number): void {
     if (index <= this.#snapshot.index) return;
     assert(index <= this.#applied, 'compaction of what is not applied', { index });

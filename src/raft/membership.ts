@@ -7,10 +7,10 @@ import type { LeaderRole, State } from './state.ts';
 import type { ConfChange, ConfState, MemberId } from './types.ts';
 
 /*
- * Configuration changes as the leader sees them. A change is in force as soon as it is in the log
- * (Raft §6), so one more may follow only when the last is committed, and the first of a term only
- * after an entry of that term (the bug in single-server changes found in 2015:
- * https://groups.google.com/g/raft-dev/c/t4xj6dJTP6E).
+ * The leader's side of configuration changes. A change is in force as soon as it is in the log
+ * (Raft §6), so the next must wait until it commits. A term's first change also waits for a
+ * committed entry of that term. This avoids the bug in single-server changes found in 2015:
+ * https://groups.google.com/g/raft-dev/c/t4xj6dJTP6E.
  */
 
 /** Appends a change if the configuration in force allows it. */
@@ -38,7 +38,7 @@ function appendChange(state: State, role: LeaderRole, change: ConfChange) {
   return { index, term };
 }
 
-/** Leaves a joint configuration that is committed and wants to be left by itself. */
+/** Leaves a committed joint configuration if it has `autoLeave`. */
 export function maybeLeaveJoint(state: State, role: LeaderRole): void {
   const { conf } = state.log;
   if (!isJoint(conf) || !conf.autoLeave) return;
@@ -54,7 +54,9 @@ export function isRetired({ id, log }: State): boolean {
   return !isVoter(log.conf, id) && log.confIndex <= log.commitIndex;
 }
 
-/** The voter that has most of the log, so can take over at once; null when none has anything. */
+/**
+ * The voter with the most replicated entries, which can take over soonest; null if none has any.
+ */
 export function bestSuccessor({ log }: State, role: LeaderRole): MemberId | null {
   let best: MemberId | null = null;
   let bestIndex = 0;
@@ -67,9 +69,9 @@ export function bestSuccessor({ log }: State, role: LeaderRole): MemberId | null
 }
 
 /**
- * Brings the peers in line with the configuration in force; `before` is the one it replaces, null
- * at the start of the term. Who was removed stays a peer for a while (`dismissPeers`); who comes
- * back after a removal starts anew, for its disk may be another.
+ * Updates the peers to the current configuration. `before` is the previous one, or null at the
+ * start of the term. A removed member stays a peer for a while (`dismissPeers`). A re-added member
+ * gets fresh progress, because it may have a different disk.
  */
 export function updatePeers(state: State, role: LeaderRole, before: ConfState | null): void {
   const { id: self, log, settings, tick } = state;
@@ -88,8 +90,8 @@ export function updatePeers(state: State, role: LeaderRole, before: ConfState | 
 }
 
 /**
- * A removed member gets the log for one more election timeout after its removal is committed. So it
- * learns what happened and can retire, instead of asking for votes for ever. It counts for nothing.
+ * A removed member gets the log for one more election timeout after its removal commits. It can
+ * then learn of its removal and retire, instead of campaigning forever. It counts in no quorum.
  */
 export function dismissPeers(state: State, role: LeaderRole): void {
   const { log, tick, settings } = state;

@@ -3,7 +3,7 @@ import type { Entry, MemberId, SnapshotMeta } from './types.ts';
 interface Envelope {
   readonly from: MemberId;
   readonly to: MemberId;
-  /** The sender's term, save for `preVote`, where it is the term it would campaign in. */
+  /** The sender's term. In a `preVote`, the term in which it would campaign. */
   readonly term: number;
 }
 
@@ -28,7 +28,7 @@ export interface PreVote extends Envelope {
   readonly lastLogTerm: number;
 }
 
-/** `term`: the asked term when granted, else the refuser's own: who is behind catches up. */
+/** `term` is the requested term if granted. A refusal has the sender's, to update the asker. */
 export interface PreVoteReply extends Envelope {
   readonly type: 'preVoteReply';
   readonly granted: boolean;
@@ -51,9 +51,9 @@ export interface AppendEntriesAccepted extends Envelope {
 }
 
 /**
- * The log did not match at `prevLogIndex`. `hintIndex` and `hintTerm` name the highest entry of the
- * follower that may still match (index ≤ prevLogIndex, term ≤ prevLogTerm): one round a term. Raft
- * §5.3, end.
+ * The log did not match at `prevLogIndex`. `hintIndex` and `hintTerm` name the follower's highest
+ * entry that may still match (index ≤ prevLogIndex, term ≤ prevLogTerm). The leader thus needs one
+ * round per term. Raft §5.3, end.
  */
 export interface AppendEntriesRejected extends Envelope {
   readonly type: 'appendEntriesReply';
@@ -65,7 +65,7 @@ export interface AppendEntriesRejected extends Envelope {
 
 export type AppendEntriesReply = AppendEntriesAccepted | AppendEntriesRejected;
 
-/** Keeps followers quiet, carries the commit index, and confirms leadership for reads. */
+/** Prevents elections, carries the commit index, and confirms leadership for reads. */
 export interface Heartbeat extends Envelope {
   readonly type: 'heartbeat';
   /** At most the receiver's matchIndex. */
@@ -109,7 +109,7 @@ export interface ReadIndexReply extends Envelope {
   readonly readIndex: number | null;
 }
 
-/** Everything that members say to each other. */
+/** All messages between members. */
 export type Message =
   | RequestVote
   | RequestVoteReply

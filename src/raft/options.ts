@@ -1,9 +1,9 @@
 import type { ConfState, Entry, HardState, MemberId, SnapshotMeta } from './types.ts';
 
-/** What a core starts from: a new member's first configuration, or what its log recovered. */
+/** A core's initial state: a new member's first configuration, or its recovered log. */
 export interface RaftOptions {
   readonly id: MemberId;
-  /** Configuration at index 0; without meaning once there is a snapshot, which brings its own. */
+  /** Configuration at index 0. Ignored if there is a snapshot, which has its own. */
   readonly confState: ConfState;
   /** Recovered hard state; null on the first start. */
   readonly hardState: HardState | null;
@@ -12,14 +12,14 @@ export interface RaftOptions {
   /** Recovered entries that follow the snapshot, without a gap; all durable. */
   readonly entries: readonly Entry[];
   /**
-   * Highest index the state machine holds; ≥ snapshot index, ≤ last entry. It may exceed
-   * hardState.commitIndex, which is written lazily: what was applied was committed.
+   * Highest index in the state machine; ≥ snapshot index, ≤ last entry. It may exceed
+   * hardState.commitIndex, which is written lazily. Applied entries are always committed.
    */
   readonly applied: number;
   /**
-   * Set for a member that may have lost what it promised in terms up to this one (a damaged or
-   * wiped disk). Its hard state's term must be higher. It neither votes nor campaigns until its log
-   * ends in a later term: then a leader that won without it has brought back what it had
+   * Set if a damaged or wiped disk may have lost promises made in terms up to this one. The hard
+   * state's term must be higher. The member neither votes nor campaigns until its log ends in a
+   * later term. By then, a leader elected without it has restored the entries that it had
    * acknowledged (docs/decisions/0007). Default null.
    */
   readonly rejoinFloorTerm?: number | null;
@@ -36,9 +36,9 @@ export interface RaftOptions {
 export interface RaftLimits {
   /** Entry bytes in one AppendEntries (always at least one entry). */
   readonly appendBytesMax: number;
-  /** AppendEntries on their way to one follower. */
+  /** AppendEntries in flight to one follower. */
   readonly inflightAppendsMax: number;
-  /** Entry bytes on their way to one follower. */
+  /** Entry bytes in flight to one follower. */
   readonly inflightBytesMax: number;
   /** Uncommitted entry bytes of the leader's own term; beyond it proposals are refused. */
   readonly uncommittedBytesMax: number;

@@ -2,10 +2,10 @@ import type { Message } from './message.ts';
 import type { ReadState } from './ready.ts';
 
 /**
- * Which messages promise that something is on disk, and so leave only once it is: the vote (one's
- * own too, before asking for others), the answers to it, and what the log holds. The rest may leave
- * at once: leaders replicate in parallel to their own disk (thesis §10.2.1), and a heartbeat's
- * answer only says what term it is, so a slow disk alone never looks like a dead member.
+ * Marks the messages that must wait for the disk: vote requests, vote replies, and replies about
+ * the log's contents. Other messages may leave at once. Leaders replicate in parallel with their
+ * own write (thesis §10.2.1). A heartbeat reply only reports the term, so a slow disk alone never
+ * looks like a dead member.
  */
 const PROMISES_DURABILITY: { readonly [Type in Message['type']]: boolean } = {
   requestVote: true,
@@ -23,7 +23,7 @@ const PROMISES_DURABILITY: { readonly [Type in Message['type']]: boolean } = {
   readIndexReply: false,
 };
 
-/** What waits for the next Ready. */
+/** Output queued for the next Ready. */
 export class Outbox {
   #messages: Message[] = [];
   #messagesAfterAppend: Message[] = [];
@@ -46,7 +46,7 @@ export class Outbox {
     this.#readStates.push(readState);
   }
 
-  /** Promises of a term that has passed are of no use; what they were about may be gone. */
+  /** Drops the promises of a past term, because the data they refer to may be gone. */
   dropPromises(): void {
     this.#messagesAfterAppend = [];
   }

@@ -3,10 +3,10 @@ import { InflightWindow } from './inflight.ts';
 import type { RaftLimits } from './options.ts';
 
 /**
- * How a follower is fed:
- * - `probe`: where its log matches is not known; one AppendEntries at a time.
+ * How the leader replicates to a follower:
+ * - `probe`: the match point is unknown; one AppendEntries at a time.
  * - `replicate`: it matched; appends are sent ahead of the answers, within the window.
- * - `snapshot`: its next entry is gone; nothing is sent until the snapshot's fate is known.
+ * - `snapshot`: its next entry is compacted; appends pause until the snapshot transfer ends.
  *
  *              accepted                        next entry compacted
  *      probe ───────────▶ replicate        probe ───────────▶ snapshot
@@ -15,7 +15,7 @@ import type { RaftLimits } from './options.ts';
  */
 export type ProgressState = 'probe' | 'replicate' | 'snapshot';
 
-/** What a leader knows of a member, for as long as it leads. Raft Fig. 2, thesis §10.2.1. */
+/** The leader's view of one member, kept while it leads. Raft Fig. 2, thesis §10.2.1. */
 export class Progress {
   #state: ProgressState = 'probe';
   #matchIndex = 0;
@@ -43,7 +43,9 @@ export class Progress {
     return this.#state;
   }
 
-  /** Highest index known durable and equal there. Monotonic; 0 ≤ matchIndex < nextIndex. */
+  /**
+   * Highest index known durable and matching on the peer. Monotonic; 0 ≤ matchIndex < nextIndex.
+   */
   get matchIndex(): number {
     return this.#matchIndex;
   }
@@ -76,7 +78,7 @@ export class Progress {
     if (attempt > this.#readAttempt) this.#readAttempt = attempt;
   }
 
-  /** True when an AppendEntries should leave: for entries, for a commit index, or owed. */
+  /** True if the peer needs entries or a newer commit index, or is owed an append. */
   wantsAppend({ lastIndex, commitIndex }: { lastIndex: number; commitIndex: number }): boolean {
     switch (this.#state) {
       case 'probe':
@@ -94,7 +96,7 @@ export class Progress {
     }
   }
 
-  /** An AppendEntries left, up to `lastIndex` (nextIndex − 1 when it had no entries). */
+  /** Records a sent AppendEntries that ends at `lastIndex` (nextIndex − 1 if it was empty). */
   sentAppend(append: { lastIndex: number; bytes: number; commitIndex: number }): void {
     assert(this.#state !== 'snapshot', 'append sent during a snapshot', { ...append });
     this.#owesAppend = false;
@@ -109,14 +111,14 @@ export class Progress {
   }
 
   /**
-   * It answered a heartbeat: what was sent since may be lost, so one more append shows whether it
-   * still matches. Resumes a paused probe, and a window that filled up with lost appends.
+   * Call after a heartbeat reply. Appends may have been lost, so one more checks whether the peer's
+   * log still matches. This resumes a paused probe, or a window full of lost appends.
    */
   oweAppend(): void {
     this.#owesAppend = true;
   }
 
-  /** It has everything up to `matchIndex`. Late and repeated answers change nothing. */
+  /** The peer has all entries up to `matchIndex`. Late and repeated replies change nothing. */
   accepted(matchIndex: number, firstIndex: number): void {
     const news = matchIndex > this.#matchIndex;
     if (news) {
@@ -131,7 +133,7 @@ export class Progress {
         if (news) this.#inflight.freeTo(matchIndex);
         return;
       case 'snapshot':
-        // Whatever brought it here: from now on the log suffices.
+        // The peer can now catch up from the log, however it got this far.
         if (news && matchIndex + 1 >= firstIndex) this.#becomeReplicate();
         return;
       default:
@@ -140,8 +142,8 @@ export class Progress {
   }
 
   /**
-   * It refused the append that follows `prevLogIndex`; `retryIndex` < prevLogIndex is the highest
-   * index that may match. False when the answer is old news (late, repeated, overtaken).
+   * The peer rejected the append after `prevLogIndex`. `retryIndex` (< prevLogIndex) is the highest
+   * index that may match. Returns false for a stale reply: late, repeated or reordered.
    */
   rejected({ prevLogIndex, retryIndex }: { prevLogIndex: number; retryIndex: number }): boolean {
     if (prevLogIndex <= this.#matchIndex) return false;
@@ -161,7 +163,7 @@ export class Progress {
     }
   }
 
-  /** Back to what is certain, one append at a time, the first now or after a heartbeat's answer. */
+  /** Probes from the last known match. The first probe leaves now or after a heartbeat reply. */
   becomeProbe({ owesAppend }: { owesAppend: boolean }): void {
     this.#state = 'probe';
     this.#nextIndex = this.#matchIndex + 1;
@@ -179,7 +181,7 @@ export class Progress {
     this.#inflight.clear();
   }
 
-  /** How the snapshot's transfer ended; what the member made of it, its own reply tells. */
+  /** Records how the snapshot transfer ended. The peer's reply reports the installation. */
   endSnapshot({ delivered }: { delivered: boolean }): void {
     if (this.#state !== 'snapshot') return;
     const afterSnapshot = this.#nextIndex;

@@ -6,7 +6,7 @@ export interface Quorums {
   readonly outgoingVoters: readonly MemberId[];
 }
 
-/** How a poll stands: decided either way, or not yet. */
+/** The state of a vote count. */
 export type VoteResult = 'won' | 'lost' | 'pending';
 
 /** Voters that make a majority of `voterCount`; 0 of 0, so the empty configuration always wins. */
@@ -15,10 +15,9 @@ export function majorityOf(voterCount: number): number {
 }
 
 /**
- * The highest value that a quorum has reached, where `reachedBy` says what each voter has reached;
- * null without any voter. With `matchIndex` it is the index that may be committed (Raft §5.3, Fig.
- * 2); the same sum tells the last tick at which a quorum was heard and the last read attempt
- * confirmed.
+ * The highest value that a quorum has reached, given each voter's value in `reachedBy`. Null
+ * without voters. For `matchIndex`, this is the index that may be committed (Raft §5.3, Fig. 2). It
+ * also finds the last tick at which a quorum was heard, and the last confirmed read attempt.
  */
 export function quorumValue(
   { voters, outgoingVoters }: Quorums,

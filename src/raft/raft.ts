@@ -16,10 +16,10 @@ import { step } from './step.ts';
 import { startTransfer, successors } from './transfer.ts';
 import type { ConfChange, ConfState, HardState, MemberId, Role } from './types.ts';
 
-/** Distance of two incarnations' read rounds: a late answer must not meet a namesake. */
+/** Spaces the read round ids of incarnations, so a late reply cannot match a new round. */
 const READ_ROUNDS_PER_INCARNATION = 2 ** 20;
 
-/** How far a member has come, as its leader knows it. */
+/** A member's progress, as its leader knows it. */
 export interface MemberProgress {
   /** Highest index known durable there. */
   readonly matchIndex: number;
@@ -27,15 +27,15 @@ export interface MemberProgress {
   readonly isActive: boolean;
 }
 
-/** One member's consensus core: verbs in, `Ready` out. See index.ts for the story. */
+/** One member's consensus core. See index.ts for an overview. */
 export class Raft {
   readonly id: MemberId;
   readonly #state: Writable<State>;
-  /** What the last Ready said. */
+  /** As reported by the last Ready. */
   #softState: SoftState = { role: 'follower', leader: null };
   #hardState: HardState;
 
-  /** @throws InvariantViolation when what was recovered contradicts itself. */
+  /** @throws InvariantViolation if the recovered state is inconsistent. */
   constructor(options: RaftOptions) {
     const { id, random, electionTimeoutTicks, heartbeatTicks, limits, hardState } = options;
     const { rejoinFloorTerm = null } = options;
@@ -149,18 +149,18 @@ export class Raft {
     return role.name === 'leader' ? successors(this.#state, role) : [];
   }
 
-  /** Campaigns now if it may (operator's wish, tests). */
+  /** Campaigns now, if allowed. For operators and tests. */
   campaign(): void {
     campaign(this.#state);
   }
 
-  /** Stops leading: for who can't do the work (a stalled disk). Others will campaign. */
+  /** Stops leading, for example when the disk has stalled. Other members will campaign. */
   stepDown(): void {
     const state = this.#state;
     if (state.role.name === 'leader') becomeFollower(state, { term: state.term, leader: null });
   }
 
-  /** True when `ready()` would bring something. Cheap: look as often as you like. */
+  /** True if `ready()` has work to return. Cheap to call. */
   hasReady(): boolean {
     const { log, outbox, role } = this.#state;
     return (
@@ -174,7 +174,7 @@ export class Raft {
     );
   }
 
-  /** Everything to do that no earlier Ready carried; see `Ready` for the order. */
+  /** Returns all work since the last Ready. See `Ready` for the order. */
   ready(): Ready {
     const state = this.#state;
     const { log, role, settings } = state;
@@ -212,12 +212,12 @@ export class Raft {
     this.#state.log.appliedTo(index);
   }
 
-  /** The lowest index behind which at most `bytesMax` of entries are left. */
+  /** The lowest index that is followed by at most `bytesMax` of entries. */
   tailAfter(bytesMax: number): number {
     return this.#state.log.tailAfter(bytesMax);
   }
 
-  /** Lowest matchIndex of the peers that answer and get the log; null: nobody, or not leader. */
+  /** Lowest matchIndex of the active peers that get the log. Null if none, or if not the leader. */
   get neededIndex(): number | null {
     const { role, tick, settings } = this.#state;
     if (role.name !== 'leader') return null;
@@ -227,7 +227,7 @@ export class Raft {
     return fed.length === 0 ? null : Math.min(...fed.map((peer) => peer.matchIndex));
   }
 
-  /** What this leader knows of a member that gets the log; null: nothing, or it does not lead. */
+  /** A member's progress. Null if it is unknown, or if this member is not the leader. */
   progressOf(memberId: MemberId): MemberProgress | null {
     const peer = this.#peer(memberId);
     if (peer === undefined) return null;
@@ -247,8 +247,8 @@ export class Raft {
   }
 
   /**
-   * The connection to this peer broke: go back to probing it, once it is heard. If it leads, do not
-   * wait for its silence: campaign soon. PreVote keeps a false alarm harmless.
+   * Reports a broken connection. A leader probes the peer again once it is heard. If the peer is
+   * the leader, this member campaigns early. PreVote makes a false alarm harmless.
    */
   reportUnreachable(memberId: MemberId): void {
     if (this.role === 'follower' && this.leader === memberId) hastenElection(this.#state);
@@ -256,7 +256,7 @@ export class Raft {
     if (peer?.state === 'replicate') peer.becomeProbe({ owesAppend: false });
   }
 
-  /** How a snapshot's way to this peer ended; until then (or the peer's reply) nothing is sent. */
+  /** Reports the end of a snapshot transfer. Appends pause until this call or the peer's reply. */
   reportSnapshot(memberId: MemberId, delivered: boolean): void {
     this.#peer(memberId)?.endSnapshot({ delivered });
   }
@@ -286,7 +286,7 @@ export class Raft {
   }
 }
 
-/** What must be on disk before anybody may rely on it; a commit index may lag behind. */
+/** Compares the fields that must be synced before use. The commit index may lag. */
 function equalPromises(a: HardState, b: HardState): boolean {
   return a.term === b.term && a.vote === b.vote;
 }

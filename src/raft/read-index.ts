@@ -12,15 +12,16 @@ import {
 } from './state.ts';
 
 /*
- * Linearizable reads without a log entry (Raft §8, thesis §6.4). A read may be served from state
- * that contains everything committed when it was asked; the leader knows that index once
- * - it has committed an entry of its own term (before, its commit index may lag), and
- * - a quorum has answered a heartbeat sent after the read arrived (nobody led a later term then).
+ * Linearizable reads without a log entry (Raft §8, thesis §6.4). A read needs a state with every
+ * entry that was committed when the read arrived. The leader knows that index once:
+ * - it has committed an entry of its own term, because its commit index may lag until then;
+ * - a quorum has answered a heartbeat sent after the read arrived, which rules out a newer leader.
  *
- * All reads between two Readies share one round. A round has a fresh id, carried by heartbeats
- * until it is confirmed; an answer to it also confirms the rounds before. Followers forward a round
- * as a whole. Every request is answered exactly once: with the index, or with null when leadership
- * ends, changes, can't be confirmed within an election timeout, or too many reads wait.
+ * All reads between two Readies share one round. Heartbeats carry the round's fresh id until it is
+ * confirmed, which also confirms earlier rounds. Followers forward a round as a whole.
+ *
+ * Every request is answered exactly once, with the index or with null. Null means that leadership
+ * ended, changed or was not confirmed within an election timeout, or that too many reads wait.
  */
 
 /** Asks on behalf of this member's own clients. */
@@ -107,7 +108,7 @@ function finishReads(state: State, role: LeaderRole): void {
   }
 }
 
-/** The leader answers a forwarded round; a late answer finds nothing to do. */
+/** Handles the leader's reply to a forwarded round. A late reply is ignored. */
 export function handleReadIndexReply(
   state: State,
   role: FollowerRole,
@@ -122,12 +123,12 @@ export function handleReadIndexReply(
   for (const request of round.requests) answerRead(state, request, readIndex);
 }
 
-/** Nobody waits longer than an election timeout: question or answer may be lost. */
+/** Fails reads after an election timeout, because the request or its reply may be lost. */
 export function expireReads(state: State, reads: ReadQueue): void {
   failReads(state, reads.takeOlderThan(state.tick - state.settings.electionTimeoutTicks));
 }
 
-/** Tells everybody who waits that there is no read point. */
+/** Answers the requests with a null read index. */
 export function failReads(state: State, requests: readonly ReadRequest[]): void {
   for (const request of requests) answerRead(state, request, null);
 }

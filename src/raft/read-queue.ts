@@ -34,7 +34,7 @@ export class ReadQueue {
     return this.#waiting.length > 0;
   }
 
-  /** Id of the last round under way; null for none. Who confirms it confirms those before it. */
+  /** Id of the latest pending round, or null. Confirming it also confirms earlier rounds. */
   get latestRound(): number | null {
     return this.#rounds[this.#rounds.length - 1]?.id ?? null;
   }
@@ -44,24 +44,24 @@ export class ReadQueue {
     this.#size++;
   }
 
-  /** All that wait go into one round. */
+  /** Moves all waiting requests into one round. */
   startRound({ id, commitIndex }: { id: number; commitIndex: number }): void {
     this.#rounds.push({ id, commitIndex, requests: this.#waiting });
     this.#waiting = [];
   }
 
-  /** The round with this id leaves the queue; null when it left before. */
+  /** Removes the round with this id; null if it is already gone. */
   takeRound(id: number): ReadRound | null {
     const at = this.#rounds.findIndex((round) => round.id === id);
     return at < 0 ? null : (this.#removeRounds(at, 1)[0] ?? null);
   }
 
-  /** All rounds up to this id leave the queue. */
+  /** Removes all rounds up to this id. */
   takeRoundsUpTo(id: number): ReadRound[] {
     return this.#removeRounds(0, this.#rounds.findLastIndex((round) => round.id <= id) + 1);
   }
 
-  /** What was asked at `tick` or before leaves the queue; a round ages with its oldest request. */
+  /** Removes requests made at or before `tick`. A round is as old as its oldest request. */
   takeOlderThan(tick: number): ReadRequest[] {
     const isOld = (request: ReadRequest | undefined) =>
       request !== undefined && request.askedTick <= tick;
@@ -72,7 +72,7 @@ export class ReadQueue {
     return [...old, ...waiting];
   }
 
-  /** Everything leaves the queue. */
+  /** Empties the queue. */
   takeAll(): ReadRequest[] {
     const all = [...this.#rounds.flatMap((round) => round.requests), ...this.#waiting];
     this.#rounds = [];

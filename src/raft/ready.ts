@@ -1,7 +1,7 @@
 import type { Message } from './message.ts';
 import type { Entry, HardState, MemberId, Role, SnapshotMeta } from './types.ts';
 
-/** What may be forgotten on a restart; present in a `Ready` when it changed. */
+/** State that need not survive a restart. A `Ready` carries it when it has changed. */
 export interface SoftState {
   readonly role: Role;
   /** The leader of the current term as far as known. */
@@ -16,13 +16,14 @@ export interface ReadState {
 }
 
 /**
- * What the driver must do, in this order where it matters:
- * 1. send `messages` at once (parallel to the disk, thesis §10.2.1);
- * 2. make `snapshot`, `entries` and `hardState` durable, in the order of the Readies;
- * 3. once this Ready and all before it are durable, send `messagesAfterAppend` and call
- *    `raft.appended(ready)` (which may confirm several; the messages of each leave, in order);
- * 4. apply `committedEntries` (all of them already durable here) and call `raft.applied(index)`.
- * The next `Ready` may be taken before step 3 of this one has happened.
+ * Work for the driver, in this order:
+ * 1. Send `messages` at once, in parallel with the disk write (thesis §10.2.1).
+ * 2. Make `snapshot`, `entries` and `hardState` durable, in the order of the Readies.
+ * 3. Once this Ready and all earlier ones are durable, send `messagesAfterAppend` and call
+ *    `raft.appended(ready)`. One call may confirm several Readies; send their messages in order.
+ * 4. Apply `committedEntries`, which are already durable here, and call `raft.applied(index)`.
+ *
+ * The driver may take the next `Ready` before step 3 of this one.
  */
 export interface Ready {
   /** Counts up by one with every Ready of this incarnation. */
@@ -31,7 +32,7 @@ export interface Ready {
   readonly softState: SoftState | null;
   /** Set when term, vote or commitIndex changed. */
   readonly hardState: HardState | null;
-  /** True when `messagesAfterAppend` must wait for this write: it is more than a commit index. */
+  /** True if the write holds more than a commit index, so `messagesAfterAppend` must wait. */
   readonly mustSync: boolean;
   /** To be written; the first may overwrite a conflicting suffix of what was written before. */
   readonly entries: readonly Entry[];

@@ -7,7 +7,7 @@ import { quorumValue } from './quorum.ts';
 import { envelope, type LeaderRole, type State } from './state.ts';
 import type { ConfChange, Entry, MemberId } from './types.ts';
 
-/** A proposal's fate: at a place in the log (not yet committed), or refused (not applied). */
+/** A proposal is either appended (not yet committed) or refused (not applied). */
 export type ProposeResult =
   | { readonly accepted: true; readonly index: number; readonly term: number }
   | { readonly accepted: false; readonly reason: ProposeRefusal };
@@ -23,13 +23,13 @@ export type ProposeRefusal =
   /** The configuration in force does not allow it. */
   | 'confChangeInvalid';
 
-/** What the leader puts into an entry. */
+/** An entry without its index and term. */
 type EntryBody =
   | { readonly kind: 'command'; readonly data: Uint8Array }
   | { readonly kind: 'empty' }
   | { readonly kind: 'confChange'; readonly change: ConfChange };
 
-/** Appends a command, unless the leader must not take more. */
+/** Appends a command, unless the leader is refusing proposals. */
 export function proposeCommand(state: State, role: LeaderRole, data: Uint8Array): ProposeResult {
   if (role.transfer !== null) return { accepted: false, reason: 'transferring' };
   const { uncommittedBytesMax } = state.settings.limits;
@@ -55,8 +55,8 @@ export function wantsAppends({ log }: State, role: LeaderRole): boolean {
 }
 
 /**
- * Sends every peer what it may get now. Called once a Ready, so that all that was proposed and
- * committed since the last one travels together.
+ * Sends each peer the appends that are due. Called once per Ready, which batches all proposals and
+ * commits since the last one.
  */
 export function sendAppends(state: State, role: LeaderRole): void {
   for (const [id, peer] of role.peers) {
@@ -81,7 +81,7 @@ function sendAppend(state: State, to: MemberId, peer: Progress): void {
   peer.sentAppend({ lastIndex: prevLogIndex + entries.length, bytes, commitIndex });
 }
 
-/** The entry it needs next is compacted. A removed member gets no snapshot any more. */
+/** For a peer whose next entry is compacted. A removed member gets no snapshot. */
 function sendSnapshot(state: State, to: MemberId, peer: Progress): void {
   const { snapshot, conf } = state.log;
   peer.becomeSnapshot(snapshot.index);
@@ -96,7 +96,7 @@ export function handleAppendEntriesReply(
   message: AppendEntriesReply,
 ): void {
   if (message.accepted) return noteMatch(state, peer, message.matchIndex);
-  // Skip what has a later term here than the follower's hint: a round a term, not a round an entry.
+  // Skip entries with a later term than the hint. This takes one round per term, not per entry.
   const { prevLogIndex, hintIndex, hintTerm } = message;
   const retryIndex = state.log.lastNotAfter({ index: hintIndex, term: hintTerm });
   peer.rejected({ prevLogIndex, retryIndex });
@@ -111,15 +111,15 @@ export function noteMatch({ log }: State, peer: Progress, matchIndex: number): v
   peer.accepted(matchIndex, log.firstIndex);
 }
 
-/** It lives: whatever it has not acknowledged by now may have been lost. */
+/** The peer is alive, so appends that it has not acknowledged may have been lost. */
 export function handleHeartbeatReply({ log }: State, peer: Progress): void {
   if (peer.state === 'probe' || peer.matchIndex < log.lastIndex) peer.oweAppend();
 }
 
 /**
- * Commits what a quorum has durably, if it is of the current term; older entries follow along (Raft
- * §5.4.2, Fig. 8). The leader counts itself only up to what its own disk holds, and not at all when
- * it is no voter.
+ * Commits the highest entry that is durable on a quorum, if it is of the current term. Older
+ * entries commit with it (Raft §5.4.2, Fig. 8). The leader counts only its own durable entries, and
+ * only if it is a voter.
  */
 export function advanceCommit(state: State, role: LeaderRole): void {
   const { log, term } = state;

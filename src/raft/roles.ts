@@ -78,12 +78,12 @@ export function voteFor(state: Writable<State>, candidate: MemberId): void {
   restartElectionTimer(state);
 }
 
-/** The leader was heard, a vote given, a campaign begun: the next one is a timeout away. */
+/** Call after hearing the leader, granting a vote or starting a campaign. */
 export function restartElectionTimer(state: Writable<State>): void {
   state.timerTick = state.tick;
 }
 
-/** The leader seems dead: forgets it; a campaign is due within half an election timeout. */
+/** Forgets a leader that seems dead, and schedules a campaign within half an election timeout. */
 export function hastenElection(state: Writable<State>): void {
   const { random, electionTimeoutTicks } = state.settings;
   const waitTicks = 1 + Math.floor((random.uint32() / 2 ** 32) * (electionTimeoutTicks / 2));
@@ -112,7 +112,7 @@ function enterTerm(state: Writable<State>, term: number, vote: MemberId | null):
   state.outbox.dropPromises();
 }
 
-/** Whoever was promised a read by the old role is told that it can't be confirmed. */
+/** Fails the old role's pending reads. */
 function switchTo(state: Writable<State>, role: RoleState): void {
   const old = state.role;
   state.role = role;

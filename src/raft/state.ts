@@ -30,22 +30,22 @@ export interface CandidateRole {
   voteSequence: number | null;
 }
 
-/** Hands leadership to somebody. Thesis §3.10. */
+/** A leadership transfer in progress. Thesis §3.10. */
 export interface Transfer {
   readonly to: MemberId;
   readonly startedTick: number;
 }
 
-/** Leads its term. What it knows lasts as long as the leadership. */
+/** Leads its term. This state is discarded when the leadership ends. */
 export interface LeaderRole {
   readonly name: 'leader';
-  /** Everybody else who gets the log, ascending by id (written by membership.ts). */
+  /** All other members that get the log, ascending by id (written by membership.ts). */
   peers: ReadonlyMap<MemberId, Progress>;
-  /** Removed members get the log until this tick, to learn of it; null when none waits. */
+  /** Removed members get the log until this tick, to learn of their removal. Null if none. */
   peersLeaveTick: number | null;
   /** Proposals are refused while set (written by transfer.ts). */
   transfer: Transfer | null;
-  /** Index of the term's first entry: what is committed before it was not proposed here. */
+  /** Index of the term's first entry. Earlier entries were not proposed in this term. */
   readonly termStartIndex: number;
   /** Bytes of this term's entries that are not committed yet (written by replication.ts). */
   uncommittedBytes: number;
@@ -55,19 +55,18 @@ export interface LeaderRole {
   readonly reads: ReadQueue;
 }
 
-/** What the member is in its term, with just what that role needs. */
+/** The member's role, with the state that only this role needs. */
 export type RoleState = FollowerRole | PreCandidateRole | CandidateRole | LeaderRole;
 
-/** The part of the options that stays of use after the start. */
+/** The options that are still needed after the start. */
 export type Settings = Pick<
   RaftOptions,
   'random' | 'electionTimeoutTicks' | 'heartbeatTicks' | 'limits'
 > & { readonly rejoinFloorTerm: number | null };
 
 /**
- * What one member knows. The fields are read-only for everybody but their one writer, which
- * declares `Writable<State>`: roles.ts for term, vote, role and timer, read-index.ts for the round,
- * raft.ts for the tick.
+ * One member's state. Each field has one writer, which declares `Writable<State>`: roles.ts for
+ * term, vote, role and timer, read-index.ts for the round, and raft.ts for the tick.
  */
 export interface State {
   readonly id: MemberId;
@@ -76,16 +75,16 @@ export interface State {
   readonly outbox: Outbox;
   /** Latest term this member has seen; never decreases. */
   readonly term: number;
-  /** Whom it voted for in `term`; null for nobody. Within a term it is set once. */
+  /** The candidate it voted for in `term`, or null. Set once per term. */
   readonly vote: MemberId | null;
   readonly role: RoleState;
   /** Ticks since this incarnation started: its only clock. */
   readonly tick: number;
-  /** Tick since which nothing has put an election off. */
+  /** Tick at which the election timer was last restarted. */
   readonly timerTick: number;
-  /** An election is due so many ticks after `timerTick`; in [T, 2T), redrawn for each campaign. */
+  /** Ticks from `timerTick` to the election; in [T, 2T), redrawn for each campaign. */
   readonly timeoutTicks: number;
-  /** Id of the last read round. Ascending from a random start: incarnations must not meet. */
+  /** Id of the last read round. Counts up from a random start, so incarnations do not collide. */
   readonly readRound: number;
 }
 
@@ -104,7 +103,7 @@ export function leaderOf(state: State): MemberId | null {
   }
 }
 
-/** The start of every message in this member's own term. */
+/** The common fields of a message in this member's term. */
 export function envelope(
   state: State,
   to: MemberId,

@@ -42,8 +42,8 @@ export function step(state: State, message: Message): void {
 }
 
 /**
- * Brings both terms together (Raft §5.1): a higher term is adopted, a message of a lower one is not
- * handled further (false). A PreVote and its grant speak of a term that nobody has entered yet.
+ * Adopts a higher term, and returns false for a message of a lower term (Raft §5.1). A PreVote and
+ * its grant are exceptions, because they name a term that has not started.
  */
 function settleTerm(state: State, message: Message): boolean {
   if (message.type === 'preVote' || (message.type === 'preVoteReply' && message.granted))
@@ -60,7 +60,7 @@ function settleTerm(state: State, message: Message): boolean {
   return true;
 }
 
-/** The leader of the message's term, if the message gives it away. */
+/** The leader of the message's term, if the message identifies it. */
 function leaderNamedBy(message: Message): MemberId | null {
   switch (message.type) {
     case 'appendEntries':
@@ -73,7 +73,7 @@ function leaderNamedBy(message: Message): MemberId | null {
   }
 }
 
-/** Who asks from an earlier term learns the current one; answers of earlier terms mean nothing. */
+/** Answers a request of an earlier term with the current term. Ignores stale replies. */
 function answerOlderTerm(state: State, message: Message): void {
   switch (message.type) {
     case 'requestVote':
@@ -89,7 +89,7 @@ function answerOlderTerm(state: State, message: Message): void {
   }
 }
 
-/** What a candidate, pre- or not, does with a message of its own term. */
+/** Handles a message of the current term as a candidate or pre-candidate. */
 function stepCandidate(
   state: State,
   role: PreCandidateRole | CandidateRole,

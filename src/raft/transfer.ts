@@ -2,13 +2,13 @@ import { envelope, type LeaderRole, type State } from './state.ts';
 import type { MemberId } from './types.ts';
 
 /*
- * Leadership transfer, thesis §3.10: refuse proposals, bring the target up to date, tell it to
- * campaign at once. Unlike there, the leader first commits its whole log: so it still answers every
- * command that it took, and none ends in doubt. Whatever goes wrong, after an election timeout the
- * leader takes proposals again.
+ * Leadership transfer, thesis §3.10: refuse proposals, bring the target up to date, and tell it to
+ * campaign at once. Unlike in the thesis, the leader first commits its whole log. Every accepted
+ * command therefore gets a definite answer. If the transfer fails, the leader accepts proposals
+ * again after an election timeout.
  */
 
-/** Starts a transfer; false when the target is not another voter of the configuration to come. */
+/** Starts a transfer; false unless the target is another voter of the newest configuration. */
 export function startTransfer(state: State, role: LeaderRole, to: MemberId): boolean {
   if (to === state.id || !state.log.conf.voters.includes(to)) return false;
   if (role.transfer?.to !== to) role.transfer = { to, startedTick: state.tick };
@@ -29,8 +29,8 @@ export function maybeTimeoutNow(state: State, role: LeaderRole, target: MemberId
 }
 
 /**
- * Voters that could take over now, the one with the most of the log first: they answered within an
- * election timeout, and no snapshot is on its way to them.
+ * Voters that could take over now, most up-to-date first. Each has answered within an election
+ * timeout and is not receiving a snapshot.
  */
 export function successors({ log, tick, settings }: State, role: LeaderRole): MemberId[] {
   const able = [...role.peers].filter(
@@ -46,7 +46,7 @@ export function sendTimeoutNow(state: State, to: MemberId): void {
   state.outbox.send({ type: 'timeoutNow', ...envelope(state, to) });
 }
 
-/** Gives a transfer up that did not succeed in time. */
+/** Abandons a transfer that has timed out. */
 export function tickTransfer(state: State, role: LeaderRole): void {
   if (role.transfer === null) return;
   const ageTicks = state.tick - role.transfer.startedTick;

@@ -1,10 +1,10 @@
 /** A member's identity: 64 opaque bits, given by the cluster's configuration, never 0. */
 export type MemberId = bigint;
 
-/** What a member is doing in its term. Raft §5.1; `preCandidate` is PreVote, thesis §9.6. */
+/** A member's role in its term. Raft §5.1; `preCandidate` is PreVote, thesis §9.6. */
 export type Role = 'follower' | 'preCandidate' | 'candidate' | 'leader';
 
-/** Commands of the state machine: bytes that Raft does not look into. */
+/** Commands of the state machine, opaque to Raft. */
 export interface CommandEntry {
   readonly kind: 'command';
   /** Position in the log; the first entry ever has 1. */
@@ -14,7 +14,7 @@ export interface CommandEntry {
   readonly data: Uint8Array;
 }
 
-/** A new leader's first entry: commits what earlier terms left behind. Raft §5.4.2, §8. */
+/** A new leader's first entry, which commits the entries of earlier terms. Raft §5.4.2, §8. */
 export interface EmptyEntry {
   readonly kind: 'empty';
   readonly index: number;
@@ -55,7 +55,7 @@ export type ConfChange =
     }
   | { readonly type: 'leaveJoint'; readonly context: Uint8Array };
 
-/** Who votes and who listens. All lists are sorted ascending and free of duplicates. */
+/** The voters and learners. All lists are sorted ascending and free of duplicates. */
 export interface ConfState {
   /** Voters; in a joint configuration those of the new one. */
   readonly voters: readonly MemberId[];
@@ -65,21 +65,21 @@ export interface ConfState {
   readonly learners: readonly MemberId[];
   /** Outgoing voters that become learners when the joint configuration is left. */
   readonly learnersNext: readonly MemberId[];
-  /** While joint: the leader leaves by itself. */
+  /** If set, the leader leaves the joint configuration automatically. */
   readonly autoLeave: boolean;
 }
 
-/** What must survive a restart besides the entries. Raft, Fig. 2 "Persistent state". */
+/** State that must survive a restart, besides the entries. Raft, Fig. 2 "Persistent state". */
 export interface HardState {
   /** Latest term this member has seen; never decreases. */
   readonly term: number;
-  /** Whom it voted for in `term`; null for nobody. */
+  /** The candidate it voted for in `term`, or null. */
   readonly vote: MemberId | null;
   /** Highest index known committed; may lag behind, never decreases. */
   readonly commitIndex: number;
 }
 
-/** What a snapshot stands for; the state itself travels outside the core. Raft §7. */
+/** Describes a snapshot. The state itself is transferred outside the core. Raft §7. */
 export interface SnapshotMeta {
   /** Last index the snapshot contains. */
   readonly index: number;

@@ -1,16 +1,16 @@
 import { assert } from '../lib/index.ts';
 
-/** What one Ready asked the disk for. */
+/** The disk write of one Ready. */
 interface Write {
   readonly sequence: number;
-  /** The log up to here is as this Ready (and those before it) wrote it. */
+  /** The log is durable up to here once this Ready and all earlier ones are. */
   index: number;
 }
 
 /**
- * Readies whose durability is not confirmed yet, oldest first. An index that is overwritten after a
- * Ready was taken is struck out of it, so a late confirmation never vouches for an entry that only
- * has the same number (nor for the same entry, removed and written again).
+ * Readies that are not yet confirmed durable, oldest first. Truncating the log also truncates these
+ * records. So a late confirmation never covers an entry that was written later at the same index,
+ * even an identical one.
  */
 export class PendingWrites {
   #writes: Write[] = [];
@@ -21,19 +21,19 @@ export class PendingWrites {
     return this.#lastSequence;
   }
 
-  /** A Ready was taken that leaves the log ending at `index` once it is durable. */
+  /** Records a Ready whose write ends at `index`. */
   add(index: number): number {
     this.#lastSequence++;
     this.#writes.push({ sequence: this.#lastSequence, index });
     return this.#lastSequence;
   }
 
-  /** The log was cut off after `index`. */
+  /** The log was truncated after `index`. */
   truncate(index: number): void {
     for (const write of this.#writes) write.index = Math.min(write.index, index);
   }
 
-  /** All Readies up to `sequence` are durable: how far the log is with that. */
+  /** Confirms all Readies up to `sequence`. Returns the index that they make durable. */
   confirm(sequence: number): number {
     assert(sequence <= this.#lastSequence, 'confirmed before it was handed out', { sequence });
     const count = this.#writes.findLastIndex((write) => write.sequence <= sequence) + 1;

@@ -21,7 +21,7 @@ function meta(index: number, term: number, voters = THREE): SnapshotMeta {
   return { index, term, confState: conf(voters) };
 }
 
-/** A leader of 1, 2, 3 whose log starts behind index 5. */
+/** A leader of 1, 2, 3 whose log starts after index 5. */
 function compacted(): Solo {
   const solo = new Solo({ terms: [1, 1, 1, 1] });
   solo.becomeLeader();

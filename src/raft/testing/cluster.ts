@@ -12,13 +12,13 @@ import {
 import { Member, type MemberState, type Observation } from './member.ts';
 import { Oracle } from './oracle.ts';
 
-/** Everything that can be seen from outside, in order. */
+/** An observable event of the cluster. */
 export type ClusterEvent =
   | { readonly type: 'delivered'; readonly message: Message }
   | { readonly type: 'lost'; readonly message: Message }
   | { readonly type: 'member'; readonly member: Member; readonly observation: Observation };
 
-/** Which group to make; all members of it start at once. */
+/** The group to create. All its members start at once. */
 export interface ClusterOptions {
   readonly voters: readonly MemberId[];
   readonly learners?: readonly MemberId[];
@@ -32,13 +32,13 @@ export interface ClusterOptions {
   readonly onEvent?: (event: ClusterEvent) => void;
 }
 
-/** Deliveries after which a group that still talks is taken to talk for ever. */
+/** A group that is still sending after this many deliveries counts as livelocked. */
 const DELIVERIES_MAX = 200_000;
 
 /**
- * A group of cores in memory. Nothing happens by itself: a message waits in `network` until it is
- * delivered, dropped or copied, a tick is given, a slow disk is told to finish. After every step
- * the oracle judges the member that took it. The same calls give the same history.
+ * A group of cores in memory, driven entirely by the test. A message waits in `network` until the
+ * test delivers, drops or copies it. The test also gives ticks and completes slow disk writes. The
+ * oracle checks a member after each of its steps. The same calls give the same history.
  */
 export class Cluster {
   readonly members = new Map<MemberId, Member>();
@@ -112,13 +112,13 @@ export class Cluster {
     this.oracle.inspect(member);
   }
 
-  /** Of the Readies that wait for its disk the first `survivors` are found again, no others. */
+  /** Only the first `survivors` of the member's unsynced Readies survive. */
   crash(id: MemberId, survivors = 0): void {
     this.member(id).crash(survivors);
     this.oracle.synced(this.member(id));
   }
 
-  /** `applied`: how far its state machine is found again; capped by the commit on disk. */
+  /** `applied`: the state machine's recovered index, capped by the commit index on disk. */
   restart(id: MemberId, applied = 0): void {
     const member = this.member(id);
     member.start(Math.min(applied, member.disk.hardState?.commitIndex ?? 0));
@@ -126,8 +126,8 @@ export class Cluster {
   }
 
   /**
-   * Takes the disk from a member that is down, and gives it an empty one with the hard state of a
-   * member that rejoins. What is on its way to the old process dies with its connections.
+   * Gives a stopped member an empty disk, with the hard state for rejoining. Messages in flight to
+   * the old process are dropped.
    */
   replaceDisk(id: MemberId, start: { term: number; floorTerm: number | null }): void {
     this.oracle.diskLost(this.member(id));
@@ -135,7 +135,7 @@ export class Cluster {
     this.drop(({ to }) => to === id);
   }
 
-  /** Any call into a member's core, then all that follows from it, judged. */
+  /** Calls into a member's core, processes the results, and checks them. */
   run<T>(id: MemberId, action: (raft: Raft) => T): T {
     const member = this.member(id);
     const result = member.run(action);
@@ -148,8 +148,8 @@ export class Cluster {
   }
 
   /**
-   * Makes `id` leader by its own vote and those of `voters`: time passes until they hear no leader,
-   * and what else is under way is lost. Its first AppendEntries are left in the network.
+   * Elects `id` with its own vote and those of `voters`. Time passes until they hear no leader, and
+   * other messages are dropped. The new leader's first AppendEntries stay in the network.
    */
   elect(id: MemberId, voters: readonly MemberId[]): void {
     const among = [id, ...voters];
@@ -175,7 +175,7 @@ export class Cluster {
     }
   }
 
-  /** From now on this member draws the number for its election timeouts; null: by chance again. */
+  /** Fixes this member's future election timeouts. Null makes them random again. */
   forceTimeout(id: MemberId, ticks: number | null): void {
     if (ticks === null) this.#forcedTimeouts.delete(id);
     else this.#forcedTimeouts.set(id, drawFor(ticks, this.electionTimeoutTicks));
@@ -198,7 +198,7 @@ export class Cluster {
     return this.run(id, (raft) => raft.transferLeadership(to));
   }
 
-  /** Cuts the log at `index` (default: as far as possible); false when there is nothing to cut. */
+  /** Compacts the log to `index` (default: as far as possible); false if there is nothing to do. */
   compact(id: MemberId, index?: number): boolean {
     const member = this.member(id);
     const at = Math.min(index ?? member.compactIndexMax, member.compactIndexMax);
@@ -208,7 +208,7 @@ export class Cluster {
     return true;
   }
 
-  /** A slow disk finishes what waits for it, or its first `count` Readies. */
+  /** Completes a slow disk's pending Readies, or the first `count` of them. */
   sync(id: MemberId, count?: number): void {
     const member = this.member(id);
     member.sync(count);
@@ -217,7 +217,7 @@ export class Cluster {
 
   // ── network ───────────────────────────────────────────────────────────────────────────────────
 
-  /** Loses what is sent from now on; what is under way stays under way. */
+  /** Drops future messages on this link. Messages in flight are kept. */
   cut(from: MemberId, to: MemberId): void {
     this.#cuts.add(`${from}>${to}`);
   }
@@ -247,7 +247,7 @@ export class Cluster {
     return taken;
   }
 
-  /** Loses matching messages that are under way. */
+  /** Drops matching messages in flight. */
   drop(match: (message: Message) => boolean): void {
     for (const message of this.take(match)) this.#emit({ type: 'lost', message });
   }
@@ -265,7 +265,7 @@ export class Cluster {
     this.run(message.to, (raft) => raft.step(message));
   }
 
-  /** Delivers what is under way among `ids`, oldest first, and what follows, until it is quiet. */
+  /** Delivers messages among `ids`, oldest first, until none are left. */
   stabilize(
     ids: readonly MemberId[] = [...this.members.keys()],
     match: (message: Message) => boolean = () => true,

@@ -3,9 +3,7 @@ import type { ConfChange, ConfState, Entry, MemberChange, MemberId, Message } fr
 import type { ClusterEvent } from './cluster.ts';
 import type { Member, Observation } from './member.ts';
 
-/*
- * Raft in words. `4@2` is the position with index 4 and term 2.
- */
+/* Formats Raft values as text. `4@2` is the position with index 4 and term 2. */
 
 const ENTRIES_SHOWN_MAX = 6;
 
@@ -61,7 +59,7 @@ function attempt(readAttempt: number | null): string {
   return readAttempt === null ? '' : ` attempt=${short(readAttempt)}`;
 }
 
-/** A read round without the random number of its incarnation, which stands in the high bits. */
+/** A read round's id without the incarnation's random high bits. */
 function short(round: number): number {
   return round % 2 ** 20;
 }
@@ -102,7 +100,7 @@ export function showConfChange(change: ConfChange): string {
   }
 }
 
-/** `1,2,4`, or `1,2,4 & 1,2,3` while joint; learners `~5`; `~3 next` is one after leaving. */
+/** `1,2,4`, or `1,2,4 & 1,2,3` while joint. `~5` is a learner, `~3 next` a future learner. */
 export function showConf(conf: ConfState): string {
   const list = (ids: readonly MemberId[]): string => ids.join(',');
   const joint = conf.outgoingVoters.length > 0 ? ` & ${list(conf.outgoingVoters)}` : '';

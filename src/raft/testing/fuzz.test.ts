@@ -6,7 +6,7 @@ const SEED = process.env['SEED'];
 const SEEDS = Number(process.env['SEEDS'] ?? 100);
 const STEPS = 2000;
 const SEEDS_PER_TEST = 50;
-/** Every corner is reached by that many of the default seeds' steps, or the dice are loaded. */
+/** The default seeds must reach every corner case this often, or the schedule is biased. */
 const CORNER_MIN = 10;
 
 function run(seed: number): Schedule {

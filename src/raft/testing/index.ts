@@ -1,8 +1,10 @@
 /**
- * How the core is tested. `Member` drives one core as a replica would, with a disk that can be slow
- * and lose what was not synced. `Cluster` puts members on a network where nothing moves by itself,
- * and its `Oracle` judges every step. `Solo` is one core against hand-made messages; `runScenario`
- * runs the texts in ../scenarios; `Schedule` plays dice.
+ * Test tools for the core.
+ * - `Member` drives one core as a replica would. Its disk can be slow and lose unsynced writes.
+ * - `Cluster` connects members by a network that the test controls. `Oracle` checks every step.
+ * - `Solo` runs one core against hand-made messages.
+ * - `runScenario` runs the texts in ../scenarios.
+ * - `Schedule` runs random faults and load.
  */
 export { Cluster, type ClusterEvent, type ClusterOptions } from './cluster.ts';
 export { showEvent, showMessage } from './format.ts';

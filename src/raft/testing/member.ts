@@ -13,7 +13,7 @@ import {
 } from '../index.ts';
 import { ShadowDisk, ShadowLog } from './shadow.ts';
 
-/** What a member does, in the order in which it does it. */
+/** An action of a member. Actions are reported in order. */
 export type Observation =
   | { readonly type: 'ready'; readonly ready: Ready }
   | { readonly type: 'sent'; readonly message: Message }
@@ -21,7 +21,7 @@ export type Observation =
   | { readonly type: 'read'; readonly state: ReadState }
   | { readonly type: 'synced'; readonly ready: Ready };
 
-/** What a core shows of itself, as plain data to compare. */
+/** A core's public state, as plain data to compare. */
 export type MemberState = Pick<
   Raft,
   | 'term'
@@ -34,7 +34,7 @@ export type MemberState = Pick<
   | 'confState'
 >;
 
-/** What stays the same over all lives of a member. */
+/** Options that stay the same across restarts. */
 export interface MemberOptions {
   readonly id: MemberId;
   /** Configuration at index 0. */
@@ -49,9 +49,8 @@ export interface MemberOptions {
 }
 
 /**
- * One core with its disk and state machine: the driver of the tests. It carries out Readies at once
- * and to the end, save for the disk, which can be made slow: then Readies wait in `pending`, and
- * with them what may leave only after them.
+ * The test driver: one core with its disk and state machine. It processes each Ready at once,
+ * unless the disk is slow. Readies then wait in `pending`, with the messages that depend on them.
  */
 export class Member {
   readonly id: MemberId;
@@ -97,7 +96,7 @@ export class Member {
     return this.log.snapshot?.confState ?? this.#options.confState;
   }
 
-  /** Starts from what is on the disk. `applied`: what the state machine held durably. */
+  /** Starts from the disk's contents. `applied`: the state machine's durable index. */
   start(applied = 0): void {
     assert(this.#raft === null, 'the member is up', { id: this.id });
     const { snapshot } = this.disk.log;
@@ -111,8 +110,8 @@ export class Member {
   }
 
   /**
-   * Stops at once. Of the Readies not yet durable the first `survivors` had reached the disk all
-   * the same, the others are lost; nothing that waits for the disk is sent.
+   * Stops at once. The first `survivors` unsynced Readies reach the disk, and the rest are lost.
+   * Messages that wait for the disk are not sent.
    */
   crash(survivors = 0): void {
     for (const ready of this.pending.slice(0, survivors)) this.disk.write(ready);
@@ -121,7 +120,7 @@ export class Member {
     this.#raft = null;
   }
 
-  /** What was on its disk is gone, the promises with it; it starts in `term`, by that floor. */
+  /** Wipes the disk, including its promises. The member restarts in `term`, with that floor. */
   replaceDisk({ term, floorTerm }: { term: number; floorTerm: number | null }): void {
     assert(this.#raft === null, 'the member is up', { id: this.id });
     this.disk = new ShadowDisk();
@@ -130,7 +129,7 @@ export class Member {
     this.#floorTerm = floorTerm;
   }
 
-  /** One call into the core, and all that follows from it here. */
+  /** Calls into the core and processes the resulting Readies. */
   run<T>(action: (raft: Raft) => T): T {
     const result = action(this.raft);
     this.drain();
@@ -152,7 +151,7 @@ export class Member {
     this.drain();
   }
 
-  /** Cuts the log up to `index`, which the state machine is taken to hold durably. */
+  /** Compacts the log to `index`, assuming that the state machine holds it durably. */
   compact(index: number, confState: ConfState): void {
     const term = this.log.termAt(index);
     assert(term !== null && index <= this.applied, 'compaction beyond applied', { index });

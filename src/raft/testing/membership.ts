@@ -1,10 +1,7 @@
 import { unreachable } from '../../lib/index.ts';
 import type { ConfChange, ConfState, Entry, MemberChange, MemberId } from '../index.ts';
 
-/*
- * A second, independent reading of what a configuration change means, for the judge: it shares no
- * code with the core.
- */
+/* The oracle's own implementation of configuration changes. It shares no code with the core. */
 
 type Mutable = Record<'voters' | 'outgoing' | 'learners' | 'learnersNext', Set<MemberId>>;
 
@@ -62,7 +59,7 @@ function applyOne(conf: Mutable, { action, memberId }: MemberChange): void {
       return;
     case 'addLearner':
       conf.voters.delete(memberId);
-      // While its old vote still counts it can't listen only: it becomes a learner on leaving.
+      // An outgoing voter becomes a learner only after the joint configuration ends.
       (conf.outgoing.has(memberId) ? conf.learnersNext : conf.learners).add(memberId);
       return;
     case 'remove':

@@ -47,7 +47,7 @@ export class Oracle {
   readonly #sentByLeader = new Map<string, number>();
   readonly #seen = new Map<MemberId, Seen>();
   readonly #confOfLog = new Map<MemberId, { key: string; conf: ConfState }>();
-  /** What was on disks that are gone. */
+  /** Logs of lost disks. */
   readonly #lostLogs = new Map<MemberId, ShadowLog[]>();
   readonly #reads = new Map<string, number>();
   readonly #members: ReadonlyMap<MemberId, Member>;
@@ -93,8 +93,8 @@ export class Oracle {
   }
 
   /**
-   * What the member had acknowledged may still be counted. A candidacy ends with the process, so of
-   * one that did not win the candidate's own vote counts for nobody.
+   * The member's earlier acknowledgements may still count. Its vote for itself in a campaign that
+   * it did not win is void, because the campaign ends with the process.
    */
   diskLost({ id, disk }: Member): void {
     this.#lostLogs.set(id, [...(this.#lostLogs.get(id) ?? []), disk.log]);
@@ -126,7 +126,7 @@ export class Oracle {
     assert(readIndex <= this.commitIndex, 'read beyond the commit', { key, readIndex });
   }
 
-  /** Reads asked for in the members' present lives and not answered. */
+  /** Unanswered reads of the members' current incarnations. */
   openReads(): string[] {
     return [...this.#reads.keys()].filter((key) => {
       const [id = '', incarnation] = key.split('/');
@@ -142,7 +142,7 @@ export class Oracle {
     const durableTerm = disk.hardState?.term ?? 0;
     switch (message.type) {
       case 'requestVote':
-        // Else a crash could forget them, and answers to this question would count for a worse log.
+        // Otherwise a crash could lose these writes, and the votes would count for a worse log.
         assert(durableTerm >= message.term, 'asked for votes before its own was durable', details);
         assert(
           disk.log.termAt(message.lastLogIndex) === message.lastLogTerm,
@@ -220,7 +220,7 @@ export class Oracle {
     assert(disk.log.termAt(durableIndex) === log.termAt(durableIndex), 'not durable', details);
   }
 
-  /** The configuration its log says; (lastIndex, lastTerm) fixes the log, so it is read once. */
+  /** The log's configuration, cached by (lastIndex, lastTerm), which identifies the log. */
   #confOf({ id, log, baseConf }: Member): ConfState {
     const key = `${log.firstIndex}/${log.lastIndex}/${log.termAt(log.lastIndex)}`;
     const known = this.#confOfLog.get(id);

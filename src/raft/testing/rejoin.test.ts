@@ -13,7 +13,7 @@ const STEPS = 1500;
 /** A member that lost its disk, and what the others told it since. */
 interface Lost {
   readonly answers: Map<MemberId, Answer>;
-  /** Highest term in which it can have voted, when the damage left that; null: unknown. */
+  /** Highest term in which it may have voted; null if the damage destroyed that. */
   readonly salvagedTerm: number | null;
 }
 
@@ -36,7 +36,7 @@ const hasty: Rule = (lost, membersMax) => {
   return start === null ? null : { ...start, floorTerm: null };
 };
 
-/** Dice over a group whose members lose messages, crash, and lose their disks. */
+/** Random faults in a group whose members lose messages, crash, and lose their disks. */
 class Storm {
   readonly cluster: Cluster;
   readonly #prng: Prng;
@@ -44,7 +44,7 @@ class Storm {
   readonly #rule: Rule;
   readonly #lost = new Map<MemberId, Lost>();
   readonly #floors = new Map<MemberId, number>();
-  /** More at a time may lose their disk than a group survives: then it has to stand still. */
+  /** Allows more simultaneous disk losses than the group tolerates. It must then stall. */
   readonly isHopeless: boolean;
   rejoined = 0;
   #isCalm = false;
@@ -156,7 +156,7 @@ class Storm {
     if (!this.#isCalm && this.#prng.chance(0.5)) this.#strike(id);
   }
 
-  /** The worst moment: whoever has most of what the one that is back lacks is gone. */
+  /** The worst case: loses the member that has most of the entries that the rejoiner lacks. */
   #strike(id: MemberId): void {
     const { cluster } = this;
     const others = this.#ids.filter((each) => each !== id && cluster.member(each).isUp);

@@ -13,7 +13,7 @@ const CAUGHT_UP_WITHIN = 20;
 
 type Action = () => void;
 
-/** Corners that random schedules have to come to, or they prove less than they seem to. */
+/** Corner cases that the random schedules must reach. */
 export const CORNERS = [
   'pre-vote refused',
   'vote refused',
@@ -34,10 +34,11 @@ export const CORNERS = [
 export type Corner = (typeof CORNERS)[number];
 
 /**
- * Dice over a cluster. One seed fixes the size, the mix of faults and every step. First the storm:
- * messages lost, copied and reordered, links cut, crashes that lose what was not synced, proposals,
- * reads, configuration changes, transfers, compactions. Then the calm: a random majority is healed,
- * the others stay as they are for ever, and the majority must elect, commit and catch up in time.
+ * A random schedule for a cluster. One seed fixes the size, the mix of faults and every step.
+ *
+ * The storm phase loses, copies and reorders messages, cuts links, and crashes members with
+ * unsynced writes. It also runs proposals, reads, configuration changes, transfers and compactions.
+ * The calm phase heals only a random majority, which must elect, commit and catch up in time.
  */
 export class Schedule {
   readonly cluster: Cluster;
@@ -141,7 +142,7 @@ export class Schedule {
     if (member !== null) action(member.id);
   }
 
-  /** Mostly one that leads, in whatever term; now and then anyone. */
+  /** Usually picks a leader of any term, and sometimes any member. */
   #withLeader(action: (id: MemberId) => void): void {
     const all = [...this.cluster.members.values()];
     const leader = this.#pick(all.filter((member) => member.isUp && member.raft.role === 'leader'));
@@ -149,7 +150,7 @@ export class Schedule {
     else this.#withMember(action);
   }
 
-  /** Messages, ticks and a proposal between two Readies of a member, as a busy driver has it. */
+  /** Messages, ticks and a proposal between two Readies, as under a busy driver. */
   #batch(id: MemberId): void {
     const messages = this.cluster.take((message) => message.to === id && this.#prng.chance(0.5));
     const ticks = this.#prng.below(3);
@@ -213,7 +214,7 @@ export class Schedule {
     else if (from !== to) this.cluster.cut(from, to);
   }
 
-  /** Cuts a leader off, and lets the others run out of patience. */
+  /** Isolates a leader and lets the others time out. */
   #depose(): void {
     const { leader } = this.cluster;
     if (leader === null) return;
@@ -289,8 +290,9 @@ export class Schedule {
   // ── the calm ──────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * A random set with a majority of the committed configuration and of all that stand in anybody's
-   * log (who is outside may still be heard): without that, waiting for the others would be right.
+   * Picks a random set with a majority in the committed configuration and in every logged one. The
+   * logs of members outside the set count too, because they may still be heard. Without these
+   * majorities, the set would be right to wait.
    */
   #chooseCore(): MemberId[] {
     const all = [...this.cluster.members.values()];
@@ -332,7 +334,7 @@ export class Schedule {
     }
   }
 
-  /** One tick for all, then everything that is under way, until `done` yields a value. */
+  /** Ticks all members and delivers all messages, until `done` yields a value. */
   #until(
     ticks: number,
     core: readonly MemberId[],

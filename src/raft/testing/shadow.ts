@@ -1,7 +1,7 @@
 import { assert } from '../../lib/index.ts';
 import type { Entry, HardState, Ready, SnapshotMeta } from '../index.ts';
 
-/** A log as its owner's Readies describe it. The judge's copy: it shares no code with the core. */
+/** The oracle's copy of a log, built from Readies. It shares no code with the core. */
 export class ShadowLog {
   #snapshot: SnapshotMeta | null = null;
   #entries: Entry[] = [];
@@ -22,7 +22,7 @@ export class ShadowLog {
     return this.firstIndex + this.#entries.length - 1;
   }
 
-  /** Null for what is cut off below and what lies beyond the end. */
+  /** Null if the index is compacted or past the end. */
   entryAt(index: number): Entry | null {
     return this.#entries[index - this.firstIndex] ?? null;
   }
@@ -63,10 +63,10 @@ export class ShadowLog {
   }
 }
 
-/** What one member finds again after a crash. */
+/** The state that a member recovers after a crash. */
 export class ShadowDisk {
   readonly log = new ShadowLog();
-  /** What a crash leaves; null before the first write. */
+  /** The durable hard state; null before the first write. */
   hardState: HardState | null = null;
   /** Written and not necessarily durable: runs ahead of `hardState` by its commitIndex only. */
   written: HardState | null = null;

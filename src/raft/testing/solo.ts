@@ -27,7 +27,7 @@ import {
 } from '../index.ts';
 import { Member, type MemberState } from './member.ts';
 
-/** What the core under test recovers from; everything has a default. */
+/** The recovered state of the core under test. Every field has a default. */
 export interface SoloOptions {
   /** Default 1. */
   readonly id?: MemberId;
@@ -48,13 +48,13 @@ export interface SoloOptions {
   readonly rejoinFloorTerm?: number | null;
 }
 
-/** Ticks before a lone core of `Solo` campaigns, at least; less than twice as many at most. */
+/** A `Solo` core campaigns after [this, 2 × this) ticks. */
 export const ELECTION_TICKS = 10;
 
 /** One core against messages that the test makes up; its peers do not exist. */
 export class Solo {
   readonly member: Member;
-  /** What it applied in this life. */
+  /** Entries applied since the last start. */
   readonly applied: Entry[] = [];
   readonly reads: ReadState[] = [];
   readonly readies: Ready[] = [];
@@ -134,7 +134,7 @@ export class Solo {
     return this.taken();
   }
 
-  /** What was sent since this was last asked. */
+  /** Messages sent since the last call. */
   taken(): Message[] {
     const sent = this.#sent;
     this.#sent = [];
@@ -147,19 +147,19 @@ export class Solo {
     return this.#grantAll(asked);
   }
 
-  /** Has it elected by all voters; returns the first AppendEntries of its term. */
+  /** Elects the core with all votes; returns the first AppendEntries of its term. */
   becomeLeader(): Message[] {
     const sent = this.#grantAll(this.becomeCandidate());
     assert(this.raft.role === 'leader', 'not elected', { role: this.raft.role });
     return sent;
   }
 
-  /** Has it elected, and its first entry (and so its whole log) stored by all voters. */
+  /** Elects the core, and has all voters acknowledge its whole log. */
   becomeSettledLeader(): void {
     this.ackAll(this.becomeLeader());
   }
 
-  /** Answers every AppendEntries as a peer would that has all before it; and what follows. */
+  /** Accepts these AppendEntries and all resulting ones, as up-to-date peers would. */
   ackAll(sent: readonly Message[]): void {
     let left = sent;
     for (let round = 0; round < 100 && left.length > 0; round++) {
