@@ -26,7 +26,7 @@ function entry(index: number, term = 2): WalBatch {
   return { hardState: null, entries: [command(index, term, filler(3000, index))] };
 }
 
-/** A log with entries 1 … n, one in each segment behind the first. */
+/** A log with entries 1 … n, one in each segment after the first. */
 async function logOf(n: number, limits = LIMITS): Promise<{ wal: Wal; disk: MemoryDisk }> {
   const opened = await open(undefined, limits);
   await append(opened.wal, { hardState: HARD_STATE, entries: [] });
@@ -80,7 +80,7 @@ describe('compact', () => {
     expect(segmentsOn(disk)).toEqual([8, 9]);
     expect(wal.firstIndex).toBe(6);
     await append(wal, entry(7));
-    // What was not needed before is removed as soon as its segment is sealed.
+    // Entries that were already obsolete are removed as soon as their segment is sealed.
     await quiescence();
     expect(segmentsOn(disk)).toEqual([9, 10]);
     expect(wal.firstIndex).toBe(7);
@@ -268,7 +268,7 @@ describe('a state machine ahead of the log', () => {
     const error = await refusal(disk, { index: 2, term: 5 });
     expect(error.code).toBe('CORRUPT');
     expect(error.message).toContain('committed entry 2 of term 2');
-    // The same for what the log was cut below: that was committed too.
+    // The same for compacted entries, which were committed too.
     const left = remove(disk, 1, 2, 3, 4);
     expect((await refusal(left, { index: 2, term: 5 })).code).toBe('CORRUPT');
   });

@@ -23,7 +23,7 @@ import { BATCHES, batchesIn, LIMITS, live, type Progress } from './testing/workl
 
 /** Every unsynced sector and name alone, all but one of them, and 32 random subsets. */
 const CUTS: CutLimits = { singlesMax: Number.POSITIVE_INFINITY, randomSubsets: 32 };
-/** `QUORATE_TEST_SCALE=full`: recovery is crashed as thoroughly; otherwise a sample of seconds. */
+/** `QUORATE_TEST_SCALE=full` crashes recovery just as thoroughly. The default is a quick sample. */
 const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const RECOVERY_CUTS: CutLimits = FULL ? CUTS : { singlesMax: 2, randomSubsets: 1 };
 /** Share of the states after one and two crashes in which a further one is tried. */
@@ -31,7 +31,7 @@ const SAMPLED = FULL ? [1, 1] : [1, 0.3];
 const SEED = 1;
 const FULL_TIMEOUT_MS = 30 * 60_000;
 
-/** The disk of a process that died at its call `at`, and what it had been told until then. */
+/** The disk of a process that died at call `at`, and the acknowledgements it had received. */
 async function deadAt(at: number): Promise<Progress & { disk: MemoryDisk }> {
   const disk = memoryDisk();
   dieAt(disk, at);
@@ -82,9 +82,7 @@ interface Recovered extends Opened {
   readonly batches: number;
 }
 
-/**
- * Opens what a crash left; fails unless all that was acknowledged is there and nothing is made up.
- */
+/** Opens a crashed log. Fails if acknowledged data is missing or unwritten data appears. */
 async function recover(state: CrashState, known: Progress): Promise<Recovered> {
   const base = known.state;
   const opened = await open(state.disk, LIMITS, { base }).catch((cause: unknown) => {
@@ -97,7 +95,7 @@ async function recover(state: CrashState, known: Progress): Promise<Recovered> {
   return { ...opened, batches };
 }
 
-/** Goes on with the log: a new term, its entries, all of it cut off again. */
+/** Keeps using the log: starts a new term, appends entries, and removes them again. */
 async function goOn({ wal, disk }: Recovered, state: CrashState, base: LogPosition | null) {
   const { hardState, entries } = wal.recovery;
   const term = (hardState?.term ?? 0) + 1;
@@ -145,7 +143,7 @@ describe('a crash at every disk operation', () => {
           if (firstIndex > 1) kinds.cut += 1;
           if (recovery.reset) kinds.reset += 1;
           if (recovery.tail.kind === 'torn') kinds.torn += 1;
-          // What was reported once is durable, and the log can be used.
+          // Data that recovery reported once is durable, and the log is usable.
           const cutAgain = { disk: found.disk.afterPowerCut(() => false), name: state.name };
           await recover(cutAgain, { ...known, acked: found.batches });
           await goOn(found, state, known.state);
@@ -166,7 +164,7 @@ describe('a crash at every disk operation', () => {
       const cut = again.disk.afterPowerCut(() => false);
       const reported = { ...known, acked: again.batches };
       await recover({ disk: cut, name: `${name}, then power cut` }, reported);
-      // What the dead process left unsynced, names too, is what the next one builds on.
+      // The next process builds on the dead one's unsynced data and file names.
       await goOn(again, { disk, name: `${name}, used, power cut` }, known.state);
     }
   });
@@ -178,7 +176,7 @@ describe('a crash at every disk operation', () => {
       const random = new Prng(SEED);
       const seen = new Set<string>();
       const waiting: { state: CrashState; known: Progress; crashes: number }[] = [];
-      /** Every state is judged once and crashed once: what follows is the same each time. */
+      /** Checks and crashes each distinct state only once, because the outcome is deterministic. */
       async function visit(state: CrashState, known: Progress, crashes: number): Promise<void> {
         const key = `${known.acked} ${known.state?.index} ${digest(state.disk)}`;
         if (seen.has(key)) return;

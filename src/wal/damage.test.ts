@@ -22,8 +22,8 @@ import {
 } from './testing/fixture.ts';
 
 /*
- * A log of 64 KiB in two segments with all kinds of records, closed, so that a mark covers all of
- * it. Whatever happens to its bytes: the same content, or CORRUPT. Anything else is a silent loss.
+ * A log of 64 KiB in two segments, with all kinds of records. It is closed, so a mark covers all of
+ * it. Any damage must yield the same content or CORRUPT. Anything else is silent data loss.
  */
 const SEGMENT_BYTES = 32 * 1024;
 const BATCHES: readonly WalBatch[] = [
@@ -31,7 +31,7 @@ const BATCHES: readonly WalBatch[] = [
   ...moved(manyBatches(), { index: 10, term: 0 }),
 ];
 const EXPECTED = fingerprint(contents(BATCHES).at(-1) ?? { hardState: null, entries: [] });
-/** `QUORATE_TEST_SCALE=full`: every bit and every length; otherwise a sample of seconds. */
+/** `QUORATE_TEST_SCALE=full` tries every bit and length. The default is a quick sample. */
 const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const FULL_TIMEOUT_MS = 20 * 60_000;
 // Hundreds of thousands of errors are made here; nobody looks at their stacks.
@@ -103,7 +103,7 @@ describe('a 64 KiB log whose content is covered by a mark', () => {
           bytes[at] = (bytes[at] ?? 0) ^ (1 << (bit & 7));
         };
         flip();
-        // The first place that is touched decides; what is before it was read already.
+        // The first damaged position decides, because the bytes before it were already read.
         const start = starts.findLast(({ offset }) => offset <= at);
         const last = start === starts.at(-1);
         if (start === undefined) {
@@ -149,7 +149,7 @@ describe('a 64 KiB log whose content is covered by a mark', () => {
       const whole = readSegments([second], 2);
       const { hardState, entries } = JSON.parse(whole) as Content;
       const expected = JSON.parse(EXPECTED) as Content;
-      // What it holds: a suffix of the log, and all that is no entry.
+      // It holds a suffix of the entries, and all other records.
       expect(hardState).toEqual(expected.hardState);
       expect(entries.length).toBeGreaterThan(2);
       expect(expected.entries.slice(-entries.length)).toEqual(entries);
@@ -174,7 +174,7 @@ describe('a 64 KiB log whose content is covered by a mark', () => {
 
   test('is refused at each length to which a segment is cut', () => {
     let refused = 0;
-    // 512 is divisible by no such step: also cuts within sectors and blocks.
+    // A step of 5 does not divide 512, so cuts also fall inside sectors and blocks.
     const step = FULL ? 1 : 5;
     segments.forEach((original, i) => {
       for (let length = 0; length < SEGMENT_BYTES; length += step) {

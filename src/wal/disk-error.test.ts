@@ -5,7 +5,7 @@ import { type LogPosition, WalError } from './index.ts';
 import { append, command, filler, open, quiescence } from './testing/fixture.ts';
 import { batchesIn, LIMITS, live, type Progress } from './testing/workload.ts';
 
-/** How a life on a disk went that failed at some call. */
+/** The result of the workload on a disk that failed at some call. */
 interface Run extends Progress {
   readonly disk: MemoryDisk;
   readonly calls: string[];
@@ -14,7 +14,7 @@ interface Run extends Progress {
   readonly failures: readonly unknown[];
 }
 
-/** Opens, lives, closes; the call `failAt` fails once, all others work. */
+/** Opens the log, runs the workload and closes it. Only the call `failAt` fails. */
 async function run(failAt: number, code: string): Promise<Run> {
   const disk = memoryDisk();
   const calls: string[] = [];
@@ -54,7 +54,7 @@ test.each(['EIO', 'ENOSPC'])(
     for (let failAt = 1; failAt <= calls.length; failAt++) {
       const what = `${code} at call ${failAt}, ${calls[failAt - 1]}`;
       const { disk, acked, state, ackedAtFailure, failures } = await run(failAt, code);
-      // Without room for the next segment a log goes on for as long as it needs none.
+      // On a full disk, the log keeps working until it needs the next segment.
       expect(failures.length, what).toBeGreaterThanOrEqual(code === 'ENOSPC' ? 0 : 1);
       expect(failures.length, what).toBeLessThanOrEqual(1);
       if (failures.length > 0) expect(failures[0], what).toMatchObject({ code: 'IO' });

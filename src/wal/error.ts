@@ -29,7 +29,7 @@ export class WalError extends Error {
   }
 }
 
-/** Damage to stored bytes: what is wrong, at which byte of which file. */
+/** Error for damaged data, with the reason, file and offset. */
 export function corrupt(
   what: string,
   place: { file: string; offset: number; cause?: unknown },

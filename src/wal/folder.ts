@@ -2,14 +2,14 @@ import { type Disk, DiskError } from '../io/index.ts';
 import { ioError, WalError } from './error.ts';
 import { BLOCK_BYTES, decodeSegmentHeader, parseSegmentName, segmentName } from './format.ts';
 
-/** What a segment is called while it is being made. */
+/** Suffix of a segment that is being created. */
 export const TEMPORARY_SUFFIX = '.new';
-/** What is added to the names of a damaged log's segments when another log takes its place. */
+/** Suffix for the segments of a damaged log that was replaced. */
 export const DAMAGED_SUFFIX = '.damaged';
 
 /**
- * Takes a member's data directory for this process alone; makes it if it is not there.
- * @returns gives it back; may be called twice
+ * Locks a member's data directory, and creates it if needed.
+ * @returns a function that unlocks it; safe to call twice
  * @throws WalError LOCKED, IO
  */
 export async function lockDirectory({
@@ -38,16 +38,16 @@ export async function lockDirectory({
   }
 }
 
-/** What is in a log's folder. */
+/** The contents of a log's folder. */
 export interface WalFolder {
   readonly directory: string;
-  /** Numbers of the segments of the log in force, ascending. */
+  /** Segment numbers of the current log, ascending. */
   readonly segments: readonly number[];
-  /** Numbers of segments of a log that it took the place of, not yet called damaged; ascending. */
+  /** Segment numbers of a replaced log, not yet renamed as damaged; ascending. */
   readonly replaced: readonly number[];
   /** Names of segments that were being made. */
   readonly unfinished: readonly string[];
-  /** Names that are none of ours. */
+  /** Unrecognised file names. */
   readonly foreign: readonly string[];
   /** Highest number that any segment here has or had, damaged ones too; 0 for none. */
   readonly highest: number;
@@ -62,7 +62,7 @@ export async function listFolder(disk: Disk, directory: string): Promise<WalFold
   const unfinished: string[] = [];
   const foreign: string[] = [];
   let highest = 0;
-  // Names have a fixed width: sorted as text they are sorted by number.
+  // Names have a fixed width, so text order is numeric order.
   for (const name of await disk.list(directory)) {
     const [segment, suffix] = parseName(name);
     if (segment === null) foreign.push(name);
@@ -82,8 +82,8 @@ function parseName(name: string): [segment: number | null, suffix: string] {
 }
 
 /**
- * A log begins at the last segment whose header says that nothing is before it; what is older
- * belongs to a log that it took the place of. If none says so, the beginning was removed.
+ * A log begins at the last segment whose header names no predecessor. Older segments belong to a
+ * replaced log. If there is no such header, the log's beginning was removed.
  * @returns position in `segments`
  */
 async function findBegin(disk: Disk, directory: string, segments: readonly number[]) {
@@ -120,8 +120,8 @@ export async function readBeginning(
 }
 
 /**
- * Removes segments that a crash left half made, calls those damaged that another log took the place
- * of, and makes the names that are there durable. Every step may be the last before a crash.
+ * Removes unfinished segments, renames replaced ones as damaged, and syncs the directory. A crash
+ * after any step is safe.
  */
 export async function tidyFolder(disk: Disk, folder: WalFolder): Promise<void> {
   const { directory, unfinished, replaced } = folder;

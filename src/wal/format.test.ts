@@ -33,7 +33,7 @@ test('no written payload sector is all zeros, whatever the payload, and it reads
   let masked = 0;
   for (let round = 0; round < 500; round++) {
     const payload = new Uint8Array(random.below(8 * SECTOR_BYTES));
-    // Sectors of one repeated small word: the masks that would be tried first are taken.
+    // Sectors that repeat one small word rule out the first candidate masks.
     const view = new DataView(payload.buffer);
     for (let sector = 1; sector <= payload.length / SECTOR_BYTES; sector++) {
       const word = random.below(6);

@@ -2,20 +2,17 @@ import { crc32 } from 'node:zlib';
 import type { WalIdentity } from './types.ts';
 
 /*
- * The bytes of segment headers and batches: docs/STORAGE.md has the tables. What is written here
- * must still be readable by every later version: change nothing without a new version number and a
- * golden file of the old one.
+ * The encoding of segment headers and batches; see docs/STORAGE.md. Every later version must be
+ * able to read it. Any change needs a new version number and a golden file of the old version.
  */
 
-/**
- * What is written. Version 1 knew no preambles, and is still read.
- */
+/** The version written. Version 1 has no preambles and is still readable. */
 export const FORMAT_VERSION = 2;
 const FORMAT_VERSIONS = [1, 2] as const;
 export type FormatVersion = (typeof FORMAT_VERSIONS)[number];
-/** What a disk writes wholly or not at all. */
+/** The unit that a disk writes atomically. */
 export const SECTOR_BYTES = 512;
-/** What batches are aligned to: no write touches the bytes of another batch. */
+/** Batch alignment, so that no write touches another batch. */
 export const BLOCK_BYTES = 4096;
 export const BATCH_HEADER_BYTES = 64;
 
@@ -26,12 +23,14 @@ const BATCH_MAGIC = 0x54414251;
 const BATCH_KINDS = ['data', 'mark', 'seal', 'preamble'] as const;
 
 /**
- * `preamble` begins a segment with all that is known without entries; `data` has records; `mark`
- * proves what is before it; `seal` ends a segment.
+ * - `preamble` begins a segment and repeats all state except the entries.
+ * - `data` holds records.
+ * - `mark` proves that the earlier batches were synced.
+ * - `seal` ends a segment.
  */
 export type BatchKind = (typeof BATCH_KINDS)[number];
 
-/** What the header of a segment says. */
+/** A decoded segment header. */
 export interface SegmentHeader {
   readonly identity: WalIdentity;
   /** 1 for the first. */
@@ -47,7 +46,7 @@ export interface SegmentHeader {
   readonly lastTerm: number;
 }
 
-/** What the header of a batch says. */
+/** A decoded batch header. */
 export interface BatchHeader {
   readonly kind: BatchKind;
   /** Counts batches through all segments, from 1. */
@@ -57,9 +56,9 @@ export interface BatchHeader {
   readonly payloadBytes: number;
   /** Checksum of everything before this batch. */
   readonly previousChain: number;
-  /** The same with this batch. */
+  /** The same, including this batch. */
   readonly chain: number;
-  /** What payload sectors are XORed with; 0 for nothing. */
+  /** XOR mask of the payload sectors; 0 for none. */
   readonly mask: number;
 }
 
@@ -68,7 +67,7 @@ export function segmentName(segment: number): string {
   return `${segment.toString(16).padStart(16, '0')}.wal`;
 }
 
-/** The segment's number, or null when the name is not one of ours. */
+/** The segment's number, or null if this is not a segment name. */
 export function parseSegmentName(name: string): number | null {
   if (!/^[0-9a-f]{16}\.wal$/.test(name)) return null;
   const segment = Number.parseInt(name.slice(0, 16), 16);
@@ -104,7 +103,7 @@ export function encodeSegmentHeader(header: SegmentHeader): { block: Uint8Array;
   return { block, chain };
 }
 
-/** A segment's header, or what keeps it from being read. */
+/** A segment's header, or the reason why it is unreadable. */
 export type SegmentHeaderReading =
   | {
       readonly kind: 'header';
@@ -213,7 +212,7 @@ export function batchPayload(batch: Uint8Array, header: BatchHeader): Uint8Array
   return unmasked.subarray(BATCH_HEADER_BYTES, end);
 }
 
-/** Sectors that a batch's header and payload touch; those behind are padding. */
+/** Sectors that a batch's header and payload touch. Later sectors are padding. */
 export function payloadSectors(payloadBytes: number): number {
   return Math.ceil((BATCH_HEADER_BYTES + payloadBytes) / SECTOR_BYTES);
 }
@@ -226,7 +225,7 @@ function chooseMask(batch: Uint8Array, payloadBytes: number): number {
     found = isZero(batch, sector * SECTOR_BYTES, (sector + 1) * SECTOR_BYTES);
   }
   if (!found) return 0;
-  // A sector becomes all zeros under the mask m exactly if it is m, again and again.
+  // Mask m turns a sector into zeros only if every word in the sector equals m.
   const taken = new Set<number>();
   const view = viewOf(batch);
   for (let sector = 1; sector < sectors; sector++) {
@@ -257,7 +256,7 @@ export function isZero(bytes: Uint8Array, start: number, end: number): boolean {
   for (let at = start; at < end; at += ZEROS.length) {
     const length = Math.min(ZEROS.length, end - at);
     if (bytes[at] !== 0) return false;
-    // The native comparison is worth its call: what is looked at here is mostly zeros.
+    // The native comparison pays off, because the input is mostly zeros.
     if (Buffer.compare(bytes.subarray(at, at + length), ZEROS.subarray(0, length)) !== 0) {
       return false;
     }
@@ -273,7 +272,7 @@ function setInteger(view: DataView, offset: number, value: number): void {
   view.setBigUint64(offset, BigInt(value), true);
 }
 
-/** A value beyond 2^53 − 1 loses bits here; no such value equals one that is expected. */
+/** Values above 2^53 − 1 lose precision, but never equal an expected value. */
 function getInteger(view: DataView, offset: number): number {
   return Number(view.getBigUint64(offset, true));
 }

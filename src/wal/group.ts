@@ -5,16 +5,16 @@ import type { LogHead } from './records.ts';
 const HEADER_ROOM = new Uint8Array(BATCH_HEADER_BYTES);
 const PADDING = new Uint8Array(batchBytes(0));
 
-/** A batch in the making: the records that will be written and synced together. */
+/** A batch being built. Its records will be written and synced together. */
 export class Group {
   readonly kind: BatchKind;
-  /** When the first of its appends came, on a clock that leaves pauses of the process out. */
+  /** Time of its first append, on a clock that excludes process pauses. */
   readonly sinceMs: number;
-  /** Whom to tell when it is durable, in order. */
+  /** Callbacks to run when it is durable, in order. */
   readonly dones: (() => void)[] = [];
-  /** Where records are written to. */
+  /** Buffer for the records. */
   readonly writer: ByteWriter;
-  /** Where the log stands behind these records. */
+  /** The log's head after these records. */
   head: LogHead;
   /** Lowest index of an entry that is replaced by these records, 1 for all; null for none. */
   replacedFrom: number | null = null;
@@ -32,14 +32,14 @@ export class Group {
     return this.writer.length - BATCH_HEADER_BYTES;
   }
 
-  /** The whole blocks that it takes, header not yet filled in; nothing may be added afterwards. */
+  /** The batch padded to whole blocks, with a blank header. Add nothing afterwards. */
   blocks(): Uint8Array {
     this.writer.raw(PADDING.subarray(0, batchBytes(this.payloadBytes) - this.writer.length));
     return this.writer.view();
   }
 }
 
-/** Buffers for groups, used again and again: one being written, one being filled. */
+/** Reusable group buffers. One is written while another is filled. */
 export class WriterPool {
   readonly #spare: ByteWriter[] = [];
   readonly #keepBytesMax: number;

@@ -1,22 +1,22 @@
 /**
  * The durable log: Raft's hard state and entries in one append-only stream of checksummed batches.
- * `append` gathers what arrives while the disk is busy into the next batch; a batch is written and
- * synced before the next one starts, so every batch proves all before it, and opening can tell a
- * torn tail, which is cut off, from damage, which is refused. docs/STORAGE.md has the bytes.
+ * Appends that arrive while the disk is busy share the next batch. Each batch is synced before the
+ * next starts, so it proves that all earlier ones were durable. Recovery can therefore tell a torn
+ * tail, which it truncates, from damage, which it refuses. See docs/STORAGE.md for the format.
  *
- *   open.ts             reading, creating, putting into use
- *   folder.ts           which files belong to the log
- *   log-reader.ts       segments → one log, or the error that it is none
- *   scan.ts             at one place: a batch, the end, a torn batch, or damage
- *   reconcile.ts        the log and the state machine: who is ahead of whom
- *   repair.ts           after a crash: the tail cut off, a change of segments finished
- *   segmented-wal.ts    group commit, marks, change of segments
- *   sealed-segments.ts  removing segments that nobody needs
- *   group.ts            a batch in the making
- *   segment-files.ts    making segments and taking them into use
- *   owner.ts            whose log is in a directory, before it is opened
- *   salvage.ts          what is left of a damaged log, and a fresh one in its place
- *   records.ts          what batches say, and Raft's rules for it
+ *   open.ts             reads or creates a log, and starts it
+ *   folder.ts           finds the log's files
+ *   log-reader.ts       verifies segments and joins them into one log
+ *   scan.ts             classifies one position: batch, end, torn batch or damage
+ *   reconcile.ts        aligns the log with the state machine
+ *   repair.ts           truncates the tail and finishes a rotation after a crash
+ *   segmented-wal.ts    group commit, marks, segment rotation
+ *   sealed-segments.ts  removes obsolete segments
+ *   group.ts            a batch being built
+ *   segment-files.ts    creates and activates segments
+ *   owner.ts            reads a log's identity without opening it
+ *   salvage.ts          reads a damaged log, and replaces it
+ *   records.ts          the records in batches, and Raft's rules for them
  *   format.ts           headers, checksums, mask
  */
 export { WalError, type WalErrorCode } from './error.ts';

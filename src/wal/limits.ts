@@ -6,22 +6,22 @@ export interface WalLimits {
   /** Length of a new segment; a multiple of 4096, at least 16 KiB. Default 16 MiB. */
   readonly segmentBytes: number;
   /**
-   * Payload after which a batch takes no more; a single longer entry makes a batch of its own.
-   * Bounds how long one write keeps the disk. Default 1 MiB.
+   * Payload size at which a batch is full. A larger entry gets its own batch. This bounds the
+   * duration of one write. Default 1 MiB.
    */
   readonly batchBytesMax: number;
-  /** Rest after the last append before a durable mark is written. Default 10 ms. */
+  /** Idle time after the last append before a durable mark is written. Default 10 ms. */
   readonly idleMarkMs: number;
 }
 
-/** Defaults. What waits for the disk is bounded by whoever appends (raft's uncommitted bytes). */
+/** Defaults. The caller bounds the pending writes, through Raft's limit on uncommitted bytes. */
 export const WAL_LIMITS: WalLimits = {
   segmentBytes: 16 * 1024 * 1024,
   batchBytesMax: 1024 * 1024,
   idleMarkMs: 10,
 };
 
-/** Header, preamble, one batch of one block, seal: less makes no segment. */
+/** The smallest segment holds a header, a preamble, a one-block batch and a seal. */
 export const SEGMENT_BLOCKS_MIN = 4;
 
 /**
@@ -35,7 +35,7 @@ export function payloadBytesMax(segmentBytes: number): number {
   return segmentBytes - 3 * BLOCK_BYTES - BATCH_HEADER_BYTES;
 }
 
-/** The defaults with `limits` laid over them, checked. */
+/** Merges `limits` with the defaults and validates the result. */
 export function walLimits(limits: Partial<WalLimits> = {}): WalLimits {
   const all = { ...WAL_LIMITS, ...limits };
   assert(

@@ -28,9 +28,9 @@ export interface LogTail {
   readonly position: Position;
   /** Bytes of a torn batch at `position`; 0 for none. */
   readonly tornBytes: number;
-  /** The last batch, or the header if there is none: to be written once more. */
+  /** The last batch, or the header if there is none. Repair rewrites it. */
   readonly last: { readonly kind: BatchKind | 'header'; offset: number; bytes: Uint8Array };
-  /** Length of the next segment if it is there, all zeros; null when it is not. */
+  /** Length of the next, zero-filled segment; null if it does not exist. */
   readonly preparedBytes: number | null;
 }
 
@@ -50,13 +50,12 @@ export interface LogReading {
 }
 
 /**
- * Reads a log segment by segment, from memory, and says what it holds. Pure: changes nothing on
- * disk. Everything that a crash does not explain is a `WalError`. What the oldest segments said may
- * be missing, for they are removed when they are not needed: whether something needed is missing
- * can be judged only by who knows the state machine's position (`reconcile`).
+ * Reads a log from memory, segment by segment, without touching the disk. Any defect that a crash
+ * cannot explain is a `WalError`. The oldest segments may have been removed as obsolete.
+ * `reconcile` checks whether needed entries are missing, because it knows the state's position.
  */
 export class LogReader {
-  /** What was read so far. */
+  /** The content read so far. */
   readonly content = new LogContent();
   readonly #directory: string;
   readonly #identity: WalIdentity;
@@ -66,7 +65,7 @@ export class LogReader {
   #firstSegment: number | null = null;
   #lastSegment = 0;
 
-  /** @param directory where the segments' files are: for messages. */
+  /** @param directory the segments' folder, for error messages */
   constructor(directory: string, identity: WalIdentity) {
     this.#directory = directory;
     this.#identity = identity;
@@ -175,7 +174,7 @@ export class LogReader {
     };
   }
 
-  /** The segment before, if one was read, is found complete: its entries stand before these. */
+  /** Records the previous segment, if any, as complete. Its entries precede this segment's. */
   #begin(header: SegmentHeader): void {
     if (this.#tail !== null) {
       const { segment, position } = this.#tail;
@@ -221,7 +220,7 @@ export class LogReader {
     return reading;
   }
 
-  /** The header must say what the file's name, its length and the segments before it say. */
+  /** The header must agree with the file's name and length, and with the earlier segments. */
   #checkOrder(file: string, header: SegmentHeader, length: number): void {
     const fail = (what: string): never => {
       throw corrupt(what, { file, offset: 0 });
@@ -237,7 +236,7 @@ export class LogReader {
         offset: before.position.offset,
       });
     }
-    // Nothing is known before the first segment that is there: it may follow one that was removed.
+    // The first segment's predecessor is unknown, because it may have been removed.
     const continues =
       before === null ||
       (header.previousSequence === before.position.sequence &&

@@ -12,14 +12,14 @@ import { createSegment, firstBlocks } from './segment-files.ts';
 import { SegmentedWal, type WalParts } from './segmented-wal.ts';
 import type { LogPosition, Wal, WalPlace, WalTail } from './types.ts';
 
-/** Where a log is, whose it is, and what it stands on. */
+/** A log's location, identity and dependencies. */
 export interface OpenWalOptions extends WalPlace {
   readonly clock: Clock;
-  /** The configuration that a log begins with; written when it is created, else not looked at. */
+  /** The log's initial configuration. Used only when the log is created. */
   readonly confState: ConfState;
   /**
-   * Last entry that the state machine holds durably; null or absent: it is empty. What it holds is
-   * not needed from the log.
+   * The state machine's last durable entry; null or absent if it is empty. The log need not hold
+   * entries up to here.
    */
   readonly base?: LogPosition | null;
   readonly limits?: Partial<WalLimits>;
@@ -28,10 +28,10 @@ export interface OpenWalOptions extends WalPlace {
 }
 
 /**
- * Opens the log of a member, or makes it. Everything in it was verified, a torn tail was cut off,
- * a log that ends before the state machine's position was made to begin behind it, and what is
- * left is durable. Damage is never repaired here: it is refused, with nothing changed.
- * @throws WalError, whose message says what, where, and what to do
+ * Opens or creates a member's log. Verifies all of it, truncates a torn tail, and makes the rest
+ * durable. A log that ends before the state machine's position restarts after that position. A
+ * damaged log is refused and left unchanged.
+ * @throws WalError with the problem, its location and the remedy
  */
 export async function openWal(options: OpenWalOptions): Promise<Wal> {
   const limits = walLimits(options.limits);
@@ -60,7 +60,7 @@ async function openLocked(
   const found = await readSegments(options, folder);
   const reading = found ?? (await create(options, folder, segmentBytes));
   const { hardState, entries, earlierEntries, reset } = reconcile(reading, base, directory);
-  // Nothing was touched before the whole log was read and found good.
+  // The first modification comes only after the whole log was verified.
   if (found !== null) await tidyFolder(disk, folder);
   const { confState, content, head, tail } = reading;
   report(log, { created: found === null, tail, lastIndex: head.lastIndex });
@@ -80,8 +80,8 @@ async function openLocked(
 }
 
 /**
- * Puts the log into use; one that ends before the state machine first begins anew behind it, with
- * the hard state that follows from it.
+ * Starts the log. If it ends before the state machine's position, it first restarts after that
+ * position, with a matching hard state.
  */
 async function start(parts: WalParts & { base?: LogPosition | null }): Promise<Wal> {
   const { recovery, log, base = null } = parts;
@@ -103,7 +103,7 @@ async function start(parts: WalParts & { base?: LogPosition | null }): Promise<W
   return wal;
 }
 
-/** Makes a log where none was. */
+/** Creates a new log. */
 async function create(
   options: OpenWalOptions,
   folder: WalFolder,

@@ -6,10 +6,10 @@ import { decodePreamble } from './records.ts';
 import { readBatchAt } from './scan.ts';
 import type { WalIdentity } from './types.ts';
 
-/** Whose log it is. */
+/** The member that a log belongs to. */
 export interface WalOwner {
   readonly identity: WalIdentity;
-  /** The configuration that the log began with; null when the first blocks do not say it. */
+  /** The log's initial configuration; null if the first blocks do not contain it. */
   readonly confState: ConfState | null;
 }
 
@@ -17,9 +17,9 @@ export interface WalOwner {
 const BEGINNING_BYTES = 2 * BLOCK_BYTES;
 
 /**
- * Whose log is in a data directory, from the first segment that still tells it. Null when none
- * does, or when there is no log. Changes nothing, and takes no lock: `openWal` checks all again.
- * @throws DiskError, except for files that are missing.
+ * Reads a log's owner from the first segment that names it. Null if none does, or if there is no
+ * log. Changes nothing and takes no lock, because `openWal` checks everything again.
+ * @throws DiskError, except for missing files.
  */
 export async function readWalOwner(disk: Disk, directory: string): Promise<WalOwner | null> {
   const folder = `${directory}/wal`;

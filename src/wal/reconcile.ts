@@ -4,23 +4,25 @@ import { segmentName } from './format.ts';
 import type { LogReading } from './log-reader.ts';
 import type { LogPosition } from './types.ts';
 
-/** What a log says to a member whose state machine stands at some place. */
+/** A log's content relative to the state machine's position. */
 export interface Reconciled {
   readonly hardState: HardState | null;
-  /** Entries in force above the state. */
+  /** Live entries after that position. */
   readonly entries: readonly Entry[];
-  /** Those that the state has too, as far as they are still in the files. */
+  /** Applied entries that are still in the files. */
   readonly earlierEntries: readonly Entry[];
-  /** The log does not reach or does not contain the state: it has to start anew behind it. */
+  /** The log does not contain the state's last entry, so it must restart after that entry. */
   readonly reset: boolean;
 }
 
 /**
- * Fits the log to what the state machine holds durably. A state ahead of the log is an ordinary
- * crash: of a snapshot that was installed and not yet recorded, or of entries that others had
- * committed and that were applied before they were durable here. A log that begins behind the
- * state's successor has lost entries.
- * @param base null: the state machine is empty
+ * Aligns the log with the state machine's durable position. An ordinary crash can leave the state
+ * ahead of the log in two ways:
+ * - a snapshot was installed but not yet recorded;
+ * - entries committed by others were applied before they were durable here.
+ *
+ * A gap between the state and the log's first entry means that entries are lost.
+ * @param base null if the state machine is empty
  * @throws WalError CORRUPT
  */
 export function reconcile(
@@ -34,7 +36,7 @@ export function reconcile(
   const nothing = { hardState, entries: [], earlierEntries: [], reset: true };
   if (base !== null && index > head.lastIndex) return nothing;
   if (index + 1 < content.firstIndex) {
-    // A log that was never cut begins with the state it was made for.
+    // A log that was never compacted begins at the state for which it was created.
     const missing = Math.max(1, firstSegment - 1);
     throw corrupt(
       `this segment is missing, or the state machine's data is not what it was (the log begins ` +
@@ -62,7 +64,7 @@ export function reconcile(
   return nothing;
 }
 
-/** What a state machine holds is committed, and nobody holds an entry without knowing its term. */
+/** The state machine's last entry is committed, and the member has reached its term. */
 function raised(hardState: HardState | null, base: LogPosition | null): HardState | null {
   if (base === null) return hardState;
   const was = hardState ?? { term: 0, vote: null, commitIndex: 0 };

@@ -13,7 +13,7 @@ const PREAMBLE: Preamble = {
   rejoinFloorTerm: 3,
 };
 
-/** A log that begins behind entry 4 with this preamble. */
+/** A log that begins after entry 4 with this preamble. */
 function begun(): LogContent {
   const content = new LogContent();
   content.beginBehind({ index: 4, term: 2 });
@@ -46,7 +46,7 @@ test('a preamble is read whole or not at all', () => {
     const content = new LogContent();
     content.beginBehind({ index: 4, term: 2 });
     const problem = content.applyPreamble(bytes.subarray(0, length));
-    // Cut between two records it is a preamble that says less.
+    // Truncation between two records leaves a valid, shorter preamble.
     if (problem === null) expect(content.rejoinFloorTerm).toBeNull();
     else expect(content.confState).toBeNull();
   }

@@ -27,7 +27,7 @@ const BASE = 4;
 const REJOIN = 5;
 const REJOINED = 6;
 
-/** Upper bound of an encoded hard state with its type; of a base and of `rejoined` too. */
+/** Maximum size of a hard state record, with its type. Also covers a base and `rejoined`. */
 export const HARD_STATE_RECORD_BYTES_MAX = 32;
 
 function writeConfState(writer: ByteWriter, confState: ConfState): void {
@@ -55,18 +55,18 @@ export function writeRejoined(writer: ByteWriter): void {
   writer.u8(REJOINED);
 }
 
-/** What a log says besides its entries; each preamble repeats it, so that older segments can go. */
+/** A log's state besides its entries. Each segment repeats it, so older ones can be removed. */
 export interface Preamble {
   /** The configuration that the log began with. */
   readonly confState: ConfState;
-  /** The snapshot behind which the log last started anew; null when it began with entry 1. */
+  /** The snapshot after which the log last restarted; null if it began with entry 1. */
   readonly base: LogPosition | null;
   readonly hardState: HardState | null;
   /** See `WalRecovery.rejoinFloorTerm`. */
   readonly rejoinFloorTerm: number | null;
 }
 
-/** A preamble's payload: one encoding for one meaning. */
+/** A preamble's payload, in canonical encoding. */
 export function encodePreamble(preamble: Preamble): Uint8Array {
   const { confState, base, hardState, rejoinFloorTerm } = preamble;
   const writer = new ByteWriter();
@@ -107,7 +107,7 @@ function decodeBase(reader: ByteReader): LogPosition {
   return base;
 }
 
-/** One thing that a data batch says. */
+/** One record of a data batch. */
 export type WalRecord =
   | { readonly type: 'confState'; readonly confState: ConfState }
   | { readonly type: 'hardState'; readonly hardState: HardState }
@@ -145,12 +145,12 @@ export function* decodeRecords(payload: Uint8Array): Generator<WalRecord> {
   }
 }
 
-/** True when `payload` is what `encodePreamble` makes of `preamble`. */
+/** True if `payload` is the encoding of `preamble`. */
 function isPreamble(payload: Uint8Array, preamble: Preamble): boolean {
   return equalBytes(payload, encodePreamble(preamble));
 }
 
-/** Where a log stands: what the next batch must agree with. */
+/** The state at the end of a log. The next batch must be consistent with it. */
 export interface LogHead {
   readonly base: LogPosition | null;
   readonly hardState: HardState | null;
@@ -160,7 +160,7 @@ export interface LogHead {
   readonly lastTerm: number;
 }
 
-/** Where a log stands behind `batch`, which has no `batchProblem`. */
+/** The head after `batch`, which must have no `batchProblem`. */
 export function headBehind(head: LogHead, batch: WalBatch): LogHead {
   const { base = null, entries, hardState, rejoined = false } = batch;
   const last = entries.at(-1) ?? base;
@@ -173,12 +173,12 @@ export function headBehind(head: LogHead, batch: WalBatch): LogHead {
   };
 }
 
-/** What can't change any more: committed entries, and those that a snapshot stands for. */
+/** Highest index that is final, because it is committed or in a snapshot. */
 function settledIndex(head: LogHead): number {
   return Math.max(head.hardState?.commitIndex ?? 0, head.base?.index ?? 0);
 }
 
-/** A snapshot holds committed entries only: it never takes one back. */
+/** A snapshot holds only committed entries, and never undoes one. */
 function baseProblem(head: LogHead, base: LogPosition): string | null {
   if (base.term < 1) return 'the base has no term';
   if (base.index >= Math.max(1, settledIndex(head))) return null;
@@ -213,7 +213,7 @@ function hardStateProblem(head: LogHead, next: HardState): string | null {
   return null;
 }
 
-/** Only a member that was to come back can have come back. */
+/** Only a rejoining member can finish rejoining. */
 function rejoinedProblem(head: LogHead): string | null {
   return head.rejoinFloorTerm === null ? 'a member that is no stranger has rejoined' : null;
 }
@@ -236,21 +236,21 @@ export function batchProblem(head: LogHead, batch: WalBatch): string | null {
   return problem;
 }
 
-/** What a log holds, built up record by record. */
+/** A log's content, built record by record. */
 export class LogContent implements LogHead {
   confState: ConfState | null = null;
   base: LogPosition | null = null;
   hardState: HardState | null = null;
   rejoinFloorTerm: number | null = null;
-  /** The entries in force from `firstIndex` on. */
+  /** The live entries from `firstIndex` on. */
   entries: Entry[] = [];
-  /** Place before the first of `entries`; its term is null when no file tells. */
+  /** Position before the first of `entries`. Its term is null if no file records it. */
   #before: { readonly index: number; readonly term: number | null } = { index: 0, term: 0 };
-  /** False while what earlier segments said is unknown. */
+  /** False while the state from earlier segments is unknown. */
   #isWhole = true;
   #replacedFrom: number | null = null;
 
-  /** Lowest index that an entry still has. */
+  /** Index of the first retained entry. */
   get firstIndex(): number {
     return this.#before.index + 1;
   }
@@ -263,20 +263,20 @@ export class LogContent implements LogHead {
     return this.entries.at(-1)?.term ?? this.#before.term ?? 0;
   }
 
-  /** Term of the entry at `index`, from that before `firstIndex` on; null when it is unknown. */
+  /** Term of the entry at `index` (≥ firstIndex − 1); null if unknown. */
   termAt(index: number): number | null {
     if (index === this.#before.index) return this.#before.term;
     return this.entries[index - this.firstIndex]?.term ?? null;
   }
 
-  /** Lowest index replaced since the last call, 1 for all by a base; null for none. */
+  /** Lowest index replaced since the last call; 1 if a base replaced all; null for none. */
   takeReplacedFrom(): number | null {
     const from = this.#replacedFrom;
     this.#replacedFrom = null;
     return from;
   }
 
-  /** The log's earlier segments are gone; a preamble must tell what they said. */
+  /** Starts after removed segments. A preamble must then supply their state. */
   beginBehind(last: { index: number; term: number }): void {
     this.#before = last;
     this.#isWhole = false;
@@ -344,7 +344,7 @@ export class LogContent implements LogHead {
     if (entry.index <= this.lastIndex) {
       this.#replacedFrom = Math.min(this.#replacedFrom ?? entry.index, entry.index);
     }
-    // What it replaces may be in a segment that is gone, and so may all before it.
+    // The replaced entry and all earlier ones may be in removed segments.
     if (entry.index < this.firstIndex) this.#before = { index: entry.index - 1, term: null };
     this.entries.length = entry.index - this.firstIndex;
     this.entries.push(entry);

@@ -11,13 +11,13 @@ import {
 import type { WalParts } from './segmented-wal.ts';
 import type { WalIdentity } from './types.ts';
 
-/** The parts of a log that repairing it settles. */
+/** The parts of a log that `repair` determines. */
 export type Repaired = Pick<WalParts, 'active' | 'preparedBytes' | 'lastKind' | 'sealed'>;
 
 /**
- * Cuts off a torn tail, makes what was read durable, and finishes a change of segments; a log of an
- * earlier version goes on in a new segment. Every step may be the last one before a crash: the next
- * start finds the same log and does the rest.
+ * Truncates a torn tail, syncs the data that was read, and finishes a segment rotation. A log of an
+ * earlier version continues in a new segment. After a crash at any step, the next start finds the
+ * same log and finishes the repair.
  */
 export async function repair(
   { disk, identity }: { disk: Disk; identity: WalIdentity },
@@ -31,17 +31,17 @@ export async function repair(
   const file = await disk.open(tail.file, { create: false, writeThrough: true });
   try {
     if (tornBytes > 0) await writeDurably(file, position.offset, new Uint8Array(tornBytes));
-    // The page cache may show what a failed sync has dropped: written again, it reaches the disk.
+    // Rewrite the last batch. After a failed sync, it may exist only in the page cache.
     await writeDurably(file, last.offset, last.bytes);
     let { preparedBytes } = tail;
     if (goesOn && preparedBytes !== null && preparedBytes !== segmentBytes) {
-      // Made under another limit: batches may not fit. The log makes one when it needs it: a start
-      // takes no room.
+      // This segment was prepared under another size limit, so batches may not fit. The log creates
+      // a new one on demand, so starting needs no free space.
       await disk.remove(`${directory}/${segmentName(segment + 1)}`);
       await disk.syncDirectory(directory);
       preparedBytes = null;
     } else if (!goesOn && preparedBytes !== segmentBytes) {
-      // A rename replaces what may be there at once.
+      // The rename atomically replaces any existing file.
       const empty = new Uint8Array(0);
       await createSegment(disk, { directory, segment: segment + 1, segmentBytes, head: empty });
       preparedBytes = segmentBytes;

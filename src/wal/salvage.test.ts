@@ -39,7 +39,7 @@ function pathOf(segment: number): string {
   return `${DATA}/wal/${segmentName(segment)}`;
 }
 
-/** Flips a bit of what is in use at `offset`. */
+/** Flips a bit of live data at `offset`. */
 function rot(disk: MemoryDisk, segment: number, offset: number): void {
   const bytes = disk.peek(pathOf(segment));
   bytes[offset] = (bytes[offset] ?? 0) ^ 16;
@@ -78,7 +78,7 @@ describe('salvageWal', () => {
         const before = digest(disk);
         const salvage = await salvageWal(place(disk));
         expect(salvage.damage).toEqual({ file: pathOf(segment), offset });
-        // What was in force after some batch: no more, no less, nothing else.
+        // The entries must be exactly those that were live after some batch.
         const found = fingerprint({ hardState: null, entries: salvage.entries });
         expect(known).toContain(found);
         if (salvage.isTermCertain) {
@@ -169,12 +169,12 @@ describe('replaceWal', () => {
       rejoinFloorTerm: 3,
     });
     await wal.close();
-    // A second time: nothing that is aside is overwritten.
+    // A second replacement must not overwrite the segments that were set aside.
     await replaceWal({ ...place(disk), limits: LIMITS }, FRESH);
     const names = disk.paths().filter((path) => path.endsWith('.damaged'));
     expect(names).toHaveLength(4 + (disk.paths().includes(`${pathOf(5)}.damaged`) ? 1 : 0));
     await (await open(disk, LIMITS, { base: FRESH.base })).wal.close();
-    // Nor a number used twice, if only what is aside is left.
+    // Nor may it reuse a number when only those segments are left.
     const live = disk.paths().filter((path) => path.endsWith('.wal'));
     for (const path of live) disk.poke(path, null);
     await replaceWal({ ...place(disk), limits: LIMITS }, FRESH);
@@ -230,7 +230,7 @@ describe('replaceWal', () => {
         }
         seen.fresh += 1;
         expect(opened.wal.recovery).toMatchObject({ rejoinFloorTerm: 3, hardState: { term: 3 } });
-        // What had not been put aside is put aside by this start.
+        // This start sets the remaining old segments aside.
         const segments = cut.paths().filter((path) => path.endsWith('.wal'));
         expect(segments).toEqual([pathOf(cut.paths().includes(`${pathOf(4)}.damaged`) ? 5 : 4)]);
       }

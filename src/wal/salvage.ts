@@ -11,28 +11,26 @@ import { readBatchAt } from './scan.ts';
 import { createSegment, firstBlocks } from './segment-files.ts';
 import type { LogPosition, WalPlace } from './types.ts';
 
-/** What can be read of a log that `openWal` refuses as CORRUPT. */
+/** The readable part of a log that `openWal` refuses as CORRUPT. */
 export interface Salvage {
   /**
-   * Highest term that any valid batch names, before or behind the damage, with the vote in it and
-   * the highest commit index; null if none does.
+   * The highest term in any valid batch, before or after the damage, with its vote and the highest
+   * commit index. Null if no batch names a term.
    */
   readonly hardState: HardState | null;
   /**
-   * True when the highest term and its vote can't have been in what is damaged, because terms only
-   * grow and a hard state stands behind the damage. False: the member may have cast votes, in a
-   * term above `hardState.term`, of which nothing is left.
+   * True if a hard state follows the damage. Terms only grow, so the highest term and its vote are
+   * then intact. If false, votes in a term above `hardState.term` may be lost.
    */
   readonly isTermCertain: boolean;
-  /** The entries that were in force at the damage, from the lowest that is there. */
+  /** The entries that were live just before the damage, from the lowest retained index. */
   readonly entries: readonly Entry[];
-  /** Where reading in order had to end; null when the log is good. */
+  /** Position of the first damage; null if the log is intact. */
   readonly damage: { readonly file: string; readonly offset: number } | null;
 }
 
 /**
- * Reads a damaged log as far as it is valid, and looks for hard states behind the damage. Changes
- * nothing.
+ * Reads a log up to the damage, and searches for hard states after it. Changes nothing.
  * @throws WalError as `openWal`, except CORRUPT
  */
 export async function salvageWal(
@@ -69,7 +67,7 @@ function damageIn(read: () => void): Salvage['damage'] {
   }
 }
 
-/** Goes through segments batch by batch, in order, over whatever is no batch. */
+/** Scans segments batch by batch, in order, and skips invalid data. */
 class HardStateSearch {
   #term = 0;
   #vote: bigint | null = null;
@@ -78,7 +76,7 @@ class HardStateSearch {
   #isCertain = false;
 
   look(segment: Uint8Array, salt: number): void {
-    // The rest of a block that was cut through is no batch.
+    // A partial last block cannot be a batch.
     const bytes = segment.subarray(0, segment.length - (segment.length % BLOCK_BYTES));
     for (let offset = BLOCK_BYTES; offset < bytes.length; ) {
       const batch = readBatchAt({ bytes, salt }, offset);
@@ -114,7 +112,7 @@ class HardStateSearch {
   }
 
   #noteHardState(hardState: HardState | null): void {
-    // A preamble without one says that no vote was ever cast.
+    // A preamble without a hard state proves that no vote was ever cast.
     this.#isCertain = true;
     if (hardState === null) return;
     this.#noteTerm(hardState.term, hardState.vote);
@@ -130,7 +128,7 @@ class HardStateSearch {
 }
 
 /**
- * True when the directory has, or ever had, a log; changes nothing but makes the directory.
+ * True if the directory has, or ever had, a log. Its only side effect is to create the directory.
  * @throws WalError LOCKED, IO
  */
 export async function hasWal(place: WalPlace): Promise<boolean> {
@@ -141,21 +139,20 @@ export async function hasWal(place: WalPlace): Promise<boolean> {
   });
 }
 
-/** What the log begins with that takes the place of a damaged one, or that was never there. */
+/** Initial state of a log that replaces a damaged or missing one. */
 export interface FreshLog {
   readonly confState: ConfState;
-  /** What is known of the hard state; its commit index becomes that of `base`. */
+  /** The known hard state. Its commit index is set to that of `base`. */
   readonly hardState: HardState | null;
   /** Last entry that the state machine holds durably; null: it is empty. */
   readonly base: LogPosition | null;
-  /** See `WalRecovery.rejoinFloorTerm`; null when the member has nothing to make up for. */
+  /** See `WalRecovery.rejoinFloorTerm`; null if the member has lost nothing. */
   readonly rejoinFloorTerm: number | null;
 }
 
 /**
- * Makes a fresh log, with which `openWal` then goes on. The segments of the log that was there are
- * kept: they get `.damaged` behind their names. It is one rename that makes the fresh log the one
- * in force: after a crash either the old log is found, untouched, or the fresh one.
+ * Creates a fresh log for `openWal`. The old segments are kept, with the suffix `.damaged`. One
+ * rename activates the fresh log, so a crash leaves either the untouched old log or the fresh one.
  * @throws WalError LOCKED, IO
  */
 export async function replaceWal(
@@ -170,7 +167,7 @@ export async function replaceWal(
     const before = await listFolder(disk, directory);
     await tidyFolder(disk, { ...before, replaced: [] });
     const preamble = { ...fresh, hardState: hardStateAt(fresh) };
-    // A number that no segment ever had here: nothing of the old log can be valid in the new one.
+    // Use a new segment number, so that no batch of the old log is valid in the new one.
     const segment = before.highest + 1;
     const head = firstBlocks({ identity, segment, segmentBytes, preamble });
     await createSegment(disk, { directory, segment, segmentBytes, head });
@@ -179,7 +176,7 @@ export async function replaceWal(
   });
 }
 
-/** A log without entries commits what its base stands for, and has reached its term. */
+/** In a log without entries, the base sets the commit index and the minimum term. */
 function hardStateAt({ hardState, base }: FreshLog): HardState | null {
   const { term, vote } = hardState ?? { term: 0, vote: null };
   if (hardState === null && base === null) return null;
@@ -188,7 +185,7 @@ function hardStateAt({ hardState, base }: FreshLog): HardState | null {
   return { term, vote, commitIndex };
 }
 
-/** Runs `work` while no other process has the directory. */
+/** Runs `work` while holding the directory lock. */
 async function exclusively<T>(place: WalPlace, work: () => Promise<T>): Promise<T> {
   const release = await lockDirectory(place);
   try {

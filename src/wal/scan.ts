@@ -11,25 +11,25 @@ import {
   SECTOR_BYTES,
 } from './format.ts';
 
-/** One segment's bytes and what makes them valid only there. */
+/** One segment's bytes, with the salt of their checksums. */
 export interface SegmentBytes {
   /** The whole file; its length is a multiple of 4096. */
   readonly bytes: Uint8Array;
   readonly salt: number;
 }
 
-/** Between two batches: where the next one is expected and what it must continue. */
+/** The next batch's offset, and the sequence and chain that it must continue. */
 export interface Position {
   /** In the segment; a multiple of 4096. */
   readonly offset: number;
-  /** Of the batch before. */
+  /** Sequence of the previous batch. */
   readonly sequence: number;
   readonly chain: number;
 }
 
-/** What stands at a position. */
+/** The result of examining a position. */
 export type Judgement =
-  /** A valid batch; `next` is the position behind it. */
+  /** A valid batch; `next` is the position after it. */
   | {
       readonly kind: 'batch';
       readonly header: BatchHeader;
@@ -42,14 +42,17 @@ export type Judgement =
    * A batch that was being written when the machine stopped: never synced, so never acknowledged.
    */
   | { readonly kind: 'torn'; readonly bytes: number }
-  /** Damage, or something that can't be told from it. */
+  /** Damage, or something indistinguishable from it. */
   | { readonly kind: 'corrupt'; readonly reason: string };
 
 /**
- * Tells a batch from the end of the log, a torn batch and damage. A bad batch counts as torn only
- * if nothing valid stands behind it (a later batch proves that this one was synced), one of its
- * sectors is unwritten, and there is nothing else that a crash does not explain. What later
- * segments hold is for the caller to look at.
+ * Classifies a position as a batch, the end of the log, a torn batch or damage. A bad batch counts
+ * as torn only if:
+ * - no valid batch follows, which would prove that this one was synced;
+ * - one of its sectors is unwritten; and
+ * - a crash explains all its other defects.
+ *
+ * The caller must check later segments.
  */
 export function judgeBatch(segment: SegmentBytes, at: Position): Judgement {
   const { bytes, salt } = segment;
@@ -74,8 +77,8 @@ export function judgeBatch(segment: SegmentBytes, at: Position): Judgement {
 }
 
 /**
- * The valid batch that begins at `offset`, whatever stands before it; null when there is none.
- * For who looks for what damage has left: reading a log in order asks `judgeBatch`.
+ * The valid batch at `offset`, ignoring earlier data; null if there is none. This is for salvage.
+ * Use `judgeBatch` to read a log in order.
  */
 export function readBatchAt(
   { bytes, salt }: SegmentBytes,
@@ -128,7 +131,7 @@ function hasUnwrittenSector(bytes: Uint8Array, offset: number, header: BatchHead
   return false;
 }
 
-/** Where the first valid batch header at or behind `from` stands; null when there is none. */
+/** Offset of the first valid batch header at or after `from`; null if there is none. */
 function findBatch({ bytes, salt }: SegmentBytes, from: number): number | null {
   for (let offset = from; offset < bytes.length; offset += BLOCK_BYTES) {
     if (decodeBatchHeader(bytes, offset, salt) !== null) return offset;

@@ -4,20 +4,20 @@ import { segmentName } from './format.ts';
 /** A segment before the active one. */
 export interface SealedSegment {
   readonly segment: number;
-  /** Bytes up to its end that are in use. */
+  /** Bytes in use, up to the segment's end. */
   readonly usedBytes: number;
-  /** Highest index of an entry that is in force and stands in it or before it; 0 for none. */
+  /** Highest index of a live entry in this segment or an earlier one; 0 for none. */
   lastIndex: number;
 }
 
-/** Entries from `index` on stand elsewhere from now on, or are void. */
+/** Records that entries from `index` on were overwritten or voided. */
 export function replaceFrom(sealed: readonly SealedSegment[], index: number): void {
   for (const each of sealed) each.lastIndex = Math.min(each.lastIndex, index - 1);
 }
 
 /**
- * The segments before the active one and their removal, oldest first. Each removal is durable
- * before the next one begins: whatever a crash brings back, what is there has no gap.
+ * Tracks the segments before the active one, and removes them oldest first. Each removal is synced
+ * before the next, so a crash never leaves a gap.
  */
 export class SealedSegments {
   readonly #disk: Disk;
@@ -67,19 +67,19 @@ export class SealedSegments {
     return 0;
   }
 
-  /** Call it when the segment behind has its preamble, which says what this one said. */
+  /** Call once the next segment has its preamble, which repeats this segment's state. */
   add(segment: SealedSegment): void {
     this.#sealed.push(segment);
     this.#kick();
   }
 
-  /** Call it when what replaces them is durable. */
+  /** Call once the replacing entries are durable. */
   replaceFrom(index: number): void {
     replaceFrom(this.#sealed, index);
     this.#kick();
   }
 
-  /** The log starts anew, durably, behind the entry `index`. */
+  /** Call once the log has durably restarted after entry `index`. */
   restart(index: number): void {
     this.#firstIndex = index + 1;
     replaceFrom(this.#sealed, 1);
@@ -91,7 +91,7 @@ export class SealedSegments {
     this.#kick();
   }
 
-  /** Removes no further one; settled when the disk is left alone. */
+  /** Stops removing segments. Resolves when the current removal has finished. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#removing;
@@ -106,7 +106,7 @@ export class SealedSegments {
       })
       .finally(() => {
         this.#removing = null;
-        // What became removable since the last look at it.
+        // More segments may have become removable meanwhile.
         this.#kick();
       });
   }

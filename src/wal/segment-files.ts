@@ -17,21 +17,21 @@ import type { Position } from './scan.ts';
 import type { WalIdentity } from './types.ts';
 
 const CHUNK_BYTES = 1024 * 1024;
-/** The file system is full, or its owner's share of it is. */
+/** The file system is full, or the user's disk quota is used up. */
 const NO_ROOM: readonly string[] = ['ENOSPC', 'EDQUOT'];
 const ZEROS = new Uint8Array(CHUNK_BYTES);
 
-/** Which file to make. */
+/** A segment file to create. */
 export interface NewSegment {
   /** The folder of the segments. */
   readonly directory: string;
   readonly segment: number;
   readonly segmentBytes: number;
-  /** What it begins with; the rest is zeros. */
+  /** The file's first bytes; the rest is zeros. */
   readonly head: Uint8Array;
 }
 
-/** There was no room for a segment, and nothing is left of it: it may be made later. */
+/** The disk had no room for a segment. No partial file remains, so a retry is possible. */
 export class NoRoomError extends DiskError {
   constructor({ segmentBytes }: NewSegment, cause: DiskError) {
     const message = `${cause.message}: the log needs ${segmentBytes} bytes more`;
@@ -41,7 +41,7 @@ export class NoRoomError extends DiskError {
 }
 
 /**
- * Makes a segment that is durable in full length before it bears its name, replacing what bore it.
+ * Writes and syncs a full-length segment, then renames it over any file of that name.
  * @throws NoRoomError, DiskError (rejects)
  */
 export async function createSegment(disk: Disk, wanted: NewSegment): Promise<void> {
@@ -52,7 +52,7 @@ export async function createSegment(disk: Disk, wanted: NewSegment): Promise<voi
     await fillSegment(disk, `${directory}/${temporary}`, wanted);
   } catch (cause) {
     if (!(cause instanceof DiskError) || !NO_ROOM.includes(cause.code)) throw cause;
-    // Half a segment would only take the room that others need.
+    // Remove the partial segment to free its space.
     const names = await disk.list(directory);
     if (names.includes(temporary)) await disk.remove(`${directory}/${temporary}`);
     throw new NoRoomError(wanted, cause);
@@ -80,7 +80,7 @@ async function fillSegment(
   }
 }
 
-/** A batch around a payload that is at hand, and the position behind it. */
+/** Wraps a payload in a batch. Also returns the position after it. */
 export function makeBatch(
   { kind, payload }: { kind: BatchKind; payload: Uint8Array },
   at: { position: Position; salt: number },
@@ -94,7 +94,7 @@ export function makeBatch(
   return { blocks, next: { offset: offset + blocks.length, sequence, chain } };
 }
 
-/** What a log begins with. */
+/** Parameters of a log's first segment. */
 export interface FirstSegment {
   readonly identity: WalIdentity;
   /** 1, or the next number when the log takes the place of another one. */
@@ -167,7 +167,7 @@ export async function writePreamble(active: ActiveSegment, preamble: Preamble): 
   active.position = next;
 }
 
-/** Ends a segment: the next one exists. Returns the position behind the seal. */
+/** Seals a segment. The next one must exist. Returns the position after the seal. */
 export async function writeSeal(
   file: DiskFile,
   at: { position: Position; salt: number },
@@ -177,7 +177,7 @@ export async function writeSeal(
   return next;
 }
 
-/** `writeDurably` for where a promise costs nothing. */
+/** Promise version of `writeDurably`, for use outside the hot path. */
 export function writeDurably(file: DiskFile, offset: number, bytes: Uint8Array): Promise<void> {
   return new Promise((resolve, reject) => {
     file.writeDurably(offset, bytes, (error) => {

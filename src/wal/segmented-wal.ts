@@ -27,12 +27,12 @@ import {
 } from './segment-files.ts';
 import type { LogPosition, Wal, WalBatch, WalIdentity, WalRecovery } from './types.ts';
 
-/** Between two attempts to make the next segment while the disk is full. */
+/** Delay between attempts to create the next segment on a full disk. */
 const ROOM_RETRY_MS = 500;
-/** A longer time in which nobody asked how long the disk takes was a pause of the process. */
+/** A longer gap between two checks of the disk's delay counts as a process pause. */
 const PAUSE_MS = 1_000;
 
-/** What a log is made of once it was read and repaired. */
+/** The parts of a log after reading and repair. */
 export interface WalParts {
   readonly disk: Disk;
   readonly clock: Clock;
@@ -52,32 +52,32 @@ export interface WalParts {
   /** The segments before the active one, and the first entry in all of them. */
   readonly sealed: readonly SealedSegment[];
   readonly firstIndex: number;
-  /** Gives the directory back. */
+  /** Unlocks the directory. */
   readonly release: () => Promise<void>;
 }
 
 /** The next segment's file, made while the present one is filled. */
 interface Preparation {
   readonly segmentBytes: number;
-  /** Settled when the file is there, durably. */
+  /** Resolves when the file is durable. */
   readonly made: Promise<void>;
 }
 
 /**
- * The log in use. One batch is on its way to the disk at any time (`#writing`); what arrives
- * meanwhile is encoded at once into the last group of `#queue`.
+ * An open log. Only one batch is written at a time (`#writing`). Appends that arrive meanwhile are
+ * encoded at once into the last group of `#queue`.
  */
 export class SegmentedWal implements Wal {
   readonly #parts: Omit<WalParts, 'recovery'>;
   readonly #pool: WriterPool;
-  /** Payload after which a group takes no more. */
+  /** Payload size at which a group is full. */
   readonly #groupBytesMax: number;
   readonly #queue: Group[] = [];
   #recovery: WalRecovery;
   #writing: Group | null = null;
-  /** Where the log stands behind everything appended. */
+  /** The head after all appended batches. */
   #head: LogHead;
-  /** Where it stands behind everything written. */
+  /** The head after all written batches. */
   #written: LogHead;
   #active: ActiveSegment;
   readonly #sealed: SealedSegments;
@@ -88,14 +88,14 @@ export class SegmentedWal implements Wal {
   #markTimer: Timer | null = null;
   #failure: Error | null = null;
   #lacksRoom = false;
-  /** Ends the rest between two attempts to make the next segment. */
+  /** Ends the delay before the next attempt to create a segment. */
   #tryAgain: () => void = () => {};
   #closed: Promise<void> | null = null;
   /** Settled when nothing is queued or being written; exists while `close` waits for that. */
   #idle: Deferred<void> | null = null;
 
   constructor(parts: WalParts) {
-    // What was recovered is let go of one day: nothing else may hold it.
+    // Keep only one reference to the recovered entries, so that they can be freed later.
     const { recovery, ...others } = parts;
     const { limits, preparedBytes } = parts;
     this.#parts = others;
@@ -171,7 +171,7 @@ export class SegmentedWal implements Wal {
     this.#recovery = { ...this.#recovery, entries: [], earlierEntries: [] };
   }
 
-  /** Nothing is written of a batch that breaks Raft's rules or the log's limits. */
+  /** Rejects a batch that breaks Raft's rules or the log's limits, before any write. */
   #check(batch: WalBatch): void {
     const problem = batchProblem(this.#head, batch);
     assert(problem === null, problem ?? '');
@@ -192,7 +192,7 @@ export class SegmentedWal implements Wal {
     for (const entry of entries) {
       const bytes = recordBytesMax(entry);
       if (group.payloadBytes > 0 && group.payloadBytes + bytes > this.#groupBytesMax) {
-        // Readers may find the first part alone: the term must not come after its entries.
+        // Recovery may find only the first part, so the term must not come after its entries.
         if (hardState !== null && inGroup > 0 && !announced) {
           const commitIndex = Math.min(hardState.commitIndex, this.#head.lastIndex);
           this.#encodeHardState(group, { ...hardState, commitIndex });
@@ -268,7 +268,7 @@ export class SegmentedWal implements Wal {
         () => this.#write(group),
         (error: unknown) => {
           this.#writing = null;
-          // A log that is closed on a full disk does without its last mark.
+          // Closing on a full disk skips the last mark.
           if (group.kind === 'mark' && error instanceof NoRoomError) this.#kick();
           else this.#fail(error);
         },
@@ -310,12 +310,12 @@ export class SegmentedWal implements Wal {
     this.#lastWriteMs = this.#parts.clock.nowMs();
     this.#pool.giveBack(group.writer);
     this.#maybePrepare();
-    // The disk first: it works while the callbacks run.
+    // Start the next write first, so the disk works while the callbacks run.
     this.#kick();
     for (const done of group.dones) done();
   }
 
-  /** What stood in earlier segments is no longer needed there. */
+  /** Marks replaced entries in earlier segments as obsolete. */
   #noteReplaced({ head, replacedFrom }: Group): void {
     const { base } = head;
     if (base !== null && base !== this.#written.base) this.#sealed.restart(base.index);
@@ -352,7 +352,7 @@ export class SegmentedWal implements Wal {
     await file.close();
   }
 
-  /** Has the next segment made early enough that a rotation finds it ready. */
+  /** Creates the next segment early, so that a rotation finds it ready. */
   #maybePrepare(): void {
     const { position, segmentBytes } = this.#active;
     if (this.#preparation !== null || this.#closed !== null) return;
@@ -378,8 +378,8 @@ export class SegmentedWal implements Wal {
   }
 
   /**
-   * While the disk is full it is tried again: what is in the log is safe, and the active segment
-   * takes more. @throws NoRoomError (rejects) when the log is closed meanwhile.
+   * Retries while the disk is full. The log stays safe, and the active segment still takes writes.
+   * @throws NoRoomError (rejects) if the log is closed meanwhile.
    */
   async #makeSegment(disk: Disk, wanted: NewSegment): Promise<void> {
     const { clock, log } = this.#parts;
@@ -406,7 +406,7 @@ export class SegmentedWal implements Wal {
     }
   }
 
-  /** After a rest the last batch gets its proof, if it has none yet. */
+  /** Schedules a mark after an idle period, to prove that the last batch was synced. */
   #armMark(): void {
     if (this.#lastKind !== 'data' || this.#markTimer !== null || this.#closed !== null) return;
     const { clock, limits } = this.#parts;
@@ -439,7 +439,7 @@ export class SegmentedWal implements Wal {
       const last = this.#queue.at(-1) ?? this.#writing;
       if ((last?.kind ?? this.#lastKind) === 'data') this.#newGroup('mark');
     }
-    // A file is never closed under a running write: its number might by then be another file's.
+    // Never close during a write, because another file could reuse the descriptor.
     if (this.#writing !== null || this.#queue.length > 0) {
       this.#idle = deferred();
       this.#kick();
@@ -456,7 +456,7 @@ export class SegmentedWal implements Wal {
   }
 }
 
-/** Upper bound of what an entry takes, with room for two hard states behind it. */
+/** Maximum size of an entry, plus room for two hard states after it. */
 function recordBytesMax(entry: Entry): number {
   return 1 + entryBytes(entry) + 2 * HARD_STATE_RECORD_BYTES_MAX;
 }

@@ -1,13 +1,13 @@
 import type { Disk, Log } from '../io/index.ts';
 import type { ConfState, Entry, HardState } from '../raft/index.ts';
 
-/** Whose log it is; written into every segment, checked at every start. */
+/** The log's owner. Written into every segment and checked at every start. */
 export interface WalIdentity {
   readonly clusterId: bigint;
   readonly memberId: bigint;
 }
 
-/** Where a log is and whose it is. */
+/** A log's location and owner. */
 export interface WalPlace {
   readonly disk: Disk;
   readonly log: Log;
@@ -22,15 +22,15 @@ export interface LogPosition {
   readonly term: number;
 }
 
-/** One unit of durability: what `append` makes durable together. */
+/** The records that one `append` makes durable together. */
 export interface WalBatch {
   /** New hard state; null when unchanged. */
   readonly hardState: HardState | null;
   /** Entries; the first may overwrite a suffix written before (Raft §5.3). */
   readonly entries: readonly Entry[];
   /**
-   * A snapshot was installed up to here, durably: all earlier entries are void and the log starts
-   * anew behind it, with `entries`. Never below the commit index. Null or absent: it goes on.
+   * Position of a durably installed snapshot, never below the commit index. It voids all earlier
+   * entries, and the log restarts after it with `entries`. Null or absent if there is no snapshot.
    */
   readonly base?: LogPosition | null;
   /** The member that had lost its log is up to date again: `rejoinFloorTerm` becomes null. */
@@ -40,7 +40,7 @@ export interface WalBatch {
 /** How the end of the log looked when it was opened. */
 export type WalTail =
   | { readonly kind: 'clean' }
-  /** A batch that was never synced (so never acknowledged) was cut off: an ordinary crash. */
+  /** An unsynced, and so unacknowledged, batch was truncated. This is normal after a crash. */
   | {
       readonly kind: 'torn';
       readonly file: string;
@@ -48,23 +48,22 @@ export type WalTail =
       readonly bytes: number;
     };
 
-/** What a log gives back when it is opened. */
+/** The state recovered when a log is opened. */
 export interface WalRecovery {
   /** True when the directory held no log and a new one was made. */
   readonly created: boolean;
   /** Configuration the log began with (written when it was created). */
   readonly confState: ConfState;
-  /** Its commit index is never below what the state machine holds. */
+  /** Its commit index is never below the state machine's position. */
   readonly hardState: HardState | null;
-  /** All entries in force above what the state machine holds, ascending without a gap. */
+  /** All live entries after the state machine's position, ascending without a gap. */
   readonly entries: readonly Entry[];
-  /** What is still in the files of those right before, for members that are a little behind. */
+  /** The preceding entries that are still in the files, for slightly lagging members. */
   readonly earlierEntries: readonly Entry[];
   readonly tail: WalTail;
   /**
-   * True when the state machine was ahead of the log (a crash between the installation of a
-   * snapshot and its record here): the log now starts anew behind the state, and `entries` is
-   * empty.
+   * True if the state machine was ahead of the log, after a crash between installing a snapshot and
+   * recording it. The log has restarted after the state, and `entries` is empty.
    */
   readonly reset: boolean;
   /**
@@ -79,19 +78,18 @@ export interface WalRecovery {
  * while a sync runs share the next one (group commit).
  */
 export interface Wal {
-  /** What was found at open. Its entries are let go of with the first `append`. */
+  /** The state found at open. The first `append` releases its entries. */
   readonly recovery: WalRecovery;
   /** Bytes in all live segments up to the last written batch. */
   readonly sizeBytes: number;
   /**
-   * Bytes in the segments before the active one, without the oldest, of which a part may still be
-   * wanted. What entries do not account for is counted too: hard states, marks, preambles, the rest
-   * of a block.
+   * Bytes in the sealed segments, except the oldest, which may be partly needed. Includes hard
+   * states, marks, preambles and padding.
    */
   readonly surplusBytes: number;
   /**
-   * The index up to which entries have to go so that, behind the oldest segment that is left, the
-   * segments before the active one have less than `bytesMax`; 0: none.
+   * The index to compact to, so that the sealed segments after the oldest remaining one total less
+   * than `bytesMax`. 0 if no compaction is needed.
    */
   tailAfter(bytesMax: number): number;
   /** Lowest index that an entry in the files may have; grows with `compact` and `base`. */
@@ -101,9 +99,8 @@ export interface Wal {
    */
   waitingMs(): number | null;
   /**
-   * The disk is full: the next segment can't be made. Writes wait when the active one is full, and
-   * go on by themselves when there is room, for instance because `compact` removed old segments.
-   * Absent: never.
+   * True while the disk is too full to create the next segment. Writes then wait once the active
+   * segment fills. They resume when there is room, for example after `compact`. Absent means false.
    */
   readonly lacksRoom?: boolean;
   /**
@@ -117,9 +114,9 @@ export interface Wal {
    */
   append(batch: WalBatch, done: () => void): void;
   /**
-   * Entries up to `index` are not needed any more: the state machine holds them durably. Segments
-   * with nothing else are removed in the background, oldest first; the active one never is.
-   * A lower index than before changes nothing.
+   * Declares that the state machine holds the entries up to `index` durably. Sealed segments
+   * without later entries are removed in the background, oldest first. A lower index than before
+   * changes nothing.
    * @throws InvariantViolation for an index beyond the last entry.
    */
   compact(index: number): void;

@@ -240,7 +240,7 @@ describe('appending', () => {
     wal.append(entryBatch(command(3, 1, filler(5, 5))), () => {});
     clock.advance(300);
     expect(wal.waitingMs()).toBe(1000);
-    // The process stood still: the disk may have finished long ago.
+    // The process was paused, so the disk may have finished long ago.
     clock.advance(22_000);
     expect(wal.waitingMs()).toBe(2000);
   });
@@ -304,7 +304,7 @@ describe('the durable mark', () => {
     expect(clock.pending).toBe(0);
     const calls = recordCalls((await open(disk)).disk);
     await quiescence();
-    // A mark is the last thing in it: none is due after the next start.
+    // The log ends with a mark, so the next start writes none.
     expect(calls).toEqual([]);
   });
 });

@@ -2,21 +2,18 @@ import { crc32 } from 'node:zlib';
 import type { DiskCall, MemoryDisk, UnsyncedChange } from '../../io/memory-disk.ts';
 import type { Prng } from '../../lib/index.ts';
 
-/** A disk as it may be found after a power cut, and how to name it when a test fails. */
+/** A possible disk state after a power cut, with a name for test failures. */
 export interface CrashState {
   readonly disk: MemoryDisk;
   readonly name: string;
 }
 
-/**
- * Runs `work` on the disk and has the process die at call `at`: that call and all later ones never
- * return. `work` need not end.
- */
+/** Makes the process die at disk call `at`. That call and all later ones never return. */
 export function dieAt(disk: MemoryDisk, at: number): void {
   disk.intercept = (call: DiskCall) => (call.number >= at ? 'stall' : 'run');
 }
 
-/** How many of the states that a power cut may leave are tried. */
+/** Limits the number of power-cut states to try. */
 export interface CutLimits {
   /** Unsynced changes that are tried one by one; more are sampled evenly. */
   readonly singlesMax: number;
@@ -24,8 +21,8 @@ export interface CutLimits {
 }
 
 /**
- * What a power cut may leave: nothing unsynced, everything, all but one change, one change only,
- * and random subsets.
+ * Yields disk states after a power cut. They keep these unsynced changes: none, all, all but one,
+ * only one, and random subsets.
  */
 export function* powerCuts(
   disk: MemoryDisk,
@@ -49,7 +46,7 @@ export function* powerCuts(
   }
 }
 
-/** `keep` by the number of the change. */
+/** `keep` selects changes by number. */
 function pick(disk: MemoryDisk, keep: (n: number) => boolean): MemoryDisk {
   let n = 0;
   return disk.afterPowerCut((_change: UnsyncedChange) => {
@@ -59,10 +56,7 @@ function pick(disk: MemoryDisk, keep: (n: number) => boolean): MemoryDisk {
   });
 }
 
-/**
- * Two disks that hold the same have the same digest (as good as certainly). What is in unfinished
- * segments does not count: nobody reads it.
- */
+/** A hash of the disk's contents. Ignores unfinished segments, because they are never read. */
 export function digest(disk: MemoryDisk): string {
   return disk
     .paths()

@@ -4,7 +4,7 @@ import { DATA, fingerprint, IDENTITY } from './fixture.ts';
 /** A log's segments, from the first to the last. */
 export type Segments = readonly Uint8Array[];
 
-/** What reading a log, whose first segment has the number `first`, comes to: its content. */
+/** Reads the content of a log whose first segment has the number `first`. */
 export function readSegments(segments: Segments, first = 1): string {
   const reader = new LogReader(`${DATA}/wal`, IDENTITY);
   segments.forEach((bytes, i) => {

@@ -22,7 +22,7 @@ export const CONF_STATE: ConfState = {
   autoLeave: false,
 };
 
-/** Where the log of all tests is. */
+/** The log's location in all tests. */
 export function place(disk: MemoryDisk): WalPlace {
   return { disk, log: silentLog, directory: DATA, identity: IDENTITY };
 }
@@ -32,7 +32,7 @@ export interface Opened {
   readonly wal: Wal;
   readonly disk: MemoryDisk;
   readonly clock: TestClock;
-  /** What `onFailure` was called with. */
+  /** Errors passed to `onFailure`. */
   readonly failures: Error[];
 }
 
@@ -59,7 +59,7 @@ export function append(wal: Wal, batch: WalBatch): Promise<void> {
   return new Promise((resolve) => wal.append(batch, resolve));
 }
 
-/** Everything that microtasks can do is done: with a disk in memory, all that will ever happen. */
+/** Waits for all microtasks. With an in-memory disk, that completes all pending work. */
 export function quiescence(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
@@ -73,9 +73,9 @@ export function filler(length: number, seed: number): Uint8Array {
   return Uint8Array.from({ length }, (_, i) => ((i * 7 + seed * 13) % 255) + 1);
 }
 
-/** What a log holds, in a form that can be compared. */
+/** A log's content in comparable form. */
 export interface Content {
-  /** Behind which it last started anew. */
+  /** Position after which the log last restarted. */
   readonly base?: LogPosition | null;
   readonly hardState: HardState | null;
   readonly entries: readonly Entry[];
@@ -100,7 +100,7 @@ export function contents(batches: readonly WalBatch[], from: Content = EMPTY): C
   return all;
 }
 
-/** What a start must give back of `content` when the state machine stands at `state`. */
+/** The part of `content` that recovery must return if the state machine is at `state`. */
 export function seenFrom(content: Content, state: LogPosition | null): Content {
   if (state === null) return content;
   const { entries, base } = content;

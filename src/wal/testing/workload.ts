@@ -12,9 +12,8 @@ import {
 } from './fixture.ts';
 
 /*
- * The life of a member's log with everything that can happen to it: all kinds of records, changes
- * of segments, a state machine that becomes durable and lets the log be cut (also while writes are
- * on their way, and ahead of them), and a snapshot behind which the log starts anew.
+ * A workload with every kind of log event: all record types, rotations, compactions, and a snapshot
+ * that restarts the log. Compactions also run during pending writes, and ahead of them.
  */
 
 /** Seven blocks: header, preamble, four for batches, seal. */
@@ -34,10 +33,10 @@ const THIRD = moved(FIRST, { index: 42, term: 9 });
 export const BATCHES: readonly WalBatch[] = [...FIRST, ...SECOND, INSTALL, ...THIRD];
 
 const CONTENTS = contents(BATCHES);
-/** By the state's index: the state is at one place only once. */
+/** Keyed by the state's index, which is unique within the workload. */
 const fingerprints = new Map<number, string[]>();
 
-/** After how many batches, at most, a log looks like this from `state`; -1: after none. */
+/** The highest batch count that yields this content, seen from `state`; -1 if none does. */
 export function batchesIn(content: Content, state: LogPosition | null): number {
   const key = state?.index ?? 0;
   const known = fingerprints.get(key) ?? CONTENTS.map((each) => fingerprint(seenFrom(each, state)));
@@ -45,7 +44,7 @@ export function batchesIn(content: Content, state: LogPosition | null): number {
   return known.lastIndexOf(fingerprint(content));
 }
 
-/** What has happened so far, as whoever asked the log to do it knows. */
+/** The progress that the log's caller has observed. */
 export interface Progress {
   /** Batches whose `done` was called. */
   acked: number;
@@ -54,8 +53,8 @@ export interface Progress {
 }
 
 /**
- * Lives that life up to the first time that an acknowledgement does not come: the disk has died or
- * failed. Does not close the log.
+ * Runs the workload until an acknowledgement is missing because the disk died or failed. Does not
+ * close the log.
  */
 export async function live(wal: Wal, progress: Progress): Promise<void> {
   let appended = 0;
@@ -67,7 +66,7 @@ export async function live(wal: Wal, progress: Progress): Promise<void> {
     }
     appended += batches.length;
   };
-  /** With a disk in memory everything has happened when all is quiet. */
+  /** An in-memory disk has finished once no microtasks are left. */
   const isDurable = async (): Promise<boolean> => {
     await quiescence();
     return progress.acked === appended;
