@@ -21,7 +21,7 @@ interface Place {
 }
 
 /**
- * The number of the generation in force; null when CURRENT does not exist.
+ * The current generation's number; null if CURRENT does not exist.
  * @throws StoreError (rejects) `CORRUPT`, `IO`.
  */
 export async function readCurrent({ disk, directory }: Place): Promise<number | null> {
@@ -32,7 +32,7 @@ export async function readCurrent({ disk, directory }: Place): Promise<number | 
     await file.close();
     const text = utf8String(bytes);
     const generation = Number(text?.match(/\ngeneration ([1-9][0-9]{0,15})\n/)?.[1]);
-    // Written again it must be the same bytes: so nothing else can be meant by it.
+    // Re-encoding must give the same bytes, which rules out any other reading.
     if (text !== encode(generation)) throw corruptState('its contents are damaged', path);
     return generation;
   } catch (cause) {
@@ -42,7 +42,7 @@ export async function readCurrent({ disk, directory }: Place): Promise<number | 
 }
 
 /**
- * Puts another generation in force, durably: the name is moved onto bytes that are on the disk.
+ * Durably switches to another generation, by renaming a synced file to CURRENT.
  * @throws StoreError (rejects) `FULL`, `IO`.
  */
 export async function writeCurrent({ disk, directory }: Place, generation: number): Promise<void> {
@@ -61,7 +61,7 @@ export async function writeCurrent({ disk, directory }: Place, generation: numbe
 }
 
 /**
- * No generation is in force any more, durably.
+ * Durably removes CURRENT, so that no generation is current.
  * @throws StoreError (rejects) `IO`.
  */
 export async function removeCurrent({ disk, directory }: Place): Promise<void> {

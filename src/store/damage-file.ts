@@ -3,8 +3,8 @@ import { utf8Bytes, utf8String } from '../lib/index.ts';
 import { corruptState, type StoreError, storeError } from './error.ts';
 
 /*
- * DAMAGED stands beside a generation in which damage was met while the program ran: opening reads
- * a few rows only, and would not notice. For a person, and for the next start:
+ * The file DAMAGED records damage that was found in a generation at run time. The next start would
+ * otherwise miss it, because opening reads only a few rows. The file is plain text:
  *
  *   generation 12
  *   …/0000000000000012.lmdb: checksum of the row 666f6f in table keys. Nothing was …
@@ -19,7 +19,7 @@ interface Place {
 }
 
 /**
- * Says, durably, that a generation must not be opened any more. The first finding stays.
+ * Durably marks a generation as unusable. Only the first finding is kept.
  * @throws StoreError (rejects) `FULL`, `IO`.
  */
 export async function writeDamage(
@@ -41,8 +41,8 @@ export async function writeDamage(
 }
 
 /**
- * Refuses a generation in which damage was met before. A note about another one, or a torn one,
- * whose finding will be met again, is removed.
+ * Refuses a generation that is marked as damaged. Removes a note about another generation. Also
+ * removes a torn note, because that damage will be found again.
  * @throws StoreError (rejects) `CORRUPT`, `IO`.
  */
 export async function refuseDamaged(

@@ -93,7 +93,7 @@ describe('on LMDB', () => {
     return engine;
   }
 
-  // Within one event turn no commit ends: the flush that begins somewhere stays under way.
+  // No commit ends within one turn, so any flush that starts stays in progress.
   testOrderedStore(
     'durableStore on LMDB, a flush under way',
     async () => flushingStore(await lmdbEngine(), () => {}, ++seed),
@@ -249,7 +249,7 @@ async function expectRightOn(engine: Engine, seed: number): Promise<void> {
   expect(rowsOf(engine)).toEqual([...model.keys()].sort().map((k) => `t/${k}=${model.get(k)}`));
 }
 
-/** One process's time with the store: what it has done, and what a crash may leave of it. */
+/** One process's run on the store. Tracks its writes and the state that survives a crash. */
 async function startedOn(disk: ReturnType<typeof memoryEngines>) {
   const commits = heldCommits();
   const store = durableStore(await disk.with({ defer: commits.defer }).open('/s'));
@@ -260,7 +260,7 @@ async function startedOn(disk: ReturnType<typeof memoryEngines>) {
   return {
     store,
     commits,
-    /** What a crash leaves. */
+    /** The state that survives a crash. */
     get durable() {
       return durable;
     },

@@ -14,7 +14,7 @@ import type {
   StoreEntry,
 } from './types.ts';
 
-/** A store on an engine, see `DurableStore`; nobody else commits to the engine. */
+/** Creates a `DurableStore`. It must be the engine's only writer. */
 export function durableStore(engine: Engine): DurableStore {
   return new OverlaidEngine(engine);
 }
@@ -22,18 +22,18 @@ export function durableStore(engine: Engine): DurableStore {
 /**
  * ```text
  * put, remove ──▶ active      changes since the last flush began
- *                 flushing    changes on their way into the engine; null between flushes
+ *                 flushing    changes being committed to the engine; null between flushes
  *                 engine      the state after the last finished flush
  * ```
- * What is read is the engine with `flushing` over it and `active` over both. A flush turns `active`
- * into `flushing`; when the engine has it, `flushing` is dropped: the engine shows a commit in the
- * very call that reports it, so there is no moment in between.
+ * A read looks in `active`, then `flushing`, then the engine. A flush turns `active` into
+ * `flushing`, and drops it once committed. The commit becomes visible in the call that reports it,
+ * so reads never see an intermediate state.
  */
 class OverlaidEngine implements DurableStore {
   readonly #engine: Engine;
   #active = new Layer();
   #flushing: Layer | null = null;
-  /** Changes of each table so far: an iteration notices one. */
+  /** Change count per table, so that an iteration can detect changes. */
   readonly #changes = new Map<string, { count: number }>();
   readonly #gaps = new Gaps();
   #isClosed = false;
@@ -143,7 +143,7 @@ class OverlaidEngine implements DurableStore {
     return unflushed === undefined ? this.#engine.get(table, key) : unflushed;
   }
 
-  /** A flush that failed: its changes are unflushed again, below those made since. */
+  /** After a failed flush, puts its changes back beneath the newer ones. */
   #takeBack(flushing: Layer): void {
     for (const { table, key, value } of this.#active.changes()) {
       if (value === null) flushing.remove(table, key);
@@ -161,7 +161,7 @@ class OverlaidEngine implements DurableStore {
   }
 }
 
-/** Both sequences as one, in order; where both have a key, the upper one's entry. */
+/** Merges two sorted sequences. The upper entry wins if both have a key. */
 function* merged(
   upper: Iterable<LayerEntry>,
   lower: Iterable<LayerEntry>,

@@ -28,8 +28,8 @@ import type {
 } from './types.ts';
 
 /**
- * Table 0 is the engine's own: the format under the empty key, else table name → its number, and
- * for a packed one the two numbers of its `Packing`.
+ * Table 0 is the catalog. The empty key holds the format. Other rows map a table's name to its
+ * number and, if it is packed, the two numbers of its `Packing`.
  */
 const CATALOG = 0;
 const FORMAT = 2;
@@ -38,7 +38,7 @@ const UNPACKED_FORMAT = 1;
 const FORMAT_KEY = new Uint8Array(0);
 const CATALOG_SPAN = rawSpan(CATALOG, { from: FORMAT_KEY, to: null });
 
-/** Reads or, with `create`, writes what every engine begins with: its format. */
+/** Opens an engine and reads its format. With `create`, writes the format instead. */
 export async function openEngine(raw: RawStore, options: EngineOptions): Promise<Engine> {
   const {
     create = false,
@@ -64,7 +64,7 @@ export interface Table {
   readonly packing: Packing | null;
 }
 
-/** Tables, checksums and the life of a commit, on a raw store. */
+/** Adds tables, checksums and commit handling to a raw store. */
 class StoredEngine implements Engine {
   readonly #raw: RawStore;
   /** Tables that have a number; only grows, and only by finished commits. */
@@ -74,11 +74,11 @@ class StoredEngine implements Engine {
   readonly #views = new Set<StoredView>();
   /** Shared with views and iterations, which may not touch a closed file. */
   readonly #life: Life & { isOver: boolean };
-  /** The state that is read: it changes when a commit's `done` is called, not before. */
+  /** The state that reads see. It changes only when a commit's `done` is called. */
   #current: StoredView;
   /** A commit under way, settled when its `done` has been called. */
   #busy: Deferred<void> | null = null;
-  /** The first error of the disk: no commit after it. */
+  /** The first disk error. No commit runs after it. */
   #failure: StoreError | null = null;
   #closing: Promise<void> | null = null;
 
@@ -145,7 +145,7 @@ class StoredEngine implements Engine {
       rows = this.#rowsOf(changes, added);
     } catch (damage) {
       if (!(damage instanceof StoreError)) throw damage;
-      // Of a block that is to be changed.
+      // The damage is in a block that this commit would change.
       this.#failure = damage;
     }
     this.#commit(rows, (error) => {
@@ -185,7 +185,7 @@ class StoredEngine implements Engine {
     return this.#closing;
   }
 
-  /** Of a new engine: nothing else may come first. */
+  /** Must be the first commit of a new engine. */
   async writeFormat(): Promise<void> {
     const written = deferred<void>();
     const row = new RowPacker().pack(CATALOG, FORMAT_KEY, Uint8Array.of(FORMAT));
@@ -193,7 +193,7 @@ class StoredEngine implements Engine {
     await written.promise;
   }
 
-  /** @throws StoreError when this is no engine of a known format. */
+  /** @throws StoreError if the file is not an engine of a known format. */
   readCatalog(): void {
     const format = this.#current.rawGet(CATALOG, FORMAT_KEY);
     if (format === null) throw corruptState('it holds no state', this.#raw.path);
@@ -267,7 +267,7 @@ class StoredEngine implements Engine {
   }
 }
 
-/** A view with its file, which is let go of when the view is closed. */
+/** A view with its file. Closing the view releases the file. */
 class StoredImage implements EngineImage {
   readonly path: string;
   readonly view: StoredView;
@@ -283,7 +283,7 @@ class StoredImage implements EngineImage {
     this.#raw = raw;
   }
 
-  /** What was read is that state's if its transaction was still open when it had been read. */
+  /** The bytes are valid only if the transaction is still open after the read. */
   async read(offset: number, into: Uint8Array): Promise<void> {
     this.view.expectOpen();
     await this.#raw.read(offset, into);
@@ -297,13 +297,13 @@ class StoredImage implements EngineImage {
 
 /** Shared by an engine with its views and iterations. */
 interface Life {
-  /** They may not touch a closed file. */
+  /** True once the file is closed and must not be accessed. */
   readonly isOver: boolean;
   readonly onDamage: (error: StoreError) => void;
   readonly skipChecksums: boolean;
 }
 
-/** What a view has from its engine. */
+/** The engine's data that a view needs. */
 interface ViewContext {
   readonly path: string;
   readonly tables: ReadonlyMap<string, Table>;
@@ -349,7 +349,7 @@ class StoredView implements EngineView {
     return unpacked(packing, this.rawRange(rawSpan(number, { ...span, from })), span);
   }
 
-  /** Of a packed table row by row. */
+  /** A packed table is counted row by row. */
   count(table: string, span: KeySpan): number {
     this.expectOpen();
     const known = this.#tables.get(table);
@@ -358,7 +358,7 @@ class StoredView implements EngineView {
     return this.#guard(() => this.#raw.count(rawSpan(known.number, span)));
   }
 
-  /** What is stored in a packed table. */
+  /** The stored blocks and rows of a packed table. */
   stored(table: number): Stored {
     return {
       get: (key) => this.rawGet(table, key),
@@ -435,7 +435,7 @@ class StoredView implements EngineView {
     return new StoreError('CLOSED', message, { file: this.#path });
   }
 
-  /** Gives an error of the raw store its meaning. */
+  /** Converts errors of the raw store to `StoreError`. */
   #guard<T>(read: () => T): T {
     try {
       return read();
@@ -450,7 +450,7 @@ function encodeTable({ number, packing }: Table): Uint8Array {
   return Uint8Array.of(number, packing.prefixBytes, packing.freeBits);
 }
 
-/** A row of the catalog; null when it is none. */
+/** Decodes a catalog row; null if it is malformed. */
 export function decodeTable(value: Uint8Array): Table | null {
   const [number, prefixBytes, freeBits] = value;
   if (number !== undefined && value.length === 1) return { number, packing: null };
@@ -459,7 +459,7 @@ export function decodeTable(value: Uint8Array): Table | null {
   return { number, packing: { prefixBytes, freeBits } };
 }
 
-/** The key right behind this one. */
+/** The smallest key after this one. */
 function successorOf(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);

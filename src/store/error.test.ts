@@ -26,7 +26,7 @@ test('a StoreError is passed on as it is', () => {
   expect(storeError(error, '/f')).toBe(error);
 });
 
-/** As the package lmdb makes them. */
+/** An error as the lmdb package creates it. */
 function lmdbError(code: number, message: string): Error {
   return Object.assign(new Error(message), { code });
 }

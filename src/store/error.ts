@@ -27,7 +27,7 @@ export class StoreError extends Error {
   }
 }
 
-/** Damage to the stored state: what is wrong with which file. */
+/** Error for a damaged state file. */
 export function corruptState(what: string, file: string, cause?: unknown): StoreError {
   return new StoreError(
     'CORRUPT',
@@ -37,7 +37,7 @@ export function corruptState(what: string, file: string, cause?: unknown): Store
   );
 }
 
-/** Damage to a snapshot on its way or in a file: it must be fetched again. */
+/** Error for a snapshot that was damaged in transit or on disk. It must be fetched again. */
 export function corruptSnapshot(what: string, offset: number): StoreError {
   return new StoreError(
     'CORRUPT',
@@ -54,7 +54,7 @@ const CORRUPT_CODES: readonly unknown[] = [-30796, -30797, -30793, -30782];
 /** MDB_VERSION_MISMATCH */
 const VERSION_CODES: readonly unknown[] = [-30794];
 
-/** Passes a `StoreError` on and tells what any other failure means for the file. */
+/** Classifies a failure as a `StoreError`. An existing `StoreError` is returned unchanged. */
 export function storeError(cause: unknown, file: string): StoreError {
   if (cause instanceof StoreError) return cause;
   const code = typeof cause === 'object' && cause !== null && 'code' in cause ? cause.code : null;
@@ -83,7 +83,7 @@ export function storeError(cause: unknown, file: string): StoreError {
   );
 }
 
-/** A format of the future, or of something else. */
+/** Error for a newer or foreign format. */
 export function versionError(what: string, file: string, cause?: unknown): StoreError {
   return new StoreError(
     'VERSION',

@@ -6,13 +6,13 @@ import { lmdbEngines, openStateHome, type StateHome } from './index.ts';
 import { tempDirectory } from './testing/index.ts';
 
 /*
- * A state without CURRENT: what a crash or an error leaves while the very first one is made is made
- * again; anything else stays and is reported.
+ * Tests a state without CURRENT. If a crash or error interrupted the creation of the first state,
+ * it is recreated. Any other state is kept and reported.
  */
 
 const PAGE = 4096;
 const SECTOR = 512;
-/** Of the count of transactions in one of the first two pages. */
+/** Offset of the transaction count in a meta page. */
 const COUNT_AT = 152;
 
 let directory: string;
@@ -57,7 +57,7 @@ async function expectKept(file: Uint8Array, what: string): Promise<void> {
   expect(await readFile(state), what).toEqual(Buffer.from(file));
 }
 
-/** As LMDB leaves it when it can't write its first root: the root is there, and not counted. */
+/** Mimics a failed write of LMDB's first root. The root is present but not counted. */
 function withoutCount(file: Uint8Array): Buffer {
   return Buffer.from(file).fill(0, PAGE + COUNT_AT, PAGE + COUNT_AT + 8);
 }

@@ -27,7 +27,7 @@ export class Gaps {
     this.#gaps = [...others, gap].slice(-GAPS_MAX);
   }
 
-  /** A row was put: each gap around it ends there now. */
+  /** Call after a put. Shortens each gap that contains the key, so that it ends there. */
   fill(table: string, key: Uint8Array): void {
     for (const gap of this.#gaps) {
       if (contains(gap, table, key)) gap.to = new Uint8Array(key);

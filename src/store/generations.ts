@@ -5,7 +5,7 @@ import { FIRST_BYTES, hasNoCommit, isFirstCommitAtMost } from './lmdb-files.ts';
 import type { Engines } from './types.ts';
 
 /*
- * The files of the generations. A generation is told by its number, never by a path: one path has
+ * The files of the generations. A generation is identified by its number, because a path can have
  * many spellings.
  */
 
@@ -34,8 +34,8 @@ export async function listGenerations({
 }
 
 /**
- * Removes the file of a generation; nothing happens when there is none. Nothing else removes one.
- * CURRENT is read each time, so that no mistake of a caller removes the state in force.
+ * Removes a generation's file, if it exists. No other code removes one. It rereads CURRENT each
+ * time, so a caller's mistake cannot remove the current state.
  * @throws AssertionError (rejects) for the generation that CURRENT names.
  * @throws StoreError (rejects) `CORRUPT` when CURRENT is damaged; `IO`.
  */
@@ -45,11 +45,11 @@ export async function removeGeneration(place: GenerationPlace, number: number): 
   await place.engines.remove(generationPath(place.directory, number));
 }
 
-/** What the file of a generation says about its commits, without LMDB. */
+/** Evidence of commits in a generation's file, read without LMDB. */
 export interface CommitTraces {
   /** No commit succeeded: a crash or an error of the disk leaves such a file. */
   readonly hasNone: boolean;
-  /** There may have been more than the first one, which writes the format and no row of a table. */
+  /** There may be commits after the first, which writes only the format. */
   readonly mayHaveMore: boolean;
 }
 

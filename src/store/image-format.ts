@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter, equalBytes } from '../lib/index.ts';
 import { corruptSnapshot, StoreError } from './error.ts';
 import { SNAPSHOT_META_BYTES_MAX } from './limits.ts';
 
-/* The bytes of an image: docs/SNAPSHOT.md has the picture. Integers are little-endian. */
+/* The encoding of an image; see docs/SNAPSHOT.md. Integers are little-endian. */
 
 /** `QUORIMAG` */
 const MAGIC: Uint8Array = Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 0x49, 0x4d, 0x41, 0x47);
@@ -17,24 +17,24 @@ const START_BYTES = 16;
 export const TRAILER_BYTES = 32;
 
 export interface ImageHeader {
-  /** Whatever the reader needs beside the pages; opaque here. At most 1 MiB. */
+  /** Opaque metadata for the reader. At most 1 MiB. */
   readonly meta: Uint8Array;
   /** Length of the pages' bytes. */
   readonly bytes: number;
 }
 
-/** Whether a stream that begins so is an image; anything else may be a snapshot of rows. */
+/** True if these bytes begin an image. Any other stream may be a snapshot of rows. */
 export function isImage(start: Uint8Array): boolean {
   return equalBytes(start.subarray(0, MAGIC.length), MAGIC);
 }
 
-/** Length of the pages of an image that begins so; null: this does not say it. */
+/** Reads the byte length of the pages from an image's start; null if it cannot be read. */
 export function imageBytes(start: Uint8Array): number | null {
   if (!isImage(start)) return null;
   try {
     return decodeImageHeader(start)?.bytes ?? null;
   } catch (cause) {
-    // A damaged one: whoever restores it says so.
+    // The header is damaged. The restore will report that.
     if (cause instanceof StoreError) return null;
     throw cause;
   }

@@ -5,7 +5,7 @@ import { decodeImageHeader, TRAILER_BYTES } from './image-format.ts';
 import type { SnapshotRestore } from './snapshot-restore.ts';
 import type { Done, ImageTarget } from './types.ts';
 
-/** Where an image goes. */
+/** The destination of an image. */
 export interface ImagePlace {
   /** For error messages. */
   readonly path: string;
@@ -14,8 +14,8 @@ export interface ImagePlace {
 }
 
 /**
- * An image on its way into a file: as for `restoreSnapshot`, whatever was wrong ends it. When
- * `finish` has succeeded, the target has been opened as an engine.
+ * Restores an image into a file. As with `restoreSnapshot`, any error is final. A successful
+ * `finish` has opened the target as an engine.
  */
 export function restoreImage(place: ImagePlace): SnapshotRestore {
   return new ImageRestore(place);
@@ -26,11 +26,11 @@ class ImageRestore implements SnapshotRestore {
   readonly #hash = createHash('sha256');
   #meta: Uint8Array | null = null;
   #target: ImageTarget | null = null;
-  /** What has come of the header, then of the trailer. */
+  /** Buffered bytes of the header, and later of the trailer. */
   #rest: Uint8Array = EMPTY_BYTES;
   /** Bytes of the pages that have not come yet. */
   #missingBytes = 0;
-  /** Bytes of the stream that were taken. */
+  /** Bytes consumed from the stream. */
   #offset = 0;
   #error: Error | null = null;
   #isBusy = false;
@@ -87,7 +87,7 @@ class ImageRestore implements SnapshotRestore {
     }
   }
 
-  /** @returns what follows the header; nothing while it is not complete. */
+  /** @returns the bytes after the header; empty while the header is incomplete. */
   async #takeHeader(chunk: Uint8Array): Promise<Uint8Array> {
     const start = concatBytes([this.#rest, chunk]);
     const header = decodeImageHeader(start);

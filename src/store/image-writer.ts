@@ -6,15 +6,15 @@ import { IMAGE_CHUNKS_AHEAD, SNAPSHOT_META_BYTES_MAX } from './limits.ts';
 import type { EngineImage } from './types.ts';
 
 export interface ImageOptions {
-  /** Whatever the reader needs beside the pages; opaque here. At most 1 MiB. */
+  /** Opaque metadata for the reader. At most 1 MiB. */
   readonly meta: Uint8Array;
   /** Length of the chunks, in bytes. */
   readonly chunkBytesMax: number;
-  /** Called when `next` said `later` and has something now. */
+  /** Called when `next` has a result, after it returned `later`. */
   readonly wake: () => void;
 }
 
-/** An image on its way into a stream of bytes, a chunk at a time. */
+/** Streams an image in chunks. */
 export interface ImageStream {
   /**
    * The next chunk, owned by the caller; `later` while the disk is awaited; null when the stream
@@ -22,13 +22,13 @@ export interface ImageStream {
    * @throws StoreError `IO`, `CLOSED`.
    */
   next(): Uint8Array | 'later' | null;
-  /** Takes back a chunk that nobody reads any more: the next ones are made in its memory. */
+  /** Returns a chunk that is no longer in use, so that its memory can be reused. */
   recycle(chunk: Uint8Array): void;
   /** Ends the stream, and closes the image. Safe to call twice. */
   close(): void;
 }
 
-/** Streams the image, which belongs to the stream from here on. */
+/** Streams the image and takes ownership of it. */
 export function writeImage(image: EngineImage, options: ImageOptions): ImageStream {
   const { meta, chunkBytesMax } = options;
   assert(chunkBytesMax > 0, 'chunkBytesMax must be positive', { chunkBytesMax });
@@ -37,17 +37,16 @@ export function writeImage(image: EngineImage, options: ImageOptions): ImageStre
 }
 
 /**
- * Reads some chunks ahead, one at a time; they are hashed when they are given out. Chunks that are
- * taken back are used again: V8 counts every new one, and collects its whole heap for them, ten
- * times a second at 100 MB/s.
+ * Reads a few chunks ahead, one at a time, and hashes each when handing it out. Returned chunks are
+ * reused. At 100 MB/s, new buffers would make V8 collect its whole heap ten times a second.
  */
 class ImageWriter implements ImageStream {
   readonly #image: EngineImage;
   readonly #options: ImageOptions;
   readonly #hash = createHash('sha256');
-  /** Read, or made, and not given out. */
+  /** Chunks ready to be handed out. */
   readonly #ready: Uint8Array[];
-  /** The buffers whose chunks were given out; those that came back. */
+  /** Buffers that are handed out, and buffers that were returned. */
   readonly #lent = new Map<Uint8Array, Uint8Array>();
   readonly #spare: Uint8Array[] = [];
   /** Bytes of the image that were read, or are being read. */

@@ -26,11 +26,11 @@ interface Scene {
   readonly directory: string;
 }
 
-/** An engine on LMDB, and a home beside it whose next state an image can become. */
+/** An LMDB engine, and a `StateHome` that can receive its image. */
 async function within(body: (scene: Scene) => Promise<void>): Promise<void> {
   const { path: directory, remove } = await tempDirectory();
   const engines = lmdbEngines();
-  // What is beside the files of states may be in memory.
+  // Only the state files need a real disk.
   const home = await openStateHome({ disk: memoryDisk(), engines, directory, log: silentLog });
   const engine = await engines.open(`${directory}/from.lmdb`, { create: true });
   try {
@@ -198,7 +198,7 @@ describe('an image', () => {
 /** Descriptors of this process for a file: proc(5). */
 async function openFilesAt(path: string): Promise<number> {
   const descriptors = await readdir('/proc/self/fd');
-  // One that was closed since it was listed has no target.
+  // A descriptor that was closed after the listing has no target.
   const targets = await Promise.allSettled(
     descriptors.map((fd) => readlink(`/proc/self/fd/${fd}`)),
   );

@@ -1,18 +1,17 @@
 /**
- * Ordered bytes: the interface that the state machine keeps its tables in, where they are kept, and
- * how they travel.
+ * Ordered byte storage for the state machine's tables, and its transfer between members.
  *
- * A member's state is a `StateHome`: one generation of rows is in force, and a snapshot is restored
- * into the next one beside it. A generation is an `Engine` (atomic, durable commits) with a
- * `DurableStore` in front of it, which holds the changes of the last moments in memory until a
- * flush commits them together. docs/STORAGE.md has the files, docs/SNAPSHOT.md the stream.
+ * A member's state is a `StateHome`. One generation of rows is current, and a snapshot is restored
+ * into the next one. A generation is an `Engine` (atomic, durable commits) with a `DurableStore` in
+ * front. That store keeps recent changes in memory until a flush commits them together. See
+ * docs/STORAGE.md for the files and docs/SNAPSHOT.md for the stream.
  *
- *   state-home.ts      generations; the switch from one to the next (current-file.ts); damage that
- *                      was met is noted for the next start (damage-file.ts)
+ *   state-home.ts      generations; switches between them (current-file.ts); records damage
+ *                      for the next start (damage-file.ts)
  *   generations.ts     the file of each generation, and the only code that removes one
  *   durable-store.ts   changes in memory (layer.ts) over an engine
- *   engine.ts          tables, checksums (row.ts), small rows in blocks (packing.ts), the life of a
- *                      commit; on a raw store:
+ *   engine.ts          tables, checksums (row.ts), small rows in blocks (packing.ts) and
+ *                      commits, on a raw store:
  *     lmdb-engine.ts     LMDB (lmdb-files.ts, lmdb-image.ts)
  *     lmdb-pages.ts      the same file read without LMDB, on another thread
  *     memory-engine.ts   memory, for the simulator and tests

@@ -3,28 +3,28 @@ import { ROW_OVERHEAD_BYTES } from './limits.ts';
 import { type Place, Tree } from './tree.ts';
 import type { Change, KeySpan, RangeSpan } from './types.ts';
 
-/** What a layer says about a key. `value` null: removed. A view, as all that a `Tree` returns. */
+/** A layer's entry for a key; `value` is null if removed. A view, like all results of a `Tree`. */
 export interface LayerEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
 }
 
-/** The mark of an entry: what was done to the key … */
+/** An entry's mark records whether the key was put or removed. */
 const REMOVED = 0;
 const PUT = 1;
 const DONE_MASK = 1;
-/** … and whether the key is there below this layer, if somebody asked. */
+/** The mark also caches whether the key exists below this layer. */
 const BELOW_UNKNOWN = 0;
 const BELOW_ABSENT = 2;
 const BELOW_PRESENT = 4;
 const BELOW_MASK = 6;
 
-/** Changes of rows in memory, on top of rows that are elsewhere. */
+/** In-memory changes that overlay other rows. */
 export class Layer {
   readonly #tables = new Map<string, Tree>();
   #bytes = 0;
 
-  /** Of keys and values written, overwritten ones included, with an overhead for each row. */
+  /** Bytes of all keys and values written, including overwritten ones, plus a per-row overhead. */
   get bytes(): number {
     return this.#bytes;
   }
@@ -58,9 +58,9 @@ export class Layer {
   }
 
   /**
-   * How many more keys the span has with this layer than without. `isBelow` says whether a key is
-   * there without it; it is asked once for every record, because no answer changes while the layer
-   * lives: what a flush moves down stays below.
+   * The net number of keys that this layer adds to the span. `isBelow` tells whether a key exists
+   * below the layer. It is called once per record, because the answer never changes while the layer
+   * lives. A flush only moves rows between lower layers.
    */
   countOnTop(table: string, span: KeySpan, isBelow: (key: Uint8Array) => boolean): number {
     const tree = this.#tables.get(table);

@@ -1,16 +1,16 @@
 /**
- * The longest key in bytes: 1,536 of a client's key behind 16 of a prefix. LMDB takes 1,978 with
+ * The longest key in bytes: a 16-byte prefix plus 1,536 for a client's key. LMDB allows 1,978 with
  * pages of 4,096 bytes.
  */
 export const KEY_BYTES_MAX = 1_552;
 
-/** Tables of one engine: a byte says which; 0 and 255 are the engine's own. */
+/** Tables per engine. A table's number is one byte, and 0 and 255 are reserved. */
 export const TABLES_MAX = 254;
 
 /** Bytes of a table's name. */
 export const TABLE_NAME_BYTES_MAX = 64;
 
-/** What a row costs in an overlay beside its own bytes, roughly. */
+/** Approximate memory overhead of a row in an overlay. */
 export const ROW_OVERHEAD_BYTES = 64;
 
 /** A block of a snapshot is closed when its rows have this many bytes. */
@@ -22,20 +22,20 @@ export const SNAPSHOT_BLOCK_BYTES_MAX = 64 * 1024 * 1024;
 /** The largest `meta` of a snapshot. */
 export const SNAPSHOT_META_BYTES_MAX = 1024 * 1024;
 
-/** Chunks of an image that are read before somebody asks for them. */
+/** Chunks of an image to read ahead. */
 export const IMAGE_CHUNKS_AHEAD = 4;
 
 /**
- * An image that comes in is synced whenever so many bytes of it were written: the log's own syncs
- * stand behind these on the disk, and wait for as long as one of them takes.
+ * An incoming image is synced every this many bytes. The log's syncs queue behind these syncs, so
+ * each must be short.
  */
 export const IMAGE_SYNC_BYTES = 1024 * 1024;
 
-/** A restore commits when this many bytes of rows have come: some 5 ms of the event loop. */
+/** A restore commits after this many bytes of rows, which takes about 5 ms of the event loop. */
 export const RESTORE_COMMIT_BYTES = 512 * 1024;
 
 /** Empty spans that a store remembers. Each put looks at all of them. */
 export const GAPS_MAX = 64;
 
-/** Removed rows in a row from which their span is remembered as empty. */
+/** A span is remembered as empty if it has at least this many consecutive removed rows. */
 export const GAP_ROWS_MIN = 8;

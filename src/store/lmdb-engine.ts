@@ -19,39 +19,37 @@ import type { RawChange, RawImage, RawSpan, RawStore, RawView } from './raw-stor
 import type { Engine, Engines, EngineUsage, StoreEntry } from './types.ts';
 
 /*
- * LMDB: a copy-on-write B+tree in a memory-mapped file. A commit writes new pages, syncs them, and
- * then writes the root into one of two meta pages, synced: after a crash the older or the newer
- * root is in force, with all its pages on the disk (http://www.lmdb.tech/doc).
+ * LMDB is a copy-on-write B+tree in a memory-mapped file. A commit writes and syncs new pages, then
+ * writes and syncs the root in one of two meta pages. After a crash, either the old or the new root
+ * is current, with all its pages on disk (http://www.lmdb.tech/doc).
  *
- * What finds what, when bytes on the disk are damaged:
- * - a row's value: its checksum, whenever it is read (`row.ts`);
- * - the file's beginning, its version, a file cut short: `openChecked`;
- * - a page's structure: LMDB, as CORRUPTED or PAGE_NOTFOUND, when a search comes by. It has no
- *   checksums of pages: a search led astray finds no row, or one that fails its checksum;
- * - a sector that can't be read, a file cut short under a running process: SIGBUS, so the process
- *   stops;
- * - rows lost, or old ones in place of new: the hash over all rows, which a full scrub compares
- *   (docs/STATE.md).
+ * Damage on disk is detected as follows:
+ * - A row's checksum detects a damaged value on every read (`row.ts`).
+ * - `openChecked` detects a bad header, a wrong version or a truncated file.
+ * - LMDB reports a broken page as CORRUPTED or PAGE_NOTFOUND when a search reaches it. Pages have
+ *   no checksums. A misdirected search finds no row, or one that fails its checksum.
+ * - An unreadable sector, or truncation while running, stops the process with SIGBUS.
+ * - A full scrub detects lost or stale rows by the hash over all rows (docs/STATE.md).
  */
 
 const SUFFIX = '.lmdb';
 const LOCK_SUFFIX = '-lock';
 
 /**
- * Kept free, for the log: a state of another member that would leave less is refused. With less
- * free space than this a write that failed did so for want of space.
+ * Space reserved for the log. An incoming state that would leave less is refused. Below this much
+ * free space, a failed write counts as a full disk.
  */
 const FREE_BYTES_MIN = 16 * 1024 * 1024;
-/** What a commit may take beside twice its rows: pages on the way to them, and lists of pages. */
+/** Space that a commit may need beyond twice its rows, for branch pages and page lists. */
 const COMMIT_BYTES_MIN = 1024 * 1024;
 const EIO = 5;
 
-/** A file that has more than this besides twice what is used of it is not sent as it is. */
+/** A file is not sent as an image if it exceeds twice its used size by more than this. */
 const IMAGE_WASTE_BYTES_MAX = 16 * 1024 * 1024;
 
-/** Of the package `lmdb` what is used here: its own types hide half of it. */
+/** The parts of the `lmdb` package that we use. Its own types omit half of them. */
 interface Lmdb {
-  /** Length of what `getBinaryFast` found. */
+  /** Length of the last result of `getBinaryFast`. */
   readonly lastSize: number;
   /** The last batch of writes. */
   readonly committed: PromiseLike<boolean>;
@@ -87,7 +85,7 @@ interface PageCounts {
 
 interface LmdbStats extends PageCounts {
   readonly pageSize: number;
-  /** The highest page that was given out, counted from 0; it may be a free one again. */
+  /** The highest page ever allocated, counted from 0. It may be free again. */
   readonly lastPageNumber: number;
   readonly free: PageCounts;
 }
@@ -143,8 +141,8 @@ async function createFile(path: string): Promise<LmdbFile> {
 }
 
 /**
- * LMDB takes an empty file for a new one, lmdb dies of one that is none of LMDB's, and reading
- * behind the end of a file that was cut short kills the process: so this is looked at before.
+ * Checks the file before using it. LMDB treats an empty file as new, and the lmdb package crashes
+ * on a foreign file. Reading past the end of a truncated file also kills the process.
  */
 async function openChecked(path: string): Promise<LmdbFile> {
   try {
@@ -168,16 +166,16 @@ async function openChecked(path: string): Promise<LmdbFile> {
 class LmdbFile implements RawStore {
   readonly path: string;
   readonly #lmdb: Lmdb;
-  /** Open ones: they must be closed before the file is. */
+  /** Open cursors, which must be closed before the file. */
   readonly #cursors = new Set<Iterator<StoreEntry>>();
   /**
-   * At or above every key of a file that is new; null for another. Rows that are known to come last
-   * fill their pages, where others leave them half empty: a restored state takes half the space.
+   * Upper bound of all keys in a new file; null for an existing file. Rows known to come last fill
+   * their pages, while other inserts leave them half empty. This halves a restored state's size.
    */
   #lastKey: Uint8Array | null;
   /**
-   * Of the first commit that LMDB could not do. None is tried after it: after an error of its meta
-   * page LMDB begins no transaction any more, and lmdb then waits for ever when it is closed.
+   * The first failed commit; none is tried after it. After a meta page error, LMDB starts no more
+   * transactions, and the lmdb package would hang on close.
    */
   #failed: { readonly reason: unknown } | null = null;
 
@@ -201,7 +199,7 @@ class LmdbFile implements RawStore {
   }
 
   image(): RawImage | null {
-    // One that is mostly free pages is larger than its rows.
+    // If the file is mostly free pages, sending the rows is cheaper.
     const { usedBytes, fileBytes } = this.usage();
     if (fileBytes > 2 * usedBytes + IMAGE_WASTE_BYTES_MAX) return null;
     const view = this.view();
@@ -211,8 +209,8 @@ class LmdbFile implements RawStore {
   }
 
   /**
-   * On a full disk LMDB drops the whole commit and takes others after it (`FULL`): some fit into
-   * free pages of the file. Any other error is final.
+   * On a full disk, LMDB drops the whole commit (`FULL`). Later commits may still fit into the
+   * file's free pages. Any other error is final.
    */
   commit(changes: readonly RawChange[], done: (error: unknown) => void): void {
     this.#commit(changes).then(() => done(null), done);
@@ -221,8 +219,8 @@ class LmdbFile implements RawStore {
   async #commit(changes: readonly RawChange[]): Promise<void> {
     if (changes.length === 0) return;
     if (this.#failed !== null) throw this.#failed.reason;
-    // LMDB would find out itself, but the process may die of how it reports a write that failed.
-    // What a commit takes is estimated. Free pages count half: some are still read.
+    // Check for space first, because LMDB's report of a failed write may crash the process. The
+    // commit's size is an estimate. Free pages count half, because readers still use some.
     const { usedBytes, fileBytes } = this.usage();
     const bytes = changes.reduce(
       (sum, each) => sum + each.key.length + (each.value?.length ?? 0),
@@ -246,8 +244,8 @@ class LmdbFile implements RawStore {
       else if (this.#isLast(key)) written.add(this.#lmdb.put(key, value, { append: true }));
       else written.add(this.#lmdb.put(key, value));
     }
-    // lmdb ends the batch in a `setImmediate` of its own, before this one, and makes a promise
-    // then that would have no handler: `committed` stands for it.
+    // lmdb ends the batch in its own, earlier `setImmediate`, and creates a promise there. That
+    // promise needs a handler, and `committed` gives access to it.
     await new Promise((resolve) => setImmediate(resolve));
     await Promise.all([...written, this.#lmdb.committed]);
   }
@@ -270,7 +268,7 @@ class LmdbFile implements RawStore {
     await this.#lmdb.close();
   }
 
-  /** True when the key is above all others; it is then the highest one. */
+  /** True if the key is above all others. It then becomes the new highest key. */
   #isLast(key: Uint8Array): boolean {
     if (this.#lastKey === null || compareBytes(key, this.#lastKey) <= 0) return false;
     this.#lastKey = key;
@@ -278,7 +276,7 @@ class LmdbFile implements RawStore {
   }
 }
 
-/** A read transaction that stays where it began. */
+/** A read transaction on a fixed snapshot. */
 class LmdbView implements RawView {
   readonly #lmdb: Lmdb;
   readonly #transaction: { readonly transaction: Txn };
@@ -287,7 +285,7 @@ class LmdbView implements RawView {
   constructor(lmdb: Lmdb, cursors: Set<Iterator<StoreEntry>>) {
     this.#lmdb = lmdb;
     this.#cursors = cursors;
-    // A transaction of its own: never lmdb's shared one, which is renewed every turn.
+    // Use a separate transaction, because lmdb renews its shared one every turn.
     lmdb.resetReadTxn();
     this.#transaction = { transaction: lmdb.useReadTransaction() };
     lmdb.resetReadTxn();
@@ -296,7 +294,7 @@ class LmdbView implements RawView {
   get(key: Uint8Array): Uint8Array | null {
     const found = this.#lmdb.getBinaryFast(key, this.#transaction);
     if (found === undefined) return null;
-    // A buffer that the next read overwrites, and longer than it says.
+    // Copy, because the next read overwrites this buffer, which is longer than it reports.
     const copy = new Uint8Array(this.#lmdb.lastSize);
     copy.set(new Uint8Array(found.buffer, found.byteOffset, copy.length));
     return copy;
@@ -333,12 +331,12 @@ class LmdbView implements RawView {
   }
 }
 
-/** The same bytes: a `Buffer` looks like a `Uint8Array`, but its `slice` does not copy. */
+/** A plain `Uint8Array` over the same bytes, because `Buffer.slice` does not copy. */
 function plain(buffer: Uint8Array): Uint8Array {
   return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
 }
 
-/** Refuses what would fill the disk. */
+/** Refuses a write that would fill the disk. */
 async function expectRoom(neededBytes: number, path: string): Promise<void> {
   const freeBytes = await freeBytesAt(path);
   if (freeBytes === null || freeBytes >= neededBytes) return;
@@ -347,9 +345,9 @@ async function expectRoom(neededBytes: number, path: string): Promise<void> {
 }
 
 /**
- * What lmdb's "Commit failed" means: the error of LMDB itself comes in a promise, with a number of
- * the operating system or of LMDB. On a full disk a write is cut short, which LMDB reports as EIO;
- * nothing of the commit is in use then.
+ * Finds the cause of lmdb's "Commit failed". It arrives in a promise, with an error number from the
+ * operating system or LMDB. A full disk causes a short write, which LMDB reports as EIO. No part of
+ * the commit takes effect then.
  */
 async function commitError(error: unknown, path: string): Promise<unknown> {
   let cause = error;
@@ -375,7 +373,7 @@ function isDiskFull(reason: unknown): boolean {
   return reason instanceof Error && 'code' in reason && reason.code === 'ENOSPC';
 }
 
-/** Of the file system that holds a file; null when it does not say. */
+/** Free bytes on the file's file system; null if unknown. */
 async function freeBytesAt(path: string): Promise<number | null> {
   const { blocks, bavail, bsize } = await statfs(dirname(path));
   return blocks === 0 ? null : bavail * bsize;

@@ -2,32 +2,32 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { corruptState, versionError } from './error.ts';
 
 /*
- * What LMDB finds in the two files of an environment when it opens them. Both are made here: when
- * LMDB's own attempt fails (no space, EIO), the package lmdb uses memory that it has freed, and the
- * process dies of it without a word. A file that is complete gives LMDB nothing to write.
+ * Creates both files of an LMDB environment, so that LMDB has nothing to write when it opens them.
+ * If LMDB fails to create them (no space, EIO), the lmdb package uses freed memory and the process
+ * dies silently.
  *
  *   data   two pages, each: `MDB_page` (24 bytes), `MDB_meta` (144 bytes), zeros    (mdb.c)
- *   lock   zeros: LMDB makes its table of readers in it anew, through a mapping. A hole in it would
- *          kill the process (SIGBUS) when the disk is full, so there is none.
+ *   lock   zeros. LMDB maps it and rebuilds its reader table there. It is fully allocated,
+ *          because a hole would cause SIGBUS on a full disk.
  *
- * Numbers are in the order of the machine: little-endian on all that Node runs on today.
+ * Numbers use the machine's byte order, which is little-endian wherever Node runs today.
  */
 
-/** The owner's alone. */
+/** Only the owner has access. */
 export const FILE_MODE = 0o600;
 
 export const META_PAGES = 2;
 
 /**
- * Pages of a data file after its first commit, which writes the row of the format alone. A commit
- * writes to no page that the commit before it uses, so the second one makes the file longer.
+ * Pages in a data file after its first commit, which writes only the format row. A commit never
+ * overwrites pages that the previous commit uses, so the second commit extends the file.
  */
 const FIRST_PAGES = 3;
 
-/** LMDB's own choice on most machines; it reads files with any other size of pages. */
+/** LMDB's default on most machines. It can read files with any page size. */
 export const PAGE_BYTES = 4096;
 
-/** Room for the readers of `maxReaders` (126, 64 bytes each), for more if lmdb should want them. */
+/** Room for `maxReaders` readers (126, 64 bytes each), plus spare in case lmdb wants more. */
 const LOCK_BYTES = 16 * 1024;
 
 /** Offsets of fields in a meta page. */
@@ -44,9 +44,9 @@ const LAST_PAGE_AT = 144;
 const TRANSACTION_AT = 152;
 const CHECKED_BYTES = 52;
 
-/** A page with one row begins with its head and one offset; the row stands at the page's end. */
+/** A page with one row begins with its header and one offset. The row is at the page's end. */
 const ONE_ROW_HEAD_BYTES = 26;
-/** Of the row of the format, as LMDB stores it: its head, the key, the value with its checksum. */
+/** Stored size of the format row: header, key, and value with checksum. */
 const FORMAT_ROW_BYTES = 8 + 1 + 5;
 
 const PAGE_IS_META = 0x08;
@@ -64,7 +64,7 @@ export async function makeDataFile(path: string): Promise<void> {
   await withFile(path, 'wx', (file) => file.writeFile(emptyMetaPages()));
 }
 
-/** What the data file of an empty environment consists of. */
+/** The contents of an empty environment's data file. */
 export function emptyMetaPages(): Uint8Array {
   const pages = Buffer.alloc(META_PAGES * PAGE_BYTES);
   for (let number = 0; number < META_PAGES; number++) {
@@ -83,7 +83,7 @@ export function emptyMetaPages(): Uint8Array {
   return new Uint8Array(pages.buffer, pages.byteOffset, pages.length);
 }
 
-/** Enough of the beginning of a data file for `isFirstCommitAtMost`, bytes. */
+/** Leading bytes of a data file that `isFirstCommitAtMost` needs. */
 export const FIRST_BYTES = FIRST_PAGES * PAGE_BYTES + 1;
 
 /**
@@ -95,10 +95,10 @@ export function isFirstCommitAtMost(head: Uint8Array): boolean {
 }
 
 /**
- * True when no commit to a data file ever succeeded: it can hold no row but that of the format.
- * Each of its first pages did not reach the disk in a crash, or counts no transaction. It may name
- * a root all the same: when LMDB can't write a root, it puts only the old count back.
- * @param head its first `FIRST_BYTES`, or all of it
+ * True if no commit to the data file ever succeeded, so it holds at most the format row. Each meta
+ * page then was lost in a crash or counts no transaction. It may still name a root, because after a
+ * failed root write LMDB restores only the count.
+ * @param head the file's first `FIRST_BYTES`, or all of it
  */
 export function hasNoCommit(head: Uint8Array): boolean {
   const made = emptyMetaPages();
@@ -118,10 +118,10 @@ export function hasNoCommit(head: Uint8Array): boolean {
 
 /** The root of an environment. */
 export interface MetaPage {
-  /** Where it stands: 0 or 1. */
+  /** Page number: 0 or 1. */
   readonly number: number;
   readonly page: Uint8Array;
-  /** The highest page that it counts; the file ends before it when the last ones are free. */
+  /** The highest allocated page. The file may end earlier if the last pages are free. */
   readonly lastPage: number;
   /** The page where the table of free pages begins; null when that is empty. */
   readonly freeRoot: number | null;
@@ -129,7 +129,7 @@ export interface MetaPage {
   readonly root: number | null;
 }
 
-/** The newer of the two with which a data file begins; null when its pages are of another size. */
+/** The newer of a data file's two meta pages; null if the file has another page size. */
 export function metaPage(head: Uint8Array): MetaPage | null {
   const bytes = Buffer.from(head.buffer, head.byteOffset, head.length);
   const transactionOf = (page: number): bigint =>
@@ -145,7 +145,7 @@ export function metaPage(head: Uint8Array): MetaPage | null {
   return { number, page, lastPage, freeRoot: rootAt(FREE_ROOT_AT), root: rootAt(MAIN_ROOT_AT) };
 }
 
-/** Makes the lock file, or what it lacks: a backup has none, a power cut may have taken its end. */
+/** Creates or extends the lock file. A backup has none, and a power cut may truncate it. */
 export async function completeLockFile(path: string): Promise<void> {
   await withFile(path, 'a', async (file) => {
     const { size } = await file.stat();

@@ -26,7 +26,7 @@ async function makeFile(commits: readonly (readonly Change[])[]): Promise<void> 
   await engine.close();
 }
 
-/** Two rows, before pages that others have left; LMDB goes on with those in the middle. */
+/** Leaves two rows followed by freed pages. LMDB then reuses the pages in the middle. */
 function withFreeTail(removed: number): Change[][] {
   const rows = Array.from({ length: removed }, (_, i) => change(i, new Uint8Array(1_000).fill(i)));
   const kept = [change(removed, Uint8Array.of(1)), change(removed + 1, Uint8Array.of(2))];
@@ -83,7 +83,7 @@ test('with those in the tables, all pages are accounted for, long tables include
     engine,
     Array.from({ length: 3_000 }, (_, i) => change(i, new Uint8Array(1_000))),
   );
-  // It keeps the pages of all the commits until it is closed: each leaves a list in the table.
+  // The open view pins the pages of all commits, so each commit adds a list to the table.
   const view = engine.view();
   const lists = { withBranches: 80, onPagesOfTheirOwn: 500 };
   for (let i = 0; i < 40; i++) {
@@ -126,7 +126,7 @@ test('a damaged table of free pages is CORRUPT, or a file is too short by it', a
   const prng = new Prng(7);
   const found = new Set<unknown>();
   for (let round = 0; round < 500; round++) {
-    // Its first bytes: the head, and where the nodes are; or its last: the nodes.
+    // Damage either the page's start (header and node offsets) or its end (the nodes).
     const at = root * PAGE_BYTES + (round % 2 === 0 ? 0 : PAGE_BYTES - 200) + prng.below(200);
     const before = await overwritten(at, Uint8Array.of(prng.below(256)));
     const outcome = await lacksOnlyFreePages(path, bytes).catch((error: unknown) => {
@@ -140,7 +140,7 @@ test('a damaged table of free pages is CORRUPT, or a file is too short by it', a
   expect(await lacksOnlyFreePages(path, bytes)).toBe(true);
 });
 
-/** @returns what stood there. */
+/** @returns the previous bytes. */
 async function overwritten(at: number, bytes: Uint8Array): Promise<Uint8Array> {
   const file = await open(path, 'r+');
   try {

@@ -13,19 +13,19 @@ import {
 } from './lmdb-page-layout.ts';
 
 /*
- * LMDB's table of free pages, read from the file because LMDB has no call for it. It is a tree as
- * lmdb-page-layout.ts draws it, with this data:
+ * Reads LMDB's table of free pages from the file, because LMDB has no call for it. The table is a
+ * tree (see lmdb-page-layout.ts) with this data:
  *
- *   data   numbers i64: how many follow, then pages. A page is its number, or a run of pages
- *          minus its length and the number of the first one; 0 says nothing.
- *          With flag 1 it stands elsewhere: first page u64 | transaction u64 | pages u64,
- *          behind the head of the first of them
+ *   data   i64 numbers: a count, then the pages. A single page is its number. A run is its
+ *          negated length, then its first page. 0 is ignored.
+ *          With flag 1 the node holds: first page u64 | transaction u64 | pages u64.
+ *          The data then follows the header of that first page.
  */
 
 /**
- * True when every page that a data file of so many bytes lacks is a free one. A commit may use
- * pages at the end, give them back, and never write them; its root counts them all the same: "the
- * file may be shorter if the freeDB lists the final pages" (mdb.c).
+ * True if all pages beyond the file's length `bytes` are free. A commit may allocate pages at the
+ * end and free them unwritten, and its root still counts them: "the file may be shorter if the
+ * freeDB lists the final pages" (mdb.c).
  * @throws StoreError (rejects) `CORRUPT` when the table is damaged.
  */
 export async function lacksOnlyFreePages(path: string, bytes: number): Promise<boolean> {
@@ -41,7 +41,7 @@ export async function lacksOnlyFreePages(path: string, bytes: number): Promise<b
     }
     return isFree.every((free) => free === 1);
   } catch (cause) {
-    // A number that leads out of its page, or out of the file.
+    // An offset points outside its page or the file.
     if (cause instanceof RangeError) throw corruptState('its free pages are damaged', path, cause);
     throw cause;
   } finally {
@@ -49,13 +49,13 @@ export async function lacksOnlyFreePages(path: string, bytes: number): Promise<b
   }
 }
 
-/** Pages in a row. */
+/** Consecutive pages. */
 export interface PageRun {
   readonly first: number;
   readonly count: number;
 }
 
-/** What the table of free pages holds; throws RangeError when it is damaged. */
+/** Yields the runs of free pages. Throws RangeError if the table is damaged. */
 export async function* freeRuns(
   file: FileHandle,
   { freeRoot, lastPage }: MetaPage,
@@ -73,7 +73,7 @@ export async function* freeRuns(
   }
 }
 
-/** Each from its beginning to the end of the page. */
+/** Each returned buffer runs from the node's start to the end of the page. */
 function nodesOf(page: Buffer): Buffer[] {
   const count = page.readUInt16LE(OFFSETS_BYTES) / 2;
   return Array.from({ length: count }, (_, i) =>

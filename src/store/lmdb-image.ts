@@ -15,19 +15,18 @@ import type { RawImage, RawView } from './raw-store.ts';
 import type { Engine, ImageTarget, PageTree } from './types.ts';
 
 /*
- * LMDB's file as it is for one reader, without a copy of it. A commit writes only pages that no
- * reader needs, and a root, into the one of two meta pages that is not in force. So while a read
- * transaction is open, the pages below its root keep their bytes, whoever else reads the file; the
- * other pages may be anything, and its list of free pages says so. What mdb_env_copy does is the
- * same: the two meta pages are written down at the beginning, the rest is read afterwards.
+ * Reads a consistent image of LMDB's file without copying it first. A commit writes only the
+ * inactive meta page and pages that no reader needs. So the pages under an open read transaction's
+ * root never change. Other pages may hold anything, but the transaction lists them as free.
+ * mdb_env_copy works the same way: it captures the two meta pages first, then reads the rest.
  *
- *   page 0, 1    from memory: the root of the transaction; an empty one in the other place
- *   page 2 …     from the file, up to the last page that the transaction knows
+ *   page 0, 1    from memory: the transaction's meta page, and an empty one
+ *   page 2 …     from the file, up to the transaction's last page
  */
 
 /**
- * The image of the transaction that `view` reads, the newest one; no commit is under way. Null for
- * a file with pages of another size.
+ * The image of `view`, which must be the newest transaction, with no commit in progress. Null if
+ * the file has another page size.
  */
 export function lmdbImage(path: string, view: RawView): RawImage | null {
   const meta = newestMetaPage(path);
@@ -49,7 +48,7 @@ class LmdbImage implements RawImage {
     this.#head = emptyMetaPages();
     this.#head.set(meta.page, meta.number * PAGE_BYTES);
     this.#file = open(path, 'r');
-    // Whoever reads hears of it; nobody may.
+    // `read` reports the error, but it may never be called.
     this.#file.catch(() => undefined);
   }
 
@@ -104,7 +103,7 @@ class LmdbTarget implements ImageTarget {
   readonly #file: FileHandle;
   readonly #opened: () => Promise<Engine>;
   #written = 0;
-  /** Where the last sync began, and how it ends. */
+  /** The offset at which the last sync began, and its result. */
   #synced = 0;
   #syncing: Promise<void> = Promise.resolve();
   #isClosed = false;
@@ -114,7 +113,7 @@ class LmdbTarget implements ImageTarget {
     this.#opened = opened;
   }
 
-  /** Synced bit by bit, so that the end does not take long and the log gets its turn. */
+  /** Syncs in small steps, to keep the final sync short and avoid blocking the log. */
   async write(bytes: Uint8Array): Promise<void> {
     for (let at = 0; at < bytes.length; ) {
       const { bytesWritten } = await this.#file.write(bytes, at, null, this.#written);
@@ -125,7 +124,7 @@ class LmdbTarget implements ImageTarget {
     this.#synced = this.#written;
     await this.#syncing;
     this.#syncing = this.#file.datasync();
-    // Whoever writes next hears of it.
+    // A later write reports the error.
     this.#syncing.catch(() => undefined);
   }
 

@@ -15,7 +15,7 @@ import { commit, tempDirectory } from './testing/index.ts';
 
 const PACKED = new Map([['packed', { prefixBytes: 3, freeBits: 4 }]]);
 
-/** Ascending, of all sizes: in a leaf, in pages of their own, and longer than what is read once. */
+/** Ascending rows of all sizes: inside a leaf, in overflow pages, and longer than one read. */
 function changes(random: Prng, count: number): Change[] {
   const keys = new Set(Array.from({ length: count }, () => random.below(2 ** 20)));
   const sizes = [0, 5, 300, 1_500, 5_000, 200_000];

@@ -17,23 +17,23 @@ import type { RawChange, RawSpan, RawStore, RawView } from './raw-store.ts';
 import type { Engine, EngineUsage, PageTree, StoreEntry } from './types.ts';
 
 /*
- * LMDB's file without LMDB, for a thread that only reads: a row costs a tenth of what it costs
- * through the package. The tree is drawn in lmdb-page-layout.ts. Its pages must not change
- * meanwhile, so the thread that says where the root is keeps that state open (lmdb-image.ts).
+ * Reads LMDB's file directly, for a read-only thread. A row costs a tenth of a read through the
+ * package. See lmdb-page-layout.ts for the format. The pages must not change meanwhile, so the
+ * thread that supplies the root keeps its transaction open (lmdb-image.ts).
  */
 
-/** Pages are read so many bytes at a time: those of a history mostly stand in order. */
+/** Bytes per read. The history's pages are mostly consecutive. */
 const CHUNK_BYTES = 16 * PAGE_BYTES;
-/** Chunks that are kept. */
+/** Chunks in the cache. */
 const CHUNKS_MAX = 64;
 /** No tree of LMDB is deeper. */
 const DEPTH_MAX = 32;
 
 interface Chunk {
   readonly bytes: Uint8Array;
-  /** How much of that is in the file. */
+  /** Bytes of the chunk that exist in the file. */
   readonly length: number;
-  /** False when the bytes are those of another chunk. */
+  /** False once its buffer has been reused for another chunk. */
   isKept: boolean;
 }
 
@@ -46,9 +46,9 @@ interface Place {
 }
 
 /**
- * What it returns lives until `CHUNKS_MAX` chunks more were read: they share their memory, as new
- * memory costs more than reading into it. Everything throws RangeError or StoreError when the file
- * is damaged.
+ * Results stay valid until `CHUNKS_MAX` more chunks have been read. Buffers are reused, because
+ * allocating costs more than reading. All methods throw RangeError or StoreError if the file is
+ * damaged.
  */
 export class PageTreeView implements RawView {
   readonly #path: string;
@@ -78,7 +78,7 @@ export class PageTreeView implements RawView {
     const places: Place[] = [];
     this.#descend(places, this.#root, from);
     for (let place = places.at(-1); place !== undefined; place = places.at(-1)) {
-      // While it was left for others, its memory may have been needed.
+      // This page's buffer may have been reused while other pages were read.
       if (!place.chunk.isKept) Object.assign(place, this.#page(place.number));
       const { page, at } = place;
       if (at === nodesOf(page)) {
@@ -109,7 +109,7 @@ export class PageTreeView implements RawView {
     closeSync(this.#file);
   }
 
-  /** Goes down to the leaf where `from` stands or would stand; null: the first one. */
+  /** Descends to the leaf that would hold `from`, or to the first leaf if it is null. */
   #descend(places: Place[], root: number, from: Uint8Array | null): void {
     for (let number = root; ; ) {
       if (places.length === DEPTH_MAX) throw corruptState('its tree has a circle', this.#path);
@@ -173,7 +173,7 @@ export class PageTreeView implements RawView {
     return chunk;
   }
 
-  /** @returns how much is there: less at the end of the file. */
+  /** @returns the number of bytes read, which is smaller at the end of the file. */
   #fill(bytes: Uint8Array, offset: number): number {
     let at = 0;
     while (at < bytes.length) {
@@ -189,7 +189,7 @@ export class PageTreeView implements RawView {
   }
 }
 
-/** Behind every raw key. */
+/** Sorts after every raw key. */
 const END = Uint8Array.of(255);
 
 function isBranch(page: Uint8Array): boolean {
@@ -200,7 +200,7 @@ function nodesOf(page: Uint8Array): number {
   return u16(page, OFFSETS_BYTES) >> 1;
 }
 
-/** Where in the page a node begins. */
+/** A node's offset in the page. */
 function nodeAt(page: Uint8Array, at: number): number {
   return HEAD_BYTES + u16(page, HEAD_BYTES + 2 * at);
 }
@@ -210,15 +210,15 @@ function keyOf(page: Uint8Array, node: number): Uint8Array {
   return page.subarray(start, start + u16(page, node + KEY_BYTES));
 }
 
-/** The number of the page below. */
+/** The child's page number. */
 function childOf(page: Uint8Array, node: number): number {
   return u48(page, node);
 }
 
-/** Of a leaf the first node at or above the key, of a branch the one below which it stands. */
+/** In a leaf, the first node at or above the key. In a branch, the node whose subtree has it. */
 function placeOf(page: Uint8Array, key: Uint8Array): number {
   const isInner = isBranch(page);
-  // The first key of a branch says nothing.
+  // A branch's first key is unused.
   let low = isInner ? 1 : 0;
   let high = nodesOf(page);
   while (low < high) {
@@ -241,8 +241,8 @@ function u48(bytes: Uint8Array, at: number): number {
 }
 
 /**
- * The rows of a state whose pages somebody keeps as they are, to be read one by one: the bytes of
- * one are overwritten some time after the next ones were read. Their checksums are not looked at.
+ * Opens a pinned state for reading row by row. Later reads eventually overwrite a row's bytes.
+ * Checksums are not verified.
  * @throws StoreError (rejects) when the file is damaged.
  */
 export function openPageTree(tree: PageTree): Promise<Engine> {

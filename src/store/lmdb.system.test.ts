@@ -34,7 +34,7 @@ function start(script: string, path: string, shell = 'exec "$0" "$@"') {
   const closed = new Promise<void>((resolve) => child.on('close', () => resolve()));
   const output = createInterface(child.stdout);
   output.on('line', (line) => lines.push(line));
-  /** Until that many lines have come, or the process is over. */
+  /** Waits for `count` lines, or for the process to exit. */
   async function printed(count: number): Promise<void> {
     let isOver = false;
     closed.then(() => {
@@ -69,7 +69,7 @@ describe('LMDB under kill -9', () => {
            }`,
           path,
         );
-        // Knowing how long one commit takes: somewhere in the second, or early in the third.
+        // Time one commit, then aim for the second commit or the start of the third.
         await run.printed(1);
         const readyMs = performance.now();
         await run.printed(2);
@@ -86,7 +86,7 @@ describe('LMDB under kill -9', () => {
     }),
   );
 
-  /** The round that all rows are of; 0 while there are none. */
+  /** The round that wrote all rows; 0 if there are none. */
   async function roundOf(path: string, rows: number): Promise<number> {
     const engine = await lmdbEngines().open(path);
     const rounds = new Set<string>();

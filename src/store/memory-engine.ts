@@ -9,8 +9,8 @@ import type { Engine, EngineOptions, Engines, EngineUsage, Row, StoreEntry } fro
 
 export interface MemoryEnginesOptions {
   /**
-   * Decides when a commit happens, and whether (a process that died never runs it); it must not run
-   * it at once. Default: in a microtask.
+   * Schedules a commit, and must not run it synchronously. Never running it simulates a crash.
+   * Default: a microtask.
    */
   readonly defer?: (run: () => void) => void;
 }
@@ -23,27 +23,26 @@ export interface MemoryCommit {
 }
 
 /**
- * Engines in the memory of this object, which stands for the disk: their contents outlive whoever
- * opened them, as a dead process's files do. A commit happens wholly, or, when its `defer` never
- * runs, not at all.
+ * In-memory engines. This object acts as the disk, so contents outlive the process that opened
+ * them. A commit is atomic, and does not happen if its `defer` never runs.
  */
 export interface MemoryEngines extends Engines {
-  /** Judges every commit at the moment it would happen: null lets it, an error fails it. */
+  /** Called just before each commit. Returns an error to fail it, or null to allow it. */
   intercept: (commit: MemoryCommit) => StoreError | null;
   /** Flips a bit of a stored row: reading it throws `CORRUPT` from now on. */
   damage(path: string, table: string, key: Uint8Array): void;
-  /** What a new process would find: all rows, in order; damaged ones throw. */
+  /** All rows that a new process would find, in order. Throws on a damaged row. */
   peek(path: string): Row[];
-  /** The same disk for another process: with its own moment for commits. */
+  /** The same disk for another process, with its own commit scheduling. */
   with(options: MemoryEnginesOptions): MemoryEngines;
-  /** Another disk that holds what this one holds now. */
+  /** An independent copy of the disk. */
   copy(): MemoryEngines;
 }
 
-/** Sorted by key, never changed: a commit makes a new one, so an old one is a view. */
+/** Sorted by key and immutable. A commit makes a new array, so an old one serves as a view. */
 type Rows = readonly StoreEntry[];
 
-/** What stands on the "disk". */
+/** The contents of the simulated disk. */
 type Contents = Map<string, { rows: Rows }>;
 
 const EVERYTHING = { from: EMPTY_BYTES, to: null } as const;
@@ -112,7 +111,7 @@ class MemoryDiskEngines implements MemoryEngines {
       packing !== null && block !== null && rowInBlock(packing, block.value, key) !== null;
     const row = isInBlock ? block : find(file.rows, number, key);
     assert(row !== null, 'no such row', { table });
-    // Its last byte: in a block the first ones are lengths, and the checksum covers all alike.
+    // Flip the last byte, because a block begins with lengths. The checksum covers all bytes.
     const last = row.value.length - 1;
     row.value[last] = (row.value[last] as number) ^ 1;
   }
@@ -176,7 +175,7 @@ class MemoryRawStore implements RawStore {
   async close(): Promise<void> {}
 }
 
-/** Hands out copies, as LMDB does: nobody can change what is stored, and damage shows. */
+/** Returns copies, as LMDB does, so callers cannot change stored rows and damage shows. */
 class MemoryView implements RawView {
   readonly #rows: Rows;
 
@@ -217,7 +216,7 @@ function lowerBound(rows: Rows, key: Uint8Array): number {
   return low;
 }
 
-/** The rows with the changes in them; both are sorted on the way. */
+/** Merges the changes into the rows, in key order. */
 function changed(rows: Rows, changes: readonly RawChange[]): Rows {
   const sorted = [...changes].sort((a, b) => compareBytes(a.key, b.key));
   const result: StoreEntry[] = [];
@@ -246,7 +245,7 @@ function catalog(rows: Rows): Map<string, Table> {
   return tables;
 }
 
-/** What is stored under a key of a table. */
+/** The stored entry for a key of a table. */
 function find(rows: Rows, table: number, key: Uint8Array): StoreEntry | null {
   const raw = rawKey(table, key);
   const row = rows[lowerBound(rows, raw)];

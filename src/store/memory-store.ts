@@ -2,7 +2,7 @@ import { assert } from '../lib/index.ts';
 import { Tree } from './tree.ts';
 import type { OrderedStore } from './types.ts';
 
-/** An `OrderedStore` in this process's memory; gone with it. A B+tree of packed pages per table. */
+/** A volatile `OrderedStore`, with one B+tree of packed pages per table. */
 export function memoryStore(): OrderedStore {
   const tables = new Map<string, Tree>();
   let closed = false;

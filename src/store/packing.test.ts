@@ -17,7 +17,7 @@ const PACKING: Packing = { prefixBytes: 3, freeBits: 2 };
 const packed = new Map([['p', PACKING]]);
 const everything = { from: new Uint8Array(0), to: null } as const;
 
-/** The key of the number: three bytes that count, and one that tells rows of one number apart. */
+/** Three bytes for the number, and one that distinguishes rows with the same number. */
 function keyOf(number: number, part = 0): Uint8Array {
   return Uint8Array.of(number >> 16, number >> 8, number, part);
 }
@@ -26,7 +26,7 @@ function change(key: Uint8Array, bytes: number | null, fill = 1): Change {
   return { table: 'p', key, value: bytes === null ? null : new Uint8Array(bytes).fill(fill) };
 }
 
-/** What the memory engine has in the file: beside the catalog, a number of rows. */
+/** Number of rows that the memory engine stores, without the catalog. */
 async function storedRows(engines: MemoryEngines, write: (engine: Engine) => Promise<void>) {
   let rows = 0;
   engines.intercept = (commit) => {
@@ -156,7 +156,7 @@ async function compared(engines: Engines, path: string, seed: number): Promise<v
   await engine.close();
 }
 
-/** Mostly new ones behind the others, some of old ones, ascending. */
+/** Ascending changes. Most append new rows, and some change old ones. */
 function someChanges(prng: Prng, highest: number): Change[] {
   const changes = new Map<string, Change>();
   for (let i = 0; i < 12; i++) {

@@ -2,36 +2,36 @@ import { ByteWriter, compareBytes, copyBytes } from '../lib/index.ts';
 import type { RangeSpan, StoreEntry } from './types.ts';
 
 /*
- * Small rows that come one behind the other, several to a value. Of what a flush costs, most goes
- * by the value: packing it, handing it to LMDB, searching its place; bytes cost next to nothing. So
- * a table whose keys ascend, such as a history, is kept in blocks.
+ * Packs small consecutive rows into one stored value. A flush pays mostly per value (encoding, the
+ * call into LMDB, the search), and very little per byte. So a table with ascending keys, such as
+ * the history, is stored in blocks.
  *
- *   group          all keys with the same first bytes, but for the low bits of the last of these
- *   key of a block those first bytes, low bits zero: no row's own key is so short
+ *   group          all keys with the same prefix, ignoring the low bits of its last byte
+ *   key of a block that prefix with the low bits zero; every row key is longer
  *   block          (length of suffix : u8 | length of value : u16 | suffix | value)*, ascending
- *   suffix         a row's key from the last of those first bytes on
+ *   suffix         a row's key, from the prefix's last byte on
  *
- * A row is in its group's block or beside it under its own key: when it is large, or the block is
- * full. So a look-up takes one search where the row is in the block, and two where it is not, and a
- * block comes right before the rows beside it.
+ * A row goes into its group's block, unless it is large or the block is full. Then it is stored
+ * under its own key, and a lookup takes two searches instead of one. A block sorts directly before
+ * its group's unpacked rows.
  */
 
 /** How a table's rows are grouped. Every key is longer than `prefixBytes`. */
 export interface Packing {
-  /** Leading bytes that the keys of a group share, 1 … 255 … */
+  /** Length of the prefix that a group's keys share, 1 … 255. */
   readonly prefixBytes: number;
-  /** … but for so many low bits of the last of them, 0 … 8. */
+  /** Low bits of the prefix's last byte that may differ within a group, 0 … 8. */
   readonly freeBits: number;
 }
 
-/** With the checksum behind it, and LMDB's head before it, this is one page of the file. */
+/** With its checksum and LMDB's header, a block of this size fills one page. */
 const BLOCK_BYTES_MAX = 4_064;
-/** Suffix and value of a row that may be in a block. */
+/** Maximum size of a packed row's suffix and value. */
 const PACKED_ROW_BYTES_MAX = 1_000;
 const SUFFIX_BYTES_MAX = 255;
 const ROW_HEAD_BYTES = 3;
 
-/** What is stored in a table, under keys of blocks or of rows. */
+/** A table's stored blocks and unpacked rows. */
 export interface Stored {
   get(key: Uint8Array): Uint8Array | null;
   /** The highest key; null when the table is empty. */
@@ -45,7 +45,7 @@ export function groupOf({ prefixBytes, freeBits }: Packing, key: Uint8Array): Ui
   return group;
 }
 
-/** From here on a range must be read to find all rows from `from` on. */
+/** The stored key at which a scan must start to find all rows at or after `from`. */
 export function groupStart(packing: Packing, from: Uint8Array): Uint8Array {
   return from.length < packing.prefixBytes ? from : groupOf(packing, from);
 }
@@ -72,7 +72,7 @@ export function rowInBlock(
   return null;
 }
 
-/** The rows of a span, in order, from what is stored from `groupStart` on, in the same order. */
+/** Unpacks the rows of a span from the stored entries from `groupStart` on, keeping the order. */
 export function unpacked(
   packing: Packing,
   stored: Iterable<StoreEntry>,
@@ -104,7 +104,7 @@ function* ascending(
   for (let row = rows[next]; row !== undefined; row = rows[++next]) yield row;
 }
 
-/** Rows beside a block come before it here: they wait for it. */
+/** In reverse, unpacked rows come before their block, so they are buffered until it arrives. */
 function* descending(
   packing: Packing,
   stored: Iterable<StoreEntry>,
@@ -126,7 +126,7 @@ function* descending(
   yield* beside;
 }
 
-/** A change as it is stored: of a block or of a row beside one. `value` null: removed. */
+/** Receives a change to a block or an unpacked row. A null `value` removes it. */
 type Emit = (key: Uint8Array, value: Uint8Array | null) => void;
 
 interface RowChange {
@@ -134,14 +134,14 @@ interface RowChange {
   readonly value: Uint8Array | null;
 }
 
-/** Makes changes of rows, in ascending order, into changes of what is stored. */
+/** Converts ascending row changes into changes of blocks and unpacked rows. */
 export class Packer {
   readonly #packing: Packing;
   readonly #stored: Stored;
   readonly #emit: Emit;
-  /** No key that is stored is higher; undefined until somebody asks. */
+  /** Upper bound of the stored keys; undefined until first needed. */
   #last: Uint8Array | null | undefined;
-  /** Of one group, ascending. */
+  /** Pending changes of one group, ascending. */
   #changes: RowChange[] = [];
   readonly #block = new ByteWriter(BLOCK_BYTES_MAX);
   #beside: RowChange[] = [];
@@ -152,14 +152,14 @@ export class Packer {
     this.#emit = emit;
   }
 
-  /** What is passed must not change before `finish`. */
+  /** The arguments must not change before `finish`. */
   change(key: Uint8Array, value: Uint8Array | null): void {
     const [first] = this.#changes;
     if (first !== undefined && !isSameGroup(this.#packing, first.key, key)) this.finish();
     this.#changes.push({ key, value });
   }
 
-  /** Emits what has not been emitted yet. */
+  /** Emits the pending changes. */
   finish(): void {
     const [first] = this.#changes;
     if (first === undefined) return;
@@ -176,7 +176,7 @@ export class Packer {
     this.#beside = [];
   }
 
-  /** The group as it will be: what is in its block so far, and what changes. */
+  /** Merges the pending changes with the rows of the group's block. */
   #merge(rows: readonly StoreEntry[], isNew: boolean): void {
     let next = 0;
     for (const { key, value } of this.#changes) {
@@ -196,7 +196,7 @@ export class Packer {
     for (const row of rows.slice(next)) if (!this.#pack(row)) this.#beside.push(row);
   }
 
-  /** Puts the row behind the others of the block; false when it has to be beside it. */
+  /** Appends the row to the block; false if it must stay unpacked. */
   #pack({ key, value }: StoreEntry): boolean {
     const skipped = this.#packing.prefixBytes - 1;
     const suffixBytes = key.length - skipped;
@@ -212,7 +212,7 @@ export class Packer {
   }
 }
 
-/** The rows of a block: keys of their own, values as views. */
+/** The rows of a block. Keys are copies, and values are views. */
 function rowsOf({ prefixBytes }: Packing, { key: group, value: block }: StoreEntry): StoreEntry[] {
   const skipped = prefixBytes - 1;
   const rows: StoreEntry[] = [];

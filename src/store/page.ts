@@ -30,7 +30,7 @@ export class Page {
     this.#bytes = new Uint8Array(capacityBytes);
   }
 
-  /** Entries in the page, 0 … PAGE_ENTRIES_MAX + 1; the last one only until the split. */
+  /** Entries in the page. May exceed PAGE_ENTRIES_MAX by one until the page is split. */
   get size(): number {
     return this.#size;
   }
@@ -45,8 +45,8 @@ export class Page {
   }
 
   /**
-   * Position of the key, or ~position where it would stand. What the key has in common with both
-   * bounds of the search it has in common with everything between: those bytes are skipped.
+   * Position of the key, or ~position of its insertion point. Comparisons skip the prefix that the
+   * key shares with both search bounds, because all keys in between share it too.
    */
   find(key: Uint8Array): number {
     const bytes = this.#bytes;
@@ -90,7 +90,7 @@ export class Page {
     return this.#bytes.subarray(this.#bound(2 * at + 1), this.#bound(2 * at + 2));
   }
 
-  /** A byte that belongs to the entry, of whatever meaning. */
+  /** A byte per entry, whose meaning the caller defines. */
   mark(at: number): number {
     return this.#marks[at] as number;
   }
@@ -99,7 +99,7 @@ export class Page {
     this.#marks[at] = mark;
   }
 
-  /** True when one more entry leaves the page as it should be. */
+  /** True if one more entry fits without a split. */
   hasRoom(entryBytes: number): boolean {
     if (this.#size === 0) return true;
     return this.#size < PAGE_ENTRIES_MAX && this.usedBytes + entryBytes <= PAGE_BYTES_MAX;
@@ -168,7 +168,7 @@ export class Page {
     return right;
   }
 
-  /** Gives back what is unused: for a page that will hardly grow again. */
+  /** Frees unused capacity, for a page that is unlikely to grow. */
   trim(): void {
     const used = this.usedBytes;
     if (used < this.#bytes.length - (used >> 3)) this.#bytes = this.#bytes.slice(0, used);
@@ -194,9 +194,7 @@ export class Page {
     this.#size += to - from;
   }
 
-  /**
-   * Gives the bytes `from` … `to` a new length and moves what follows; the bounds are the caller's.
-   */
+  /** Resizes the bytes `from` … `to` and shifts the rest. The caller updates the bounds. */
   #resize(from: number, to: number, length: number): void {
     const used = this.usedBytes;
     const needed = used + length - (to - from);
@@ -217,7 +215,7 @@ export class Page {
   }
 }
 
-/** Doubled while the page is of ordinary size; a quarter of air above that. */
+/** Doubles for pages of ordinary size. Larger pages get 25% spare. */
 function capacityFor(bytes: number): number {
   let capacity = CAPACITY_BYTES_MIN;
   while (capacity < bytes && capacity < PAGE_BYTES_MAX) capacity *= 2;

@@ -13,10 +13,10 @@ export interface RawSpan {
   readonly reverse?: boolean;
 }
 
-/** One state of a raw store. What it returns is the caller's, who must not change it. */
+/** One state of a raw store. The caller may keep returned bytes, but must not change them. */
 export interface RawView {
   get(key: Uint8Array): Uint8Array | null;
-  /** An iteration outlives `release`; not continued after the store's `close`. */
+  /** An iteration stays valid after `release`, but not after the store's `close`. */
   range(span: RawSpan): Iterable<StoreEntry>;
   count(span: RawSpan): number;
   /** Called once. */
@@ -29,15 +29,15 @@ export interface RawImage {
   readonly view: RawView;
   readonly bytes: number;
   readonly tree: PageTree;
-  /** Fills `into` with what is there from `offset` on. */
+  /** Fills `into` with the bytes from `offset` on. */
   read(offset: number, into: Uint8Array): Promise<void>;
-  /** The file is not read any more; the view stays. Called once. */
+  /** Releases the file but keeps the view. Called once. */
   release(): void;
 }
 
 /**
- * An ordered map of bytes to bytes with atomic, durable commits: what an `Engine` needs of LMDB.
- * Errors are those of whoever implements it; `engine.ts` gives them their meaning.
+ * An ordered byte map with atomic, durable commits. This is all that an `Engine` needs from LMDB.
+ * Implementations throw their own errors, and `engine.ts` classifies them.
  */
 export interface RawStore {
   /** For error messages. */
@@ -54,6 +54,6 @@ export interface RawStore {
   usage(): EngineUsage;
   /** See `Engine.freeBytes`. */
   freeBytes(): Promise<number | null>;
-  /** No commit is under way, all views are released; iterations that were left open end. */
+  /** Call with no commit in progress and all views released. Ends any open iterations. */
   close(): Promise<void>;
 }

@@ -5,21 +5,21 @@ import type { RawChange, RawSpan } from './raw-store.ts';
 import type { RangeSpan } from './types.ts';
 
 /*
- * A row as it is stored. The checksum covers all before it, so a row under another row's key, or in
- * another table, is as wrong as one with a flipped bit.
+ * The stored form of a row. The checksum also covers table and key, so it detects a misplaced value
+ * as well as a flipped bit.
  *
  *   raw key    table (1 byte) | key
  *   raw value  value | CRC-32 of (raw key | value), little-endian
  *
- * What it finds: a damaged value, when it is read. A row that is lost as a whole, or an old one in
- * its place, has no wrong checksum; that takes the hash over all rows (docs/STATE.md).
+ * The checksum is verified on read. It cannot detect a lost or stale row. The hash over all rows
+ * does that (docs/STATE.md).
  */
 
-/** Behind the value of every stored row. */
+/** The checksum follows the value of every stored row. */
 export const CHECKSUM_BYTES = 4;
 const SLAB_BYTES = 256 * 1024;
 
-/** The raw key of a row; a key beyond the limit becomes one that no row has, in the same order. */
+/** A row's raw key. An overlong key maps to one that sorts the same and matches no row. */
 export function rawKey(table: number, key: Uint8Array): Uint8Array {
   const length = Math.min(key.length, KEY_BYTES_MAX);
   const cut = key.length > KEY_BYTES_MAX;
@@ -29,7 +29,7 @@ export function rawKey(table: number, key: Uint8Array): Uint8Array {
   return raw;
 }
 
-/** The span in one table; nothing that is stored has a longer key than `rawKey` lets through. */
+/** The raw span within one table. No stored key is longer than `rawKey` allows. */
 export function rawSpan(table: number, { from, to, reverse }: RangeSpan): RawSpan {
   return {
     from: rawKey(table, from),
@@ -52,14 +52,14 @@ export function checkedValue(key: Uint8Array, stored: Uint8Array): Uint8Array | 
   return crc32(value, crc32(key)) === expected ? value : null;
 }
 
-/** The same without a look at the checksum. */
+/** The same without verifying the checksum. */
 export function uncheckedValue(stored: Uint8Array): Uint8Array {
   return stored.subarray(0, stored.length - CHECKSUM_BYTES);
 }
 
 /**
- * Packs the rows of a commit into a few large buffers: LMDB is handed addresses, and asking for
- * one costs more than copying a row.
+ * Packs a commit's rows into a few large buffers. LMDB needs each buffer's address, and getting one
+ * costs more than copying a row.
  */
 export class RowPacker {
   #slab: Uint8Array = EMPTY_BYTES;

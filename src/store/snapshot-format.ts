@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import { ByteWriter } from '../lib/index.ts';
 import type { Row } from './types.ts';
 
-/* The bytes of a snapshot: docs/SNAPSHOT.md has the picture. Integers are little-endian. */
+/* The encoding of a snapshot; see docs/SNAPSHOT.md. Integers are little-endian. */
 
 /** `QUORSNAP` */
 export const MAGIC: Uint8Array = Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 0x53, 0x4e, 0x41, 0x50);
@@ -21,10 +21,10 @@ export const SHA256_BYTES = 32;
 /** Part, rows, bytes, SHA-256. */
 export const TRAILER_BYTES: number = 1 + 8 + 8 + SHA256_BYTES;
 
-/** What a snapshot has, by its own account. */
+/** The totals that a snapshot declares. */
 export interface SnapshotTotals {
   readonly rows: number;
-  /** Of the whole stream. */
+  /** Length of the whole stream. */
   readonly bytes: number;
 }
 
@@ -65,7 +65,7 @@ export class BlockWriter {
   }
 }
 
-/** Without its SHA-256, which covers these bytes too. */
+/** The trailer without its SHA-256, which also covers these bytes. */
 export function encodeTrailerStart({ rows, bytes }: SnapshotTotals): Uint8Array {
   const writer = new ByteWriter();
   writer.u8(PART.trailer);

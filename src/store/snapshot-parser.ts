@@ -30,27 +30,27 @@ import {
 import type { Row } from './types.ts';
 
 /**
- * Reads a snapshot from chunks of any size. Every row that it gives out has passed the checksum of
- * its block; the whole is good when `end` has returned. After an error it is of no further use.
+ * Parses a snapshot from chunks of any size. Every returned row has passed its block's checksum.
+ * The whole snapshot is verified once `end` returns. The parser is unusable after an error.
  */
 export class SnapshotParser {
   #meta: Uint8Array | null = null;
   #totals: SnapshotTotals | null = null;
-  /** Bytes that have come and are not yet read. */
+  /** Bytes received but not yet parsed. */
   #rest: Uint8Array = EMPTY_BYTES;
-  /** Bytes read: where in the stream `#rest` begins. */
+  /** Stream offset of `#rest`. */
   #offset = 0;
   #rows = 0;
   #last: Row | null = null;
   readonly #hash = createHash('sha256');
 
-  /** What the writer put beside the rows; null until it has come. */
+  /** The writer's metadata; null until received. */
   get meta(): Uint8Array | null {
     return this.#meta;
   }
 
   /**
-   * The rows that are complete with this chunk, which may change afterwards.
+   * Returns the rows that this chunk completes. The caller may reuse the chunk afterwards.
    * @throws StoreError `CORRUPT` or `VERSION`.
    */
   push(chunk: Uint8Array): Row[] {
@@ -138,7 +138,7 @@ export class SnapshotParser {
     return true;
   }
 
-  /** Each row once, in order: tables by name, then keys. */
+  /** Checks that rows strictly ascend by table name, then by key. */
   #ordered(row: Row): Row {
     const last = this.#last;
     if (row.key.length > KEY_BYTES_MAX) throw this.#corrupt('length of a key');
@@ -152,7 +152,7 @@ export class SnapshotParser {
     return row;
   }
 
-  /** True when the first `length` bytes and their checksum have come, and it is right. */
+  /** True once the first `length` bytes have arrived with a correct checksum. */
   #hasChecked(length: number): boolean {
     if (this.#rest.length < length + CHECKSUM_BYTES) return false;
     const checksum = new ByteReader(this.#rest.subarray(length)).u32();

@@ -3,22 +3,22 @@ import { RESTORE_COMMIT_BYTES, ROW_OVERHEAD_BYTES } from './limits.ts';
 import { SnapshotParser } from './snapshot-parser.ts';
 import type { Done, Engine, Row } from './types.ts';
 
-/** A snapshot on its way into an engine. One call at a time. */
+/** Restores a snapshot into an engine. One call at a time. */
 export interface SnapshotRestore {
-  /** What the writer put beside the rows; null until it has come. */
+  /** The writer's metadata; null until received. */
   readonly meta: Uint8Array | null;
   /**
-   * Takes the next bytes; `done` when their rows are checked and stored, or wait in memory for the
-   * next commit. The chunk may change when the call has returned.
+   * Takes the next bytes. Calls `done` once their rows are verified and either stored or buffered
+   * for the next commit. The caller may reuse the chunk when `write` returns.
    */
   write(chunk: Uint8Array, done: Done): void;
-  /** `done` with null: the snapshot was complete and right, and all its rows are durable. */
+  /** Calls `done` with null if the snapshot is complete, valid and durable. */
   finish(done: Done): void;
 }
 
 /**
- * Restores into an engine that is new: after an error (`CORRUPT`, `VERSION`, or the engine's) it
- * holds a part of the rows and has to be thrown away; every later call ends with the same error.
+ * Restores into a new engine. After an error (`CORRUPT`, `VERSION`, or the engine's), the engine is
+ * incomplete and must be discarded. Every later call fails with the same error.
  */
 export function restoreSnapshot(engine: Engine): SnapshotRestore {
   return new Restore(engine);
@@ -72,7 +72,7 @@ class Restore implements SnapshotRestore {
     }
   }
 
-  /** Commits slices of the rows while they have at least `bytesMin`; `finished` in a later turn. */
+  /** Commits rows in slices while at least `bytesMin` remain. Calls `finished` in a later turn. */
   #commitRows(bytesMin: number, finished: Done): void {
     let bytes = 0;
     let count = 0;

@@ -11,15 +11,15 @@ import {
 import type { EngineView, Row } from './types.ts';
 
 export interface SnapshotOptions {
-  /** Whatever the reader needs beside the rows; opaque here. At most 1 MiB. */
+  /** Opaque metadata for the reader. At most 1 MiB. */
   readonly meta: Uint8Array;
   /** Length of every chunk but the last: about 10 ms of the event loop per MiB of small rows. */
   readonly chunkBytesMax: number;
 }
 
-/** A view on its way into a stream of bytes, a chunk at a time. */
+/** Streams a view in chunks. */
 export interface SnapshotStream {
-  /** Of the chunks that `next` gave out. */
+  /** Total bytes that `next` has returned. */
   readonly bytesWritten: number;
   /**
    * The next chunk, owned by the caller; null when the stream has ended.
@@ -30,7 +30,7 @@ export interface SnapshotStream {
   close(): void;
 }
 
-/** Streams the view, which belongs to the stream from here on. */
+/** Streams the view and takes ownership of it. */
 export function writeSnapshot(view: EngineView, options: SnapshotOptions): SnapshotStream {
   const { meta, chunkBytesMax } = options;
   assert(chunkBytesMax > 0, 'chunkBytesMax must be positive', { chunkBytesMax });

@@ -29,7 +29,7 @@ function chunksOf(engine: Engine, chunkBytesMax: number): Uint8Array[] {
   return chunks;
 }
 
-/** Restores; the chunks are overwritten behind the restore's back, as their owner may do. */
+/** Restores, and overwrites each chunk after passing it, as a caller is allowed to. */
 async function restore(engine: Engine, chunks: readonly Uint8Array[]): Promise<Uint8Array | null> {
   const target = restoreSnapshot(engine);
   for (const chunk of chunks) {

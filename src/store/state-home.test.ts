@@ -17,7 +17,7 @@ type MemoryDisk = ReturnType<typeof memoryDisk>;
 const DIRECTORY = '/data/state';
 const CURRENT = `${DIRECTORY}/CURRENT`;
 
-/** What outlives a process. */
+/** Storage that outlives a process. */
 interface Machine {
   readonly disk: MemoryDisk;
   readonly engines: MemoryEngines;
@@ -45,7 +45,7 @@ async function adoptState(home: StateHome, name: string): Promise<void> {
   expect(await fresh.adopt()).toBe(home.current);
 }
 
-/** Runs until call number `at` of disk or engines, which never returns; true if it got through. */
+/** Runs until disk or engine call `at`, which never returns. True if the work finished first. */
 async function runUntil(
   { disk, engines }: Machine,
   at: number,
@@ -65,7 +65,7 @@ async function runUntil(
   return Promise.race([done, quiet(() => calls)]);
 }
 
-/** False as soon as no call was made for a few turns: everything waits for the one that stalls. */
+/** Resolves to false after a few turns without a call, when all work waits for the stalled one. */
 async function quiet(calls: () => number): Promise<false> {
   for (let still = 0, seen = -1; still < 3; still++) {
     if (calls() !== seen) still = 0;
@@ -75,7 +75,7 @@ async function quiet(calls: () => number): Promise<false> {
   return false;
 }
 
-/** The machine after a crash: which unsynced changes of the disk survive is the cut's choice. */
+/** The machine after a crash. `cut` selects the unsynced changes that survive. */
 function afterCrash({ disk, engines }: Machine, cut: string): Machine {
   const prng = new Prng(cut.length);
   const keep = { none: () => false, all: () => true, some: () => prng.chance(0.5) }[cut];
@@ -117,7 +117,7 @@ describe('a crash at any step', () => {
     expect([...seen].sort()).toEqual(['new', 'old']);
   });
 
-  /** Crashes at every step of the next start as well; what is found must not change any more. */
+  /** Also crashes at every step of recovery. The recovered state must stay the same. */
   async function crashInRecovery(start: Machine, cut: string): Promise<string> {
     let state: string | null = null;
     let now = start;

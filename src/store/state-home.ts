@@ -19,39 +19,39 @@ export interface StateHomeOptions {
 }
 
 /**
- * A member's state: the generation in force, and at times the next one beside it. A snapshot is
- * restored into the next generation while the old one serves, and then takes its place in one step.
+ * A member's state: the current generation, and sometimes the next one. A snapshot is restored into
+ * the next generation while the current one serves, and then replaces it atomically.
  */
 export interface StateHome {
-  /** The state in force. Another one after `FreshState.adopt`. */
+  /** The current state. `FreshState.adopt` replaces it. */
   readonly current: DurableStore;
-  /** An empty state beside the one in force; an earlier one that was not adopted is removed. */
+  /** Creates an empty next state. Removes an earlier one that was not adopted. */
   create(): Promise<FreshState>;
   /**
-   * Damage was found in the state in force: the next start refuses it. What is met while rows are
-   * read reports itself.
+   * Marks the current state as damaged, so that the next start refuses it. Damage found while
+   * reading rows is reported automatically.
    */
   reportDamage(finding: StoreError): void;
-  /** Waits for a flush under way and lets go of the directory. Safe to call twice. */
+  /** Waits for a running flush and unlocks the directory. Safe to call twice. */
   close(): Promise<void>;
 }
 
-/** A state in the making. */
+/** A state being built. */
 export interface FreshState {
-  /** All that it shall hold is committed to it before `adopt`, unless it comes as an image. */
+  /** Commit all rows to it before `adopt`, unless they come as an image. */
   readonly engine: Engine;
   /** For error messages. */
   readonly path: string;
   /**
-   * Makes a file for an image in the place of the empty one; `engine` is what the target's `finish`
-   * opened.
-   * @throws StoreError (rejects): `VERSION` when the engines take none; `FULL`, `IO`.
+   * Replaces the empty file with one that receives an image. After the target's `finish`, `engine`
+   * is the opened image.
+   * @throws StoreError (rejects): `VERSION` if the engines do not support images; `FULL`, `IO`.
    */
   receive(bytes: number): Promise<ImageTarget>;
   /**
-   * Puts it in force, durably: a crash at any moment leaves the old state or this one. `switched`
-   * is called in that moment; then the old one's store and views end, and its file is removed.
-   * After an error which of the two is in force is open until the next start: stop.
+   * Durably makes this state current. A crash leaves either the old state or this one. `switched`
+   * is called at the switch. Then the old store and its views close, and its file is removed. Stop
+   * after an error, because only the next start can tell which state is current.
    */
   adopt(switched?: (store: DurableStore) => void): Promise<DurableStore>;
   /** Removes it. Safe to call twice, and after `adopt`, when it does nothing. */
@@ -84,8 +84,8 @@ export async function openStateHome(options: StateHomeOptions): Promise<StateHom
 }
 
 /**
- * Removes the state, damaged or not: the next `openStateHome` makes an empty one. The name of the
- * one in force goes first, so that a crash on the way leaves a state that is refused, or none.
+ * Removes the state, damaged or not. The next `openStateHome` creates an empty one. CURRENT is
+ * removed first, so a crash midway leaves either no state or one that is refused.
  * @throws StoreError (rejects): `LOCKED`, `IO`.
  */
 export async function resetState(options: Omit<StateHomeOptions, 'log' | 'packed'>): Promise<void> {
@@ -108,29 +108,29 @@ export async function resetState(options: Omit<StateHomeOptions, 'log' | 'packed
 
 const NOTHING_PACKED: ReadonlyMap<string, Packing> = new Map();
 
-/** A state with its number: 1, 2, 3 …, and the file that bears it. */
+/** A state with its number (1, 2, 3 …) and its file. */
 interface Generation {
   readonly number: number;
   readonly path: string;
   readonly engine: Engine;
 }
 
-/** One in the making. */
+/** A generation being built. */
 interface FreshGeneration extends Generation {
   engine: Engine;
-  /** Where an image is written to, if it comes as one. */
+  /** The target file, if the state arrives as an image. */
   target: ImageTarget | null;
 }
 
-/** Told of damage in a generation. */
+/** Receives reports of damage in a generation. */
 type Report = (generation: number, finding: StoreError) => void;
 
 async function openGeneration(options: StateHomeOptions, report: Report): Promise<Generation> {
   const { disk, engines, directory, log, packed = NOTHING_PACKED } = options;
   const number = await readCurrent(options);
   if (number === null) return makeFirst(options, report);
-  // A process that was killed may have renamed CURRENT and not synced it. A power cut would bring
-  // the old one back, and what that names is about to be removed.
+  // A killed process may have renamed CURRENT without syncing. A power cut would then restore the
+  // old CURRENT, whose generation we are about to remove.
   await disk.syncDirectory(directory);
   const path = generationPath(directory, number);
   await refuseDamaged(options, number, path);
@@ -168,9 +168,8 @@ async function makeFirst(options: StateHomeOptions, report: Report): Promise<Gen
 }
 
 /**
- * Whether this may be more than what a crash or an error of the disk leaves while the very first
- * state is made.
- * @throws StoreError (rejects) `CORRUPT` when it is damaged: it stays then too.
+ * False only for the leftovers of a crash or disk error during the first state's creation.
+ * @throws StoreError (rejects) `CORRUPT` if the file is damaged. It is kept in that case too.
  */
 async function mayHoldRows(
   { disk, engines }: Pick<StateHomeOptions, 'disk' | 'engines'>,
@@ -192,12 +191,12 @@ async function mayHoldRows(
   }
 }
 
-/** Notes damage down as soon as it is met, for the next start. */
+/** Records damage as soon as it is found, for the next start. */
 class Findings {
   readonly #place: Pick<StateHomeOptions, 'disk' | 'directory' | 'log'>;
-  /** The first of each generation is noted. */
+  /** Only the first finding per generation is recorded. */
   readonly #generations = new Set<number>();
-  /** Settled when all were noted. */
+  /** Settles when all findings are recorded. */
   noted: Promise<void> = Promise.resolve();
 
   constructor(place: Pick<StateHomeOptions, 'disk' | 'directory' | 'log'>) {
@@ -224,7 +223,7 @@ class GenerationHome implements StateHome {
   readonly #findings: Findings;
   #generation: Generation;
   #current: DurableStore;
-  /** The state in the making. */
+  /** The state being built. */
   #fresh: FreshGeneration | null = null;
   /** Never used twice while this process runs. */
   #lastNumber: number;

@@ -8,8 +8,8 @@ const CHILDREN_MAX = 64;
 const NODE_SMALL = 16;
 
 /**
- * A node above the pages: key i of `separators` is > every key below `children[i]` and ≤ every key
- * below `children[i + 1]`. They are packed as the entries are: a page without values.
+ * An inner node. Key i of `separators` is > every key under `children[i]` and ≤ every key under
+ * `children[i + 1]`. Separators are packed in a page without values.
  */
 interface Inner {
   readonly separators: Page;
@@ -20,18 +20,18 @@ interface Inner {
 
 type Node = Page | Inner;
 
-/** What is put, and the byte that goes with it, see `Page.mark`. */
+/** An entry with its mark; see `Page.mark`. */
 interface Entry extends StoreEntry {
   readonly mark: number;
 }
 
-/** Where an entry is: until the next change of the tree. */
+/** An entry's position, valid until the tree changes. */
 export interface Place {
   readonly page: Page;
   readonly at: number;
 }
 
-/** What a split node hands to its parent. */
+/** The result of a split, for the parent to insert. */
 interface NewSibling {
   readonly separator: Uint8Array;
   readonly node: Node;
@@ -50,7 +50,7 @@ interface PageSpan {
  */
 export class Tree {
   #root: Node = new Page();
-  /** Changes so far: an iteration notices one. */
+  /** Change count, so that an iteration can detect changes. */
   #changes = 0;
 
   get size(): number {
@@ -84,7 +84,7 @@ export class Tree {
     };
   }
 
-  /** Puts an entry behind all others if it belongs there: no search for what grows at its end. */
+  /** Fast path: appends the entry without a search if its key is above all others. */
   #maybeAppend({ key, value, mark }: Entry): boolean {
     let last = this.#root;
     while (!(last instanceof Page)) last = lastChild(last);
@@ -276,7 +276,7 @@ function width(node: Node): number {
   return node instanceof Page ? node.size : node.children.length;
 }
 
-/** The child that would hold `key`: as many as there are separators at or below it. */
+/** Index of the child that would hold `key`, which is the number of separators ≤ `key`. */
 function childIndex(node: Inner, key: Uint8Array): number {
   const at = node.separators.find(key);
   return at < 0 ? ~at : at + 1;

@@ -9,30 +9,30 @@ export interface Row extends StoreEntry {
   readonly table: string;
 }
 
-/** What a commit does to one row: a new value, or null to remove it. */
+/** A commit's change to one row: a new value, or null to remove it. */
 export interface Change {
   readonly table: string;
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
 }
 
-/** Called once, later, never before the call that it was given to has returned. */
+/** Called exactly once, and never synchronously. */
 export type Done = (error: Error | null) => void;
 
-/** Bytes that an engine takes. */
+/** An engine's disk usage. */
 export interface EngineUsage {
-  /** In pages that hold rows: for a quota. */
+  /** Bytes in pages that hold rows. Used for the quota. */
   readonly usedBytes: number;
-  /** Of the file; pages that were freed stay in it and are used again. */
+  /** File size. Freed pages stay in the file and are reused. */
   readonly fileBytes: number;
 }
 
 /**
- * A set of rows that changes atomically and durably, a commit at a time. What is read is the state
- * after the last commit whose `done` was called, so it changes only between turns of the event
- * loop. What `get` and the iterations return belongs to the caller, who must not change it.
+ * A set of rows that changes atomically and durably, one commit at a time. Reads see the last
+ * commit whose `done` was called, so the state changes only between event loop turns. The caller
+ * may keep the results of `get` and of iterations, but must not change them.
  *
- * Every method that reads throws `StoreError` `CORRUPT` when a row does not have its checksum.
+ * Every read throws `StoreError` `CORRUPT` if a row fails its checksum.
  */
 export interface Engine {
   get(table: string, key: Uint8Array): Uint8Array | null;
@@ -40,15 +40,14 @@ export interface Engine {
   range(table: string, span: RangeSpan): Iterable<StoreEntry>;
   count(table: string, span: KeySpan): number;
   /**
-   * Makes all changes durable together, or none. `changes` is read before the call returns and
-   * costs about 2 µs a row until then; the disk is awaited on another thread. One at a time; among
-   * the changes of one commit no two may be of the same row.
+   * Makes all changes durable, or none. `changes` is read synchronously, at about 2 µs per row.
+   * Another thread waits for the disk. Run one commit at a time, with at most one change per row.
    *
-   * `FULL` leaves everything as it was, and the next commit may succeed. After any other error
-   * every later commit fails with it: a sync is never tried again.
+   * `FULL` changes nothing, and the next commit may succeed. Any other error also fails all later
+   * commits, because a sync is never retried.
    */
   commit(changes: Iterable<Change>, done: Done): void;
-  /** The rows as they are now, for as long as the view is open, while commits go on. */
+  /** A snapshot of the current rows. Later commits do not affect it. */
   view(): EngineView;
   /**
    * The state after the last finished commit as a file; null when this engine has none, and while a
@@ -57,7 +56,7 @@ export interface Engine {
   image(): EngineImage | null;
   usage(): EngineUsage;
   /**
-   * Bytes that its file system has left; null when it does not say.
+   * Free bytes on the engine's file system; null if unknown.
    * @throws StoreError (rejects) `IO`.
    */
   freeBytes(): Promise<number | null>;
@@ -68,13 +67,11 @@ export interface Engine {
   close(): Promise<void>;
 }
 
-/** A state of the engine that does not change. Holds back the space of what was replaced since. */
+/** An immutable state of the engine. While it is open, replaced rows keep their space. */
 export interface EngineView {
   get(table: string, key: Uint8Array): Uint8Array | null;
   range(table: string, span: RangeSpan): Iterable<StoreEntry>;
-  /**
-   * All rows, or those behind one of them, ordered by table name (by UTF-16 code unit), then key.
-   */
+  /** All rows, or those after `behind`, ordered by table name (by UTF-16 code unit), then key. */
   rows(behind?: Pick<Row, 'table' | 'key'>): Iterable<Row>;
   /** Safe to call twice. Reading a closed view throws `StoreError` `CLOSED`. */
   close(): void;
@@ -93,12 +90,12 @@ export interface EngineImage {
   readonly path: string;
   /** The same rows, to be looked up. */
   readonly view: EngineView;
-  /** Length of the whole. */
+  /** Total length. */
   readonly bytes: number;
-  /** For `openPageTree`; good until the image is closed. */
+  /** For `openPageTree`; valid until the image is closed. */
   readonly tree: PageTree;
   /**
-   * Fills `into` with the part of it from `offset` on, which must lie within.
+   * Fills `into` with the bytes from `offset` on. The range must lie within the image.
    * @throws StoreError (rejects) `IO`, `CLOSED`.
    */
   read(offset: number, into: Uint8Array): Promise<void>;
@@ -110,9 +107,9 @@ export interface EngineImage {
 export interface ImageTarget {
   /** The bytes may change when this has resolved. */
   write(bytes: Uint8Array): Promise<void>;
-  /** All is there: makes it durable and opens it. @throws StoreError (rejects) `CORRUPT`, … */
+  /** Syncs the complete file and opens it. @throws StoreError (rejects) `CORRUPT`, … */
   finish(): Promise<Engine>;
-  /** Lets go of it; the file stays. Nothing happens a second time, or after `finish`. */
+  /** Closes the file without removing it. Does nothing a second time, or after `finish`. */
   abandon(): Promise<void>;
 }
 
@@ -120,28 +117,27 @@ export interface EngineOptions {
   /** Default false. */
   readonly create?: boolean;
   /**
-   * Tables whose rows are stored several to a value, which only what is created takes over. Their
+   * Tables that pack several rows into one value. Applies only to newly created tables. Their
    * changes must ascend within a commit. Default: none.
    */
   readonly packed?: ReadonlyMap<string, Packing>;
-  /** For who makes a hash of the rows, which shows damage as well. Default false. */
+  /** For callers that hash the rows, which also detects damage. Default false. */
   readonly skipChecksums?: boolean;
-  /** Told whenever what is read turns out to be damaged, before the error is thrown. */
+  /** Called when a read finds damage, before the error is thrown. */
   readonly onDamage?: (error: StoreError) => void;
 }
 
 /** Makes engines and removes them. A path names one; its directory must exist. */
 export interface Engines {
   /**
-   * Opens what is there; with `create` makes a new, empty one, durable except for its name in the
-   * directory.
-   * @throws StoreError (rejects): `CORRUPT` when there is none, or what is there is damaged;
-   * `VERSION`, `FULL`, `IO`.
+   * Opens an existing engine. With `create`, makes an empty one, which is durable except for its
+   * directory entry.
+   * @throws StoreError (rejects): `CORRUPT` if it is missing or damaged; `VERSION`, `FULL`, `IO`.
    */
   open(path: string, options?: EngineOptions): Promise<Engine>;
   /**
-   * Makes a file for an image of so many bytes. It must not exist.
-   * @throws StoreError (rejects): `VERSION` when these engines take none; `FULL`, `IO`.
+   * Creates a file for an image of the given size. The file must not exist.
+   * @throws StoreError (rejects): `VERSION` if these engines do not support images; `FULL`, `IO`.
    */
   receive(
     path: string,
@@ -156,17 +152,17 @@ export interface Engines {
 
 /**
  * An `OrderedStore` whose contents survive a crash up to the last finished `flush`. `close` frees
- * the memory and leaves the engine to whoever opened it.
+ * the memory but leaves the engine open.
  */
 export interface DurableStore extends OrderedStore {
-  /** Bytes put and removed since the flush that was finished last began, with 64 for each row. */
+  /** Bytes put and removed since the start of the last finished flush, plus 64 per row. */
   readonly unflushedBytes: number;
   /**
-   * Makes everything so far durable in one step; changes may go on meanwhile. One at a time. When
-   * it fails, nothing became durable and nothing was lost from memory: as for `Engine.commit`.
+   * Atomically makes all changes so far durable, while new changes continue. Run one at a time. A
+   * failed flush makes nothing durable and loses nothing from memory; see `Engine.commit`.
    */
   flush(done: Done): void;
-  /** What is durable now, see `Engine.view`. */
+  /** A view of the durable state; see `Engine.view`. */
   view(): EngineView;
   /** The same as a file; null when there is none, and during a flush. */
   image(): EngineImage | null;

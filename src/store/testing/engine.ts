@@ -3,14 +3,14 @@ import { bytesKey } from '../../lib/index.ts';
 import { KEY_BYTES_MAX } from '../limits.ts';
 import type { Change, Engine, Engines } from '../types.ts';
 
-/** An empty place for engines, and how to leave it. */
+/** An empty location for engines, with its cleanup. */
 export interface EnginePlace {
   readonly engines: Engines;
   readonly directory: string;
   leave(): Promise<void>;
 }
 
-/** What every `Engine` promises, as tests; `enter` makes an empty place. */
+/** Conformance tests for `Engine`. `enter` creates an empty location. */
 export function testEngine(name: string, enter: () => Promise<EnginePlace>): void {
   describe(`Engine: ${name}`, () => {
     testCommits(enter);

@@ -3,8 +3,8 @@ import type { OrderedStore } from '../types.ts';
 const POISON = 0xee;
 
 /**
- * A store whose views really die: what `get` and `range` gave out is overwritten at the next
- * change of its table, so a test fails wherever a view is used after its time.
+ * A store that overwrites the results of `get` and `range` at their table's next change. A test
+ * therefore fails if it uses an expired view.
  */
 export function fragileStore(inner: OrderedStore): OrderedStore {
   const lent = new Map<string, Uint8Array[]>();

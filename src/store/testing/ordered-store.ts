@@ -8,12 +8,12 @@ type Step =
   | { readonly type: 'remove'; readonly key: Uint8Array }
   | { readonly type: 'range'; readonly span: RangeSpan };
 
-/** Makes an empty store; what it stands on is given back when the store is closed. */
+/** Creates an empty store. Closing the store frees its resources. */
 type Create = () => OrderedStore | Promise<OrderedStore>;
 
 /**
- * What every `OrderedStore` promises, as tests. `runs`: how often the random ones try; fewer for a
- * store that is slow to make.
+ * Conformance tests for `OrderedStore`. `runs` is the number of random runs; lower it for a store
+ * that is slow to create.
  */
 export function testOrderedStore(name: string, create: Create, runs = 150): void {
   describe(`OrderedStore: ${name}`, () => {
@@ -185,7 +185,7 @@ function testAgainstModel(create: Create, runs: number): void {
   }
 }
 
-/** The whole table, up and down, and a few hundred counts, against the model. */
+/** Compares full scans in both directions, and a few hundred counts, with the model. */
 function expectAll(store: OrderedStore, model: ReadonlyMap<string, Uint8Array>): void {
   const keys = [...model.keys()].sort();
   const all = { from: text(''), to: null };
@@ -252,7 +252,7 @@ function expectSame(store: OrderedStore, model: SortedArray, span: RangeSpan): v
   }
 }
 
-/** Few distinct bytes: so that keys meet, and are prefixes of each other. */
+/** Uses few distinct bytes, so that keys collide and are prefixes of each other. */
 function shortKey(): fc.Arbitrary<Uint8Array> {
   const byte = fc.constantFrom(0, 1, 0x61, 0xff);
   return fc.array(byte, { maxLength: 4 }).map((bytes) => Uint8Array.from(bytes));
