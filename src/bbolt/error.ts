@@ -1,6 +1,6 @@
-/** A database file that is no such file, or damaged; one line. Nothing of it should be trusted. */
+/** The file is damaged or not a bbolt database; trust none of it. The message is one line. */
 export class BoltError extends Error {
-  /** The page where it shows; null when it is not about one page. */
+  /** The faulty page; null if the error is not about one page. */
   readonly page: number | null;
 
   constructor(what: string, page: number | null = null) {

@@ -1,9 +1,8 @@
 /*
- * A database of bbolt (https://github.com/etcd-io/bbolt), as etcd 3.x keeps its state in. The file
- * is a row of pages of equal length (4,096 bytes as a rule). All integers are little-endian.
+ * The format of bbolt (https://github.com/etcd-io/bbolt), the database of etcd 3.x. The file is a
+ * sequence of equal-sized pages, usually 4,096 bytes. All integers are little-endian.
  *
- *   page     0: meta  1: meta  2 …: branch, leaf or freelist, each with as many pages of overflow
- *            as it needs behind it
+ *   page     0: meta  1: meta  2 …: branch, leaf or freelist, each followed by its overflow pages
  *
  *   header   id:u64  flags:u16  count:u16  overflow:u32
  *   meta     header  magic:u32  version:u32  pageSize:u32  flags:u32  root of the root bucket:u64
@@ -12,23 +11,23 @@
  *   leaf     header  {flags:u32  position:u32  key length:u32  value length:u32} × count
  *            key, value, key, value …
  *
- * A position counts from the beginning of its own element. A branch's key is at most the first key
- * of the page that it names. Of the two metas the one with the higher txid counts.
+ * A position is relative to the start of its element. A branch's key is at most the first key of
+ * the page that it names. The meta with the higher txid is the current one.
  *
  * The rows of the root bucket are buckets (flag 1 of the element); the value of such a row is
  *
- *   bucket   root page:u64  sequence:u64  and, if the root is 0, a leaf right here ("inline")
+ *   bucket   root page:u64  sequence:u64  and, if the root is 0, an inline leaf
  */
 
 export const PAGE_BYTES = 4096;
 export const HEADER_BYTES = 16;
 export const META_BYTES = 64;
-/** Of a row of a branch or a leaf, without key and value. */
+/** Size of a branch or leaf element, without key and value. */
 export const ELEMENT_BYTES = 16;
-/** What stands for a bucket in the bucket around it. */
+/** Size of a bucket's header in its parent bucket. */
 export const BUCKET_BYTES = 16;
 export const PAGE_FLAGS = { branch: 1, leaf: 2, meta: 4, freelist: 16 } as const;
-/** Of a row in a leaf. */
+/** Marks a leaf row as a bucket. */
 export const BUCKET_FLAG = 1;
 
 const MAGIC = 0xed0cdaed;
@@ -39,7 +38,7 @@ export interface PageHeader {
   readonly flags: number;
   /** Rows. */
   readonly count: number;
-  /** Pages behind this one that belong to it. */
+  /** Number of following pages that belong to this one. */
   readonly overflow: number;
 }
 
@@ -50,7 +49,7 @@ export function writeHeader(view: DataView, { id, flags, count, overflow }: Page
   view.setUint32(12, overflow, true);
 }
 
-/** Null for an id that no file is long enough for. */
+/** Null if the page id is too large for any file. */
 export function readHeader(view: DataView): PageHeader | null {
   const id = readUint64(view, 0);
   if (id === null) return null;
@@ -67,7 +66,7 @@ export interface Meta {
   readonly txid: bigint;
 }
 
-/** `view`: a meta page. An empty freelist stands on `freelist`. */
+/** `view` is a meta page. `freelist` is the page of an empty freelist. */
 export function writeMeta(view: DataView, meta: Meta & { readonly freelist: number }): void {
   view.setUint32(16, MAGIC, true);
   view.setUint32(20, VERSION, true);
@@ -81,7 +80,7 @@ export function writeMeta(view: DataView, meta: Meta & { readonly freelist: numb
   view.setBigUint64(72, checksum(view), true);
 }
 
-/** `view`: the beginning of a page. Null when it is no meta, or not as it was written. */
+/** `view` is the start of a page. Null if it is not a meta page, or is damaged. */
 export function readMeta(view: DataView): Meta | null {
   if (view.getUint32(16, true) !== MAGIC || view.getUint32(20, true) !== VERSION) return null;
   if (view.getBigUint64(72, true) !== checksum(view)) return null;
@@ -92,7 +91,7 @@ export function readMeta(view: DataView): Meta | null {
   return { pageBytes, root, pages, txid: view.getBigUint64(64, true) };
 }
 
-/** Whether a file that begins like this is meant to be such a database. */
+/** True if these bytes look like the start of a bbolt database. */
 export function looksLikeBolt(start: Uint8Array): boolean {
   const view = viewOf(start);
   return [0, PAGE_BYTES].some(

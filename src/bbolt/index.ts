@@ -1,9 +1,9 @@
 /**
- * Databases of bbolt, the file that etcd keeps its state in: written in one go from rows in order,
- * and read without believing anything that the file says. There is no changing one in place, and no
- * transaction: it is a format to come from etcd with and to go to it.
+ * Reads and writes bbolt, etcd's database format, for migration from and to etcd. The writer builds
+ * a file in one pass from sorted rows. The reader treats the file as untrusted. There are no
+ * in-place updates or transactions.
  *
- *   format.ts   the bytes: pages, heads
+ *   format.ts   the encoding of pages and meta pages
  *   writer.ts   rows → trees of pages (page.ts), bottom up, in bounded memory
  *   reader.ts   trees of pages → rows
  */

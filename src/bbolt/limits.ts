@@ -1,16 +1,16 @@
 /** Bounds of reading and writing. */
 export const BOLT_LIMITS = {
-  /** Of a key, as bbolt has it. */
+  /** bbolt's own key limit. */
   keyBytesMax: 32_768,
   /**
-   * Of a leaf with its overflow: what reading takes into memory at a time. etcd keeps at least two
-   * rows of up to --max-request-bytes (1.5 MiB) in one.
+   * Size of a leaf with its overflow, which the reader loads whole. etcd puts at least two rows of
+   * up to --max-request-bytes (1.5 MiB) in a leaf.
    */
   leafBytesMax: 128 * 1024 * 1024,
-  /** Of a branch, all of those on the way to a leaf being in memory: thirty of the longest keys. */
+  /** Size of a branch: thirty of the longest keys. All branches above a leaf stay in memory. */
   branchBytesMax: 1024 * 1024,
-  /** Pages from the root of a bucket down to its rows; twice as deep as 2^48 bytes of pages. */
+  /** Tree depth of a bucket. This is twice the depth that 2^48 bytes of pages need. */
   depthMax: 32,
-  /** Pages are written when there are so many bytes of them. */
+  /** Buffered pages are written when they reach this size. */
   writeBytes: 256 * 1024,
 } as const;

@@ -9,12 +9,12 @@ import {
   writeUint64,
 } from './format.ts';
 
-/** A row of a leaf, or a page below a branch with the first key in it. */
+/** A leaf's row, or a branch's child page with its first key. */
 export type PageRow =
   | { readonly key: Uint8Array; readonly value: Uint8Array; readonly isBucket: boolean }
   | { readonly key: Uint8Array; readonly page: number };
 
-/** Rows that become one page, of leaf or branch, with as much overflow as they need. */
+/** Collects the rows of one leaf or branch page, which may overflow. */
 export class PageRows {
   #rows: PageRow[] = [];
   #bytes = HEADER_BYTES;
@@ -23,7 +23,7 @@ export class PageRows {
     return this.#rows.length;
   }
 
-  /** Of the page that these rows make. */
+  /** Size of the resulting page. */
   get bytes(): number {
     return this.#bytes;
   }

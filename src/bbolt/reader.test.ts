@@ -38,7 +38,7 @@ function changed(change: (view: DataView) => void): Uint8Array {
   return copy;
 }
 
-/** What is wrong with a file, which must be told in one line; null: nothing. */
+/** The file's error message, which must be one line; null if the file is valid. */
 function problemOf(bytes: Uint8Array): string | null {
   let reads = 0;
   const counting: ByteSource = {
@@ -89,7 +89,7 @@ describe('a file is refused', () => {
       expect(problemOf(file.subarray(0, length)), `${length} bytes`).not.toBeNull();
     }
     expect(problemOf(file.subarray(0, file.length - 1))).toMatch('it was cut off');
-    // What is behind the pages is no part of it: etcdctl puts a SHA-256 there.
+    // Bytes after the last page are ignored, because etcdctl puts a SHA-256 there.
     expect(problemOf(Buffer.concat([file, Buffer.alloc(32)]))).toBeNull();
   });
 
@@ -177,7 +177,7 @@ test(`${FUZZ} damaged files are each read to an end or refused in one line`, () 
   expect(refused).toBeGreaterThan(FUZZ / 4);
 }, 180_000);
 
-/** Changes what decides: the beginning of a page, where its header and its rows' places are. */
+/** Damages the start of a page, which holds its header and row positions. */
 function damage(prng: Prng, view: DataView): void {
   const page = 2 + prng.below(view.byteLength / 4096 - 2);
   const at = page * 4096 + prng.below(prng.below(2) === 0 ? 16 : 400);

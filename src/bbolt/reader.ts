@@ -18,7 +18,7 @@ import { BOLT_LIMITS } from './limits.ts';
 /** A file's bytes. */
 export interface ByteSource {
   readonly length: number;
-  /** Exactly these bytes, which are there; what it returns is never changed afterwards. */
+  /** Returns exactly this range, which must exist. The result never changes afterwards. */
   read(offset: number, length: number): Uint8Array;
 }
 
@@ -32,8 +32,8 @@ export interface BoltRow {
 export interface BoltBucket {
   readonly name: Uint8Array;
   /**
-   * Its rows in the order of their keys, read as they are asked for.
-   * @throws BoltError also on the way.
+   * The rows in key order, read lazily.
+   * @throws BoltError, also during the iteration.
    */
   rows(): Iterable<BoltRow>;
 }
@@ -42,10 +42,9 @@ const PAGE_BYTES_MIN = 1024;
 const PAGE_BYTES_MAX = 64 * 1024;
 
 /**
- * Reads a database, the whole of which is in the source. Nothing that the file says is believed:
- * lengths and places are checked against the file, keys must ascend, so that whatever is in it, the
- * reader comes to an end. Pages have no checksums: that they are those that were written is for a
- * hash over the file to say.
+ * Reads a complete database from an untrusted source. Lengths and offsets are checked against the
+ * file, and keys must ascend, so reading always terminates. Pages have no checksums. Only a hash of
+ * the file can prove them intact.
  */
 export class BoltReader {
   readonly #source: ByteSource;
@@ -57,7 +56,7 @@ export class BoltReader {
     this.#meta = currentMeta(source);
   }
 
-  /** Pages of the file: what is behind them does not belong to the database. */
+  /** Total size of the pages. Later bytes are not part of the database. */
   get bytes(): number {
     return this.#meta.pages * this.#meta.pageBytes;
   }
@@ -97,7 +96,7 @@ export class BoltReader {
   *#walk(id: number, depth: number): Generator<LeafElement, void, undefined> {
     if (depth > BOLT_LIMITS.depthMax) throw new BoltError('the tree is too deep', id);
     const page = this.#page(id);
-    // Only a root may be empty: every other page moves the keys on, so the walk ends.
+    // Only a root may be empty. Every other page advances the key, so the walk terminates.
     if (page.count === 0 && depth > 1) throw new BoltError('it is empty', id);
     if (page.isLeaf) yield* leafElements(page);
     else for (const child of children(page)) yield* this.#walk(child, depth + 1);
@@ -164,7 +163,7 @@ interface Page {
 
 interface LeafElement extends BoltRow {
   readonly isBucket: boolean;
-  /** Where it stands. */
+  /** The page that holds it. */
   readonly page: number;
 }
 

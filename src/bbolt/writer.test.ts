@@ -27,7 +27,7 @@ describe('a database that was written', () => {
   });
 
   test('uses each of its pages once, and has two pages below each branch', async () => {
-    // Every number of rows around those at which a level gets another page or another level.
+    // Row counts around the points where the tree gains a page or a level.
     const widths = [
       { keyBytes: 17, counts: [0, 1, 2, 123, 124, 125, 15_128, 15_129, 15_250, 15_251] },
       { keyBytes: 2_020, counts: Array.from({ length: 40 }, (_, i) => i) },

@@ -17,16 +17,16 @@ import type { BoltRow } from './reader.ts';
 export interface BoltBucketRows {
   readonly name: Uint8Array;
   /**
-   * Its rows in the order of their keys, in batches; their bytes must not change any more. Where
-   * others shall have their turn is for whoever makes the batches to say.
+   * The rows in key order, in batches. Their bytes must not change afterwards. The producer of the
+   * batches decides when to yield to the event loop.
    */
   readonly batches: AsyncIterable<readonly BoltRow[]> | Iterable<readonly BoltRow[]>;
 }
 
 /**
- * Writes a database into an empty file, from its first page to its last but for the two heads,
- * which come at the end; in memory there are two pages for each level of a tree, and what is on
- * its way. The buckets in the order of their names. Returns the file's length; it is not synced.
+ * Writes a database sequentially into an empty file, with the two meta pages last. Buckets must be
+ * sorted by name. Memory holds two pages per tree level, plus pending writes. Returns the file's
+ * length, and does not sync.
  */
 export async function writeBolt(
   file: DiskFile,
@@ -61,10 +61,10 @@ function emptyFreelist(id: number): Uint8Array {
   return page;
 }
 
-/** Gives pages their numbers, one behind the other, and writes them. */
+/** Numbers pages consecutively and writes them. */
 class PageWriter {
   readonly #file: DiskFile;
-  /** The next page's number; 0 and 1 are the heads. */
+  /** The next page's number; 0 and 1 are the meta pages. */
   #next = 2;
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
@@ -87,7 +87,7 @@ class PageWriter {
     return id;
   }
 
-  /** Writes what waits, if that is worth a call. */
+  /** Writes the buffered pages if they total at least `bytesMin`. */
   async drain(bytesMin: number = BOLT_LIMITS.writeBytes): Promise<void> {
     if (this.#waitingBytes < bytesMin) return;
     const parts = this.#waiting;
@@ -103,7 +103,7 @@ class PageWriter {
       const page = new Uint8Array(PAGE_BYTES);
       writeHeader(viewOf(page), { id, flags: PAGE_FLAGS.meta, count: 0, overflow: 0 });
       const meta = { pageBytes: PAGE_BYTES, root, freelist, pages: this.count };
-      // The head of a transaction stands on page txid mod 2.
+      // A transaction's meta goes on page txid mod 2.
       writeMeta(viewOf(page), { ...meta, txid: id === 0 ? 2n : 1n });
       return page;
     });
@@ -112,9 +112,9 @@ class PageWriter {
 }
 
 /**
- * A B+tree from rows in order, bottom up: every level has one page in the making and one that is
- * full. The full one waits because bbolt wants two pages below every branch (it asserts that when
- * it merges pages): what would be a last branch with one page goes into the one before it.
+ * Builds a B+tree bottom up from sorted rows. Each level has one open page and holds back one full
+ * page. bbolt asserts, when merging, that every branch has at least two children. So a last branch
+ * with one child is merged into the page that was held back.
  */
 class TreeWriter {
   readonly #pages: PageWriter;
@@ -156,7 +156,7 @@ class TreeWriter {
 
   #addTo(at: number, row: PageRow): void {
     const level = this.#level(at);
-    // Two pages at least below a branch, however long the keys.
+    // A branch needs at least two children, however long the keys are.
     const isEnough = level.open.count >= (at === 0 ? 1 : 2);
     if (isEnough && !level.open.hasRoomFor(row)) {
       if (level.full !== null) this.#write(at, level.full);

@@ -62,7 +62,7 @@ export function randomRows(
   return [...found.values()].sort((a, b) => compareBytes(a.key, b.key));
 }
 
-/** What `bolt check` looks at: where the pages of a file of 4,096-byte pages are used. */
+/** Page usage, as `bolt check` examines it, for a file with 4,096-byte pages. */
 export function pageUse(file: Uint8Array): { uses: number[]; branchRowsMin: number } {
   const view = viewOf(file);
   const uses = new Array<number>(file.length / 4096).fill(0);
