@@ -11,8 +11,8 @@ import type { GrpcStatus } from './grpc-status.ts';
 import { askFirst, type UnaryOptions } from './unary.ts';
 
 /*
- * Users, roles and their rights, by etcd's Auth API (etcdserverpb.Auth): any member of Quorate or
- * etcd takes these calls.
+ * Manages users, roles and their rights through etcd's Auth API (etcdserverpb.Auth). These calls
+ * work with any member of Quorate or etcd.
  */
 
 /** Messages inside an answer: the header, or a permission. */
@@ -25,15 +25,15 @@ export interface AccessStatus {
   readonly authRevision: number;
 }
 
-/** A new user; without a password it comes by client certificate only. */
+/** A new user. Without a password, it can log in only with a client certificate. */
 export interface NewUser {
   readonly name: string;
   readonly password: string | null;
 }
 
 /**
- * A change of users and roles. Each is refused when it is repeated, but for `grantRole`, `enable`
- * and `disable`.
+ * A change of users and roles. Repeating one is refused, except for `grantRole`, `enable` and
+ * `disable`.
  */
 export type AccessChange =
   | { readonly type: 'enable' | 'disable' }
@@ -149,7 +149,7 @@ export const UNIMPLEMENTED = '12';
 /** UNKNOWN, INVALID_ARGUMENT, RESOURCE_EXHAUSTED, FAILED_PRECONDITION: nothing was changed. */
 const REFUSED: ReadonlySet<string> = new Set(['2', '3', '8', '9']);
 
-/** The error for the status of a refused call about users. */
+/** Converts the status of a refused Auth call to an error. */
 export function accessRefusalOf({ code, message, quorateCode }: GrpcStatus): KvError | null {
   if (quorateCode !== null && Object.hasOwn(ERRORS, quorateCode)) {
     return new KvError(quorateCode as ErrorCode, message.replace(PREFIX, ''));

@@ -1,6 +1,6 @@
 import { KvError } from '../api/index.ts';
 
-/* Checks of arguments, for callers that no compiler has checked. */
+/* Argument checks for untyped callers. */
 
 const SHOWN_CHARACTERS_MAX = 40;
 
@@ -9,7 +9,7 @@ export function expected(what: string, wanted: string, given: unknown): KvError 
   return new KvError('INVALID_ARGUMENT', `${what}: expected ${wanted}, got ${shown(given)}`);
 }
 
-/** A value as it stands in a message. Objects are only named: they may hold secrets. */
+/** Formats a value for a message. Objects are only named, because they may hold secrets. */
 export function shown(value: unknown): string {
   if (typeof value === 'string') return JSON.stringify(value.slice(0, SHOWN_CHARACTERS_MAX));
   if (typeof value === 'bigint') return `${value}n`;
@@ -29,7 +29,7 @@ export function expectObject(value: unknown, what: string): void {
   if (typeof value !== 'object' || value === null) throw expected(what, 'an object', value);
 }
 
-/** @throws KvError INVALID_ARGUMENT unless it is absent or a signal, of whichever realm. */
+/** @throws KvError INVALID_ARGUMENT unless it is absent, or a signal from any realm. */
 export function expectSignal(signal: AbortSignal | undefined): void {
   if (signal == null || typeof signal.addEventListener === 'function') return;
   throw expected('signal', 'an AbortSignal, such as controller.signal', signal);

@@ -22,7 +22,7 @@ import {
 } from './text.ts';
 import { writingOf } from './writes.ts';
 
-/** Options of `clerk.atomically`. `timeoutMs` counts for each request. */
+/** Options of `clerk.atomically`. `timeoutMs` applies to each request. */
 export interface AtomicOptions extends CallOptions {
   /** No new attempt begins after so many milliseconds; 0: try once. Default: 30,000. */
   readonly retryForMs?: number;

@@ -14,17 +14,17 @@ export interface Credentials {
   readonly password: string;
 }
 
-/** How a login is watched and stopped. */
+/** Progress reports and cancellation for a login. */
 export interface LoginWait {
   readonly signal: AbortSignal;
-  /** The member is there; checking a password takes it a while. */
+  /** Reports that the member is alive while it checks the password. */
   onProgress(): void;
 }
 
 /**
- * Asks a member for a token, as etcd's clients do. Null: nobody has to log in there.
- * @throws KvError: LOGIN_REQUIRED for a wrong user or password; UNREACHABLE, CONNECTION_LOST and
- *   BAD_PEER when another member may do better; CANCELLED_NOT_APPLIED after the signal.
+ * Asks a member for a token, as etcd's clients do. Null if it requires no login.
+ * @throws KvError: LOGIN_REQUIRED for a wrong user or password; UNREACHABLE, CONNECTION_LOST or
+ *   BAD_PEER if another member may work; CANCELLED_NOT_APPLIED if the signal aborts.
  */
 export function authenticate(
   endpoint: Endpoint,
@@ -45,7 +45,7 @@ export function authenticate(
     };
     const cancel = (): void =>
       end(new KvError('CANCELLED_NOT_APPLIED', 'the login was called off'));
-    /** Connecting has its own limit; from the greeting on, the member has time for its work. */
+    /** Connecting has its own timeout. The member's time for the login starts at the greeting. */
     const wait = (restMs: number): void => {
       timer = io.clock.setTimer(CLERK_LIMITS.loginBeatMs, () => {
         if (call.isGreeted) onProgress();
@@ -81,7 +81,7 @@ function encodeCredentials({ user, password }: Credentials): Uint8Array {
   return writer.finish();
 }
 
-/** Null for an answer without one, or one that is unreadable. */
+/** Null if the answer has no token or is malformed. */
 function readToken(message: Uint8Array): string | null {
   try {
     const reader = new ProtoReader(message, 0);
@@ -101,7 +101,7 @@ function isNotEnabled({ code, message }: GrpcStatus): boolean {
   return code === FAILED_PRECONDITION && message.endsWith('authentication is not enabled');
 }
 
-/** etcd's codes differ for a wrong password and for a user without one; its words do not. */
+/** etcd uses different codes, but the same text, for a wrong password and a user without one. */
 const DENIED = /(authentication failed, |(?=too many wrong passwords))(?<why>.*)$/;
 
 function failureOf(error: KvError, status: GrpcStatus | null, user: string): KvError {
@@ -110,7 +110,7 @@ function failureOf(error: KvError, status: GrpcStatus | null, user: string): KvE
     const said = `cannot log in as ${JSON.stringify(user)}: ${why}`;
     return new KvError('LOGIN_REQUIRED', said, { cause: error });
   }
-  // A login that was lost leaves nothing in doubt: the call itself was not sent.
+  // A lost login leaves no outcome in doubt, because the actual call was not sent.
   if (error.code !== 'CONNECTION_LOST') return error;
   return new KvError('UNREACHABLE', error.message, { cause: error });
 }

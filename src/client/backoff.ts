@@ -3,16 +3,16 @@ import { CLERK_LIMITS } from './limits.ts';
 import type { Urgency } from './source.ts';
 
 /**
- * When the next try may start. The first failure costs nothing; then pauses double, up to a share
- * of the time that the cluster has been away: short ones find a new leader soon, long ones spare a
- * cluster that comes back to thousands of clerks.
+ * Delay before the next attempt. The first retry is immediate. Then delays double, up to a fraction
+ * of the outage so far. Short delays find a new leader quickly. Long ones protect a recovering
+ * cluster from thousands of clerks.
  */
 export class Backoff {
   readonly #clock: Clock;
   readonly #random: Random;
   /** Failures and refusals since the cluster last served. */
   #failures = 0;
-  /** When the first of them was; null without one. */
+  /** Time of the first of these failures; null for none. */
   #sinceMs: number | null = null;
   #notBeforeMs = 0;
 
@@ -21,7 +21,7 @@ export class Backoff {
     this.#random = random;
   }
 
-  /** Until the next try may start, milliseconds. */
+  /** Milliseconds until the next attempt may start. */
   get delayMs(): number {
     return Math.max(0, this.#notBeforeMs - this.#clock.nowMs());
   }
@@ -39,24 +39,24 @@ export class Backoff {
             CLERK_LIMITS.backoffFirstMs * 2 ** Math.min(doublings, 30),
             longestMs(nowMs - this.#sinceMs, urgency),
           );
-    // Between half and all of it: clerks that failed together do not come back together.
+    // Jitter of 50 to 100%, so clerks that failed together do not retry together.
     const jitter = 0.5 + this.#random.uint32() / 2 ** 33;
     this.#notBeforeMs = nowMs + fullMs * jitter;
   }
 
-  /** The member is in order, and asks to come back later: that always costs a pause. */
+  /** A healthy member asked us to retry later. This always causes a delay. */
   postponed(urgency: Urgency): void {
     this.#failures = Math.max(1, this.#failures);
     this.failed(urgency);
   }
 
-  /** The cluster has served. */
+  /** Call after a successful answer. */
   served(): void {
     this.#failures = 0;
     this.#sinceMs = null;
   }
 
-  /** A caller turned up: a pause that was long because nobody waited is over soon. */
+  /** Shortens a long background delay, because a caller is now waiting. */
   hurry(): void {
     const soonestMs = this.#clock.nowMs() + CLERK_LIMITS.backoffFirstMs;
     this.#notBeforeMs = Math.min(this.#notBeforeMs, soonestMs);

@@ -6,7 +6,7 @@ import { setDeadline } from './deadline.ts';
 /** Why a caller stops waiting. */
 export type GiveUpReason = 'deadline' | 'abort' | 'closed';
 
-/** How long a caller waits, and what calls it off. */
+/** A caller's timeout and abort signal. */
 export interface Patience {
   readonly clock: Clock;
   /** 1 … 2^31 − 1. */
@@ -15,8 +15,8 @@ export interface Patience {
 }
 
 /**
- * A caller who waits for one answer: settled exactly once, by the answer, its deadline or its
- * signal. An answer that arrived wins over an abort that follows.
+ * A pending call. It settles exactly once, by its answer, deadline or signal. An answer that has
+ * arrived wins over a later abort.
  */
 export class Call<T> {
   readonly promise: Promise<T>;
@@ -28,7 +28,7 @@ export class Call<T> {
   readonly #reject: (error: Error) => void;
   #settled = false;
 
-  /** `onGiveUp` lets the owner forget the call, and says what the caller is told. */
+  /** `onGiveUp` lets the owner drop the call, and returns the error for the caller. */
   constructor(patience: Patience, onGiveUp: (reason: GiveUpReason) => KvError) {
     const { promise, resolve, reject } = deferred<T>();
     this.promise = promise;
@@ -46,7 +46,7 @@ export class Call<T> {
     return this.#settled;
   }
 
-  /** What the caller's signal was aborted with; undefined without one. */
+  /** The abort reason of the caller's signal, if any. */
   get abortReason(): unknown {
     return this.#signal?.reason;
   }
@@ -59,7 +59,7 @@ export class Call<T> {
     if (this.#end()) this.#reject(error);
   }
 
-  /** Stops waiting; the owner is asked what is known about the outcome. */
+  /** Stops waiting. The owner supplies the error, which states the outcome. */
   giveUp(reason: GiveUpReason): void {
     if (this.#end()) this.#reject(this.#onGiveUp(reason));
   }

@@ -11,34 +11,36 @@ import type { Entry } from './result.ts';
 import type { Bytes } from './text.ts';
 
 /*
- * The queue under locks and elections, with etcd's keys, so that its clients and ours stand in the
- * same one: who enters puts NAME/LEASE (hexadecimal) on its lease, once; the key that was created
- * first is in front; who waits watches the key before its own, and no other, so that the end of one
- * wakes one. A dead client's key goes with its lease.
+ * The queue behind locks and elections. It uses etcd's keys, so etcd's clients and ours share one
+ * queue. A candidate puts NAME/LEASE (hexadecimal) once, attached to its lease. The oldest key is
+ * at the front. Each waiter watches only the key before its own, so a release wakes one waiter. A
+ * dead client's key expires with its lease.
  *
- * A key without a lease never goes by itself, and is put there by mistake: `put backup/last` blocks
- * the lock `backup`. This clerk and the command line report it. A member that serves etcd's own
- * calls (v3lockpb, v3electionpb) waits as etcd does: their callers expect no such error, and some
- * close a lock by hand with such a key.
+ * A key without a lease never expires and is taken as a mistake: `put backup/last` blocks the lock
+ * `backup`. This clerk and the command line report such a key. For etcd's own calls (v3lockpb,
+ * v3electionpb), a member waits as etcd does. Those callers expect no such error, and some block a
+ * lock this way on purpose.
  */
 
-/** What locks and candidacies take. */
+/** Options of locks and elections. */
 export interface CandidacyOptions {
-  /** Time to live of the lease under it, milliseconds; granted for this and ended with it. */
+  /** Time to live, in milliseconds, of a lease that is granted for this and revoked with it. */
   readonly ttlMs?: number;
-  /** A lease to use instead; it outlives this. One lease has one place in a queue. */
+  /**
+   * An existing lease to use instead, which is not revoked. A lease can hold one place per queue.
+   */
   readonly lease?: Lease;
-  /** Ends the waiting; without effect afterwards. Default: waits for as long as it takes. */
+  /** Cancels the wait, and has no effect afterwards. Default: wait indefinitely. */
   readonly signal?: AbortSignal;
 }
 
-/** Who enters which queue. */
+/** A candidate and the queue that it enters. */
 interface Entrance {
   readonly clerk: Clerk;
   readonly name: string;
   readonly key: string;
   readonly lease: Lease;
-  /** It was granted for this. */
+  /** True if the lease was granted for this candidacy. */
   readonly ownsLease: boolean;
 }
 
@@ -49,15 +51,15 @@ interface Patience {
 
 /** Oldest keys of a queue that are searched for one without a lease. */
 const OLDEST = { limit: 100, sortBy: 'createRevision', keysOnly: true, as: 'bytes' } as const;
-/** No deadline: the signal and the lease bound these. */
+/** These calls need no deadline, because the signal and the lease bound them. */
 const PATIENT = { timeoutMs: CLERK_LIMITS.timeoutMsMax };
 
-/** A place at the front of a queue: what a lock that is held and a leadership have in common. */
+/** The front place in a queue. Base class of `Lock` and `Leadership`. */
 export class Candidacy {
   readonly name: string;
-  /** The key that stands for it, as etcd's clients name it: NAME/LEASE. */
+  /** The key in the queue: NAME/LEASE, as with etcd's clients. */
   readonly key: string;
-  /** Larger than that of everybody who was here before: the key's create revision. */
+  /** The key's create revision. It is larger than the token of every earlier holder. */
   readonly fencingToken: number;
   readonly lease: Lease;
   readonly #clerk: Clerk;
@@ -75,9 +77,9 @@ export class Candidacy {
   }
 
   /**
-   * Enters the queue and waits until its front is reached.
-   * @throws KvError LEASE_LOST when the lease did not last; CANCELLED_* after the signal;
-   *   INVALID_ARGUMENT when the lease is in this queue already, or a key without a lease is.
+   * Enters the queue and waits to reach the front.
+   * @throws KvError LEASE_LOST if the lease ends; CANCELLED_* if the signal aborts;
+   *   INVALID_ARGUMENT if the queue already has this lease, or has a key without a lease.
    */
   static async reach<T extends Candidacy>(
     this: new (
@@ -148,12 +150,12 @@ export class Candidacy {
     return null;
   }
 
-  /** For transactions: holds as long as this place is held. */
+  /** A transaction condition that is true while this place is held. */
   get condition(): Condition {
     return { key: this.key, createRevision: this.fencingToken };
   }
 
-  /** Aborted when the place must count as lost (LEASE_LOST, CLOSED), not when it is given up. */
+  /** Aborted when the place is lost (LEASE_LOST, CLOSED), but not when it is released. */
   get signal(): AbortSignal {
     return this.lease.signal;
   }
@@ -162,7 +164,7 @@ export class Candidacy {
     return this.leave();
   }
 
-  /** Gives the place up. Twice is safe. @throws KvError when that is not certain. */
+  /** Releases the place. Safe to call twice. @throws KvError if the release is not confirmed. */
   protected leave(): Promise<void> {
     this.#leaving ??= this.#leave();
     return this.#leaving;
@@ -198,7 +200,7 @@ export class Candidacy {
     }
   }
 
-  /** One of etcd's clients may stand between, and wait for ever. @throws KvError */
+  /** Also checks further ahead, because an etcd client in between would hang. @throws KvError */
   async #refuseBlockers(patience: Patience): Promise<void> {
     const oldest = { ...OLDEST, maxCreateRevision: this.fencingToken, ...patience };
     const { entries } = await this.#clerk.range({ prefix: `${this.name}/` }, oldest);
@@ -214,7 +216,7 @@ export class Candidacy {
         if (last?.type === 'delete' || last?.entry.lease === undefined) return;
       }
     } catch (error) {
-      // What happened meanwhile is forgotten: a look at the queue tells what came of it.
+      // If the events were compacted, rereading the queue shows their result.
       if (!(error instanceof KvError && error.code === 'COMPACTED')) throw error;
     }
   }
@@ -229,9 +231,11 @@ export class Candidacy {
   }
 }
 
-/** @throws KvError INVALID_ARGUMENT for a name that all wrong callers would share. */
+/**
+ * @throws KvError INVALID_ARGUMENT for a name like `undefined`, which buggy callers would share.
+ */
 export function checkQueueName(name: string): void {
-  // Numbers and the like have a text of their own, and released programs may pass them.
+  // Allow numbers and the like. They convert to distinct text, and existing programs may pass them.
   if (name == null || String(name).startsWith('[object ')) throw expected('name', 'a string', name);
 }
 
@@ -273,7 +277,7 @@ function lossOrError(error: unknown): unknown {
   return new KvError('LEASE_LOST', error.message, { cause: error });
 }
 
-/** Takes back what may have been put; where that fails too, the key ends with its lease. */
+/** Removes the key if it may have been put. If that fails too, the key expires with its lease. */
 async function withdraw(entrance: Entrance, wasNotPut: boolean): Promise<void> {
   const { clerk, key, lease, ownsLease } = entrance;
   try {

@@ -7,17 +7,17 @@ import type {
 } from '../api/index.ts';
 import type { Endpoint } from './endpoint.ts';
 
-/** What a channel tells its owner; never from inside `open`, `send` or `close`. */
+/** A channel's callbacks. Never called from inside `open`, `send` or `close`. */
 export interface ChannelHandlers {
   /** The member's first message: nothing is sent before it. */
   onHello(hello: Hello): void;
   /** Encoded answers, each to the request of that id. */
   onReplies(replies: readonly IdentifiedAnswer[]): void;
-  /** The channel ended by itself, once; nothing follows. The error names endpoint and reason. */
+  /** Called once, last, if the channel ends by itself. The error names endpoint and reason. */
   onClose(error: KvError): void;
   /**
-   * A sign of life without a message: a step of connecting was made, part of a large message came,
-   * or `unsentBytes` fell.
+   * Reports progress without a message: a connection step finished, part of a large message
+   * arrived, or `unsentBytes` fell.
    */
   onProgress?(): void;
 }
@@ -26,26 +26,26 @@ export interface ChannelHandlers {
 export interface ClerkChannel {
   /** Sends requests in order, as one message. Only between hello and the end. */
   send(requests: readonly ExecuteRequest[]): void;
-  /** Ends the channel at once; no handler is called any more. Twice is safe. */
+  /** Ends the channel at once; no handler is called any more. Safe to call twice. */
   close(): void;
   /**
-   * The member refused who calls here. True: the next channel will have another token. Absent:
-   * there is none to get.
+   * Call after the member refused the login. True if the next channel will have a new token. Absent
+   * if no token can be obtained.
    */
   renew?(): boolean;
-  /** Bytes given to `send` that are not known to have arrived. Absent: nobody counts them. */
+  /** Bytes passed to `send` and not known to have arrived. Absent if they are not tracked. */
   readonly unsentBytes?: number;
 }
 
-/** A question on its way that may be called off. */
+/** A pending status request. */
 export interface PendingStatus {
-  /** Nobody waits any more: `done` is not called. */
+  /** Cancels the request. `done` is not called. */
   cancel(): void;
 }
 
 /** How the clerk reaches members: HTTP/2 in production, a virtual network in simulations. */
 export interface ChannelFactory {
-  /** Starts connecting; the outcome arrives at the handlers. The opener bounds the wait. */
+  /** Starts connecting, and reports to the handlers. The caller must enforce a timeout. */
   open(endpoint: Endpoint, handlers: ChannelHandlers): ClerkChannel;
   /** Asks one member about itself; `done` is called at most once, not from inside this call. */
   status(endpoint: Endpoint, done: (result: MemberStatus | KvError) => void): PendingStatus;

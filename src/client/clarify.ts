@@ -1,11 +1,11 @@
 import { API_LIMITS, type Operation, type TxnOperation } from '../api/index.ts';
 
-/** Keys in messages are cut here. */
+/** Keys in messages are truncated to this length. */
 const KEY_CHARACTERS_MAX = 100;
 
 /**
- * The refusal of an operation, with the object and the limit that it is about. Members and shared
- * rules give etcd's short texts, because etcd's clients compare them.
+ * Adds the object and the limit to an operation's error message. Members and the shared validation
+ * use etcd's short texts, because etcd's clients compare them.
  */
 export function clarify(message: string, operation: Operation): string {
   return message
@@ -24,7 +24,7 @@ export function clarify(message: string, operation: Operation): string {
     );
 }
 
-/** A key as it stands in messages. */
+/** Formats a key for a message. */
 export function keyText(key: Uint8Array): string {
   const text = new TextDecoder().decode(key);
   const isLong = text.length > KEY_CHARACTERS_MAX;

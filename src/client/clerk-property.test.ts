@@ -7,7 +7,7 @@ import { World } from './testing/world.ts';
 
 const SEEDS = 120;
 const COMMANDS = 60;
-/** Rarely, so that most runs also get through; every kind in some run of the suite. */
+/** Injected rarely, so that most runs succeed. Each code occurs in some run. */
 const CODES: readonly ErrorCode[] = [
   'OVERLOADED',
   'LEADERSHIP_LOST',
@@ -21,7 +21,7 @@ interface Ending {
   readonly error: KvError | null;
 }
 
-/** A network and a cluster that do to a tenth of all requests whatever can be done to one. */
+/** Injects faults of every kind into a tenth of all requests. */
 function lossy(world: World, prng: Prng): () => Fate {
   return () => {
     if (!prng.chance(0.1)) return 'serve';
@@ -41,7 +41,7 @@ function lossy(world: World, prng: Prng): () => Fate {
   };
 }
 
-/** Issues commands in bursts, some of them with little patience; returns how each ended. */
+/** Issues commands in bursts, some with short timeouts. Returns their outcomes. */
 async function work(world: World, clerk: Clerk, prng: Prng): Promise<Ending[]> {
   const endings: Promise<Ending>[] = [];
   for (let token = 1; token <= COMMANDS; token++) {
@@ -73,7 +73,7 @@ it(`commands run once and in order, outcomes are told truly (${SEEDS} seeds)`, a
     const name = seed % 2 === 0 ? { session: 'job' } : {};
     const clerk = await world.clerk({ ...name, requestTimeoutMs: 600_000 });
     const endings = await work(world, clerk, prng);
-    // Whatever is still on its way arrives, and the places of given-up commands are filled.
+    // Let pending requests arrive, and let skips replace the given-up commands.
     world.cluster.fate = () => 'serve';
     world.cluster.leader = 0;
     await world.clock.advance(10_000);
@@ -95,7 +95,7 @@ it(`commands run once and in order, outcomes are told truly (${SEEDS} seeds)`, a
     }
     expect([world.clock.timerCount, world.cluster.openChannels], replay).toEqual([0, 0]);
   }
-  // The runs reach every kind of end, or they prove nothing.
+  // The runs must cover every outcome.
   for (const outcome of ['applied', 'notApplied', 'unknown']) {
     expect(seen.get(outcome) ?? 0, outcome).toBeGreaterThan(50);
   }

@@ -3,7 +3,7 @@ import { encodeAnswer } from '../api/index.ts';
 import type { Arrival, Fate } from './testing/fake-cluster.ts';
 import { later, World } from './testing/world.ts';
 
-/** The command that writes such a value: when it arrives first, its fate is another one. */
+/** Applies the given fate to the first arrival of the command that writes each value. */
 function firstTime(fates: Record<string, Fate>): (arrival: Arrival) => Fate {
   const left = new Map(Object.entries(fates));
   return (arrival) => {

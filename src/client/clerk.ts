@@ -70,27 +70,28 @@ import { openWatch, type Watch, type WatchOptions } from './watch.ts';
 import * as writes from './writes.ts';
 import { type WriteOptions, wanted, writingOf } from './writes.ts';
 
-/** What a write takes that can tell what was there before. */
+/** Options of writes that can return previous values. */
 export interface PrevOptions<A extends ValueAs> extends WriteOptions, Format<A> {
-  /** Answer with what the keys held before. Default: false. */
+  /** Return the previous entries. Default: false. */
   readonly prevKv?: boolean;
 }
 
-/** What every read takes. */
+/** Options of every read. */
 export interface ReadOptions<A extends ValueAs> extends CallOptions, Format<A> {
   /**
-   * Let any member answer from what it has: faster, works without a majority, and may be stale.
-   * Default: false, that is linearizable.
+   * Let any member answer from its local state. This is faster and works without a majority, but
+   * may be stale. Default: false (linearizable).
    */
   readonly serializable?: boolean;
 }
 
 /**
- * A client of a cluster. Every command is executed exactly once, and commands of one clerk in the
- * order of the calls, awaited or not; it is retried under its number until that is certain, on
- * whatever member leads. A rejected call's `KvError.outcome` says whether the command happened.
- * A read sees every write that was acknowledged before the read was called, by whomever; a read
- * called while writes are under way may run before or after them: await what it must see.
+ * A client of a cluster. Each command runs exactly once. One clerk's commands run in call order,
+ * whether awaited or not. The clerk retries a command under the same seq, across leaders, until its
+ * outcome is known. If a call rejects, `KvError.outcome` says whether the command ran.
+ *
+ * A read sees every write, by any client, that was acknowledged before the read was called. It may
+ * run before or after pending writes, so await the writes that it must see.
  */
 export class Clerk {
   readonly #core: Core;
@@ -103,11 +104,10 @@ export class Clerk {
   }
 
   /**
-   * Connects to a cluster. With a session name, resolves when the session is open; without one at
-   * once, and the anonymous session is opened by the first write.
-   * @throws KvError INVALID_ARGUMENT for unusable options; LOGIN_REQUIRED when the cluster takes
-   *   neither the user nor the password; DEADLINE_* or CANCELLED_* when the
-   *   session could not be opened in time.
+   * Connects to a cluster. With a session name, it resolves when the session is open. Otherwise it
+   * resolves at once, and the first write opens an anonymous session.
+   * @throws KvError INVALID_ARGUMENT for invalid options; LOGIN_REQUIRED if the cluster rejects the
+   *   user or password; DEADLINE_* or CANCELLED_* if the session did not open in time.
    */
   static async connect(options: ClerkOptions): Promise<Clerk> {
     checkOptions(options);
@@ -121,8 +121,8 @@ export class Clerk {
   }
 
   /**
-   * The session in use; null before an anonymous one is opened by the first write, and after one
-   * expired until the next write opens another.
+   * The current session. Null until the first write opens an anonymous session. Also null after an
+   * expiry, until the next write.
    */
   get session(): OpenedSession | null {
     return this.#core.session;
@@ -175,7 +175,7 @@ export class Clerk {
     return writes.move(this.#core, { span, to }, options);
   }
 
-  /** Replaces a value by what `change` makes of it. Retries as `atomically` does. */
+  /** Replaces a value with the result of `change`. Retries as `atomically` does. */
   update<A extends ValueAs = 'text'>(
     key: Bytes,
     change: Updater<A>,
@@ -222,7 +222,7 @@ export class Clerk {
     return { seq: written.seq, revision, deleted, prev };
   }
 
-  /** Looks at conditions and takes one of two lists of steps, all in one revision. */
+  /** Checks conditions and runs one of two lists of steps, all in one revision. */
   async txn<A extends ValueAs = 'text'>(
     request: TxnRequest<Input<A>>,
     options: WriteOptions & Format<A> = {},
@@ -238,10 +238,9 @@ export class Clerk {
   }
 
   /**
-   * Forgets what the keys were before a revision, which itself stays readable. The space is freed
-   * bit by bit afterwards.
-   * @throws KvError COMPACTED for a revision that is not above the last one compacted to,
-   *   FUTURE_REVISION for one above the newest.
+   * Discards the history before `revision`, which stays readable. The space is freed gradually.
+   * @throws KvError COMPACTED if it is not above the last compacted revision; FUTURE_REVISION if it
+   *   is above the newest.
    */
   async compact(revision: number, options: WriteOptions = {}): Promise<CompactOutcome> {
     warnOf('compact', options);
@@ -317,8 +316,8 @@ export class Clerk {
   }
 
   /**
-   * What became of a command of this clerk's session, or of another one's: for after a rejection
-   * whose outcome is unknown. Of a command that this clerk gave up, waits until that is certain.
+   * Looks up the outcome of a command in this or another session. Use it after a rejection with an
+   * unknown outcome. If this clerk gave the command up, it waits until the outcome is certain.
    */
   async resolve(
     seq: number,
@@ -345,8 +344,8 @@ export class Clerk {
   }
 
   /**
-   * Follows the changes of a span from now on, or from a revision: see `Watch`. Resolves when the
-   * place where it begins is known: every change acknowledged after that is seen.
+   * Watches a span from now on, or from a revision; see `Watch`. Resolves once the start revision
+   * is known. The watch sees every change that is acknowledged after that.
    * @throws KvError as a read.
    */
   watch<A extends ValueAs = 'text'>(span: Span, options: WatchOptions<A> = {}): Promise<Watch<A>> {
@@ -354,7 +353,7 @@ export class Clerk {
     return openWatch(this.#core, span, options);
   }
 
-  /** Leases by their ids, one command each. */
+  /** Single lease commands, by lease id. */
   get leases(): Leases {
     return this.#leases;
   }
@@ -365,10 +364,10 @@ export class Clerk {
   }
 
   /**
-   * Waits for a lock and holds it until `release`, or until its lease is lost: see `Lock`. First
-   * come, first served, together with etcd's clients; like theirs, lock `a` also waits for holders
-   * of `a/b`.
-   * @throws KvError LEASE_LOST when the lease did not last; CANCELLED_* after the signal.
+   * Waits for a lock, and holds it until `release` or the loss of its lease; see `Lock`. Waiters,
+   * including etcd's clients, are served in order. As in etcd, lock `a` also waits for holders of
+   * `a/b`.
+   * @throws KvError LEASE_LOST if the lease ends; CANCELLED_* if the signal aborts.
    */
   lock(name: string, options: LockOptions = {}): Promise<Lock> {
     warnOf('lock', options);
@@ -390,7 +389,7 @@ export class Clerk {
     return campaign(this, { name, value }, options);
   }
 
-  /** Who leads in an election and what it proclaims, now and from now on. Left with `break`. */
+  /** Yields an election's leader and its value, now and on each change. Stop with `break`. */
   observe<A extends ValueAs = 'text'>(
     name: string,
     options: ObserveOptions<A> = {},
@@ -399,7 +398,7 @@ export class Clerk {
     return observeLeaders(this, name, options);
   }
 
-  /** How a member sees itself: the one in use, or the one at `endpoint`. */
+  /** The status of the member at `endpoint`, or of the connected one. */
   async status(endpoint: string | null = null, options: CallOptions = {}): Promise<MemberStatus> {
     warnOf('status', options);
     const parsed = endpoint === null ? null : this.#core.endpointOf(endpoint);
@@ -407,8 +406,8 @@ export class Clerk {
   }
 
   /**
-   * Rejects what is under way, ends an anonymous session if that is possible at once, and releases
-   * every socket and timer. A named session stays for the next clerk. Twice is safe.
+   * Rejects pending calls and releases all sockets and timers. Ends an anonymous session if that is
+   * possible at once. A named session stays for the next clerk. Safe to call twice.
    */
   close(): Promise<void> {
     return this.#core.close();
@@ -431,7 +430,7 @@ export class Clerk {
 }
 
 /**
- * A clerk on any clock, randomness and channels: the same code in production and in simulations.
+ * Creates a clerk with the given clock, randomness and channels, for production or simulation.
  * @throws KvError as `Clerk.connect`.
  */
 export async function createClerk(options: ClerkOptions, io: ClerkIo): Promise<Clerk> {

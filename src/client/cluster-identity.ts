@@ -2,25 +2,25 @@ import { type Hello, KvError } from '../api/index.ts';
 import type { Place } from './roster.ts';
 
 /**
- * Which cluster a clerk serves. Its id follows from flags, its life is random: one that was
- * restored or begun anew has another life, and often the same id.
+ * Identifies the clerk's cluster. The cluster id derives from flags, while its life is random. A
+ * restored or recreated cluster has a new life, but often the same id.
  */
 export class ClusterIdentity {
   #clusterId: bigint | null = null;
-  /** Null while no member has told one. */
+  /** Null until a member reports one. */
   #life: string | null = null;
-  /** The life that was left for a cluster that has told none yet. */
+  /** The previous life, while the replacing cluster has not reported its own. */
   #formerLife: string | null = null;
-  /** Where members of this cluster were met. */
+  /** Addresses at which members of this cluster have answered. */
   readonly #homes = new Set<Place>();
   readonly #onReplaced: (error: KvError) => void;
 
-  /** `onReplaced`: the clerk goes on with another cluster than before. */
+  /** `onReplaced` is called when the clerk switches to another cluster. */
   constructor(onReplaced: (error: KvError) => void) {
     this.#onReplaced = onReplaced;
   }
 
-  /** Looks at a member that has said hello. Null: this clerk goes on with it. */
+  /** Checks a member's hello. Null if the clerk may use this member. */
   problemOf(place: Place, hello: Hello): KvError | null {
     const { clusterId, life = null } = hello;
     const known = this.#clusterId ?? clusterId;
@@ -43,9 +43,9 @@ export class ClusterIdentity {
   }
 
   /**
-   * Whether the member's cluster has taken the place of the old one. One that was left behind has
-   * no leader. A follower without a life may still be catching up. A cluster with another id must
-   * be where members of the old one were.
+   * Whether the member's cluster has replaced the old one. An abandoned cluster has no leader. A
+   * follower without a life may still be catching up. A cluster with another id must use an address
+   * of the old one.
    */
   #isSuccessor(place: Place, { clusterId, life, part }: Hello, known: bigint): boolean {
     if (clusterId !== known) {

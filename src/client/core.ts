@@ -34,16 +34,16 @@ import { ClientSession } from './session.ts';
 import { measured } from './telemetry.ts';
 import type { Written } from './write-queue.ts';
 
-/** The outside world of a clerk. */
+/** A clerk's clock, randomness and channels. */
 export interface ClerkIo {
   readonly clock: Clock;
   readonly random: Random;
   readonly channels: ChannelFactory;
 }
 
-/** What every call takes. */
+/** Options of every call. */
 export interface CallOptions {
-  /** Calls the request off; an answer that has arrived wins. */
+  /** Cancels the request, unless its answer has already arrived. */
   readonly signal?: AbortSignal;
   /** How long to wait, milliseconds. Default: the clerk's `requestTimeoutMs`. */
   readonly timeoutMs?: number;
@@ -52,7 +52,7 @@ export interface CallOptions {
 /** A `ClerkCore`, or a namespace of one. */
 export type Core = Omit<ClerkCore, 'open'>;
 
-/** The clerk without its words: commands and queries in, answers out. */
+/** The layer below `Clerk`. It takes commands and queries, and returns answers. */
 export class ClerkCore {
   readonly events: Listeners<ClerkEvents>;
   readonly expiries: Expiries;
@@ -63,11 +63,11 @@ export class ClerkCore {
   readonly #link: Link;
   readonly #session: ClientSession;
   readonly #reads: Reads;
-  /** Questions whose answers may stay away for a while, so that they hold up no other. */
+  /** Long polls, kept separate so that they do not delay other reads. */
   readonly #polls: Reads;
-  /** Told when the clerk is closed. */
+  /** Called when the clerk is closed. */
   readonly #closers = new Set<() => void>();
-  /** Told when the cluster was replaced. */
+  /** Called when the cluster is replaced. */
   readonly #replacementListeners = new Set<(error: KvError) => void>();
   #replacement: KvError | null = null;
   readonly #statuses = new Set<Call<MemberStatus>>();
@@ -115,7 +115,7 @@ export class ClerkCore {
     return await answerTo(this.#open(this.#patience('opening a session', options)));
   }
 
-  /** Executes a command once; takes its place in the order of the calls before it returns. */
+  /** Executes a command once. Its place in the call order is fixed synchronously. */
   async write(
     what: string,
     operation: Operation,
@@ -148,9 +148,7 @@ export class ClerkCore {
     return await answerTo(measured(what, answer));
   }
 
-  /**
-   * Asks for changes, as often as it takes: any member's history will do, and it may wait for news.
-   */
+  /** Long-polls any member for changes, retrying as needed. */
   async poll(query: Changes, signal: AbortSignal): Promise<Answer> {
     const patience = this.#patience('watch', { signal, timeoutMs: CLERK_LIMITS.timeoutMsMax });
     const body = { type: 'query', query: { serializable: false, query } } as const;
@@ -160,7 +158,7 @@ export class ClerkCore {
     return await answerTo(answer);
   }
 
-  /** Executes an operation for which once or several times is the same; it takes no seq. */
+  /** Executes an idempotent operation, without a seq. */
   async repeat(what: string, operation: Operation, options: CallOptions): Promise<Answer> {
     const patience = this.#patience(what, options);
     refuse(what, validateOperation(operation));
@@ -179,24 +177,24 @@ export class ClerkCore {
     return this.#random;
   }
 
-  /** Calls `run` when the clerk is closed; what is returned takes that back. */
+  /** Calls `run` when the clerk is closed. Returns a function that unsubscribes. */
   onClose(run: () => void): () => void {
     this.#closers.add(run);
     return () => void this.#closers.delete(run);
   }
 
-  /** How the cluster was last replaced by another one; null while it is the first. */
+  /** The error from the latest cluster replacement; null if there was none. */
   get replacement(): KvError | null {
     return this.#replacement;
   }
 
-  /** Calls `run` when the cluster is replaced; what is returned takes that back. */
+  /** Calls `run` when the cluster is replaced. Returns a function that unsubscribes. */
   onReplaced(run: (error: KvError) => void): () => void {
     this.#replacementListeners.add(run);
     return () => void this.#replacementListeners.delete(run);
   }
 
-  /** What hung on the old cluster is over; what was not sent yet goes to the new one. */
+  /** Ends everything tied to the old cluster. Unsent requests go to the new one. */
   #replaced(error: KvError): void {
     this.#replacement = error;
     this.expiries.forget();
@@ -205,7 +203,7 @@ export class ClerkCore {
     for (const run of [...this.#replacementListeners]) run(error);
   }
 
-  /** No member lets this clerk in: everybody who waits is told. */
+  /** Rejects all pending calls, because no member accepts the login. */
   #denied(error: KvError): void {
     this.#session.denyAll(error);
     this.#reads.rejectAll(error);
@@ -253,8 +251,8 @@ export class ClerkCore {
   }
 
   /**
-   * A command whose caller chose the seq: the next one is executed, an executed one gets its kept
-   * answer, anything beyond is refused.
+   * Writes under a caller-chosen seq. The next seq is executed, an executed one gets its stored
+   * answer, and a later one is refused.
    */
   async #writeAt(
     what: string,
@@ -317,7 +315,7 @@ export class ClerkCore {
     this.#link.close();
   }
 
-  /** Best effort: what does not end now expires by itself. */
+  /** Best effort. If this fails, the session expires by itself. */
   #endSession(): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#clock.setTimer(CLERK_LIMITS.closeTimeoutMs, resolve);
@@ -329,7 +327,7 @@ export class ClerkCore {
     });
   }
 
-  /** @throws KvError when the clerk is closed, the signal aborted or the timeout nonsense. */
+  /** @throws KvError if the clerk is closed, the signal is aborted or the timeout is invalid. */
   #patience(what: string, options: CallOptions): Patience {
     const timeoutMs =
       options.timeoutMs === undefined

@@ -2,22 +2,22 @@ import { type ErrorCode, KvError } from '../api/index.ts';
 import { refuseUnknown } from './option-names.ts';
 
 /**
- * A password or token, or a function that gives it. The function is called for each login, so that
- * it can read a file that is replaced from time to time. Line feeds at the end do not count.
+ * A password or token, or a function that returns one. The function is called for each login, so it
+ * can read a file that is rotated. Trailing line feeds are ignored.
  */
 export type Secret = string | (() => string | Promise<string>);
 
-/** A user with a password, or a token that somebody else got. */
+/** A user and password, or a token obtained elsewhere. */
 export type ClerkAuth =
   | { readonly user: string; readonly password: Secret }
   | { readonly token: Secret };
 
-/** The member wants a login, or another one than it has. */
+/** True if the member requires a login, or a new one. */
 export function wantsLogin(code: ErrorCode): boolean {
   return code === 'LOGIN_REQUIRED' || code === 'TOKEN_INVALID' || code === 'TOKEN_OLD';
 }
 
-/** Why the member at `place` does not let the caller in. */
+/** Error for a caller that the member at `place` has rejected. */
 export function denialBy(place: string, code: ErrorCode, message: string): KvError {
   const why = code === 'LOGIN_REQUIRED' ? 'a login is needed, with user and password' : message;
   return new KvError(code, `${place}: ${why}`);
@@ -28,7 +28,7 @@ export function checkAuth(auth: ClerkAuth): ClerkAuth {
   if (typeof auth !== 'object' || auth === null)
     throw invalid('expected { user, password } or { token }');
   refuseUnknown('auth: ', auth, { user: true, password: true, token: true });
-  // Callers without types may give anything.
+  // Untyped callers may pass anything.
   const { user, password, token }: { user?: unknown; password?: unknown; token?: unknown } = auth;
   if (token !== undefined) {
     if (user !== undefined || password !== undefined) {
@@ -62,7 +62,7 @@ export async function readSecret(secret: Secret, name: 'password' | 'token'): Pr
   throw new KvError('LOGIN_REQUIRED', `cannot log in: ${name}: its function gave no text`);
 }
 
-/** A token as it is sent: a line feed at the end of its file is not part of it. */
+/** The token to send, without the trailing line feed from its file. */
 export function tokenOf(text: string): string {
   const token = text.trim();
   if (/^[\x21-\x7e]+$/.test(token)) return token;

@@ -44,7 +44,7 @@ describe('a deadline', () => {
     const gotByThen = new Promise<number>((resolve) => {
       setDeadline(systemClock, 5, () => resolve(got));
     });
-    // The system takes what fits into its buffers, and that counts as arrived.
+    // Bytes in the operating system's buffers count as arrived.
     const arrived = bytes - far.writableLength;
     compute(40);
     expect(await gotByThen).toBeGreaterThanOrEqual(Math.min(arrived, 1024 * 1024));
@@ -64,7 +64,7 @@ describe('a deadline', () => {
   });
 });
 
-/** A clock whose process stands still at will. */
+/** A clock that can simulate process pauses. */
 class StoppingClock implements Clock {
   #nowMs = 0;
   #timer: { readonly atMs: number; readonly run: () => void } | null = null;
@@ -78,7 +78,7 @@ class StoppingClock implements Clock {
     return { cancel: () => {} };
   }
 
-  /** The timer that is set fires, so much too late. */
+  /** Fires the pending timer `lateMs` late. */
   fire(lateMs = 0): void {
     const timer = this.#timer;
     this.#timer = null;

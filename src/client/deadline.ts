@@ -1,14 +1,14 @@
 import type { Clock, Timer } from '../io/index.ts';
 
-/** A timer that is later than this shows that the process stood still, milliseconds. */
+/** A timer that fires more than this many milliseconds late indicates a process pause. */
 const STOOD_STILL_MS = 20;
-/** Turns of the event loop that read what arrived meanwhile: up to 2 MiB of a socket in each. */
+/** Event loop turns for reading pending input. Each reads up to 2 MiB per socket. */
 const READING_TURNS = 8;
 
 /**
- * Calls `run` when the time is over and everything that had arrived by then was read. Node runs
- * timers before it reads sockets: after a long computation, an answer that lies there would lose
- * against its own deadline. `lateMs`: how long after its time the timer fired.
+ * Calls `run` after the delay, once the input received by then has been read. Node runs timers
+ * before it reads sockets. After a long computation, a call could otherwise time out although its
+ * answer has arrived. `lateMs` is how late the timer fired.
  */
 export function setDeadline(clock: Clock, delayMs: number, run: (lateMs: number) => void): Timer {
   const dueMs = clock.nowMs() + delayMs;

@@ -9,25 +9,25 @@ import { KvError } from '../api/index.ts';
 import { TLS_PROTOCOL } from '../io/index.ts';
 import type { Endpoint } from './endpoint.ts';
 
-/** How `https` endpoints are believed, and as whom one comes. All PEM. */
+/** Trust and client identity for `https` endpoints. All values are PEM. */
 export interface ClerkTls {
-  /** Authorities whose certificates are believed. Default: those that Node brings. */
+  /** Trusted certificate authorities. Default: Node's built-in ones. */
   readonly ca?: string | Uint8Array;
-  /** The certificate to show, if the members ask for one; with its intermediates. */
+  /** The client certificate with its intermediates, sent if a member asks for one. */
   readonly cert?: string | Uint8Array;
   readonly key?: string | Uint8Array;
-  /** Believe anybody: for tests only. Default: false. */
+  /** Skip certificate verification. For tests only. Default: false. */
   readonly insecureSkipVerify?: boolean;
 }
 
 /** A socket that is connecting. */
 export interface Dialled {
   readonly socket: Socket;
-  /** Why no HTTP/2 came of it, in words that help; null when there is nothing to add. */
+  /** Explains why HTTP/2 could not start; null if there is nothing to add. */
   problem(error: Error | null): string | null;
 }
 
-/** Opens the socket for a connection, plain or TLS; what fails arrives as its `error`. */
+/** Opens a plain or TLS socket. Failures arrive as its `error` event. */
 export type Dial = (endpoint: Endpoint) => Dialled;
 
 /** @throws KvError INVALID_ARGUMENT for keys and certificates that cannot be used. */
@@ -38,7 +38,7 @@ export function dialer(tls: ClerkTls | undefined): Dial {
     const socket = connectTls({
       host,
       port,
-      // Server names are names: addresses must not be sent as such (RFC 6066, section 3).
+      // An IP address must not be sent as a server name (RFC 6066, section 3).
       servername: isIP(host) === 0 ? host : '',
       ALPNProtocols: ['h2'],
       rejectUnauthorized: tls?.insecureSkipVerify !== true,
@@ -72,7 +72,7 @@ function secured(socket: TLSSocket): Dialled {
     problem() {
       const { code, reason, message } = failure ?? {};
       if (isSecure) {
-        // A certificate is shown in the very last flight of the handshake.
+        // The client certificate is sent in the handshake's last flight.
         return failure === null || code === 'ECONNRESET'
           ? 'hung up after the TLS handshake: it may not accept the certificate shown (see its log)'
           : null;
@@ -80,19 +80,19 @@ function secured(socket: TLSSocket): Dialled {
       if (NO_TLS.has(reason ?? '')) return 'does not speak TLS: is it an http:// endpoint?';
       const isSystem = failure === null || SYSTEM_CODE.test(String(code));
       if (isSystem) return null;
-      // OpenSSL's messages are full of addresses; its reasons, and Node's messages, are words.
+      // Use OpenSSL's reason, because its message is full of addresses. Node's message is readable.
       return `TLS: ${String(code).startsWith('ERR_SSL_') ? reason : message}`;
     },
   };
 }
 
-/** What Node and OpenSSL add to errors. */
+/** Fields that Node and OpenSSL add to errors. */
 interface Facts {
   readonly code?: unknown;
   readonly reason?: unknown;
 }
 
-/** How OpenSSL sees text where TLS should be. */
+/** OpenSSL's reasons when it receives plain text instead of TLS. */
 const NO_TLS: ReadonlySet<unknown> = new Set(['wrong version number', 'packet length too long']);
 /** The operating system's names: ECONNREFUSED, ETIMEDOUT, … */
 const SYSTEM_CODE = /^E[A-Z]+$/;

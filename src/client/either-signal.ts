@@ -4,7 +4,7 @@ export interface EitherSignal {
   release(): void;
 }
 
-/** Aborted with the first of the signals, for its reason. */
+/** Aborts when the first of the signals does, with the same reason. */
 export function eitherOf(...signals: readonly (AbortSignal | undefined)[]): EitherSignal {
   const given = signals.filter((signal) => signal !== undefined);
   const either = new AbortController();

@@ -8,10 +8,10 @@ import { CLERK_LIMITS } from './limits.ts';
 import type { Entry } from './result.ts';
 import type { Bytes, ValueAs } from './text.ts';
 
-/** What `clerk.elect` takes. */
+/** Options of `clerk.elect`. */
 export type ElectOptions = CandidacyOptions;
 
-/** What `clerk.observe` takes. */
+/** Options of `clerk.observe`. */
 export interface ObserveOptions<A extends ValueAs> {
   readonly signal?: AbortSignal;
   /** Default: `text`. */
@@ -19,18 +19,18 @@ export interface ObserveOptions<A extends ValueAs> {
 }
 
 /**
- * An election that was won, for as long as its lease lives: with the words of the warning at
- * `Lock`, there may be an earlier leader who does not know yet that he is none.
+ * Leadership of an election, held while its lease lives. An earlier leader may not know yet that it
+ * has been replaced; see the warning at `Lock`.
  */
 export class Leadership extends Candidacy {
-  /** Tells who observes another value. @throws KvError LEASE_LOST when another one may lead. */
+  /** Publishes a new value to observers. @throws KvError LEASE_LOST if another client may lead. */
   proclaim(value: Bytes): Promise<void> {
     return this.change(value);
   }
 
   /**
-   * Lets the next one lead. Lost leadership is as good. Twice is safe.
-   * @throws KvError when that is not certain: it then ends with its lease.
+   * Lets the next candidate lead. Safe to call twice, or after losing the leadership.
+   * @throws KvError if this is not confirmed. The leadership then ends with its lease.
    */
   resign(): Promise<void> {
     return this.leave();
@@ -47,8 +47,8 @@ export async function campaign(
 }
 
 /**
- * Who leads and what it proclaims, now and whenever that changes. Who led only between two looks is
- * passed over; nothing is told while nobody leads.
+ * Yields the leader and its value, now and on each change. Skips leaders that came and went between
+ * two reads. Yields nothing while there is no leader.
  */
 export function observeLeaders<A extends ValueAs>(
   clerk: Clerk,
@@ -75,7 +75,7 @@ async function* follow<A extends ValueAs>(
 ): AsyncGenerator<Entry<A>, void, undefined> {
   const calls = { ...options, timeoutMs: CLERK_LIMITS.timeoutMsMax };
   const prefix = { prefix: `${name}/` };
-  /** Revision of what was told last; every change has one of its own. */
+  /** Revision of the last yielded entry. Each change has its own revision. */
   let toldRevision = 0;
   for (;;) {
     const first = { ...calls, limit: 1, sortBy: 'createRevision' } as const;
@@ -90,14 +90,14 @@ async function* follow<A extends ValueAs>(
     try {
       events: for await (const { events } of watch) {
         for (const event of events) {
-          // Nobody led, or the leader has gone: who leads now is another question.
+          // There was no leader, or it has left. Read again to find the new one.
           if (leader === undefined || event.type === 'delete') break events;
           toldRevision = event.entry.modRevision;
           yield event.entry;
         }
       }
     } catch (error) {
-      // What was missed is forgotten: a look tells how it is now.
+      // If the events were compacted, read the current state again.
       if (!(error instanceof KvError && error.code === 'COMPACTED')) throw error;
     }
   }

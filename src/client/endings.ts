@@ -4,13 +4,13 @@ import { CLERK_LIMITS } from './limits.ts';
 import { type CommandPlace, givenUpError } from './refusals.ts';
 import type { Resolution } from './result.ts';
 
-/** What became of the given-up commands of a session, and who asks for it. */
+/** Outcomes of a session's given-up commands, and the callers that wait for them. */
 export class Endings {
-  /** Ends that arrived, the newest ones. */
+  /** The most recent outcomes. */
   readonly #known = new Map<number, Resolution>();
   readonly #followers = new Map<number, Set<Call<Resolution>>>();
 
-  /** Somebody waits for an end. */
+  /** True while a caller waits for an outcome. */
   get hasFollowers(): boolean {
     return this.#followers.size > 0;
   }
@@ -20,7 +20,7 @@ export class Endings {
     return this.#known.get(seq) ?? null;
   }
 
-  /** Waits for the end of a command that is still open. */
+  /** Waits for the outcome of a pending command. */
   follow(place: CommandPlace, patience: Patience): Promise<Resolution> {
     const call: Call<Resolution> = new Call<Resolution>(patience, (reason) => {
       this.#unfollow(place.seq, call);
@@ -38,7 +38,7 @@ export class Endings {
     return call.promise;
   }
 
-  /** A seq came to its end; `remember` it for those who ask later. */
+  /** Reports a seq's outcome. With `remember`, keeps it for later lookups. */
   ended(seq: number, ending: Resolution, remember: boolean): void {
     if (remember) {
       this.#known.set(seq, ending);

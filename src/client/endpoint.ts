@@ -1,7 +1,7 @@
 import { KvError } from '../api/index.ts';
 import { expected } from './arguments.ts';
 
-/** Where a member serves clients. */
+/** A member's client address. */
 export interface Endpoint {
   /** DNS name or IP address, v6 without brackets. */
   readonly host: string;
@@ -49,12 +49,12 @@ export function tryParseEndpoint(text: string): Endpoint | null {
   }
 }
 
-/** `host:port` as it stands in URLs, where a zone (`fe80::1%eth0`) has no place (RFC 6874). */
+/** `host:port` for a URL, without any IPv6 zone such as in `fe80::1%eth0` (RFC 6874). */
 export function authorityOf({ host, port }: Endpoint): string {
   return `${host.includes(':') ? `[${host.replace(/%.*/, '')}]` : host}:${port}`;
 }
 
-/** `host:port` or `https://host:port`, brackets around an IPv6 address: one text per endpoint. */
+/** The canonical text: `host:port` or `https://host:port`, with IPv6 addresses in brackets. */
 export function endpointText({ host, port, tls }: Endpoint): string {
   const place = `${host.includes(':') ? `[${host}]` : host}:${port}`;
   return tls ? `https://${place}` : place;

@@ -18,7 +18,7 @@ export interface ClerkEvents {
   readonly connect: MemberEvent;
   /** That connection has ended. `error` is null if nothing went wrong. */
   readonly disconnect: MemberEvent & { readonly error: KvError | null };
-  /** The clerk has reached a leader, and it is another member than before. */
+  /** The clerk has reached a new leader. */
   readonly leader: MemberEvent;
 }
 

@@ -7,7 +7,7 @@ import { CLERK_LIMITS } from './limits.ts';
 interface Shared {
   readonly id: bigint;
   keys: number;
-  /** Until then the clerk retries the grant, on its clock; null once it is granted. */
+  /** Deadline for retrying the grant, on the clerk's clock; null once granted. */
   triedUntilMs: number | null;
 }
 
@@ -52,7 +52,7 @@ export class Expiries {
 
   #grant(times: Readonly<Record<'deadlineMs' | 'nowMs' | 'timeoutMs', number>>): Shared {
     const { deadlineMs, nowMs } = times;
-    // Twice the write's patience, so that later writes can count on this grant too.
+    // Twice the write's timeout, so that later writes can rely on this grant too.
     const timeoutMs = Math.min(2 * times.timeoutMs, CLERK_LIMITS.timeoutMsMax);
     const id = randomLeaseId(this.#core.random);
     const shared: Shared = { id, keys: 0, triedUntilMs: nowMs + timeoutMs };

@@ -29,7 +29,7 @@ function connect(): Promise<Clerk> {
   return Clerk.connect({ endpoints: cluster.endpoints, requestTimeoutMs: 20_000 });
 }
 
-/** Kills whoever leads, and starts it again when another one does. */
+/** Kills the leader, and restarts it once another member leads. */
 async function failOver(): Promise<void> {
   const leader = await eventually('a leader', 10_000, () => cluster.leader());
   await cluster.kill(leader);

@@ -53,7 +53,7 @@ export function expectFields(given: object, what: string, fields: Fields): void 
   }
 }
 
-/** The same for a change whose `type` decides about its fields. */
+/** The same for a change whose `type` determines its fields. */
 export function expectChange<T extends string>(
   change: { readonly type: T },
   types: Readonly<Record<T, Fields>>,

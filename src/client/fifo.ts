@@ -1,4 +1,4 @@
-/** Below this length the passed front of the array is not worth moving. */
+/** Below this length, removing the array's consumed front is not worth the copy. */
 const COMPACT_LENGTH_MIN = 64;
 
 /** A first-in-first-out list; adding and taking cost the same however long it is. */
@@ -38,7 +38,7 @@ export class Fifo<T> {
     return item;
   }
 
-  /** Drops what is not `wanted`, once that is more than half: `liveCount` says how much is. */
+  /** Drops unwanted items once they are the majority. `liveCount` is the number of wanted ones. */
   compact(liveCount: number, wanted: (item: T) => boolean): void {
     if (this.length < COMPACT_LENGTH_MIN || this.length <= 2 * liveCount) return;
     this.#items = this.drain().filter(wanted);

@@ -12,9 +12,9 @@ import { pagesOf } from './scan.ts';
 import { type Format, formatOf, type Value, type ValueAs } from './text.ts';
 import { fetchRevisions } from './watch.ts';
 
-/** Options of `clerk.follow`. `timeoutMs` counts for the first load; `signal` closes the map. */
+/** Options of `clerk.follow`. `timeoutMs` applies to the first load; `signal` closes the map. */
 export interface FollowOptions<A extends ValueAs> extends CallOptions, Format<A> {
-  /** The map is stale after so long without word from the cluster, ≥ 100 ms. Default: 10,000. */
+  /** The map is stale after this long without an answer, ≥ 100 ms. Default: 10,000. */
   readonly staleAfterMs?: number;
 }
 
@@ -45,7 +45,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
   #revision = 0;
   /** `core.replacement` at the last load: `#revision` belongs to that cluster. */
   #cluster: KvError | null = null;
-  /** When the last request was sent whose answer brought the map up to date. */
+  /** Send time of the last request that brought the map up to date. */
   #confirmedMs = 0;
   #isToldStale = false;
   #timer: Timer | null = null;
@@ -141,7 +141,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
     return this;
   }
 
-  /** Stops following. The entries stay readable. Twice is safe. */
+  /** Stops following. The entries stay readable. Safe to call twice. */
   async close(): Promise<void> {
     this.#timer?.cancel();
     this.#closing.abort();
@@ -172,7 +172,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
         if (signal.aborted || error.code === 'CLOSED') close();
         else if (error.code === 'COMPACTED' || error.code === 'CLUSTER_REPLACED') mustLoad = true;
         else {
-          // Rights or a password may be mended, so the map keeps trying.
+          // Rights or a password may be fixed later, so the map keeps trying.
           this.#becomeStale(error);
           await pause(this.#core, CLERK_LIMITS.backoffIdleMaxMs, signal);
         }
@@ -198,7 +198,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
 
   async #advance(): Promise<void> {
     const sentMs = this.#core.clock.nowMs();
-    // An idle map is two waits old when it is confirmed. An older one asks without waiting.
+    // An idle map is confirmed at an age of two waits. If it is older, poll without waiting.
     const isUrgent = this.#isToldStale || this.#ageMs > this.#staleAfterMs / 2;
     const waitMs = Math.min(Math.floor(this.#staleAfterMs / 4), CLERK_LIMITS.watchWaitMs);
     const { events, next, isCaughtUp } = await fetchRevisions(this.#core, {

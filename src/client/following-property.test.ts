@@ -7,7 +7,7 @@ import { batchOf, MachineWorld } from './testing/machine-world.ts';
 import { later } from './testing/world.ts';
 import type { Watch } from './watch.ts';
 
-/* Watches and locks while a tenth of all requests meets whatever can happen to one. */
+/* Tests watches and locks with faults injected into a tenth of all requests. */
 
 const SEEDS = 60;
 const CHANGES = 40;
@@ -92,7 +92,7 @@ interface Guarded {
   readonly token: number;
 }
 
-/** Takes the lock again and again; what is done under it is guarded by the lock's condition. */
+/** Takes the lock repeatedly, and guards each write with the lock's condition. */
 async function contend(clerk: Clerk, done: Guarded[], lost: { count: number }): Promise<void> {
   for (let i = 0; i < 5; i++) {
     try {
@@ -129,7 +129,7 @@ it(`what is guarded by a lock is done by one at a time (${SEEDS / 2} seeds)`, as
     world.cluster.leader = 0;
     const counter = await world.run((clerks[0] as Clerk).get('counter'));
     expect(Number(counter ?? 0), replay).toBe(done.length);
-    // Answers may come late: what counts is when it was done.
+    // Sort by revision, because answers may arrive late.
     const tokens = done.sort((a, b) => a.revision - b.revision).map(({ token }) => token);
     expect(tokens, replay).toEqual([...new Set(tokens)].sort((a, b) => a - b));
     for (const clerk of clerks) await world.run(clerk.close());

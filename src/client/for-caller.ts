@@ -1,8 +1,8 @@
 import { KvError } from '../api/index.ts';
 
 /**
- * The same error, made anew at the `await` of a call, so that its stack names the caller. The first
- * one was made when an answer or a timer came; none of the caller's functions was running then.
+ * Recreates an error at a call's `await`, so that its stack names the caller. The original was
+ * created in an answer or timer callback, without the caller on the stack.
  */
 export function forCaller(error: unknown, clarify = unchanged): unknown {
   if (!(error instanceof KvError)) return error;

@@ -10,39 +10,39 @@ import { CLERK_LIMITS } from './limits.ts';
 import { Silence } from './silence.ts';
 import { Upload } from './upload.ts';
 
-/** Room above the agreed size: message framing of the server. */
+/** Allows more than the agreed size, for the server's message framing. */
 const MESSAGE_BYTES_MAX = 2 * API_LIMITS.streamMessageBytesMax;
-/** One behind each piece of 2 MiB that are on their way. */
+/** One PING follows each piece, so this covers 2 MiB in flight. */
 const PINGS_MAX = 64;
 const OK = '0';
 const FOR_ETCD = "on etcd, a clerk needs store: 'etcd'";
 const UNIMPLEMENTED = '12';
 
-/** What a call tells its owner; never from inside the constructor or a method. */
+/** A call's callbacks. Never called from inside the constructor or a method. */
 export interface GrpcHandlers {
   onMessage(message: Uint8Array): void;
-  /** A step of connecting was made, or part of a message arrived, here or there. */
+  /** A connection step finished, or part of a message arrived at either end. */
   onProgress?(): void;
   /**
-   * It is over, once: null after status OK. `status`: what the server said, unless the connection
-   * broke before.
+   * Called once when the call ends. `error` is null after status OK. `status` is null if the
+   * connection broke before the server sent one.
    */
   onEnd(error: KvError | null, status: GrpcStatus | null): void;
 }
 
-/** The outside world of a call. */
+/** A call's dependencies and settings. */
 export interface GrpcIo {
   readonly clock: Clock;
   readonly dial: Dial;
   /** Bytes that the server may send before they are read. Default: `receiveWindowBytes`. */
   readonly windowBytes?: number;
-  /** Says who calls; null: nobody has to say so. Default: null. */
+  /** The caller's login token; null if none is needed. Default: null. */
   readonly token?: string | null;
 }
 
 /**
- * One gRPC call on an HTTP/2 connection of its own, so that no other traffic queues in front of it.
- * Notices a dead connection by PING also while nothing is asked.
+ * One gRPC call on its own HTTP/2 connection, so that no other traffic delays it. PINGs detect a
+ * dead connection even while the call is idle.
  */
 export class GrpcCall {
   readonly #place: string;
@@ -54,12 +54,12 @@ export class GrpcCall {
   readonly #upload: Upload;
   readonly #frames = new FrameReader(MESSAGE_BYTES_MAX);
   #pingTimer: Timer;
-  /** Listens after a PING; any byte that comes is as good as the answer. */
+  /** Times the silence after a PING. Any incoming byte counts as a reply. */
   readonly #ping: Silence;
-  /** The other side speaks HTTP/2: its settings have come. */
+  /** True once the server's HTTP/2 settings have arrived. */
   #isGreeted = false;
   #isAnswering = false;
-  /** How the server ended the call; null before. Data that came earlier may still be unread. */
+  /** The server's final status; null until it arrives. Earlier data may still be unread. */
   #status: GrpcStatus | null = null;
   #isOver = false;
 
@@ -69,7 +69,7 @@ export class GrpcCall {
     this.#clock = clock;
     this.#handlers = handlers;
     this.#dialled = dial(endpoint);
-    // Node needs some URL; the real host is said in each request, and cannot fail here.
+    // Node needs a URL. A placeholder cannot fail to parse, and each request names the real host.
     this.#session = http2.connect(endpoint.tls ? 'https://member' : 'http://member', {
       createConnection: () => this.#dialled.socket,
       settings: { enablePush: false, initialWindowSize: windowBytes },
@@ -119,8 +119,8 @@ export class GrpcCall {
   }
 
   /**
-   * No `onMessage` until `resume`, except for messages that are here already. Without effect once
-   * the server has sent everything: the rest is in memory, and waits better with its owner than on
+   * Suspends `onMessage` until `resume`, except for messages already received. Has no effect once
+   * the server has sent everything. The rest is then in memory, and is safer with the owner than on
    * a connection that may break.
    */
   pause(): void {
@@ -136,12 +136,12 @@ export class GrpcCall {
     this.#upload.end();
   }
 
-  /** False: no request can have been taken there yet. */
+  /** If false, the server cannot have accepted any request yet. */
   get isGreeted(): boolean {
     return this.#isGreeted;
   }
 
-  /** Ends the call and its connection at once; no handler is called any more. Twice is safe. */
+  /** Ends the call and its connection at once; no handler is called any more. Safe to call twice. */
   close(): void {
     this.#isOver = true;
     this.#pingTimer.cancel();
@@ -176,7 +176,7 @@ export class GrpcCall {
     }
   }
 
-  /** The status precedes unread data: it is judged when all of them were handed out. */
+  /** The status can overtake unread data, so it is evaluated after all data is delivered. */
   #onStatus(headers: http2.IncomingHttpHeaders): void {
     this.#status = {
       code: String(headers['grpc-status'] ?? 'missing'),
@@ -186,7 +186,7 @@ export class GrpcCall {
     this.#stream.resume();
   }
 
-  /** All data were handed out. */
+  /** Called once all data is delivered. */
   #finish(): void {
     const status = this.#status;
     if (status === null) this.#lost('the stream was closed without a status');
@@ -208,7 +208,7 @@ export class GrpcCall {
     this.#end(new KvError('BAD_PEER', `${this.#place}: ${said}`, { cause }));
   }
 
-  /** The connection or the stream broke; an error that the server had sent says more. */
+  /** The connection or stream broke. Prefers the server's error, if it sent one. */
   #lost(said: string, cause?: Error): void {
     if (this.#status !== null && this.#status.code !== OK) this.#refused(this.#status);
     else this.#end(this.#lossOf(said, cause));
@@ -233,7 +233,7 @@ export class GrpcCall {
       const isSent = this.#session.ping((error) => {
         if (error === null) this.#ping.stop();
       });
-      // Otherwise many others are on their way.
+      // If this PING was not sent, many others are already in flight.
       if (isSent) this.#ping.listen();
     });
   }
@@ -249,7 +249,7 @@ function describe(error: Error & { readonly code?: unknown }): string {
   return error.code === 'ECONNREFUSED' ? `${said}: no member listens there` : said;
 }
 
-/** gRPC percent-encodes what is not printable ASCII; what does not decode is shown as it came. */
+/** gRPC percent-encodes everything but printable ASCII. Undecodable text is left unchanged. */
 function percentDecoded(text: string): string {
   try {
     return decodeURIComponent(text);

@@ -10,7 +10,7 @@ import { concatBytes } from '../lib/index.ts';
  */
 const HEADER_BYTES = 5;
 
-/** What arrived is not gRPC as it was agreed on. */
+/** The input is not valid gRPC framing for this call. */
 export class FrameError extends Error {
   constructor(message: string) {
     super(message);
@@ -31,14 +31,14 @@ export class FrameReader {
   readonly #messageBytesMax: number;
   #chunks: Uint8Array[] = [];
   #have = 0;
-  /** Bytes from the start of the next frame that must be here before anything can be done. */
+  /** Bytes of the next frame that must arrive before parsing can continue. */
   #need = HEADER_BYTES;
 
   constructor(messageBytesMax: number) {
     this.#messageBytesMax = messageBytesMax;
   }
 
-  /** Bytes of an unfinished frame are here. */
+  /** True while a frame is partly received. */
   get isInside(): boolean {
     return this.#have > 0;
   }

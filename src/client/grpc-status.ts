@@ -2,7 +2,7 @@ import type { ErrorCode } from '../api/index.ts';
 
 /** How a server ends a call. */
 export interface GrpcStatus {
-  /** A number of gRPC's, or `missing`. */
+  /** A gRPC status number, or `missing`. */
   readonly code: string;
   readonly message: string;
   /** Our code, if the server named it. */
@@ -20,7 +20,7 @@ const ACCESS_CODES: ReadonlySet<string> = new Set<ErrorCode>([
   'PERMISSION_DENIED',
 ]);
 
-/** Our code for a caller who is not let in; null for other statuses. etcd is known by its texts. */
+/** Our code for an access refusal; null for other statuses. etcd's are recognised by their text. */
 export function accessCodeOf({ code, message, quorateCode }: GrpcStatus): ErrorCode | null {
   if (quorateCode !== null && ACCESS_CODES.has(quorateCode)) return quorateCode as ErrorCode;
   if (code === UNAUTHENTICATED) return 'TOKEN_INVALID';

@@ -1,31 +1,31 @@
 /**
- * The client library. A `Clerk` talks to a cluster over one stream to its leader and promises that
- * every command is executed exactly once, in the order of the calls.
+ * The client library. A `Clerk` talks to a cluster over one stream to its leader. It executes every
+ * command exactly once, in call order.
  *
  *   Clerk        text and bytes in, plain results out            clerk.ts request.ts result.ts
  *   increment, move, putIf, ttlMs   one command each             writes.ts expiries.ts
  *   atomically, update   optimistic transactions                 atomically.ts attempt.ts
  *   scan, LiveMap   a span in pages; kept up to date             scan.ts follow.ts mirror.ts
  *   within       a prefix on every key                           namespace.ts
- *   on, OpenTelemetry   what the clerk reports                   events.ts telemetry.ts
+ *   on, OpenTelemetry   events, spans and metrics                events.ts telemetry.ts
  *   ClerkCore    deadlines, signals, closing                     core.ts call.ts
- *   ClientSession, Reads   what to ask, and what answers mean    session.ts window.ts reads.ts
- *   Link         the one connection: whom to ask, when to move   link.ts roster.ts backoff.ts
- *   Silence, Deadline   time that is fair to slow links and busy processes   silence.ts deadline.ts
- *   Watch        a place in the history                          watch.ts
+ *   ClientSession, Reads   queue requests, interpret answers     session.ts window.ts reads.ts
+ *   Link         the connection: member choice and failover      link.ts roster.ts backoff.ts
+ *   Silence, Deadline   timeouts for slow links and busy processes   silence.ts deadline.ts
+ *   Watch        a cursor in the history                         watch.ts
  *   Leases, Lease   by id; held and kept alive                   lease.ts
- *   Lock, Leadership   a queue of keys on leases, as etcd's      lock.ts election.ts candidacy.ts
+ *   Lock, Leadership   a queue of leased keys, as in etcd        lock.ts election.ts candidacy.ts
  *   fetchSnapshot   a member's whole state as a stream           snapshot.ts
- *   fetchMembers, changeMembers, moveLeader   who the members are  members.ts unary.ts
- *   Login, MemberCall   as whom: one token for all calls         login.ts member-call.ts
+ *   fetchMembers, changeMembers, moveLeader   membership         members.ts unary.ts
+ *   Login, MemberCall   one login token for all calls            login.ts member-call.ts
  *   changeAccess, fetchUsers, …   users, roles and their rights  access.ts user-limits.ts quotas.ts
  *   store: 'etcd'   the same channel on an etcd cluster          on-etcd/
  *   ClerkChannel an Execute stream: gRPC, or a virtual network   channel.ts grpc-*.ts upload.ts
  *
- * A command takes the session's next seq when it is first sent, and is sent again under that seq,
- * in order, until its end is known. A caller may stop waiting before that (deadline, signal); the
- * error then says whether the command can have run, and a `skip` takes its place, so that it
- * either has run or never will, and the commands behind it go on.
+ * A command takes the session's next seq when it is first sent. It is retried under that seq, in
+ * order, until its outcome is known. If the caller stops waiting (deadline, signal), the error says
+ * whether the command may have run. A `skip` then takes its seq. After that, the command either has
+ * run or never will, and later commands proceed.
  */
 export {
   type ErrorCode,

@@ -1,6 +1,6 @@
 /**
- * Lets `JSON.stringify` write a result that has 64-bit ids, which it refuses by itself. They become
- * decimal texts, which `BigInt` reads. The result looks as before: its `toJSON` is not enumerable.
+ * Adds a non-enumerable `toJSON` to a result, because `JSON.stringify` rejects 64-bit ids. The ids
+ * become decimal strings, which `BigInt` can parse.
  */
 export function withJson<T extends object>(result: T): T {
   return Object.defineProperty(result, 'toJSON', { value: toJson });

@@ -9,9 +9,9 @@ import { integer, leaseId } from './request.ts';
 import { expectType } from './result.ts';
 import { type As, type Out, outOf } from './text.ts';
 
-/** A lease to ask for. */
+/** Options for granting a lease. */
 export interface GrantOptions extends CallOptions {
-  /** Time to live, milliseconds; the cluster raises it to its least (2 s). */
+  /** Time to live in milliseconds. The cluster raises it to at least 2 s. */
   readonly ttlMs: number;
   /** 64 bits, not 0. Default: a random one. */
   readonly id?: bigint;
@@ -28,24 +28,21 @@ export interface GrantOutcome {
 export interface RevokeOutcome {
   /** The store's revision afterwards. */
   readonly revision: number;
-  /** Keys that ended with it. */
+  /** Number of keys deleted with the lease. */
   readonly deleted: number;
 }
 
 export interface LeaseStatus<A extends As = 'text'> {
   readonly id: bigint;
-  /** Until it ends unless it is kept alive, milliseconds of log time. */
+  /** Time until expiry without a keep-alive, in milliseconds of log time. */
   readonly remainingMs: number;
   readonly ttlMs: number;
-  /** Those that end with it, in order, if that was asked for. */
+  /** The attached keys in order, if requested. */
   readonly keys: readonly Out<A>[];
   readonly revision: number;
 }
 
-/**
- * The leases of the cluster, one command each. A lease whose clerk lives is better held: see
- * `clerk.lease`.
- */
+/** Single lease commands. To keep a lease alive automatically, use `clerk.lease`. */
 export class Leases {
   readonly #core: Core;
 
@@ -55,7 +52,7 @@ export class Leases {
   }
 
   /**
-   * Makes a lease, once.
+   * Creates a lease, exactly once.
    * @throws KvError LEASE_EXISTS, LEASES_FULL, LEASE_TTL_TOO_LARGE.
    */
   async grant(options: GrantOptions): Promise<GrantOutcome> {
@@ -70,7 +67,7 @@ export class Leases {
   }
 
   /**
-   * Lets a lease's time to live begin again; returns it, milliseconds.
+   * Restarts a lease's time to live, and returns it in milliseconds.
    * @throws KvError LEASE_NOT_FOUND.
    */
   async keepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
@@ -93,7 +90,7 @@ export class Leases {
     return { revision: revoked.revision, deleted: revoked.deleted };
   }
 
-  /** How long a lease has to live; null when there is none. */
+  /** A lease's remaining time; null if the lease does not exist. */
   async timeToLive<A extends As = 'text'>(
     id: bigint,
     options: CallOptions & { readonly keys?: boolean; readonly as?: A } = {},
@@ -139,11 +136,12 @@ export function randomLeaseId(random: Random): bigint {
 type State = 'alive' | 'lost' | 'over';
 
 /**
- * A lease that is kept alive for as long as the clerk lives. `signal` is aborted when that fails:
- * from then on the lease must count as over, whether or not the cluster has ended it yet. The life
- * that is left is counted on this machine's clock from the moment a keep-alive was sent, so it is
- * never thought longer than it is; only clocks that run at different speeds could break that, and
- * no process can look at a signal at the very moment it acts: see `Lock.fencingToken`.
+ * A lease that the clerk keeps alive. If that fails, `signal` is aborted. Treat the lease as
+ * expired from then on, even if the cluster has not ended it yet.
+ *
+ * The remaining time is measured on the local clock from when a keep-alive was sent. So it is never
+ * overestimated, unless clocks run at different speeds. A process can still pause between checking
+ * the signal and acting; see `Lock.fencingToken`.
  */
 export class Lease {
   readonly id: bigint;
@@ -154,13 +152,13 @@ export class Lease {
   readonly #lost = new AbortController();
   readonly #forgetClosing: () => void;
   readonly #forgetReplacement: () => void;
-  /** The lease lives until then at least, on the clock of this machine, milliseconds. */
+  /** Earliest possible expiry, in milliseconds on the local clock. */
   #aliveUntilMs: number;
   #timer: Timer;
   #state: State = 'alive';
   #revoking: Promise<void> | null = null;
 
-  /** Use `clerk.lease`. `sentMs`: when it was asked for. */
+  /** Use `clerk.lease`. `sentMs`: when the grant was sent. */
   constructor(
     core: Core,
     leases: Leases,
@@ -188,14 +186,14 @@ export class Lease {
     return this.#lost.signal;
   }
 
-  /** How long the lease has to live, as the cluster says; null when it is over. */
+  /** Asks the cluster for the remaining time; null if the lease has ended. */
   timeToLive(options: CallOptions = {}): Promise<LeaseStatus | null> {
     return this.#leases.timeToLive(this.id, options);
   }
 
   /**
-   * Ends the lease and its keys. One that is over already is as good. Twice is safe.
-   * @throws KvError when no member could be asked: then it ends by itself.
+   * Ends the lease and deletes its keys. Safe to call twice, or after expiry.
+   * @throws KvError if no member is reachable. The lease then expires by itself.
    */
   revoke(options: CallOptions = {}): Promise<void> {
     this.#revoking ??= this.#revoke(options);
@@ -224,7 +222,7 @@ export class Lease {
     }
   }
 
-  /** `sentMs`: when the lease was last asked to live on. */
+  /** `sentMs`: when the last grant or keep-alive was sent. */
   #renewLater(sentMs: number): Timer {
     const dueMs = sentMs + this.ttlMs / CLERK_LIMITS.keepAlivesPerLife;
     const delayMs = Math.max(0, Math.floor(dueMs - this.#core.clock.nowMs()));
@@ -236,18 +234,18 @@ export class Lease {
     });
   }
 
-  /** The clerk asks again for as long as there is life left. */
+  /** The clerk retries while the lease has time left. */
   async #renew(): Promise<void> {
     const sentMs = this.#core.clock.nowMs();
     const ttlMs = await this.#leases.keepAlive(this.id, { timeoutMs: this.#restMs(sentMs) });
     if (this.#state !== 'alive') return;
     this.#aliveUntilMs = sentMs + ttlMs;
-    // This process may have stood still since then, for longer than the new life.
+    // The process may have paused since then, for longer than the time to live.
     this.#restMs(this.#core.clock.nowMs());
     this.#timer = this.#renewLater(sentMs);
   }
 
-  /** Whole milliseconds of life that are left. @throws KvError when there is none. */
+  /** Remaining time in whole milliseconds. @throws KvError if none is left. */
   #restMs(nowMs: number): number {
     const restMs = Math.floor(this.#aliveUntilMs - nowMs);
     if (restMs >= 1) return restMs;
@@ -287,7 +285,7 @@ export async function holdLease(core: Core, leases: Leases, options: GrantOption
   if (sentMs - askedMs < ttlMs / CLERK_LIMITS.keepAlivesPerLife) {
     return new Lease(core, leases, { id, ttlMs, sentMs: askedMs });
   }
-  // The cluster was away, and nobody knows how much of the life is over: it begins again.
+  // After an outage the remaining time is unknown, so renew the lease.
   try {
     const { id: _id, ttlMs: _ttlMs, ...calls } = options;
     await leases.keepAlive(id, calls);

@@ -1,17 +1,17 @@
 /**
- * An async generator that `return` leaves also while a value is awaited. A plain one answers
- * `return` only after that wait, which may never end: whoever follows a stream would pile up.
+ * An async generator whose `return` also interrupts a pending `next`. A plain generator waits for
+ * that value first, possibly forever, so abandoned readers would pile up.
  */
 export class Leavable<T> implements AsyncGenerator<T, void, undefined> {
   readonly #values: AsyncGenerator<T, void, undefined>;
   readonly #leaving = new AbortController();
 
-  /** `run` has to end soon after its signal is aborted; the error that it ends with is dropped. */
+  /** `run` must end soon after its signal aborts. Its final error is ignored. */
   constructor(run: (leaving: AbortSignal) => AsyncGenerator<T, void, undefined>) {
     this.#values = run(this.#leaving.signal);
   }
 
-  /** The next value. Ends as done, not with an error, when the generator is left meanwhile. */
+  /** The next value. Resolves as done if `return` is called meanwhile. */
   async next(): Promise<IteratorResult<T, void>> {
     try {
       return await this.#values.next();
@@ -21,7 +21,7 @@ export class Leavable<T> implements AsyncGenerator<T, void, undefined> {
     }
   }
 
-  /** Leaves the generator. Twice is safe. */
+  /** Leaves the generator. Safe to call twice. */
   async return(): Promise<IteratorReturnResult<undefined>> {
     this.#leaving.abort();
     await this.#values.return();

@@ -1,52 +1,52 @@
 /** Every bound of the client in one place. Times are milliseconds of the monotonic clock. */
 export const CLERK_LIMITS = {
-  /** How long a call waits for its answer unless it says otherwise. */
+  /** Default timeout of a call. */
   requestTimeoutMs: 5_000,
-  /** Largest timeout a timer can carry. */
+  /** Largest delay that a timer supports. */
   timeoutMsMax: 2 ** 31 - 1,
-  /** Idle life asked for an anonymous session: it is forgotten soon after its clerk. */
+  /** Idle timeout of an anonymous session, which should expire soon after its clerk is gone. */
   anonymousTtlMs: 5 * 60_000,
-  /** Idle life asked for a named session: it must outlive a restart of its application. */
+  /** Idle timeout of a named session, which must survive an application restart. */
   namedTtlMs: 24 * 60 * 60_000,
 
-  /** Commands with a seq and without an answer; the server keeps at least so many answers. */
+  /** Unanswered commands with a seq. The server keeps at least this many answers. */
   windowRequestsMax: 4_096,
   /** Bytes of keys and values in that window; one command always fits. */
   windowBytesMax: 8 * 1024 * 1024,
   /** Bytes of requests in one message; a single request may exceed it. */
   messageBytesMax: 64 * 1024,
-  /** Bytes after which a clerk asks whether they have arrived: a slow link shows that it moves. */
+  /** The clerk asks for confirmation after this many bytes, to see progress on a slow link. */
   pieceBytes: 32 * 1024,
-  /** Bytes on their way to the member; what is beyond stays in the clerk, in order. */
+  /** Bytes in flight to the member. The clerk queues the rest, in order. */
   unsentBytesMax: 512 * 1024,
   /** Commands waiting for room in the window. */
   queueRequestsMax: 100_000,
   queueBytesMax: 256 * 1024 * 1024,
   /** Reads sent and not answered. */
   readsInFlightMax: 1_024,
-  /** Watches that wait for news at a member. */
+  /** Watch polls waiting at a member. */
   pollsInFlightMax: 8_192,
-  /** Reads whose callers wait, sent or not; the same for watches. */
+  /** Pending reads, sent or not. Watches have the same limit. */
   readsQueueMax: 100_000,
-  /** A watch without news asks again so often, which also says how far it is. */
+  /** Poll interval of an idle watch. Each answer also reports progress. */
   watchWaitMs: 5_000,
-  /** A held lease is kept alive so many times in its life: it survives the loss of all but one. */
+  /** Keep-alives per time to live. A held lease survives the loss of all but one. */
   keepAlivesPerLife: 3,
-  /** Time to live of the lease under a lock or a candidacy unless it says otherwise (as etcd). */
+  /** Default time to live of the lease for a lock or election, as in etcd. */
   leaseTtlMs: 60_000,
-  /** With seqs given by the caller, so many answers stay unacknowledged for a repetition. */
+  /** With caller-chosen seqs, this many answers stay unacknowledged for retries. */
   explicitSeqKept: 64,
-  /** Given-up commands whose end is remembered for `resolve`. */
+  /** Given-up commands whose outcome is kept for `resolve`. */
   endingsKept: 1_024,
   /** Keys that `scan` asks for at a time. */
   pageKeysMax: 2_000,
-  /** Default and least time without word from the cluster after which a followed map is stale. */
+  /** Default and minimum time without an answer after which a `LiveMap` is stale. */
   staleAfterMs: 10_000,
   staleAfterMsMin: 100,
   /** How long an optimistic transaction is retried by default, and its longest pause. */
   retryForMs: 30_000,
   conflictPauseMsMax: 1_000,
-  /** A key with `ttlMs` outlives it by at most one of so many parts. */
+  /** A key outlives its `ttlMs` by at most `ttlMs` divided by this. */
   expiryStepsPerLife: 32,
   /** The cluster grants no shorter lease. */
   expiryTtlMsMin: 2_000,
@@ -57,40 +57,42 @@ export const CLERK_LIMITS = {
 
   /** Members known at once, those learnt from hints included. */
   endpointsMax: 64,
-  /** Each step from opening a channel to its hello; doubles with each third silence in a row. */
+  /**
+   * Timeout of each connection step up to the hello. Doubles after every third silence in a row.
+   */
   connectTimeoutMs: 500,
   /**
-   * Requests in flight, and no byte of a request arrives there nor of an answer here: the member is
-   * given up; doubles likewise.
+   * The clerk leaves a member if requests are in flight and no byte arrives at either end for this
+   * long. Doubles in the same way.
    */
   attemptTimeoutMs: 1_000,
-  /** Silences in a row that double the two above, and how often that may happen. */
+  /** Consecutive silences that double both timeouts, and the maximum number of doublings. */
   silencesPerDoubling: 3,
   patienceDoublingsMax: 2,
-  /** Pause before the second try in a row; doubles with each further one. The first has none. */
+  /** Pause before the second retry; doubles with each further one. The first retry is immediate. */
   backoffFirstMs: 10,
-  /** Longest pause at first: what the client adds to a failover. */
+  /** Longest pause early in an outage. This is the delay that the client adds to a failover. */
   backoffMaxMs: 150,
-  /** While the cluster stays away, the longest pause is this share of the time … */
+  /** Later, the longest pause is this fraction of the outage so far. */
   backoffShareOfOutage: 1 / 8,
-  /** … up to this while a caller with a deadline waits … */
+  /** Cap on that pause while a caller with a deadline waits. */
   backoffAwayMaxMs: 1_000,
-  /** … and up to this for watches, and for places of given-up commands. */
+  /** Cap on that pause for watches, and for the skips of given-up commands. */
   backoffIdleMaxMs: 4_000,
-  /** Leader hints followed at once before one counts as a failure: members may disagree. */
+  /** Consecutive leader hints to follow before one counts as a failure. Members may disagree. */
   hintsInRowMax: 3,
-  /** A member that failed is tried after all others for so long. */
+  /** A failed member is tried last for this long. */
   failedRecentlyMs: 1_000,
   /** Best-effort end of an anonymous session when the clerk is closed. */
   closeTimeoutMs: 500,
 
   /** How long a member may take for a login: after wrong passwords it waits up to 10 seconds. */
   loginTimeoutMs: 12_000,
-  /** Meanwhile its caller is told so often that the member is there. */
+  /** Interval of progress reports to the caller during a login. */
   loginBeatMs: 250,
-  /** Refused tokens in a row after which the callers are told, instead of another login. */
+  /** After this many refused tokens in a row, calls fail instead of logging in again. */
   loginsInRowMax: 3,
-  /** After a password stopped working, a function may take so long to give the new one. */
+  /** Time for a password function to return a new password after the old one stops working. */
   passwordChangeMs: 10_000,
 
   /** HTTP/2 PING on a connection, and how long its answer may take. */
@@ -99,10 +101,10 @@ export const CLERK_LIMITS = {
   /** Flow-control window offered to the server, bytes. */
   receiveWindowBytes: 16 * 1024 * 1024,
   /**
-   * The same for snapshots. A member drops a reader without progress for 30 s, and sees progress
-   * only when a whole window was taken: the smaller it is, the slower a reader may be.
+   * The same for snapshots. A member drops a reader after 30 s without progress, and sees progress
+   * only per consumed window. A smaller window therefore allows slower readers.
    */
   snapshotWindowBytes: 1024 * 1024,
-  /** Snapshot bytes that came and were not taken; beyond, nothing more is read for now. */
+  /** Snapshot bytes received but not consumed. Reading pauses above this. */
   snapshotWaitingBytesMax: 1024 * 1024,
 } as const;

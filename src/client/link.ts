@@ -21,13 +21,13 @@ import type { Outgoing, Source, Urgency, Verdict } from './source.ts';
 
 const WITHDRAWAL = { type: 'withdrawal' } as const;
 
-/** Why a member could not serve, and whom it named. */
+/** A member's refusal, with its leader hint. */
 interface Refusal {
   readonly error: KvError;
   readonly hint: LeaderHint | null;
 }
 
-/** A wait before the next try; cut short when a caller turns up and nobody waited before. */
+/** A delay before the next attempt. A new caller shortens a background delay. */
 interface Pause {
   readonly timer: Timer;
   readonly urgency: Urgency;
@@ -54,9 +54,9 @@ type State =
   | { readonly type: 'closed' };
 
 /**
- * The one connection of a clerk: to the leader, as soon as it is found. Pulls requests from its
- * sources, all of one turn into one message; notices refusals, silence and broken connections, and
- * moves on: at once to a hinted leader, else round the members with growing, random pauses.
+ * A clerk's single connection, to the leader once that is found. It pulls requests from its sources
+ * and sends one message per turn. After a refusal, silence or disconnect, it follows a leader hint
+ * at once. Without a hint, it tries the members in turn, with growing random pauses.
  */
 export class Link {
   readonly #clock: Clock;
@@ -65,13 +65,13 @@ export class Link {
   readonly #sources: readonly Source[];
   #state: State = { type: 'idle' };
   readonly #inFlight = new Map<number, Outgoing>();
-  /** Those in flight that the member has to answer at once. */
+  /** Requests in flight that the member must answer without waiting. */
   #promptCount = 0;
   #lastId = 0;
-  /** Questions in flight to which nobody wants the answer any more: the member is still to hear. */
+  /** Ids of cancelled requests that the member has not been told about yet. */
   #withdrawn: number[] = [];
   #flushing = false;
-  /** Which source is asked first: the next one after each time that the channel was full. */
+  /** The source to ask first. Rotates whenever the channel is full. */
   #firstSource = 0;
   readonly #silence: Silence;
   /** Silences in a row. */
@@ -82,7 +82,7 @@ export class Link {
   #target: Place | null = null;
   readonly #identity: ClusterIdentity;
   readonly #onDenied: (error: KvError) => void;
-  /** Logins in a row that were not followed by an answer for good. */
+  /** Consecutive logins that were not followed by a final answer. */
   #logins = 0;
   #trouble: KvError | null = null;
 
@@ -93,9 +93,9 @@ export class Link {
     readonly roster: Roster;
     /** In order of precedence. */
     readonly sources: readonly Source[];
-    /** The cluster is another one than before, restored or begun anew. */
+    /** Called when the cluster was restored or recreated. */
     readonly onReplaced: (error: KvError) => void;
-    /** The members let nobody in under this login: nothing is tried until the next call. */
+    /** Called when the members reject the login. The link idles until the next call. */
     readonly onDenied: (error: KvError) => void;
   }) {
     this.#onDenied = options.onDenied;
@@ -111,12 +111,12 @@ export class Link {
     this.#sources = options.sources;
   }
 
-  /** Why the last try failed; null when the last one did not. */
+  /** The last attempt's error; null if it succeeded. */
   get trouble(): KvError | null {
     return this.#trouble;
   }
 
-  /** The member in use or being reached; null between two. */
+  /** The member that is connected or being connected; otherwise null. */
   get place(): Place | null {
     const { type } = this.#state;
     return type === 'open' || type === 'connecting' ? this.#state.place : null;
@@ -127,7 +127,7 @@ export class Link {
     return this.#state.type === 'open';
   }
 
-  /** There is new work: it leaves at the end of this turn, or as soon as a member is reached. */
+  /** Sends new work at the end of this turn, or as soon as a member is reached. */
   wake(): void {
     const state = this.#state;
     if (state.type === 'idle') this.#connectSoon();
@@ -139,13 +139,13 @@ export class Link {
     }
   }
 
-  /** Nobody waits for the answer to a question sent: a member that keeps it back need not. */
+  /** Cancels a sent request, so that the member can stop holding it. */
   withdraw(id: number): void {
     this.#withdrawn.push(id);
     this.wake();
   }
 
-  /** Ends a pause that was long because nobody waited; false when it stays as it is. */
+  /** Ends a long background pause; false if the pause is unchanged. */
   #cutShort(pause: Pause): boolean {
     if (pause.urgency === 'caller' || this.#urgency() !== 'caller') return false;
     pause.timer.cancel();
@@ -153,7 +153,7 @@ export class Link {
     return true;
   }
 
-  /** Ends the connection and every timer; what is in flight is lost. Twice is safe. */
+  /** Closes the connection and all timers. Requests in flight are lost. Safe to call twice. */
   close(): void {
     if (this.#state.type === 'closed') return;
     this.#leave();
@@ -180,7 +180,7 @@ export class Link {
     const place = this.#target ?? this.#roster.next(this.#clock.nowMs());
     this.#target = null;
     this.#roster.used(place);
-    // Events of a channel that was left behind find that it is no longer the present one.
+    // Ignore events from a channel that is no longer the current one.
     const present = (run: () => void) => {
       const state = this.#state;
       if ((state.type === 'connecting' || state.type === 'open') && state.channel === channel)
@@ -235,7 +235,7 @@ export class Link {
     let batchBytes = 0;
     while (!(state.probing && this.#promptCount > 0)) {
       if ((channel.unsentBytes ?? 0) >= CLERK_LIMITS.unsentBytesMax) {
-        // It goes on with `#moved`; on a slow link, many writes must not shut out a keep-alive.
+        // `#moved` resumes. Rotate, so that writes cannot starve a keep-alive on a slow link.
         this.#firstSource = (this.#firstSource + 1) % this.#sources.length;
         break;
       }
@@ -259,7 +259,7 @@ export class Link {
     if (batch.length > 0) channel.send(batch);
   }
 
-  /** Counts a request in; returns its id. Silence counts from the first that is to be answered. */
+  /** Registers a request and returns its id. The first prompt request starts the silence timer. */
   #expect(outgoing: Outgoing): number {
     const isPrompt = outgoing.waitMs === undefined;
     const isFirst = isPrompt ? this.#promptCount === 0 : this.#inFlight.size === 0;
@@ -281,13 +281,13 @@ export class Link {
     return null;
   }
 
-  /** Part of a message arrived, there or here: a slow link is alive, and there may be room. */
+  /** Part of a message arrived at either end, so the link is alive and may have room. */
   #moved(): void {
     this.#silence.heard();
     if (this.#state.type === 'open') this.#flushSoon();
   }
 
-  /** How long there may be no sign of life now; null while none is expected. */
+  /** The current silence timeout; null while no traffic is expected. */
   #silenceMsMax(): number | null {
     if (this.#state.type === 'connecting') return this.#patient(CLERK_LIMITS.connectTimeoutMs);
     if (this.#state.type !== 'open' || this.#inFlight.size === 0) return null;
@@ -335,7 +335,7 @@ export class Link {
       if (outgoing.waitMs === undefined) this.#promptCount--;
       if (answer.type === 'error' && wantsLogin(answer.code)) {
         denial = denialBy(place.text, answer.code, answer.message);
-        // Nothing is wrong with the request, and it was not executed: it waits for a login.
+        // The request is valid and was not executed. Retry it after the login.
         outgoing.answered({ ...answer, code: 'STOPPING' });
         continue;
       }
@@ -353,7 +353,7 @@ export class Link {
   /** Acts once on all answers of a message. */
   #judge(place: Place, seen: ReadonlySet<Verdict>, refusal: Refusal | null): void {
     if (seen.has('done')) this.#hintsInRow = 0;
-    // Any member can serve a watch; for a caller, the cluster is back when a leader answers.
+    // Any member can serve a watch. For a caller, only a leader's answer ends the outage.
     const isBack = seen.has('done') || (seen.has('local') && this.#urgency() !== 'caller');
     if (isBack) this.#backoff.served();
     if (seen.has('done') || seen.has('local')) {
@@ -411,8 +411,8 @@ export class Link {
   // ── leaving ──────────────────────────────────────────────────────────────────────────────────
 
   /**
-   * The channel ended by itself. Where a member has just served, that is more often a broken
-   * connection than a dead member: it is tried once more before the others are.
+   * Handles a channel that ended by itself. A member that has just served is retried once first,
+   * because a broken connection is more likely than a dead member.
    */
   #closed(place: Place, error: KvError): void {
     if (wantsLogin(error.code) || error.code === 'PERMISSION_DENIED') {
@@ -431,7 +431,7 @@ export class Link {
     this.#connectSoon();
   }
 
-  /** The member does not let this clerk in: it comes back after a new login, if that may help. */
+  /** Handles a refused login. Logs in again and reconnects, if that may help. */
   #denied(place: Place, error: KvError): void {
     const state = this.#state;
     const channel = state.type === 'open' || state.type === 'connecting' ? state.channel : null;
@@ -449,7 +449,7 @@ export class Link {
     }
   }
 
-  /** The member cannot be used now: on to another, if there is work. */
+  /** Leaves an unusable member, and tries another if there is work. */
   #fail(place: Place, error: KvError): void {
     this.#trouble = error;
     this.#roster.failed(place, this.#clock.nowMs());

@@ -10,7 +10,7 @@ async function clerksOf(world: MachineWorld, count: number): Promise<Clerk[]> {
   return await Promise.all(Array.from({ length: count }, () => world.clerk()));
 }
 
-/** Adds one under the lock, with a read and a write that do not know of each other. */
+/** Adds one under the lock, with a separate read and an unconditional write. */
 async function increment(clerk: Clerk): Promise<number> {
   await using lock = await clerk.lock('count', { ttlMs: TTL_MS });
   const before = Number((await clerk.get('counter')) ?? 0);

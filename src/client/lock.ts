@@ -2,20 +2,21 @@ import { EMPTY_BYTES } from '../lib/index.ts';
 import { Candidacy, type CandidacyOptions } from './candidacy.ts';
 import type { Clerk } from './clerk.ts';
 
-/** What `clerk.lock` takes. */
+/** Options of `clerk.lock`. */
 export type LockOptions = CandidacyOptions;
 
 /**
- * A lock that is held: by its key, which is in front of all others under its name, for as long as
- * its lease lives. No lock with a lease is mutual exclusion by itself: its holder may be stopped
- * for longer than the lease lives, and goes on as if it held it. Therefore give `fencingToken` to
- * whatever is protected, which refuses a smaller one than it has seen; and within Quorate put
- * `condition` into the transactions that are done under the lock.
+ * A held lock. Its key stays first in the lock's queue while its lease lives.
+ *
+ * A lease alone cannot guarantee mutual exclusion. The holder may pause past the expiry, and then
+ * continue as if it held the lock. So pass `fencingToken` to the protected resource, which must
+ * refuse a token smaller than one it has seen. Within Quorate, add `condition` to each transaction
+ * under the lock.
  */
 export class Lock extends Candidacy {
   /**
-   * Gives the lock to the next. One that is lost is as good. Twice is safe.
-   * @throws KvError when that is not certain: it then ends with its lease.
+   * Releases the lock to the next waiter. Safe to call twice, or after losing the lock.
+   * @throws KvError if the release is not confirmed. The lock then ends with its lease.
    */
   release(): Promise<void> {
     return this.leave();

@@ -8,13 +8,13 @@ import { CLERK_LIMITS } from './limits.ts';
 
 /** Callbacks of a call that waits for a token; never called from inside `ask`. */
 export interface LoginHandlers {
-  /** Null: nobody has to log in there. */
+  /** The token is null if the member requires no login. */
   onToken(token: string | null): void;
   onProgress(): void;
   onFail(error: KvError): void;
 }
 
-/** One login that goes on, for all who want a token of that member. */
+/** A login in progress, shared by all calls that need a token from that member. */
 interface Attempt {
   readonly waiting: Set<LoginHandlers>;
   readonly controller: AbortController;
@@ -26,8 +26,8 @@ interface Refused {
 }
 
 /**
- * One login for many calls: the token is shared, as it is valid on all members, and asked for again
- * when a member refuses it. Calls that fail together cause one login.
+ * One login for many calls. They share the token, which is valid on all members. A refused token is
+ * replaced, and calls that fail together cause only one new login.
  */
 export class Login {
   readonly #auth: ClerkAuth;
@@ -48,7 +48,7 @@ export class Login {
     return this.#token;
   }
 
-  /** Gets a token from the member at `endpoint`; what is returned takes the question back. */
+  /** Gets a token from the member at `endpoint`. Returns a cancel function. */
   ask(endpoint: Endpoint, io: GrpcIo, handlers: LoginHandlers): () => void {
     const place = endpointText(endpoint);
     const attempt = this.#attempts.get(place) ?? this.#start(endpoint, io);
@@ -61,7 +61,7 @@ export class Login {
     };
   }
 
-  /** A member refused this token. False: there is no other one to get. */
+  /** Reports a refused token. False if no other token can be obtained. */
   renew(token: string | null): boolean {
     if (this.#token === token) this.#token = undefined;
     if (!('token' in this.#auth)) return true;
@@ -109,8 +109,8 @@ export class Login {
   }
 
   /**
-   * A password that worked may have been changed, and its file a moment later: then the function is
-   * asked for another one. No member is asked about the same wrong password twice.
+   * A password may change shortly before its file does. So if a password stops working, this polls
+   * the function for a new one. It does not resend the rejected password.
    */
   async #authenticate(
     endpoint: Endpoint,
@@ -140,13 +140,13 @@ export class Login {
   }
 }
 
-/** The login of an option; one that is given as such is shared. */
+/** Converts the `auth` option to a `Login`. An existing `Login` is shared. */
 export function loginOf(auth: ClerkAuth | Login | undefined): Login | null {
   if (auth === undefined) return null;
   return auth instanceof Login ? auth : new Login(auth);
 }
 
-/** One beat, or less if the signal comes. */
+/** Waits `loginBeatMs`, or until the signal aborts. */
 function pause(clock: Clock, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

@@ -6,23 +6,23 @@ import type { GrpcStatus } from './grpc-status.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { Login } from './login.ts';
 
-/** The outside world of a call to a member. */
+/** The dependencies of a call to a member. */
 export interface MemberIo extends Omit<GrpcIo, 'token'> {
-  /** As whom to call; null: as nobody, or as the client certificate says. */
+  /** The login to use. If null, the call is anonymous or identified by the client certificate. */
   readonly login: Login | null;
 }
 
-/** A call to a member, whoever makes it. */
+/** A call to a member, with or without a login. */
 export interface MemberCall
   extends Pick<
     GrpcCall,
     'send' | 'endSending' | 'pause' | 'resume' | 'close' | 'unsentBytes' | 'isGreeted'
   > {
-  /** The member refused the caller. True: another call will have another token. */
+  /** Call after the member refused the login. True if the next call will have a new token. */
   renew(): boolean;
 }
 
-/** Makes a call, and logs in before if that is needed. */
+/** Makes a call, after logging in if needed. */
 export function callMember(
   endpoint: Endpoint,
   path: string,
@@ -48,8 +48,8 @@ interface Target {
 }
 
 /**
- * A call with a token. If the member refuses the token before it has answered anything, it has done
- * nothing either: the call is made again after a new login.
+ * A call with a token. A member that refuses the token before any answer has executed nothing, so
+ * the call is retried after a new login.
  */
 class UserCall implements MemberCall {
   readonly #to: Target;

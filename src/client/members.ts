@@ -17,7 +17,7 @@ import { refuseUnknownOptions } from './option-names.ts';
 import { checkOptions } from './options.ts';
 import { askFirst, type UnaryOptions } from './unary.ts';
 
-/** Who the members are, as one of them knows it. */
+/** The cluster's members, as one of them knows them. */
 export type ClusterMembers = KnownMembers;
 
 /** A member to add, remove, move to another address, or promote from learner to voter. */
@@ -33,11 +33,11 @@ const CHANGES: Readonly<Record<MemberChange['type'], Fields>> = {
 };
 
 const SERVICE = '/quorate.v1.Maintenance';
-/** Members that name one another as the leader while it changes. */
+/** Limit on leader hints, because members may name each other during a leader change. */
 const HINTS_MAX = 8;
 
 /**
- * The members as the first endpoint that answers knows them, also without a leader.
+ * Lists the members known to the first endpoint that answers. Works without a leader.
  * @throws KvError: as `askFirst`.
  */
 export async function fetchMembers(options: MembersOptions): Promise<ClusterMembers> {
@@ -79,8 +79,8 @@ function readChange(bytes: Uint8Array): bigint {
 }
 
 /**
- * Hands leadership to a member; null: to the one that can take over best. Any endpoint will do: it
- * names the leader.
+ * Transfers leadership to a member, or to the best successor if `to` is null. Any endpoint works,
+ * because it names the leader.
  * @returns the id of the new leader
  * @throws KvError: MEMBERS_UNCHANGED with the reason; others as `askFirst`.
  */
@@ -92,7 +92,7 @@ export async function moveLeader(options: MembersOptions, to: bigint | null): Pr
     path: `${SERVICE}/MoveLeader`,
     request: encodeMoveLeader(to ?? 0n),
     read: decodeMoveLeaderResult,
-    // A second hand-over to the best one would be another.
+    // Without a target, a retry would cause a second transfer.
     isRepeatable: to !== null,
   };
   let given = endpointsOf(options);
@@ -102,7 +102,7 @@ export async function moveLeader(options: MembersOptions, to: bigint | null): Pr
     if (result.type === 'moved') return result.leader;
     if (result.type === 'refused') throw new KvError('MEMBERS_UNCHANGED', result.text);
     hinted = result.leader.clientUrls.filter((url) => tryParseEndpoint(url) !== null);
-    // If it cannot be reached under its own address, it may be one of the other endpoints.
+    // If the leader's advertised address is unreachable, another endpoint may lead to it.
     given = [...given.slice(1), ...given.slice(0, 1)];
   }
   throw new KvError('MEMBERS_UNCHANGED', 'the leader cannot be found at these endpoints');

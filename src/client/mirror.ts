@@ -30,7 +30,7 @@ export class Mirror<A extends ValueAs> {
     this.#decode(kv, (key) => (type === 'put' ? this.#set(key, kv) : this.#delete(key)));
   }
 
-  /** Takes a whole new state. Changes up to `knownRevision` are here already; null: none is. */
+  /** Replaces all entries. Changes up to `knownRevision` are already known; null means none are. */
   replace(kvs: readonly KeyValue[], knownRevision: number | null): void {
     const gone = new Set(this.values.keys());
     for (const kv of kvs) {

@@ -19,7 +19,7 @@ export interface OpenedSession {
   readonly id: number;
   /** null: anonymous. */
   readonly name: string | null;
-  /** Counts the clerks that opened it; earlier ones are shut out. */
+  /** Counts the clerks that opened the session. Earlier ones are fenced. */
   readonly incarnation: number;
   /** It existed before. */
   readonly resumed: boolean;
@@ -29,17 +29,17 @@ export interface OpenedSession {
   readonly lastAnswer: Resolution | null;
 }
 
-/** What to open. */
+/** The session to open. */
 export interface SessionOptions {
   /** null: anonymous, opened by the first write and ended by `close`. */
   readonly name: string | null;
-  /** Idle life asked for, milliseconds of log time. */
+  /** Requested idle timeout, in milliseconds of log time. */
   readonly ttlMs: number;
 }
 
 /**
- * One logical attempt to open a session: its nonce is the same in all repetitions, however many
- * callers come and go meanwhile, so that it never fences itself or opens two.
+ * One logical attempt to open a session. All retries share one nonce, even as callers come and go.
+ * So the attempt never fences itself or opens two sessions.
  */
 export class Opening {
   readonly #options: SessionOptions;
@@ -47,7 +47,7 @@ export class Opening {
   readonly #nonce: Uint8Array;
   readonly #callers = new Set<Call<OpenedSession>>();
   #sent = false;
-  /** A repetition may have opened it already. */
+  /** An earlier try may already have opened the session. */
   #doubt = false;
 
   constructor(options: SessionOptions, random: Random, trouble: () => KvError | null) {
@@ -87,7 +87,7 @@ export class Opening {
     for (const call of [...this.#callers]) call.giveUp(reason);
   }
 
-  /** The request; null while it is on its way. `onEnd` gets the session, or an error for good. */
+  /** The request to send; null while in flight. `onEnd` gets the session or a final error. */
   next(onEnd: (end: OpenedSession | KvError) => void): Outgoing | null {
     if (this.#sent) return null;
     this.#sent = true;

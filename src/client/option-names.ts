@@ -61,7 +61,7 @@ const WATCH: OptionNames<WatchOptions<As>> = {
   as: true,
 };
 
-/** The options of each function of the released build, and the fields of what it takes. */
+/** Option and field names of each function in the released build. */
 const KNOWN = {
   'Clerk.connect': CONNECT,
   'Clerk.connect, tls': TLS,
@@ -146,21 +146,21 @@ export function refuseOf(what: keyof typeof STRICT, given: object): void {
   if (!FORMATS.includes(as)) throw expected('as', "'text', 'bytes' or 'json'", as);
 }
 
-/** The words of etcd's own clients. */
+/** Option names that etcd's own clients use. */
 const MEANINGS = new Map([
   ['if', 'compares'],
   ['then', 'success'],
   ['else', 'failure'],
 ]);
 
-/** Warns of options that the function ignores: programs written for the released build go on. */
+/** Only warns about ignored options, so that programs for the released build keep working. */
 export function warnOf(what: keyof typeof KNOWN, given: unknown): void {
   if (given === null) expectObject(given, `${what}, options`);
   warnOfUnknown(what, given, KNOWN[what], MEANINGS);
 }
 
 /**
- * For functions that came later: no program relies on an ignored option.
+ * Newer functions refuse unknown options, because no existing program passes any.
  * @throws KvError INVALID_ARGUMENT
  */
 export function refuseUnknown(what: string, given: unknown, known: object): void {

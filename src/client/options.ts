@@ -8,7 +8,7 @@ import type { Login } from './login.ts';
 import type { SessionOptions } from './opening.ts';
 import { bytesOf } from './text.ts';
 
-/** How to reach a cluster, and as whom. */
+/** A clerk's connection, login and session options. */
 export interface ClerkOptions {
   /**
    * Members' client addresses: `host:port`, `[v6]:port`, `http://host:port` or `https://…`; one,
@@ -17,36 +17,36 @@ export interface ClerkOptions {
   readonly endpoints: string | readonly string[];
   /** The kind of cluster at the endpoints: see docs/CLERK-ON-ETCD.md. Default: `quorate`. */
   readonly store?: 'quorate' | 'etcd';
-  /** For `https` endpoints; given, it also makes those `https` that have no scheme. */
+  /** TLS settings for `https` endpoints. If set, endpoints without a scheme also use TLS. */
   readonly tls?: ClerkTls;
   /**
-   * As whom: a user with a password, or a token. Either may be a function, which is asked for each
-   * login. Ignored by a cluster where nobody has to log in. Default: nobody, or who the client
-   * certificate of `tls` names (etcd: --user, --password).
+   * A user and password, or a token (etcd: --user, --password). The secret may be a function, which
+   * is called for each login. Ignored if the cluster requires no login. Default: anonymous, or the
+   * user named by the client certificate in `tls`.
    */
   readonly auth?: ClerkAuth | Login;
   /**
-   * Name of the session, at most 256 bytes: a clerk that is opened again under the same name finds
-   * out what ran, and shuts out the earlier one. Default: an anonymous session for each clerk.
+   * Session name, at most 256 bytes. A new clerk with the same name learns which commands ran, and
+   * fences the earlier clerk. Default: an anonymous session for each clerk.
    */
   readonly session?: string;
   /**
-   * Idle life of the session, milliseconds of log time; the server clamps it.
+   * Idle timeout of the session, in milliseconds of log time. The server clamps it.
    * Default: 24 hours for a named session, 5 minutes for an anonymous one.
    */
   readonly sessionTtlMs?: number;
-  /** How long a call waits unless it says otherwise, milliseconds. Default: 5000. */
+  /** Timeout of calls that set none, in milliseconds. Default: 5000. */
   readonly requestTimeoutMs?: number;
   /**
-   * May go to members outside `endpoints` that a leader hint names. Default: true; false helps
-   * where the members' own addresses cannot be reached from here.
+   * Follow leader hints to members outside `endpoints`. Set it to false if the members' advertised
+   * addresses are unreachable from here. Default: true.
    */
   readonly discover?: boolean;
-  /** Calls off the connecting; without effect afterwards. */
+  /** Cancels connecting, and has no effect afterwards. */
   readonly signal?: AbortSignal;
 }
 
-/** The same, checked and complete. */
+/** Validated options, with defaults filled in. */
 export interface CheckedOptions {
   readonly endpoints: readonly Endpoint[];
   /** Endpoints without a scheme speak TLS. */
@@ -84,7 +84,7 @@ export function checkOptions(options: ClerkOptions): CheckedOptions {
   };
 }
 
-/** @throws KvError INVALID_ARGUMENT unless it is an integer a timer can carry. */
+/** @throws KvError INVALID_ARGUMENT unless it is an integer within a timer's range. */
 export function checkTimeout(timeoutMs: number, what: string): number {
   if (checkMs(timeoutMs, what) <= CLERK_LIMITS.timeoutMsMax) return timeoutMs;
   throw new KvError('INVALID_ARGUMENT', `${what}: at most ${CLERK_LIMITS.timeoutMsMax} ms`);
@@ -101,7 +101,7 @@ function checkEndpoints(given: string | readonly string[], bareTls: boolean): En
     const said = "expected members' client addresses, such as '127.0.0.1:2379' or a list of them";
     throw new KvError('INVALID_ARGUMENT', `endpoints: ${said}, got ${JSON.stringify(given)}`);
   }
-  // As etcd's clients: a comma too many is no endpoint.
+  // Ignore extra commas, as etcd's clients do.
   const list = typeof given === 'string' ? given.split(',').filter((text) => text.trim()) : given;
   const texts = list.map((text) => text.trim());
   const byText = new Map<string, Endpoint>();

@@ -1,6 +1,6 @@
 import type { Core } from './core.ts';
 
-/** Waits on the clerk's clock. Ends early, without an error, with the signal or the clerk. */
+/** Waits on the clerk's clock. Resolves early if the signal aborts or the clerk closes. */
 export function pause(core: Core, delayMs: number, signal: AbortSignal | undefined): Promise<void> {
   return new Promise((resolve) => {
     const end = (): void => {

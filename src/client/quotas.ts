@@ -4,7 +4,7 @@ import { accessRefusalOf } from './access.ts';
 import { expectFields } from './fields.ts';
 import { askFirst, type UnaryOptions } from './unary.ts';
 
-/* How many bytes the keys under a prefix may take. etcd has no such quotas. */
+/* Byte limits for the keys under a prefix. etcd has no such quotas. */
 
 const SERVICE = '/quorate.v1.Maintenance';
 

@@ -8,24 +8,24 @@ import type { Outgoing, Source, Urgency, Verdict } from './source.ts';
 /** Framing and fields of a query, estimated. */
 const QUERY_BYTES = 64;
 
-/** Something to ask that changes nothing: in any order, and as often as needed. */
+/** A request that is safe to repeat and reorder. */
 export interface Question {
   /** For messages: "get", "range", … */
   readonly what: string;
   readonly body: ExecuteRequest['body'];
-  /** Any member may answer: a served answer says nothing about who leads. */
+  /** Any member may answer, so an answer does not identify the leader. */
   readonly local: boolean;
-  /** How long a member may keep the answer back, milliseconds; absent: it may not. */
+  /** Milliseconds that a member may delay the answer. If absent, it must answer at once. */
   readonly waitMs?: number;
-  /** For a repetition: the executed command whose kept answer is asked for; else null. */
+  /** The executed command whose stored answer is requested; null for other requests. */
   readonly executed: CommandPlace | null;
-  /** Told about an error for good before the caller is. */
+  /** Receives a final error before the caller does. */
   readonly onError?: (error: KvError) => void;
 }
 
 interface Read extends Question {
   readonly call: Call<Answer>;
-  /** Under which a question that may wait is at a member; null while it is not. */
+  /** Request id of a long poll while it is at a member; otherwise null. */
   sentAs: number | null;
 }
 
@@ -41,9 +41,9 @@ export class Reads implements Source {
   readonly #waitingUrgency: Urgency;
 
   /**
-   * `trouble`: why the last try to reach a member failed, for messages; `withdraw`: told of
-   * questions that wait at a member when nobody waits for the answer any more; `urgency`: of those
-   * who ask.
+   * - `trouble` returns the last connection error, for messages.
+   * - `withdraw` cancels an abandoned request that waits at a member.
+   * - `urgency` applies to all these reads.
    */
   constructor({
     trouble,

@@ -7,7 +7,7 @@ export interface CommandPlace {
   readonly seq: number;
 }
 
-/** What a caller is told who stops waiting: the outcome follows from what was sent. */
+/** Error for a call that was given up. The outcome depends on what was sent. */
 export function givenUpError(facts: {
   /** "put", "get", … */
   readonly what: string;
@@ -64,7 +64,7 @@ function unknownEnd(place: CommandPlace | null): string {
   return `it may have been applied: ask resolve(${seq}) of session ${sessionId}`;
 }
 
-/** How a session was lost; by its name if it has one. */
+/** Describes the loss of a session, with its name if it has one. */
 export function sessionLoss(
   { id, name }: { readonly id: number; readonly name: string | null },
   { code, message }: ErrorResult,

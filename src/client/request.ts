@@ -30,7 +30,7 @@ export type Span =
       readonly to?: Bytes;
     };
 
-/** What to read of a span. */
+/** Options for reading a span. */
 export interface RangeOptions {
   /** At most this many keys, the lowest ones; all without it. */
   readonly limit?: number;
@@ -40,11 +40,11 @@ export interface RangeOptions {
   readonly keysOnly?: boolean;
   /** Only count. */
   readonly countOnly?: boolean;
-  /** By what to sort, before the limit; keys of equal rank by their bytes. Default: by key. */
+  /** Sort field, applied before the limit. Ties are ordered by key bytes. Default: key. */
   readonly sortBy?: RangeOrder['target'];
   /** Default: false. */
   readonly descending?: boolean;
-  /** Only keys last changed in this revision or later; this and the next three before the limit. */
+  /** Only keys last changed in this revision or later. All four filters apply before the limit. */
   readonly minModRevision?: number;
   readonly maxModRevision?: number;
   readonly minCreateRevision?: number;
@@ -52,8 +52,8 @@ export interface RangeOptions {
 }
 
 /**
- * A condition on every key of a span: how what it holds relates to the operand. For a missing
- * single key the numbers are 0 (`{ key: 'k', version: 0 }`: it is missing); `value` never holds.
+ * A condition that compares every key of a span with the operand. A missing single key has all
+ * numbers 0, and fails any `value` condition. So `{ key: 'k', version: 0 }` tests for absence.
  */
 export type Condition<V = Bytes> = {
   readonly key: Span;
@@ -64,25 +64,25 @@ export type Condition<V = Bytes> = {
   | { readonly version: number }
   | { readonly createRevision: number }
   | { readonly modRevision: number }
-  /** The lease that the key ends with; 0n: none. */
+  /** The key's lease; 0n for none. */
   | { readonly lease: bigint }
   /** No key of the span was put or deleted after this revision, which is not compacted. */
   | { readonly unchangedSince: number }
 );
 
-/** With what a put key ends. */
+/** Attaches a key to a lease. */
 export interface OnLease {
-  /** The lease that the key ends with. Default: none, also if it had one. */
+  /** The key is deleted when this lease ends. By default, the key loses any lease that it had. */
   readonly lease?: bigint;
 }
 
-/** When a key ends: with a lease or after a time, not both. */
+/** A key's expiry. Set `lease` or `ttlMs`, but not both. */
 export interface Expiring extends OnLease {
   /** The key lives so many milliseconds from the call (at least 2,000), and up to 3 % longer. */
   readonly ttlMs?: number;
 }
 
-/** `lease` and `ttlMs` count only if the counter is created. */
+/** `lease` and `ttlMs` apply only if the counter is created. */
 export interface IncrementFields extends Expiring {
   /** An integer; may be negative. Default: 1. */
   readonly by?: number;
@@ -115,13 +115,13 @@ export type Step<V = Bytes> =
 
 /** If all conditions hold then `success`, else `failure`; all in one revision. */
 export interface TxnRequest<V = Bytes> {
-  /** None: they hold. */
+  /** Without conditions, `success` runs. */
   readonly compares?: readonly Condition<V>[];
   readonly success?: readonly Step<V>[];
   readonly failure?: readonly Step<V>[];
 }
 
-/** @throws KvError INVALID_ARGUMENT for what is not a span. */
+/** @throws KvError INVALID_ARGUMENT for an invalid span. */
 export function keyRangeOf(span: Span): KeyRange {
   if (typeof span === 'string' || isBytes(span)) return singleKey(bytesOf(span, 'key'));
   if (typeof span === 'object' && span !== null) {

@@ -18,16 +18,16 @@ export interface Entry<A extends ValueAs = 'text'> {
   readonly modRevision: number;
   /** 1 when created, +1 with every change since. */
   readonly version: number;
-  /** The lease that the key ends with; only when it has one. */
+  /** The key's lease, if it has one. */
   readonly lease?: bigint;
 }
 
 export interface PutOutcome<A extends ValueAs = 'text'> {
-  /** The command's place in its session: ask `resolve` or repeat it under this seq. */
+  /** The command's number in its session. Use it for `resolve`, or to repeat the command. */
   readonly seq: number;
   /** Revision that the write made. */
   readonly revision: number;
-  /** What the key held before, if that was asked for; null for nothing. */
+  /** The previous entry, if it was requested and existed; otherwise null. */
   readonly prev: Entry<A> | null;
 }
 
@@ -44,7 +44,7 @@ export interface DeleteOutcome<A extends ValueAs = 'text'> {
   readonly revision: number;
   /** How many keys were deleted. */
   readonly deleted: number;
-  /** What they held, if that was asked for. */
+  /** The deleted entries, if requested. */
   readonly prev: readonly Entry<A>[];
 }
 
@@ -59,7 +59,7 @@ export interface RangeOutcome<A extends ValueAs = 'text'> {
   readonly count: number;
 }
 
-/** What one step of a transaction did, in the order of the steps. */
+/** The result of one transaction step. Results are in step order. */
 export type StepOutcome<A extends ValueAs = 'text'> =
   | { readonly type: 'put'; readonly revision: number; readonly prev: Entry<A> | null }
   | { readonly type: 'append'; readonly revision: number; readonly valueBytes: number }
@@ -80,7 +80,7 @@ export type StepOutcome<A extends ValueAs = 'text'> =
       readonly results: readonly StepOutcome<A>[];
     };
 
-/** What a whole command did. */
+/** The result of a whole command. */
 export type CommandOutcome<A extends ValueAs = 'text'> =
   | StepOutcome<A>
   | { readonly type: 'compact'; readonly revision: number }
@@ -106,11 +106,12 @@ export interface TxnOutcome<A extends ValueAs = 'text'> {
 }
 
 /**
- * What became of a command.
- * `executed`: once, with this result · `refused`: it was executed and ended in this error, changing
- * nothing · `skipped`: never, for its place was given to nobody · `notExecuted`: not until now; an
- * attempt that is still under way may be · `acknowledged`: executed, and its answer was dropped
- * after it had arrived.
+ * The outcome of a command.
+ * - `executed`: it ran once, with this result.
+ * - `refused`: it ran, failed with this error, and changed nothing.
+ * - `skipped`: it will never run, because a skip used up its seq.
+ * - `notExecuted`: it has not run yet, but an attempt in flight still may.
+ * - `acknowledged`: it ran, and its answer was discarded after the client received it.
  */
 export type Resolution =
   | { readonly state: 'executed'; readonly result: CommandOutcome<'bytes'> }
@@ -164,7 +165,7 @@ export function stepOutcomeOf<A extends ValueAs>(
 
 /**
  * Decodes the answer to a command that has run.
- * @throws KvError WRONG_FORMAT, whose outcome says so.
+ * @throws KvError WRONG_FORMAT, whose outcome is `applied`.
  */
 export function afterWrite<T>(what: string, decode: () => T): T {
   try {
@@ -176,10 +177,10 @@ export function afterWrite<T>(what: string, decode: () => T): T {
 }
 
 /**
- * The answer as the type that was asked for.
- * @throws KvError for a repetition whose seq belongs to something else: CANCELLED_NOT_APPLIED when
- *   the command was given up and can never run, INVALID_ARGUMENT for another kind of command;
- *   BAD_PEER when a member answers a question with something else.
+ * Checks that the answer has the expected type.
+ * @throws KvError CANCELLED_NOT_APPLIED if a repeated seq was given up and can never run;
+ *   INVALID_ARGUMENT if it belongs to another kind of command; BAD_PEER if a member answers a query
+ *   with the wrong type.
  */
 export function expectType<T extends Answer['type']>(
   answer: Answer,
@@ -200,7 +201,7 @@ export function expectType<T extends Answer['type']>(
   throw new KvError('INVALID_ARGUMENT', said);
 }
 
-/** The kept or arrived answer of a seq, as what became of its command. */
+/** Converts a seq's stored or received answer to its outcome. */
 export function resolutionOf(answer: Answer): Resolution {
   switch (answer.type) {
     case 'skip':

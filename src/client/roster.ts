@@ -11,25 +11,25 @@ export interface Place {
   readonly text: string;
   /** Given by the application; others were learnt from hints and may be forgotten. */
   readonly configured: boolean;
-  /** Only known from a list of all members, which may be out of this clerk's reach. */
+  /** Known only from the member list, so it may be unreachable for this clerk. */
   isSpare: boolean;
-  /** Who said hello there last; null before. */
+  /** The member that last said hello there; null before any hello. */
   memberId: bigint | null;
   /** Order of its last use; null for never. */
   usedAt: number | null;
-  /** When it last failed, monotonic milliseconds; null for never or since forgiven. */
+  /** Time of the last failure, in monotonic milliseconds; null if none, or cleared since. */
   failedAtMs: number | null;
 }
 
-/** The members a clerk knows, and whom to ask next. */
+/** Tracks the known members and chooses the next one to try. */
 export class Roster {
   readonly #places = new Map<string, Place>();
   readonly #discover: boolean;
-  /** The application wants TLS: no hint leads away from it. */
+  /** The application requires TLS, so hints to plain endpoints are ignored. */
   readonly #tlsOnly: boolean;
   #uses = 0;
 
-  /** `discover`: may go to members outside `endpoints` that a hint names. */
+  /** `discover`: follow hints to members outside `endpoints`. */
   constructor(options: {
     readonly endpoints: readonly Endpoint[];
     readonly discover: boolean;
@@ -45,8 +45,8 @@ export class Roster {
   }
 
   /**
-   * Whom to ask when nobody is known to lead: not lately failed first, then longest unused. A spare
-   * one is asked when all others have failed lately.
+   * Chooses a member when no leader is known. Prefers members without a recent failure, then the
+   * least recently used. Chooses a spare only if all others failed recently.
    */
   next(nowMs: number): Place {
     let best: Place | null = null;
@@ -57,7 +57,7 @@ export class Roster {
     return best;
   }
 
-  /** Where the hinted leader is; null when unknown, unusable or lately failed. */
+  /** The hinted leader's address; null if it is unknown, unusable or failed recently. */
   find(hint: LeaderHint, nowMs: number): Place | null {
     for (const place of this.#places.values()) {
       if (place.memberId === hint.memberId && this.#healthy(place, nowMs)) return place;
@@ -74,7 +74,7 @@ export class Roster {
     return null;
   }
 
-  /** The members are there now. */
+  /** Records the members' current addresses. */
   learn(urls: readonly string[]): void {
     if (!this.#discover) return;
     for (const url of urls) {
@@ -84,12 +84,12 @@ export class Roster {
     }
   }
 
-  /** It is being asked now. */
+  /** Marks the address as just used. */
   used(place: Place): void {
     place.usedAt = ++this.#uses;
   }
 
-  /** This member answers there; an address has one member, and a member one address that counts. */
+  /** Records which member answers at an address. Members and addresses map one to one. */
   met(place: Place, memberId: bigint): void {
     for (const other of this.#places.values()) {
       if (other.memberId === memberId) other.memberId = null;
@@ -97,12 +97,12 @@ export class Roster {
     place.memberId = memberId;
   }
 
-  /** It could not be reached, fell silent or spoke nonsense. */
+  /** Records that the member was unreachable, silent, or sent invalid data. */
   failed(place: Place, nowMs: number): void {
     place.failedAtMs = nowMs;
   }
 
-  /** It served. */
+  /** Records a successful answer. */
   served(place: Place): void {
     place.failedAtMs = null;
   }

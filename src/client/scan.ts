@@ -6,7 +6,7 @@ import { type RangeOptions, rangeOf, type Span } from './request.ts';
 import { type Entry, entryOf, expectType } from './result.ts';
 import { type Format, formatOf, type ValueAs } from './text.ts';
 
-/** Options of `clerk.scan`. `timeoutMs` counts for each page. */
+/** Options of `clerk.scan`. `timeoutMs` applies to each page. */
 export interface ScanOptions<A extends ValueAs>
   extends CallOptions,
     Format<A>,
@@ -57,7 +57,7 @@ export async function* pagesOf(
   }
 }
 
-/** Null if fewer keys must be asked for: members of the first release do not cut pages. */
+/** Null if the caller must ask for fewer keys. The first release does not shorten large pages. */
 async function pageOf(
   core: Core,
   what: string,

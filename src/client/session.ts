@@ -24,7 +24,7 @@ interface Live {
   readonly info: OpenedSession;
   readonly window: SeqWindow<Write>;
   readonly endings: Endings;
-  /** A seq whose final answer this version could not read: it may have stayed free. */
+  /** A seq whose final answer this version could not decode. The seq may still be unused. */
   unreadableSeq: number | null;
 }
 
@@ -41,7 +41,7 @@ type State =
       readonly type: 'losing';
       readonly live: Live;
       readonly error: KvError;
-      /** Comes next, when somebody waits for it already. */
+      /** The next session's opening, if a caller already waits for it. */
       opening: Opening | null;
     }
   | { readonly type: 'fenced'; readonly error: KvError }
@@ -52,9 +52,9 @@ const SKIP: Operation = { type: 'skip' };
 const COMMAND_BYTES = 64;
 
 /**
- * The writes of a clerk: each takes one seq of the session, in the order of the calls, and is sent
- * under that seq until its end is certain. The place of a given-up command is filled by a `skip`:
- * if the command was executed, the skip gets its kept answer; if not, it never can be.
+ * A clerk's writes. Each takes one seq, in call order, and is retried under it until its outcome is
+ * certain. A `skip` replaces a given-up command. If the command ran, the skip gets its stored
+ * answer. Otherwise the command can never run.
  */
 export class ClientSession implements Source {
   readonly #options: SessionOptions;
@@ -92,8 +92,8 @@ export class ClientSession implements Source {
 
   /**
    * Queues a write.
-   * @throws KvError OVERLOADED when the queue is full; SESSION_FENCED after a takeover; for a
-   *   `wantedSeq`: OUT_OF_ORDER beyond the next one, INVALID_ARGUMENT for one that is under way.
+   * @throws KvError OVERLOADED if the queue is full; SESSION_FENCED after a takeover; OUT_OF_ORDER
+   *   if `wantedSeq` is beyond the next seq; INVALID_ARGUMENT if it is pending.
    */
   write(
     request: Pick<Write, 'what' | 'operation' | 'bytes' | 'wantedSeq'>,
@@ -115,13 +115,13 @@ export class ClientSession implements Source {
     return this.#state.type === 'open' && seq <= this.#state.live.window.answeredSeq;
   }
 
-  /** A command that can only get the kept answer of an executed seq. */
+  /** Encodes a command that only fetches the stored answer of an executed seq. */
   encodeRepetition(seq: number, operation: Operation): Uint8Array {
     assert(this.#state.type === 'open' && this.hasAnswered(seq), 'not executed yet', { seq });
     return encodeInSession(this.#state.live, seq, ackedSeqFor(seq, true, seq - 1), operation);
   }
 
-  /** How a command of the present session ended; waits for its end; null: ask the cluster. */
+  /** Waits for the outcome of a command in this session. Null if the cluster must be asked. */
   ending(seq: number, patience: Patience): Promise<Resolution> | null {
     const state = this.#state;
     if (state.type !== 'open' && state.type !== 'losing') return null;
@@ -144,7 +144,7 @@ export class ClientSession implements Source {
     this.#queue.giveUpAll(reason);
   }
 
-  /** The cluster lets nobody in: every caller is told, and what may have run becomes a skip. */
+  /** Rejects all calls after a refused login. Commands that may have run become skips. */
   denyAll(error: KvError): void {
     const state = this.#state;
     if (state.type === 'opening') state.opening.rejectAll(error);
@@ -164,7 +164,7 @@ export class ClientSession implements Source {
     this.#queue.rejectAll(({ what }) => deniedError({ what, error, inDoubt: false, place: null }));
   }
 
-  /** Has the cluster end an anonymous session; `done` is called when that was tried. */
+  /** Asks the cluster to end an anonymous session. Calls `done` after the attempt. */
   end(done: () => void): void {
     const state = this.#state;
     if (state.type === 'open' && state.live.info.name === null) {
@@ -207,7 +207,7 @@ export class ClientSession implements Source {
     return state.live.window.size > 0 ? 'background' : 'none';
   }
 
-  /** The cluster said that a session of this clerk is gone or taken over; old news are ignored. */
+  /** Handles a report that the session is gone or taken over. Stale reports are ignored. */
   lose(session: OpenedSession, error: KvError): void {
     if (this.#state.type !== 'open' || this.#state.live.info !== session) return;
     this.#state = { type: 'losing', live: this.#state.live, error, opening: null };
@@ -330,17 +330,17 @@ export class ClientSession implements Source {
       }
     }
     if (slot.item === null && (retry === 'never' || answer.code === 'BAD_PEER')) {
-      // The seq is used up, by the given-up command itself or by its skip. These two leave it open.
+      // The given-up command or its skip used up the seq. These two codes may leave it unused.
       const isOpen = answer.code === 'BAD_PEER' || answer.code === 'PERMISSION_DENIED';
       if (isOpen) live.unreadableSeq = slot.seq;
       return this.#answeredForGood(live, slot, answer);
     }
-    // A member that is full refuses at its door: that says nothing about an earlier attempt.
+    // A full member refuses before proposing, which says nothing about an earlier attempt.
     const mayHaveRun = answer.code === 'NO_SPACE' && slot.doubt && !isQuotaRefusal(answer);
     window.takeBack(slot, outcome === 'unknown');
     if (mayHaveRun) return 'later';
     if (retry !== 'never') return retry;
-    // A refusal for good may have used up the seq or not: a skip makes sure that it has.
+    // A final refusal may or may not use up the seq. A skip makes sure that it is used.
     const { item, seq } = slot;
     this.#detach(slot);
     // The member refuses a user without rights before it looks for an earlier attempt.
@@ -351,7 +351,7 @@ export class ClientSession implements Source {
     return 'done';
   }
 
-  /** The caller stops waiting: what was never sent is forgotten, anything else becomes a skip. */
+  /** Gives a write up. It is dropped if it was never sent, and otherwise becomes a skip. */
   #giveUp(write: Write, reason: GiveUpReason): KvError {
     const { slot, call, what } = write;
     const facts = { what, reason, call, trouble: this.#trouble() };
@@ -381,7 +381,7 @@ export class ClientSession implements Source {
     throw refused(what, 'SESSION_FENCED', `${error.message}; open a new clerk`, error);
   }
 
-  /** All attempts are back, so it is known which commands are in doubt. */
+  /** Waits for all attempts to return, because only then are the commands in doubt known. */
   #maybeFinishLoss(): void {
     if (this.#state.type !== 'losing' || this.#state.live.window.sentCount > 0) return;
     const { live, error, opening } = this.#state;
@@ -441,8 +441,8 @@ function encodeInSession(
 }
 
 /**
- * Which answers a command acknowledges. Callers who number their commands themselves may come
- * back for an answer, after a restart for instance: some stay kept.
+ * The `ackedSeq` to send with a command. With caller-chosen seqs, some answers stay unacknowledged,
+ * because the caller may ask for them again after a restart.
  */
 function ackedSeqFor(seq: number, wanted: boolean, answeredSeq: number): number {
   const ackedSeq = Math.min(answeredSeq, seq - 1);
@@ -460,7 +460,7 @@ function outOfOrder(what: string, seq: number, next: number): KvError {
   return new KvError('OUT_OF_ORDER', said);
 }
 
-/** What a lost session says about a command that was definitely not executed. */
+/** Error code for a command of a lost session that definitely did not run. */
 function definiteCode(error: KvError): KvError['code'] {
   return error.code === 'SESSION_FENCED' ? 'SESSION_FENCED' : 'SESSION_EXPIRED';
 }

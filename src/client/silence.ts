@@ -1,19 +1,19 @@
 import type { Clock, Timer } from '../io/index.ts';
 import { setDeadline } from './deadline.ts';
 
-/** Notices that the other side gives no sign of life. Time in which we stood still counts once. */
+/** Detects a silent peer. After a pause of this process, the timeout restarts once. */
 export class Silence {
   readonly #clock: Clock;
   readonly #allowedMs: () => number | null;
   readonly #onSilent: (allowedMs: number) => void;
   #heardAtMs = 0;
   #timer: Timer | null = null;
-  /** This process stood still, and the other side got its time again. */
+  /** True if the timeout was already restarted after a process pause. */
   #isExcused = false;
 
   /**
-   * `allowedMs`: how long there may be no sign of life now; null: none is expected, and listening
-   * ends. `onSilent` is told how long that was, and listening ends, too.
+   * `allowedMs` returns the current timeout, or null to stop listening. `onSilent` receives the
+   * timeout that expired, and listening then stops too.
    */
   constructor(
     clock: Clock,
@@ -58,7 +58,7 @@ export class Silence {
     if (allowedMs === null) return;
     const nowMs = this.#clock.nowMs();
     if (lateMs > allowedMs / 2 && !this.#isExcused) {
-      // The question may not even have left.
+      // The request may not even have been sent yet.
       this.#heardAtMs = nowMs;
       this.#isExcused = true;
     }

@@ -1,7 +1,7 @@
 import { concatBytes } from '../lib/index.ts';
 
 /*
- * What docs/SNAPSHOT.md says about the ends of a snapshot, as far as it matters here:
+ * The relevant fields at both ends of a snapshot (docs/SNAPSHOT.md):
  *
  *   ┌────────────┬─────────────┬───┬───────┬─────────────┬──────────────────┬─────────┐
  *   │ "QUORSNAP" │ u32 version │ … │ 2: u8 │ u64 of rows │ u64 of all bytes │ SHA-256 │
@@ -35,7 +35,7 @@ export class SnapshotLength {
     this.#tail = tail.slice(-TRAILER_BYTES);
   }
 
-  /** All bytes came. A format version that this build does not know is believed. */
+  /** True if all bytes have arrived. An unknown format version is assumed to be complete. */
   get isWhole(): boolean {
     if (this.#head.length < HEAD_BYTES) return false;
     if (Buffer.from(this.#head).toString('latin1', 0, MAGIC.length) !== MAGIC) return false;

@@ -28,7 +28,7 @@ beforeAll(async () => {
 });
 afterAll(() => server.close());
 
-/** A reader that falls behind: whatever can arrive has arrived before it takes the next piece. */
+/** A slow reader, which lets the buffers fill before it takes the next piece. */
 async function dawdle(): Promise<void> {
   for (let n = 0; n < 20; n++) await turn();
 }

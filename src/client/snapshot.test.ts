@@ -99,7 +99,7 @@ describe('a snapshot that is fetched', () => {
     });
     const stream = fetching();
     await stream.next();
-    // 1 MiB that waits, a window of 1 MiB, and what the sockets take: not the 25 MiB there are.
+    // Only 1 MiB of buffer, a 1 MiB window and the socket buffers are sent, not all 25 MiB.
     expect(await blocked.promise).toBeLessThan(chunks / 2);
     expect(await restOf(stream)).toHaveLength(chunks + 1);
   });
@@ -109,7 +109,7 @@ describe('a snapshot that is fetched', () => {
     await serve((stream) => sendAll(stream, chunks));
     const stream = fetching();
     await stream.next();
-    // All of it has come: nothing that happens to the member can take it away.
+    // All data has arrived, so a failure of the member no longer matters.
     await expect.poll(() => server.openSockets).toBe(0);
     const firstBytes = (await restOf(stream)).map((data) => data[0]);
     expect(firstBytes).toEqual([...Array.from({ length: chunks }, (_, n) => n), 2]);

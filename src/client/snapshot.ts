@@ -24,30 +24,30 @@ import { SnapshotLength } from './snapshot-length.ts';
 export type { SnapshotChunk };
 
 export interface FetchSnapshotOptions {
-  /** Members' client addresses, as for a clerk; the first that answers is the one. */
+  /** Members' client addresses, as for a clerk. The first that answers is used. */
   readonly endpoints: string | readonly string[];
   /** For `https` endpoints, as for a clerk. */
   readonly tls?: ClerkTls;
   /** As for a clerk; a `Login` for several calls. */
   readonly auth?: ClerkAuth | Login;
   /**
-   * What the member has, also without a leader; else all that was acknowledged before the call.
-   * Default: false.
+   * Take the member's local state, even without a leader. Otherwise the snapshot includes every
+   * write acknowledged before the call. Default: false.
    */
   readonly local?: boolean;
   /** How long the member may be silent, milliseconds. Default: 5000. */
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
-  /** Default: the machine's. */
+  /** Default: the system clock. */
   readonly clock?: Clock;
 }
 
 /**
- * The whole state of one member as it is now (docs/SNAPSHOT.md), while writes go on. What a slow
- * taker has not taken waits at the member, which gives up after half a minute without progress.
- * It ends without an error only when all bytes came; whether they are right, their checksums tell.
- * @throws KvError: INVALID_ARGUMENT, UNREACHABLE, CONNECTION_LOST, BAD_PEER, and
- *   DEADLINE_NOT_APPLIED and CANCELLED_NOT_APPLIED for timeout and signal.
+ * Streams one member's current state (docs/SNAPSHOT.md) while writes continue. The member waits for
+ * a slow reader, but gives up after 30 s without progress. The stream ends without an error only if
+ * all bytes arrived. Use the snapshot's checksums to verify them.
+ * @throws KvError: INVALID_ARGUMENT, UNREACHABLE, CONNECTION_LOST, BAD_PEER; DEADLINE_NOT_APPLIED
+ *   on timeout; CANCELLED_NOT_APPLIED if the signal aborts.
  */
 export function fetchSnapshot(
   options: FetchSnapshotOptions,
@@ -118,7 +118,7 @@ interface IncomingOptions {
   readonly signal: AbortSignal | null;
 }
 
-/** One stream, and what has come of it and was not taken. */
+/** One stream, with its buffered chunks. */
 class Incoming {
   readonly #place: string;
   readonly #options: IncomingOptions;
@@ -127,9 +127,9 @@ class Incoming {
   readonly #waiting: SnapshotChunk[] = [];
   #waitingBytes = 0;
   #isPaused = false;
-  /** How it ended: 'complete', or why not; null while it goes on. */
+  /** 'complete' or the error; null while the stream runs. */
   #end: 'complete' | KvError | null = null;
-  /** Wakes whoever waits for the next chunk. */
+  /** Wakes the reader that waits for the next chunk. */
   #wake: (() => void) | null = null;
 
   constructor(endpoint: Endpoint, options: IncomingOptions) {
@@ -152,7 +152,7 @@ class Incoming {
     this.#call.endSending();
   }
 
-  /** The next chunk; null when the stream has ended as it should. */
+  /** The next chunk; null after a normal end. */
   async next(): Promise<SnapshotChunk | null> {
     const { signal } = this.#options;
     const cancel = (): void =>
@@ -177,13 +177,13 @@ class Incoming {
     return chunk;
   }
 
-  /** The member said that it had sent everything, and had not. */
+  /** Error for a truncated snapshot that the member reported as complete. */
   endedEarly(bytes: number): KvError {
     const said = `${this.#place}: sent no whole snapshot: it ends too early, after ${bytes} bytes`;
     return new KvError('BAD_PEER', said);
   }
 
-  /** Leaves the stream, wherever it is. Safe to call twice. */
+  /** Closes the stream at any point. Safe to call twice. */
   close(): void {
     this.#call.close();
   }

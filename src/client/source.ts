@@ -1,31 +1,32 @@
 import type { Answer, ExecuteRequest } from '../api/index.ts';
 
 /**
- * What an answer was to the one who asked.
- * `done`: an answer for good, which a working leader gave · `local`: for good, but any member could
- * have given it · `elsewhere`, `later`: refused, see `Retry` · `again`: refused, and nothing is
- * wrong with the member.
+ * A source's classification of an answer.
+ * - `done`: final, and from a working leader.
+ * - `local`: final, but any member could have given it.
+ * - `elsewhere`, `later`: refused; see `Retry`.
+ * - `again`: refused, but the member is healthy.
  */
 export type Verdict = 'done' | 'local' | 'elsewhere' | 'later' | 'again';
 
 /**
- * A request on its way. Exactly one of the two is called, once; `lost` also when the link closes.
- * Neither wakes the link: it looks at its sources by itself afterwards.
+ * A request in flight. Either `answered` or `lost` is called, once. Closing the link calls `lost`.
+ * Neither wakes the link, which polls its sources afterwards anyway.
  */
 export interface Outgoing {
   readonly body: ExecuteRequest['body'];
   /** Size estimate of the body, bytes. */
   readonly bytes: number;
-  /** How long the member may keep the answer back, milliseconds; absent: it may not. */
+  /** Milliseconds that the member may delay the answer. If absent, it must answer at once. */
   readonly waitMs?: number;
-  /** Told the id under which the request leaves, for `withdraw`. */
+  /** Receives the request's id, for `withdraw`. */
   sent?(id: number): void;
   answered(answer: Answer): Verdict;
-  /** The channel ended without an answer: it may have been executed, or still may be. */
+  /** The channel ended without an answer. The request may have run, or may still run. */
   lost(): void;
 }
 
-/** Who has something to ask. */
+/** A producer of requests for the link. */
 export interface Source {
   /** The next request to send; null while there is none. */
   next(): Outgoing | null;
@@ -33,8 +34,5 @@ export interface Source {
   urgency(): Urgency;
 }
 
-/**
- * `caller`: somebody waits who has a deadline · `background`: whoever waits has time, such as a
- * watch.
- */
+/** `caller`: a call with a deadline waits. `background`: only work without one, such as a watch. */
 export type Urgency = 'none' | 'background' | 'caller';

@@ -14,7 +14,7 @@ export type ValueAs = As | 'json';
 
 /** The format of keys and values in one call. */
 export interface Format<A extends ValueAs> {
-  /** Default: `text`, which refuses what is not UTF-8. */
+  /** Default: `text`, which refuses invalid UTF-8. */
   readonly as?: A;
 }
 
@@ -33,12 +33,12 @@ const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /**
- * The bytes of a key or value, as a copy that the caller cannot change any more.
- * @throws KvError INVALID_ARGUMENT for anything else, and for text that UTF-8 cannot say.
+ * Copies a key or value to bytes, so that the caller cannot change it later.
+ * @throws KvError INVALID_ARGUMENT for other types, and for text that UTF-8 cannot encode.
  */
 export function bytesOf(value: unknown, what: string): Uint8Array {
   if (typeof value === 'string') {
-    // An encoder would write U+FFFD for each: two keys would become one.
+    // Every lone surrogate encodes as U+FFFD, so different keys would collide.
     if (LONE_SURROGATE.test(value)) {
       throw new KvError('INVALID_ARGUMENT', `${what}: text with half a surrogate pair`);
     }
@@ -49,10 +49,10 @@ export function bytesOf(value: unknown, what: string): Uint8Array {
   throw expected(what, 'a string or a Uint8Array', value);
 }
 
-/** @throws KvError INVALID_ARGUMENT when text is wanted of bytes that are not UTF-8. */
+/** @throws KvError INVALID_ARGUMENT if text is requested and the bytes are not UTF-8. */
 export function outOf<A extends ValueAs>(bytes: Uint8Array, as: A, what: string): Out<A>;
 export function outOf(bytes: Uint8Array, as: ValueAs, what: string): Uint8Array | string {
-  // Answers are views into a message that is much larger: a kept slice would keep all of it.
+  // Copy, because a view would keep the whole, much larger message alive.
   if (as === 'bytes') return new Uint8Array(bytes);
   try {
     return decoder.decode(bytes);
@@ -86,8 +86,8 @@ export function valueBytes(value: unknown, as: ValueAs, what = 'value'): Uint8Ar
 }
 
 /**
- * A stored value in the wanted format. As JSON, an empty one is null: `keysOnly` gives those.
- * @throws KvError INVALID_ARGUMENT if it is not in that format.
+ * Decodes a stored value. As JSON, an empty value (such as from `keysOnly`) is null.
+ * @throws KvError INVALID_ARGUMENT if it is not in the requested format.
  */
 export function valueFrom<A extends ValueAs>(kv: Pick<KeyValue, 'key' | 'value'>, as: A): Value<A>;
 export function valueFrom({ key, value }: Pick<KeyValue, 'key' | 'value'>, as: ValueAs): unknown {

@@ -18,7 +18,7 @@ import { Silence } from './silence.ts';
  */
 
 export interface UnaryOptions {
-  /** Members' client addresses, as for a clerk; the first that answers is the one. */
+  /** Members' client addresses, as for a clerk. The first that answers is used. */
   readonly endpoints: string | readonly string[];
   /** For `https` endpoints, as for a clerk. */
   readonly tls?: ClerkTls | undefined;
@@ -35,21 +35,21 @@ export interface Question<T> {
   readonly request: Uint8Array;
   /** Reads the answer; throws DecodeError, or KvError for one that is a refusal. */
   readonly read: (bytes: Uint8Array) => T;
-  /** The error for a status that this method uses in its own way; null: the usual one. */
+  /** Converts a method-specific status to an error. Returns null for the default handling. */
   readonly refusalOf?: (status: GrpcStatus) => KvError | null;
-  /** Another member may be asked also when the first perhaps took it. */
+  /** True if a retry at another member is safe, even if the first may have accepted it. */
   readonly isRepeatable: boolean;
 }
 
-/** After the same timeout a member tells how a change ended, which our own clock cannot. */
+/** Extra wait, because the member reports a change's outcome after the same timeout. */
 const GRACE_MS = 1_000;
-/** A machine that is gone refuses no connection, so each endpoint gets a share of the time. */
+/** Connecting to a dead machine hangs, so each endpoint gets only a share of the time. */
 const CONNECT_MS_MIN = 500;
 
 /**
- * The answer of the first endpoint that serves.
- * @throws KvError: INVALID_ARGUMENT, UNREACHABLE when nobody took the request, CONNECTION_LOST when
- *   somebody may have, CANCELLED_UNKNOWN, BAD_PEER, and what `read` throws.
+ * Returns the answer of the first endpoint that serves the request.
+ * @throws KvError: INVALID_ARGUMENT; UNREACHABLE if no member accepted the request; CONNECTION_LOST
+ *   if one may have; CANCELLED_UNKNOWN; BAD_PEER; the errors of `read`.
  */
 export async function askFirst<T>(options: UnaryOptions, question: Question<T>): Promise<T> {
   refuseUnknownOptions(options);
@@ -100,9 +100,9 @@ function read<T>(endpoint: Endpoint, question: Question<T>, answer: Uint8Array):
 }
 
 interface Asking {
-  /** How long the endpoint may take to greet … */
+  /** Timeout for the endpoint's greeting. */
   readonly connectMs: number;
-  /** … and then to answer. */
+  /** Timeout for the answer, after the greeting. */
   readonly answerMs: number;
   readonly dial: Dial;
   readonly login: Login | null;
@@ -124,7 +124,7 @@ function askOne(
       if (error === null && answer !== null) resolve(answer);
       else reject(error ?? new KvError('BAD_PEER', `${place}: no answer`));
     };
-    /** Whoever has greeted may have taken the request. */
+    /** A member that has greeted may have accepted the request. */
     const lost = (said: string, cause?: Error): void =>
       end(new KvError(call.isGreeted ? 'CONNECTION_LOST' : 'UNREACHABLE', said, { cause }));
     const cancel = (): void => end(new KvError('CANCELLED_UNKNOWN', 'the request was called off'));

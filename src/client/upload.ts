@@ -3,8 +3,8 @@ import { concatBytes } from '../lib/index.ts';
 import { CLERK_LIMITS } from './limits.ts';
 
 /**
- * The sending side of a call. The system takes megabytes at once, however slow the link is; so
- * bytes leave in pieces, and a PING behind each is answered when the piece has arrived:
+ * The sending side of a call. The operating system buffers megabytes, however slow the link is. To
+ * see real progress, we send a PING after each piece. Its answer proves that the piece arrived:
  *
  *   piece ─ PING ─ piece ─ PING ─ piece ─▶          ◀─ answer ─ answer ─
  */
@@ -15,21 +15,21 @@ export class Upload {
   #waiting: Uint8Array[] = [];
   #isWriting = false;
   #isEnding = false;
-  /** Bytes given to `send`, bytes that have left, and of those the ones that arrived for sure. */
+  /** Bytes passed to `send`, bytes sent, and bytes confirmed. */
   #givenBytes = 0;
   #sentBytes = 0;
   #arrivedBytes = 0;
   /** `#sentBytes` when the last PING left. */
   #markedBytes = 0;
 
-  /** `onArrived`: told when `unsentBytes` fell. */
+  /** `onArrived` is called when `unsentBytes` falls. */
   constructor(session: ClientHttp2Session, stream: ClientHttp2Stream, onArrived: () => void) {
     this.#session = session;
     this.#stream = stream;
     this.#onArrived = onArrived;
   }
 
-  /** Bytes that are not known to have arrived; the last piece is not asked about. */
+  /** Bytes not known to have arrived. No PING confirms the last piece. */
   get unsentBytes(): number {
     return this.#givenBytes - this.#arrivedBytes;
   }
@@ -62,7 +62,7 @@ export class Upload {
     });
   }
 
-  /** The next bytes, at most a piece of them. */
+  /** The next bytes, up to one piece. */
   #take(): Uint8Array {
     const parts: Uint8Array[] = [];
     let room = CLERK_LIMITS.pieceBytes;

@@ -16,7 +16,7 @@ import { askFirst, type UnaryOptions } from './unary.ts';
 const SERVICE = '/quorate.v1.Maintenance';
 
 /**
- * Changes the limits of a user; null lifts one, and those left out stay.
+ * Changes a user's limits. Null removes a limit, and omitted ones stay unchanged.
  * @throws KvError as `changeAccess`.
  */
 export async function limitUser(
@@ -39,7 +39,7 @@ export async function limitUser(
   });
 }
 
-/** The limits of a user; none at a member that knows no limits. @throws KvError as above. */
+/** A user's limits; none if the member does not support limits. @throws KvError as above. */
 export async function fetchUserLimits(options: UnaryOptions, user: string): Promise<UserLimits> {
   expectKind(user, 'user', 'text');
   let isUnknown = false;

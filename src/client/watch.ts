@@ -12,54 +12,57 @@ import { integer, keyRangeOf, type Span } from './request.ts';
 import { type Entry, entryOf, expectType } from './result.ts';
 import { formatOf, type Out, outOf, type ValueAs } from './text.ts';
 
-/** What to watch of a span. */
+/** Options of `clerk.watch`. */
 export interface WatchOptions<A extends ValueAs> extends CallOptions {
   /**
-   * Begin with this revision, which may be in the past or not exist yet. Default: behind the newest
-   * revision at the time of the call, so that every change made afterwards is seen.
+   * The first revision to watch, past or future. By default, the watch starts after the newest
+   * revision at the time of the call, and sees every later change.
    */
   readonly fromRevision?: number;
-  /** Say also what each key was before. Default: false. */
+  /** Include each key's previous entry. Default: false. */
   readonly prevKv?: boolean;
-  /** Give out batches without events too, every few seconds while nothing happens. */
+  /** Also yield an empty batch every few seconds while nothing changes. */
   readonly progress?: boolean;
-  /** Default: `text`, which refuses what is not UTF-8. */
+  /** Default: `text`, which refuses invalid UTF-8. */
   readonly as?: A;
 }
 
-/** What became of one key. */
+/** One change to one key. */
 export type WatchEvent<A extends ValueAs = 'text'> = {
-  /** What the key was before, if that was asked for, there was something and is not compacted. */
+  /** The previous entry, if it was requested, existed and is not compacted. */
   readonly prev: Entry<A> | null;
 } & (
   | { readonly type: 'put'; readonly entry: Entry<A> }
   | { readonly type: 'delete'; readonly key: Out<A>; readonly revision: number }
 );
 
-/** Whole revisions: what one command did is in one batch. */
+/** Events of whole revisions. One command's changes are never split across batches. */
 export interface WatchBatch<A extends ValueAs = 'text'> {
-  /** Every change of the span up to this revision was given out. Ascending. */
+  /** All changes of the span up to this revision have been delivered. Ascending. */
   readonly revision: number;
   /** In order of revision. */
   readonly events: readonly WatchEvent<A>[];
 }
 
 /**
- * Follows the changes of a span: every one of them, once, in order, over reconnects and changes of
- * the leader, for as long as it takes. It is a place in the history and keeps nothing: a batch is
- * fetched when it is asked for, so a slow reader costs nobody memory. It may be left with `break`.
- * Iterating ends with a KvError: COMPACTED when the history there is gone (`compactRevision` is the
- * oldest that can be watched from), CLUSTER_REPLACED when the cluster was restored or begun anew,
- * CANCELLED_NOT_APPLIED after the signal, CLOSED with the clerk.
+ * Delivers every change of a span once, in order, across reconnects and leader changes, without a
+ * deadline. A watch is only a cursor in the history. It fetches batches on demand, so a slow reader
+ * costs no memory. Stop it with `break`.
+ *
+ * Iteration can throw these KvErrors:
+ * - COMPACTED: the history is gone. `compactRevision` is the oldest revision to watch from.
+ * - CLUSTER_REPLACED: the cluster was restored or recreated.
+ * - CANCELLED_NOT_APPLIED: the signal aborted.
+ * - CLOSED: the clerk was closed.
  */
 export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<WatchBatch<A>> {
   readonly #core: Core;
   readonly #span: Span;
   readonly #options: WatchOptions<A>;
   readonly #batches: AsyncGenerator<WatchBatch<A>, undefined, undefined>;
-  /** Ends the question under way: aborted when the watch is left, or called off. */
+  /** Aborts the pending request when the watch is closed or cancelled. */
   readonly #ending = new AbortController();
-  /** Of the core when the watch began: its revisions are those of that cluster. */
+  /** `core.replacement` at the start. The watch's revisions belong to that cluster. */
   readonly #replacement: KvError | null;
   #from: number;
   #isLeft = false;
@@ -77,7 +80,7 @@ export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<
     this.#batches = this.#run();
   }
 
-  /** Where a watch has to begin to go on behind the last batch: everything below was given out. */
+  /** The revision from which a new watch can resume. All earlier changes have been delivered. */
   get nextRevision(): number {
     return this.#from;
   }
@@ -87,7 +90,7 @@ export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<
     return this.#batches.next();
   }
 
-  /** Leaves the watch, also while a batch is waited for: that wait ends as done. Twice is safe. */
+  /** Closes the watch. A pending `next` resolves as done. Safe to call twice. */
   async return(): Promise<IteratorReturnResult<undefined>> {
     this.#isLeft = true;
     this.#ending.abort();
@@ -121,7 +124,7 @@ export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<
     }
   }
 
-  /** Events of whole revisions; none when there was no news for a while. */
+  /** Fetches events of whole revisions. The batch is empty if nothing changed for a while. */
   async #fetch(): Promise<WatchBatch<A>> {
     const asked = {
       range: keyRangeOf(this.#span),
@@ -147,8 +150,8 @@ export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<
 }
 
 /**
- * A watch at its place in the history.
- * @throws KvError INVALID_ARGUMENT, and like a read when it has to ask for the newest revision.
+ * Opens a watch at its start revision.
+ * @throws KvError INVALID_ARGUMENT; the errors of a read, if it must ask for the newest revision.
  */
 export async function openWatch<A extends ValueAs>(
   core: Core,
@@ -195,7 +198,7 @@ export async function fetchRevisions(
     const page = await fetchPage(core, { ...request, ...place });
     for (const event of page.events) events.push(event);
     place = { from: page.next, skip: page.skip };
-    // The changes of one revision that fill several answers belong together.
+    // Join the answers of a revision that was split.
     if (page.skip > 0) continue;
     return { events, next: place.from, isCaughtUp: page.next > page.revision };
   }
@@ -211,7 +214,7 @@ async function fetchPage(
       const answer = await core.poll({ type: 'changes', ...query }, signal);
       return expectType(answer, 'changes', { what: 'watch', repeatedSeq: null });
     } catch (error) {
-      // The longest time that a timer can carry is over; a watch has no deadline.
+      // The maximum timer delay expired. Retry, because a watch has no deadline.
       if (!(error instanceof KvError && error.code === 'DEADLINE_NOT_APPLIED')) throw error;
     }
   }

@@ -10,7 +10,7 @@ import { assert } from '../lib/index.ts';
  */
 export interface Slot<T> {
   readonly seq: number;
-  /** What is to be done there; null once it was given up: any answer will do. */
+  /** The command for this seq. Null once it is given up, and then any answer is acceptable. */
   item: T | null;
   /** An attempt is on the present channel, not answered. */
   sent: boolean;
@@ -19,15 +19,15 @@ export interface Slot<T> {
 }
 
 /**
- * The seqs of one incarnation of a session that are under way, in FIFO client order: sent in the
- * order of their seq, and after a refusal nothing more is sent until every attempt under way has
- * come back; then again from the gap. So a repetition never runs into its own tail.
+ * The pending seqs of one session incarnation, sent in seq order. After a refusal, sending stops
+ * until every attempt in flight has returned, and then resumes at the gap. So retries never
+ * interleave with earlier attempts.
  */
 export class SeqWindow<T> {
   readonly #slots = new Map<number, Slot<T>>();
   #firstSeq: number;
   #nextSeq: number;
-  /** Where sending goes on: all slots below are sent, or wait for the rewind. */
+  /** The next seq to send. Lower slots are sent, or wait for the rewind. */
   #cursorSeq: number;
   #sentCount = 0;
   #rewinding = false;
@@ -54,7 +54,7 @@ export class SeqWindow<T> {
     return this.#slots.size;
   }
 
-  /** Distance from the oldest unanswered seq to the next one: what the server must remember. */
+  /** Distance from the oldest unanswered seq to the next. The server keeps this many answers. */
   get span(): number {
     return this.#nextSeq - this.#firstSeq;
   }
@@ -64,7 +64,7 @@ export class SeqWindow<T> {
     return this.#sentCount;
   }
 
-  /** Something was refused, and attempts under way must come back before anything is sent. */
+  /** True after a refusal, until all attempts in flight have returned. */
   get blocked(): boolean {
     return this.#rewinding && this.#sentCount > 0;
   }
@@ -106,7 +106,7 @@ export class SeqWindow<T> {
     this.#cursorSeq++;
   }
 
-  /** The attempt came back without an answer for good; `doubt`: it may be executed all the same. */
+  /** The attempt ended without a final answer. `doubt` means that it may run anyway. */
   takeBack(slot: Slot<T>, doubt: boolean): void {
     assert(slot.sent, 'came back without being sent', { seq: slot.seq });
     slot.sent = false;
@@ -115,7 +115,7 @@ export class SeqWindow<T> {
     this.#rewinding = true;
   }
 
-  /** The answer for good arrived: the slot is gone. */
+  /** Removes the slot, because its final answer has arrived. */
   answer(slot: Slot<T>): void {
     assert(slot.sent, 'answered without being sent', { seq: slot.seq });
     slot.sent = false;

@@ -4,7 +4,7 @@ import { Fifo } from './fifo.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { Slot } from './window.ts';
 
-/** An answer for good and the seq it belongs to. */
+/** A final answer with its seq. */
 export interface Written {
   readonly seq: number;
   readonly answer: Answer;
@@ -15,12 +15,12 @@ export interface Write {
   /** For messages: "put", "append", … */
   readonly what: string;
   readonly operation: Operation;
-  /** What it costs in the bounds, bytes. */
+  /** Bytes counted against the limits. */
   readonly bytes: number;
   /** The seq that the caller wants it to have; null for the next one. */
   readonly wantedSeq: number | null;
   readonly call: Call<Written>;
-  /** Its place; null while it waits in the queue. */
+  /** Its slot in the window; null while it is queued. */
   slot: Slot<Write> | null;
 }
 

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from '../../io/index.ts';
 import { Fifo } from '../fifo.ts';
 
-/** Promise jobs that one event may need until nothing is left to do. */
+/** Most promise jobs that one event needs to finish. */
 const JOBS_PER_EVENT = 30;
 
 interface Due {

@@ -18,16 +18,19 @@ import { FakeStore, refusal } from './fake-store.ts';
 /** One way, milliseconds. */
 const LATENCY_MS = 1;
 
-/** What arrives at a member. */
+/** A request that arrives at a member. */
 export type Arrival =
   | { readonly type: 'command'; readonly member: FakeMember; readonly command: Command }
   | { readonly type: 'query'; readonly member: FakeMember; readonly query: Query };
 
 /**
- * What becomes of a request that arrived.
- * `serve`: as usual · `drop`: nothing happens, no answer · `mute`: it happens, no answer ·
- * `cut`, `cutAfter`: the connection breaks before or after it happened · `late`: it happens after
- * so many milliseconds, and the answer says that this is not known · `code`: refused.
+ * The handling of an arrived request.
+ * - `serve`: normal.
+ * - `drop`: not executed, no answer.
+ * - `mute`: executed, no answer.
+ * - `cut`, `cutAfter`: the connection breaks before or after execution.
+ * - `late`: executed after this many milliseconds; the answer reports an unknown outcome.
+ * - `code`: refused.
  */
 export type Fate =
   | 'serve'
@@ -38,11 +41,11 @@ export type Fate =
   | { readonly code: ErrorCode; readonly lateMs?: number }
   | { readonly answer: Uint8Array };
 
-/** A member of the pretended cluster, reached as `m<id>:1`. */
+/** A member of the fake cluster, reached as `m<id>:1`. */
 export interface FakeMember {
   readonly id: bigint;
   readonly endpoint: Endpoint;
-  /** `down`: connecting is refused · `deaf`: it never ends · `mute`: hello, then silence. */
+  /** `down` refuses connections. `deaf` never completes them. `mute` says only hello. */
   condition: 'up' | 'down' | 'deaf' | 'mute';
   clusterId: bigint;
   /** Requests that arrived. */
@@ -53,7 +56,7 @@ export interface FakeMember {
   opened: number;
 }
 
-/** A state machine in place of the pretended one; it may keep an answer back. */
+/** A state machine that replaces the fake one. It may delay answers. */
 export interface Backend {
   execute(command: Command): Uint8Array;
   read(query: Query, reply: Reply): Withdraw | undefined;
@@ -65,7 +68,7 @@ export class FakeCluster {
   readonly members: FakeMember[] = [];
   /** Index of the member that leads; null during an election. */
   leader: number | null = 0;
-  /** Whom followers name; undefined: the leader. */
+  /** The followers' leader hint; undefined for the real leader. */
   hinted: number | null | undefined = undefined;
   /** Decides on each request that reaches the leader. */
   fate: (arrival: Arrival) => Fate = () => 'serve';
@@ -145,7 +148,7 @@ export class FakeCluster {
     };
   }
 
-  /** What one request leads to; null for no answer, or one that comes to `late`. */
+  /** A request's answer; null if there is none, or if it goes to `late`. */
   answer(channel: FakeChannel, request: ExecuteRequest, late: Reply): Uint8Array | null {
     const { member } = channel;
     const { id, body } = request;
@@ -238,7 +241,7 @@ export class FakeCluster {
 
 class FakeChannel implements ClerkChannel {
   readonly member: FakeMember;
-  /** Questions that wait for news, by id. */
+  /** Cancel functions of waiting queries, by request id. */
   readonly waiting = new Map<number, Withdraw>();
   readonly #clock: FakeClock;
   readonly #cluster: FakeCluster;

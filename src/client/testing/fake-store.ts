@@ -63,7 +63,7 @@ export class FakeStore {
     return encodeAnswer({ type: 'resolve', state, answer });
   }
 
-  /** The session is forgotten, as after its idle life. */
+  /** Drops the session, as after its idle timeout. */
   expire(sessionId: number): void {
     this.sessions.delete(sessionId);
   }

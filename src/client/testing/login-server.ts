@@ -32,7 +32,7 @@ export class LoginServer {
   readonly passwords = new Map([['ann', 'secret']]);
   /** Nobody has to log in while it is off. */
   isEnabled = true;
-  /** How calls with a token that is over are refused. */
+  /** Error code for calls with an expired token. */
   refusal: Extract<ErrorCode, 'TOKEN_INVALID' | 'TOKEN_OLD'> = 'TOKEN_INVALID';
   /** Every token is refused, however new it is. */
   refusesAll = false;
@@ -60,7 +60,7 @@ export class LoginServer {
     return `127.0.0.1:${(this.#listener.address() as AddressInfo).port}`;
   }
 
-  /** All tokens are over. Open streams hear of it with their next request, or are ended now. */
+  /** Expires all tokens. Open streams fail at their next request (`later`) or at once (`now`). */
   forgetTokens(streams: 'later' | 'now' = 'later'): void {
     this.#tokens.clear();
     if (streams === 'later') return;

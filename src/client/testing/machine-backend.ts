@@ -18,10 +18,10 @@ import { refusal } from './fake-store.ts';
 /** How often log time moves by itself, so that leases end, milliseconds. */
 const TICK_MS = 100;
 
-/** The real state machine and the server's followers, without a log: a command is applied. */
+/** The real state machine and the server's followers. Commands apply directly, without a log. */
 export class MachineBackend implements Backend {
   readonly machine = new KvStateMachine({ store: memoryStore() });
-  /** Who asks for confirmation gets this refusal; null: a quorum confirms. */
+  /** The refusal for reads that need confirmation. If null, a quorum confirms them. */
   refusal: Uint8Array | null = null;
   /** How often confirmation was asked for. */
   confirmations = 0;
@@ -72,7 +72,7 @@ export class MachineBackend implements Backend {
     );
   }
 
-  /** Lets log time follow the clock for so long: leases end without a command. */
+  /** Advances log time with the clock for `ms`, so that leases expire without a command. */
   tickFor(ms: number): void {
     const untilMs = this.#clock.nowMs() + ms;
     const tick = (): void => {

@@ -5,7 +5,7 @@ import type { Watch, WatchBatch } from '../watch.ts';
 import { MachineBackend } from './machine-backend.ts';
 import { World } from './world.ts';
 
-/** Three pretended members on the real state machine. */
+/** Three fake members on the real state machine. */
 export class MachineWorld extends World {
   readonly backend: MachineBackend;
 

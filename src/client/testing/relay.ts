@@ -1,7 +1,7 @@
 import net from 'node:net';
 
 export interface RelayOptions {
-  /** Each way. Default: as fast as it goes. */
+  /** Rate in each direction. Default: unlimited. */
   readonly bytesPerSecond?: number;
 }
 
@@ -68,7 +68,7 @@ export class Relay {
   }
 }
 
-/** Passes a piece on when a link of that speed would have carried it, and reads the next then. */
+/** Delays each piece as a link of that speed would, and only then reads the next. */
 function slowly(from: net.Socket, to: net.Socket, bytesPerSecond: number): void {
   let freeAtMs = 0;
   from.on('data', (bytes) => {

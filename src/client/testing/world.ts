@@ -50,7 +50,7 @@ export class World {
   }
 }
 
-/** A promise that somebody looks at later: its rejection is no accident. */
+/** Suppresses the unhandled rejection of a promise that is checked later. */
 export function later<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => 'looked at later');
   return promise;
