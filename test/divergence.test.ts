@@ -124,7 +124,7 @@ describe('a sole member with a damaged row', () => {
     const note = join(members.directory('m1'), 'state', 'DAMAGED');
     expect(utf8String(await readFile(note))).toMatch(/^generation 1\n.*checksum of the row/);
     await members.start('m1');
-    expect(said('m1', 'damage was met in it before')).toBe(true);
+    expect(said('m1', 'an earlier run found damage')).toBe(true);
     expect(said('m1', 'the state is rebuilt from the log')).toBe(true);
     const clerk = await members.clerk();
     for (let n = 0; n < 5; n++) {

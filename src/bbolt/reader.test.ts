@@ -81,14 +81,14 @@ test('a file that etcd and etcdctl made is read: branches, inline buckets, overf
 describe('a file is refused', () => {
   test('when it is something else, or was cut off', () => {
     for (const length of [0, 1, 79, 80, 4_095, 4_096]) {
-      expect(problemOf(new Uint8Array(length))).toMatch('it is no database');
+      expect(problemOf(new Uint8Array(length))).toMatch('not a database');
     }
     expect(looksLikeBolt(Buffer.from('QUORSNAP'))).toBe(false);
     expect(looksLikeBolt(file.subarray(0, 100))).toBe(true);
     for (let length = 0; length < file.length; length += 999) {
       expect(problemOf(file.subarray(0, length)), `${length} bytes`).not.toBeNull();
     }
-    expect(problemOf(file.subarray(0, file.length - 1))).toMatch('it was cut off');
+    expect(problemOf(file.subarray(0, file.length - 1))).toMatch('file is truncated');
     // Bytes after the last page are ignored, because etcdctl puts a SHA-256 there.
     expect(problemOf(Buffer.concat([file, Buffer.alloc(32)]))).toBeNull();
   });
@@ -100,7 +100,7 @@ describe('a file is refused', () => {
       expect(problemOf(changed((view) => flip(view, 0))), `byte ${at}`).toBeNull();
       expect(problemOf(changed((view) => flip(view, 1))), `byte ${at}`).toBeNull();
       const both = changed((view) => [0, 1].map((page) => flip(view, page)));
-      expect(problemOf(both), `byte ${at}`).toMatch('both its heads are damaged');
+      expect(problemOf(both), `byte ${at}`).toMatch('both meta pages are damaged');
     }
   });
 
@@ -110,15 +110,15 @@ describe('a file is refused', () => {
     const cases: readonly (readonly [string, (view: DataView) => void])[] = [
       ['another page is in its place', (view) => view.setBigUint64(child, 9n, true)],
       ['another page is in its place', (view) => view.setBigUint64(child, 2n ** 63n, true)],
-      ['no branch and no leaf', (view) => view.setUint16(child + 8, 16, true)],
+      ['neither a branch nor a leaf', (view) => view.setUint16(child + 8, 16, true)],
       ['it is empty', (view) => view.setUint16(child + 10, 0, true)],
       ['do not fit into it', (view) => view.setUint16(child + 10, 65_535, true)],
       ['it is longer than the file', (view) => view.setUint32(child + 12, 2 ** 32 - 1, true)],
-      ['a row is longer than it', (view) => view.setUint32(child + 16 + 12, 2 ** 32 - 1, true)],
-      ['a row is longer than it', (view) => view.setUint32(child + 16 + 4, 2 ** 31, true)],
+      ['a row extends past the page', (view) => view.setUint32(child + 16 + 12, 2 ** 32 - 1, true)],
+      ['a row extends past the page', (view) => view.setUint32(child + 16 + 4, 2 ** 31, true)],
       ['it is not in the file', (view) => view.setBigUint64(at + 24, 1n, true)],
       ['it is not in the file', (view) => view.setBigUint64(at + 24, 999_999n, true)],
-      ['no file has', (view) => view.setBigUint64(at + 24, 2n ** 60n, true)],
+      ['out of range', (view) => view.setBigUint64(at + 24, 2n ** 60n, true)],
     ];
     for (const [said, damage] of cases) expect(problemOf(changed(damage))).toMatch(said);
   });
@@ -148,7 +148,7 @@ describe('a file is refused', () => {
         const meta = { pageBytes: 4096, root, freelist: 2, pages: pagesOfFile, txid: 9n };
         writeMeta(page, meta);
       });
-    expect(problemOf(withRoot(branch))).toMatch('a row stands among the buckets');
+    expect(problemOf(withRoot(branch))).toMatch('the root bucket holds a row');
     for (const root of [0, 1, pagesOfFile]) {
       expect(problemOf(withRoot(root))).toMatch('it is not in the file');
     }

@@ -64,7 +64,7 @@ export class BoltReader {
   /** All buckets in the order of their names. */
   *buckets(): Generator<BoltBucket, void, undefined> {
     for (const { key, value, isBucket, page } of this.#elements(this.#meta.root)) {
-      if (!isBucket) throw new BoltError('a row stands among the buckets', page);
+      if (!isBucket) throw new BoltError('the root bucket holds a row', page);
       yield { name: key, rows: () => this.#rows(value, page) };
     }
   }
@@ -79,7 +79,7 @@ export class BoltReader {
   #bucketElements(bucket: Uint8Array, page: number): Iterable<LeafElement> {
     if (bucket.length < BUCKET_BYTES) throw new BoltError('a bucket without a root', page);
     const root = readUint64(viewOf(bucket), 0);
-    if (root === null) throw new BoltError('a bucket has its root nowhere', page);
+    if (root === null) throw new BoltError('a bucket has an invalid root page', page);
     if (root !== 0) return this.#elements(root);
     const inline = bucket.subarray(BUCKET_BYTES);
     if (inline.length < HEADER_BYTES) throw new BoltError('a bucket without rows', page);
@@ -111,7 +111,7 @@ export class BoltReader {
     const { flags, count, overflow } = header;
     const isLeaf = flags === PAGE_FLAGS.leaf;
     if (!isLeaf && flags !== PAGE_FLAGS.branch) {
-      throw new BoltError(`it is no branch and no leaf (flags ${flags})`, id);
+      throw new BoltError(`it is neither a branch nor a leaf (flags ${flags})`, id);
     }
     if (overflow >= pages - id) throw new BoltError('it is longer than the file', id);
     const length = (overflow + 1) * pageBytes;
@@ -134,12 +134,12 @@ function currentMeta(source: ByteSource): Meta {
     if (meta === null || (first !== null && meta.pageBytes !== first.pageBytes)) continue;
     if (current === null || meta.txid > current.txid) current = meta;
   }
-  if (current === null) throw new BoltError('it is no database, or both its heads are damaged');
+  if (current === null) throw new BoltError('not a database, or both meta pages are damaged');
   const { pageBytes, pages } = current;
   if (!sizes.includes(pageBytes)) throw new BoltError(`it has pages of ${pageBytes} bytes`);
   if (pages * pageBytes > source.length) {
     const said = `it has ${pages} pages of ${pageBytes} bytes, the file has ${source.length} bytes`;
-    throw new BoltError(`it was cut off: ${said}`);
+    throw new BoltError(`file is truncated: ${said}`);
   }
   return current;
 }
@@ -174,7 +174,7 @@ function* leafElements(page: Page): Generator<LeafElement, void, undefined> {
     const start = at + view.getUint32(at + 4, true);
     const middle = start + view.getUint32(at + 8, true);
     const end = middle + view.getUint32(at + 12, true);
-    if (end > page.bytes.length) throw new BoltError('a row is longer than it', page.id);
+    if (end > page.bytes.length) throw new BoltError('a row extends past the page', page.id);
     if (middle - start > BOLT_LIMITS.keyBytesMax) throw new BoltError('a key is too long', page.id);
     yield {
       key: page.bytes.subarray(start, middle),
@@ -189,7 +189,7 @@ function* children(page: Page): Generator<number, void, undefined> {
   const view = elements(page);
   for (let i = 0; i < page.count; i++) {
     const child = readUint64(view, HEADER_BYTES + i * ELEMENT_BYTES + 8);
-    if (child === null) throw new BoltError('it names a page that no file has', page.id);
+    if (child === null) throw new BoltError('a child page number is out of range', page.id);
     yield child;
   }
 }

@@ -135,7 +135,7 @@ describe('a snapshot of etcd', () => {
 
   test.each([
     ['has no SHA-256', () => bytes.subarray(0, -32), /it has no SHA-256.*--skip-hash-check/, []],
-    ['was cut', () => bytes.subarray(0, 40_960), /it was cut off/, ['--skip-hash-check']],
+    ['was cut', () => bytes.subarray(0, 40_960), /file is truncated/, ['--skip-hash-check']],
     ['has a flipped bit', () => flipped(30_000), /SHA-256 is .* take another snapshot/, []],
   ])(
     'that %s is one line and exit code 1, and nothing is left',

@@ -347,7 +347,7 @@ describe('a file', () => {
     ['has a flipped bit', () => flipped(bytes, bytes.length / 3), /checksum at byte \d+/],
     ['was cut', () => bytes.subarray(0, bytes.length - 100), /it ends too early at byte/],
     ['is empty', () => '', /it ends too early/],
-    ['is something else', () => 'bbolt or whatever', /it is no snapshot/],
+    ['is something else', () => 'bbolt or whatever', /not a snapshot/],
   ])(
     'that %s is one line and exit code 1, and nothing is restored',
     async (_how, content, said) => {

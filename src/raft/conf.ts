@@ -52,10 +52,10 @@ export function confProblem(conf: ConfState): string | null {
   }
   if (learners.some((id) => isVoter(conf, id))) return 'a learner is a voter';
   if (!learnersNext.every((id) => outgoingVoters.includes(id))) {
-    return 'a learner to be is not an outgoing voter';
+    return 'a future learner is not an outgoing voter';
   }
-  if (learnersNext.some((id) => voters.includes(id))) return 'a learner to be stays a voter';
-  if (!isJoint(conf) && conf.autoLeave) return 'nothing joint to leave';
+  if (learnersNext.some((id) => voters.includes(id))) return 'a future learner stays a voter';
+  if (!isJoint(conf) && conf.autoLeave) return 'autoLeave needs a joint configuration';
   if (voters.length === 0 && membersOf(conf).length > 0) return 'no voter is left';
   return null;
 }

@@ -47,7 +47,7 @@ test('damage that a running member meets is refused by the next start, unread', 
   for (let again = 0; again < 2; again++) {
     const refused = open(start);
     await expect(refused).rejects.toMatchObject({ code: 'CORRUPT' });
-    await expect(refused).rejects.toThrow(/damage was met in it before .*checksum of the row 6b/);
+    await expect(refused).rejects.toThrow(/an earlier run found damage .*checksum of the row 6b/);
   }
 });
 
@@ -66,7 +66,7 @@ test('what somebody else found counts as well', async () => {
   const home = await open(start);
   home.reportDamage(new StoreError('CORRUPT', 'rows are missing'));
   await home.close();
-  await expect(open(start)).rejects.toThrow('damage was met in it before (rows are missing)');
+  await expect(open(start)).rejects.toThrow('an earlier run found damage (rows are missing)');
 });
 
 test('a state that is removed, and one that took its place, are not the damaged one', async () => {

@@ -55,7 +55,7 @@ export async function refuseDamaged(
   const [head, finding] = text.split('\n');
   if (head === `generation ${generation}` && finding !== undefined) {
     const advice = 'if most members are damaged, see docs/DAMAGE.md';
-    throw corruptState(`damage was met in it before (${finding}); ${advice}`, path);
+    throw corruptState(`an earlier run found damage (${finding}); ${advice}`, path);
   }
   await removeDamage({ disk, directory });
 }

@@ -31,8 +31,7 @@ export class StoreError extends Error {
 export function corruptState(what: string, file: string, cause?: unknown): StoreError {
   return new StoreError(
     'CORRUPT',
-    `${file}: ${what}. Nothing was changed and nothing is guessed: acknowledged data may be ` +
-      'affected',
+    `${file}: ${what}. Nothing was changed; acknowledged data may be affected`,
     { file, cause },
   );
 }
@@ -41,7 +40,7 @@ export function corruptState(what: string, file: string, cause?: unknown): Store
 export function corruptSnapshot(what: string, offset: number): StoreError {
   return new StoreError(
     'CORRUPT',
-    `snapshot: ${what} at byte ${offset}. Nothing of it is in use; fetch it again, or take ` +
+    `snapshot: ${what} at byte ${offset}. It was not used; fetch it again, or take ` +
       'another backup',
   );
 }
@@ -77,7 +76,7 @@ export function storeError(cause: unknown, file: string): StoreError {
   }
   return new StoreError(
     'IO',
-    `the state in ${file} can't be used: ${what}. Nothing is written any more; check the disk ` +
+    `the state in ${file} can't be used: ${what}. Writing has stopped; check the disk ` +
       '(space, permissions, kernel log), then start again',
     { file, cause },
   );

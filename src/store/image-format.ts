@@ -60,14 +60,14 @@ export function decodeImageHeader(
   start: Uint8Array,
 ): (ImageHeader & { readonly headerBytes: number }) | null {
   if (start.length < START_BYTES) return null;
-  if (!isImage(start)) throw corruptSnapshot('it is no image', 0);
+  if (!isImage(start)) throw corruptSnapshot('not an image', 0);
   const reader = new ByteReader(start.subarray(MAGIC.length));
   const version = reader.u32();
   if (version !== VERSION) {
     throw new StoreError('VERSION', `snapshot: images of format ${version} are unknown here`);
   }
   const metaLength = reader.u32();
-  if (metaLength > SNAPSHOT_META_BYTES_MAX) throw corruptSnapshot('length of meta', MAGIC.length);
+  if (metaLength > SNAPSHOT_META_BYTES_MAX) throw corruptSnapshot('meta too long', MAGIC.length);
   const end = START_BYTES + metaLength + 8;
   if (start.length < end + CHECKSUM_BYTES) return null;
   const meta = reader.raw(metaLength).slice();

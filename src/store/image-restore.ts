@@ -83,7 +83,7 @@ class ImageRestore implements SnapshotRestore {
     if (this.#target !== null) this.#rest = concatBytes([this.#rest, rest.subarray(pages.length)]);
     this.#offset += chunk.length;
     if (this.#target !== null && this.#rest.length > TRAILER_BYTES) {
-      throw corruptSnapshot('bytes behind its end', this.#offset);
+      throw corruptSnapshot('extra bytes after its end', this.#offset);
     }
   }
 

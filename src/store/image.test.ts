@@ -212,7 +212,7 @@ describe('a damaged image', () => {
     ['with a flipped bit in its SHA-256', (chunks) => flipped(chunks, -1, 0), 'SHA-256'],
     ['without one of its pieces', (chunks) => chunks.toSpliced(4, 1), 'it ends too early'],
     ['without its end', (chunks) => chunks.slice(0, -1), 'it ends too early'],
-    ['with more behind its end', (chunks) => [...chunks, META], 'bytes behind its end'],
+    ['with more behind its end', (chunks) => [...chunks, META], 'extra bytes after its end'],
     ['that is empty', () => [], 'it ends too early'],
   ];
 

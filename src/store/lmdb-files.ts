@@ -165,7 +165,7 @@ export function checkMetaPages(path: string): Promise<number> {
       if (bytesRead < CHECKED_BYTES) throw corruptState(`it has ${size} bytes`, path);
       pageBytes = buffer.readUInt32LE(PAGE_BYTES_AT);
       if (buffer.readUInt32LE(MAGIC_AT) !== MAGIC || pageBytes < PAGE_BYTES) {
-        throw corruptState(`page ${page} is not what LMDB begins its files with`, path);
+        throw corruptState(`page ${page} is not an LMDB meta page`, path);
       }
       const version = buffer.readUInt32LE(VERSION_AT);
       if (version !== VERSION) throw versionError(`LMDB format ${version} is unknown`, path);

@@ -63,7 +63,7 @@ export async function* freeRuns(
   const pages = freeRoot === null ? [] : [freeRoot];
   let visited = 0;
   for (let number = pages.pop(); number !== undefined; number = pages.pop()) {
-    if (++visited > lastPage) throw new RangeError('the tree has a circle');
+    if (++visited > lastPage) throw new RangeError('the tree has a cycle');
     const page = await readPages(file, { first: number, count: 1 });
     const isBranch = (page.readUInt16LE(PAGE_FLAGS) & IS_BRANCH) !== 0;
     for (const node of nodesOf(page)) {

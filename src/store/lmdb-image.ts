@@ -93,7 +93,7 @@ export async function lmdbTarget(
   opened: () => Promise<Engine>,
 ): Promise<ImageTarget> {
   if (bytes < META_PAGES * PAGE_BYTES || bytes % PAGE_BYTES !== 0) {
-    throw new StoreError('VERSION', `${path}: ${bytes} bytes are no image of this engine`);
+    throw new StoreError('VERSION', `${path}: ${bytes} bytes is not a valid image size`);
   }
   const file = await open(path, 'wx', FILE_MODE);
   return new LmdbTarget(file, opened);

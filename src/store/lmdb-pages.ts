@@ -112,7 +112,7 @@ export class PageTreeView implements RawView {
   /** Descends to the leaf that would hold `from`, or to the first leaf if it is null. */
   #descend(places: Place[], root: number, from: Uint8Array | null): void {
     for (let number = root; ; ) {
-      if (places.length === DEPTH_MAX) throw corruptState('its tree has a circle', this.#path);
+      if (places.length === DEPTH_MAX) throw corruptState('its tree has a cycle', this.#path);
       const found = this.#page(number);
       const { page } = found;
       const at = from === null ? 0 : placeOf(page, from);
@@ -185,7 +185,7 @@ export class PageTreeView implements RawView {
   }
 
   #expect(bytes: number, present: number): void {
-    if (bytes > present) throw corruptState('its end is missing', this.#path);
+    if (bytes > present) throw corruptState('file is truncated', this.#path);
   }
 }
 
@@ -267,7 +267,7 @@ class PageTreeStore implements RawStore {
   }
 
   commit(_changes: readonly RawChange[], done: (error: unknown) => void): void {
-    queueMicrotask(() => done(new Error('these pages are only read')));
+    queueMicrotask(() => done(new Error('these pages are read-only')));
   }
 
   usage(): EngineUsage {

@@ -254,6 +254,6 @@ function find(rows: Rows, table: number, key: Uint8Array): StoreEntry | null {
 
 function checked(path: string, key: Uint8Array, stored: Uint8Array): Uint8Array {
   const value = checkedValue(key, stored);
-  if (value === null) throw corruptState('checksum of a row', path);
+  if (value === null) throw corruptState('wrong checksum of a row', path);
   return value;
 }

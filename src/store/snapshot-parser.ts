@@ -69,7 +69,7 @@ export class SnapshotParser {
   /** Reads header, block or trailer; false when more bytes are needed. */
   #readPart(rows: Row[]): boolean {
     if (this.#rest.length === 0) return false;
-    if (this.#totals !== null) throw this.#corrupt('bytes behind its end');
+    if (this.#totals !== null) throw this.#corrupt('extra bytes after its end');
     if (this.#meta === null) return this.#readHeader();
     const part = this.#rest[0];
     if (part === PART.block) return this.#readBlock(rows);
@@ -80,7 +80,7 @@ export class SnapshotParser {
   #readHeader(): boolean {
     const known = Math.min(this.#rest.length, MAGIC.length);
     if (!equalBytes(this.#rest.subarray(0, known), MAGIC.subarray(0, known))) {
-      throw this.#corrupt('it is no snapshot');
+      throw this.#corrupt('not a snapshot');
     }
     if (this.#rest.length < HEADER_START_BYTES) return false;
     const reader = new ByteReader(this.#rest.subarray(MAGIC.length));
@@ -93,7 +93,7 @@ export class SnapshotParser {
       );
     }
     const metaLength = reader.u32();
-    if (metaLength > SNAPSHOT_META_BYTES_MAX) throw this.#corrupt('length of meta', MAGIC.length);
+    if (metaLength > SNAPSHOT_META_BYTES_MAX) throw this.#corrupt('meta too long', MAGIC.length);
     const end = HEADER_START_BYTES + metaLength;
     if (!this.#hasChecked(end)) return false;
     this.#meta = this.#rest.slice(HEADER_START_BYTES, end);
@@ -104,14 +104,14 @@ export class SnapshotParser {
   #readBlock(rows: Row[]): boolean {
     if (this.#rest.length < BLOCK_START_BYTES) return false;
     const length = new ByteReader(this.#rest.subarray(1)).u32();
-    if (length > SNAPSHOT_BLOCK_BYTES_MAX) throw this.#corrupt('length of a block', 1);
+    if (length > SNAPSHOT_BLOCK_BYTES_MAX) throw this.#corrupt('block too long', 1);
     const end = BLOCK_START_BYTES + length;
     if (!this.#hasChecked(end)) return false;
     const reader = new ByteReader(this.#rest.subarray(BLOCK_START_BYTES, end));
     try {
       const name = reader.bytes();
       const table = name.length <= TABLE_NAME_BYTES_MAX ? utf8String(name) : null;
-      if (table === null || table === '') throw this.#corrupt('name of a table');
+      if (table === null || table === '') throw this.#corrupt('invalid table name');
       while (reader.remaining > 0) {
         rows.push(this.#ordered({ table, key: reader.bytes(), value: reader.bytes() }));
       }
@@ -131,7 +131,7 @@ export class SnapshotParser {
     const digest = this.#hash.update(this.#rest.subarray(0, hashed)).digest();
     if (!equalBytes(reader.raw(SHA256_BYTES), digest)) throw this.#corrupt('SHA-256');
     if (totals.rows !== this.#rows || totals.bytes !== this.#offset + TRAILER_BYTES) {
-      throw this.#corrupt('it has not the rows and bytes that its trailer says');
+      throw this.#corrupt('row or byte count does not match the trailer');
     }
     this.#totals = totals;
     this.#advance(TRAILER_BYTES);
@@ -141,7 +141,7 @@ export class SnapshotParser {
   /** Checks that rows strictly ascend by table name, then by key. */
   #ordered(row: Row): Row {
     const last = this.#last;
-    if (row.key.length > KEY_BYTES_MAX) throw this.#corrupt('length of a key');
+    if (row.key.length > KEY_BYTES_MAX) throw this.#corrupt('key too long');
     if (last !== null) {
       const isNext =
         row.table === last.table ? compareBytes(last.key, row.key) < 0 : last.table < row.table;

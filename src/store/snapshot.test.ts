@@ -129,7 +129,7 @@ describe('a snapshot', () => {
       const cut = bytes.subarray(0, length);
       expect(() => parse(cut), `${length} bytes`).toThrow(/ends too early at byte/);
     }
-    expect(() => parse(concatBytes([bytes, META]))).toThrow('bytes behind its end');
+    expect(() => parse(concatBytes([bytes, META]))).toThrow('extra bytes after its end');
   });
 
   test('with a whole block lost, doubled or moved is refused', async () => {

@@ -137,7 +137,7 @@ async function openGeneration(options: StateHomeOptions, report: Report): Promis
   for (const found of await listGenerations(options)) {
     if (found === number) continue;
     const leftover = generationPath(directory, found);
-    log.info('removing a state that was not adopted or not removed', { path: leftover });
+    log.info('removing a leftover state file', { path: leftover });
     await removeGeneration(options, found);
   }
   const onDamage = (finding: StoreError): void => report(number, finding);
@@ -213,7 +213,7 @@ class Findings {
     });
     this.noted = this.noted
       .then(() => writeDamage(this.#place, generation, finding))
-      .catch((error: unknown) => log.error('the damage could not be noted down', { error }));
+      .catch((error: unknown) => log.error('could not record the damage', { error }));
   }
 }
 

@@ -295,11 +295,11 @@ describe('a base', () => {
     await append(wal, { hardState: { ...HARD_STATE, commitIndex: 3 }, entries: [] });
     const none = { hardState: null, entries: [] };
     const bad: [string, WalBatch][] = [
-      ['before what is settled', { ...none, base: { index: 2, term: 2 } }],
+      ['below the committed index', { ...none, base: { index: 2, term: 2 } }],
       ['no term', { ...none, base: { index: 20, term: 0 } }],
       ['leaves a gap', { ...none, base: BASE, entries: entry(12, 4).entries }],
       ['a committed one', { ...none, base: BASE, entries: entry(10, 4).entries }],
-      ['no stranger', { ...none, rejoined: true }],
+      ['not rejoining', { ...none, rejoined: true }],
     ];
     for (const [message, batch] of bad) {
       expect(() => wal.append(batch, () => {})).toThrow(message);

@@ -243,7 +243,7 @@ describe('a 64 KiB log whose content is covered by a mark', () => {
   test('names the end of a segment whose seal is gone', () => {
     const seal = positions[0]?.at(-2)?.offset ?? 0;
     const unsealed = damaged(segments, 0, (bytes) => bytes.fill(0, seal, seal + BLOCK_BYTES));
-    expect(() => readSegments(unsealed)).toThrow(`the end of this segment is gone`);
+    expect(() => readSegments(unsealed)).toThrow(`this segment's end is missing`);
     expect(() => readSegments(unsealed)).toThrow(`at byte ${seal}`);
   });
 

@@ -36,7 +36,7 @@ export function corrupt(
 ): WalError {
   return new WalError(
     'CORRUPT',
-    `${place.file}: ${what} at byte ${place.offset}. Nothing was changed and nothing is guessed: ` +
+    `${place.file}: ${what} at byte ${place.offset}. Nothing was changed; ` +
       'acknowledged data may be affected',
     place,
   );
@@ -48,7 +48,7 @@ export function ioError(cause: unknown, file: string): WalError {
   const what = cause instanceof Error ? cause.message : String(cause);
   return new WalError(
     'IO',
-    `the log in ${file} can't be used: ${what}. Nothing is written any more; check the disk ` +
+    `the log in ${file} can't be used: ${what}. Writing has stopped; check the disk ` +
       '(space, permissions, kernel log), then start again',
     { file, cause },
   );

@@ -82,7 +82,7 @@ export class LogReader {
     this.#firstSegment ??= segment;
     this.#lastSegment = segment;
     if (bytes.length % BLOCK_BYTES !== 0 || bytes.length < SEGMENT_BLOCKS_MIN * BLOCK_BYTES) {
-      throw corrupt('the file has lost its end', { file, offset: bytes.length });
+      throw corrupt('file is truncated', { file, offset: bytes.length });
     }
     if (segment > 1 && isZero(bytes, 0, bytes.length)) this.#readPrepared(file, bytes);
     else this.#readUsed(file, bytes);
@@ -103,7 +103,7 @@ export class LogReader {
     assert(tail !== null && firstSegment !== null, 'no segment was read');
     const { confState, base, hardState, rejoinFloorTerm, lastIndex, lastTerm } = this.content;
     if (confState === null) {
-      throw this.#missing(firstSegment - 1, `none that is there says what it said`);
+      throw this.#missing(firstSegment - 1, `no remaining segment has a preamble`);
     }
     if (tail.last.kind === 'seal' && this.#prepared === null) {
       throw this.#missing(this.#lastSegment + 1, `${tail.file} says that the log goes on here`);
@@ -125,7 +125,7 @@ export class LogReader {
   #readPrepared(file: string, bytes: Uint8Array): void {
     const before = this.#prepared?.file ?? (this.#tail === null ? 'those before it' : null);
     if (before !== null) {
-      throw corrupt(`nothing is in this segment, nor in ${before}`, { file, offset: 0 });
+      throw corrupt(`no data in this segment or in ${before}`, { file, offset: 0 });
     }
     this.#prepared = { file, bytes: bytes.length };
   }
@@ -152,15 +152,15 @@ export class LogReader {
       const problem =
         (kind === 'preamble') === (version > 1 && offset === BLOCK_BYTES)
           ? this.#apply(kind, judgement.payload)
-          : 'a preamble begins each segment, and nothing else';
+          : 'a preamble must be the first batch, and only the first';
       if (problem !== null) {
-        throw corrupt(`a batch with a right checksum is wrong: ${problem}`, { file, offset });
+        throw corrupt(`invalid batch with a correct checksum: ${problem}`, { file, offset });
       }
       position = judgement.next;
       last = { kind, offset, bytes: bytes.subarray(offset, position.offset) };
     }
     if (this.#firstSegment === header.segment && last.kind === 'header') {
-      throw corrupt('nothing tells how the log begins', { file, offset: BLOCK_BYTES });
+      throw corrupt('the initial configuration is missing', { file, offset: BLOCK_BYTES });
     }
     this.#tail = {
       file,
@@ -231,7 +231,7 @@ export class LogReader {
       fail(`this file had ${header.segmentBytes} bytes and has ${length}`);
     const before = this.#tail;
     if (before !== null && before.last.kind !== 'seal') {
-      throw corrupt(`the end of this segment is gone (the log goes on in ${file})`, {
+      throw corrupt(`this segment's end is missing (the log continues in ${file})`, {
         file: before.file,
         offset: before.position.offset,
       });

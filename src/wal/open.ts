@@ -55,7 +55,7 @@ async function openLocked(
   await disk.makeDirectory(directory);
   const folder = await listFolder(disk, directory);
   for (const name of folder.foreign) {
-    log.warn('a file that is none of ours is ignored', { directory, name });
+    log.warn('ignoring an unknown file in the log directory', { directory, name });
   }
   const found = await readSegments(options, folder);
   const reading = found ?? (await create(options, folder, segmentBytes));
@@ -88,7 +88,7 @@ async function start(parts: WalParts & { base?: LogPosition | null }): Promise<W
   let onFailure = (error: Error): void => parts.onFailure(error);
   const wal = new SegmentedWal({ ...parts, onFailure: (error) => onFailure(error) });
   if (!recovery.reset) return wal;
-  log.warn('the log ends before the state machine: it starts anew behind it', { ...base });
+  log.warn('the log ends before the state machine: the log restarts after the state', { ...base });
   const { hardState } = recovery;
   try {
     await new Promise<void>((resolve, reject) => {

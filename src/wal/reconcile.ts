@@ -39,7 +39,7 @@ export function reconcile(
     // A log that was never compacted begins at the state for which it was created.
     const missing = Math.max(1, firstSegment - 1);
     throw corrupt(
-      `this segment is missing, or the state machine's data is not what it was (the log begins ` +
+      `this segment is missing, or the state machine's data has changed (the log begins ` +
         `with entry ${content.firstIndex} and the state ends with entry ${index})`,
       { file: `${directory}/${segmentName(missing)}`, offset: 0 },
     );

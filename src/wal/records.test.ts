@@ -84,8 +84,8 @@ test('a batch with a right checksum is refused when it breaks the rules of a log
   expect(() => read('data', gap)).toThrow('leaves a gap');
   const committed = records((writer) => writeEntry(writer, command(4, 3, data)));
   expect(() => read('data', committed)).toThrow('a committed one');
-  expect(() => read('data', records(writeRejoined))).toThrow('no stranger');
+  expect(() => read('data', records(writeRejoined))).toThrow('not rejoining');
   expect(() => read('data', Uint8Array.of(9))).toThrow('unknown record type 9');
   expect(() => read('data', encodePreamble(preamble))).toThrow('second initial configuration');
-  expect(() => read('preamble', encodePreamble(preamble))).toThrow('begins each segment');
+  expect(() => read('preamble', encodePreamble(preamble))).toThrow('must be the first');
 });

@@ -103,7 +103,7 @@ export function decodePreamble(payload: Uint8Array): Preamble {
 
 function decodeBase(reader: ByteReader): LogPosition {
   const base = { index: reader.varint(), term: reader.varint() };
-  if (base.index === 0 || base.term === 0) throw new DecodeError('base without place', 0);
+  if (base.index === 0 || base.term === 0) throw new DecodeError('base index or term is 0', 0);
   return base;
 }
 
@@ -182,13 +182,13 @@ function settledIndex(head: LogHead): number {
 function baseProblem(head: LogHead, base: LogPosition): string | null {
   if (base.term < 1) return 'the base has no term';
   if (base.index >= Math.max(1, settledIndex(head))) return null;
-  return `base ${base.index} lies before what is settled, ${settledIndex(head)}`;
+  return `base ${base.index} is below the committed index ${settledIndex(head)}`;
 }
 
 /** Raft §5.3: only a suffix that is not committed is ever replaced. */
 function entryProblem(head: LogHead, entry: Entry): string | null {
   if (entry.index < 1 || entry.index > head.lastIndex + 1) {
-    return `entry ${entry.index} leaves a gap behind entry ${head.lastIndex}`;
+    return `entry ${entry.index} leaves a gap after entry ${head.lastIndex}`;
   }
   if (entry.index <= settledIndex(head)) {
     return `entry ${entry.index} would replace a committed one`;
@@ -215,7 +215,7 @@ function hardStateProblem(head: LogHead, next: HardState): string | null {
 
 /** Only a rejoining member can finish rejoining. */
 function rejoinedProblem(head: LogHead): string | null {
-  return head.rejoinFloorTerm === null ? 'a member that is no stranger has rejoined' : null;
+  return head.rejoinFloorTerm === null ? 'rejoined, but the member was not rejoining' : null;
 }
 
 /**
@@ -292,9 +292,9 @@ export class LogContent implements LogHead {
       }
       const preamble = decodePreamble(payload);
       const beyond = Math.max(preamble.base?.index ?? 0, preamble.hardState?.commitIndex ?? 0);
-      if (!isPreamble(payload, preamble)) return 'the preamble is in no known order';
+      if (!isPreamble(payload, preamble)) return 'the preamble is not canonical';
       if (beyond > this.lastIndex)
-        return `the preamble settles entry ${beyond}, which is not there`;
+        return `the preamble commits entry ${beyond}, which is not there`;
       this.confState = preamble.confState;
       this.base = preamble.base;
       this.hardState = preamble.hardState;

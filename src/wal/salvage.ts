@@ -172,7 +172,7 @@ export async function replaceWal(
     const head = firstBlocks({ identity, segment, segmentBytes, preamble });
     await createSegment(disk, { directory, segment, segmentBytes, head });
     await tidyFolder(disk, await listFolder(disk, directory));
-    log.warn('a fresh log takes the place of the one before', { directory, segment });
+    log.warn('created a fresh log, replacing any old one', { directory, segment });
   });
 }
 

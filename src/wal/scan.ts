@@ -66,7 +66,7 @@ export function judgeBatch(segment: SegmentBytes, at: Position): Judgement {
     header.previousChain !== at.chain ||
     end > bytes.length
   ) {
-    return corrupt('a batch stands here that does not continue the log');
+    return corrupt('this batch does not continue the log');
   }
   const batch = bytes.subarray(at.offset, end);
   if (crc32(batch.subarray(BATCH_HEADER_BYTES), at.chain) === header.chain) {

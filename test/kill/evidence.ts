@@ -20,8 +20,8 @@ export interface Evidence {
 const LINES = {
   snapshotsSent: 'snapshot: sending',
   snapshotsInstalled: 'snapshot: installed',
-  statesRemoved: 'removing a state that was not adopted or not removed',
-  logsReset: 'the log ends before the state machine: it starts anew behind it',
+  statesRemoved: 'removing a leftover state file',
+  logsReset: 'the log ends before the state machine: the log restarts after the state',
   tailsCut: 'the last write before a crash was never finished; it is cut off',
 } as const;
 
