@@ -5,7 +5,7 @@ import { databaseOf, pageUse, randomRows, tablesIn, tablesOf } from './testing/t
 
 const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
 
-/** Rows whose keys are numbers of so many bytes. */
+/** Rows whose keys are numbers of this many bytes. */
 function numbered(rows: number, keyBytes: number, valueBytes = 0): BoltRow[] {
   return Array.from({ length: rows }, (_, i) => {
     const key = Buffer.alloc(keyBytes);

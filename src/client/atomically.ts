@@ -24,7 +24,7 @@ import { writingOf } from './writes.ts';
 
 /** Options of `clerk.atomically`. `timeoutMs` applies to each request. */
 export interface AtomicOptions extends CallOptions {
-  /** No new attempt begins after so many milliseconds; 0: try once. Default: 30,000. */
+  /** No new attempt begins after this many milliseconds; 0: try once. Default: 30,000. */
   readonly retryForMs?: number;
 }
 

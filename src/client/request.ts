@@ -78,7 +78,7 @@ export interface OnLease {
 
 /** A key's expiry. Set `lease` or `ttlMs`, but not both. */
 export interface Expiring extends OnLease {
-  /** The key lives so many milliseconds from the call (at least 2,000), and up to 3 % longer. */
+  /** The key lives this many milliseconds from the call (at least 2,000), and up to 3 % longer. */
   readonly ttlMs?: number;
 }
 
@@ -89,7 +89,7 @@ export interface IncrementFields extends Expiring {
 }
 
 export interface MoveFields {
-  /** At most so many keys, 1 to 1,000; fewer once they hold 1 MiB. Default: 1. */
+  /** At most this many keys, 1 to 1,000; fewer once they hold 1 MiB. Default: 1. */
   readonly limit?: number;
   /** The prefix to replace. Default: the span's `prefix`, its `from`, or the single key. */
   readonly strip?: Bytes;

@@ -29,7 +29,7 @@ function open(): Promise<StateHome> {
   return openStateHome({ disk: systemDisk, engines: lmdbEngines(), directory, log: silentLog });
 }
 
-/** The file of a first state after so many flushes; CURRENT is gone. */
+/** The file of a first state after this many flushes; CURRENT is gone. */
 async function stateAfter(flushes: number): Promise<Buffer> {
   const home = await open();
   for (let flush = 0; flush < flushes; flush++) {

@@ -9,7 +9,7 @@ import type { Done, ImageTarget } from './types.ts';
 export interface ImagePlace {
   /** For error messages. */
   readonly path: string;
-  /** Makes room for an image of so many bytes. Called once. */
+  /** Makes room for an image of this many bytes. Called once. */
   receive(bytes: number): Promise<ImageTarget>;
 }
 

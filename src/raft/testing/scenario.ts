@@ -4,9 +4,8 @@ import { Cluster, type ClusterEvent } from './cluster.ts';
 import { showEntries, showEntry, showEvent, showMessage, showStatus } from './format.ts';
 
 /*
- * A scenario is a text: commands (`> deliver 1->2`), below each what it must print, and prose
- * (`# …`) between them. A blank line ends the output. The commands are listed in
- * scenarios/README.md.
+ * A scenario is a text of commands (`> deliver 1->2`), each followed by its expected output. A
+ * blank line ends the output, and `# …` lines are prose. See scenarios/README.md for the commands.
  */
 
 /** Runs a scenario; returns the same text with the output that the cores really gave. */

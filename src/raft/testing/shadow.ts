@@ -90,7 +90,7 @@ export class ShadowDisk {
     if (ready.mustSync) this.sync();
   }
 
-  /** What was written is durable. */
+  /** Makes all writes durable. */
   sync(): void {
     this.hardState = this.written;
   }
