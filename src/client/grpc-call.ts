@@ -141,7 +141,7 @@ export class GrpcCall {
     return this.#isGreeted;
   }
 
-  /** Ends the call and its connection at once; no handler is called any more. Safe to call twice. */
+  /** Ends the call and its connection at once; no more handlers are called. Safe to call twice. */
   close(): void {
     this.#isOver = true;
     this.#pingTimer.cancel();
