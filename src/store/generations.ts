@@ -36,7 +36,7 @@ export async function listGenerations({
 /**
  * Removes a generation's file, if it exists. No other code removes one. It rereads CURRENT each
  * time, so a caller's mistake cannot remove the current state.
- * @throws AssertionError (rejects) for the generation that CURRENT names.
+ * @throws InvariantViolation (rejects) for the generation that CURRENT names.
  * @throws StoreError (rejects) `CORRUPT` when CURRENT is damaged; `IO`.
  */
 export async function removeGeneration(place: GenerationPlace, number: number): Promise<void> {
