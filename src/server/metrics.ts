@@ -24,7 +24,7 @@ export interface MetricSources {
   /** Bytes that the disk takes before writes stop; null if unknown. */
   readonly roomBytes: () => number | null;
   /** The state, for metrics that have etcd's names. */
-  readonly etcd: Pick<EtcdMember, 'usage' | 'feed'>;
+  readonly etcd: Pick<EtcdMember, 'usage' | 'feed' | 'isLearner'>;
   /** Bytes that the state may take; 0: no bound. */
   readonly quotaBytes: number;
   readonly keys: () => Member['keys'];

@@ -77,6 +77,8 @@ function indexOf(name: string): number {
 export interface GrowingOptions {
   readonly names: readonly string[];
   readonly isStrict?: boolean;
+  /** For our members. The default is long, so that a slow machine causes no election. */
+  readonly electionTimeoutMs?: number;
 }
 
 /** The etcd in the PATH. */
@@ -152,17 +154,17 @@ async function serves(url: string): Promise<boolean> {
 
 /** Members of ours, in memory. */
 export class GrowingQuorate extends Growing {
-  readonly #isStrict: boolean;
+  readonly #options: GrowingOptions;
   readonly #servers = new Map<string, Server>();
 
-  private constructor(ports: readonly number[], isStrict: boolean) {
+  private constructor(ports: readonly number[], options: GrowingOptions) {
     super('ours', ports);
-    this.#isStrict = isStrict;
+    this.#options = options;
   }
 
-  static async begin({ names, isStrict = true }: GrowingOptions): Promise<GrowingQuorate> {
-    const cluster = new GrowingQuorate(await findFreePorts(PORTS), isStrict);
-    await cluster.begin(names);
+  static async begin(options: GrowingOptions): Promise<GrowingQuorate> {
+    const cluster = new GrowingQuorate(await findFreePorts(PORTS), options);
+    await cluster.begin(options.names);
     return cluster;
   }
 
@@ -178,9 +180,8 @@ export class GrowingQuorate extends Growing {
       listenPeerUrls: [this.peerUrl(name)],
       listenClientUrls: [this.clientUrl(name)],
       dataDir: { memory: true },
-      // Nobody is elected because the machine was slow.
-      electionTimeoutMs: 3_000,
-      strictReconfigCheck: this.#isStrict,
+      electionTimeoutMs: this.#options.electionTimeoutMs ?? 3_000,
+      strictReconfigCheck: this.#options.isStrict ?? true,
       ...(state === 'new' ? { initialCluster } : { join }),
     });
     this.#servers.set(name, server);
