@@ -12,10 +12,9 @@ import {
 } from './messages/cluster.ts';
 
 /*
- * Alarms of two kinds. One that somebody raises by hand is part of the replicated state: it counts
- * at every member until somebody disarms it. One that a member raises itself, because its space is
- * full or another member's state differs, follows from what it sees: it goes when that is over, and
- * cannot be disarmed before.
+ * There are two kinds of alarms. A manual alarm is replicated state and applies on every member
+ * until it is disarmed. A member raises an automatic alarm if it is out of space or another
+ * member's state differs. That alarm clears with its cause and cannot be disarmed earlier.
  */
 
 const ALARM = { request: ALARM_REQUEST, response: ALARM_RESPONSE };
@@ -23,7 +22,7 @@ const ALARM = { request: ALARM_REQUEST, response: ALARM_RESPONSE };
 /** etcdserverpb.Maintenance/Alarm */
 export function alarmMethod(context: EtcdContext): GrpcMethod {
   return unary(context, ALARM, async ({ action, memberID, alarm }) => {
-    // This member may not have applied yet what another one has answered.
+    // This member may not yet have applied a change that another member acknowledged.
     const header = headerOf(context, await caughtUp(context));
     if (action === ALARM_ACTION.GET) {
       const isAsked = (each: AlarmMember): boolean =>
@@ -44,7 +43,7 @@ export function alarmMethod(context: EtcdContext): GrpcMethod {
   });
 }
 
-/** Those that this member raised itself, then those that were raised by hand. */
+/** This member's automatic alarms, then the manual ones. */
 export function alarmsOf(member: EtcdMember): readonly AlarmMember[] {
   const { memberId } = member;
   const own: Alarm[] = member.disagreeing().map((id) => ({ memberId: id, kind: 'corrupt' }));

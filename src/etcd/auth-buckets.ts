@@ -35,7 +35,7 @@ const USER = new MessageType('User', {
   options: message(4, () => USER_ADD_OPTIONS),
 });
 
-/** authpb.Role; etcd searches the permissions as being in order. */
+/** authpb.Role. etcd's search assumes that the permissions are sorted. */
 const ROLE = new MessageType('Role', {
   name: string(1),
   keyPermission: list(message(2, () => PERMISSION)),
@@ -44,7 +44,7 @@ const ROLE = new MessageType('Role', {
 const ENABLED = 'authEnabled';
 const REVISION = 'authRevision';
 
-/** None if nothing was ever changed: an etcd begins with that itself. */
+/** Empty if auth was never changed, because etcd creates its initial rows itself. */
 export function authRows(rows: StateRows): readonly DatabaseRow[] {
   const { enabled, revision } = rows.auth();
   if (revision === 1 && !enabled) return [];
@@ -99,7 +99,7 @@ export function readAuthRevision({ key, value }: DatabaseRow): number | null {
   return Number(revision);
 }
 
-/** Nobody gets there; what is above leaves no room to go on. */
+/** No real revision gets this high. A higher one would leave no room to grow. */
 const REVISION_MAX = 2n ** 52n;
 
 /** @throws DecodeError */

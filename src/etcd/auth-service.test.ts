@@ -128,7 +128,7 @@ test('a password is in no answer, error, log line, metric or file', async () => 
   }
 });
 
-/** Of every file in a folder. */
+/** The contents of every file in a folder. */
 async function contents(path: string): Promise<Buffer[]> {
   const names = await readdir(path, { recursive: true });
   const paths = names.map((name) => join(path, name));

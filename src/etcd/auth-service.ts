@@ -21,7 +21,7 @@ import * as messages from './messages/auth.ts';
 import { EMPTY_REQUEST, HEADER_ONLY, type ResponseHeader } from './messages/common.ts';
 import type { StateRows } from './state-rows.ts';
 
-/** etcdserverpb.Auth: who may call which of these is decided before, and again by the state. */
+/** etcdserverpb.Auth. Rights are checked before the call, and again by the state machine. */
 export function authMethods(context: EtcdContext): Methods {
   return { ...generalMethods(context), ...userMethods(context), ...roleMethods(context) };
 }
@@ -102,7 +102,7 @@ function userMethods(context: EtcdContext): Methods {
 
 const PASSWORD_BYTES_MAX = 72;
 
-/** Empty for an empty password: with that one nobody logs in. */
+/** An empty password gives an empty hash, which allows no login. */
 async function hashOf({ member }: EtcdContext, password: string): Promise<string> {
   if (password === '') return '';
   if (new TextEncoder().encode(password).length > PASSWORD_BYTES_MAX) {
@@ -115,7 +115,7 @@ async function hashOf({ member }: EtcdContext, password: string): Promise<string
 
 const BCRYPT_TEXT = /^\$2[aby]\$\d\d\$[./A-Za-z0-9]{53}$/;
 
-/** What is no hash may be a password, and those never get into the log. */
+/** Refuses text that is not a hash: it may be a password, which must never reach the log. */
 function givenHash(base64: string): string {
   const hash = Buffer.from(base64, 'base64').toString('latin1');
   if (hash === '' || BCRYPT_TEXT.test(hash)) return hash;
@@ -174,7 +174,7 @@ function roleMethods(context: EtcdContext): Methods {
 
 // ── both ───────────────────────────────────────────────────────────────────────────────────────
 
-/** The rows with everything that was answered anywhere. They are to be read at once. */
+/** Rows that include every acknowledged write. Read them immediately. */
 async function look(context: EtcdContext): Promise<{ header: ResponseHeader; rows: StateRows }> {
   const revision = await caughtUp(context);
   const rows = context.member.rows();
@@ -182,13 +182,13 @@ async function look(context: EtcdContext): Promise<{ header: ResponseHeader; row
   return { header: headerOf(context, revision), rows };
 }
 
-/** Users may ask for themselves and their roles; who has the role `root` may ask for all. */
+/** Users may query themselves and their own roles. Anything else needs the role `root`. */
 function demandRoot({ member }: EtcdContext): void {
   const refusal = member.refusalOf('root');
   if (refusal !== null) throw errorOf(refusal);
 }
 
-/** A method that sends the command which `commandOf` makes of its request. */
+/** A method that converts its request with `commandOf` and sends the command. */
 function changing<Request>(
   context: EtcdContext,
   request: MessageType<Request>,
@@ -213,7 +213,7 @@ export async function changeAccess(
   if (reply.refusal !== null) throw accessRefusal(reply.refusal);
 }
 
-/** The state refuses the command as none while members of the first builds take part. */
+/** The state machine treats the command as unknown while a member runs an early build. */
 function errorIn(answer: Answer): Error {
   if (answer.type !== 'error') return new Error(`the store answered ${answer.type} to a change`);
   if (answer.code !== 'INVALID_ARGUMENT') return errorOf(answer);
@@ -221,7 +221,7 @@ function errorIn(answer: Answer): Error {
   return etcdError('FAILED_PRECONDITION', text);
 }
 
-/** In etcd's words, where it has some. */
+/** Uses etcd's texts where they exist. */
 const REFUSALS: Readonly<Record<AuthRefusal, readonly [GrpcStatus, string]>> = {
   userNameEmpty: ['INVALID_ARGUMENT', 'user name is empty'],
   userExists: ['FAILED_PRECONDITION', 'user name already exists'],

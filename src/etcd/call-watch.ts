@@ -5,9 +5,8 @@ import { errorOf, etcdError } from './errors.ts';
 import { watchLeader } from './leader-watch.ts';
 
 /**
- * Calls `onOver` once when a call that waits has to end: its client is gone or does not wait any
- * longer, the member is closed, or there is no leader and the client wants one. Never before this
- * returns; until it is cancelled.
+ * Calls `onOver` once when a waiting call must end: the client left or gave up, the member closed,
+ * or a required leader is missing. Never calls it synchronously or after cancellation.
  */
 export function watchCall(
   context: EtcdContext,
@@ -39,5 +38,5 @@ export function watchCall(
   return { cancel };
 }
 
-/** What a call ends with that nobody waits for any more. */
+/** Error for a cancelled call. */
 export const CANCELLED: Error = etcdError('CANCELLED', 'the call was cancelled');

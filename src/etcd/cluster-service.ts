@@ -56,7 +56,7 @@ const PROMOTE = {
   response: messages.MEMBER_PROMOTE_RESPONSE,
 };
 
-/** In etcd's words, where it has some. */
+/** Uses etcd's texts where they exist. */
 const REFUSALS: Readonly<Record<MemberRefusal, readonly [GrpcStatus, string | null]>> = {
   invalidUrls: ['INVALID_ARGUMENT', 'given member URLs are invalid'],
   notFound: ['NOT_FOUND', 'member not found'],
@@ -101,7 +101,7 @@ function memberOf({ memberId, name, peerUrls, clientUrls, isLearner }: ClusterMe
   return { ID: memberId, name, peerURLs: peerUrls, clientURLs: clientUrls, isLearner };
 }
 
-/** A method of etcd that this server does not have, and says so. */
+/** Refuses an etcd method that this server does not implement. */
 export function unavailable(what: string): GrpcUnaryMethod {
   return {
     type: 'unary',

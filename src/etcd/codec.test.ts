@@ -22,7 +22,7 @@ const root = new protobuf.Root();
 root.resolvePath = (_origin, target) => (target.startsWith('/') ? target : `${PROTO}/${target}`);
 root.loadSync(['rpc.proto', 'health.proto', 'lock.proto', 'election.proto'], { keepCase: true });
 
-/** All message types that are served, and those inside them that matter most. */
+/** All served message types and their most important nested types. */
 const TYPES = [
   ...new Set<MessageType<unknown>>([
     ...Object.values(exchanges).flatMap(({ request, response }) => [request, response]),
@@ -36,7 +36,7 @@ const integer = fc.oneof(
   fc.maxSafeInteger(),
 );
 
-/** Values of a message, as its table has them; what nests deep is left out. */
+/** Arbitrary values for a message's table. Deeply nested fields are omitted. */
 function valuesOf(type: MessageType<unknown>, depth = 3): fc.Arbitrary<Record<string, unknown>> {
   const fields = type.fields.map((field): [string, fc.Arbitrary<unknown>] => {
     const inner = field.message?.();
@@ -55,7 +55,7 @@ function valuesOf(type: MessageType<unknown>, depth = 3): fc.Arbitrary<Record<st
     if (field.isList) return [field.name, items];
     return [field.name, field.isMember || inner !== undefined ? fc.option(value) : value];
   });
-  // Of a oneof only the last member would survive: none is given beside another.
+  // Only the last member of a oneof would survive, so set at most one.
   const isOneof = ['Compare', 'RequestOp', 'ResponseOp', 'WatchRequest'].includes(type.name);
   const record = fc.record(Object.fromEntries(fields));
   return isOneof ? record.map((value) => onlyOneMember(type, value)) : record;
@@ -77,7 +77,7 @@ function theirs(type: MessageType<unknown>): protobuf.Type {
   return root.lookupType(type.name);
 }
 
-/** What the .proto allows a number to be. */
+/** Integers in the range that the .proto allows. */
 function integersOf(type: string, name: string): fc.Arbitrary<number> {
   const field = root.lookupType(type).fields[name]?.resolve();
   if (field?.resolvedType instanceof protobuf.Enum) return fc.nat(1);

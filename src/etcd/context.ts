@@ -32,60 +32,60 @@ import { closeSession, openSession, SESSION_METADATA } from './session-open.ts';
 import type { OpenDatabase } from './snapshot-file.ts';
 import type { HistorySpan, StateRows } from './state-rows.ts';
 
-/** The member behind the services, as far as clients of etcd look at it. */
+/** The parts of a member that the etcd services use. */
 export interface EtcdMember {
   readonly clusterId: bigint;
   readonly memberId: bigint;
-  /** The life of the cluster, then the provisional one that it replaced; empty: it has none. */
+  /** The cluster's life, then the provisional one that it replaced. Empty if it has no life. */
   readonly lives: readonly string[];
-  /** The first leader after a restore is about to replace that life: another may be the next. */
+  /** True until the first leader after a restore replaces the current life. */
   readonly isLifeProvisional: boolean;
-  /** Raft's, now. */
+  /** The current Raft term. */
   readonly term: number;
   readonly hasLeader: boolean;
-  /** It has no vote, and was not added for one. */
+  /** True if this member has no vote and was not added as a future voter. */
   readonly isLearner: boolean;
-  /** Takes commands at any member: one that does not lead passes them on. */
+  /** Accepts commands at any member. A member that is not the leader forwards them. */
   readonly service: KvService;
   readonly feed: StateFeed;
-  /** Another object after each change of users, roles and permissions. */
+  /** Replaced by a new object after each change to users, roles or permissions. */
   readonly auth: AuthState;
-  /** The user for whom this member serves; null: nobody has to log in, or nobody did. */
+  /** The calling user. Null if login is not required or the caller did not log in. */
   readonly caller: Caller | null;
-  /** Counts the watches of the caller. Absent: nobody does. */
+  /** Counts the caller's watches. Absent if they are not counted. */
   readonly watches?: WatchCount;
-  /** Why the caller may not do that, by this member's state as it is now; null: allowed. */
+  /** Checks the caller's rights against the current local state. Null if allowed. */
   refusalOf(need: AccessNeed): KvError | null;
-  /** Of the state as it is in this turn; null once the member is closed. */
+  /** The state's rows, valid in this turn. Null once the member is closed. */
   rows(): StateRows | null;
   members(): readonly ClusterMember[];
   readonly openDatabase: OpenDatabase;
-  /** The state as it is now, for who reads it in several turns; null once the member is closed. */
+  /** A stable view of the state, for reads that span turns. Null once the member is closed. */
   openState(): Promise<OpenState | null>;
-  /** `hashHistory` of this state on another thread; null: it has to be made here. */
+  /** Runs `hashHistory` on another thread. Null if this thread must compute the hash. */
   hashHistory?(span: HistorySpan): Promise<number | null>;
-  /** bcrypt's text; null at once while too many passwords wait for theirs. */
+  /** Returns a bcrypt hash, or null at once if too many passwords are queued. */
   hashPassword(password: string): Promise<string | null>;
   /** Whether a password has this hash; null as above. */
   verifyPassword(password: string, hash: string, remote: string): Promise<boolean | null>;
-  /** Bytes of the state: in use, of its file, and at most; 0: no bound. */
+  /** Size of the state: bytes in use, file size and quota (0: unlimited). */
   usage(): { readonly usedBytes: number; readonly fileBytes: number; readonly quotaBytes: number };
-  /** The quota is reached: only what frees space is taken. */
+  /** True if the quota is reached. Writes are then accepted only if they free space. */
   isOutOfSpace(): boolean;
-  /** Members that have another state at the same index; they stop by themselves. */
+  /** Members whose state differs at the same index. They stop by themselves. */
   disagreeing(): readonly bigint[];
-  /** Starts handing leadership over; false when that cannot be from here or to there. */
+  /** Starts a leadership transfer. False if this member cannot transfer to that target. */
   transferLeadership(to: bigint): boolean;
 }
 
 /** How many watches a user has at this member. */
 export interface WatchCount {
-  /** Null: one more is open; else why that cannot be. */
+  /** Counts one more watch and returns null, or returns the refusal. */
   open(): KvError | null;
   close(): void;
 }
 
-/** What every service stands on. */
+/** Dependencies shared by all services. */
 export interface EtcdContext {
   readonly member: EtcdMember;
   readonly clock: Clock;
@@ -105,13 +105,13 @@ export interface LoginRequest {
 /** The methods of one service, by name. */
 export type Methods = Readonly<Record<string, GrpcMethod>>;
 
-/** The head of an answer to a request that was served at `revision`. */
+/** The response header for a request served at `revision`. */
 export function headerOf({ member }: EtcdContext, revision: number): ResponseHeader {
   const { clusterId, memberId, term } = member;
   return { cluster_id: clusterId, member_id: memberId, revision, raft_term: term };
 }
 
-/** The head of an answer about the cluster and not the store: it has no revision. */
+/** The response header for a request about the cluster. It has no revision. */
 export function clusterHeaderOf(context: EtcdContext): ResponseHeader {
   return headerOf(context, 0);
 }
@@ -131,8 +131,8 @@ export function unary<Request, Response>(
 const TOO_LARGE: GrpcError = etcdError('INVALID_ARGUMENT', 'request is too large');
 
 /**
- * The same for a handler that encodes its response. It runs for every call: no promise is made
- * here, as each of them costs several hundred bytes.
+ * Like `unary`, but the handler encodes its response. This hot path creates no promise, because
+ * each one costs several hundred bytes.
  */
 export function encodedUnary<Request>(
   context: EtcdContext,
@@ -156,7 +156,7 @@ export function encodedUnary<Request>(
   };
 }
 
-/** Ends and opens the sessions that a call names beside its request; null when it names none. */
+/** Closes and opens the sessions named in the call's metadata. Null if there are none. */
 function sessionsAskedFor(context: EtcdContext, call: GrpcCall): Promise<void> | null {
   const ended = call.metadata(SESSION_METADATA.close);
   const opened = call.metadata(SESSION_METADATA.open);
@@ -166,8 +166,8 @@ function sessionsAskedFor(context: EtcdContext, call: GrpcCall): Promise<void> |
 }
 
 /**
- * The request; bytes are views of the message.
- * @throws GrpcError for bytes that are none.
+ * Decodes a request. Byte fields are views of the input.
+ * @throws GrpcError if the bytes are malformed.
  */
 export function decoded<T>(type: MessageType<T>, bytes: Uint8Array): T {
   try {
@@ -187,9 +187,8 @@ export function wantsLeader(call: Pick<GrpcCall, 'metadata'>): boolean {
 export const NO_LEADER: GrpcError = etcdError('UNAVAILABLE', 'no leader');
 
 /**
- * Null when a leader is known, or the client did not ask for one. Otherwise it resolves when there
- * is one, as after a start or while another is elected, and rejects with NO_LEADER when there is
- * none for `noLeaderMs`.
+ * Returns null if a leader is known or the client does not require one. Otherwise waits for a
+ * leader, as after a start or during an election. Rejects with NO_LEADER after `noLeaderMs`.
  */
 export function leaderWanted(context: EtcdContext, call: GrpcCall): Promise<void> | null {
   const { member, clock, limits } = context;
@@ -216,7 +215,7 @@ export function execute<T extends Operation['type']>(
   return new Promise((resolve, reject) => executeFor<T>(context, operation, resolve, reject));
 }
 
-/** The same by functions: `done` may throw what `refused` is to be told. */
+/** Like `execute`, with callbacks. An error thrown by `done` goes to `refused`. */
 export function executeFor<T extends Operation['type']>(
   { member }: EtcdContext,
   operation: Operation & { readonly type: T },
@@ -251,18 +250,18 @@ export function ask<T extends Query['query']['type']>(
   });
 }
 
-/** Reads nothing, which everybody may who is logged in. */
+/** An empty read, allowed for every logged-in user. */
 const NOTHING: Txn = { type: 'txn', compares: [], success: [], failure: [] };
 
 /**
- * Resolves with the revision when this member has applied everything that any member has answered:
- * then its own rows may be read.
+ * Resolves with the revision once this member has applied every acknowledged write. Its local rows
+ * are then safe to read.
  */
 export async function caughtUp(context: EtcdContext): Promise<number> {
   return (await ask<'txn'>(context, NOTHING)).revision;
 }
 
-/** True when the error is that of this status. */
+/** True if the error has this status. */
 export function isStatus(error: unknown, status: keyof typeof GRPC_STATUS): error is GrpcError {
   return error instanceof GrpcError && error.code === GRPC_STATUS[status];
 }

@@ -1,6 +1,6 @@
 /*
- * CRC-32C (Castagnoli; RFC 3720, appendix B.4), which etcd's hashes are made with. Node has only
- * the other CRC-32. Eight bytes a step ("slicing by 8", Kounavis and Berry 2008).
+ * CRC-32C (Castagnoli; RFC 3720, appendix B.4), as used by etcd's hashes. Node has only plain
+ * CRC-32. Each step handles eight bytes ("slicing by 8", Kounavis and Berry 2008).
  */
 
 const POLYNOMIAL = 0x82f6_3b78;
@@ -9,7 +9,7 @@ const SLICES = 8;
 /** `TABLES[256 n + byte]`: what a byte does to the sum when n more bytes follow it. */
 const TABLES = tables();
 
-/** The sum over what `sum` is of, and `bytes` behind it; 0 of nothing. 0 ≤ sum < 2^32. */
+/** Extends the checksum `sum` with `bytes`. Empty input has checksum 0. 0 ≤ sum < 2^32. */
 export function crc32c(bytes: Uint8Array, sum = 0): number {
   let crc = ~sum;
   let at = 0;
@@ -53,12 +53,12 @@ function tables(): Int32Array {
 }
 
 /**
- * The sum over two byte strings, one behind the other, from the sum of each: that of the first one
- * moves on by the length of the second (Adler's `crc32_combine`, with this polynomial).
+ * The checksum of two concatenated byte strings, computed from their checksums. The first is
+ * shifted by the length of the second (Adler's `crc32_combine`, with this polynomial).
  */
 export function joinedCrc32c(first: number, second: number, secondBytes: number): number {
   let moved = first;
-  // Of x^8, x^16, x^32, … those that make up the length.
+  // Multiply by the powers x^8, x^16, x^32, … that make up the length.
   let power = 0x0080_0000;
   for (let rest = secondBytes; rest > 0; rest = Math.floor(rest / 2)) {
     if (rest % 2 === 1) moved = product(moved, power);
@@ -67,7 +67,7 @@ export function joinedCrc32c(first: number, second: number, secondBytes: number)
   return (moved ^ second) >>> 0;
 }
 
-/** Of two polynomials modulo the one of the sum; the highest bit is the one of x^0. */
+/** Multiplies two polynomials modulo the CRC polynomial. The highest bit stands for x^0. */
 function product(a: number, b: number): number {
   let sum = 0;
   let factor = b;

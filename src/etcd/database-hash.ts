@@ -5,9 +5,8 @@ import { errorOf } from './errors.ts';
 import { type DatabaseRow, type DatabaseState, databaseBuckets } from './snapshot-buckets.ts';
 
 /*
- * The hash over all that a member of etcd keeps, but for its place in the log: CRC-32C over the
- * names of the buckets and their rows. A member here has the hash of one there that has the same
- * keys, leases, ids and URLs.
+ * etcd's hash of a whole database, except the log position: CRC-32C over bucket names and rows. It
+ * equals the hash of an etcd member with the same keys, leases, ids and URLs.
  */
 
 /** A state that does not change while it is open. */
@@ -19,7 +18,7 @@ export interface OpenState {
 
 const PLACE_IN_LOG = 'consistent_index';
 
-/** Rows of etcd that nobody who reads our file misses: that nothing was done about users yet. */
+/** etcd's initial auth rows. Our file omits them because no reader needs them. */
 const ETCDS_OWN: Readonly<Record<string, readonly DatabaseRow[]>> = {
   auth: [{ key: utf8Bytes('authRevision'), value: Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1) }],
 };

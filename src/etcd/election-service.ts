@@ -18,7 +18,7 @@ import { type Entry, type Place, Queue } from './queue.ts';
 import { queueMethod } from './queue-method.ts';
 import type { WatchHub } from './watch-hub.ts';
 
-/** v3electionpb.Election: who stands at the head of the election's queue is the leader. */
+/** v3electionpb.Election. The head of the election's queue is the leader. */
 export function electionMethods(context: EtcdContext, hub: WatchHub): Methods {
   const queueOf = (name: Uint8Array): Queue => new Queue(context, hub, name);
   return {
@@ -58,7 +58,7 @@ const NO_LEADER = new GrpcError('UNKNOWN', 'election: no leader');
 const NOT_LEADER = new GrpcError('UNKNOWN', 'election: not leader');
 const NO_LEADER_KEY = new GrpcError('UNKNOWN', '"leader" field must be provided');
 
-/** Resolves when the place is that of the leader, and says what this campaign wants it to say. */
+/** Resolves when the place is the leader's and holds this campaign's value. */
 async function elected(
   queue: Queue,
   campaign: { readonly entry: Entry; readonly value: Uint8Array; readonly call: GrpcCall },
@@ -69,7 +69,7 @@ async function elected(
   if (!entry.isHead) await queue.reachHead(entry.place, call, NOT_LEADER);
 }
 
-/** The place whose key a leader shows. */
+/** The place that a leader key refers to. */
 function shown(leader: LeaderKey | null, queueOf: (name: Uint8Array) => Queue) {
   if (leader === null) throw NO_LEADER_KEY;
   checkKey(leader);

@@ -9,10 +9,9 @@ import {
 import { GrpcError, type GrpcStatus } from '../grpc/index.ts';
 
 /*
- * Refusals in etcd's words. Its clients know an error by its text, so texts are part of the
- * contract; what etcd has no words for says what is wrong behind the same prefix. Beside the status
- * there are two trailers that etcd does not have: which of our codes it was, whether the request
- * happened.
+ * Errors with etcd's texts. Its clients recognize errors by text, so the texts are part of the
+ * contract. Errors that etcd lacks use our text after the same prefix. Two extra trailers carry our
+ * error code and whether the request took effect.
  */
 
 /** An error as etcd spells it. */
@@ -24,7 +23,7 @@ export function etcdError(
   return new GrpcError(status, `etcdserver: ${message}`, { trailers });
 }
 
-/** The codes that have one text in etcd, whatever ours is. */
+/** Codes with a fixed text in etcd, which replaces ours. */
 const TEXTS: Partial<Record<ErrorCode, readonly [GrpcStatus, string]>> = {
   NOT_LEADER: ['UNAVAILABLE', 'no leader'],
   READ_UNCONFIRMED: ['UNAVAILABLE', 'no leader'],
@@ -52,7 +51,7 @@ export function errorOf(error: Pick<ErrorResult, 'code' | 'message'>): GrpcError
   const trailers = { 'quorate-code': code, 'quorate-outcome': outcome };
   const own = [grpcStatus, message] as const;
   const [status, text] = isQuotaRefusal(error) ? own : (TEXTS[code] ?? own);
-  // Another member can serve what this one did not begin: clients go there by themselves.
+  // This member did not start the request, so clients retry it elsewhere automatically.
   const isUnprocessed = code === 'STOPPING';
   return new GrpcError(status, `etcdserver: ${text}`, { trailers, isUnprocessed });
 }
@@ -68,7 +67,7 @@ export function expectAnswer<T extends Answer['type']>(
   return expectType(decodeAnswer(bytes), type);
 }
 
-/** The same for an answer that is decoded. */
+/** Like `expectAnswer`, for a decoded answer. */
 export function expectType<T extends Answer['type']>(
   answer: Answer,
   type: T,

@@ -7,7 +7,7 @@ import * as lease from './messages/lease.ts';
 import * as queue from './messages/queue.ts';
 import * as watch from './messages/watch.ts';
 
-/** What goes in and out of a method. */
+/** The request and response types of a method. */
 export interface EtcdExchange {
   readonly request: MessageType<unknown>;
   readonly response: MessageType<unknown>;
@@ -87,7 +87,7 @@ export const ETCD_EXCHANGES: ReadonlyMap<string, EtcdExchange> = new Map([
   ]),
 ]);
 
-/** Of a method that has no messages of its own here. */
+/** For methods whose messages are not defined here. */
 export const EMPTY_EXCHANGE = {
   request: EMPTY_REQUEST,
   response: HEADER_ONLY,

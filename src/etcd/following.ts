@@ -3,13 +3,13 @@ import type { Follower, Pages, WatchHub } from './watch-hub.ts';
 
 export interface FollowingOptions {
   readonly range: KeyRange;
-  /** The first revision looked at. */
+  /** The first revision to read. */
   readonly from: number;
-  /** Takes a change; its bytes are views that live until it returns. True: enough. */
+  /** Handles a change, whose bytes are valid only during the call. Return true to stop. */
   readonly onChange: (change: ChangeEvent) => boolean;
-  /** Compaction has overtaken: what came next cannot be told. It is over. */
+  /** The next changes were compacted, so following has stopped. */
   readonly onCompacted: () => void;
-  /** True while no more is taken; `resume` when that is over. */
+  /** True while the consumer accepts no changes. Call `resume` afterwards. */
   readonly isBlocked?: () => boolean;
 }
 
@@ -49,7 +49,7 @@ export class Following implements Follower {
     return !this.#isOver && this.#next <= pages.revision;
   }
 
-  /** There is room again. */
+  /** Continues after the consumer was blocked. */
   resume(): void {
     this.#hub.schedule();
   }

@@ -24,7 +24,7 @@ function filled(limits: Partial<EtcdLimits> = {}): WatchWorld {
   return world;
 }
 
-/** Lets turns pass, and calls `between` in each, until the hash is there. */
+/** Runs turns until the hash is ready, and calls `between` in each. */
 async function hashed(
   world: WatchWorld,
   revision: number,

@@ -6,29 +6,28 @@ import { type BucketRow, bucketRows } from './key-bucket.ts';
 import type { ChangeId, HistorySpan, StateRows } from './state-rows.ts';
 
 /*
- * The hash by which members of etcd compare their keys: CRC-32C over the name of the bucket and
- * every row up to a revision, so it is the same here and there. Of the rows up to the compact
- * revision C only those count that are still in force at the revision asked for, so that a member
- * that has not removed the others yet has the same hash; if no key lives at that revision, etcd
- * leaves that out.
+ * The hash that etcd members use to compare their keys: CRC-32C over the bucket name and every row
+ * up to a revision. Ours equals etcd's. A row up to the compact revision counts only if it is still
+ * current at the requested revision. So the hash does not depend on how far removal has progressed.
+ * etcd skips this filter if no key exists at the requested revision.
  */
 
 export interface KeysHash {
   readonly hash: number;
   /** The revision that the hash goes up to. */
   readonly hashRevision: number;
-  /** Of the store, when the hash was begun. */
+  /** The store's revision when hashing started. */
   readonly revision: number;
-  /** The one that the hash depends on; 0 while nothing was compacted. */
+  /** The compact revision that the hash depends on, or 0 if nothing was compacted. */
   readonly compactRevision: number;
 }
 
 const BUCKET_NAME = utf8Bytes('key');
 
 /**
- * The hash of this member's keys at a revision; 0: the newest.
- * @throws GrpcError (rejects) for a revision that is compacted, with that one itself, or in the
- * future; when compactions do not let it get to its end; when the member is closed.
+ * The hash of this member's keys at a revision (0: the newest).
+ * @throws GrpcError (rejects) if the revision is in the future or not above the compact revision,
+ *   if compactions keep interrupting, or if the member is closed.
  */
 export async function hashKeys(context: EtcdContext, revision: number): Promise<KeysHash> {
   const { feed } = context.member;
@@ -93,7 +92,7 @@ async function forEachRow(
   return true;
 }
 
-/** True when the change made the key what it is at `revision`. A step for each change since. */
+/** True if this is the key's last change up to `revision`. Costs one step per later change. */
 function isInForce(rows: StateRows, { id, change }: BucketRow, revision: number): boolean {
   if (change.after === null) return false;
   let last = rows.lastChangeOf(change.key);
@@ -101,7 +100,7 @@ function isInForce(rows: StateRows, { id, change }: BucketRow, revision: number)
   return last !== null && last.revision === id.revision && last.sub === id.sub;
 }
 
-/** Resolves when there is nothing left to remove: rejects when that takes too long. */
+/** Resolves when compaction has nothing left to remove. Rejects on timeout. */
 function compactionsEnd({ member, clock, limits }: EtcdContext): Promise<void> {
   const { feed } = member;
   return new Promise((resolve, reject) => {

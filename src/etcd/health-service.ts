@@ -24,7 +24,7 @@ function isKnown(request: Uint8Array): boolean {
   return decoded(HEALTH_CHECK_REQUEST, request).service === '';
 }
 
-/** Tells the status now, and whenever it has changed. */
+/** Sends the status now and after every change. */
 function watchMethod({ clock, limits }: EtcdContext, status: () => number): GrpcMethod {
   return {
     type: 'serverStream',

@@ -3,17 +3,17 @@ import { crc32c, joinedCrc32c } from './crc32c.ts';
 import type { Change, ChangeId, HistorySpan } from './state-rows.ts';
 
 /*
- * The hash of hash-kv.ts in one walk over a state that does not change, for a thread of its own.
+ * Computes the hash of hash-kv.ts in one pass over an immutable state, on a separate thread.
  *
- * Up to the compact revision C each key that lived then has one row, and a row counts if its key is
- * still the same at the revision R asked for. A change behind C names the one before it, so the
- * changes behind C say which of the old rows do not count. They are read first, and their sum is
- * joined to that of the old ones.
+ * Each key that existed at the compact revision C has one row up to C. That row counts if the key
+ * is unchanged at the requested revision R. Every change after C points to its predecessor, which
+ * identifies the old rows to skip. So the changes after C are read first, and the two checksums are
+ * then combined.
  */
 
-/** The changes of a state, which know what their keys were before. */
+/** The changes of a state, each with a link to its key's previous change. */
 export interface HistoryRows {
-  /** From one on, ascending. */
+  /** Changes starting at `from`, ascending. */
   history(from: ChangeId): Iterable<{ readonly id: ChangeId; readonly change: PastChange }>;
 }
 
@@ -33,7 +33,7 @@ export function hashHistory(rows: HistoryRows, span: HistorySpan): number {
   return joinedCrc32c(sum, recent.sum, recent.bytes);
 }
 
-/** Which old row a change replaced; a number for nearly all of them. */
+/** Identifies the old row that a change replaced. Almost always a number. */
 type PlaceInHistory = number | string;
 
 function placeOf({ revision, sub }: ChangeId): PlaceInHistory {
@@ -64,7 +64,7 @@ function sumOfRecent(rows: HistoryRows, { revision, compactRevision }: HistorySp
   return { sum: row.sum, bytes: row.bytes, replaced, keysAdded };
 }
 
-/** `keys`: how many lived at C. Those that were deleted by then have no row in etcd. */
+/** `keys` is the number of keys at C. Keys deleted by then have no row in etcd. */
 function sumOfOld(
   rows: HistoryRows,
   { compactRevision }: HistorySpan,
@@ -94,7 +94,7 @@ const VERSION = 0x20;
 const VALUE = 0x2a;
 const LEASE = 0x30;
 
-/** The sum over rows of the bucket, byte for byte those of key-bucket.ts, without making them. */
+/** Checksums the exact rows of key-bucket.ts without building them. */
 class RowSum {
   readonly #writer = new ByteWriter();
   /** Revision, underscore, sub. */

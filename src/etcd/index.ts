@@ -1,20 +1,20 @@
 /**
- * etcd's v3 API on the store: a translation, no second store. What comes in over gRPC is checked
- * and refused in etcd's order and words, turned into a command or query of `api/`, and the answer
- * back into etcd's message. docs/ETCD.md says what differs.
+ * etcd's v3 API, translated onto our store. A gRPC request is validated in etcd's order and with
+ * etcd's error texts. It then becomes a command or query of `api/`, and the answer becomes an etcd
+ * message. docs/ETCD.md lists the differences.
  *
  *   codec.ts  messages/     the wire contract as tables
- *   context.ts  errors.ts   what all services share; etcd's error texts
+ *   context.ts  errors.ts   helpers shared by all services; etcd's error texts
  *   kv-*.ts                 KV: checks, translation, methods
- *   session-*.ts            writes of sessions: each exactly once (docs/SESSIONS.md)
- *   waiting-room.ts         those that overtook the one before them
- *   lease-service.ts        leases; keep-alives in the order in which they came
- *   state-rows.ts  key-bucket.ts   the state's rows, and what etcd would keep of them
- *   hash-kv.ts  database-hash.ts   etcd's hashes over that; history-hash.ts: in one walk
- *   watch-hub.ts            wakes who follows the history, and shares what is read
- *   watch-stream.ts         the watchers of one stream: places in the history, nothing is queued
- *   queue.ts  observer.ts   what locks and elections are made of
- *   snapshot-*.ts           the state as a file of etcd's, and what such a file holds
+ *   session-*.ts            exactly-once writes in sessions (docs/SESSIONS.md)
+ *   waiting-room.ts         session writes that arrived before their predecessor
+ *   lease-service.ts        leases; keep-alives are answered in order
+ *   state-rows.ts  key-bucket.ts   the state's rows, and their form in etcd
+ *   hash-kv.ts  database-hash.ts   etcd's hashes of those rows; history-hash.ts: in one pass
+ *   watch-hub.ts            wakes readers of the history and shares pages between them
+ *   watch-stream.ts         one stream's watchers: cursors in the history, without queues
+ *   queue.ts  observer.ts   building blocks of locks and elections
+ *   snapshot-*.ts           the state as an etcd file, and that file's contents
  *   *-service.ts            members, maintenance, health; users and roles
  */
 

@@ -4,7 +4,7 @@ import { bucketRows } from './key-bucket.ts';
 import { KEY_VALUE } from './messages/common.ts';
 import { WatchWorld } from './testing/world.ts';
 
-/** Rows as text: `revision.sub key=value`, `t` behind the number of a deletion. */
+/** Rows as text: `revision.sub key=value`. A deletion has `t` after its number. */
 function rowsOf({ rows }: WatchWorld, at?: number): string[] {
   const { span } = rows;
   return [...bucketRows(rows, { ...span, revision: at ?? span.revision })].map((row) => {

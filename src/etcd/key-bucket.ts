@@ -2,31 +2,31 @@ import { KEY_VALUE } from './messages/common.ts';
 import type { Change, ChangeId, HistorySpan, StateRows } from './state-rows.ts';
 
 /*
- * What etcd would keep of our history in the bucket `key` of its file, row by row:
+ * Our history as rows of the bucket `key` in an etcd file:
  *
  *   key    8 bytes revision | "_" | 8 bytes sub | "t" if the change deleted its key    big-endian
- *   value  a marshalled mvccpb.KeyValue; of a deleted key only its name
+ *   value  a marshalled mvccpb.KeyValue; only the key for a deletion
  *
- * Of the changes up to the compact revision only those are left that made a key what it was then;
- * of keys that were deleted by then there is nothing (etcd 3.4.23; since 3.4.34 a deletion at the
- * compact revision itself stays). As in etcd the others are still there while `compacting`: it then
- * says that a compaction is scheduled and not finished.
+ * Up to the compact revision, only the last change of each key remains. Keys deleted by then have
+ * no row (etcd 3.4.23; since 3.4.34 a deletion at the compact revision itself stays). As in etcd,
+ * the older changes remain while `compacting`. The file then marks the compaction as scheduled but
+ * not finished.
  */
 
-/** A row of the bucket, and the change that it is about (views of the state's row). */
+/** A bucket row and its change (views of the state's row). */
 export interface BucketRow {
   readonly id: ChangeId;
   readonly change: Change;
   /** 17 bytes, or 18 when the change deleted its key. */
   readonly key: Uint8Array;
-  /** Bytes of its own. */
+  /** A copy, not a view. */
   readonly value: Uint8Array;
 }
 
 /**
- * The rows up to `span.revision`, in order, from the change `from` on. The state may have gone on
- * since `span` was read, as long as nothing was compacted; while rows are taken it must not change,
- * so whoever wants many takes some in each turn.
+ * Yields the rows from the change `from` up to `span.revision`, in order. The state may have
+ * advanced since `span` was read, but must not have been compacted. It must not change during
+ * iteration, so read large ranges in one batch per turn.
  * @throws DecodeError
  */
 export function* bucketRows(

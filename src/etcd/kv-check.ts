@@ -3,11 +3,11 @@ import { etcdError } from './errors.ts';
 import type { PutRequest, RequestOp, TxnRequest } from './messages/kv.ts';
 
 /*
- * What etcd refuses before it looks at the store, in etcd's order: so a request with two faults
- * gets the same answer. The store checks the rest itself, duplicate keys among it.
+ * The checks that etcd runs before it reads the store. They run in etcd's order, so a request with
+ * two faults gets the same error. The store checks the rest, including duplicate keys.
  */
 
-/** @throws GrpcError for a key of no bytes. */
+/** @throws GrpcError if the key is empty. */
 export function checkKey({ key }: { readonly key: Uint8Array }): void {
   if (key.length === 0) throw invalid('key is not provided');
 }
@@ -20,7 +20,7 @@ export function checkPut(put: PutRequest): void {
 }
 
 /**
- * Nested transactions get what the longest list of the outer one left of the budget.
+ * A nested transaction gets the outer budget minus the outer transaction's longest list.
  * @throws GrpcError
  */
 export function checkTxn(txn: TxnRequest, operationsMax: number): void {

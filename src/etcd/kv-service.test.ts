@@ -18,7 +18,7 @@ beforeAll(async () => {
     electionTimeoutMs: 250,
   });
   await server.ready;
-  // The cluster's life is the last entry that nobody asked for.
+  // The cluster's life is the last entry that the server writes by itself.
   while (typeof server.status().life !== 'string') await new Promise(setImmediate);
   caller = new Caller(new URL(server.clientUrls[0] ?? '').host);
 });
@@ -38,7 +38,7 @@ function put(name: string, value: string): Draft<RequestOp> {
   return { request_put: { key: key(name), value: key(value) } };
 }
 
-/** What a transaction read, as text. */
+/** The results of a transaction's reads, as text. */
 async function read(success: readonly Draft<RequestOp>[]): Promise<string[]> {
   const outcome = await caller.call(call.TXN, { success });
   if (!outcome.ok) throw new Error(outcome.text);

@@ -82,8 +82,8 @@ const DELETE_RANGE = { request: DELETE_RANGE_REQUEST, response: DELETE_RANGE_RES
 const COMPACT = { request: COMPACTION_REQUEST, response: HEADER_ONLY };
 
 /**
- * Resolves when this member has removed what only revisions below `revision` could see; rejects
- * when the call is over before.
+ * Resolves when this member has removed the data visible only below `revision`. Rejects if the call
+ * ends first.
  */
 function removed(context: EtcdContext, revision: number, call: GrpcCall): Promise<void> {
   const { feed } = context.member;

@@ -35,8 +35,8 @@ import type {
 } from './messages/kv.ts';
 
 /*
- * etcd's requests in the store's words, and the store's results in etcd's. Numbers that mean
- * nothing (negative limits and revisions) are read as etcd reads them.
+ * Translates etcd requests into store operations, and the results back. Negative limits and
+ * revisions are interpreted as in etcd.
  */
 
 // ── requests ───────────────────────────────────────────────────────────────────────────────────
@@ -44,7 +44,7 @@ import type {
 const SORT_DESCEND = 2;
 const SORT_TARGETS = ['key', 'version', 'createRevision', 'modRevision', 'value'] as const;
 
-/** @throws GrpcError for an order that is none. */
+/** @throws GrpcError if the sort order is unknown. */
 export function rangeOf(request: RangeRequest): Range {
   const order = orderOf(request);
   const bounds = boundsOf(request);
@@ -83,7 +83,7 @@ function minOf(revision: number): number | null {
   return revision > 0 ? revision : null;
 }
 
-/** No key has revision 1, so that is the bound that a negative one is. */
+/** A negative bound matches no key. Neither does 1, because no key has revision 1. */
 function maxOf(revision: number): number | null {
   return revision === 0 ? null : Math.max(revision, 1);
 }
@@ -91,7 +91,7 @@ function maxOf(revision: number): number | null {
 export function putOf(request: PutRequest): Put {
   const { key, value, prev_kv: prevKv, lease, ignore_value, ignore_lease } = request;
   const put = { type: 'put', key, value, prevKv } as const;
-  // Most puts have none of these, and putting them together costs as much as the rest.
+  // Most puts have none of these options, and adding them doubles the cost.
   if (lease === 0n && !ignore_value && !ignore_lease) return put;
   return {
     ...put,
@@ -115,7 +115,7 @@ export function txnOf({ compare, success, failure }: TxnRequest): Txn {
   };
 }
 
-/** True when every range is content with what this member has: nobody is asked then, as in etcd. */
+/** True if every range is serializable. As in etcd, the member then answers locally. */
 export function isSerializable({ success, failure }: TxnRequest): boolean {
   return [...success, ...failure].every(
     (op) =>
@@ -143,7 +143,7 @@ function compareOf(compare: CompareMessage): Compare {
   return isNegative ? compareBelowZero(range, relation) : { range, relation, operand };
 }
 
-/** What is not given is zero, or empty. */
+/** A missing operand is zero or empty. */
 function operandOf(compare: CompareMessage): Compare['operand'] {
   switch (compare.target) {
     case 0:
@@ -161,7 +161,7 @@ function operandOf(compare: CompareMessage): Compare['operand'] {
   }
 }
 
-/** No number is below zero: said with a version that no key ever reaches. */
+/** Stored numbers are never negative. An unreachable version gives the same fixed result. */
 function compareBelowZero(range: KeyRange, relation: Compare['relation']): Compare {
   const holds = relation === 'greater' || relation === 'notEqual';
   const operand = { target: 'version', value: Number.MAX_SAFE_INTEGER } as const;
@@ -170,7 +170,7 @@ function compareBelowZero(range: KeyRange, relation: Compare['relation']): Compa
 
 // ── results ────────────────────────────────────────────────────────────────────────────────────
 
-/** What stands at the head of a result inside a transaction: only the revision. */
+/** The header of a result inside a transaction holds only the revision. */
 export function innerHeader(revision: number): Draft<ResponseHeader> {
   return { revision };
 }

@@ -12,7 +12,7 @@ const CALL = {
   signal: new AbortController().signal,
 } as Partial<GrpcCall> as GrpcCall;
 
-/** How a call that wants a leader goes on: `null` while it waits. */
+/** Starts a call that requires a leader. The result is `null` while it waits. */
 function begin(world: WatchWorld): { result: string | null } {
   const outcome: { result: string | null } = { result: null };
   void leaderWanted(world.context, CALL)?.then(
@@ -78,7 +78,7 @@ test('locks go on when a change of the leader leaves a command in doubt', async 
     if (bytes === null) throw error;
     return bytes;
   };
-  // In turn: the grant of a lease, the place in the queue, the end of the lock.
+  // In order: granting the lease, joining the queue, unlocking.
   const lost = { code: 'LEADERSHIP_LOST', isApplied: true } as const;
   const dropped = { code: 'LEADERSHIP_LOST', isApplied: false } as const;
   world.fates.push(lost, 'applied', lost, dropped, 'applied');

@@ -2,9 +2,9 @@ import type { Timer } from '../io/index.ts';
 import type { EtcdContext } from './context.ts';
 
 /**
- * Calls `onLost` once when no leader was known for `noLeaderMs`; until it is cancelled. It counts
- * looks and not time: a process that was paused for long has looked once, and has not heard yet
- * what the others sent meanwhile.
+ * Calls `onLost` once if no leader is known for `noLeaderMs`, unless cancelled. It counts polls
+ * instead of time, because a process that resumes from a long pause has not yet read its peers'
+ * messages.
  */
 export function watchLeader(context: EtcdContext, onLost: () => void): Timer {
   const { clock, limits, member } = context;

@@ -5,16 +5,16 @@ import { etcdError } from './errors.ts';
 import { RANGE_REQUEST } from './messages/kv.ts';
 
 /*
- * A learner does not vote, and may be far behind: as in etcd, it answers only what asks for its own
- * state, so that clients turn to another member.
+ * A learner does not vote and may lag far behind. As in etcd, it answers only requests for its
+ * local state, so clients switch to another member.
  */
 
 const NOT_FOR_LEARNERS: GrpcError = etcdError('UNAVAILABLE', 'rpc not supported for learner');
 
-/** Methods that a learner serves, whatever is asked. */
+/** Methods that a learner always serves. */
 const SERVED: ReadonlySet<string> = new Set(['Status', 'Snapshot']);
 
-/** The same methods, refused while this member is a learner if etcd's learners refuse them. */
+/** Wraps the methods so that a learner refuses the same calls as an etcd learner. */
 export function exceptForLearners({ member }: EtcdContext, methods: Methods): Methods {
   const check = (): void => {
     if (member.isLearner) throw NOT_FOR_LEARNERS;

@@ -55,7 +55,7 @@ const REVOKE = { request: LEASE_ID_REQUEST, response: HEADER_ONLY };
 const TIME_TO_LIVE = { request: LEASE_TIME_TO_LIVE_REQUEST, response: LEASE_TIME_TO_LIVE_RESPONSE };
 const LEASES = { request: EMPTY_REQUEST, response: LEASE_LEASES_RESPONSE };
 
-/** Anything below the least that is granted is raised to it, zero and less among it. */
+/** A TTL below the minimum, including zero or less, is raised to the minimum. */
 function ttlMsOf(seconds: number): number {
   const secondsMax = API_LIMITS.leaseTtlMsMax / 1000;
   if (seconds > secondsMax) throw etcdError('OUT_OF_RANGE', 'too large lease TTL');
@@ -78,7 +78,7 @@ async function timeToLive(context: EtcdContext, ID: bigint, keys: boolean) {
   }
 }
 
-/** One answer for each request, in their order; a lease that is no more is answered with 0. */
+/** Answers each request in order. A lease that no longer exists gets TTL 0. */
 function keepAliveMethod(context: EtcdContext): GrpcBidiMethod {
   return {
     type: 'bidi',
@@ -112,7 +112,7 @@ async function keepAlive(context: EtcdContext, ID: bigint): Promise<Uint8Array> 
   }
 }
 
-/** Sends answers in the order of their requests, however they come; the first failure ends it. */
+/** Sends answers in request order. The first failure ends the stream. */
 class OrderedAnswers {
   readonly #stream: GrpcStream;
   readonly #waitingMax: number;
@@ -137,7 +137,7 @@ class OrderedAnswers {
     });
   }
 
-  /** The client sends no more: the stream ends behind the last answer. */
+  /** The client has finished sending. The stream ends after the last answer. */
   finish(): void {
     this.#tail = this.#tail.then(() => this.#stream.end(null));
   }

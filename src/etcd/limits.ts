@@ -1,69 +1,69 @@
 /** Bounds of etcd's services. */
 export const ETCD_LIMITS = {
   /**
-   * Bytes of one request of the services with one request and one answer (--max-request-bytes). By
-   * default it is the store that bounds a key and its value.
+   * Size of one unary request (--max-request-bytes). With the default, the store's limit on a key
+   * and its value applies first.
    */
   requestBytesMax: 16 * 1024 * 1024,
   /** Compares, and operations of one branch, of one transaction (etcd: --max-txn-ops). */
   txnOperationsMax: 128,
   /** Watchers of one stream; more are refused. */
   watchersPerStreamMax: 100_000,
-  /** Answer bytes that a watching client has not read; beyond, its watchers stand still. */
+  /** Unread answer bytes of a watching client. Above this, its watchers pause. */
   watchUnreadBytesMax: 1024 * 1024,
-  /** Answers to reads above it are made piece by piece, while they are sent. */
+  /** Larger read answers are built piece by piece while they are sent. */
   heldAnswerBytesMax: 256 * 1024,
-  /** Key and value bytes that such a read takes in one go; a single one may exceed it. */
+  /** Key and value bytes per page of such a read. A single pair may exceed it. */
   readPageBytesMax: 32 * 1024,
-  /** A read that compactions disturb before it has answered is begun again; so often in all. */
+  /** Total attempts for a read that compactions interrupt before it answers. */
   readAttemptsMax: 5,
-  /** Changes that a watcher looks at in one go. */
+  /** Changes that a watcher scans per page. */
   watchPageChangesMax: 1_000,
-  /** Key and value bytes in one go; a single revision may exceed it. */
+  /** Key and value bytes per page. A single revision may exceed it. */
   watchPageBytesMax: 256 * 1024,
-  /** Watchers behind the newest revision that are read for before others have their turn. */
+  /** Pages read for lagging watchers in one turn. */
   watchPagesPerTurnMax: 32,
-  /** An answer above it is cut into fragments for a watcher that asked for that. */
+  /** Larger answers are split into fragments if the watcher asked for that. */
   watchFragmentBytesMax: 1.5 * 1024 * 1024,
-  /** A quiet watcher with progress_notify hears of the revision this often. */
+  /** Interval of notifications to an idle watcher with progress_notify. */
   progressIntervalMs: 10 * 60 * 1000,
-  /** A stream or a call that asked for a leader ends when none is known for so long. */
+  /** A stream or call that requires a leader ends after this long without one. */
   noLeaderMs: 3_000,
-  /** How often a stream looks for it. */
+  /** How often a stream checks for a leader. */
   leaderLookMs: 500,
-  /** How often a call looks that has to wait for one. */
+  /** How often a waiting call checks for a leader. */
   leaderRetryMs: 25,
-  /** How often a call that waits looks whether the member still serves it. */
+  /** How often a waiting call checks that the member still serves it. */
   callLookMs: 250,
-  /** Keep-alives of one stream that wait for their answer; then the stream is not read. */
+  /** Pending keep-alives per stream. At this limit, reading from the stream pauses. */
   keepAlivesInFlightMax: 1_000,
-  /** A member that is to lead must do so within this time … */
+  /** Timeout of a leadership transfer. */
   moveLeaderMs: 5_000,
-  /** … and is looked at this often. */
+  /** Polling interval during a leadership transfer. */
   moveLeaderLookMs: 20,
-  /** Idle life of a session whose client asks for none. */
+  /** Idle lifetime of a session if the client requests none. */
   sessionTtlMs: 24 * 60 * 60 * 1000,
-  /** The most that is asked of the state machine, which grants what its own limits allow. */
+  /** Largest TTL passed to the state machine, which applies its own limits too. */
   sessionTtlSecondsMax: 2 ** 31,
-  /** A command of a session is tried again, or waits for the one before it, at most so long. */
+  /** Longest time that a session command is retried or waits for its predecessor. */
   sessionRetryMs: 5_000,
-  /** Commands of sessions that wait for the one before them; more are refused at once. */
+  /** Session commands that may wait for their predecessors. More are refused at once. */
   sessionWaitingMax: 10_000,
-  /** Bytes of rows that a hash takes in one go. */
+  /** Row bytes hashed per page. */
   hashPageBytesMax: 256 * 1024,
-  /** A hash that compactions disturb is begun again; so often in all. */
+  /** Total attempts for a hash that compactions interrupt. */
   hashAttemptsMax: 5,
   /** How long a hash waits for the end of a compaction. */
   compactionWaitMs: 5_000,
-  /** Files that one member makes and sends at a time. */
+  /** Snapshot files that one member builds and sends at a time. */
   snapshotsMax: 2,
   /** Bytes of a file in one message. */
   snapshotBlobBytes: 64 * 1024,
-  /** Bytes of it that wait for the client to read before more are sent. */
+  /** Unread snapshot bytes at which sending pauses. */
   snapshotUnreadBytesMax: 1024 * 1024,
-  /** A client that has not read those within this time loses its stream. */
+  /** A client that stops reading a snapshot for this long loses its stream. */
   snapshotStallMs: 60_000,
-  /** How often who watches the health of a member is told of a change. */
+  /** How often a health watch checks for a change. */
   healthIntervalMs: 1_000,
 } as const;
 

@@ -11,8 +11,8 @@ import { executeRepeatable } from './repeatable.ts';
 import type { WatchHub } from './watch-hub.ts';
 
 /**
- * v3lockpb.Lock. Who holds a lock may lose it with the lease, and not know yet: what it guards must
- * compare the create revision of the lock's key, in the same transaction or as a fencing token.
+ * v3lockpb.Lock. A holder can lose the lock with its lease before it notices. Guarded writes must
+ * check the lock key's create revision, in the same transaction or as a fencing token.
  */
 export function lockMethods(context: EtcdContext, hub: WatchHub): Methods {
   return {

@@ -21,8 +21,8 @@ export function maintenanceMethods(context: EtcdContext): Methods {
   return {
     Status: unary(context, STATUS, async () => status(context)),
     Alarm: alarmMethod(context),
-    // Pages that compaction freed are used again: there is nothing to defragment, or to wait for.
-    // As etcd: without a header.
+    // Pages freed by compaction are reused, so there is nothing to defragment. As in etcd, the
+    // response has no header.
     Defragment: unary(context, DEFRAGMENT, async () => ({})),
     Hash: unary(context, HASH, async () => {
       const { hash, revision } = await hashDatabase(context);

@@ -33,9 +33,9 @@ export interface EtcdOptions {
 }
 
 export interface EtcdServices {
-  /** Those of grpc.health.v1 too; by path. `member`: as the caller sees it. */
+  /** Methods by path, including grpc.health.v1. `member` is the caller's view of the member. */
   readonly methodsOf: (member: EtcdMember) => ReadonlyMap<string, GrpcMethod>;
-  /** The method for a caller whose login does not count. @throws the refusal for most methods. */
+  /** The method for a caller without a valid login. @throws the refusal for most methods. */
   readonly refusedMethod: (path: string, refusal: unknown) => GrpcMethod;
   /** Watchers and queued waiters at this member. */
   readonly watchers: () => WatcherCounts;

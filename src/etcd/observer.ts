@@ -28,11 +28,11 @@ export function observeMethod(context: EtcdContext, hub: WatchHub): GrpcServerSt
 }
 
 /**
- * Tells a client who leads, and what the leader says, each time one of them changes. Who leads for
- * less time than it takes to look is not seen.
+ * Sends the leader and its value to a client whenever either changes. A leader that lasts less than
+ * one lookup is missed.
  *
- *   look ──leader──▶ told ──▶ its key is followed ──put──▶ told …   ──deleted──▶ look
- *     └──nobody────▶ the queue is followed ──put──▶ told ──▶ its key is followed …
+ *   look ──leader──▶ send ──▶ follow its key ──put──▶ send …   ──deleted──▶ look
+ *     └──nobody────▶ follow the queue ──put──▶ send ──▶ follow its key …
  */
 class Observer implements GrpcServerStreamHandlers {
   readonly #context: EtcdContext;
@@ -87,7 +87,7 @@ class Observer implements GrpcServerStreamHandlers {
     );
   }
 
-  /** Who takes a place in the empty queue leads. */
+  /** The first candidate to join the empty queue is the leader. */
   #followQueue(from: number): void {
     this.#follow({
       range: this.#queue.range,

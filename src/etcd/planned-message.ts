@@ -9,12 +9,12 @@ import { fieldBytes, type RangePlan } from './range-plan.ts';
 import type { ChangeId } from './state-rows.ts';
 
 /**
- * A message as what it is put together from: bytes, and in place of `RangeResponse.kvs` the plan
- * of them. Protobuf lets fields stand one behind the other, so parts of a message are messages.
+ * The parts of a message: encoded bytes, and plans that stand in for `RangeResponse.kvs`. Protobuf
+ * fields can be concatenated, so each part is itself a message.
  */
 export type Parts = readonly (Uint8Array | RangePlan)[];
 
-/** The parts as a message in a field, whose number is below 16, of another message. */
+/** Nests the parts in a field of another message. The field number must be below 16. */
 export function nested(field: number, parts: Parts): Parts {
   const length = lengthOf(parts);
   const head = new Uint8Array(fieldBytes(length) - length);
@@ -30,7 +30,7 @@ function lengthOf(parts: Parts): number {
   return parts.reduce((sum, part) => sum + ('changes' in part ? part.bytes : part.length), 0);
 }
 
-/** Makes the message from the history as it is read. */
+/** Builds the message from the history on demand. */
 export class PlannedMessage implements MessageSource {
   readonly length: number;
   readonly #context: EtcdContext;

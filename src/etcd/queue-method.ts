@@ -3,8 +3,8 @@ import type { Draft, MessageType } from '../lib/index.ts';
 import { type EtcdContext, unary } from './context.ts';
 
 /**
- * A method of locks or elections. etcd serves them through a client of its own, and what that is
- * refused with is passed on by its text: the status is UNKNOWN, whatever it was.
+ * A lock or election method. etcd serves these through an internal client and forwards only the
+ * text of its errors. So their status is always UNKNOWN.
  */
 export function queueMethod<Request, Response>(
   context: EtcdContext,

@@ -54,7 +54,7 @@ async function lock(name: string, ID: bigint): Promise<Uint8Array> {
   return outcome.response.key;
 }
 
-/** Resolves when so many stand in the queue. */
+/** Resolves when the queue has this length. */
 async function queued(name: string, length: number): Promise<void> {
   const range = { key: utf8Bytes(`${name}/`), range_end: utf8Bytes(`${name}0`) };
   for (;;) {

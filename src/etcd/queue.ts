@@ -15,39 +15,38 @@ import { Following } from './following.ts';
 import { executeRepeatable } from './repeatable.ts';
 import type { WatchHub } from './watch-hub.ts';
 
-/** Whoever asks without a lease gets one that lives so long: as etcd's sessions. */
+/** TTL of the lease granted to a caller that brings none. Matches etcd's sessions. */
 const LEASE_TTL_MS = 60_000;
 
-/** A place in a queue: a key that ends with a lease. */
+/** A place in a queue: a key attached to a lease. */
 export interface Place {
   readonly key: Uint8Array;
   readonly lease: bigint;
-  /** Creating the key took the place: they come to the head in this order. */
+  /** Places reach the head in this order. */
   readonly createRevision: number;
 }
 
-/** A place as it was found or made. */
+/** An existing or newly created place. */
 export interface Entry {
   readonly place: Place;
-  /** What stands there now. */
+  /** The key's current value. */
   readonly value: Uint8Array;
-  /** Nobody stands before it. */
+  /** True if it is first in the queue. */
   readonly isHead: boolean;
-  /** The store's, when that was so. */
+  /** The store's revision when this was read. */
   readonly revision: number;
 }
 
 /**
- * The queue that locks and elections are made of, with etcd's keys, so that clients that make them
- * by themselves stand in it as well:
+ * The queue used by locks and elections. It uses etcd's key layout, so clients that create the keys
+ * themselves share the queue:
  *
  *   name "/" lease id in hexadecimal     attached to the lease
  *
- * The key that was created first is at the head. The others wait until all before them are gone.
- * A key without a lease blocks them until somebody deletes it. etcd does the same, and its clients
- * may count on that. Our own clerk reports such a key instead.
- * Every command here may be repeated when a change of the leader leaves it in doubt: it names the
- * place that it is about.
+ * The oldest key is the head. The others wait until all earlier keys are deleted. A key without a
+ * lease blocks them until somebody deletes it. etcd does the same, and its clients may rely on
+ * that. Our own clerk reports such a key instead.
+ * Every command here names its place, so it is safe to retry after a leader change.
  */
 export class Queue {
   readonly #context: EtcdContext;
@@ -67,8 +66,8 @@ export class Queue {
   }
 
   /**
-   * Takes a place, or finds that which the lease has already; lease 0: a new one. A place that was
-   * taken for a call that is over is given up.
+   * Takes a place, or finds the lease's existing one. Lease 0 requests a new lease. A new place is
+   * released if the call has ended.
    * @throws GrpcError (rejects)
    */
   async enter(
@@ -98,9 +97,8 @@ export class Queue {
   }
 
   /**
-   * Resolves with the store's revision when the place is at the head.
-   * Rejects with a GrpcError, with `lost` when the key was deleted meanwhile, and when the call is
-   * over; then the place is given up.
+   * Resolves with the store's revision when the place reaches the head. Rejects with `lost` if the
+   * key was deleted, or with a GrpcError. If the call ends, it releases the place and rejects.
    */
   async reachHead(place: Place, call: GrpcCall, lost: Error): Promise<number> {
     try {
@@ -120,7 +118,7 @@ export class Queue {
   }
 
   /**
-   * Gives the place up, if it still is there. Resolves with the store's revision.
+   * Releases the place if it still exists. Resolves with the store's revision.
    * @throws GrpcError (rejects)
    */
   async leave(place: Pick<Place, 'key' | 'createRevision'>): Promise<number> {
@@ -135,7 +133,7 @@ export class Queue {
   }
 
   /**
-   * Changes what stands at a place. Resolves with the revision of that; null: the place is gone.
+   * Sets a place's value. Resolves with the new revision, or null if the place is gone.
    * @throws GrpcError (rejects)
    */
   async change({ key, lease, createRevision }: Place, value: Uint8Array): Promise<number | null> {
@@ -157,7 +155,7 @@ export class Queue {
     return { kv: kvs[0] ?? null, revision };
   }
 
-  /** Resolves when the key, which was there at `revision`, is deleted, or may have been. */
+  /** Resolves when the key may have been deleted. It existed at `revision`. */
   #deletion(key: Uint8Array, revision: number, call: GrpcCall): Promise<void> {
     return new Promise((resolve, reject) => {
       const following = new Following(this.#hub, {
@@ -180,7 +178,7 @@ export class Queue {
     });
   }
 
-  /** Gives a place up that nobody is waiting for. If that fails too, it ends with its lease. */
+  /** Releases an abandoned place. If that fails too, the place expires with its lease. */
   async #abandon(place: Place, cause: unknown): Promise<never> {
     await Promise.allSettled([this.leave(place)]);
     throw cause;
@@ -191,7 +189,7 @@ export class Queue {
     const lease = BigInt.asUintN(63, bits) | 1n;
     const grant = { type: 'leaseGrant', lease, ttlMs: LEASE_TTL_MS } as const;
     await executeRepeatable(this.#context, grant).catch((cause: unknown) => {
-      // Granted by an attempt whose answer was lost: nobody else draws this number.
+      // The id is random, so the lease comes from our own attempt whose answer was lost.
       if (!isStatus(cause, 'FAILED_PRECONDITION')) throw cause;
     });
     return lease;

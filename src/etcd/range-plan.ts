@@ -6,37 +6,37 @@ import { KEY_VALUE } from './messages/common.ts';
 import type { Change, ChangeId, StateRows } from './state-rows.ts';
 
 /*
- * What a large range will answer, found out in turns of the event loop: which change made each of
- * its keys what it was at one revision, and how many bytes they take. That costs little memory, and
- * it stays true while the store changes: the history has the same answer at the same revision.
+ * Plans the answer to a large range over several turns. The plan lists each key's last change at
+ * one revision, and the total size. It needs little memory. It stays valid during writes, because
+ * the history at a fixed revision does not change.
  */
 
 export interface RangePlan {
   readonly changes: readonly ChangeId[];
   readonly keysOnly: boolean;
-  /** Of the keys and values in the answer, with tags and lengths. */
+  /** Size of the answer's keys and values, including tags and lengths. */
   readonly bytes: number;
   readonly more: boolean;
   readonly count: number;
 }
 
 export interface PlanOptions {
-  /** Of the answer. */
+  /** The answer's revision. */
   readonly revision: number;
-  /** Keys of the range, if they are counted already. */
+  /** Number of keys in the range, if already known. */
   readonly count: number | null;
 }
 
 /** Cost of reading a key in a page, in bytes. */
 const LOOK_BYTES = 512;
-/** Values are sorted by so many bytes; only those that are alike in them are read again. */
+/** Values are sorted by a prefix of this length. Only ties are read again. */
 const RANK_BYTES = 32;
 
-/** A key that is wanted. */
+/** A key that matches the request. */
 interface Found {
   readonly by: ChangeId;
   readonly bytes: number;
-  /** Where it stands in the order asked for. */
+  /** Its sort key in the requested order. */
   readonly rank: number | Uint8Array;
 }
 
@@ -67,7 +67,7 @@ export async function planRange(
 class Search {
   readonly #range: Range;
   readonly #options: PlanOptions;
-  /** One more than the limit tells that there are more; to order them, all are needed. */
+  /** The limit plus one, to detect that more keys exist. Sorting needs all keys. */
   readonly #neededMax: number;
   readonly #found: Found[] = [];
   #from: Uint8Array | null;
@@ -131,8 +131,8 @@ class Search {
 export type LiveChange = Change & { readonly after: NonNullable<Change['after']> };
 
 /**
- * The change that made a key what it was at a revision that is not compacted.
- * @throws Error when it is not there.
+ * Looks up a key's last change as of an uncompacted revision.
+ * @throws Error if the change is missing.
  */
 export function changeAt(rows: Pick<StateRows, 'changeOf'>, id: ChangeId): LiveChange {
   const change = rows.changeOf(id);
@@ -142,7 +142,7 @@ export function changeAt(rows: Pick<StateRows, 'changeOf'>, id: ChangeId): LiveC
   return { ...change, after: change.after };
 }
 
-/** Bytes of the key as a message: those of its value are not looked at. */
+/** Encoded size of a KeyValue, computed without reading the value's bytes. */
 function keyValueBytes({ revision }: ChangeId, { key, after }: LiveChange, keysOnly: boolean) {
   const { createRevision, version, lease, value } = after;
   const head = KEY_VALUE.encode({
@@ -155,7 +155,7 @@ function keyValueBytes({ revision }: ChangeId, { key, after }: LiveChange, keysO
   return keysOnly || value.length === 0 ? head : head + fieldBytes(value.length);
 }
 
-/** Bytes of a field with so many bytes in it, whose number is below 16. */
+/** Encoded size of a field with `length` payload bytes and a field number below 16. */
 export function fieldBytes(length: number): number {
   let bytes = 2;
   for (let rest = length; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes++;
@@ -190,7 +190,7 @@ function rankOf({ revision }: ChangeId, { after }: LiveChange, { target }: Range
   }
 }
 
-/** `found` is in the order of the keys, and sorting is stable: so equal ones stay in it. */
+/** `found` is in key order and the sort is stable, so ties stay in key order. */
 function inOrder(found: Found[], { target, descending }: RangeOrder, rows: StateRows): Found[] {
   if (target === 'key') return descending ? found.reverse() : found;
   const sign = descending ? -1 : 1;

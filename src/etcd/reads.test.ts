@@ -17,7 +17,7 @@ import {
 import { Writes } from './session-writes.ts';
 import { WatchWorld } from './testing/world.ts';
 
-/* Large answers are those of the state machine, whatever happens while they are made and read. */
+/* Large answers equal the state machine's, whatever happens while they are built and read. */
 
 const CALL = { metadata: () => null } as Partial<GrpcCall> as GrpcCall;
 const EVERYTHING = { key: Uint8Array.of(0), range_end: Uint8Array.of(0) };

@@ -17,17 +17,17 @@ import { nested, type Parts, PlannedMessage } from './planned-message.ts';
 import { planRange } from './range-plan.ts';
 
 /*
- * Ranges, and transactions that change nothing. What is small is answered in one go. Of the rest it
- * is found out first which keys at which revision the answer has (range-plan.ts), then the answer
- * is made while it is sent (planned-message.ts): it may have any size.
+ * Ranges and read-only transactions. A small answer is built at once. For a large one,
+ * range-plan.ts first selects the keys and the revision. Then planned-message.ts builds the answer
+ * while sending it, so it may have any size.
  */
 
 interface ReadOptions {
-  /** Content with what this member has. */
+  /** True if this member's local state is recent enough. */
   readonly serializable: boolean;
 }
 
-/** Answers a range. It runs for every read: no promise is made for a small one. */
+/** Answers a range. This hot path creates no promise for a small answer. */
 export function readRange(
   context: EtcdContext,
   range: Range,
@@ -53,7 +53,7 @@ function answerLargeRange(context: EtcdContext, range: Range, reply: GrpcReply):
   );
 }
 
-/** The encoded answer to a transaction that changes nothing, or what makes it. */
+/** Answers a read-only transaction with encoded bytes or a message source. */
 export async function readTxn(
   context: EtcdContext,
   txn: Txn,
@@ -69,8 +69,8 @@ export async function readTxn(
 }
 
 /**
- * The answer, null when it is too large to be made in one go.
- * @throws GrpcError when it is another refusal.
+ * The answer, or null if it is too large to build at once.
+ * @throws GrpcError for any other refusal.
  */
 function smallAnswer<T extends 'range' | 'txn'>(bytes: Uint8Array, type: T): AnswerTo<T> | null {
   const answer = decodeAnswer(bytes);
@@ -78,7 +78,7 @@ function smallAnswer<T extends 'range' | 'txn'>(bytes: Uint8Array, type: T): Ans
   return expectType<T>(answer, type);
 }
 
-/** Plans until no compaction comes between; null: one did. */
+/** Retries planning while it returns null, which means that a compaction interrupted it. */
 async function planned(
   context: EtcdContext,
   plan: () => Promise<Parts | null>,
@@ -90,9 +90,9 @@ async function planned(
   throw errorOf({ code: 'REQUEST_TIMEOUT', message: '' });
 }
 
-/** This member's state is as new as the read needs it: that was confirmed for the first attempt. */
+/** Reads locally, because the first attempt confirmed that the state is recent enough. */
 async function planLargeRange(context: EtcdContext, range: Range): Promise<Parts | null> {
-  // The newest keys are counted at once, those of the past on the way.
+  // Current keys are counted up front. Keys at a past revision are counted during the scan.
   if (range.revision !== null) {
     const { revision } = context.member.feed;
     return rangeParts(context, range, {
@@ -106,7 +106,7 @@ async function planLargeRange(context: EtcdContext, range: Range): Promise<Parts
 }
 
 async function planLargeTxn(context: EtcdContext, txn: Txn): Promise<Parts | null> {
-  // Which way it goes, and at which revision: the same transaction with nothing but counts.
+  // A count-only copy of the transaction determines the branch and the revision.
   const result = await ask(context, countsOf(txn), { serializable: true });
   return txnParts(context, txn, { result, header: headerOf(context, result.revision) });
 }

@@ -12,9 +12,9 @@ const LOGIN_ERRORS: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * The method for a caller whose login does not count. Most methods refuse the call. A Watch stream
- * stays open and refuses each watcher, because etcd's clients log in again only after that.
- * @throws the refusal, as the service words it.
+ * The method for a caller without a valid login. Most methods refuse the call. A Watch stream stays
+ * open and refuses each watcher, because etcd's clients log in again only after that.
+ * @throws the refusal, in the service's wording.
  */
 export function refusedMethod(context: EtcdContext, path: string, refusal: unknown): GrpcMethod {
   if (!(refusal instanceof GrpcError)) throw refusal;

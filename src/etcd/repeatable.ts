@@ -9,8 +9,8 @@ import type { AnswerTo, EtcdContext } from './context.ts';
 import { expectType } from './errors.ts';
 
 /**
- * The answer to a command that may be executed twice. It is sent again for as long as a change of
- * the leader leaves it in doubt, `sessionRetryMs` at most.
+ * Executes a command that is safe to repeat. Retries for up to `sessionRetryMs` while leader
+ * changes leave its outcome unknown.
  */
 export async function decided(
   { member, clock, limits }: EtcdContext,

@@ -4,7 +4,7 @@ import { type Server, startServer } from '../server/index.ts';
 import { Caller } from './testing/caller.ts';
 import * as call from './testing/exchanges.ts';
 
-/* One member in this process, asked over gRPC by the client library of others. */
+/* One member in this process, called through a third-party gRPC client. */
 
 const servers: Server[] = [];
 const callers: Caller[] = [];

@@ -5,29 +5,29 @@ import type { EtcdContext, EtcdMember } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
 import { decided } from './repeatable.ts';
 
-/** Metadata of sessions (docs/SESSIONS.md). etcd has none of it, and looks at none of it. */
+/** Session metadata (docs/SESSIONS.md). etcd ignores all of it. */
 export const SESSION_METADATA = {
-  /** Asks: open the session of this name. */
+  /** Request: open the session with this name. */
   open: 'quorate-session-open',
-  /** With `open`: 32 hexadecimal digits, the same in all repetitions of one opening. */
+  /** With `open`: 32 hexadecimal digits, the same in every retry. */
   nonce: 'quorate-nonce',
-  /** With `open`: idle life, seconds; in the answer the one that was granted. */
+  /** With `open`: idle lifetime in seconds. Response: the granted lifetime. */
   ttl: 'quorate-session-ttl',
-  /** Asks: close the session of this token; in the answer: it is over. */
+  /** Request: close this token's session. Response: it is closed. */
   close: 'quorate-session-close',
-  /** The token: given by an opening, copied to every write. */
+  /** The token that `open` returns and every write carries. */
   session: 'quorate-session',
-  /** Number of a write; in its answer: this number is used up. */
+  /** Request: the write's seq. Response: this seq is used up. */
   seq: 'quorate-seq',
   /** The client has all answers up to this number. */
   acked: 'quorate-acked',
-  /** Of an opening: the last number that is used up. */
+  /** Response to `open`: the last used seq. */
   lastSeq: 'quorate-last-seq',
-  /** Of an opening: whether the session existed before. */
+  /** Response to `open`: whether the session already existed. */
   resumed: 'quorate-resumed',
 } as const;
 
-/** Opens a session that a call asks for beside its request, and says so in the headers. */
+/** Opens the session named in a call's metadata and reports it in the response headers. */
 export async function openSession(
   context: EtcdContext,
   call: GrpcCall,
@@ -52,7 +52,7 @@ export async function openSession(
   call.setHeader(SESSION_METADATA.ttl, `${opened.ttlMs / 1000}`);
 }
 
-/** Closes one likewise. One that is over already is closed: by whom cannot be told apart. */
+/** Closes a session in the same way. Succeeds if it has already ended, whatever the cause. */
 export async function closeSession(
   context: EtcdContext,
   call: GrpcCall,
@@ -66,11 +66,11 @@ export async function closeSession(
   call.setHeader(SESSION_METADATA.close, token);
 }
 
-/** What a token says. */
+/** The contents of a token. */
 interface TokenPlace {
   readonly sessionId: number;
   readonly incarnation: number;
-  /** Of the cluster that gave it; null in tokens of clusters without one. */
+  /** The life of the issuing cluster, or null if it had none. */
   readonly life: string | null;
 }
 
@@ -95,21 +95,21 @@ function sessionOf(token: string, name: string): TokenPlace {
 type LifeOfMember = Pick<EtcdMember, 'lives' | 'isLifeProvisional' | 'hasLeader'>;
 
 /**
- * A member without a leader may have been left behind by its cluster, and does not decide.
+ * A member without a leader may be stale, so it does not judge the token.
  * @throws GrpcError UNAVAILABLE while a restored cluster receives its life.
  */
 function isOfThisLife(life: string | null, member: LifeOfMember): boolean {
   const { lives, hasLeader } = member;
   if (life === null || lives.length === 0 || lives.includes(life) || !hasLeader) return true;
-  // The leader may have given the token's life already, and this member hears of it next.
+  // The leader may already have set the token's life without this member knowing yet.
   if (member.isLifeProvisional) throw errorOf({ code: 'NOT_LEADER', message: 'restoring' });
   return false;
 }
 
 /**
  * The session that a write belongs to.
- * @throws GrpcError INVALID_ARGUMENT; SESSION_EXPIRED for one of another life of the cluster;
- *   UNAVAILABLE while it receives its life.
+ * @throws GrpcError INVALID_ARGUMENT; SESSION_EXPIRED if the token is from another life of the
+ *   cluster; UNAVAILABLE while the cluster receives its life.
  */
 export function sessionOfWrite(token: string, member: LifeOfMember): Omit<TokenPlace, 'life'> {
   const { life, ...place } = sessionOf(token, SESSION_METADATA.session);

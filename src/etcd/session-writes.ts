@@ -23,32 +23,32 @@ import type { ResponseHeader } from './messages/common.ts';
 import { invalid, numberIn, SESSION_METADATA, sessionOfWrite } from './session-open.ts';
 import { WaitingRoom } from './waiting-room.ts';
 
-/** How a method changes the store: as a call of its own, or as one of a session. */
+/** Lets a method change the store, with or without a session. */
 export interface Write {
-  /** It is one of a session, and uses up its number. */
+  /** True if the write belongs to a session and uses up a seq. */
   readonly isNumbered: boolean;
-  /** Executes an operation, at most one of a write; rejects with a GrpcError when refused. */
+  /** Executes an operation, at most once per write. Rejects with a GrpcError if refused. */
   execute<T extends Operation['type']>(
     operation: Operation & { readonly type: T },
   ): Promise<AnswerTo<T>>;
-  /** The head of the answer to what was done at `revision`. */
+  /** The response header for a write executed at `revision`. */
   headerOf(revision: number): Partial<ResponseHeader>;
   /** An id for a lease whose client chose none. */
   leaseId(): bigint;
 }
 
-/** A method that is one operation: what its request asks for, and how the result is told. */
+/** A single-operation method: converts the request and the result. */
 export interface OperationMethod<Request, Response, T extends Operation['type']> {
-  /** @throws GrpcError for a request that is refused unseen. */
+  /** @throws GrpcError if the request is refused before execution. */
   readonly operationOf: (request: Request) => Operation & { readonly type: T };
   readonly responseOf: (result: AnswerTo<T>, write: Write) => Draft<Response>;
 }
 
 /**
- * The writes of etcd's services. One whose metadata names a session and a number is executed
- * exactly once: however often it comes, and at whichever members, it gets the first answer, byte
- * for byte. Every number is used up by the call that has it: also by one that is refused, as the
- * next one could not follow otherwise. The answer says so, by repeating the number.
+ * The writes of the etcd services. A write whose metadata names a session and a seq runs exactly
+ * once. Every retry, at any member, gets the first answer byte for byte. A refused call also uses
+ * up its seq, because the next write could not run otherwise. The answer confirms this by echoing
+ * the seq.
  */
 export class Writes {
   readonly #context: EtcdContext;
@@ -68,15 +68,15 @@ export class Writes {
   }
 
   /**
-   * Runs the work of a call; `work` may be a repetition of what is done already.
-   * @throws GrpcError at once when the call says nonsense of its place.
+   * Runs a call's `work`, which may be a retry of a completed write.
+   * @throws GrpcError synchronously if the session metadata is invalid.
    */
   run<T>(call: GrpcCall, work: (write: Write) => Promise<T>): Promise<T> {
     const ref = placeIn(call, this.#context);
     return ref === null ? work(this.#plain) : this.#runNumbered(call, ref, work);
   }
 
-  /** A method that is one operation and nothing else. The busiest ones are: no promise is made. */
+  /** Builds a single-operation method. These are the busiest, so they avoid promises. */
   method<Request, Response, T extends Operation['type']>(
     types: { readonly request: MessageType<Request>; readonly response: MessageType<Response> },
     { operationOf, responseOf }: OperationMethod<Request, Response, T>,
@@ -117,8 +117,8 @@ export class Writes {
 }
 
 /**
- * Which command of which session a call says that it is; null when it says nothing.
- * @throws GrpcError INVALID_ARGUMENT when it makes no sense; SESSION_EXPIRED.
+ * The session and seq in a call's metadata, or null if there are none.
+ * @throws GrpcError INVALID_ARGUMENT if they are malformed; SESSION_EXPIRED.
  */
 function placeIn(call: GrpcCall, { member }: EtcdContext): SessionRef | null {
   const token = call.metadata(SESSION_METADATA.session);
@@ -134,7 +134,7 @@ function placeIn(call: GrpcCall, { member }: EtcdContext): SessionRef | null {
   return { ...sessionOfWrite(token, member), seq, ackedSeq };
 }
 
-/** Refusals that come from before the session's place in the log: they use up no number. */
+/** Refusals that occur before the command takes its place in the session. They use no seq. */
 const BEFORE_THE_LOG: ReadonlySet<ErrorCode> = new Set([
   'NOT_LEADER',
   'LEADERSHIP_LOST',
@@ -176,7 +176,7 @@ class SessionWrite implements Write {
     this.isSent = true;
     const answer = await this.#decide(operation);
     if (answer.type === 'error' && answer.code === 'NO_SPACE') {
-      // That says nothing of an earlier attempt: what takes the place tells.
+      // An earlier attempt may still have run. Skipping the seq returns its answer.
       const kept = await this.skip();
       if (kept.type === 'skip') throw errorOf(answer);
       return this.#expect<T>(kept, operation.type);
@@ -185,8 +185,7 @@ class SessionWrite implements Write {
   }
 
   /**
-   * Uses up the number without doing anything.
-   * Resolves with the answer that it had already, if it had one.
+   * Uses up the seq without any effect. Resolves with the seq's earlier answer, if there is one.
    */
   async skip(): Promise<Answer> {
     const answer = await this.#decide({ type: 'skip' });
@@ -194,19 +193,19 @@ class SessionWrite implements Write {
     return answer;
   }
 
-  /** Of the command and not of the member that passes it on: equal in all repetitions. */
+  /** Depends on the command, not on the forwarding member, so all retries get the same header. */
   headerOf(revision: number): Partial<ResponseHeader> {
     return { cluster_id: this.#context.member.clusterId, revision };
   }
 
-  /** The same for every repetition, and for no other number of any session. */
+  /** Stable across retries, and unique to this session and seq. */
   leaseId(): bigint {
     const { sessionId, seq } = this.#ref;
     const name = `${this.#context.member.clusterId} ${sessionId} ${seq}`;
     return idOf(createHash('sha256').update(name).digest());
   }
 
-  /** The answer at this place, or why there is none. Only errors come from before the log. */
+  /** The answer for this seq, or an error. A successful answer always comes from the log. */
   async #decide(operation: Operation): Promise<Answer> {
     const { member } = this.#context;
     const command = encodeCommand({ type: 'operation', session: this.#ref, operation });
@@ -229,8 +228,8 @@ class SessionWrite implements Write {
   }
 
   /**
-   * A refusal for want of rights may come from before the log: that of a user who is gone, or who
-   * has another session. Null: the number is free, or it is not for this user to know.
+   * A permission error may occur before the log, if the user was deleted or does not own the
+   * session. Returns the stored answer, or null if the seq is unused or hidden from this user.
    */
   async #keptAnswer(): Promise<Answer | null> {
     const { sessionId, seq } = this.#ref;
@@ -243,16 +242,16 @@ class SessionWrite implements Write {
     return answer === null ? null : decodeAnswer(answer);
   }
 
-  /** What a client would do next, done here: as long as it waits, and not for too long. */
+  /** Whether to retry on the client's behalf: only while it waits, and for a limited time. */
   async #mayTryAgain({ code }: ErrorResult): Promise<boolean> {
     const { clock } = this.#context;
     if (clock.nowMs() >= this.#deadlineMs) return false;
-    // A repetition is harmless, and it tells what became of the first attempt.
+    // A retry is harmless and reveals the outcome of the first attempt.
     if (code === 'LEADERSHIP_LOST') return !this.#call.signal.aborted;
     return code === 'OUT_OF_ORDER' && this.#room.wait(this.#ref, this.#call, this.#deadlineMs);
   }
 
-  /** @throws GrpcError for a refusal, and for a number that was used by something else. */
+  /** @throws GrpcError for a refusal, or if a different operation used the seq. */
   #expect<T extends Operation['type']>(answer: Answer, type: T): AnswerTo<T> {
     if (answer.type === type) return answer as AnswerTo<T>;
     if (answer.type === 'error') throw errorOf(answer);
@@ -267,7 +266,7 @@ class SessionWrite implements Write {
   }
 }
 
-/** 63 bits of them: positive, as etcd's ids are, and never 0. */
+/** Takes 63 bits, so the id is positive like etcd's. Never 0. */
 function idOf(bytes: Uint8Array): bigint {
   const bits = new DataView(bytes.buffer, bytes.byteOffset).getBigUint64(0);
   return BigInt.asUintN(63, bits) | 1n;

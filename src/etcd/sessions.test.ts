@@ -7,12 +7,12 @@ import type { Exchange } from './testing/caller.ts';
 import * as exchange from './testing/exchanges.ts';
 import { type Ended, type SessionMember, SessionWorld } from './testing/session-world.ts';
 
-/* Writes of sessions by metadata, against the state machine: docs/SESSIONS.md is the contract. */
+/* Tests session metadata against the state machine. docs/SESSIONS.md is the contract. */
 
 const key = utf8Bytes('k');
 const value = utf8Bytes('v');
 
-/** A client of one session: copies what the opening said, as an interceptor does. */
+/** A client of one session. It copies the token to each write, as an interceptor would. */
 class Client {
   readonly token: string;
   readonly opened: Ended;
@@ -36,7 +36,7 @@ class Client {
     write: { readonly seq: number; readonly acked?: number; readonly [field: string]: unknown },
   ): Promise<Ended> {
     const { seq, acked, ...request } = write;
-    // Of any type: what is left is the request as the test wrote it.
+    // The remaining fields are the request, whatever its type.
     return send(member, to, request as unknown as Draft<Request>, {
       'quorate-session': this.token,
       'quorate-seq': `${seq}`,
@@ -84,7 +84,7 @@ test('a token holds for one life of the cluster, and the provisional one before 
   world.lives = [other];
   const restored = world.member(1n);
   expect(codeOf(await client.write(restored, exchange.PUT, put))).toBe('SESSION_EXPIRED');
-  // Tokens of builds that know no lives stay readable: their session decides.
+  // Older builds issue tokens without a life. Only their session is checked.
   expect((await old.write(restored, exchange.PUT, put)).error).toBe(null);
 });
 
@@ -109,7 +109,7 @@ test('a number is used up only if a user who is refused has used it', async () =
     const refused = await client.write(member, exchange.PUT, put);
     expect([codeOf(refused), seqOf(refused)]).toEqual([code, undefined]);
   }
-  // Refused because of what has changed since, and executed before: the kept answer counts.
+  // The write ran earlier but would be refused now. The stored answer wins.
   world.fates.push({ code: 'PERMISSION_DENIED', isApplied: true });
   const kept = await client.write(member, exchange.PUT, put);
   expect([kept.error, seqOf(kept), await versionOf(member)]).toEqual([null, '1', 1]);
@@ -177,7 +177,7 @@ describe('opening', () => {
       'quorate-resumed': 'true',
       'quorate-session-ttl': '60',
     });
-    // The last answer, under its number; and the first client is shut out.
+    // The last seq returns its stored answer, and the first client is fenced.
     const again = await second.write(member, exchange.PUT, { seq: 1, key, value });
     expect(again.bytes).toEqual(put.bytes);
     const late = await first.write(member, exchange.PUT, { seq: 2, key, value });
@@ -301,7 +301,7 @@ describe('a write of a session', () => {
     expect([codeOf(noLease), seqOf(noLease)]).toEqual(['LEASE_NOT_FOUND', '2']);
     const put = await client.write(member, exchange.PUT, { seq: 3, key, value });
     expect([put.error, seqOf(put)]).toEqual([null, '3']);
-    // Again: the same refusals, also if the lease is there now.
+    // Retries get the same refusals, even though the lease now exists.
     await send(member, exchange.GRANT, { ID: 5n, TTL: 30 });
     const again = await client.write(member, exchange.PUT, { seq: 2, key, lease: 5n });
     expect([codeOf(again), seqOf(again), await versionOf(member)]).toEqual([
@@ -340,7 +340,7 @@ describe('a write of a session', () => {
     const member = new SessionWorld().member(1n);
     const client = await Client.open(member);
     await client.write(member, exchange.PUT, { seq: 1, key, value });
-    // What a client does that gives up: a transaction of nothing makes sure.
+    // A client that gives up sends an empty transaction to settle the seq.
     const spent = await client.write(member, exchange.TXN, { seq: 1 });
     expect([codeOf(spent), seqOf(spent)]).toEqual(['INVALID_ARGUMENT', '1']);
     const free = await client.write(member, exchange.TXN, { seq: 2 });
@@ -473,7 +473,7 @@ describe('a write that overtakes the one before it', () => {
   });
 });
 
-/** Lets promises that are settled take their course. */
+/** Lets pending promise callbacks run. */
 async function turns(): Promise<void> {
   await new Promise<void>((resolve) => setImmediate(resolve));
 }

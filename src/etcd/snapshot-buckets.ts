@@ -45,14 +45,14 @@ export interface DatabaseBucket {
 /** A state that does not change while it is read. */
 export interface DatabaseState {
   readonly rows: StateRows;
-  /** The last entry of the log that is in it. */
+  /** The last log index included in the state. */
   readonly index: number;
   readonly members: readonly ClusterMember[];
 }
 
-/** Rows of the history that are looked at for one batch … */
+/** History rows scanned per batch. */
 const BATCH_ROWS = 256;
-/** … and their bytes, unless it is a single one. */
+/** Bytes per batch. A single row may exceed it. */
 const BATCH_BYTES = 64 * 1024;
 const CLUSTER_VERSION = '3.4.0';
 
@@ -115,18 +115,18 @@ function* leaseBatches(rows: StateRows): Generator<readonly DatabaseRow[]> {
   yield batch;
 }
 
-/** A row that is all key. */
+/** An alarm row has a key and no value. */
 function alarmRow(alarm: Alarm): DatabaseRow {
   return { key: ALARM_MEMBER.encode(alarmMemberOf(alarm)), value: EMPTY_BYTES };
 }
 
 function memberRow({ memberId, name, peerUrls, clientUrls }: ClusterMember): DatabaseRow {
   const rest = JSON.stringify({ peerURLs: peerUrls, name, clientURLs: clientUrls });
-  // An id may be above what a number of JavaScript can say.
+  // An id may be too large for a JavaScript number.
   return row(memberId.toString(16), utf8Bytes(`{"id":${memberId},${rest.slice(1)}`));
 }
 
-/** What is compacted and not removed yet is so by the next one, who finds it only scheduled. */
+/** An unfinished compaction is marked as scheduled, so the restored server completes it. */
 function metaRows(index: number, span: HistorySpan): readonly DatabaseRow[] {
   const { compactRevision, compacting } = span;
   const indexRow = row('consistent_index', uint64Bytes(index));
@@ -142,7 +142,7 @@ function metaRows(index: number, span: HistorySpan): readonly DatabaseRow[] {
 
 const FINISHED_COMPACTION = 'finishedCompactRev';
 const SCHEDULED_COMPACTION = 'scheduledCompactRev';
-/** Nobody gets there; what is above leaves no room to go on. */
+/** No real revision gets this high. A higher one would leave no room to grow. */
 const REVISION_MAX = 2 ** 52;
 const UNDERSCORE = 0x5f;
 const TOMBSTONE = 0x74;
@@ -166,7 +166,7 @@ function uint64Bytes(value: number | bigint): Uint8Array {
 /** A change of a key, from a row of bucket `key`; bytes are views of the row. */
 export interface DatabaseChange extends ChangeId, Change {}
 
-/** @throws DecodeError when it is no such row, or contradicts itself. */
+/** @throws DecodeError if the row is malformed or inconsistent. */
 export function readChangeRow({ key, value }: DatabaseRow): DatabaseChange {
   const isDeletion = key.length === 18 && key[17] === TOMBSTONE;
   if (key.length !== 17 && !isDeletion) throw new DecodeError('a row is no change of a key', 0);
@@ -185,7 +185,7 @@ export function readChangeRow({ key, value }: DatabaseRow): DatabaseChange {
   return { ...change, key: kv.key, after };
 }
 
-/** Seconds, as etcd counts. @throws DecodeError */
+/** The TTL is in seconds, as in etcd. @throws DecodeError */
 export function readLeaseRow({ key, value }: DatabaseRow): { lease: bigint; ttlSeconds: number } {
   const { ID, TTL } = LEASE.decode(value);
   const isSound = key.length === 8 && ID !== 0n && TTL >= 0 && ID === readUint64(key, 0);
@@ -194,8 +194,8 @@ export function readLeaseRow({ key, value }: DatabaseRow): { lease: bigint; ttlS
 }
 
 /**
- * The revision of a row of bucket `meta` that says how far the history was compacted, or shall be;
- * null for any other row. @throws DecodeError
+ * The finished or scheduled compact revision in a row of bucket `meta`. Null for any other row.
+ * @throws DecodeError
  */
 export function readCompactionRow({ key, value }: DatabaseRow): number | null {
   const name = bytesKey(key);

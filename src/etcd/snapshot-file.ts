@@ -1,4 +1,4 @@
-/** A member's state as a file of etcd's (snapshot-buckets.ts says what is in it). */
+/** A member's state as an etcd file. See snapshot-buckets.ts for its contents. */
 export interface DatabaseFile {
   readonly bytes: number;
   /** Exactly these bytes; they belong to the caller. */
@@ -8,8 +8,8 @@ export interface DatabaseFile {
 }
 
 /**
- * Makes the file, from one state of the member: with all that was acknowledged before the call, or,
- * when no leader confirms that, with what it has. Rejects with the signal's reason, or an Error
- * whose message is for the operator.
+ * Builds the file from one consistent state. It includes every write acknowledged before the call.
+ * If no leader confirms that, the local state is used as it is. Rejects with the signal's reason,
+ * or with an Error meant for the operator.
  */
 export type OpenDatabase = (options: { readonly signal: AbortSignal }) => Promise<DatabaseFile>;

@@ -16,10 +16,10 @@ const LIMITS = {
   snapshotStallMs: 1_000,
 };
 
-/** A file in memory, of so many bytes. */
+/** An in-memory file of a given size. */
 class TestFile implements DatabaseFile {
   readonly content: Uint8Array;
-  /** What reading fails with. */
+  /** The error that reads fail with. */
   failure: Error | null = null;
   reads = 0;
   isClosed = false;
@@ -86,7 +86,7 @@ function world(openDatabase: OpenDatabase) {
   return { clock, call };
 }
 
-/** Lets all promises go on that can. */
+/** Lets pending promise callbacks run. */
 function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }

@@ -40,16 +40,16 @@ function asGrpcError(cause: Error): GrpcError {
     : new GrpcError('UNAVAILABLE', cause.message, { cause });
 }
 
-/** One file on its way: no more of it is read than the client takes. */
+/** A file being sent. It is read only as fast as the client receives it. */
 class Outgoing {
   readonly #open: OpenDatabase;
   readonly #clock: Clock;
   readonly #limits: EtcdLimits;
   readonly #stream: GrpcStream;
   readonly #over = new AbortController();
-  /** Resolved when the client has read what waits for it, rejected when it does not. */
+  /** Resolves when the client has read the buffered bytes. Rejects if the client stalls. */
   #room: Deferred<void> | null = null;
-  /** Runs while the client has to read first. */
+  /** Runs while sending waits for the client. */
   #stall: Timer | null = null;
 
   constructor({ member, clock, limits }: EtcdContext, stream: GrpcStream) {

@@ -1,36 +1,36 @@
 import type { Alarm, AuthState, KeyRange, Role, User } from '../api/index.ts';
 
-/* What a state holds of what etcd keeps row by row too. Read only; bytes are views of its rows. */
+/* Read-only access to the state that etcd also stores as rows. Bytes are views of our rows. */
 
-/** Where it is read: the store of a member, or a view of it. Throws DecodeError on other rows. */
+/** Reads a member's store or a view of it. Throws DecodeError on malformed rows. */
 export interface StateRows {
   readonly span: HistorySpan;
-  /** The changes from one on, ascending. */
+  /** Changes starting at `from`, ascending. */
   history(from: ChangeId): Iterable<{ readonly id: ChangeId; readonly change: Change }>;
   /** A change; null when it is compacted. */
   changeOf(id: ChangeId): Change | null;
   /**
-   * The keys of a range that were there at a revision, which must not be compacted, in order, each
-   * with its last change by then.
+   * The keys of a range at an uncompacted revision, in order. Each comes with its last change up to
+   * that revision.
    */
   keysAt(
     range: KeyRange,
     revision: number,
   ): Iterable<{ readonly key: Uint8Array; readonly by: ChangeId }>;
-  /** The last change of a key that had one and is not forgotten. */
+  /** The last change of a key, or null if the history has none. */
   lastChangeOf(key: Uint8Array): ChangeId | null;
-  /** The change of the same key before one that is in the history; null when there was none. */
+  /** The previous change of the same key, or null. `id` must be in the history. */
   changeBefore(id: ChangeId): ChangeId | null;
-  /** Those that somebody raised by hand. */
+  /** Manually raised alarms. */
   alarms(): readonly Alarm[];
   auth(): AuthState;
-  /** Null for none of that name. */
+  /** Null if the user does not exist. */
   user(name: string): User | null;
   role(name: string): Role | null;
   /** Ascending by their bytes. */
   userNames(): readonly string[];
   roleNames(): readonly string[];
-  /** Ascending; `ttlMs`: granted, milliseconds. */
+  /** Ascending. `ttlMs` is the granted TTL. */
   leases(): Iterable<{ readonly lease: bigint; readonly ttlMs: number }>;
 }
 
@@ -40,11 +40,11 @@ export interface HistorySpan {
   readonly compactRevision: number;
   /** The newest; 1 in an empty store. */
   readonly revision: number;
-  /** Changes that only revisions below the compact revision could see wait for their removal. */
+  /** True while changes visible only below the compact revision await removal. */
   readonly compacting: boolean;
 }
 
-/** Which change of the history: its revision, and which one of that revision, counted from 0. */
+/** Identifies a change by its revision and its position in that revision, counted from 0. */
 export interface ChangeId {
   readonly revision: number;
   readonly sub: number;
@@ -53,7 +53,7 @@ export interface ChangeId {
 /** A change of a key. */
 export interface Change {
   readonly key: Uint8Array;
-  /** What it made of the key; null when it deleted it. */
+  /** The key's state after the change, or null for a deletion. */
   readonly after: {
     readonly createRevision: number;
     readonly version: number;

@@ -1,5 +1,5 @@
-/** The etcd that this one answers like: clients look at it to know what they may ask. */
+/** The etcd version that we report. Clients use it to detect features. */
 export const ETCD_VERSION = '3.5.28';
 
-/** The same without its patch: of the cluster, and of what a snapshot can be restored with. */
+/** The version with patch 0. Reported for the cluster and for snapshots. */
 export const ETCD_CLUSTER_VERSION = ETCD_VERSION.replace(/\.\d+$/, '.0');

@@ -10,10 +10,9 @@ interface Waiter {
 }
 
 /**
- * Where commands of sessions wait that overtook the one before them. A client that has several
- * calls under way sends them in order, but nothing keeps them so: they may come over several
- * connections, to several members. Looked at whenever something was applied here; those that follow
- * one another are woken together.
+ * Holds session commands that arrived before their predecessor. Concurrent calls can be reordered,
+ * because they may use several connections and members. Waiters are checked after every local
+ * apply. Consecutive commands wake together.
  */
 export class WaitingRoom {
   readonly #context: EtcdContext;
@@ -31,8 +30,8 @@ export class WaitingRoom {
   }
 
   /**
-   * Resolves with true when the command may be tried again, with false when its time is over;
-   * rejects when the call has to end, as its client is gone or the member is being closed.
+   * Resolves with true when the command may be retried, or false on timeout. Rejects if the call
+   * must end because the client left or the member is closing.
    */
   wait({ sessionId, seq }: SessionRef, call: GrpcCall, deadlineMs: number): Promise<boolean> {
     const { clock, limits, member } = this.#context;
@@ -58,7 +57,7 @@ export class WaitingRoom {
       });
       this.#add(sessionId, waiter);
       this.#stopListening ??= member.feed.onApplied(() => this.#look());
-      // What it waits for may have been applied since it was refused.
+      // The predecessor may have been applied since the refusal.
       this.#lookAt(sessionId);
     });
   }
@@ -101,7 +100,7 @@ export class WaitingRoom {
     for (const waiter of next) waiter.wake(true);
   }
 
-  /** By what this member has applied. A session that is over is for the log to answer. */
+  /** Checks local state only. If the session has ended, the log gives the answer. */
   #isDecided(sessionId: number, seq: number): boolean {
     let isDecided = false;
     const query = { type: 'resolve', sessionId, seq } as const;

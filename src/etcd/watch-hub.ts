@@ -3,36 +3,36 @@ import type { Timer } from '../io/index.ts';
 import type { EtcdContext } from './context.ts';
 import type { EtcdLimits } from './limits.ts';
 
-/** When those are looked at again whose client had too much to read. */
+/** Delay before retrying followers that a slow client blocks. */
 const LATER_MS = 50;
 
-/** Somebody who follows the history. */
+/** A reader that follows the history. */
 export interface Follower {
   /**
-   * Goes on as far as the pages of this turn reach and its reader takes it; true when it could go
-   * on at once in another turn.
+   * Advances as far as this turn's pages and the client allow. Returns true if it can continue in
+   * the next turn.
    */
   follow(pages: Pages): boolean;
-  /** For each of its watchers the revision that comes next. */
+  /** The next revision of each of its watchers. */
   readonly places: readonly number[];
 }
 
-/** Those who follow the history. */
+/** Statistics about the watchers. */
 export interface WatcherCounts {
   readonly watchers: number;
-  /** Of these, who has not got everything yet … */
+  /** Watchers that have not caught up. */
   readonly slow: number;
-  /** … and how many revisions wait for them, all together. */
+  /** Total revisions pending for the slow watchers. */
   readonly pending: number;
 }
 
-/** The history, as far as it is read in one turn of the event loop. */
+/** The pages of history read in one turn of the event loop. */
 export interface Pages {
   /** The newest revision. */
   readonly revision: number;
   /**
-   * The next page for who is at `from`, perhaps with changes outside the range. Null when enough
-   * read in this turn.
+   * The page that starts at `from`. It may include changes outside the range. Null if this turn's
+   * read budget is spent.
    * @throws KvError COMPACTED.
    */
   next(wanted: WantedPage): ChangesPage | null;
@@ -45,19 +45,18 @@ export interface WantedPage {
 }
 
 /**
- * Wakes those who follow the history when there is more of it. Nothing is kept for anybody: a
- * follower is a place in the history, and reads on from there when its client can take more. Those
- * at the newest end, usually all, share what is read; those behind read for themselves, so many in
- * one turn.
+ * Wakes followers when the history grows. Nothing is queued: a follower is a cursor that advances
+ * when its client can accept more. Up-to-date followers, usually all of them, share one read.
+ * Lagging followers read their own pages, a limited number per turn.
  */
 export class WatchHub {
   readonly #context: EtcdContext;
   readonly #followers = new Set<Follower>();
-  /** The followers in turn; null when it has to be made again. */
+  /** The followers in round-robin order. Null if the list must be rebuilt. */
   #turns: readonly Follower[] | null = null;
-  /** Who comes first in the next turn: the one for whom there was no time. */
+  /** The follower that goes first in the next turn, because the last turn did not reach it. */
   #first = 0;
-  /** How far the turns have come that were shared: whoever is behind it reads for himself. */
+  /** The revision that shared reads have reached. Followers below it read their own pages. */
   #revision = 0;
   #isScheduled = false;
   #later: Timer | null = null;
@@ -94,7 +93,7 @@ export class WatchHub {
     return { watchers: places.length, slow: slow.length, pending };
   }
 
-  /** Somebody can go on. */
+  /** Schedules a turn because a follower can advance. */
   schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
@@ -104,7 +103,7 @@ export class WatchHub {
     });
   }
 
-  /** Somebody may be able to go on after a while. */
+  /** Schedules a delayed turn for blocked followers. */
   scheduleLater(): void {
     this.#later ??= this.#context.clock.setTimer(LATER_MS, () => {
       this.#later = null;
@@ -136,7 +135,7 @@ class TurnPages implements Pages {
   readonly #feed: StateFeed;
   readonly #limits: EtcdLimits;
   readonly #liveFrom: number;
-  /** What came since the last turn, all of it: with and without what was before. */
+  /** All changes since the last turn, with and without previous values. */
   readonly #live: { with: ChangesPage | null; without: ChangesPage | null } = {
     with: null,
     without: null,
@@ -150,12 +149,12 @@ class TurnPages implements Pages {
     this.revision = feed.revision;
   }
 
-  /** Enough was read for one turn. */
+  /** True if this turn's read budget is spent. */
   get isSpent(): boolean {
     return this.#read > this.#limits.watchPagesPerTurnMax;
   }
 
-  /** The revision up to which all have what they share. */
+  /** The revision that the shared pages reach. */
   get reached(): number {
     const { with: some, without: others } = this.#live;
     const end = this.revision + 1;

@@ -7,17 +7,17 @@ import type { WatchResponse } from './messages/watch.ts';
 /** The id in answers that belong to no watcher. */
 export const NO_WATCH_ID = -1;
 
-/** The answer to a request for a watcher that is not created. The stream stays open. */
+/** The answer to a refused create request. The stream stays open. */
 export function refusedWatcher(reason: string): Draft<WatchResponse> {
   return { watch_id: NO_WATCH_ID, created: true, canceled: true, cancel_reason: reason };
 }
 
-/** The refusal as the reason why a watcher ends; null: there is none. */
+/** Converts a refusal into a watcher's cancel reason. Null stays null. */
 export function denialOf(refusal: KvError | null): string | null {
   return refusal === null ? null : reasonOf(errorOf(refusal));
 }
 
-/** In the words in which Go's gRPC prints an error. etcd's clients compare them. */
+/** Formats an error as Go's gRPC does, because etcd's clients compare the text. */
 export function reasonOf({ code, message }: Pick<GrpcError, 'code' | 'message'>): string {
   return `rpc error: code = ${STATUS_NAMES[code] ?? 'Unknown'} desc = ${message}`;
 }

@@ -29,7 +29,7 @@ interface Watcher {
   readonly id: number;
   readonly range: KeyRange;
   readonly prevKv: boolean;
-  /** Types of changes that are passed over. */
+  /** Change types to skip. */
   readonly filters: ReadonlySet<ChangeEvent['type']>;
   readonly fragment: boolean;
   readonly progressNotify: boolean;
@@ -40,23 +40,22 @@ interface Watcher {
 }
 
 /**
- * One Watch stream with its watchers. A watcher is a place in the history: it goes on when its
- * client has read what was sent, and sees every change once, in order, or is told that the history
- * there is compacted.
+ * One Watch stream and its watchers. A watcher is a cursor that advances as its client reads. It
+ * sees every change once and in order, or learns that its revision is compacted.
  */
 export class WatchStream implements Follower, GrpcStreamHandlers {
   readonly #context: EtcdContext;
   readonly #hub: WatchHub;
   readonly #stream: GrpcStream;
   readonly #watchers = new Map<number, Watcher>();
-  /** All watchers are allowed by this state of access control. */
+  /** The auth state that all watchers were last checked against. */
   #checked: AuthState;
-  /** The watchers in turn; null when it has to be made again. */
+  /** The watchers in round-robin order. Null if the list must be rebuilt. */
   #turns: readonly Watcher[] | null = null;
-  /** Who comes first: the one at which the last turn ended. */
+  /** The watcher that goes first, because the last turn stopped there. */
   #first = 0;
   #nextId = 0;
-  /** Requests for progress that wait until all watchers have everything. */
+  /** Progress requests that wait until all watchers have caught up. */
   #progressWanted = 0;
   #progressTimer: Timer | null = null;
   readonly #leaderTimer: Timer | null;
@@ -82,7 +81,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
     else if (request.progress_request !== null) this.#progress();
   }
 
-  /** A client that has no more to say still listens: as in etcd, its watchers go on. */
+  /** A client that half-closes still listens. As in etcd, its watchers continue. */
   onEnd(): void {}
 
   onDrain(): void {
@@ -105,7 +104,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
   #create(request: WatchCreateRequest): void {
     const { revision } = this.#context.member.feed;
     const { watches } = this.#context.member;
-    // The last one counts: nothing may come between it and the new watcher.
+    // The last check counts the watcher, so nothing may fail between it and the creation.
     const refusal =
       this.#denial(request) ?? this.#refusal(request) ?? watches?.open()?.message ?? null;
     if (refusal !== null) return this.#send(refusedWatcher(refusal), revision);
@@ -117,7 +116,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
     if (watcher.next <= revision) this.#hub.schedule();
   }
 
-  /** In the words in which etcd's own server hears it. */
+  /** The permission error in etcd's wording, or null if the watch is allowed. */
   #denial({ key, range_end }: WatchCreateRequest): string | null {
     return denialOf(this.#context.member.refusalOf({ read: rangeOf(key, range_end) }));
   }
@@ -155,7 +154,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
     return this.#nextId++;
   }
 
-  /** An unknown id gets no answer: its watcher was cancelled before, and that was said. */
+  /** An unknown id gets no answer, because its cancellation was already reported. */
   #cancel(id: number): void {
     if (!this.#remove(id)) return;
     this.#send({ watch_id: id, canceled: true }, this.#context.member.feed.revision);
@@ -195,7 +194,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
     return again;
   }
 
-  /** After a change of users, roles or permissions: ends the watchers that it forbids. */
+  /** Cancels watchers that lost their rights after a change to users, roles or permissions. */
   #checkRights(): void {
     const { auth, refusalOf } = this.#context.member;
     if (auth === this.#checked) return;
@@ -230,7 +229,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
       if (!(cause instanceof KvError && cause.code === 'COMPACTED')) throw cause;
       this.#remove(watcher.id);
       const compact_revision = cause.compactRevision ?? 0;
-      // As etcd: this answer stands for no revision.
+      // As in etcd, this answer carries no revision.
       this.#send({ watch_id: watcher.id, canceled: true, compact_revision }, 0);
     }
     return true;
@@ -248,7 +247,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
     }
   }
 
-  /** As few parts as the bound allows; one event always fits. */
+  /** Splits the changes into as few fragments as the limit allows. One event always fits. */
   #fragments(changes: readonly ChangeEvent[]): readonly (readonly ChangeEvent[])[] {
     const parts: ChangeEvent[][] = [];
     let part: ChangeEvent[] = [];
@@ -273,7 +272,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
     this.#answerProgress();
   }
 
-  /** Says how far the stream is, when that is one place for all its watchers. */
+  /** Answers progress requests once all watchers are at the same revision. */
   #answerProgress(): void {
     const { revision } = this.#context.member.feed;
     if (this.#progressWanted === 0 || !this.#isSynced(revision)) return;
@@ -287,7 +286,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
     return true;
   }
 
-  /** Not all streams at the same moment: a tenth of the interval more, or less. */
+  /** Adds ±10% jitter, so streams do not all notify at once. */
   #armProgress(): void {
     if (this.#progressTimer !== null) return;
     const { clock, random, limits } = this.#context;
@@ -317,7 +316,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
   }
 }
 
-/** The first of all keys is a zero byte, as there is no empty one. */
+/** Keys cannot be empty, so the smallest key is one zero byte. */
 function rangeOf(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   return keyRange(key.length === 0 ? new Uint8Array(1) : key, rangeEnd);
 }
@@ -330,7 +329,7 @@ function eventOf({ type, kv, prevKv }: ChangeEvent): Draft<EventMessage> {
   };
 }
 
-/** What an event's numbers and tags take besides its bytes, at most. */
+/** Upper bound on the size of an event's numbers and tags. */
 const EVENT_OVERHEAD_BYTES = 128;
 
 function sizeOf({ kv, prevKv }: ChangeEvent): number {

@@ -11,7 +11,7 @@ import {
 } from '../../lib/index.ts';
 import { RESPONSE_HEADER } from './common.ts';
 
-/* The messages of etcdserverpb.Auth. What only has a header is `HEADER_ONLY`. */
+/* The messages of etcdserverpb.Auth. Responses with only a header use `HEADER_ONLY`. */
 
 /** Since etcd 3.5. */
 export const AUTH_STATUS_RESPONSE = new MessageType('AuthStatusResponse', {
@@ -60,7 +60,7 @@ export const USER_DELETE_REQUEST = new MessageType('AuthUserDeleteRequest', { na
 export const USER_CHANGE_PASSWORD_REQUEST = new MessageType('AuthUserChangePasswordRequest', {
   name: string(1),
   password: string(2),
-  /** bcrypt's text in base64; counts if there is no password. */
+  /** A bcrypt hash in base64. Used if there is no password. */
   hashedPassword: string(3),
 });
 
@@ -88,7 +88,7 @@ export function permissionMessageOf({ type, key, rangeEnd }: Permission): Permis
   return { permType: PERMISSION_TYPES.indexOf(type), key, range_end: rangeEnd };
 }
 
-/** Null for a type that there is not. */
+/** Null if the permission type is unknown. */
 export function permissionOf({ permType, key, range_end }: PermissionMessage): Permission | null {
   const type = PERMISSION_TYPES[permType];
   return type === undefined ? null : { type, key, rangeEnd: range_end };

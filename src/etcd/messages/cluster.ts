@@ -63,10 +63,10 @@ export const STATUS_RESPONSE = new MessageType('StatusResponse', {
   raftTerm: int(6),
   raftAppliedIndex: int(7),
   errors: list(string(8)),
-  /** Bytes of the file that hold something. */
+  /** Bytes of the file in use. */
   dbSizeInUse: int(9),
   isLearner: bool(10),
-  /** Since etcd 3.6, as the rest: the etcd that starts from this member's snapshot. */
+  /** The etcd version that can restore our snapshot. This and later fields: since etcd 3.6. */
   storageVersion: string(11),
   /** Bytes; 0: no bound. */
   dbSizeQuota: int(12),
@@ -117,16 +117,16 @@ export const HASH_KV_RESPONSE = new MessageType('HashKVResponse', {
   hash: int(2),
   /** The oldest revision that can be read; -1 while nothing was compacted. */
   compact_revision: int(3),
-  /** The one that the hash goes up to. */
+  /** The last revision included in the hash. */
   hash_revision: int(4),
 });
 
 /** Without a header, as etcd sends it. */
 export const SNAPSHOT_RESPONSE = new MessageType('SnapshotResponse', {
-  /** Bytes of the file that come behind these. */
+  /** Bytes of the file that follow this message. */
   remaining_bytes: int(2),
   blob: bytes(3),
-  /** The etcd that starts from the file. */
+  /** The etcd version that can restore the file. */
   version: string(4),
 });
 

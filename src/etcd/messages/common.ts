@@ -1,6 +1,6 @@
 import { bytes, id, int, type MessageOf, MessageType, message } from '../../lib/index.ts';
 
-/** Stands at the head of every answer. */
+/** The header of every response. */
 export const RESPONSE_HEADER = new MessageType('ResponseHeader', {
   cluster_id: id(1),
   member_id: id(2),
@@ -31,7 +31,7 @@ export const EVENT = new MessageType('Event', {
 });
 export type EventMessage = MessageOf<typeof EVENT>;
 
-/** Every answer that says nothing else. */
+/** Any response that has only a header. */
 export const HEADER_ONLY = new MessageType('HeaderOnly', {
   header: message(1, () => RESPONSE_HEADER),
 });

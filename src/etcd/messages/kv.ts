@@ -91,7 +91,7 @@ export interface TxnRequest {
   readonly failure: readonly RequestOp[];
 }
 
-/** One of its fields is there. */
+/** Exactly one field is set. */
 export interface RequestOp {
   readonly request_range: RangeRequest | null;
   readonly request_put: PutRequest | null;
@@ -118,7 +118,7 @@ export interface TxnResponse {
   readonly responses: readonly ResponseOp[];
 }
 
-/** One of its fields is there. */
+/** Exactly one field is set. */
 export interface ResponseOp {
   readonly response_range: RangeResponse | null;
   readonly response_put: PutResponse | null;
@@ -141,6 +141,6 @@ export const RESPONSE_OP: MessageType<ResponseOp> = new MessageType<ResponseOp>(
 
 export const COMPACTION_REQUEST = new MessageType('CompactionRequest', {
   revision: int(1),
-  /** Answer when what was compacted is gone from the store. */
+  /** Answer only after the compacted data is removed from the store. */
   physical: bool(2),
 });

@@ -21,7 +21,7 @@ export const LEASE_ID_REQUEST = new MessageType('LeaseRevokeRequest', { ID: id(1
 export const LEASE_KEEP_ALIVE_RESPONSE = new MessageType('LeaseKeepAliveResponse', {
   header: message(1, () => RESPONSE_HEADER),
   ID: id(2),
-  /** 0: the lease is no more. */
+  /** 0 if the lease no longer exists. */
   TTL: int(3),
 });
 
@@ -33,7 +33,7 @@ export const LEASE_TIME_TO_LIVE_REQUEST = new MessageType('LeaseTimeToLiveReques
 export const LEASE_TIME_TO_LIVE_RESPONSE = new MessageType('LeaseTimeToLiveResponse', {
   header: message(1, () => RESPONSE_HEADER),
   ID: id(2),
-  /** -1: the lease is no more. */
+  /** -1 if the lease no longer exists. */
   TTL: int(3),
   grantedTTL: int(4),
   keys: list(bytes(5)),

@@ -12,11 +12,11 @@ export const LOCK_RESPONSE = new MessageType('LockResponse', {
 
 export const UNLOCK_REQUEST = new MessageType('UnlockRequest', { key: bytes(1) });
 
-/** What a leader shows to do something as the leader. */
+/** A leader's proof of leadership. */
 export const LEADER_KEY = new MessageType('LeaderKey', {
   name: bytes(1),
   key: bytes(2),
-  /** Revision that created the key: grows from leader to leader, so it fences. */
+  /** The key's create revision. It grows with each leader, so it is a fencing token. */
   rev: int(3),
   lease: id(4),
 });

@@ -29,7 +29,7 @@ export type WatchCreateRequest = MessageOf<typeof WATCH_CREATE_REQUEST>;
 const WATCH_CANCEL_REQUEST = new MessageType('WatchCancelRequest', { watch_id: int(1) });
 const WATCH_PROGRESS_REQUEST = new MessageType<object>('WatchProgressRequest', {});
 
-/** One of its fields is there. */
+/** Exactly one field is set. */
 export const WATCH_REQUEST = new MessageType('WatchRequest', {
   create_request: message(1, () => WATCH_CREATE_REQUEST),
   cancel_request: message(2, () => WATCH_CANCEL_REQUEST),

@@ -24,7 +24,7 @@ export interface Exchange<Request, Response> {
   readonly response: MessageType<Response>;
 }
 
-/** A call on its way. */
+/** A call in flight. */
 export interface StartedCall<T> {
   readonly outcome: Promise<Outcome<T>>;
   cancel(): void;
@@ -50,7 +50,7 @@ export class Caller {
     return this.start(exchange, value, metadata).outcome;
   }
 
-  /** The same for a call that may be given up. */
+  /** Starts a call that can be cancelled. */
   start<Request, Response>(
     exchange: Exchange<Request, Response>,
     value: Draft<Request>,
@@ -119,7 +119,7 @@ export class CallerStream<Request, Response> {
     this.#stream.write(message);
   }
 
-  /** The next message, waited for. */
+  /** Waits for the next message. */
   async next(): Promise<Response> {
     while (this.#received.length === 0) {
       await new Promise<void>((resolve) => {

@@ -112,7 +112,7 @@ export const DEFRAGMENT = {
   request: EMPTY_REQUEST,
   response: HEADER_ONLY,
 };
-/** A stream of answers to one request; of each only the header is read. */
+/** A server stream. Only the header of each response is decoded. */
 export const SNAPSHOT = { ...DEFRAGMENT, path: `${MAINTENANCE}/Snapshot` };
 export const MOVE_LEADER = {
   path: `${MAINTENANCE}/MoveLeader`,

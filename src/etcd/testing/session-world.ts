@@ -8,7 +8,7 @@ import type { EtcdMember } from '../context.ts';
 import type { EtcdLimits } from '../limits.ts';
 import { etcdMethods } from '../methods.ts';
 
-/** What the log does with a command: takes it, loses it, or takes it and loses the answer. */
+/** A command is applied, is lost, or is applied but loses its answer. */
 export type Fate = 'applied' | { readonly code: ErrorCode; readonly isApplied: boolean };
 
 /** How a call ended, with the headers or trailers that came along. */
@@ -18,11 +18,11 @@ export interface Ended {
   readonly headers: ReadonlyMap<string, string>;
 }
 
-/** A cluster whose log is one function, and members on it: they differ in their ids and terms. */
+/** A fake cluster whose log is one function. Its members differ in id and term. */
 export class SessionWorld {
   readonly clock = new ManualClock();
   readonly machine = new KvStateMachine({ store: memoryStore() });
-  /** Of the next commands, in order; then all are applied. */
+  /** Fates of the next commands, in order. Later commands are applied. */
   readonly fates: Fate[] = [];
   isClosed = false;
   lives: readonly string[] = [];

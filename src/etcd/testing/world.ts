@@ -10,7 +10,7 @@ import { ETCD_LIMITS, type EtcdLimits } from '../limits.ts';
 import { WATCH_RESPONSE, type WatchResponse } from '../messages/watch.ts';
 import type { StateRows } from '../state-rows.ts';
 
-/** A state machine and what services stand on, in one process, with time that the test moves. */
+/** A state machine and a service context in one process, with a manual clock. */
 export class WatchWorld {
   readonly clock = new ManualClock();
   readonly #store = fragileStore(memoryStore());
@@ -57,7 +57,7 @@ export class WatchWorld {
     this.context = { member, clock: this.clock, random, limits: { ...ETCD_LIMITS, ...limits } };
   }
 
-  /** Who listens for changes. */
+  /** The number of change listeners. */
   get listeners(): number {
     return this.#listeners.size;
   }
@@ -97,7 +97,7 @@ export class TestStream implements GrpcStream {
 
   resume(): void {}
 
-  /** The client reads all; returns what that was. */
+  /** Reads and returns all pending responses. */
   take(): WatchResponse[] {
     const taken = this.#unread.map((message) => WATCH_RESPONSE.decode(message));
     this.#unread = [];
