@@ -1,6 +1,6 @@
-/** A write that ended without the cluster's own answer. Its number can never run from now on. */
+/** A write ended without an answer from the cluster. It can no longer run later. */
 export class ExactlyOnceError extends Error {
-  /** Whether it happened. `unknown`: perhaps, once. */
+  /** Whether the write took effect. `unknown` means at most once. */
   readonly outcome: 'notApplied' | 'unknown';
 
   constructor(message: string, outcome: 'notApplied' | 'unknown', options: { cause?: unknown }) {

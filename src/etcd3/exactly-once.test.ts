@@ -43,7 +43,7 @@ function plain(
   return etcd;
 }
 
-/** Neither repetitions nor a circuit breaker, which would be open for five seconds. */
+/** Disables retries and the circuit breaker, which would stay open for five seconds. */
 const UNPROTECTED = (() => {
   const policy = { execute: (run: () => unknown) => run() } as never;
   return { global: policy, host: () => policy };
@@ -55,7 +55,7 @@ function once(etcd: Etcd3, options: Partial<ExactlyOnceOptions> = {}): Promise<E
   return withExactlyOnce(etcd, { session: `test-${++sessions}`, ...options });
 }
 
-/** Resolves when a change more was made. */
+/** Resolves after one more change. */
 async function changed(since: number): Promise<void> {
   while (server.status().revision === since) await turn();
 }
@@ -267,7 +267,7 @@ describe('a session', () => {
     const other = plain();
     await etcd.put('idle').value('1');
     const { sessions } = server.status();
-    // Log time goes on with what is written.
+    // Log time advances with writes.
     while (server.status().sessions === sessions) await other.put('busy').value('x');
     await etcd.put('idle').value('2');
     expect(await versionOf('idle')).toBe(2);

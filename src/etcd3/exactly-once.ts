@@ -8,27 +8,25 @@ import { type AttemptEnd, callWith, type Pool, type PoolCall } from './scoped-ca
 import { Slots } from './slots.ts';
 
 export interface ExactlyOnceOptions {
-  /**
-   * Name of the session. Of the clients that name it the last one counts: it shuts out the others.
-   */
+  /** Name of the session. The last client to open it fences all earlier ones. */
   readonly session: string;
-  /** Idle life of the session, milliseconds; in whole seconds [24 hours]. */
+  /** Idle lifetime of the session in ms, rounded to whole seconds. Default: 24 hours. */
   readonly sessionTtlMs?: number;
   /**
-   * A write is repeated for that long before it is given up, milliseconds [60,000]; by a deadline
-   * of its own sooner. At most 50 are under way at the same time, others wait for them meanwhile.
+   * How long a write is retried, in milliseconds. Default: 60,000. The write's own deadline may end
+   * it sooner. At most 50 writes are in flight, and the others wait.
    */
   readonly timeoutMs?: number;
 }
 
 /**
- * Opens the session, and makes every write of this client (put, delete, transaction, compaction,
- * lease grant and revoke), of its namespaces, locks and leases too, one of the session's.
- * Resolves with the same client.
- * @throws ExactlyOnceError when no member answers in time, or the server keeps no sessions.
+ * Opens the session and sends every write of this client through it: put, delete, transaction,
+ * compaction, lease grant and revoke. This includes its namespaces, locks and leases. Resolves with
+ * the same client.
+ * @throws ExactlyOnceError if no member answers in time, or the server does not support sessions.
  */
 export async function withExactlyOnce(etcd: Etcd3, options: ExactlyOnceOptions): Promise<Etcd3> {
-  // Protected, but part of the published types: the one thing that all calls go through.
+  // All calls go through the pool. It is protected, but part of the published types.
   const pool = etcd['pool'];
   if (POOLS.has(pool)) throw new Error('this client has a session already');
   POOLS.add(pool);
@@ -43,7 +41,7 @@ export async function withExactlyOnce(etcd: Etcd3, options: ExactlyOnceOptions):
   return etcd;
 }
 
-/** Those whose writes are a session's: a write can be of one session only. */
+/** Pools that already have a session. A write can belong to only one. */
 const POOLS = new WeakSet<Pool>();
 
 const WRITES: ReadonlySet<string> = new Set([
@@ -61,17 +59,16 @@ function isWrite({ service, method }: PoolCall): boolean {
 
 const TIMEOUT_MS = 60_000;
 /**
- * Writes that have a number at the same time. A server takes 100 calls at a time on a connection:
- * with more of them, a write that has to be sent again would wait for room behind its successors,
- * which wait for it.
+ * Writes that may hold a seq at once. A server takes 100 concurrent calls per connection. With
+ * more, a retry would queue behind its successors, which in turn wait for it.
  */
 const NUMBERED_MAX = 50;
 const PAUSE_MS_MIN = 10;
 const PAUSE_MS_MAX = 500;
-/** Tokens that may be refused to one call in a row. */
+/** Consecutive token refusals allowed for one call. */
 const LOGINS_MAX = 5;
 
-/** Changes nothing, and uses up a number that was given to a write that nobody waits for. */
+/** A no-op that uses up the seq of an abandoned write. */
 const NOTHING: PoolCall = {
   service: 'KV',
   method: 'txn',
@@ -79,12 +76,12 @@ const NOTHING: PoolCall = {
 };
 const STATUS: PoolCall = { service: 'Maintenance', method: 'status', payload: {} };
 
-/** gRPC statuses after which the same call can end otherwise. */
+/** gRPC statuses after which a retry may succeed. */
 const STATUS_CODE = { RESOURCE_EXHAUSTED: 8, DEADLINE_EXCEEDED: 4 } as const;
 /** CANCELLED, UNKNOWN, ABORTED, INTERNAL, UNAVAILABLE */
 const PASSING: ReadonlySet<number> = new Set([1, 2, 10, 13, 14]);
 
-/** A write's place: which number of which incarnation. */
+/** A write's seq and incarnation. */
 interface Place {
   readonly numbers: Numbers;
   readonly seq: number;
@@ -96,7 +93,7 @@ class SessionWriter {
   readonly #options: ExactlyOnceOptions;
   readonly #slots = new Slots(NUMBERED_MAX);
   #numbers: Numbers | null = null;
-  /** The session that is being opened, one for all who wait. */
+  /** The pending open, shared by all waiters. */
   #opening: Promise<Numbers> | null = null;
 
   constructor(pool: Pool, options: ExactlyOnceOptions) {
@@ -105,7 +102,7 @@ class SessionWriter {
     this.#options = options;
   }
 
-  /** Opens the session, unless that is going on. */
+  /** Opens the session, unless an open is already pending. */
   open(): Promise<Numbers> {
     this.#opening ??= this.#open().finally(() => {
       this.#opening = null;
@@ -113,14 +110,14 @@ class SessionWriter {
     return this.#opening;
   }
 
-  /** Repeats a write until its end is certain. */
+  /** Retries a write until its outcome is certain. */
   async write(call: PoolCall): Promise<unknown> {
     const deadlineMs = this.#deadlineMs();
     const ownMs = Number(call.options?.deadline ?? Number.POSITIVE_INFINITY) - Date.now();
     if (!(await this.#slots.take(Math.min(ownMs, deadlineMs - performance.now())))) {
       throw new ExactlyOnceError(`${call.method}: those before it took too long`, 'notApplied', {});
     }
-    // What is given up keeps its slot until its number is used up: no others pile up behind it.
+    // An abandoned write keeps its slot until its seq is used up, so later writes cannot pile up.
     let usedUp = Promise.resolve();
     try {
       return await this.#write(call, deadlineMs, (place) => {
@@ -157,7 +154,7 @@ class SessionWriter {
         continue;
       }
       if (next === 'fenced') place.numbers.isFenced = true;
-      // Nothing can use up the number now; opened anew, the session shuts it out.
+      // The seq can no longer be used up. Reopening the session fences it.
       if (next === 'denied' && this.#numbers === place.numbers) this.#numbers = null;
       if (next === 'again' || next === 'giveUp') giveUp(place);
       throw givenUp(call, isInDoubt, error);
@@ -168,7 +165,7 @@ class SessionWriter {
     return performance.now() + (this.#options.timeoutMs ?? TIMEOUT_MS);
   }
 
-  /** @param over the incarnation whose session is over; another one is needed. */
+  /** @param over an incarnation that has ended and must be replaced. */
   async #take(over: Numbers | null = null): Promise<Place> {
     const isUsable = this.#numbers !== null && this.#numbers !== over;
     const numbers = isUsable && this.#numbers !== null ? this.#numbers : await this.open();
@@ -184,7 +181,7 @@ class SessionWriter {
     });
   }
 
-  /** With a new login when the token is over, which says nothing about the write. */
+  /** Logs in again if the token has expired. That says nothing about the write's outcome. */
   async #call(call: PoolCall, metadata: Readonly<Record<string, string>>): Promise<Attempt> {
     const ends: AttemptEnd[] = [];
     const onEnd = (end: AttemptEnd): void => void ends.push(end);
@@ -226,7 +223,7 @@ class SessionWriter {
     }
   }
 
-  /** Until the number is certainly used up: by the write itself if it happened, or by nothing. */
+  /** Retries until the seq is certainly used up, by the original write or by a no-op. */
   async #useUp(place: Place): Promise<void> {
     for (let pauseMs = PAUSE_MS_MIN; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       const attempt = await this.#attempt(NOTHING, place);
@@ -274,19 +271,23 @@ class SessionWriter {
 
 interface Attempt {
   readonly response: unknown;
-  /** As etcd3 throws it; null: none. */
+  /** The error that etcd3 threw, or null. */
   readonly error: unknown;
   readonly ends: readonly AttemptEnd[];
 }
 
 /**
- * What a write does that has no certain end yet. `again`: the same, after a pause · `reopen`: its
- * session is over · `fenced`: another client has the session · `giveUp`: it would end like that
- * each time · `closed`: this client is · `denied`: its user is not let in.
+ * The next step for a write with an uncertain outcome.
+ * - `again`: retry after a pause.
+ * - `reopen`: the session has ended.
+ * - `fenced`: another client has the session.
+ * - `giveUp`: every retry would fail the same way.
+ * - `closed`: this client is closed.
+ * - `denied`: the user is refused access.
  */
 type Next = 'again' | 'reopen' | 'fenced' | 'giveUp' | 'closed' | 'denied';
 
-/** The answer says that the number is used up: then it is certain. */
+/** True if the answer confirms that the seq is used up, which makes the outcome certain. */
 function isUsedUp({ said }: AttemptEnd, seq: number): boolean {
   return said.get('quorate-seq') === `${seq}`;
 }

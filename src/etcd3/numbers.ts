@@ -1,4 +1,4 @@
-/** What an opening says of its session. */
+/** The result of opening a session. */
 export interface OpenedSession {
   /** `ID/INCARNATION` */
   readonly token: string;
@@ -6,15 +6,15 @@ export interface OpenedSession {
   readonly lastSeq: number;
 }
 
-/** The numbers of one incarnation of a session: each is given to one write. */
+/** The seqs of one incarnation of a session. Each goes to one write. */
 export class Numbers {
   readonly token: string;
-  /** A newer client took the session over: nothing of it will run. */
+  /** A newer client took over the session, so no more writes of this incarnation will run. */
   isFenced = false;
   #last: number;
-  /** Up to here all are used up, and their answers have arrived. */
+  /** All seqs up to this one are used up and answered. */
   #acked: number;
-  /** Used up above that. */
+  /** Used-up seqs above `#acked`. */
   readonly #ended = new Set<number>();
 
   constructor({ token, lastSeq }: OpenedSession) {
@@ -23,12 +23,12 @@ export class Numbers {
     this.#acked = lastSeq;
   }
 
-  /** The next one; whoever has it sees to it that it is used up. */
+  /** Returns the next seq. The caller must make sure that it is used up. */
   take(): number {
     return ++this.#last;
   }
 
-  /** All answers up to this number are here, those of `seq` and later ones aside. */
+  /** The highest number below `seq` up to which all answers have arrived. */
   ackedBelow(seq: number): number {
     return Math.min(this.#acked, seq - 1);
   }

@@ -7,7 +7,7 @@ const LOGIN_CODES: ReadonlySet<string | undefined> = new Set([
   'TOKEN_OLD',
 ]);
 
-/** The call was refused because of its token, or for want of one. */
+/** True if the call was refused for an invalid or missing token. */
 export function wantsLogin({
   error,
   ends,
@@ -19,19 +19,19 @@ export function wantsLogin({
   return error !== null && LOGIN_CODES.has(ends.at(-1)?.said.get('quorate-code'));
 }
 
-/** The login itself failed, and would fail again: etcd3 keeps to one password. */
+/** True if the login failed. It would fail again, because etcd3 has only one password. */
 export function isDenied(error: unknown): boolean {
   if (error instanceof EtcdAuthenticationFailedError) return true;
   return error instanceof Error && error.message.includes('authentication is not enabled');
 }
 
 /**
- * Makes the client log in again for its next call, unless it has done that since it got `refused`:
- * many calls that fail together cause one login. False: the client has no password.
+ * Makes the client log in again before its next call, unless it has already replaced the token
+ * `refused`. So calls that fail together cause one login. False if the client has no password.
  */
 export async function renewToken(pool: Pool, refused: string | null): Promise<boolean> {
   if (pool['options'].auth === undefined) return false;
-  // Private, but part of the published types: etcd3 renews only what one of its own calls found.
+  // Private, but part of the published types. etcd3 renews a token only if its own call fails.
   const authenticator = pool['authenticator'];
   const login = authenticator['awaitingMetadata'];
   const isOver = login === null || (await login).get('token')[0]?.toString() === refused;

@@ -1,10 +1,10 @@
 import type { Client, Metadata, ServiceError } from '@grpc/grpc-js';
 import { type Etcd3, EtcdInvalidAuthTokenError } from 'etcd3';
 
-/** What etcd3 sends all its calls through. */
+/** The connection pool that carries all etcd3 calls. */
 export type Pool = Etcd3['pool'];
 
-/** A call that is no stream, as etcd3 makes it. */
+/** A unary etcd3 call. */
 export interface PoolCall {
   readonly service: Parameters<Pool['exec']>[0];
   readonly method: string;
@@ -12,13 +12,13 @@ export interface PoolCall {
   readonly options?: Parameters<Pool['exec']>[3];
 }
 
-/** How one attempt ended: it may be one of several, as etcd3 tries three times more by itself. */
+/** The result of one attempt. etcd3 retries up to three times by itself. */
 export interface AttemptEnd {
   /** gRPC status; 0: OK. */
   readonly status: number;
-  /** Headers and trailers of the answer, of names that begin with `quorate-`. */
+  /** Response headers and trailers whose names begin with `quorate-`. */
   readonly said: ReadonlyMap<string, string>;
-  /** The token that it had; null: none. */
+  /** The token that the attempt sent, or null. */
   readonly token: string | null;
 }
 
@@ -30,9 +30,9 @@ type Unary = (
 ) => { on(event: 'metadata', listener: (headers: Metadata) => void): unknown };
 
 /**
- * Makes a call with metadata of its own. etcd3 has no place for that, and hides what comes with an
- * answer: so the call is made on the pool as it is, but for the connection that it is given.
- * @param exec the pool's own, whatever stands in its place now.
+ * Makes a call with extra metadata. etcd3 has no option for that and hides response metadata. So
+ * the call uses the normal pool with a wrapped connection.
+ * @param exec the pool's original `exec`, even if it has been replaced.
  */
 export function callWith(
   { pool, exec }: { readonly pool: Pool; readonly exec: Pool['exec'] },
@@ -43,7 +43,7 @@ export function callWith(
   },
 ): Promise<unknown> {
   const scoped: Pool = Object.create(pool, {
-    // After a refused token etcd3 would begin the call anew, and outside of its scope.
+    // After a refused token, etcd3 would restart the call outside this scope.
     authenticator: { value: { invalidateMetadata: () => {} } },
     exec: { value: refuseToken },
     withConnection: {

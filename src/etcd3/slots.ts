@@ -1,14 +1,14 @@
-/** Room for so many at the same time; who came first is served first. */
+/** A semaphore that serves waiters in arrival order. */
 export class Slots {
   #free: number;
-  /** In the order in which they came. */
+  /** In arrival order. */
   readonly #waiting = new Set<() => void>();
 
   constructor(count: number) {
     this.#free = count;
   }
 
-  /** Resolves with true as soon as there is one, which has to be given back; false: not in time. */
+  /** Resolves with true once a slot is taken, or false on timeout. The caller must return it. */
   take(timeoutMs: number): Promise<boolean> {
     if (this.#free > 0) {
       this.#free--;

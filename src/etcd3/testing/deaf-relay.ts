@@ -1,17 +1,17 @@
 import net from 'node:net';
 
-/** A TCP relay that can lose answers: what the client sends still arrives. */
+/** A TCP relay that can drop answers while requests still arrive. */
 export class DeafRelay {
   readonly #server: net.Server;
   readonly #sockets = new Set<net.Socket>();
-  /** Clients that hear nothing any more. */
+  /** Clients whose answers are dropped. */
   readonly #deaf = new WeakSet<net.Socket>();
 
   private constructor(server: net.Server) {
     this.#server = server;
   }
 
-  /** @param url of what it stands in front of */
+  /** @param url the server to relay to. */
   static async start(url: string): Promise<DeafRelay> {
     const { hostname, port } = new URL(url);
     const server = net.createServer({ noDelay: true });
@@ -43,7 +43,7 @@ export class DeafRelay {
     return `127.0.0.1:${(this.#server.address() as net.AddressInfo).port}`;
   }
 
-  /** On the connections that there are answers are lost from now on. */
+  /** Drops all further answers on the existing connections. */
   deafen(): void {
     for (const socket of this.#sockets) this.#deaf.add(socket);
   }
