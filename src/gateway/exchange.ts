@@ -1,17 +1,17 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { commonNameOf, type GrpcConnection } from '../grpc/index.ts';
 
-/** What happens to an exchange. */
+/** Event handlers of an exchange. */
 export interface HttpHandlers {
   /** Bytes of the body. */
   onData(bytes: Uint8Array): void;
   /** The body is complete. */
   onEnd(): void;
-  /** All that was written has been taken over by the connection. */
+  /** The connection has accepted all written bytes. */
   onDrain(): void;
   /** The server is being closed: finish soon. */
   onStopping?(): void;
-  /** It is over: answered in full, or the client is gone. Last. */
+  /** The answer is complete or the client is gone. Always the last event. */
   onClosed(): void;
 }
 
@@ -28,19 +28,19 @@ export interface HttpExchange {
   readonly commonName: string | null;
   /** A header of the request, by its name in lower case; null when absent. */
   header(name: string): string | null;
-  /** Says who listens; once, in the turn in which the request came. */
+  /** Sets the handlers. Call it once, in the turn in which the request arrived. */
   listen(handlers: HttpHandlers): void;
-  /** Told by a method with one request: who cannot end a body has sent it with one message. */
+  /** Called for single-request methods. If the transport cannot end a body, one message does. */
   expectOneMessage?(): void;
   respond(status: number, headers: Readonly<Record<string, string>>): void;
-  /** One chunk of HTTP/1.1: clients take a chunk for a message. The bytes must not change. */
+  /** Writes one HTTP/1.1 chunk, which clients read as one message. The bytes must not change. */
   write(bytes: Uint8Array): void;
   end(): void;
-  /** Written, and not taken by the connection yet. */
+  /** Bytes written but not yet accepted by the connection. */
   readonly bufferedBytes: number;
   pause(): void;
   resume(): void;
-  /** Ends it at once, whatever was said. */
+  /** Aborts the exchange immediately. */
   destroy(): void;
 }
 
@@ -67,7 +67,7 @@ export function nodeExchange(
     listen(handlers) {
       request.on('data', (bytes: Uint8Array) => handlers.onData(bytes));
       request.on('end', () => handlers.onEnd());
-      // What goes wrong with the connection ends in `close`; an answer may come before that.
+      // Every connection error leads to `close`. An answer may be written before that.
       request.on('error', () => response.destroy());
       response.on('error', () => response.destroy());
       response.on('drain', () => handlers.onDrain());

@@ -18,7 +18,7 @@ import { httpStatusOf, refusalBody, streamError, toldError } from './refusal.ts'
 
 export interface GatewayCallParts {
   readonly exchange: HttpExchange;
-  /** Of the method. */
+  /** The method's gRPC path. */
   readonly path: string;
   readonly types: EtcdExchange;
   readonly method: GrpcMethod;
@@ -27,10 +27,10 @@ export interface GatewayCallParts {
   readonly limits: GatewayLimits;
 }
 
-/** Whose stream goes on when the body of the request is complete: etcd's does, too. */
+/** Methods whose stream continues after the request body ends, as in etcd. */
 const OPEN_ENDED: ReadonlySet<string> = new Set(['/etcdserverpb.Watch/Watch']);
 
-/** What a method listens with, as far as there is a method listening. */
+/** The method's handlers, if it has any. */
 type Handlers = Partial<GrpcStreamHandlers>;
 
 /**
@@ -40,17 +40,17 @@ type Handlers = Partial<GrpcStreamHandlers>;
  *      └──── answer of a unary method, or a refusal ───▲
  */
 export class GatewayCall implements GrpcCall, GrpcStream, HttpHandlers {
-  /** By header `Grpc-Timeout`, in which the gateway of etcd looks for it too. */
+  /** From the header `Grpc-Timeout`, as in etcd's gateway. */
   timeoutMs: number | null = null;
   readonly #parts: GatewayCallParts;
   readonly #splitter: JsonSplitter;
   #state: 'silent' | 'streaming' | 'ended' = 'silent';
   #headers: Readonly<Record<string, string>> = {};
   #handlers: Handlers = {};
-  /** Requests that are here and were not taken yet. */
+  /** Requests received but not yet delivered. */
   readonly #waiting: string[] = [];
   #isPaused = false;
-  /** The client has sent all. */
+  /** The client has finished sending. */
   #hasEnded = false;
   #isClosed = false;
   readonly #controller = new AbortController();
@@ -62,7 +62,7 @@ export class GatewayCall implements GrpcCall, GrpcStream, HttpHandlers {
     this.#splitter = new JsonSplitter(parts.limits.messageBytesMax);
   }
 
-  /** Starts the clock, and lets a method begin that takes requests as they come. */
+  /** Starts the deadline timer, and starts the method if it streams requests. */
   start(): void {
     const { method, exchange, clock } = this.#parts;
     this.#guard(() => {
@@ -105,7 +105,7 @@ export class GatewayCall implements GrpcCall, GrpcStream, HttpHandlers {
     return this.#stopping.signal;
   }
 
-  /** grpc-gateway has a prefix for what is to become metadata; without it is understood as well. */
+  /** Accepts the header with or without grpc-gateway's metadata prefix. */
   metadata(name: string): string | null {
     const { exchange } = this.#parts;
     return exchange.header(`grpc-metadata-${name}`) ?? exchange.header(name);
@@ -130,7 +130,7 @@ export class GatewayCall implements GrpcCall, GrpcStream, HttpHandlers {
     return this.#parts.exchange.bufferedBytes;
   }
 
-  /** Each has a connection of its own, or a bound of its own on it. */
+  /** Each call has its own connection, or its own limit on a shared one. */
   get isCrowded(): boolean {
     return false;
   }
@@ -154,7 +154,7 @@ export class GatewayCall implements GrpcCall, GrpcStream, HttpHandlers {
     this.#guard(() => this.#respond(200, toJson(type, type.decode(response))));
   }
 
-  /** Its JSON is made in one go, so all of it is held. */
+  /** Buffers the whole message, because its JSON is built at once. */
   answerFrom(source: MessageSource): void {
     const { clock, limits } = this.#parts;
     if (source.length > limits.answerBytesMax) {
@@ -254,7 +254,7 @@ export class GatewayCall implements GrpcCall, GrpcStream, HttpHandlers {
     this.#handlers.onEnd?.();
   }
 
-  /** A method with one request: no body is a request without fields. */
+  /** Calls a single-request method. An empty body is a request without fields. */
   #call(method: Exclude<GrpcMethod, { type: 'bidi' }>): void {
     const request = this.#encoded(this.#waiting[0] ?? '{}');
     switch (method.type) {
@@ -302,7 +302,7 @@ export class GatewayCall implements GrpcCall, GrpcStream, HttpHandlers {
     };
   }
 
-  /** Runs code of the method, or on bytes of the client: no exception gets further than here. */
+  /** Runs method or parsing code and catches every exception. */
   #guard(run: () => void): void {
     try {
       run();

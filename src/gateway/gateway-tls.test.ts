@@ -7,8 +7,10 @@ import { Authority } from '../io/testing/authority.ts';
 import { type Server, startServer } from '../server/index.ts';
 import { post } from './testing/post.ts';
 
-/* The gateway on a port that speaks TLS and asks for certificates: what a client offers by ALPN, or
- * does not, decides between HTTP/1.1 and HTTP/2, and both lead to the same methods. */
+/*
+ * The gateway on a TLS port that requests certificates. ALPN selects HTTP/1.1 or HTTP/2, and both
+ * reach the same methods.
+ */
 
 const authority = new Authority();
 const ca = readFileSync(authority.caFile);

@@ -261,7 +261,7 @@ describe('a deadline', () => {
       504,
       { error: 'context deadline exceeded', message: 'context deadline exceeded', code: 4 },
     ]);
-    // Who gave up has left the queue.
+    // The caller that gave up has left the queue.
     const queued = { key: b64('slow/'), range_end: b64('slow0'), count_only: true };
     await expect
       .poll(async () => (await ask('kv/range', queued)).body)

@@ -10,7 +10,7 @@ export interface GatewayOptions {
   /** By path: `/package.Service/Method`. */
   readonly methods: ReadonlyMap<string, GrpcMethod>;
   readonly clock: Clock;
-  /** Something else than a GrpcError was thrown: a bug of ours. */
+  /** Reports a bug: an exception other than GrpcError. */
   readonly onDefect: (error: Error) => void;
   /** Default GATEWAY_LIMITS. */
   readonly limits?: Partial<GatewayLimits>;
@@ -40,8 +40,8 @@ export function createGateway({ methods, clock, onDefect, limits }: GatewayOptio
 }
 
 /**
- * A page of another site in somebody's browser can send requests here, and needs no answer to do
- * harm. Browsers say so; other clients say nothing. (etcd takes them, and allows all origins.)
+ * A page from another site can make a browser send harmful requests without reading the answers.
+ * Browsers mark such requests, and other clients do not. (etcd allows all origins.)
  */
 function isOfAnotherSite(exchange: HttpExchange): boolean {
   const origin = exchange.header('origin');

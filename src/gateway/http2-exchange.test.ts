@@ -3,7 +3,7 @@ import { type ClientHttp2Session, type ClientHttp2Stream, connect } from 'node:h
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Server, startServer } from '../server/index.ts';
 
-/* The gateway and the pages over HTTP/2, where browsers, curl and probes are on a TLS port. */
+/* The gateway and the pages over HTTP/2, which browsers, curl and probes use on a TLS port. */
 
 let server: Server;
 let session: ClientHttp2Session;
@@ -27,7 +27,7 @@ const b64 = (text: string): string => Buffer.from(text).toString('base64');
 
 function send(path: string, body: string, method = 'POST'): ClientHttp2Stream {
   const stream = session.request({ ':path': path, ':method': method });
-  // Of others it ends the request by itself.
+  // For other methods, Node ends the request by itself.
   if (method === 'POST') stream.end(body);
   return stream;
 }

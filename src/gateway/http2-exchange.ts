@@ -3,7 +3,7 @@ import type { HttpExchange } from './exchange.ts';
 
 const NOTHING = new Uint8Array(0);
 
-/** A request of our own HTTP/2, that came to the same port as gRPC does. */
+/** Adapts a request that reached our HTTP/2 server on the gRPC port. */
 export function http2Exchange(stream: Http2Stream): HttpExchange {
   const { method, path: url, authority, fields } = stream.head;
   const query = url.indexOf('?');
@@ -21,7 +21,7 @@ export function http2Exchange(stream: Http2Stream): HttpExchange {
     listen(handlers) {
       stream.listen({
         onData(bytes) {
-          // What is kept of a request is counted until its stream is over.
+          // Request bytes count against the budget until the stream closes.
           if (stream.hold(bytes.length)) handlers.onData(bytes);
           else stream.reset('ENHANCE_YOUR_CALM');
         },
@@ -36,7 +36,7 @@ export function http2Exchange(stream: Http2Stream): HttpExchange {
     write(bytes) {
       if (!stream.write(NOTHING, bytes)) stream.reset('ENHANCE_YOUR_CALM');
     },
-    // No trailers: an empty list of them ends the stream.
+    // An empty trailer list ends the stream.
     end: () => stream.end(headerList({})),
     get bufferedBytes() {
       return stream.bufferedBytes;

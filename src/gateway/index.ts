@@ -1,17 +1,17 @@
 /**
- * etcd's API as JSON over HTTP, as grpc-gateway has it: `POST /v3/kv/put {"key":"Zm9v",…}`. It
- * calls the same methods as gRPC does, with the same tables of messages; none is written by hand.
+ * etcd's API as JSON over HTTP, as in grpc-gateway: `POST /v3/kv/put {"key":"Zm9v",…}`. It uses the
+ * same methods and message tables as gRPC, without code for individual messages.
  *
- *   routes.ts         which path calls which method
+ *   routes.ts         maps paths to methods
  *   json-codec.ts     messages as JSON: base64, 64-bit integers as strings, defaults left out
- *   json-kinds.ts     what JSON says otherwise than the tables tell: names of enums, signed ids
- *   json-splitter.ts  one JSON value after the other in the body of a request
+ *   json-kinds.ts     JSON details that the tables lack: enum names, signed ids
+ *   json-splitter.ts  splits a request body into JSON values
  *   gateway.ts        one request: checks, the method's kind, the answer or stream of answers
- *   gateway-call.ts   what the method sees of it
- *   refusal.ts        errors as grpc-gateway tells them
- *   exchange.ts       a request and its answer, whichever HTTP they came by; over HTTP/1.1
- *   http2-exchange.ts over HTTP/2, which is what clients speak on a TLS port
- *   websocket-*.ts    over a WebSocket: one JSON value in each message
+ *   gateway-call.ts   the method's view of the request
+ *   refusal.ts        errors in grpc-gateway's format
+ *   exchange.ts       a request and its answer in any HTTP version; the HTTP/1.1 adapter
+ *   http2-exchange.ts the adapter for HTTP/2, which clients use on a TLS port
+ *   websocket-*.ts    the WebSocket adapter: one JSON value per message
  */
 export { type HttpExchange, type HttpHandlers, nodeExchange } from './exchange.ts';
 export { createGateway, type Gateway, type GatewayOptions } from './gateway.ts';

@@ -13,7 +13,7 @@ root.loadSync(['rpc.proto', 'lock.proto', 'election.proto'], { keepCase: true })
 
 type Field = MessageType<unknown>['fields'][number];
 
-/** All messages of all exchanges, those inside them too. */
+/** The message types of all exchanges, including nested ones. */
 const TYPES = new Map<string, MessageType<unknown>>();
 const collect = (type: MessageType<unknown>): void => {
   if (TYPES.has(type.name)) return;
@@ -36,7 +36,7 @@ function protoField(type: MessageType<unknown>, { name }: Field): protobuf.Field
   return field;
 }
 
-/** A message as the decoder gives it: of the members of a oneof there is one. */
+/** An arbitrary decoded message. Each oneof has one member set. */
 function messageOf(type: MessageType<unknown>, depth = 3): fc.Arbitrary<Record<string, unknown>> {
   const isOneof = (field: Field): boolean => protoField(type, field).partOf !== null;
   const members = type.fields.filter(isOneof);

@@ -2,14 +2,14 @@ import type { MessageType } from '../etcd/index.ts';
 import { ENUMS, SIGNED_IDS, SMALL_INTEGERS } from './json-kinds.ts';
 
 /*
- * Messages as JSON (https://protobuf.dev/programming-guides/json), as etcd's gateway writes it:
- * names as in the .proto, fields that hold their default left out. Read are both spellings of a
- * name, numbers as such or as strings, enums by name or number; what is not known is passed over.
+ * Messages as JSON (https://protobuf.dev/programming-guides/json), as in etcd's gateway. Output
+ * uses the .proto names and omits defaults. Input may use either spelling of a name, numbers or
+ * numeric strings, and enum names or numbers. Unknown fields are ignored.
  */
 
 type Field = MessageType<unknown>['fields'][number];
 
-/** A request that is no message; the text is for the client. */
+/** A malformed request. The text is shown to the client. */
 export class JsonError extends Error {
   constructor(message: string) {
     super(message);
@@ -17,7 +17,7 @@ export class JsonError extends Error {
   }
 }
 
-/** Messages inside one another that are read; the same as over gRPC. */
+/** Maximum nesting depth, the same as over gRPC. */
 const DEPTH_MAX = 32;
 
 // ── writing ────────────────────────────────────────────────────────────────────────────────────
@@ -77,7 +77,7 @@ export function fromJson(type: MessageType<unknown>, text: string): object {
   return messageIn(type, parsed(text), 0);
 }
 
-/** Integers that no number of JavaScript holds exactly become strings, which are read alike. */
+/** Parses JSON. Integers too large for a JavaScript number become strings, to stay exact. */
 function parsed(text: string): unknown {
   try {
     const value: unknown = JSON.parse(text);
@@ -90,7 +90,7 @@ function parsed(text: string): unknown {
 
 /** 2^53 has 16 digits. */
 const LONG_INTEGER = /[1-9]\d{15}/;
-/** Strings, so that nothing is found in them, and numbers. */
+/** Matches numbers and whole strings, so digits inside strings are skipped. */
 const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 
 function exactToken(token: string): string {
@@ -136,7 +136,7 @@ function valueIn(type: MessageType<unknown>, field: Field, value: unknown, depth
   }
 }
 
-/** Both alphabets, with padding or without. */
+/** Accepts both base64 alphabets, with or without padding. */
 function bytesIn(type: MessageType<unknown>, field: Field, value: unknown): Uint8Array {
   if (typeof value === 'string') {
     const bytes = Buffer.from(value, 'base64');
@@ -153,7 +153,7 @@ function intIn(type: MessageType<unknown>, field: Field, value: unknown): number
     if (number === -1) throw wrong(type, field, `not one of ${names.join(', ')}`);
     return number;
   }
-  // Beyond 2^53 no number counts anything: the bound compares alike.
+  // No count exceeds 2^53, so clamping does not change comparisons.
   const bits = integerIn(type, field, value);
   if (bits > MAX) return Number.MAX_SAFE_INTEGER;
   return bits < -MAX ? Number.MIN_SAFE_INTEGER : Number(bits);
@@ -191,7 +191,7 @@ function inner(field: Field): MessageType<unknown> {
 
 const FIELDS = new WeakMap<MessageType<unknown>, ReadonlyMap<string, Field>>();
 
-/** By both spellings. */
+/** Indexed by both snake-case and camel-case names. */
 function fieldsByName(type: MessageType<unknown>): ReadonlyMap<string, Field> {
   const known = FIELDS.get(type);
   if (known !== undefined) return known;

@@ -1,6 +1,6 @@
 /*
- * What the tables of messages do not tell, because protobuf's bytes do not show it: fields that are
- * not what their kind stands for in JSON (`int`: a 64-bit integer as a string; `id`: unsigned).
+ * Fields with a special JSON form. The message tables omit this because protobuf's encoding does
+ * not need it. By default, `int` is a 64-bit integer written as a string, and `id` is unsigned.
  */
 
 /** Names of an enum by their numbers. */
@@ -28,7 +28,7 @@ export const SMALL_INTEGERS: ReadonlySet<string> = new Set([
   'HashKVResponse.hash',
 ]);
 
-/** Ids of leases are signed, those of clusters and members are not. */
+/** Lease ids are signed. Cluster and member ids are not. */
 export const SIGNED_IDS: ReadonlySet<string> = new Set([
   'KeyValue.lease',
   'PutRequest.lease',

@@ -5,10 +5,7 @@ const BACKSLASH = 0x5c;
 const OPEN = [0x7b, 0x5b];
 const CLOSE = [0x7d, 0x5d];
 
-/**
- * Finds where one JSON object in a stream of bytes ends and the next begins, by its brackets alone:
- * whether it is one is for the parser to say.
- */
+/** Splits a byte stream into JSON objects by matching brackets. The parser validates them. */
 export class JsonSplitter {
   readonly #bytesMax: number;
   #parts: Uint8Array[] = [];
@@ -17,14 +14,14 @@ export class JsonSplitter {
   #isInString = false;
   #isEscaped = false;
 
-  /** @param bytesMax of one object. */
+  /** @param bytesMax the size limit of one object. */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
   /**
-   * The objects that are complete now.
-   * @throws JsonError when one is too large, or what comes is none.
+   * Returns the objects that these bytes complete.
+   * @throws JsonError if an object is too large or the input is not an object.
    */
   push(bytes: Uint8Array): string[] {
     const texts: string[] = [];
@@ -39,7 +36,7 @@ export class JsonSplitter {
     return texts;
   }
 
-  /** What is left at the end: blanks, or an object that is not complete. */
+  /** The remaining input: whitespace or an incomplete object. */
   rest(): string {
     return this.#take().trim();
   }

@@ -1,11 +1,11 @@
 import { API_LIMITS } from '../api/index.ts';
 
 export const GATEWAY_LIMITS = {
-  /** Bytes of one JSON value in a request: base64 takes four for three. */
+  /** Size of one JSON value in a request. Base64 needs four bytes for every three. */
   messageBytesMax: Math.ceil(((API_LIMITS.requestBytesMax + 512 * 1024) * 4) / 3),
-  /** Bytes of one answer, before they are JSON, which takes several times as much memory. */
+  /** Size of one answer before conversion to JSON, which needs several times the memory. */
   answerBytesMax: 64 * 1024 * 1024,
-  /** Bytes of answers that a client has not read; beyond, its stream is cut. */
+  /** Unread answer bytes of a client. Above this, its stream is aborted. */
   unreadBytesMax: 16 * 1024 * 1024,
 } as const;
 

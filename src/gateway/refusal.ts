@@ -52,7 +52,7 @@ const TEXTS: Readonly<Record<number, string>> = {
   504: 'Gateway Timeout',
 };
 
-/** What the client is told; null: a bug, and nothing of it is for the client. */
+/** The error to send to the client. Null for a bug, whose details stay private. */
 export function toldError(error: unknown): GrpcError | null {
   if (error instanceof GrpcError) return error;
   if (error instanceof JsonError) return new GrpcError('INVALID_ARGUMENT', error.message);

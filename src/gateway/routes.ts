@@ -1,4 +1,4 @@
-/** Which path calls which method: etcd's annotations in rpc.proto (google.api.http). */
+/** Maps paths to methods, following etcd's annotations in rpc.proto (google.api.http). */
 const SERVICES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   'etcdserverpb.KV': {
     'kv/range': 'Range',

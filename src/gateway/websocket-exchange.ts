@@ -28,9 +28,9 @@ export interface UpgradeRequest {
 }
 
 /**
- * Serves a call over a WebSocket, as etcd's gateway does: each message of the client is a part of
- * the request's body, and each line of the answer is a message. `handle` may refuse the request
- * before it returns; then the answer is one of HTTP.
+ * Serves a call over a WebSocket, as etcd's gateway does. Each client message is part of the
+ * request body, and each answer line is a message. If `handle` refuses the request before it
+ * returns, the client gets a plain HTTP response.
  */
 export function serveWebSocket(
   { request, socket, head }: UpgradeRequest,
@@ -52,7 +52,7 @@ export function serveWebSocket(
  *     └──respond──▶ refused ──end──▲
  */
 class WebSocketExchange implements HttpExchange {
-  /** Method of the same request without a WebSocket, because a WebSocket begins with GET. */
+  /** A WebSocket starts with GET, but it stands for a POST request. */
   readonly method = 'POST';
   readonly url: string;
   readonly path: string;
@@ -96,7 +96,7 @@ class WebSocketExchange implements HttpExchange {
     });
   }
 
-  /** A client that sends no end of its request: the first message is all of it. */
+  /** The client cannot end its request, so the first message is the whole body. */
   expectOneMessage(): void {
     this.#isOneMessage = true;
   }

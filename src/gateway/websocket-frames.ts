@@ -1,12 +1,12 @@
 import { concatBytes } from '../lib/index.ts';
 
 /*
- * WebSocket's frames (RFC 6455, section 5), as far as a server needs them that sends and receives
- * texts. No extension is agreed on, so the reserved bits are 0.
+ * The subset of WebSocket framing (RFC 6455, section 5) that a text server needs. No extension is
+ * negotiated, so the reserved bits are 0.
  *
  *   byte 0   end of the message (1 bit) | reserved (3) | kind (4)
  *   byte 1   is masked (1 bit) | length (7): up to 125; 126: u16 follows; 127: u64 follows
- *   then     mask (4 bytes), if it is masked: all that clients send is | payload
+ *   then     mask (4 bytes) if masked, as all client frames are | payload
  */
 
 const KIND = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
@@ -48,7 +48,7 @@ export class FrameReader {
   /** Bytes of an incomplete frame. */
   #rest: Uint8Array[] = [];
   #restBytes = 0;
-  /** Before there are so many, the frame is not complete: nobody need look. */
+  /** Parsing waits until this many bytes have arrived. */
   #neededBytes = 0;
   /** Fragments of the current message; null between messages. */
   #parts: Uint8Array[] | null = null;
@@ -77,7 +77,7 @@ export class FrameReader {
     this.#restBytes = input.length - at;
   }
 
-  /** A number: where the input must end at least before there can be a frame. */
+  /** Returns the frame or, if it is incomplete, the minimum input length needed. */
   #frameAt(input: Uint8Array, start: number): Frame | number {
     const [first, second] = [input[start], input[start + 1]];
     if (first === undefined || second === undefined) return start + 2;
@@ -140,7 +140,7 @@ interface Frame {
   readonly kind: number;
   readonly isFinal: boolean;
   readonly payload: Uint8Array;
-  /** Where the next one begins. */
+  /** Offset of the next frame. */
   readonly end: number;
 }
 

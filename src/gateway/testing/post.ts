@@ -6,7 +6,7 @@ import type { SecureContextOptions } from 'node:tls';
 export interface Posted {
   readonly status: number;
   readonly headers: IncomingMessage['headers'];
-  /** The body as JSON; as text when it is none. */
+  /** The parsed body, or its text if it is not JSON. */
   readonly body: unknown;
 }
 

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { Agent, type IncomingMessage, request } from 'node:http';
 import type { Socket } from 'node:net';
 
-/** A client of WebSockets that is just able to talk to a gateway. */
+/** A minimal WebSocket client for the gateway. */
 export class SocketClient {
   readonly #socket: Socket;
   #input: Buffer = Buffer.alloc(0);
