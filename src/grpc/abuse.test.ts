@@ -18,8 +18,8 @@ import {
 } from './testing/frames.ts';
 
 /*
- * Clients that are no clients, on bare sockets. After each of them the server must still serve.
- * What exactly each of them gets is proved without sockets: http2/rules.test.ts, limits.test.ts.
+ * Misbehaving clients on raw sockets. The server must still serve after each one.
+ * http2/rules.test.ts and limits.test.ts check the exact responses without sockets.
  */
 
 const END_STREAM = 1;
@@ -74,7 +74,7 @@ afterEach(() => stop());
 
 async function dial(): Promise<Socket> {
   const socket = connect(port, '127.0.0.1');
-  // Being cut off, at whatever moment, is what these tests expect.
+  // These tests expect to be disconnected at any moment.
   socket.on('error', () => socket.destroy());
   await once(socket, 'connect');
   return socket;

@@ -26,14 +26,14 @@ import { clientStreamHandlers, serverStreamHandlers, UnaryHandlers } from './met
 import { GRPC_STATUS, GrpcError } from './status.ts';
 import type { CallCounter, CountedMethod } from './tally.ts';
 
-/** What all calls of a server share. */
+/** State shared by all calls of a server. */
 export interface CallContext {
   readonly methods: ReadonlyMap<string, CountedMethod>;
   readonly limits: GrpcLimits;
   readonly clock: Clock;
   readonly log: Log;
   readonly inflater: Inflater;
-  /** A method failed with something else than a GrpcError: a bug of ours. */
+  /** Reports a bug: a method failed with an error other than GrpcError. */
   readonly onDefect: (error: Error) => void;
 }
 
@@ -61,24 +61,24 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
   readonly #context: CallContext;
   readonly #reader: MessageReader;
   #response: 'silent' | 'responding' | 'ended' = 'silent';
-  /** What the method adds to the response's headers. */
+  /** Response headers added by the method. */
   #headers: Readonly<Record<string, string>> | null = null;
   #handlers: GrpcStreamHandlers = NO_HANDLERS;
-  /** Of the method; null until it was found. */
+  /** The method's counter. Null until the method is found. */
   #counter: CallCounter | null = null;
-  /** When it was given to the method. */
+  /** Time at which the method received the call. */
   #startedMs = 0;
   /** The application wants no messages now. */
   #isPaused = false;
-  /** A compressed message is being inflated: those behind it wait. */
+  /** A compressed message is being inflated, and later messages wait. */
   #isInflating = false;
   #isClosed = false;
   #isStopping = false;
-  /** These two are made when somebody asks for the signal. */
+  /** These two are created on first use of their signal. */
   #controller: AbortController | null = null;
   #stopping: AbortController | null = null;
   #deadline: Timer | null = null;
-  /** Of a message that is still being made. */
+  /** The large answer being sent, if any. */
   #large: LargeAnswer | null = null;
 
   constructor(stream: Http2Stream, context: CallContext) {
@@ -173,7 +173,7 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
       this.#counter?.send(message.length);
       return;
     }
-    // The status would queue up behind what is not being read; a reset does not.
+    // A status would queue behind the unread data, but a reset does not.
     // gRPC reads this HTTP/2 code as RESOURCE_EXHAUSTED.
     this.#conclude(GRPC_STATUS.RESOURCE_EXHAUSTED);
     this.#context.log.warn('slow reader cut off', { remote: this.remote, path: this.path });
@@ -213,7 +213,7 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
     this.#large.pump();
   }
 
-  /** In the middle of a message no status can be said but by a reset. */
+  /** In the middle of a message, only a reset can report a status. */
   #breakOff(error: GrpcError | null): void {
     this.#large?.cancel();
     this.#large = null;
@@ -271,9 +271,9 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
     this.#large = null;
     if (this.#response !== 'ended') this.#conclude(GRPC_STATUS.CANCELLED);
     this.#controller?.abort();
-    // Whoever has a single answer to give keeps nothing that would have to go.
+    // A unary method has nothing to clean up.
     if (this.#handlers instanceof UnaryHandlers) return;
-    // Not from within a call of the method's own, such as `end`.
+    // Deferred, so the method is not re-entered from its own call, such as `end`.
     process.nextTick(() => {
       const handlers = this.#handlers;
       this.#handlers = NO_HANDLERS;
@@ -358,13 +358,13 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
     });
   }
 
-  /** Goes on with what has waited: first messages that are here, then what the stream holds. */
+  /** Resumes delivery: first the received messages, then the stream's buffered bytes. */
   #continue(): void {
     this.#readMessages();
     if (!this.#isPaused && !this.#isInflating) this.#stream.resume();
   }
 
-  /** Runs code of the method: no exception gets further than here. */
+  /** Runs method code and catches every exception. */
   #guard(run: () => void): void {
     try {
       run();
@@ -379,7 +379,7 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
       this.end(error);
       return;
     }
-    // What went wrong inside is for our log, not for the client.
+    // Internal details go to our log, not to the client.
     this.end(new GrpcError('INTERNAL', 'internal error'));
     this.#context.onDefect(error instanceof Error ? error : new Error(String(error)));
   }

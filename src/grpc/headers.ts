@@ -2,7 +2,7 @@ import { utf8Bytes } from '../lib/index.ts';
 import { type HeaderList, headerList, reusedHeaderList } from './hpack/index.ts';
 import { GrpcError } from './status.ts';
 
-/* What stands in gRPC's headers and trailers (gRPC over HTTP/2, PROTOCOL-HTTP2.md). */
+/* gRPC's headers and trailers (gRPC over HTTP/2, PROTOCOL-HTTP2.md). */
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   H: 3_600_000,
@@ -13,7 +13,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   n: 1e-6,
 };
 
-/** Longest wait that a timer can measure; a longer one is none. */
+/** Longest delay that a timer supports. A longer timeout is ignored. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /**
@@ -76,21 +76,21 @@ const RESPONSE_HEADERS = reusedHeaderList(RESPONSE_FIELDS);
 const OK_TRAILERS = reusedHeaderList({ 'grpc-status': '0' });
 const OK_ONLY = reusedHeaderList({ ...RESPONSE_FIELDS, 'grpc-status': '0' });
 
-/** The answers to requests that are no gRPC. */
+/** Responses to non-gRPC requests. */
 export const REFUSALS = {
   methodNotAllowed: reusedHeaderList({ ':status': '405', allow: 'POST' }),
   unsupportedMediaType: reusedHeaderList({ ':status': '415' }),
 } as const;
 
-/** What a method adds to the headers; null: nothing. */
+/** Headers added by a method, or null. */
 type Added = Readonly<Record<string, string>> | null;
 
-/** What an answer with messages begins with. */
+/** The headers of an answer with messages. */
 export function responseHeaders(added: Added): HeaderList {
   return added === null ? RESPONSE_HEADERS : headerList({ ...RESPONSE_FIELDS, ...added });
 }
 
-/** What an answer with messages ends with; null: OK. */
+/** The trailers of an answer with messages. A null error means OK. */
 export function trailers(error: GrpcError | null): HeaderList {
   return error === null ? OK_TRAILERS : headerList(statusFields(error));
 }

@@ -1,14 +1,14 @@
 /**
- * A lean gRPC server that knows no service: methods go in as functions on bytes, sockets go in
- * after somebody has accepted them. It stands on HTTP/2 of its own, because answering a call costs
- * node:http2 fifty microseconds and this one or two:
+ * A small gRPC server that knows no service. It takes methods as functions on bytes, and sockets
+ * that are already accepted. It has its own HTTP/2, which answers a call in one or two microseconds
+ * where node:http2 needs fifty.
  *
  *   call.ts      one call: headers, deadline, messages, compression, status
- *   tally.ts     what became of the calls, for metrics
- *   http2/       frames, streams, flow control, GOAWAY (RFC 9113), and every bound on a client
+ *   tally.ts     call statistics for metrics
+ *   http2/       frames, streams, flow control, GOAWAY (RFC 9113), and every limit on a client
  *   hpack/       header compression (RFC 7541)
  *
- * A malformed or hostile client costs its own connection and nothing else; docs/HTTP2.md says how.
+ * A faulty or hostile client loses its own connection and harms nothing else. See docs/HTTP2.md.
  */
 
 export { parseTimeoutMs } from './headers.ts';

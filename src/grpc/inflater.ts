@@ -7,9 +7,8 @@ interface Job {
 }
 
 /**
- * Inflates the compressed messages of a server, a few at a time: on Node's threads, so that a
- * message that grows a thousandfold stops nobody, and on few of them, because the log's writes run
- * there, too.
+ * Inflates messages on Node's thread pool, so a highly compressed message blocks nobody. Only a few
+ * run at a time, because log writes use the same pool.
  */
 export class Inflater {
   readonly #messageBytesMax: number;
@@ -23,8 +22,8 @@ export class Inflater {
   }
 
   /**
-   * Inflates one gzip message, which must not be changed meanwhile; `done` is called once, later,
-   * with the message, RESOURCE_EXHAUSTED when it is too long, or INTERNAL when it is no gzip.
+   * Inflates one gzip message, which must not change meanwhile. Calls `done` once, asynchronously.
+   * The error is RESOURCE_EXHAUSTED if the result is too long, or INTERNAL for invalid gzip.
    */
   inflate(bytes: Uint8Array, done: (result: Uint8Array | GrpcError) => void): void {
     this.#queue.push({ bytes, done });

@@ -11,9 +11,9 @@ import { createGrpcServer, GrpcError, type GrpcMethod, type GrpcServer } from '.
 import { unaryMethod } from './method-adapters.ts';
 import { message } from './testing/frames.ts';
 
-/* Clients that others wrote, on real sockets: node:http2 and @grpc/grpc-js. */
+/* Third-party clients on real sockets: node:http2 and @grpc/grpc-js. */
 
-/** So many calls of Refuse are refused. */
+/** The number of Refuse calls to refuse. */
 let refusals = 0;
 
 const METHODS: Record<string, GrpcMethod> = {
@@ -158,7 +158,7 @@ test('TLS carries it as any other stream of bytes', async () => {
   authority.remove();
 });
 
-/** What a method is to grpc-js: its path, and bytes as they are. */
+/** Describes a method to grpc-js: its path and pass-through serializers. */
 function at(name: string): [string, (value: Buffer) => Buffer, (value: Buffer) => Buffer] {
   return [`/t/${name}`, (value) => value, (value) => value];
 }

@@ -8,7 +8,7 @@ import type { MemoryWire } from './testing/memory-wire.ts';
 
 const PIECE_BYTES = 10_000;
 
-/** An answer of so many pieces, the n-th of them made of the byte n. */
+/** An answer in pieces. Piece n is filled with the byte n. */
 class Pieces implements MessageSource {
   readonly length: number;
   made = 0;

@@ -11,19 +11,19 @@ export interface LargeAnswerParts {
   readonly stream: Http2Stream;
   readonly clock: Clock;
   readonly limits: GrpcLimits;
-  /** All was sent (null), or it cannot be; not called after `cancel`. */
+  /** Called with null on success, or with the failure. Not called after `cancel`. */
   readonly onOver: (failure: unknown) => void;
 }
 
 /**
- * One message on its way that is never whole in memory. A piece is made in a turn of the event loop
- * while the client keeps up; while it does not, nothing is made.
+ * Sends one message without holding all of it in memory. It builds one piece per turn and pauses
+ * while the client lags.
  */
 export class LargeAnswer {
   readonly #parts: LargeAnswerParts;
   /** Bytes to send before the next piece. */
   #prefix: Uint8Array;
-  /** A piece that found no room. */
+  /** A piece that did not fit in the buffer. */
   #unsent: Uint8Array | null = null;
   #sentBytes = 0;
   #isOver = false;
@@ -37,7 +37,7 @@ export class LargeAnswer {
     this.#prefix = messagePrefix(parts.source.length);
   }
 
-  /** Begins, or goes on if the client has read. */
+  /** Starts sending, or resumes after the client has read. */
   pump(): void {
     if (this.#isOver || this.#next !== null) return;
     const { stream, limits } = this.#parts;
@@ -45,7 +45,7 @@ export class LargeAnswer {
     this.#stall?.cancel();
     this.#stall = null;
     if (stream.isCrowded) return this.#later(limits.crowdedLookMs);
-    // Set first: what is written may be read, and this called, before `write` returns.
+    // Set this first, because `write` may drain and call `pump` before it returns.
     this.#next = 'soon';
     try {
       this.#sendPiece();
@@ -54,7 +54,7 @@ export class LargeAnswer {
     }
   }
 
-  /** Nobody wants the rest. Safe to call twice. */
+  /** Stops sending. Safe to call twice. */
   cancel(): void {
     if (this.#isOver) return;
     this.#isOver = true;
@@ -79,7 +79,7 @@ export class LargeAnswer {
     this.#prefix = EMPTY_BYTES;
     this.#sentBytes = sentBytes;
     if (this.#sentBytes === source.length) return this.#end(null);
-    // Others have their turn.
+    // Yield to other work.
     clock.defer(() => {
       this.#next = null;
       this.pump();

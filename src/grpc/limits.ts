@@ -1,6 +1,6 @@
-/** Bounds of the gRPC server; each may be given another value when the server is made. */
+/** Limits of the gRPC server. Each can be overridden when the server is created. */
 export const GRPC_LIMITS = {
-  /** Bytes of one request message, inflated. Looked at before anything is allocated for it. */
+  /** Inflated size of one request message. Checked before memory is allocated for it. */
   messageBytesMax: 16 * 1024 * 1024,
   /**
    * Calls in progress on one connection; more are refused by HTTP/2 itself. Clients open one for
@@ -11,23 +11,20 @@ export const GRPC_LIMITS = {
   headerBytesMax: 16 * 1024,
   /** Headers of one request. */
   headerPairsMax: 64,
-  /** Bytes of one request's headers as they come, compressed; beyond, the connection is cut. */
+  /** Compressed size of one request's headers. Above this, the connection is closed. */
   headerBlockBytesMax: 32 * 1024,
-  /** CONTINUATION frames behind one HEADERS (CVE-2024-27316). */
+  /** CONTINUATION frames after one HEADERS (CVE-2024-27316). */
   continuationsMax: 8,
   /** Bytes that a client may send on a stream, and on a connection, before we have read them. */
   streamWindowBytes: 1024 * 1024,
   connectionWindowBytes: 4 * 1024 * 1024,
-  /**
-   * Bytes of all calls of a connection: `callBytes` and headers of each that is open, and what was
-   * received and not handed over yet.
-   */
+  /** Memory of a connection's open calls: `callBytes`, headers and undelivered input. */
   connectionHeldBytesMax: 256 * 1024 * 1024,
   /** The same for all connections. */
   heldBytesMax: 1024 * 1024 * 1024,
   /** Approximate memory of an open call, besides its headers and messages. */
   callBytes: 4 * 1024,
-  /** Answer bytes waiting for a slow reader; beyond, its stream is reset. */
+  /** Answer bytes buffered for a slow reader. Above this, its stream is reset. */
   streamBufferedBytesMax: 32 * 1024 * 1024,
   /** The same for all streams of a connection … */
   connectionBufferedBytesMax: 64 * 1024 * 1024,
@@ -35,18 +32,18 @@ export const GRPC_LIMITS = {
   bufferedBytesMax: 512 * 1024 * 1024,
   /** A client that takes longer to read a piece of a large answer loses its call. */
   answerStallMs: 60_000,
-  /** When a large answer looks again that waits for others of its client to be read. */
+  /** Retry interval of a large answer that waits for its client to read other answers. */
   crowdedLookMs: 50,
-  /** Bytes in the socket at which messages wait in their streams … */
+  /** Bytes buffered in the socket at which messages start to wait in their streams. */
   wireBytesHigh: 1024 * 1024,
-  /** … and at which the client is cut off: it makes us answer and does not read. */
+  /** Bytes buffered in the socket at which a client that does not read is disconnected. */
   wireBytesMax: 4 * 1024 * 1024,
-  /** Frames of a client that only make work, within floodWindowMs; beyond, it is cut off. */
+  /** Unproductive frames per floodWindowMs. Above this, the client is disconnected. */
   pingsMax: 100,
   settingsMax: 20,
-  /** Calls that the client reset within `rapidResetMs`, unanswered; streams it made us reset. */
+  /** Unanswered calls that the client reset within `rapidResetMs`, plus resets that it provoked. */
   resetsMax: 1_000,
-  /** A call that is given up later has run out of time: that is no flood. */
+  /** A later reset counts as a timeout, not as part of a flood. */
   rapidResetMs: 20,
   /** Window updates beyond two for each call and for each DATA frame that we sent. */
   windowUpdatesMax: 1_000,

@@ -10,12 +10,12 @@ import { GrpcError } from './status.ts';
  */
 
 const PREFIX_BYTES = 5;
-/** First room for a message of which only a part has come; doubled as more comes. */
+/** Initial buffer size for a partial message. It doubles as more arrives. */
 const ASSEMBLY_BYTES_MIN = 1024;
 
-/** Counts what a reader holds of a message that is not whole; see Http2Stream. */
+/** Counts the bytes held for a partial message. See Http2Stream. */
 export interface HeldBytes {
-  /** False: so much must not be held. */
+  /** Returns false if the bytes exceed the budget. */
   hold(bytes: number): boolean;
   release(bytes: number): void;
 }
@@ -26,7 +26,7 @@ export class MessageReader {
   readonly #held: HeldBytes;
   #chunk: Uint8Array = EMPTY_BYTES;
   #at = 0;
-  /** The present message's prefix, as far as it has come. */
+  /** Prefix bytes received for the current message. */
   #prefixBytes = 0;
   #compressedFlag = 0;
   #length = 0;
@@ -45,17 +45,17 @@ export class MessageReader {
     return this.#isCompressed;
   }
 
-  /** Gives the next bytes, which must not be changed any more; only after `next` returned null. */
+  /** Supplies input, which must not change afterwards. Call only after `next` returned null. */
   push(chunk: Uint8Array): void {
     this.#chunk = chunk;
     this.#at = 0;
   }
 
   /**
-   * The next complete message: a view of the chunk when it lies in there whole, a copy otherwise;
-   * null when more bytes are needed. What is kept of a message is at most twice what has come.
-   * @throws GrpcError RESOURCE_EXHAUSTED on a message longer than the limit, as soon as its prefix
-   * is there, INTERNAL on a malformed prefix; the reader is of no use afterwards.
+   * The next complete message, or null if more bytes are needed. It is a view if one chunk holds
+   * it, otherwise a copy. A partial message uses at most twice the bytes received.
+   * @throws GrpcError RESOURCE_EXHAUSTED as soon as a prefix exceeds the size limit. INTERNAL on a
+   *   malformed prefix. The reader is unusable afterwards.
    */
   next(): Uint8Array | null {
     if (this.#prefixBytes < PREFIX_BYTES && !this.#readPrefix()) return null;
@@ -106,7 +106,7 @@ export class MessageReader {
     return true;
   }
 
-  /** Moves bytes of the chunk to the message that is put together. */
+  /** Moves bytes from the chunk to the partial message. */
   #assemble(bytes: number): void {
     const wanted = this.#assembledBytes + bytes;
     if (wanted > this.#assembly.length) this.#grow(wanted);
@@ -134,7 +134,7 @@ export function messagePrefix(length: number): Uint8Array {
   return prefix;
 }
 
-/** The same, into five bytes that are there already. */
+/** Writes the prefix into an existing five-byte array. */
 export function writePrefix(prefix: Uint8Array, length: number): void {
   prefix[0] = 0;
   prefix[1] = length >>> 24;

@@ -9,14 +9,14 @@ import type {
 } from './method.ts';
 import { GrpcError } from './status.ts';
 
-/* The other kinds of methods as bidirectional streams, which they are on the wire. */
+/* Adapts the other method kinds to bidirectional streams, which is their form on the wire. */
 
-/** A call with its stream, as all of these need it. */
+/** A call with its stream, as the adapters need it. */
 interface Exchange extends GrpcCall, GrpcStream, GrpcReply {}
 
 /**
- * A method whose response is a promise: it rejects with a GrpcError, or `handle` throws one, for
- * every status but OK.
+ * Builds a method from an async handler. For any status but OK, `handle` throws or rejects with a
+ * GrpcError.
  */
 export function unaryMethod(
   handle: (request: Uint8Array, call: GrpcCall) => Promise<Uint8Array>,
@@ -27,7 +27,7 @@ export function unaryMethod(
   };
 }
 
-/** Replies with what the promise comes to. */
+/** Replies with the promise's result or error. */
 export function replyWith(response: Promise<Uint8Array>, reply: GrpcReply): void {
   response.then(
     (bytes) => reply.answer(bytes),
@@ -35,7 +35,7 @@ export function replyWith(response: Promise<Uint8Array>, reply: GrpcReply): void
   );
 }
 
-/** One request, one response. A class without closures: there is one for every such call. */
+/** One request, one response. It avoids closures, because every unary call creates one. */
 export class UnaryHandlers implements GrpcStreamHandlers {
   readonly #method: GrpcUnaryMethod;
   readonly #exchange: Exchange;
@@ -100,13 +100,13 @@ export function serverStreamHandlers(
   };
 }
 
-/** @throws GrpcError when there was one before. */
+/** @throws GrpcError if this is a second request. */
 function onlyRequest(earlier: Uint8Array | null, message: Uint8Array): Uint8Array {
   if (earlier !== null) throw new GrpcError('UNIMPLEMENTED', 'more than one request');
   return message;
 }
 
-/** @throws GrpcError when the client ended its side without one. */
+/** @throws GrpcError if the client ended its side without a request. */
 function demandRequest(request: Uint8Array | null): Uint8Array {
   if (request === null) throw new GrpcError('UNIMPLEMENTED', 'no request');
   return request;

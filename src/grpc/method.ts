@@ -1,12 +1,12 @@
 import type { GrpcError } from './status.ts';
 
-/** A client's connection. Two calls on one have the same object. */
+/** A client's connection. All of its calls share this object. */
 export interface GrpcConnection {
   /** It is closed. */
   readonly destroyed: boolean;
 }
 
-/** What a method may know about the call it serves. */
+/** A method's view of its call. */
 export interface GrpcCall {
   /** `/package.Service/Method`. */
   readonly path: string;
@@ -28,8 +28,8 @@ export interface GrpcCall {
    */
   metadataBytes(name: string): readonly Uint8Array[];
   /**
-   * Adds a header to the response: in front of its first message, or beside an error. The name in
-   * lower case, the value printable ASCII.
+   * Adds a response header, sent before the first message or with an error. The name must be lower
+   * case and the value printable ASCII.
    */
   setHeader(name: string, value: string): void;
   /** Aborted when the call is over: the client left, or the deadline passed. */
@@ -50,10 +50,7 @@ export interface GrpcStream {
   end(error: GrpcError | null): void;
   /** Bytes given to `send` that wait for the client to read; see `onDrain`. */
   readonly bufferedBytes: number;
-  /**
-   * So much waits to be read in all streams of this client that no more should be sent to it. Look
-   * again after a while.
-   */
+  /** True if this client's streams hold too much unread data. Stop sending and retry later. */
   readonly isCrowded: boolean;
   /** No `onMessage` and `onEnd` until `resume`; the client can send one more window. */
   pause(): void;
@@ -61,7 +58,7 @@ export interface GrpcStream {
 }
 
 /**
- * What happens on a stream; an exception ends it: a GrpcError with its status, any other with
+ * Stream event handlers. An exception ends the stream: a GrpcError with its status, any other with
  * INTERNAL.
  */
 export interface GrpcStreamHandlers {
@@ -71,7 +68,7 @@ export interface GrpcStreamHandlers {
   onEnd(): void;
   /** `bufferedBytes` has come down to 0: a good time to send more. */
   onDrain?(): void;
-  /** The stream is gone, for whatever reason; once, never from within a call of ours, and last. */
+  /** The stream has closed, for any reason. Called once, last, and never re-entrantly. */
   onClosed(): void;
   /** The server is being closed: finish soon and end the stream; it is cut after closeMs. */
   onStopping(): void;
@@ -82,30 +79,31 @@ export interface MessageSource {
   /** Bytes of all pieces together, below 2^32. */
   readonly length: number;
   /**
-   * The next piece, at least one byte; it must not change afterwards. Asked for until `length` have
-   * come. If it throws, the call is reset so that gRPC says UNAVAILABLE: its answer has begun.
+   * Returns the next piece: at least one byte, which must not change afterwards. Called until
+   * `length` bytes are returned. If it throws, the partial answer is reset and gRPC reports
+   * UNAVAILABLE.
    */
   next(): Uint8Array;
-  /** No more is asked for; once, also after the last piece. */
+  /** Called once when no more pieces are needed, including after the last one. */
   close(): void;
 }
 
-/** Where the one response of a call goes; after the first of either, nothing happens any more. */
+/** Receives a call's single response. Only the first answer or failure counts. */
 export interface GrpcReply {
   answer(response: Uint8Array): void;
-  /** The same for a response that is too large to be held. */
+  /** Answers with a response that is too large to hold in memory. */
   answerFrom(source: MessageSource): void;
   /** A GrpcError is the call's status; any other ends it with INTERNAL. */
   fail(error: unknown): void;
 }
 
 /**
- * One request, one response. It comes by `reply` and not by a promise, since a promise and what
- * waits for it cost a busy method more than its work; `unaryMethod` makes one of an async function.
+ * One request, one response. It uses `reply`, because a promise would cost a busy method more than
+ * its work. `unaryMethod` adapts an async function.
  */
 export interface GrpcUnaryMethod {
   readonly type: 'unary';
-  /** What it throws is as what is given to `reply.fail`. */
+  /** Throwing has the same effect as `reply.fail`. */
   handle(request: Uint8Array, call: GrpcCall, reply: GrpcReply): void;
 }
 

@@ -21,7 +21,7 @@ import { TestClient } from './testing/client.ts';
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
 
-/** What a test opened; closed after it in reverse. */
+/** Resources to close after the test, in reverse order. */
 const opened: (() => Promise<unknown>)[] = [];
 
 afterEach(async () => {
@@ -121,7 +121,7 @@ function held(): { method: GrpcMethod; stream: Promise<GrpcStream>; closed: Prom
   return { method, stream: stream.promise, closed: closed.promise };
 }
 
-/** The server still answers: what came before did not hurt it. */
+/** Checks that the server still answers. */
 async function expectAlive(fixture: Fixture): Promise<void> {
   const answer = await fixture.client().unary('/t/Echo', bytesOf('alive'));
   expect(answer.status).toBe(GRPC_STATUS.OK);

@@ -21,7 +21,7 @@ export interface GrpcServer {
   handleSocket(socket: Socket): void;
   /** The same for any other stream of bytes. */
   handleWire(wire: Wire): void;
-  /** What became of the calls of each method; live, in the order of the methods. */
+  /** Live call statistics, in method order. */
   readonly tallies: readonly MethodTally[];
   /** Lets open calls finish for closeMs (see `onStopping`), then cuts them. Safe to call twice. */
   close(): Promise<void>;
@@ -33,11 +33,11 @@ export interface GrpcServerOptions {
   readonly log: Log;
   /** Default GRPC_LIMITS. */
   readonly limits?: Partial<GrpcLimits>;
-  /** Default the machine's. */
+  /** Default: the system clock. */
   readonly clock?: Clock;
-  /** Takes the requests that are no gRPC. Default: they are refused. */
+  /** Handles non-gRPC requests. By default they are refused. */
   readonly onOther?: (stream: Http2Stream) => void;
-  /** A method threw something else than a GrpcError. Default: a line in the log. */
+  /** Called if a method throws anything but a GrpcError. Default: logs a line. */
   readonly onDefect?: (error: Error) => void;
 }
 
@@ -51,7 +51,7 @@ class SocketGrpcServer implements GrpcServer {
   readonly #budgets: SharedBudgets;
   readonly #onOther: ((stream: Http2Stream) => void) | null;
   readonly #connections = new Set<Http2Connection>();
-  /** Called by the last connection that goes. */
+  /** Called when the last connection closes. */
   #onEmpty: () => void = () => {};
   #closing: Promise<void> | null = null;
 

@@ -33,9 +33,9 @@ export class GrpcError extends Error {
    */
   readonly trailers: GrpcTrailers;
   /**
-   * Nothing of the call has happened. Over HTTP/2 its stream is refused then, instead of answered:
-   * clients of gRPC send such a call again by themselves, once, to another server if they know one
-   * (RFC 9113, section 8.7).
+   * True if the call had no effect. Over HTTP/2, its stream is then refused instead of answered.
+   * gRPC clients retry such a call once, on another server if they know one (RFC 9113, section
+   * 8.7).
    */
   readonly isUnprocessed: boolean;
 

@@ -8,12 +8,12 @@ import { settled } from './testing/memory-wire.ts';
 
 type Ends = Partial<Record<GrpcStatus, number>>;
 
-/** What was counted for a method; of the statuses those that there were. */
+/** A method's counters, with only the statuses that occurred. */
 function counted({ server }: Fixture, path: string) {
   const tally = server.tallies.find((one) => one.path === path);
   if (tally === undefined) throw new Error(`nothing is counted for ${path}`);
   const { handled, started, received, receivedBytes, sent, sentBytes, durations } = tally;
-  // Every call that is over took some time.
+  // Every finished call has a duration.
   const total = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
   expect(total(durations)).toBe(total(handled));
   const ends: Ends = {};

@@ -1,31 +1,31 @@
 import type { GrpcMethod } from './method.ts';
 import { GRPC_STATUS } from './status.ts';
 
-/** What became of the calls of one method since the server was made. Counters only grow. */
+/** Statistics of one method since the server started. Counters only grow. */
 export interface MethodTally {
   /** `/package.Service/Method`. */
   readonly path: string;
   readonly type: GrpcMethod['type'];
   /** Calls that reached the method. */
   readonly started: number;
-  /** Those that are over, by code: the index is that of GRPC_STATUS. */
+  /** Finished calls, indexed by GRPC_STATUS code. */
   readonly handled: readonly number[];
-  /** Messages that were given to the method, and their bytes: without prefix, not compressed. */
+  /** Messages received, and their uncompressed bytes without the prefix. */
   readonly received: number;
   readonly receivedBytes: number;
-  /** Messages that the method gave, and their bytes. */
+  /** Messages sent, and their bytes. */
   readonly sent: number;
   readonly sentBytes: number;
-  /** Calls that are over, by how long they took: one for each of HANDLING_SECONDS, and longer. */
+  /** Finished calls by duration: one bucket per HANDLING_SECONDS entry, plus one for longer. */
   readonly durations: readonly number[];
-  /** Of all these together. */
+  /** Total duration of the finished calls. */
   readonly seconds: number;
 }
 
-/** Upper bounds of the classes of `durations`, seconds: those that servers in Go have. */
+/** Upper bounds of the `durations` buckets in seconds, as in Go servers. */
 export const HANDLING_SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const;
 
-/** The same, for calls to count in: plain numbers, as this is done for every message. */
+/** A writable tally. It uses plain numbers, because every message updates it. */
 export class CallCounter implements MethodTally {
   readonly path: string;
   readonly type: GrpcMethod['type'];
@@ -43,7 +43,7 @@ export class CallCounter implements MethodTally {
     this.type = type;
   }
 
-  /** A message of so many bytes was given. */
+  /** Counts a sent message. */
   send(bytes: number): void {
     this.sent++;
     this.sentBytes += bytes;
@@ -60,7 +60,7 @@ export class CallCounter implements MethodTally {
   }
 }
 
-/** A method and the place where its calls are counted. */
+/** A method and its counter. */
 export interface CountedMethod {
   readonly method: GrpcMethod;
   readonly counter: CallCounter;

@@ -11,7 +11,7 @@ export class HpackError extends Error {
 }
 
 export interface HpackDecoderLimits {
-  /** Bytes of the dynamic table: what our SETTINGS allow. */
+  /** Size of the dynamic table, as allowed by our SETTINGS. */
   readonly tableBytesMax: number;
   /** Size of one list, as section 4.1 counts it. */
   readonly listBytesMax: number;
@@ -19,7 +19,7 @@ export interface HpackDecoderLimits {
   readonly pairsMax: number;
 }
 
-/** No number in a block that we accept is larger; more digits are refused (section 5.1). */
+/** Largest integer accepted in a block. Longer encodings are refused (section 5.1). */
 const INTEGER_MAX = 2 ** 28;
 
 /**
@@ -41,7 +41,7 @@ export class HpackDecoder {
     this.#table = new HeaderTable(limits.tableBytesMax);
   }
 
-  /** Moves whenever a block changed the table: while it stands, equal blocks are equal lists. */
+  /** Grows when a block changes the table. Until then, equal blocks decode to equal lists. */
   get tableChanges(): number {
     return this.#table.changes;
   }
@@ -52,9 +52,9 @@ export class HpackDecoder {
   }
 
   /**
-   * The fields of a whole block, in order; null when the list exceeds a limit: nothing of it was
-   * kept then, and the table is in step all the same.
-   * @throws HpackError when the block is malformed; the decoder is of no use afterwards.
+   * Decodes a whole block into fields, in order. Returns null if the list exceeds a limit. The
+   * fields are then discarded, but the table stays in sync.
+   * @throws HpackError if the block is malformed. The decoder is unusable afterwards.
    */
   decode(block: Uint8Array): HeaderField[] | null {
     const { listBytesMax, pairsMax } = this.#limits;

@@ -2,7 +2,7 @@ import type { HeaderField, HeaderList } from './field.ts';
 import { huffmanBytes, huffmanEncode } from './huffman.ts';
 import { HeaderTable } from './table.ts';
 
-/** Bytes of our table at most, whatever the peer allows: its default (RFC 9113, section 6.5.2). */
+/** Our table never exceeds the default size, whatever the peer allows (RFC 9113, section 6.5.2). */
 const TABLE_BYTES_MAX = 4096;
 /** Longest integer we write: a prefix and four more bytes. */
 const INTEGER_BYTES_MAX = 5;
@@ -14,7 +14,7 @@ export class HpackEncoder {
   #announced: number[] = [];
   #out = new Uint8Array(256);
   #length = 0;
-  /** Blocks of reused lists, valid while the table stands at `changes`. */
+  /** Cached blocks of reused lists, valid while the table's counter equals `changes`. */
   readonly #blocks = new Map<HeaderList, { changes: number; block: Uint8Array }>();
 
   /** The peer's SETTINGS_HEADER_TABLE_SIZE, bytes. */
@@ -22,12 +22,12 @@ export class HpackEncoder {
     const limitBytes = Math.min(bytes, TABLE_BYTES_MAX);
     if (limitBytes === this.#table.limitBytes) return;
     this.#table.resize(limitBytes);
-    // A size that went down and up again must be seen by the other side: at most these two.
+    // The peer must see a size that shrank and grew again, so announce the lowest and the last.
     const lowest = Math.min(limitBytes, ...this.#announced);
     this.#announced = lowest < limitBytes ? [lowest, limitBytes] : [limitBytes];
   }
 
-  /** The block of a list; to be used before the next call unless the list is a reused one. */
+  /** Encodes a list. Unless the list is reused, the block is valid only until the next call. */
   encode(list: HeaderList): Uint8Array {
     if (list.isReused && this.#announced.length === 0) {
       const known = this.#blocks.get(list);

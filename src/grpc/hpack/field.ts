@@ -1,9 +1,9 @@
-/** What RFC 7541 (section 4.1) adds to name and value when a field's size is told. */
+/** Overhead that RFC 7541 (section 4.1) adds to the size of each field. */
 const FIELD_OVERHEAD_BYTES = 32;
 
 /**
- * One header field. Immutable, so that tables and requests may share it; what is asked about it at
- * every use is found out once.
+ * One header field. It is immutable, so tables and requests can share it. Its size and validity are
+ * computed once.
  */
 export class HeaderField {
   /** One character per byte (latin1); lower case unless the peer broke the rules. */
@@ -25,7 +25,7 @@ export class HeaderField {
 /** Fields that are sent together. */
 export interface HeaderList {
   readonly fields: readonly HeaderField[];
-  /** This very object is sent again and again: its fields are worth a place in the table. */
+  /** This object is sent repeatedly, so its fields are worth indexing. */
   readonly isReused: boolean;
 }
 
@@ -50,7 +50,7 @@ const IS_NAME_CODE: readonly boolean[] = Array.from({ length: 256 }, (_, code) =
 
 const COLON = 0x3a;
 
-/** A token in lower case; a colon may lead it, and only lead it. */
+/** A lower-case token with an optional leading colon. */
 function isLegalName(name: string): boolean {
   const first = name.charCodeAt(0) === COLON ? 1 : 0;
   if (name.length === first) return false;

@@ -1,7 +1,7 @@
 /*
- * The Huffman code of RFC 7541, Appendix B. It is canonical: codes of one length are consecutive
- * numbers in the order of their symbols, and begin where the shorter ones left off. So the lengths
- * say everything, and code and decoder are computed from them.
+ * The Huffman code of RFC 7541, Appendix B. It is canonical: codes of one length are consecutive in
+ * symbol order and continue from the shorter codes. So the codes and the decoder are computed from
+ * the lengths alone.
  */
 
 /** Symbols: 256 bytes, and EOS, which is only used as padding. */
@@ -36,7 +36,7 @@ const PADDING_BITS_MAX = 7;
 /** Each symbol's code, in its lowest CODE_BITS bits. */
 const CODES: Uint32Array = canonicalCodes();
 
-/** Bytes of the code of a latin1 string. */
+/** Encoded size of a latin1 string, in bytes. */
 export function huffmanBytes(text: string): number {
   let bits = 0;
   for (let i = 0; i < text.length; i++) bits += CODE_BITS[text.charCodeAt(i)] as number;
@@ -46,7 +46,7 @@ export function huffmanBytes(text: string): number {
 /** Writes the code of a latin1 string at `at`, where `huffmanBytes(text)` bytes must be free. */
 export function huffmanEncode(text: string, out: Uint8Array, at: number): void {
   let next = at;
-  // At most 7 bits wait while at most 30 are added: more than 32, so no bit operations on them.
+  // Up to 7 pending and 30 new bits exceed 32, so bit operations cannot be used.
   let waiting = 0;
   let waitingBits = 0;
   for (let i = 0; i < text.length; i++) {
@@ -74,12 +74,12 @@ const STATES = 256;
 const FAILURE = -1;
 const { transitions: TRANSITIONS, mayEnd: MAY_END } = buildDecoder();
 
-/** Where decoded characters stand until they become a string; grows to the longest one. */
+/** Buffer for decoded characters. It grows to the longest string. */
 let scratch = new Uint8Array(1024);
 
 /**
  * Decodes the bytes in [from, to) to a latin1 string.
- * @returns null when they are no code: EOS inside, or padding too long or not of ones.
+ * @returns null if they contain EOS, or the padding is too long or not all ones.
  */
 export function huffmanDecode(bytes: Uint8Array, from: number, to: number): string | null {
   const charactersMax = Math.ceil(((to - from) * 8) / 5);

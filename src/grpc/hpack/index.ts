@@ -1,6 +1,6 @@
 /**
- * HPACK, the compression of HTTP/2's header fields (RFC 7541), whole: integers, strings, Huffman
- * code, static and dynamic table, both directions. Pure functions of bytes; knows no frames.
+ * Complete HPACK, the header compression of HTTP/2 (RFC 7541): integers, strings, Huffman code,
+ * static and dynamic table, both directions. It works on bytes and knows nothing about frames.
  */
 export { HpackDecoder, type HpackDecoderLimits, HpackError } from './decoder.ts';
 export { HpackEncoder } from './encoder.ts';

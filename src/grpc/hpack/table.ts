@@ -25,7 +25,7 @@ const STATIC_FIELDS = STATIC.map(([name, value]) => new HeaderField(name, value)
 /** Entries of the static table; the dynamic one's indexes follow. */
 export const STATIC_ENTRIES = STATIC_FIELDS.length;
 
-/** Smallest size a field can have: what bounds the entries of a table. */
+/** Smallest field size. It bounds the number of table entries. */
 const FIELD_BYTES_MIN = 32;
 
 /**
@@ -33,7 +33,7 @@ const FIELD_BYTES_MIN = 32;
  * dynamic entry. Invariant: the sizes of the dynamic entries sum up to sizeBytes ≤ limitBytes.
  */
 export class HeaderTable {
-  /** A ring: the entry of insertion number n stands at n modulo its length. */
+  /** A ring buffer. Insertion n is stored at n modulo its length. */
   readonly #ring: (HeaderField | undefined)[];
   /** Number of the next insertion; never goes down. */
   #inserted = 0;
@@ -42,7 +42,7 @@ export class HeaderTable {
   #limitBytes: number;
   #changes = 0;
 
-  /** @param bytesMax the limit at the start, and the highest ever. */
+  /** @param bytesMax the initial and maximum size limit. */
   constructor(bytesMax: number) {
     this.#limitBytes = bytesMax;
     this.#ring = Array.from({ length: Math.max(1, Math.ceil(bytesMax / FIELD_BYTES_MIN)) });
@@ -61,7 +61,7 @@ export class HeaderTable {
     return this.#entries;
   }
 
-  /** Moves with every change of the dynamic table: while it stands, an index means the same. */
+  /** Grows with every change of the dynamic table. Indexes are stable in between. */
   get changes(): number {
     return this.#changes;
   }
@@ -92,7 +92,7 @@ export class HeaderTable {
     this.#evictTo(limitBytes);
   }
 
-  /** Index of this name and value, and of a field with at least this name; 0: none. */
+  /** The indexes of an exact match and of a name match. 0 means none. */
   find(field: HeaderField): { exact: number; named: number } {
     let named = 0;
     const last = STATIC_ENTRIES + this.#entries;

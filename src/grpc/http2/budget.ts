@@ -1,10 +1,7 @@
-/** A connection that keeps less is not asked to wait because of what others keep. */
+/** A connection that holds less is never slowed down because of other connections. */
 const SMALL_BYTES = 1024 * 1024;
 
-/**
- * Bytes that are kept for clients. A connection has its own bound, and that of all connections
- * together above it.
- */
+/** Counts bytes held for clients, against a per-connection limit and a server-wide limit. */
 export class Budget {
   readonly #bytesMax: number;
   readonly #shared: Budget | null;
@@ -19,25 +16,25 @@ export class Budget {
     return this.#used;
   }
 
-  /** More than half of a bound is used, and here some of it: who can wait should. */
+  /** True if over half of a limit is used, partly by this connection. Senders should wait. */
   get isTight(): boolean {
     if (this.#used * 2 > this.#bytesMax) return true;
     return this.#used > SMALL_BYTES && this.#shared?.isTight === true;
   }
 
-  /** True when so many more fit. */
+  /** True if this many more bytes fit. */
   fits(bytes: number): boolean {
     if (this.#used + bytes > this.#bytesMax) return false;
     return this.#shared === null || this.#shared.fits(bytes);
   }
 
-  /** Counts bytes that are kept from now on; `fits` has been asked. */
+  /** Counts newly held bytes. Check `fits` first. */
   add(bytes: number): void {
     this.#used += bytes;
     this.#shared?.add(bytes);
   }
 
-  /** These are gone. */
+  /** Stops counting these bytes. */
   release(bytes: number): void {
     this.#used -= bytes;
     this.#shared?.release(bytes);

@@ -4,10 +4,7 @@ const BLOCK_BYTES_MIN = 256;
 const BLOCK_BYTES_MAX = 16_384;
 const NONE = new Uint8Array(0);
 
-/**
- * Bytes in a queue. Small pieces share blocks: what a million of them cost is their bytes, not a
- * million objects.
- */
+/** A queue of bytes. Small pieces share blocks, so they do not cost one object each. */
 export class ByteQueue {
   /** Pieces before #head are gone. */
   #pieces: Uint8Array[] = [];
@@ -16,7 +13,7 @@ export class ByteQueue {
   /** The block that small pieces are copied to; its last #blockUsed bytes stand in #pieces. */
   #block = NONE;
   #blockUsed = 0;
-  /** Where the last piece begins within the block; −1: the last piece is not of the block. */
+  /** Offset of the last piece in the block, or −1 if that piece is not in the block. */
   #openAt = -1;
 
   /** Bytes in the queue. */
@@ -24,7 +21,7 @@ export class ByteQueue {
     return this.#length;
   }
 
-  /** Adds bytes; not to be changed any more. */
+  /** Appends bytes, which must not change afterwards. */
   push(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
     this.#length += bytes.length;
@@ -45,7 +42,7 @@ export class ByteQueue {
     this.#pieces.push(this.#block.subarray(this.#openAt, this.#blockUsed));
   }
 
-  /** The next bytes, at most `bytesMax` ≥ 1 and not more than lie in one piece; null when empty. */
+  /** Takes up to `bytesMax` ≥ 1 bytes from the first piece. Null if the queue is empty. */
   take(bytesMax: number): Uint8Array | null {
     const piece = this.#pieces[this.#head];
     if (piece === undefined) return null;
@@ -78,7 +75,7 @@ export class ByteQueue {
     this.#openAt = -1;
   }
 
-  /** Lets go of pieces that were taken, at a cost that the takes have earned. */
+  /** Discards consumed pieces, at an amortized cost. */
   #compact(): void {
     if (this.#head === this.#pieces.length) this.clear();
     else if (this.#head * 2 > this.#pieces.length) {

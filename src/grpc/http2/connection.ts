@@ -49,15 +49,15 @@ export interface ConnectionOptions {
   readonly limits: ConnectionLimits;
   readonly clock: Clock;
   readonly log: Log;
-  /** A request has begun: to be listened to at once. */
+  /** Called for each new request. It must call `listen` synchronously. */
   readonly onRequest: (stream: Http2Stream) => void;
-  /** The connection is gone; once. */
+  /** Called once when the connection closes. */
   readonly onClosed: () => void;
-  /** Something else than a rule broken by the client: a bug of ours. */
+  /** Reports a bug: an error other than a protocol violation by the client. */
   readonly onDefect: (error: Error) => void;
 }
 
-/** Payloads of our pings, by what their answer means. */
+/** Payloads that identify the purpose of our pings. */
 const KEEPALIVE_PING = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 1);
 const DRAIN_PING = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 2);
 
@@ -67,8 +67,8 @@ const DRAIN_PING = Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 2);
  *   open ──stop──▶ draining ──▶ closing ──▶ closed
  *     └──────── rule broken ───────▲
  *
- * `draining`: GOAWAY was sent, open streams go on. `closing`: everything was said; what the client
- * still sends is thrown away, so that our last words are not lost in a reset of TCP.
+ * `draining`: GOAWAY was sent, and open streams continue. `closing`: everything was sent. Further
+ * input is read and discarded, so that a TCP reset does not destroy our last frames.
  */
 export class Http2Connection implements StreamHost {
   readonly remote: string;
@@ -88,17 +88,17 @@ export class Http2Connection implements StreamHost {
   #state: 'open' | 'draining' | 'closing' | 'closed' = 'open';
   /** `stop` was called. */
   #isStopping = false;
-  /** While draining: the client knows it, and streams beyond #lastStreamId are not served. */
+  /** The client has seen our GOAWAY, so streams above #lastStreamId are not served. */
   #isRefusing = false;
   /** The first frame, which must be SETTINGS, has come. */
   #isGreeted = false;
   #settings = defaultSettings();
   #lastStreamId = 0;
   readonly #resets = new RecentResets();
-  /** Bytes received for which the client was not given new window yet. */
+  /** Bytes received but not yet credited by a window update. */
   #uncreditedBytes = 0;
   readonly #lifeline: Lifeline;
-  /** Runs once the connection has no more use; then it is cut. */
+  /** Destroys a finished connection after a delay. */
   #lingerTimer: Timer | null = null;
 
   constructor(options: ConnectionOptions) {
@@ -132,14 +132,14 @@ export class Http2Connection implements StreamHost {
   }
 
   /**
-   * Lets open streams finish and then closes; new ones are refused as soon as the client can know
-   * (section 6.8: first a GOAWAY that refuses nothing, the real one after a round trip).
+   * Lets open streams finish, then closes. The first GOAWAY refuses nothing. The second follows
+   * after a round trip and refuses new streams (section 6.8).
    */
   stop(): void {
     if (this.#isStopping || this.#isDeaf) return;
     this.#isStopping = true;
     this.#state = 'draining';
-    // Said first, so that a client begins elsewhere again what ends here because of this.
+    // GOAWAY goes first, so the client retries the ended calls elsewhere.
     this.sender.goaway(STREAM_ID_MAX, 'NO_ERROR', '');
     this.sender.ping(DRAIN_PING, false);
     for (const stream of this.#streams.values()) stream.receiveStopping();
@@ -183,7 +183,7 @@ export class Http2Connection implements StreamHost {
     }
   }
 
-  /** Nothing that arrives matters any more. */
+  /** True if all further input is ignored. */
   get #isDeaf(): boolean {
     return this.#state === 'closing' || this.#state === 'closed';
   }
@@ -273,8 +273,8 @@ export class Http2Connection implements StreamHost {
   }
 
   /**
-   * Gives new window on the connection for bytes that came, before it is half used up: so it is
-   * never exceeded. What bounds the bytes we keep are the streams' windows and `held`.
+   * Replenishes the connection window before half is used, so it is never exceeded. The stream
+   * windows and `held` are what limit memory.
    */
   #credit(bytes: number): void {
     this.#uncreditedBytes += bytes;
@@ -301,7 +301,7 @@ export class Http2Connection implements StreamHost {
       this.#handleRequest(block);
       return;
     }
-    // Whatever becomes of it: each block moves the table.
+    // Even a discarded block must be decoded, because it updates the table.
     const fields = this.#blocks.fields(block.bytes);
     if (this.#resets.has(streamId)) return;
     if (stream === undefined) throw new Http2Error('STREAM_CLOSED', 'HEADERS on a closed stream');
@@ -329,7 +329,7 @@ export class Http2Connection implements StreamHost {
     if (head === null) throw new Http2Error('ENHANCE_YOUR_CALM', 'too many headers', streamId);
     const stream = new Http2Stream(streamId, head, this.#settings.initialWindowBytes, this);
     if (!stream.hold(this.limits.callBytes + head.bytes)) {
-      // Not the client's fault: it keeps what it announced.
+      // This is not the client's fault.
       this.sender.reset(streamId, 'REFUSED_STREAM');
       this.#resets.add(streamId);
       return;
@@ -398,7 +398,7 @@ export class Http2Connection implements StreamHost {
     else this.#guard.count('ignored');
   }
 
-  /** The client will begin no more calls here; what is open goes on. */
+  /** The client will start no more calls here. Open calls continue. */
   #handleGoaway(frame: Frame): void {
     expectConnection(frame);
     if (frame.to - frame.from < 8) throw new Http2Error('FRAME_SIZE_ERROR', 'short GOAWAY');
@@ -426,7 +426,7 @@ export class Http2Connection implements StreamHost {
     throw new Http2Error('PROTOCOL_ERROR', 'a frame on a stream that is not open');
   }
 
-  /** The client has seen our first GOAWAY: now comes the one that counts. */
+  /** Sends the final GOAWAY after the client has seen the first. */
   #refuse(): void {
     if (this.#isRefusing) return;
     this.#isRefusing = true;
@@ -438,7 +438,7 @@ export class Http2Connection implements StreamHost {
     if (this.#state === 'draining' && this.#isRefusing && this.#streams.size === 0) this.#finish();
   }
 
-  /** The client broke a rule that costs the connection. */
+  /** Closes the connection after a connection error by the client. */
   #fail(error: Http2Error): void {
     if (this.#isDeaf) return;
     const { log } = this.#options;
@@ -456,7 +456,7 @@ export class Http2Connection implements StreamHost {
     this.#wire.destroy();
   }
 
-  /** Everything was said: sends the end, and waits a while for the client's. */
+  /** Ends our side after the last frame, and waits briefly for the client to end its side. */
   #finish(): void {
     this.#state = 'closing';
     this.sender.flush();

@@ -1,7 +1,7 @@
 import type { Clock } from '../../io/index.ts';
 import { Http2Error } from './protocol.ts';
 
-/** Frames within floodWindowMs that a client may make us handle for nothing. */
+/** Limits on unproductive client frames per floodWindowMs. */
 export interface FloodLimits {
   readonly pingsMax: number;
   readonly settingsMax: number;
@@ -21,23 +21,23 @@ const LIMIT_NAMES = {
   ignored: 'ignoredMax',
 } as const;
 
-/** What is counted. */
+/** The kinds of frames that are counted. */
 export type FloodKind = keyof typeof LIMIT_NAMES;
 
-/** Window updates that each call and each DATA frame of ours earns: stream and connection. */
+/** Window updates allowed per call and per sent DATA frame: one each for stream and connection. */
 const WINDOW_UPDATES_EARNED = 2;
 
 /**
- * Counts the frames of one connection that cost us work and the client nothing: floods of PING,
- * SETTINGS, empty DATA (CVE-2019-9512, -9515, -9518), of calls that are reset as soon as they are
- * made, and of rule breaches that make us reset (CVE-2023-44487, CVE-2025-8671).
+ * Counts a connection's frames that are cheap to send but costly to handle:
+ * - PING, SETTINGS and empty DATA (CVE-2019-9512, -9515, -9518)
+ * - rapid resets, and violations that make us reset (CVE-2023-44487, CVE-2025-8671)
  */
 export class FloodGuard {
   readonly #limits: FloodLimits;
   readonly #clock: Clock;
   #counts: Record<FloodKind, number> = noCounts();
   #sinceMs: number;
-  /** Window updates that are no flood, besides the bound, since the counts began. */
+  /** Window updates allowed on top of the limit in the current counting period. */
   #updatesEarned = 0;
 
   constructor(limits: FloodLimits, clock: Clock) {
@@ -65,12 +65,12 @@ export class FloodGuard {
     this.#updatesEarned += WINDOW_UPDATES_EARNED;
   }
 
-  /** Message bytes came: pings between them are measurements (of grpc-go's windows), no flood. */
+  /** Message bytes arrived. Pings between them are not a flood: grpc-go sizes windows with them. */
   dataReceived(): void {
     this.#counts.pings = 0;
   }
 
-  /** Message bytes left in that many frames. */
+  /** Records that this many DATA frames were sent. */
   dataSent(frames: number): void {
     this.#counts.pings = 0;
     this.#updatesEarned += frames * WINDOW_UPDATES_EARNED;

@@ -8,8 +8,8 @@ import {
 } from './protocol.ts';
 
 /**
- * One frame: its payload is bytes[from, to). There is one Frame for a connection, filled anew for
- * each frame; `bytes` itself is never written again, so views of it may be kept.
+ * One frame, with the payload bytes[from, to). A connection reuses one Frame object. `bytes` is
+ * never overwritten, so views of it may be kept.
  */
 export interface Frame {
   type: number;
@@ -30,24 +30,24 @@ export class FrameReader {
     from: 0,
     to: 0,
   };
-  /** What is being read; frames up to #at were handed out. */
+  /** The current input. Frames up to #at were already returned. */
   #chunk: Uint8Array = new Uint8Array(0);
   #at = 0;
-  /** The beginning of a frame whose rest has not come; it grows as bytes come, not before. */
+  /** An incomplete frame. The buffer grows only as bytes arrive. */
   #partial: Uint8Array = new Uint8Array(0);
   #partialBytes = 0;
   #prefaceSeen = 0;
 
-  /** Gives the next bytes; only after `next` has returned null, and not to be changed any more. */
+  /** Supplies input, which must not change afterwards. Call only after `next` returned null. */
   push(chunk: Uint8Array): void {
     this.#chunk = chunk;
     this.#at = 0;
   }
 
   /**
-   * The next complete frame, valid until the next call; null: more bytes are needed.
-   * @throws Http2Error PROTOCOL_ERROR on another preface, FRAME_SIZE_ERROR on a frame longer than
-   * FRAME_BYTES_MAX, as soon as its head is there. The reader is of no use afterwards.
+   * The next complete frame, valid until the next call. Null if more bytes are needed.
+   * @throws Http2Error PROTOCOL_ERROR on a wrong preface. FRAME_SIZE_ERROR as soon as a header
+   *   announces more than FRAME_BYTES_MAX. The reader is unusable afterwards.
    */
   next(): Frame | null {
     if (this.#prefaceSeen < PREFACE.length && !this.#skipPreface()) return null;
@@ -100,7 +100,7 @@ export class FrameReader {
     return this.#partialBytes === wantedBytes;
   }
 
-  /** Room for `bytes`, at most doubled: who announces much and sends little costs little. */
+  /** Makes room for `bytes`, at most doubled, so a large announced length alone costs little. */
   #reserve(bytes: number, bytesMax: number): void {
     if (bytes <= this.#partial.length) return;
     const larger = new Uint8Array(Math.max(bytes, Math.min(bytesMax, this.#partial.length * 2)));

@@ -28,8 +28,8 @@ export class HeaderBlocks {
   #open: { streamId: number; endStream: boolean; continuations: number } | null = null;
   #parts = EMPTY_BYTES;
   /**
-   * The last request's block and what it meant. Clients repeat themselves: while the table
-   * stands, the same bytes are the same request.
+   * Caches the last request's block and its decoded form, because clients repeat requests. Valid
+   * while the table is unchanged.
    */
   #memo: { block: Uint8Array; changes: number; head: RequestHead } | null = null;
 
@@ -70,8 +70,8 @@ export class HeaderBlocks {
   }
 
   /**
-   * Takes a CONTINUATION frame; null when another must follow.
-   * @throws Http2Error PROTOCOL_ERROR when none was due, ENHANCE_YOUR_CALM when it is too much.
+   * Takes a CONTINUATION frame. Returns null if another must follow.
+   * @throws Http2Error PROTOCOL_ERROR if unexpected, ENHANCE_YOUR_CALM if a limit is exceeded.
    */
   continue(frame: Frame): HeaderBlock | null {
     const open = this.#open;
@@ -124,7 +124,7 @@ export class HeaderBlocks {
   }
 }
 
-/** What is not decoded leaves the table out of step: it costs the connection. */
+/** A connection error, because an undecoded block leaves the table out of sync. */
 function tooLong(): Http2Error {
   return new Http2Error('ENHANCE_YOUR_CALM', 'header block too long');
 }

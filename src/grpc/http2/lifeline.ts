@@ -1,9 +1,9 @@
 import type { Clock, Timer } from '../../io/index.ts';
 
 export interface LifelineLimits {
-  /** Until the client's preface and SETTINGS are here. */
+  /** Timeout for the client's preface and SETTINGS. */
   readonly greetingMs: number;
-  /** Between our pings, and for the answer to one. */
+  /** Interval between our pings, and timeout for each answer. */
   readonly keepaliveMs: number;
 }
 
@@ -13,14 +13,11 @@ export interface LifelineOptions {
   readonly sendPing: () => void;
   /** The client has not greeted in time. */
   readonly onSilent: () => void;
-  /** A ping was not answered: the peer is gone without a word, or stuck inside a frame. */
+  /** A ping was not answered. The peer vanished or is stuck inside a frame. */
   readonly onDead: () => void;
 }
 
-/**
- * Knows when a connection is of no more use. One without calls is kept: its client would connect
- * again at once.
- */
+/** Detects dead connections. Idle ones stay open, because their clients would just reconnect. */
 export class Lifeline {
   readonly #options: LifelineOptions;
   readonly #greetingTimer: Timer;

@@ -12,7 +12,7 @@ import {
 } from '../testing/frames.ts';
 import { type MemoryWire, settled } from '../testing/memory-wire.ts';
 
-/* Every bound on what a client can make us do or keep: at the bound, and one beyond. */
+/* Tests every limit on a client, at the limit and one above it. */
 
 const LIMITS = {
   pingsMax: 20,
@@ -361,7 +361,7 @@ describe('bounds on what is kept', () => {
     client.feed(GREETING, openCall(1), openCall(3), openCall(5));
     for (const stream of [1, 3, 5]) client.feed(frame('DATA', 0, stream, half));
     expect(await client.statuses()).toEqual({ 5: '8' });
-    // What one lets go the next may use.
+    // The next call may use the budget that this one releases.
     client.feed(frame('RST_STREAM', 0, 1, CANCEL), openCall(7), frame('DATA', 0, 7, half));
     expect(await client.statuses()).toEqual({ 5: '8' });
   });
@@ -412,7 +412,7 @@ describe('bounds on what is kept', () => {
     expect(await client.resets()).toEqual([]);
     streams[2]?.send(Buffer.alloc(0));
     expect(await client.resets()).toEqual(['5: ENHANCE_YOUR_CALM']);
-    // The bound counts what is there, not what was.
+    // The limit counts current use, not past use.
     client.feed(frame('RST_STREAM', 0, 1, CANCEL), openCall(7));
     streams[3]?.send(Buffer.alloc(995));
     expect(await client.resets()).toHaveLength(1);

@@ -6,15 +6,15 @@ const BUFFER_BYTES = 64 * 1024;
 /** Buffers kept for later; connections that write in the same turn need one each. */
 const BUFFERS_KEPT_MAX = 32;
 
-/** Buffers between two turns: thousands of idle connections hold none. */
+/** Buffers return here between turns, so idle connections hold none. */
 const pool: Uint8Array[] = [];
 const NONE = new Uint8Array(0);
 
-/** Frames of one connection that have not left yet, in one piece. */
+/** A connection's unsent frames, in one buffer. */
 export class Outbox {
   #bytes: Uint8Array = NONE;
   #length = 0;
-  /** Where the last frame begins if it is DATA that may still grow, and whose; −1: none. */
+  /** Offset and stream of the last frame if it is DATA that can still grow, otherwise −1. */
   #openDataAt = -1;
   #openDataStream = 0;
 
@@ -54,8 +54,8 @@ export class Outbox {
   }
 
   /**
-   * Adds DATA: to the last frame if that is DATA of the same stream and has room, so that many
-   * small messages share a frame. The caller has looked at the windows.
+   * Adds DATA. It extends the last frame if that is DATA of the same stream and has room, so small
+   * messages share a frame. The caller must check the windows.
    */
   data(streamId: number, payload: Uint8Array): void {
     let from = 0;
@@ -76,14 +76,14 @@ export class Outbox {
     }
   }
 
-  /** All that waits, as bytes of its own; the outbox is empty then. */
+  /** Empties the outbox and returns its bytes, which the caller then owns. */
   take(): Uint8Array {
     const bytes = this.#bytes;
     const length = this.#length;
     this.#bytes = NONE;
     this.#length = 0;
     this.#openDataAt = -1;
-    // Much goes as it is, little is copied and its buffer used again.
+    // Large output keeps its buffer. Small output is copied, so the buffer can be reused.
     if (length > BUFFER_BYTES / 2) return bytes.subarray(0, length);
     const copy = Buffer.allocUnsafe(length);
     copy.set(bytes.subarray(0, length));
@@ -112,7 +112,7 @@ export class Outbox {
     this.#bytes[at + 2] = payloadBytes;
   }
 
-  /** Most payloads go whole, and a view of them would cost as much as the copying. */
+  /** Avoids a view for whole payloads, the usual case. A view costs as much as the copy. */
   #appendPart(payload: Uint8Array, from: number, to: number): void {
     this.#append(to - from === payload.length ? payload : payload.subarray(from, to));
   }

@@ -1,6 +1,6 @@
 /* The numbers of RFC 9113. */
 
-/** What a client sends first (section 3.4), followed by its SETTINGS. */
+/** A client's first bytes (section 3.4), followed by its SETTINGS. */
 export const PREFACE: Uint8Array = Uint8Array.from(
   'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n',
   (character) => character.charCodeAt(0),
@@ -73,12 +73,12 @@ export const STREAM_ID_MAX = 2 ** 31 - 1;
 export const HEADER_TABLE_BYTES = 4096;
 
 /**
- * The other side broke a rule. With a stream it costs that stream (RST_STREAM), without one the
- * connection (GOAWAY): RFC 9113, section 5.4.
+ * The peer violated the protocol. A stream error causes RST_STREAM, and a connection error causes
+ * GOAWAY (RFC 9113, section 5.4).
  */
 export class Http2Error extends Error {
   readonly code: ErrorName;
-  /** The stream it costs; null: the connection. */
+  /** The stream to reset, or null for a connection error. */
   readonly streamId: number | null;
 
   constructor(code: ErrorName, message: string, streamId: number | null = null) {

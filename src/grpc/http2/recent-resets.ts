@@ -1,6 +1,6 @@
 const KEPT_MAX = 256;
 
-/** The streams that we reset last: frames of theirs may still be on their way. */
+/** Streams that we reset recently. Their frames may still be in flight. */
 export class RecentResets {
   readonly #ids = new Set<number>();
 

@@ -9,13 +9,13 @@ export interface RequestHead {
   readonly authority: string | null;
   /** All fields but the pseudo-headers, in order. */
   readonly fields: readonly HeaderField[];
-  /** Bytes of DATA to come; null when not told. */
+  /** Announced DATA bytes, or null if not announced. */
   readonly contentLength: number | null;
-  /** Characters of all of it, as far as they are kept. */
+  /** Total characters of the retained headers. */
   readonly bytes: number;
 }
 
-/** Of one connection only, so meaningless inside a stream (section 8.2.2). */
+/** Connection-specific fields, which are meaningless in a stream (section 8.2.2). */
 const CONNECTION_FIELDS: ReadonlySet<string> = new Set([
   'connection',
   'keep-alive',
@@ -46,7 +46,7 @@ export function parseRequestHead(streamId: number, fields: readonly HeaderField[
   const contentLength = checkRegular(streamId, regular);
   const method = pseudo.get(':method');
   const path = pseudo.get(':path');
-  // An absent one is as wrong as an empty one; CONNECT has none, and is of no use here.
+  // Missing and empty values are both invalid. CONNECT omits some, but we do not support it.
   if (!method || !path || !pseudo.get(':scheme')) {
     throw malformed(streamId, 'a pseudo-header is missing');
   }
@@ -56,7 +56,7 @@ export function parseRequestHead(streamId: number, fields: readonly HeaderField[
 }
 
 /**
- * Checks the fields behind the body; gRPC requests have no use for them.
+ * Validates trailers, which gRPC requests do not use.
  * @throws Http2Error PROTOCOL_ERROR of the stream when they are malformed.
  */
 export function checkTrailers(streamId: number, fields: readonly HeaderField[]): void {

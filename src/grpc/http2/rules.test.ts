@@ -16,8 +16,8 @@ import { MemoryWire, settled } from '../testing/memory-wire.ts';
 import { PREFACE } from './protocol.ts';
 
 /*
- * Every rule of RFC 9113 that a client can break, with the code it must get: a GOAWAY when it
- * costs the connection, a RST_STREAM when it costs the stream.
+ * Every rule of RFC 9113 that a client can break, with the expected code. Connection errors get
+ * GOAWAY, and stream errors get RST_STREAM.
  */
 
 const END_STREAM = 1;
@@ -57,7 +57,7 @@ const CALL = Buffer.concat([
   frame('DATA', END_STREAM, 1, message(Buffer.of(7))),
 ]);
 
-/** What the client sends after the greeting, and the code of the GOAWAY it gets. */
+/** Client input after the greeting, and the expected GOAWAY code. */
 const CONNECTION_ERRORS: Record<string, [Uint8Array | Uint8Array[], string]> = {
   'DATA on stream 0 (6.1)': [frame('DATA', 0, 0), 'PROTOCOL_ERROR'],
   'DATA on an idle stream (5.1)': [frame('DATA', 0, 1), 'PROTOCOL_ERROR'],
@@ -150,7 +150,7 @@ const CONNECTION_ERRORS: Record<string, [Uint8Array | Uint8Array[], string]> = {
   ],
 };
 
-/** What the client sends on stream 1, and the code of the RST_STREAM it gets. */
+/** Client input on stream 1, and the expected RST_STREAM code. */
 const STREAM_ERRORS: Record<string, [Uint8Array | Uint8Array[], string]> = {
   'DATA behind END_STREAM (5.1)': [
     [frame('HEADERS', BOTH, 1, request('/t/Open')), frame('DATA', 0, 1, Buffer.of(1))],
@@ -224,7 +224,7 @@ const MALFORMED: Record<string, (readonly [string, string])[]> = {
   'two content-lengths': [...PSEUDO, ['content-length', '1'], ['content-length', '2']],
 };
 
-/** Each part in a turn of its own: calls that it makes are answered before the next. */
+/** Feeds one part per turn, so its calls are answered before the next part. */
 async function feedInTurns(parts: readonly Uint8Array[]): Promise<void> {
   for (const part of parts) {
     wire.feed(part);

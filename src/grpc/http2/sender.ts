@@ -39,9 +39,8 @@ export interface SenderLimits {
 const GOAWAY_TEXT_MAX = 100;
 
 /**
- * What leaves on one connection. All frames of one turn go to the wire in one piece; DATA waits in
- * its stream while a window is closed or the wire is full, and streams then take turns, a frame
- * each.
+ * The output of one connection. All frames of a turn are written together. DATA waits in its stream
+ * while a window is closed or the wire is full. Waiting streams then take turns, one frame each.
  */
 export class Sender {
   /** Bytes that wait in all streams. */
@@ -62,7 +61,7 @@ export class Sender {
     this.flush();
   };
 
-  /** @param onStuck the client makes us answer and does not read: the connection must go. */
+  /** @param onStuck closes a connection whose client causes answers but does not read them. */
   constructor(
     wire: Wire,
     options: { limits: SenderLimits; guard: FloodGuard; buffered: Budget; onStuck: () => void },
@@ -87,7 +86,7 @@ export class Sender {
     this.#frame(FRAME.PING, isAck ? FLAG.ACK : 0, 0, payload);
   }
 
-  /** @param text ASCII, for whoever looks into it. */
+  /** @param text ASCII debug data. */
   goaway(lastStreamId: number, code: ErrorName, text: string): void {
     const shown = text.slice(0, GOAWAY_TEXT_MAX);
     const payload = new Uint8Array(8 + shown.length);
@@ -134,13 +133,13 @@ export class Sender {
     this.#pump();
   }
 
-  /** A stream is over: what it had buffered goes nowhere. */
+  /** Discards the buffered bytes of a closed stream. */
   forget(stream: SendingStream): void {
     this.buffered.release(stream.bufferedBytes);
     this.#waiting.delete(stream);
   }
 
-  /** The client takes more on the connection. @throws Http2Error when that is too much. */
+  /** Grows the connection window. @throws Http2Error on overflow. */
   addWindow(bytes: number): void {
     if (this.#window + bytes > WINDOW_BYTES_MAX) {
       throw new Http2Error('FLOW_CONTROL_ERROR', 'connection window beyond 2^31-1');
@@ -149,7 +148,7 @@ export class Sender {
     this.#pump();
   }
 
-  /** The client takes more on a stream. @throws Http2Error of the stream when that is too much. */
+  /** Grows a stream's window. @throws Http2Error of the stream on overflow. */
   addStreamWindow(stream: SendingStream, bytes: number): void {
     if (stream.sendWindow + bytes > WINDOW_BYTES_MAX) {
       throw new Http2Error('FLOW_CONTROL_ERROR', 'stream window beyond 2^31-1', stream.id);
@@ -161,8 +160,8 @@ export class Sender {
   }
 
   /**
-   * The client's settings changed: every open stream's window moves along (section 6.9.2).
-   * @throws Http2Error of the connection when one grows beyond its bound.
+   * Adjusts every open stream's window to the client's new settings (section 6.9.2).
+   * @throws Http2Error of the connection if a window overflows.
    */
   changeSettings(
     settings: PeerSettings,
@@ -181,12 +180,12 @@ export class Sender {
     this.#pump();
   }
 
-  /** The wire took what was in it. */
+  /** Called when the wire's buffer is empty. */
   onDrain(): void {
     this.#pump();
   }
 
-  /** Writes what waits to the wire. */
+  /** Writes pending frames to the wire. */
   flush(): void {
     if (this.#outbox.length === 0) return;
     if (this.#wire.bufferedBytes + this.#outbox.length > this.#limits.wireBytesMax) {
@@ -204,7 +203,7 @@ export class Sender {
 
   /** Sends buffered bytes as far as windows and wire allow. */
   #pump(): void {
-    // A Set visits what is added again while it is walked: streams take turns.
+    // A Set iterator revisits re-added items, so streams take turns.
     for (const stream of this.#waiting) {
       const room = Math.min(this.#window, this.#wireRoom());
       if (room <= 0) return;
@@ -233,7 +232,7 @@ export class Sender {
     this.#schedule();
   }
 
-  /** After the callbacks of the present event, promises included: one write for all of them. */
+  /** Flushes after the current event's callbacks and promises, so they share one write. */
   #schedule(): void {
     if (this.#flushing) return;
     this.#flushing = true;

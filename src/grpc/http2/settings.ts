@@ -8,7 +8,7 @@ import {
   WINDOW_BYTES_MAX,
 } from './protocol.ts';
 
-/** What the other side lets us do (RFC 9113, section 6.5.2), as far as it concerns a server. */
+/** The peer's settings that matter to a server (RFC 9113, section 6.5.2). */
 export interface PeerSettings {
   /** Bytes of the HPACK table that our encoder may fill. */
   headerTableBytes: number;
@@ -55,7 +55,7 @@ function applySetting(id: number, value: number, settings: PeerSettings): void {
       settings.initialWindowBytes = value;
       return;
     case SETTING.MAX_FRAME_SIZE:
-      // Larger frames would be allowed; ours stay at what everybody takes.
+      // The peer may allow larger frames, but we keep the default size.
       if (value < FRAME_BYTES_MAX || value > 0xffffff) {
         throw new Http2Error('PROTOCOL_ERROR', 'MAX_FRAME_SIZE out of range');
       }

@@ -6,24 +6,24 @@ import { type ErrorName, Http2Error } from './protocol.ts';
 import type { RequestHead } from './request-head.ts';
 import type { Sender, SendingStream } from './sender.ts';
 
-/** What happens on a stream. Called from within the connection; none of them may throw. */
+/** Stream event handlers. The connection calls them directly, so they must not throw. */
 export interface StreamHandlers {
   /** Bytes of the body, a view of a larger buffer that nobody writes to any more. */
   onData(bytes: Uint8Array): void;
   /** The client sends no more. */
   onEnd(): void;
-  /** Nothing written is buffered any more, after something was. */
+  /** The write buffer has become empty. */
   onDrain(): void;
-  /** The stream is gone, for whatever reason; once, and nothing follows. */
+  /** The stream has closed, for any reason. Called once, and last. */
   onClosed(): void;
   /** The connection is being closed: finish soon. */
   onStopping(): void;
 }
 
-/** What a stream needs of its connection. */
+/** The parts of a connection that a stream uses. */
 export interface StreamHost {
   readonly remote: string;
-  /** Kept by whoever counts connections: it holds nothing. */
+  /** Identifies the connection for counting. Safe to retain, because it references nothing. */
   readonly connection: { readonly destroyed: boolean };
   readonly commonName: string | null;
   readonly clock: Clock;
@@ -33,9 +33,9 @@ export interface StreamHost {
     readonly streamBufferedBytesMax: number;
     readonly lingerMs: number;
   };
-  /** Of open calls, and of requests that are kept. */
+  /** Budget for open calls and retained request bytes. */
   readonly held: Budget;
-  /** When the bytes came that are being handled. */
+  /** Arrival time of the bytes being handled. */
   readonly receivedAtMs: number;
   /** A stream is over. `wasReset`: we reset it while the client may still be sending. */
   remove(stream: Http2Stream, wasReset: boolean): void;
@@ -63,21 +63,21 @@ export class Http2Stream implements SendingStream {
   #isClosed = false;
   #isAnswered = false;
   #remoteEnded = false;
-  /** No further header or byte of ours will be taken. */
+  /** Our side accepts no more headers or data for sending. */
   #localEnded = false;
 
   /** Bytes that the client may still send. */
   #receiveWindow: number;
-  /** Bytes received for which it was not given new window yet. */
+  /** Bytes received but not yet credited by a window update. */
   #uncreditedBytes = 0;
   #receivedBytes = 0;
-  /** While paused: what came since; the end comes after it. */
+  /** While paused, incoming data is queued. The end is delivered after it. */
   #isPaused = false;
   #isEndUnread = false;
   #unread: ByteQueue | null = null;
   #heldBytes = 0;
 
-  /** Made when something has to wait, which is seldom. */
+  /** Created on demand, because data rarely has to wait. */
   #buffered: ByteQueue | null = null;
   /** To be sent when nothing is buffered any more. */
   #trailers: HeaderList | null = null;
@@ -124,14 +124,14 @@ export class Http2Stream implements SendingStream {
     return this.#buffered?.length ?? 0;
   }
 
-  /** So much waits to be read in all streams of the connection that who can wait should. */
+  /** True if the connection's streams hold so much unread data that senders should wait. */
   get isCrowded(): boolean {
     return this.#host.sender.buffered.isTight;
   }
 
   /* The application's side. */
 
-  /** Says who listens; once, before anything is received. */
+  /** Sets the handlers. Call it once, before anything is received. */
   listen(handlers: StreamHandlers): void {
     this.#handlers = handlers;
   }
@@ -144,8 +144,8 @@ export class Http2Stream implements SendingStream {
   }
 
   /**
-   * Sends `prefix` (copied if it must wait) and `body` (not to be changed any more). False, and
-   * nothing sent, when the limits of what may wait would be exceeded.
+   * Sends `prefix` (copied if it must wait) and `body` (must not change afterwards). Returns false
+   * and sends nothing if that would exceed a buffer limit.
    */
   write(prefix: Uint8Array, body: Uint8Array): boolean {
     if (this.#localEnded) return true;
@@ -157,7 +157,7 @@ export class Http2Stream implements SendingStream {
     return true;
   }
 
-  /** Sends the last headers (trailers, or the only ones) behind all that was written. */
+  /** Sends the final headers (trailers, or the only headers) after all written data. */
   end(list: HeaderList): void {
     if (this.#localEnded) return;
     this.#localEnded = true;
@@ -192,7 +192,7 @@ export class Http2Stream implements SendingStream {
     this.#handlers.onEnd();
   }
 
-  /** Counts bytes that are kept, of the call or an unfinished request; false: they are too many. */
+  /** Counts bytes held for the call or a partial request. False if they exceed the budget. */
   hold(bytes: number): boolean {
     const { held } = this.#host;
     if (!held.fits(bytes)) return false;
@@ -201,7 +201,7 @@ export class Http2Stream implements SendingStream {
     return true;
   }
 
-  /** What was held is used or thrown away; all that is left goes with the stream. */
+  /** Releases held bytes. The remainder is released when the stream closes. */
   release(bytes: number): void {
     const released = Math.min(bytes, this.#heldBytes);
     this.#host.held.release(released);
@@ -300,7 +300,7 @@ export class Http2Stream implements SendingStream {
       this.#close(false);
       return;
     }
-    // What the client still sends is thrown away, for a while (section 8.1).
+    // Further client data is discarded for a while (section 8.1).
     this.#handlers.onClosed();
     this.#handlers = NO_HANDLERS;
     this.#isPaused = false;

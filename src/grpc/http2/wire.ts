@@ -41,7 +41,7 @@ export function socketWire(socket: Socket): Wire {
       socket.on('data', (chunk: Uint8Array) => handlers.onData(chunk));
       socket.on('drain', () => handlers.onDrain?.());
       socket.on('close', () => handlers.onClose(failure));
-      // HTTP/2 has no use for half a connection: who has ended does not wait for answers.
+      // HTTP/2 does not use half-closed connections, so this client expects no more answers.
       socket.on('end', () => socket.destroySoon());
       if (socket.closed) process.nextTick(() => handlers.onClose(failure));
       socket.resume();

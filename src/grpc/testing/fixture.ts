@@ -1,4 +1,4 @@
-/** A gRPC server at the end of a MemoryWire, in time that the test moves. */
+/** A gRPC server on a MemoryWire, with a manual clock. */
 import { type Log, silentLog } from '../../io/index.ts';
 import {
   createGrpcServer,

@@ -91,7 +91,7 @@ export function message(bytes: Uint8Array, isCompressed = false): Buffer {
   return Buffer.concat([Buffer.of(isCompressed ? 1 : 0), u32(bytes.length), bytes]);
 }
 
-/** What a client says first. */
+/** A client's first bytes. */
 export const GREETING: Buffer = Buffer.concat([PREFACE, settings()]);
 
 /** The name of an error code in RST_STREAM (at 0) or GOAWAY (at 4). */

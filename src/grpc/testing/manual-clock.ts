@@ -1,6 +1,6 @@
 import type { Clock, Timer } from '../../io/index.ts';
 
-/** Time that a test moves. */
+/** A clock that the test advances. */
 export class ManualClock implements Clock {
   #nowMs = 0;
   readonly #timers = new Set<{ atMs: number; run: () => void }>();
@@ -28,7 +28,7 @@ export class ManualClock implements Clock {
     this.setTimer(0, run);
   }
 
-  /** The process stands still for so long: timers that are due by then run late, in order. */
+  /** Simulates a process pause. Timers that become due run late, in order. */
   pause(ms: number): void {
     this.#nowMs += ms;
     const due = [...this.#timers].filter((timer) => timer.atMs <= this.#nowMs);

@@ -7,13 +7,13 @@ import { errorAt, framesIn, type PlainFrame } from './frames.ts';
 
 export class MemoryWire implements Wire {
   readonly remote = 'test';
-  /** The server has said its end. */
+  /** The server has ended its side. */
   hasEnded = false;
   isDestroyed = false;
-  /** While true, what is written stays in the wire as with a client that does not read. */
+  /** While true, written bytes stay in the wire, as if the client did not read. */
   isStuck = false;
   bufferedBytes = 0;
-  /** Pieces in which the server wrote. */
+  /** The server's individual writes. */
   readonly writes: Uint8Array[] = [];
   #handlers: ConnectionHandlers | null = null;
   #read = 0;
