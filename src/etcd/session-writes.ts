@@ -134,7 +134,7 @@ function placeIn(call: GrpcCall, { member }: EtcdContext): SessionRef | null {
   return { ...sessionOfWrite(token, member), seq, ackedSeq };
 }
 
-/** Refusals that occur before the command takes its place in the session. They use no seq. */
+/** Errors that are not the session's answer to the command. They do not use up the seq. */
 const BEFORE_THE_LOG: ReadonlySet<ErrorCode> = new Set([
   'NOT_LEADER',
   'LEADERSHIP_LOST',

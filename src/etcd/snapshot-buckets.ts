@@ -78,7 +78,7 @@ export function databaseBuckets(state: DatabaseState): readonly DatabaseBucket[]
   return buckets.map(([name, batches]) => ({ name: utf8Bytes(name), batches }));
 }
 
-/** As long as a batch is not full, rows that are not there any more count too. */
+/** Skipped rows also count towards the size of a batch. */
 function* keyBatches(rows: StateRows, span: HistorySpan): Generator<readonly DatabaseRow[]> {
   let next: ChangeId | null = { revision: 0, sub: 0 };
   while (next !== null) {

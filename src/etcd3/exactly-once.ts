@@ -10,7 +10,7 @@ import { Slots } from './slots.ts';
 export interface ExactlyOnceOptions {
   /** Name of the session. The last client to open it fences all earlier ones. */
   readonly session: string;
-  /** Idle lifetime of the session in ms, rounded to whole seconds. Default: 24 hours. */
+  /** Idle lifetime of the session in ms, rounded up to whole seconds. Default: 24 hours. */
   readonly sessionTtlMs?: number;
   /**
    * How long a write is retried, in milliseconds. Default: 60,000. The write's own deadline may end
