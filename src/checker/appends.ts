@@ -8,10 +8,7 @@ import { digestOf, RunningDigest } from './values.ts';
 export interface TokenAppend {
   readonly clerk: string;
   readonly token: string;
-  /**
-   * `notApplied`: the clerk was told that it never happened. `unknown`: it was told nothing
-   * certain.
-   */
+  /** `notApplied`: the clerk was told that it never ran. `unknown`: it got no certain answer. */
   readonly outcome: 'acknowledged' | 'notApplied' | 'unknown';
 }
 
@@ -29,15 +26,15 @@ export interface TimedRead {
   readonly returned: number;
 }
 
-/** Sentences that are kept; more of the same kind help nobody. */
+/** Maximum number of faults reported. */
 const FAULTS_MAX = 1_000;
 
 /**
- * Judges the final value of a key that many clerks appended to: every acknowledged token stands in
- * it exactly once, a refused one never, one in doubt at most once, each clerk's tokens in the order
- * of its calls, and nothing else. Linear in the size of the input.
- * @param appends in each clerk's order of calling
- * @returns one sentence per contradiction, the first thousand; empty when all is well
+ * Checks the final value of a key that many clerks appended to. An acknowledged token appears
+ * exactly once, a refused one never, and an uncertain one at most once. Each clerk's tokens are in
+ * call order, and the value holds nothing else. Runs in linear time.
+ * @param appends in each clerk's call order
+ * @returns one sentence for each of the first thousand contradictions
  */
 export function checkAppends(value: string, appends: readonly TokenAppend[]): string[] {
   const reading = readTokens(value, appends);
@@ -45,11 +42,11 @@ export function checkAppends(value: string, appends: readonly TokenAppend[]): st
 }
 
 /**
- * Judges appends, reads and the final value of one key, with their times: all of `checkAppends`,
- * every read is a beginning of the final value, and the order agrees with real time. Accepts
- * exactly the linearizable histories. Linear but for sorting by time; reads are compared by length
- * and hash; an absent value counts as an empty one.
- * @param value what a read saw that was called after every other call had returned
+ * Checks the timed appends, reads and final value of one key. In addition to `checkAppends`, every
+ * read must be a prefix of the final value, and the order must match real time. Accepts exactly the
+ * linearizable histories. Runs in linear time, except for sorting. Reads are compared by length and
+ * hash. An absent value counts as empty.
+ * @param value the result of a read that started after all other calls had returned
  */
 export function checkTimedAppends(
   value: string,
@@ -62,13 +59,13 @@ export function checkTimedAppends(
   return sweep(reading, appends, reads);
 }
 
-/** The final value, taken apart. */
+/** The final value, split into tokens. */
 interface Reading {
-  /** For each append: 1 + the place of its token in the value, in tokens; 0: it is not there. */
+  /** For each append, its position among the value's tokens, from 1. 0 if absent. */
   readonly places: Int32Array;
-  /** For each append: how often its token stands there. */
+  /** For each append, how often its token appears. */
   readonly counts: Int32Array;
-  /** Of the beginnings of the value, from none to all tokens. */
+  /** Lengths of the value's prefixes, from zero tokens to all. */
   readonly lengths: Float64Array;
   readonly highs: Int32Array;
   readonly lows: Int32Array;
@@ -77,9 +74,8 @@ interface Reading {
 }
 
 /**
- * Counts the tokens of `appends` in all values together. Linear in the size of the input.
- * @returns for each append how often its token stands there; for each value the characters that
- * belong to no token
+ * Counts the tokens of `appends` across all values, in linear time.
+ * @returns each token's count, and each value's number of characters outside any token
  */
 export function countTokens(
   values: Iterable<string>,
@@ -105,7 +101,7 @@ export function countTokens(
   return { counts, foreign };
 }
 
-/** Takes a value apart into the tokens of `appends`. */
+/** Splits a value into the tokens of `appends`. */
 function readTokens(value: string, appends: readonly TokenAppend[]): Reading {
   const index = new TokenIndex(appends);
   const places = new Int32Array(appends.length);
@@ -160,7 +156,7 @@ function judgeTokens(reading: Reading, appends: readonly TokenAppend[]): string[
   return faults;
 }
 
-/** Each clerk's tokens stand in the order of its calls. */
+/** Checks that each clerk's tokens appear in call order. */
 function judgeOrder(reading: Reading, appends: readonly TokenAppend[]): string[] {
   const faults: string[] = [];
   const lastPlaces = new Map<string, number>();
@@ -177,8 +173,8 @@ function judgeOrder(reading: Reading, appends: readonly TokenAppend[]): string[]
 }
 
 /**
- * Goes through time with M, the highest version that a completed call has shown. A read must see at
- * least the M of the moment it was called, an append must come behind it.
+ * Sweeps through time and tracks M, the highest version that a completed call has shown. A read
+ * must see at least the M at its start. An append must come after that M.
  */
 function sweep(
   reading: Reading,
@@ -225,7 +221,7 @@ function sweep(
   return faults;
 }
 
-/** Finds how many tokens a read saw; null if it saw no beginning of the final value. */
+/** Finds how many tokens a read saw. Null if it did not see a prefix of the final value. */
 function versionsByLength(reading: Reading): (seen: Seen) => number | null {
   const { lengths, highs, lows } = reading;
   return (seen) => {
@@ -259,7 +255,7 @@ function sortedBy(count: number, timeOf: (i: number) => number): Uint32Array {
   return order.sort((a, b) => (times[a] as number) - (times[b] as number));
 }
 
-/** Finds the token that stands at a place of a text, by hash; no copies of the tokens. */
+/** Finds the token at a position in a text by hash, without copying tokens. */
 class TokenIndex {
   readonly #appends: readonly TokenAppend[];
   /** 1 + index of the append; 0: free. */

@@ -7,18 +7,18 @@ export interface SessionAppend extends TokenAppend {
   readonly seq: number;
 }
 
-/** What one member says it executed: the commands of its debug log. */
+/** The commands that one member executed, according to its debug log. */
 export interface Executions {
   readonly member: string;
   readonly commands: Iterable<{ readonly session: string; readonly seq: number }>;
 }
 
 /**
- * Judges whether every command ran exactly once: counts tokens over the final values of all keys,
- * and, if members say what they executed, counts that too. An acknowledged command counts 1, a
- * refused one 0, one in doubt at most 1; all members count the same. Linear in the size of
- * all finals and appends together; each member adds its commands and once more the appends.
- * @returns one sentence per contradiction; empty when all is well
+ * Checks that every command ran exactly once. It counts tokens in the final values of all keys, and
+ * executions if members report them. An acknowledged command must count 1, a refused one 0, and an
+ * uncertain one at most 1. All members must agree. The time is linear in the finals and appends,
+ * plus one pass over the commands and appends per member.
+ * @returns one sentence per contradiction
  */
 export function checkExactlyOnce(
   finals: Iterable<string>,

@@ -10,10 +10,10 @@ import type {
   TxnStep,
 } from './history.ts';
 
-/** Of the header line; a reader refuses others. */
+/** The version in the header line. A reader refuses any other. */
 export const FORMAT_VERSION = 1;
 
-/** A line that is no line of a history: where and what, in one sentence. */
+/** A malformed history line. The message gives the place and the fault. */
 export class HistoryFormatError extends Error {
   /** From 1. */
   readonly line: number;
@@ -35,7 +35,7 @@ export function headerLine({ title, unit, revision }: HistoryHeader): string {
   return JSON.stringify({ quorateHistory: FORMAT_VERSION, title, unit, revision });
 }
 
-/** A call as a line; values that are null and may be left out are left out. */
+/** Formats a call as a line. Optional null values are omitted. */
 export function callLine(call: RecordedCall): string {
   const { clerk, session, operation, outcome, called, returned } = call;
   const answer =
@@ -107,10 +107,10 @@ export function parseLine(text: string, line: number): HistoryLine {
   }
 }
 
-/** What is wrong with a field. */
+/** A malformed field. */
 class FieldError extends Error {}
 
-/** The fields of a JSON object, each asked for by its type. */
+/** Typed access to the fields of a JSON object. */
 class Fields {
   readonly #json: Readonly<Record<string, unknown>>;
   readonly #path: string;

@@ -19,7 +19,7 @@ export type KvOperation =
  * after `called`, or never. A get whose caller learnt nothing says nothing: leave it out.
  */
 export interface Call {
-  /** For people: who called. */
+  /** The caller's name, for display. */
   readonly clerk: string;
   readonly key: string;
   readonly operation: KvOperation;
@@ -27,7 +27,7 @@ export interface Call {
   readonly returned: number | null;
 }
 
-/** What stands in for a long value: see `digestOf`. */
+/** A short substitute for a long value. See `digestOf`. */
 export interface Digest {
   /** UTF-16 code units. */
   readonly length: number;
@@ -48,13 +48,13 @@ export type Operation =
   | { readonly type: 'delete'; readonly key: string }
   | {
       readonly type: 'txn';
-      /** All of them hold: `success` runs, otherwise `failure`. */
+      /** If all of them hold, `success` runs. Otherwise `failure` runs. */
       readonly compares: readonly Compare[];
       readonly success: readonly TxnStep[];
       readonly failure: readonly TxnStep[];
     };
 
-/** A step of a transaction: no transaction inside a transaction. */
+/** A step of a transaction. Transactions do not nest. */
 export type TxnStep = Exclude<Operation, { type: 'txn' }>;
 
 /** Compares the value of a key; null is "no such key". */
@@ -64,7 +64,7 @@ export interface Compare {
   readonly value: string | null;
 }
 
-/** What the caller was told. */
+/** The result that the caller received. */
 export type Result =
   | { readonly type: 'get'; readonly value: Seen }
   | { readonly type: 'range'; readonly entries: readonly (readonly [key: string, value: string])[] }
@@ -120,7 +120,7 @@ export interface History {
   readonly faults: readonly FaultBand[];
 }
 
-/** The simple form of a call in the full one. */
+/** Converts a simple call to the recorded form. */
 export function recordedCall(call: Call): RecordedCall {
   const { clerk, called, returned, key } = call;
   const [operation, result] = widen(key, call.operation);

@@ -1,14 +1,14 @@
 /**
- * Judges what clients saw. Stands alone: it imports none of the code it judges. `checkLinearizable`
- * searches for an order that explains a mixed history; `checkAppends` looks at what many appends
- * left. docs/CHECKER.md tells the format of recorded histories and which checker judges what.
+ * Checks the histories that clients saw. It imports none of the code that it checks.
+ * `checkLinearizable` searches for an order that explains a mixed history. `checkAppends` checks
+ * the result of many appends. docs/CHECKER.md describes the history format and the checkers.
  *
- *   history.ts, values.ts    a call and what its caller was told; values by length and hash
- *   format.ts, recorder.ts   a history as lines of JSON, read and written
- *   judge.ts, words.ts       picks a checker for each object; the verdict in words
- *   linearizable.ts          the search (search.ts) on the model (model.ts), object by object
- *                            (objects.ts), shown.ts leaves out what nobody saw;
- *                            the shortest contradiction (minimise.ts)
+ *   history.ts, values.ts    calls and their results; values by length and hash
+ *   format.ts, recorder.ts   reading and writing a history as JSON lines
+ *   judge.ts, words.ts       picks a checker for each object; formats the verdict
+ *   linearizable.ts          runs the search (search.ts) on the model (model.ts) per object
+ *                            (objects.ts); shown.ts prunes writes that no read saw;
+ *                            minimise.ts finds the shortest contradiction
  *   revisions.ts             replays the order that the store's revisions claim
  *   appends.ts, exactly-once.ts  linear checkers of unique tokens
  *   page/                    a history as one HTML page

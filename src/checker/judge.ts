@@ -9,7 +9,7 @@ import type { SearchBounds } from './search.ts';
 /** Which checker judged an object. */
 export type Checker = 'search' | 'appends' | 'revisions';
 
-/** What a recorded history is worth. `undecided` counts as a failure. */
+/** The verdict on a recorded history. `undecided` counts as a failure. */
 export interface Judgement {
   readonly type: 'ok' | 'violation' | 'undecided';
   readonly calls: number;
@@ -26,17 +26,17 @@ export interface Judgement {
   readonly order: readonly number[];
 }
 
-/** Of the search, unless others are given: some minutes and 2 GB. */
+/** Default search bounds: a few minutes and 2 GB. */
 export const JUDGE_BOUNDS: SearchBounds = { stepsMax: 200_000_000, configurationsMax: 8_000_000 };
 
-/** Fewer calls are left to the search, which finds the shortest contradiction. */
+/** Objects with fewer calls use the search, because it finds the shortest contradiction. */
 const APPENDS_MIN = 1_000;
 
 /**
- * Judges a recorded history. If all answers carry revisions, the order they claim is judged;
- * otherwise each object: one of very many appends and reads by the linear checker, any other by the
- * search.
- * @param checker forces one of them; `revisions` needs revisions
+ * Judges a recorded history. If all answers carry revisions, it checks the order that they claim.
+ * Otherwise each object is judged alone: by the linear checker if it has very many appends and
+ * reads, or else by the search.
+ * @param checker forces a checker; `revisions` needs revisions
  * @param elsewhere revisions of the store that changed none of the history's keys
  */
 export function judge(
@@ -76,7 +76,7 @@ type Finding = Pick<Judgement, 'type' | 'reason' | 'key' | 'contradiction' | 'or
 
 const OK: Finding = { type: 'ok', reason: '', key: null, contradiction: [], order: [] };
 
-/** One form for the verdicts of the checkers. */
+/** Converts a checker's verdict to the common form. */
 function finding(
   verdict:
     | { readonly type: 'linearizable'; readonly order: readonly number[] }
@@ -105,9 +105,9 @@ function finding(
 }
 
 /**
- * Judges an object of very many appends by the linear checker; null if it is not one: another
- * operation, a token that is not unique, no read at the end, or a contradiction short enough for
- * the search.
+ * Judges an object of very many appends with the linear checker. Returns null if the object has
+ * other operations, duplicate tokens or no final read. Also returns null for a contradiction that
+ * is short enough for the search.
  */
 function judgeAppends(history: readonly RecordedCall[], object: KvObject): Finding | null {
   if (object.calls.length < APPENDS_MIN || object.keys.length > 1) return null;
@@ -149,7 +149,7 @@ function isEmpty(seen: TimedRead['seen']): boolean {
   return seen !== null && (typeof seen === 'string' ? seen === '' : seen.length === 0);
 }
 
-/** Whether no token is empty, there twice, or the beginning of another. */
+/** True if no token is empty, duplicated or a prefix of another. */
 function areTokens(appends: readonly TimedAppend[]): boolean {
   const tokens = appends.map((append) => append.token).sort();
   return tokens.every((token, i) => {

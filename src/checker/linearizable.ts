@@ -4,22 +4,19 @@ import { KvModel } from './model.ts';
 import { type KvObject, splitObjects } from './objects.ts';
 import { type SearchBounds, search } from './search.ts';
 
-/**
- * What the checker found. `undecided`: a bound was reached; whoever asked must treat it as a
- * failure.
- */
+/** The checker's result. `undecided` means that a bound was reached. Treat it as a failure. */
 export type Verdict<C = Call> =
   | { readonly type: 'linearizable' }
   | {
       readonly type: 'violation';
       /** The key; several that transactions tie together are separated by commas. */
       readonly key: string;
-      /** A longest order of calls that could be explained before none of the rest could come. */
+      /** A longest valid order of calls, which no remaining call can extend. */
       readonly explained: readonly C[];
       /**
-       * Calls that contradict each other whatever the others were told, in order of time. Each is
-       * needed: with a read left out, or a write free to happen at any time or never, the
-       * contradiction was gone.
+       * Calls that contradict each other regardless of the other results, in time order. Each is
+       * needed. The contradiction disappears if a read is dropped, or a write may happen at any
+       * time or never.
        */
       readonly contradiction: readonly C[];
     }
@@ -56,7 +53,7 @@ export function checkLinearizable(
   return { ...result, explained: calls(explained), contradiction: calls(contradiction) };
 }
 
-/** The same for recorded calls; keys that a call touches together are judged as one object. */
+/** Like `checkLinearizable`, for recorded calls. Keys that one call touches form one object. */
 export function linearize(
   calls: readonly RecordedCall[],
   bounds: Partial<SearchBounds> = {},

@@ -9,18 +9,18 @@ const FREE_MAX = 6;
 
 /** A call in the history that is being shortened. */
 interface Item {
-  /** In the original history; null for what stands in for a left-out beginning. */
+  /** Index in the original history. Null for a call that replaces an omitted prefix. */
   readonly index: number | null;
   readonly call: RecordedCall;
   /** Free to happen at any time or never: part of the history, but not of the contradiction. */
   readonly isFree: boolean;
-  /** What it saw stands in for a left-out beginning, so it has to stay. */
+  /** Its result replaces an omitted prefix, so it must stay. */
   readonly isFixed: boolean;
 }
 
 /**
- * The fewest calls of a bad history that contradict each other, by leaving out. Every step only
- * takes constraints away, so what is left contradicts whatever the others did.
+ * Shrinks a bad history to a minimal set of contradicting calls. Each step only removes
+ * constraints, so the contradiction holds whatever the other calls did.
  * @param deadline time of the return that no order gets past
  * @returns indexes, in order of the calls
  */
@@ -33,7 +33,7 @@ export function minimise(
   let items: readonly Item[] = calls.flatMap((call, index): Item[] => {
     const item = { index, call, isFree: false, isFixed: false };
     if (call.called > deadline) return [];
-    // What returned later need not have happened by then.
+    // A call that returned after the deadline need not have happened by then.
     return (call.returned ?? 0) > deadline ? freed(item, call.called) : [item];
   });
   if (keys.length === 1) items = leaveOutBeginning(items, trials) ?? items;
@@ -72,9 +72,9 @@ class Trials {
 }
 
 /**
- * Starts from a read instead of from nothing: at some moment of the read the key had the value
- * that it saw. What returned before the read was called is over; a write that overlaps it may or
- * may not be part of that value.
+ * Starts the history at a read, because the key had the observed value at some moment of that read.
+ * Calls that returned before the read started are dropped. An overlapping write may or may not be
+ * part of the value.
  */
 function leaveOutBeginning(items: readonly Item[], trials: Trials): Item[] | null {
   const pins = items
@@ -98,7 +98,7 @@ function leaveOutBeginning(items: readonly Item[], trials: Trials): Item[] | nul
   return null;
 }
 
-/** A call that may happen at any time from `called` on, or never; nothing, if it only reads. */
+/** Lets a call happen at any time from `called` on, or never. Drops it if it only reads. */
 function freed(item: Item, called: number): Item[] {
   if (isRead(item.call)) return [];
   const outcome: Outcome = { type: 'unknown' };
@@ -118,7 +118,7 @@ function readOf({ operation, outcome }: RecordedCall): { key: string; text: stri
   return value === null || typeof value === 'string' ? { key: operation.key, text: value } : null;
 }
 
-/** What makes the key have this value before anything else. */
+/** Calls that give the key this initial value. */
 function startingWith(key: string, value: string | null): Item[] {
   if (value === null) return [];
   const always = Number.NEGATIVE_INFINITY;
@@ -133,7 +133,7 @@ function startingWith(key: string, value: string | null): Item[] {
   return [{ index: null, call, isFree: false, isFixed: true }];
 }
 
-/** Leaves out what may be left out, in halves, quarters, … single calls (Zeller's ddmin). */
+/** Drops unneeded calls in halves, quarters, … down to single calls (Zeller's ddmin). */
 function loosen(
   items: readonly Item[],
   trials: Trials,
@@ -152,8 +152,8 @@ function loosen(
 }
 
 /**
- * The history without some calls. A write whose value no reply can show is left out, any other
- * becomes free to happen at any time or never; null if too many would be free.
+ * The history without some calls. A write that no reply can show is dropped. Any other write
+ * becomes free to happen at any time or never. Null if too many would be free.
  */
 function without(items: readonly Item[], chunk: ReadonlySet<Item>): Item[] | null {
   const rest = items.filter((item) => !chunk.has(item));

@@ -5,7 +5,7 @@ import { ABSENT, ValueTable } from './values.ts';
 /** `step` gives this when the call's reply contradicts the state. */
 export const REFUSED = -1;
 
-/** A step of the sequential store; `seen`, `valueBytes`, `deleted` null: any reply will do. */
+/** A step of the sequential store. A null `seen`, `valueBytes` or `deleted` accepts any reply. */
 type Step =
   | { readonly type: 'get'; readonly slots: readonly number[]; readonly seen: readonly number[] }
   | { readonly type: 'put'; readonly slot: number; readonly value: number }
@@ -27,16 +27,14 @@ type Step =
 /** A call made ready for the model. */
 export interface Action {
   readonly step: Step;
-  /** With this reply it can't change anything: a read, a comparison that failed. */
+  /** True if the call changed nothing, such as a read or a failed comparison. */
   readonly isPure: boolean;
 }
 
-/**
- * The sequential key/value store, restricted to some keys, in place: one value id for each key.
- */
+/** A mutable sequential store for a fixed set of keys, with one value id per key. */
 export class KvStore {
   readonly row: Int32Array;
-  /** Slots and what they held before, in pairs, to go back by; null: not kept. */
+  /** Undo log of (slot, previous value) pairs. Null if disabled. */
   journal: number[] | null = null;
   readonly #slots: ReadonlyMap<string, number>;
   readonly #keys: readonly string[];
@@ -49,24 +47,24 @@ export class KvStore {
     this.row = new Int32Array(keys.length).fill(ABSENT);
   }
 
-  /** Values that occurred, each kept. */
+  /** The number of distinct values retained. */
   get valueCount(): number {
     return this.#values.size;
   }
 
-  /** Makes a call ready. Its keys are among the store's. */
+  /** Prepares a call. Its keys must be among the store's. */
   action({ operation, outcome }: RecordedCall): Action {
     const result = outcome.type === 'ok' ? outcome.result : null;
     const step = this.#compile(operation, result);
     return { step, isPure: isPure(step) };
   }
 
-  /** Runs a call; false: its reply contradicts, and the store may be left half way. */
+  /** Runs a call. False if its reply contradicts the store, which may then be partly changed. */
   run({ step }: Action): boolean {
     return this.#run(step);
   }
 
-  /** Goes back to when the journal was that long. */
+  /** Undoes changes until the journal has this length. */
   undoTo(length: number): void {
     const journal = this.journal ?? [];
     while (journal.length > length) {
@@ -171,8 +169,8 @@ export class KvStore {
 }
 
 /**
- * The same as a machine of states, for the search: a state is a small integer, the id of the one
- * key's value or of a row of values.
+ * The store as a state machine for the search. A state is a small integer that identifies one key's
+ * value or a tuple of values.
  */
 export class KvModel {
   readonly initial: number;
@@ -190,7 +188,7 @@ export class KvModel {
     return this.#store.action(call);
   }
 
-  /** Values and states that occurred, each kept. */
+  /** The number of distinct values and states retained. */
   get size(): number {
     return this.#store.valueCount + this.#rows.length;
   }
@@ -214,7 +212,7 @@ export class KvModel {
   }
 }
 
-/** The keys from `from` to just before `to`, of keys in order. */
+/** Selects the keys in [from, to) from a sorted list. */
 export function keysBetween(
   keys: readonly string[],
   from: string,

@@ -96,7 +96,7 @@ describe('the shortest contradiction', () => {
   });
 });
 
-/** A write without what its caller was told about the state; no read. */
+/** Drops reads, and removes information about the state from write results. */
 function told(call: RecordedCall): RecordedCall[] {
   return call.operation.type === 'get' ? [] : withoutLengths([call]);
 }
@@ -150,7 +150,7 @@ describe('linear checkers agree with the search', () => {
   });
 });
 
-/** The linear checker does not look at the lengths that appends were told. */
+/** The linear checker ignores the lengths that appends returned. */
 function withoutLengths(calls: readonly RecordedCall[]): RecordedCall[] {
   return calls.map((call): RecordedCall => {
     if (call.operation.type !== 'append' || call.outcome.type !== 'ok') return call;
@@ -158,7 +158,7 @@ function withoutLengths(calls: readonly RecordedCall[]): RecordedCall[] {
   });
 }
 
-/** With a read after everything else: what the linear checker goes by. */
+/** Adds the final read that the linear checker needs. */
 function withFinalRead(calls: readonly RecordedCall[]): RecordedCall[] {
   const longest = Math.max(...calls.map((call) => call.returned ?? call.called)) + 1;
   const clerk = 'reader';

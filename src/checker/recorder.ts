@@ -9,14 +9,14 @@ import type {
   Result,
 } from './history.ts';
 
-/** A call that was begun; exactly one of these is called when it ends. Times as in the header. */
+/** A pending call. End it with exactly one of these methods. Times use the header's unit. */
 export interface OpenCall {
   ok(result: Result, at: number, revision?: number): void;
   notApplied(at: number): void;
   unknown(at: number): void;
 }
 
-/** Collects a history while it happens; what is still open at the end has an unknown outcome. */
+/** Records a history live. Calls still pending at the end have an unknown outcome. */
 export class HistoryRecorder {
   readonly #header: HistoryHeader;
   readonly #calls: RecordedCall[] = [];

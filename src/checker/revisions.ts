@@ -27,11 +27,13 @@ export function carriesRevisions(calls: readonly RecordedCall[]): boolean {
 }
 
 /**
- * Judges the order that the store itself claims: every change made one revision, so calls are
- * sorted by revision (the change first, then what was read at it), replayed, each reply is
- * compared, and the order must agree with real time. Stricter than linearizability; transactions
- * and ranges over any keys cost nothing extra. O(n log n), unless changes of unknown outcome have
- * to be guessed: a revision that no answered call made is given to one of them, by trial.
+ * Checks the order that the store claims. Every change makes one revision, so calls are sorted by
+ * revision, each change before the reads at its revision. The replay must reproduce each reply, and
+ * the order must match real time. This is stricter than linearizability. Transactions and ranges
+ * cost nothing extra.
+ *
+ * Runs in O(n log n) unless it has to guess. A revision that no answered call made is assigned by
+ * trial to a change of unknown outcome.
  * @param before the store's revision before the first call; all keys were absent then
  * @param stepsMax bound on calls replayed
  * @param elsewhere revisions that changed none of the calls' keys
@@ -48,12 +50,12 @@ export function checkRevisions(
   return new Replay(calls, before, { stepsMax, elsewhere }).run();
 }
 
-/** A change of unknown outcome that was given a revision nobody else made. */
+/** Assigns an unexplained revision to a change of unknown outcome. */
 interface Guess {
   /** Place in `#ranked` before which it was put. */
   readonly place: number;
   readonly revision: number;
-  /** Which of the open calls. */
+  /** Index into the open calls. */
   readonly open: number;
   readonly journalLength: number;
   readonly orderLength: number;
@@ -66,7 +68,7 @@ class Replay {
   readonly #elsewhere: ReadonlySet<number>;
   readonly #store: KvStore;
   readonly #actions: readonly Action[];
-  /** Answered calls by revision, the change before what was read at it. */
+  /** Answered calls by revision, each change before the reads at its revision. */
   readonly #ranked: readonly number[];
   /** Changes of unknown outcome, by time of call. */
   readonly #open: readonly number[];
@@ -150,7 +152,7 @@ class Replay {
     return outcome.type === 'ok' ? (outcome.revision ?? 0) : 0;
   }
 
-  /** Twice the revision, so that what is read at it comes between it and the next. */
+  /** Doubles the revision, so reads sort between their revision's change and the next. */
   #rank(index: number): number {
     return 2 * this.#revision(index) + (this.#isPure(index) ? 1 : 0);
   }
@@ -159,7 +161,7 @@ class Replay {
     return this.#call(index).returned ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Two changes claim one revision, or a call claims one from before the history. */
+  /** Finds two changes with one revision, or a revision from before the history. */
   #findTwoChanges(): RevisionVerdict | null {
     for (let i = 0; i < this.#ranked.length; i++) {
       const index = this.#ranked[i] as number;
@@ -179,7 +181,7 @@ class Replay {
     return null;
   }
 
-  /** A call that came after another had returned has a smaller revision. */
+  /** Finds a call that started after another returned but has a smaller revision. */
   #findTimeTravel(): RevisionVerdict | null {
     const begins = Array.from(this.#ranked).sort(
       (a, b) => this.#call(a).called - this.#call(b).called,
@@ -213,7 +215,7 @@ class Replay {
       if (this.#openTaken[open] === 1) continue;
       const journalLength = this.#store.journal?.length ?? 0;
       const fits = this.#store.run(this.#actions[index] as Action);
-      // Every change makes a revision, also a put of the value that was there.
+      // Every change makes a revision, even a put of the same value.
       if (!fits || this.#store.journal?.length === journalLength) {
         this.#store.undoTo(journalLength);
         continue;
@@ -226,7 +228,7 @@ class Replay {
     return false;
   }
 
-  /** Takes the last guess back and makes another; null: there is none. */
+  /** Undoes the last guess and tries another. Null if none is left. */
   #guessAgain(): { place: number; revision: number } | null {
     for (let last = this.#guesses.pop(); last !== undefined; last = this.#guesses.pop()) {
       this.#store.undoTo(last.journalLength);
@@ -252,7 +254,7 @@ class Replay {
     this.#failure = { type: 'violation', reason, contradiction };
   }
 
-  /** The last change before it, in the order of replay, of each key that the call touches. */
+  /** For each key that the call touches, the previous change in replay order. */
   #lastChangesOf(index: number): number[] {
     const wanted = new Set(allKeys([this.#call(index)]));
     const changes: number[] = [];

@@ -5,7 +5,7 @@ import { shownUntil } from './shown.ts';
 
 /** Bounds of one search. */
 export interface SearchBounds {
-  /** Calls tried at a place; whoever reaches it gets `undecided`. */
+  /** Attempts to place a call. Reaching this limit gives `undecided`. */
   readonly stepsMax: number;
   /** Configurations remembered, about 24 bytes each; the oldest are forgotten. */
   readonly configurationsMax: number;
@@ -26,18 +26,19 @@ export type SearchResult =
 
 const NONE = -1;
 
-/** Values and states of one search, some 100 bytes each; at this many it is `undecided`. */
+/** Values and states per search, about 100 bytes each. Reaching this gives `undecided`. */
 const STATES_MAX = 12_000_000;
 
 /**
- * Looks for an order of the calls that respects time and explains every reply: the search of Wing
- * and Gong with Lowe's memory of configurations (calls done, state). Two additions. A call that
- * changes nothing and whose reply fits is taken at once and never reconsidered: any order that has
- * it later works with it here too. Calls without an outcome are tried last, for most never count,
- * and only while a read to come can show them.
+ * Searches for a call order that respects time and explains every reply. This is the search of Wing
+ * and Gong with Lowe's cache of configurations (calls done, state), plus two rules:
+ * - A call that changes nothing and whose reply fits is taken at once, without backtracking. Any
+ *   order that has it later also works with it here.
+ * - Calls without an outcome are tried last, because most never matter. They are tried only while a
+ *   later read can show them.
  *
- * The set of calls done is known by 64 random bits for each call, combined by xor. Two sets that
- * collide could only make a good history look bad, never the reverse.
+ * The set of calls done is hashed as the xor of 64 random bits per call. A collision can only make
+ * a good history look bad, never the reverse.
  */
 export function search(
   model: KvModel,
@@ -47,7 +48,7 @@ export function search(
   return new Search(model, calls, bounds).run();
 }
 
-/** What was taken, in order, to go back by. */
+/** The calls taken so far, for backtracking. */
 class Trail {
   readonly calls: number[] = [];
   readonly before: number[] = [];
@@ -173,7 +174,7 @@ class Search {
     return false;
   }
 
-  /** Takes the next call that leads to a new configuration, looking behind what was tried. */
+  /** Takes the next untried call that leads to a new configuration. */
   #take(after: number, openFrom: number): boolean {
     const timeline = this.#timeline;
     let point = after === NONE ? timeline.first : timeline.nextOf(after);
@@ -218,7 +219,7 @@ class Search {
     this.#pending--;
   }
 
-  /** Undoes steps up to and with the last one that was a choice; gives its call. */
+  /** Undoes steps up to and including the last choice, and returns that choice's call. */
   #goBack(): number | null {
     for (;;) {
       const last = this.#trail.pop();
@@ -243,9 +244,9 @@ class Search {
 }
 
 /**
- * Calls and returns in order of time, doubly linked, so that a call can be lifted out and put
- * back. At the same instant calls come first, for intervals are closed. Point 2c is the call of
- * c, 2c + 1 its return, the last one the head.
+ * Calls and returns in time order, doubly linked so that a call can be lifted out and put back. At
+ * the same instant calls come first, because intervals are closed. Point 2c is the start of call c,
+ * and 2c + 1 is its return. The last point is the list head.
  */
 class Timeline {
   readonly #calls: readonly RecordedCall[];
@@ -272,7 +273,7 @@ class Timeline {
     }
   }
 
-  /** The first point that was not lifted; there is one while a call has not been taken. */
+  /** The first point not lifted. It exists as long as some call is not taken. */
   get first(): number {
     return this.next(this.#head);
   }
@@ -325,8 +326,8 @@ class Timeline {
 }
 
 /**
- * The configurations that were visited, the newest at least: when half of what may be remembered
- * is full, the half before it is forgotten. To forget costs time, never the truth.
+ * Recently visited configurations, in two halves. When the newer half fills, the older one is
+ * discarded. That costs time, but never correctness.
  */
 class Memory {
   readonly #halfMax: number;
@@ -356,7 +357,7 @@ class Memory {
   }
 }
 
-/** A set of rows of three words, the last of them not 0: open addressing, half full at most. */
+/** A set of three-word rows whose last word is not 0. Open addressing, at most half full. */
 class Table {
   #rows = new Int32Array(3 * 1024);
   #mask = 1023;
@@ -370,7 +371,7 @@ class Table {
     return this.#rows[this.#find(high, low, state) + 2] !== 0;
   }
 
-  /** False when it was there. */
+  /** False if the row was already present. */
   add(high: number, low: number, state: number): boolean {
     if (2 * this.#count > this.#mask) this.#grow();
     const at = this.#find(high, low, state);

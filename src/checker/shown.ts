@@ -1,13 +1,13 @@
 import type { RecordedCall } from './history.ts';
 
-/** Comparing is given up beyond this many, some seconds' worth. */
+/** Comparison budget, about a few seconds of work. */
 const COMPARISONS_MAX = 100_000_000;
 
 /**
- * For each of some writes of unknown outcome: the time after which no read shows it any more. A
- * write that no read can show any more might as well not happen: whatever comes next that can be
- * seen overwrites it. Infinity where that can't be told: among other operations than get, put and
- * append, lengths or digests in replies, or too many calls.
+ * For each write of unknown outcome, the time after which no read shows it. From then on the write
+ * can be ignored, because the next visible write overwrites it. The time is Infinity if it cannot
+ * be computed. That happens with operations other than get, put and append, with lengths or digests
+ * in replies, or with too many calls.
  * @param writes indexes of puts and appends
  */
 export function shownUntil(

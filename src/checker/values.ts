@@ -3,7 +3,7 @@ import type { Digest, Seen } from './history.ts';
 /** The id of "no such key" in every `ValueTable`. */
 export const ABSENT = 0;
 
-/** Two 32-bit hashes that can be carried on over what is appended, and lengths. */
+/** Two incremental 32-bit hashes, and lengths. */
 interface Sum {
   high: number;
   low: number;
@@ -12,7 +12,7 @@ interface Sum {
   utf8Bytes: number;
 }
 
-/** Carries a sum on over `text`. Each step is a bijection of either hash, for any code unit. */
+/** Extends a sum with `text`. For any code unit, each step is a bijection of both hashes. */
 function extend(sum: Sum, text: string): Sum {
   let { high, low, utf8Bytes } = sum;
   for (let i = 0; i < text.length; i++) {
@@ -68,8 +68,8 @@ export class RunningDigest {
 }
 
 /**
- * Gives every value that occurs a small id, equal for equal values. Values are known by length and
- * 64 bits of hash, so that a chain of n appends costs its tokens and not n whole strings.
+ * Gives each distinct value a small id. Values are identified by length and a 64-bit hash, so n
+ * appends cost only their tokens, not n whole strings.
  */
 export class ValueTable {
   readonly #sums: Sum[] = [{ ...EMPTY_SUM, length: -1 }];
@@ -89,19 +89,19 @@ export class ValueTable {
     return this.#idOf({ high, low, length: value.length, utf8Bytes: -1 });
   }
 
-  /** The id of a value with `text` behind it; "no such key" counts as empty. */
+  /** The id of a value with `text` appended. "No such key" counts as empty. */
   append(id: number, text: string): number {
     const sum = id === ABSENT ? EMPTY_SUM : (this.#sums[id] ?? EMPTY_SUM);
     return this.#idOf(extend(sum, text));
   }
 
-  /** Of a value that was made by `append`, or interned as text. */
+  /** The UTF-8 size of a value that came from `append` or was interned as text. */
   utf8Bytes(id: number): number {
     return this.#sums[id]?.utf8Bytes ?? -1;
   }
 
   #idOf(sum: Sum): number {
-    // 53 bits make a number; the rest is compared, and a collision takes the next free number.
+    // 53 hash bits select the slot, and the rest is compared. Collisions use the next free slot.
     let slot = (sum.high >>> 0) * 2 ** 21 + (sum.low >>> 11);
     for (;;) {
       const id = this.#ids.get(slot);

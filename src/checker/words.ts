@@ -32,7 +32,7 @@ export function operationWords(operation: Operation): string {
   }
 }
 
-/** What the caller was told, in words. */
+/** A call's outcome in words. */
 export function outcomeWords({ outcome }: RecordedCall): string {
   switch (outcome.type) {
     case 'ok': {
@@ -76,7 +76,7 @@ function seenWords(seen: Seen): string {
   return typeof seen === 'string' ? quoted(seen) : `${seen.length} characters, hash ${seen.hash}`;
 }
 
-/** The end of a long value tells more than its beginning: what was appended last. */
+/** Shows the end of a long value, because the latest appends are there. */
 function quoted(text: string): string {
   if (text.length <= VALUE_CHARACTERS_MAX) return JSON.stringify(text);
   return `${text.length} characters … ${JSON.stringify(text.slice(-VALUE_CHARACTERS_MAX))}`;
@@ -108,7 +108,7 @@ const CHECKER_WORDS = {
 
 const CALLS_SHOWN_MAX = 30;
 
-/** The verdict: the first line says it all, the rest the contradiction. */
+/** The verdict in the first line, followed by the contradiction. */
 export function judgementLines(judgement: Judgement, history: History): string[] {
   const { type, calls, keys, checkers, contradiction, reason, key } = judgement;
   const by = [...checkers.keys()].map((checker) => CHECKER_WORDS[checker]).join(' and ');

@@ -6,9 +6,9 @@ import { SCRIPT } from './script.ts';
 import { STYLE } from './style.ts';
 
 /**
- * Draws a judged history as one HTML page that needs nothing else: a lane for each clerk, a bar
- * from call to return, faults as bands, a dot where each call took effect if all is well, otherwise
- * the contradiction marked and in view.
+ * Draws a judged history as a self-contained HTML page. Clerks are lanes, calls are bars, and
+ * faults are bands. In a good history, a dot marks where each call took effect. In a bad one, the
+ * contradiction is highlighted and in view.
  */
 export function historyPage(history: History, judgement: Judgement): string {
   const { type, contradiction } = judgement;
@@ -72,7 +72,7 @@ function storyOf(reason: string, history: History, contradiction: readonly numbe
   return `<div class="story">${markup(reason)}${list}</div>\n`;
 }
 
-/** What the script draws; times count from the first call. */
+/** The data for the script. Times count from the first call. */
 function pageData(history: History, judgement: Judgement): object {
   const { calls, faults, header } = history;
   const start = startOf(history);
@@ -114,8 +114,8 @@ function pageData(history: History, judgement: Judgement): object {
 }
 
 /**
- * A moment for each call of an order at which it can have taken effect: half way between the
- * earliest and the latest that the calls before and behind it on the same keys allow.
+ * Picks a possible effect time for each call of an order. It is the midpoint of the interval that
+ * earlier and later calls on the same keys allow.
  */
 function effectTimes(
   calls: readonly RecordedCall[],
@@ -152,7 +152,7 @@ function kindOf({ type }: Operation): 'read' | 'write' | 'txn' {
   return type === 'get' || type === 'range' ? 'read' : 'write';
 }
 
-/** What fits into a bar: a read shows what it saw, a write what it wrote. */
+/** A bar's label: the value read or written. */
 function shortWords({ operation, outcome }: RecordedCall): string {
   switch (operation.type) {
     case 'get': {
@@ -178,7 +178,7 @@ function markup(text: string): string {
   return text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
 }
 
-/** JSON that cannot end the script element it stands in. */
+/** JSON escaped so that it cannot close its script element. */
 function scriptJson(data: object): string {
   return JSON.stringify(data).replaceAll('<', '\\u003c');
 }

@@ -2,7 +2,7 @@ import type { Prng } from '../../lib/index.ts';
 import type { Operation, Outcome, RecordedCall, Result } from '../history.ts';
 import { execute } from './oracle.ts';
 
-/** What a random history is made of. */
+/** Parameters of a random history. */
 export interface Recipe {
   readonly calls: number;
   readonly clerks: number;
@@ -31,7 +31,7 @@ export function goodHistory(prng: Prng, recipe: Recipe): RecordedCall[] {
     const returned = at + prng.below(25);
     const operation = randomOperation(prng, recipe, n, store);
     const isUnknown = prng.chance(unknown);
-    // What is in doubt may not have happened at all.
+    // A call of unknown outcome may not have happened at all.
     const happened = !isUnknown || prng.chance(0.5);
     const { result, after } = execute(operation, store);
     if (happened) {
@@ -101,7 +101,7 @@ function randomOperation(
   }
 }
 
-/** Ways to spoil a history; not every spoilt one is bad, ask the oracle. */
+/** Ways to mutate a history. The result may still be good, so ask the oracle. */
 export const MUTATIONS = {
   'swap two answers': (calls, prng) => {
     const [a, b] = [answered(calls, prng), answered(calls, prng)];

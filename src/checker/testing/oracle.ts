@@ -41,7 +41,7 @@ function agree(told: Result, truth: Result): boolean {
   return JSON.stringify(told) === JSON.stringify(truth);
 }
 
-/** What a perfect store answers, and what it holds afterwards. */
+/** A perfect store's answer and its next state. */
 export function execute(operation: Operation, store: Store): { result: Result; after: Store } {
   const after = new Map(store);
   if (operation.type !== 'txn') return { result: step(operation, after), after };
