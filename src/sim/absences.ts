@@ -3,20 +3,20 @@ import type { SimMember } from './sim-member.ts';
 import type { Stage } from './stage.ts';
 import type { Stream } from './streams.ts';
 
-/** A member takes its disk for dead after so long, milliseconds (`REPLICA_LIMITS`). */
+/** A member treats its disk as dead after this time (`REPLICA_LIMITS`). */
 const DISK_STALLED_MS = 20_000;
 /** The same for a commit of the state. */
 const FLUSH_STALLED_MS = 60_000;
-/** The disk holds back what was written so long before a process stops, milliseconds. */
+/** The disk stalls writes for this long before the process is paused. */
 const WRITES_FOR_MS = 100;
-/** How often somebody looks whether a member is back, milliseconds. */
+/** Polling interval while waiting for a member to return. */
 const LOOKS_EVERY_MS = 20;
-/** At most so many entries are committed between two restarts. */
+/** Maximum number of entries committed between two restarts. */
 const ENTRIES_MAX = 6;
 
 /**
- * Every member is restarted, one after the other, each between two entries of the log. So a state
- * that was reopened from its rows stands beside one that kept running.
+ * Restarts the members one by one, each between two log entries. A reopened state can then be
+ * compared with one that kept running.
  */
 export function restartEach(stage: Stage, scheduler: Scheduler, stream: Stream): Harm {
   const { members, oracle, counters, replay } = stage;
@@ -55,7 +55,7 @@ export function restartEach(stage: Stage, scheduler: Scheduler, stream: Stream):
   return { what: `each member is ${how} and restarted, one after the other`, lastsMs: 0 };
 }
 
-/** Nobody can lead for longer than any lease lives: all are cut off, or a majority is down. */
+/** Leaves the cluster leaderless for longer than any lease: isolates all or stops a majority. */
 export function preventLeaders(stage: Stage, scheduler: Scheduler, stream: Stream): Harm {
   const { members, peers, plan, replay, counters } = stage;
   const longestMs = Math.max(2_000, ...plan.holders.map(({ ttlMs }) => ttlMs));
@@ -79,8 +79,8 @@ export function preventLeaders(stage: Stage, scheduler: Scheduler, stream: Strea
 }
 
 /**
- * A process stands still, with a write under way, for longer than a disk may take. Its disk is
- * healthy, and the member must go on.
+ * Pauses a process during a write, for longer than the disk timeout. The disk is healthy, so the
+ * member must keep running.
  */
 export function freeze(stage: Stage, scheduler: Scheduler, stream: Stream): Harm | null {
   const up = stage.members.filter(({ state }) => state === 'up');

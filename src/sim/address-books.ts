@@ -10,14 +10,14 @@ interface Book {
 const EVERYBODY: Book = { peers: null, removed: new Set() };
 
 /**
- * Where members are, and what each of them believes about that. Two have a link when one of them
- * calls the other at the right place, and neither takes the other for removed.
+ * Real member addresses, and each member's view of them. Two members are linked if one dials the
+ * other's real address and neither considers the other removed.
  */
 export class AddressBooks {
   readonly #places = new Map<MemberId, readonly string[]>();
   readonly #books = new WeakMap<object, Book>();
 
-  /** A member is found there, and nowhere else. */
+  /** Replaces a member's real addresses. */
   moveTo(id: MemberId, at: readonly Peer[]): void {
     this.#places.set(
       id,
@@ -25,7 +25,7 @@ export class AddressBooks {
     );
   }
 
-  /** What a member believes from now on. Who was removed stays so. */
+  /** Updates a member's view. Removals are permanent. */
   note(endpoint: object, peers: readonly Peer[], removed: readonly MemberId[]): void {
     const before = this.#bookOf(endpoint).removed;
     this.#books.set(endpoint, {

@@ -20,7 +20,7 @@ function deleteOf(key: string): Extract<Operation, { type: 'delete' }> {
   return { type: 'delete', range: singleKey(utf8Bytes(key)), prevKv: false };
 }
 
-/** What this log makes: a = "1" at 2, "12" at 3, gone at 4; b = "3" at 5. */
+/** The log gives a = "1" at revision 2, "12" at 3, deleted at 4; b = "3" at 5. */
 function replayed(): Replay {
   const replay = new Replay();
   const operations = [put('a', '1'), append('a', '2'), deleteOf('a'), put('b', '3')];

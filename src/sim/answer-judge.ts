@@ -6,10 +6,10 @@ import { Violation } from './violation.ts';
 /** Bytes of a value that are printed. */
 const WORDS_MAX = 40;
 
-/** What somebody was told that a write of theirs did to one key. */
+/** The reported effect of a write on one key. */
 export interface Told {
   readonly key: string;
-  /** What was put there, or appended. */
+  /** The value that was put or appended. */
   readonly value: Uint8Array;
   /** Revision that it made. */
   readonly revision: number;
@@ -18,8 +18,8 @@ export interface Told {
 }
 
 /**
- * Holds the answer to a write against what the committed log says of that revision: nobody is told
- * of what somebody else did.
+ * Checks a write's answer against that revision in the committed log. No caller may get the answer
+ * to another caller's write.
  * @throws Violation
  */
 export function judgeWrite(replay: Replay, who: string, told: Told): void {
@@ -43,8 +43,7 @@ export function judgeDelete(
 }
 
 /**
- * Holds an answer without an error against what was asked for: a command on single keys, or a read
- * of one.
+ * Checks a successful answer against its request: a command on single keys, or a read of one key.
  * @throws Violation
  */
 export function judgeAnswer(

@@ -6,7 +6,7 @@ import type { PeerEndpoint, PeerNetwork } from './peer-network.ts';
 import type { Process } from './process.ts';
 import type { World } from './world.ts';
 
-/** Links at a member's place in the network while it asks, before there is a replica. */
+/** A member's network links while it queries its peers, before its replica exists. */
 export function askLinks(
   id: MemberId,
   {

@@ -7,8 +7,8 @@ import type { Stage } from './stage.ts';
 import type { Stream } from './streams.ts';
 
 /**
- * For a while, every member that begins to lead is cut off or killed within a few round trips: what
- * it has just appended is here, there, or nowhere else (Raft, Fig. 8).
+ * For a while, isolates or kills every new leader within a few round trips. Its newest entries then
+ * reach only some members, or none (Raft, Fig. 8).
  */
 export function behead(
   stage: Stage,
@@ -26,13 +26,13 @@ export function behead(
   };
   oracle.leaderWatchers.add(watch);
   world.after(lastsMs, '', () => oracle.leaderWatchers.delete(watch));
-  // The present leader falls as well, or nobody new would come.
+  // Strike the current leader too, or there would be no election.
   const leader = members.find((member) => member.isLeader);
   if (leader !== undefined) fell(stage, scheduler, { leader, stream });
   return { what: `whoever begins to lead falls, for ${Math.round(lastsMs)} ms`, lastsMs };
 }
 
-/** The next leader that has a change of the members in its log falls before all others have it. */
+/** Strikes the next leader that logs a membership change, before all others have the change. */
 export function beheadChange(stage: Stage, scheduler: Scheduler, stream: Stream): void {
   const { members, oracle, counters } = stage;
   const watch = (id: MemberId, isOfVoters: boolean): void => {

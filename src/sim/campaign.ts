@@ -3,15 +3,15 @@ import { Matrix } from './matrix.ts';
 import { FAULT_KINDS, type PlanChanges, REPLACEMENTS } from './plan.ts';
 import type { Report, Runner } from './runner.ts';
 
-/** One run in so many is done twice, and the first always. */
+/** The first run and one in this many are run twice. */
 const TWICE_EVERY = 100;
 
-/** A campaign of so many runs must have reached everything below. */
+/** A campaign of this many runs must reach everything in `MUST_HAPPEN`. */
 const REACHES_ALL_AFTER = 200;
-/** One of so many must have tried every call during every class of faults. */
+/** A campaign of this many runs must try every call during every fault class. */
 const FILLS_MATRIX_AFTER = 1_000;
 
-/** Without these a campaign has shown less than it seems to. */
+/** Situations that a campaign must reach to be meaningful. */
 export const MUST_HAPPEN: readonly string[] = [
   'access: allowed',
   'access: LOGIN_REQUIRED',
@@ -105,12 +105,12 @@ export const MUST_HAPPEN: readonly string[] = [
   'sometimes: watch told that there is no news',
 ];
 
-/** Which seeds to run, and whom to tell. */
+/** The seeds to run, and progress callbacks. */
 export interface CampaignOptions {
   readonly firstSeed: number;
   /** null: until `isOver` says so. */
   readonly seeds: number | null;
-  /** Make runs side by side; at least one. */
+  /** Parallel runners, at least one. */
   readonly runners: readonly Runner[];
   /** Asked before each run: whether the campaign is over. */
   readonly isOver: () => boolean;
@@ -119,7 +119,7 @@ export interface CampaignOptions {
   readonly changes?: PlanChanges;
 }
 
-/** What a campaign has shown. */
+/** The result of a campaign. */
 export interface Campaign {
   readonly runs: number;
   readonly virtualMs: number;
@@ -129,7 +129,7 @@ export interface Campaign {
   readonly counters: Counters;
   readonly matrix: Matrix;
   readonly failures: readonly Report[];
-  /** What had to happen in so many runs and did not. */
+  /** Required situations that did not occur. */
   readonly missed: readonly string[];
 }
 
@@ -146,7 +146,7 @@ export async function runCampaign(options: CampaignOptions): Promise<Campaign> {
     }
   };
   await Promise.all(runners.map(work));
-  // Who asks for a special world need not see everything.
+  // A customized plan need not reach every situation.
   const isPlain = Object.keys(changes).length === 0;
   return { ...sum.total(), missed: isPlain ? missedBy(sum) : [] };
 }

@@ -3,7 +3,7 @@ import type { Entry, MemberId } from '../raft/index.ts';
 import type { SimMember } from './sim-member.ts';
 import type { Stage } from './stage.ts';
 
-/** Counts which changes of the members are committed, and what else is the matter meanwhile. */
+/** Counts committed membership changes and the conditions under which they commit. */
 export function countChanges({
   oracle,
   counters,
@@ -27,7 +27,7 @@ export function countChanges({
   });
 }
 
-/** What an entry says of the members, in words; null: nothing that is worth some. */
+/** Describes an entry's membership change, or null if there is none worth counting. */
 function changeIn(entry: Entry, roles: Map<MemberId, MemberRole>): string | null {
   if (entry.kind !== 'confChange' || entry.change.type === 'leaveJoint') return null;
   const { change } = entry;

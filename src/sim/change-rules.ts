@@ -3,10 +3,10 @@ import type { MemberId, RequestVote } from '../raft/index.ts';
 import type { ShadowEntry, ShadowLog } from './shadow-log.ts';
 import { Violation } from './violation.ts';
 
-/** A log, as far as it is durable. */
+/** The durable part of a log. */
 type Log = Pick<ShadowLog, 'name' | 'at' | 'configurationAt' | 'lastIndex'>;
 
-/** What is known when a leader has a change of the members on its disk. */
+/** The context in which a leader persists a membership change. */
 export interface Standing {
   /** The last entry that any member has applied; null: none. */
   readonly applied: ShadowEntry | null;
@@ -14,8 +14,8 @@ export interface Standing {
 }
 
 /**
- * One change of the members after the other, none before the leader has committed something, and a
- * vote only for who has caught up.
+ * Checks a membership change. Only one may run at a time, the leader must have committed an entry,
+ * and a new voter must have caught up.
  * @param log the leader's, with a change at `index`
  * @throws Violation
  */
@@ -42,8 +42,8 @@ export function checkChange(log: Log, index: number, { applied, shadowOf }: Stan
 }
 
 /**
- * A candidate asks the voters of the configuration at the end of its log for their votes. Nothing
- * can be said if that end is not on its disk: not yet, or not any more.
+ * Checks that a candidate asks the voters of the last configuration in its log. Skipped if that log
+ * end is not currently on its disk.
  * @throws Violation
  */
 export function checkCandidacy(
@@ -68,7 +68,7 @@ function lastChange(log: Log, index: number): number {
   return at;
 }
 
-/** Where somebody was added who gets its vote by itself; null for others. */
+/** The entry that added a joining member, which is promoted automatically. Null for others. */
 function addedAt(log: Log, index: number, id: MemberId): ShadowEntry | null {
   for (let at = lastChange(log, index - 1); at > 0; at = lastChange(log, at - 1)) {
     if (log.configurationAt(at - 1).learners.includes(id)) continue;

@@ -15,13 +15,13 @@ import type { World } from './world.ts';
 
 /** Probability that a clerk without calls under way is closed after a call. */
 const LEAVES = 0.03;
-/** Probability that a clerk asks what became of somebody's command, instead of calling. */
+/** Probability that a clerk resolves an earlier command instead of making a new call. */
 const RESOLVES = 0.02;
-/** The same for asking a member how it is. */
+/** Probability of a status request. */
 const LOOKS = 0.02;
-/** The same for forgetting the past. */
+/** Probability of a compaction. */
 const COMPACTS = 0.02;
-/** What is forgotten ends so many revisions before the newest that the clerk knows, or earlier. */
+/** A compaction keeps fewer than this many revisions before the newest that the clerk knows. */
 const KEPT_REVISIONS = 30;
 
 /** Clerks with values of this length change many keys at once, now and then. */
@@ -29,7 +29,7 @@ const LARGE_BYTES = 20_000;
 const LARGE = 0.3;
 /** Keys of one such change; they fill a page of the history. */
 const LARGE_KEYS = 15;
-/** After so many they are deleted together: what they were does not fit into one answer. */
+/** After this many changes, one delete removes all keys. Their old values exceed one answer. */
 const LARGE_STEPS = 11;
 const LARGE_VALUE = '.'.repeat(LARGE_BYTES);
 
@@ -37,13 +37,13 @@ type RegisterCall = 'get' | 'put' | 'append' | 'txn' | 'delete';
 
 const NOTHING_TOLD = { output: null, deleted: null } as const;
 
-/** What all clerks of a run share. */
+/** State shared by all clerks of a run. */
 export interface ClerkParts {
   readonly world: World;
   readonly network: ClientNetwork;
   readonly history: History;
   readonly oracle: Oracle;
-  /** What the committed log says. */
+  /** The replay of the committed log. */
   readonly replay: Replay;
   readonly planted: Planted;
   readonly endpoints: readonly string[];
@@ -63,7 +63,7 @@ export class ClerkActor {
   #stopped = false;
   /** Highest seq that was acknowledged, by the session's id. */
   readonly #ackedSeqs = new Map<number, number>();
-  /** The newest revision that it was told. */
+  /** The newest revision that the clerk has seen. */
   #revision = 0;
   /** Incarnations whose session ended before they did. */
   readonly #bereft = new Set<Clerk>();
@@ -78,7 +78,7 @@ export class ClerkActor {
     return this.#process;
   }
 
-  /** Calls without an end in incarnations that still run. */
+  /** Pending calls of running incarnations. */
   get pending(): number {
     let count = 0;
     for (const [process, calls] of this.#pending) if (process.alive) count += calls;
@@ -111,7 +111,7 @@ export class ClerkActor {
       ...(plan.sessionTtlMs === null ? {} : { sessionTtlMs: plan.sessionTtlMs }),
     };
     world.movePromises();
-    // Another incarnation may have the session, and go on with it, before this one hears of it.
+    // Another incarnation may take over and advance the session before this one notices.
     const ackedSeqs = new Map(this.#ackedSeqs);
     createClerk(options, io).then(
       (clerk) => this.#connected(process, clerk, ackedSeqs),
@@ -128,7 +128,7 @@ export class ClerkActor {
     if (!this.#stopped) this.start();
   }
 
-  /** Another one is started under the same session while this one goes on. */
+  /** Starts a second incarnation of the session while this one keeps running. */
   replace(): void {
     if (!this.#stopped) this.start();
   }
@@ -172,7 +172,7 @@ export class ClerkActor {
     });
   }
 
-  /** Most go on; some are done for now, and somebody comes back another time. */
+  /** Usually continues. Sometimes closes the clerk and starts another later. */
   #goOn(process: Process, clerk: Clerk): void {
     const isLast = this.plan.concurrency === 1 && process === this.#process;
     if (!isLast || this.#stopped || !this.#stream.chance(LEAVES))
@@ -205,7 +205,7 @@ export class ClerkActor {
       const what = `${process.name}: ${error.message}`;
       return world.stop(new Violation('an answer is kept until it has arrived', what));
     }
-    // Unless it was asked for a short life, no session ends within a run.
+    // A session outlives the run unless it has a short TTL or users change.
     const mayEnd = this.plan.sessionTtlMs !== null || this.#parts.usersChange;
     if (error.code === 'SESSION_EXPIRED' && !mayEnd) {
       const what = `${process.name}: ${error.message}`;
@@ -213,7 +213,7 @@ export class ClerkActor {
     }
     this.#parts.network.counters.add(`sometimes: call ended ${error.code}`);
     if (error.code === 'SESSION_EXPIRED') this.#bereft.add(clerk);
-    // A clerk that was replaced is done for; everybody else goes on.
+    // A fenced clerk stops. All others continue.
     if (error.code !== 'SESSION_FENCED') this.#think(process, clerk);
   }
 
@@ -243,7 +243,7 @@ export class ClerkActor {
     await clerk.status(this.#stream.pick(this.#parts.endpoints));
   }
 
-  /** Forgets the past: nobody is shown it again. */
+  /** Compacts, then checks that older revisions cannot be read. */
   async #compact(clerk: Clerk): Promise<void> {
     const revision = this.#revision - this.#stream.below(KEPT_REVISIONS);
     if (revision < 2) return;
@@ -260,7 +260,7 @@ export class ClerkActor {
     throw new Violation('the forgotten stays so', what);
   }
 
-  /** Asks about a command that somebody was told of: it cannot be unknown. */
+  /** Resolves an acknowledged command, whose outcome must be known. */
   async #resolve(clerk: Clerk): Promise<void> {
     const { oracle } = this.#parts;
     const asked = oracle.lastAcknowledged;
@@ -423,7 +423,7 @@ export class ClerkActor {
   }
 }
 
-/** Change number `step`, beside that of a register. */
+/** The steps of large change number `step`. They accompany a register write. */
 function largeChanges(step: number): Step[] {
   const place = step % (LARGE_STEPS + 1);
   if (place === LARGE_STEPS) return [{ delete: { prefix: 'z' } }];
@@ -444,7 +444,7 @@ function operationOf(kind: RegisterCall, value: string): KvOperation {
   }
 }
 
-/** What an error says about the call: `applied` means that it happened. */
+/** The outcome that an error implies. `applied` means that the call took effect. */
 function endingOf(error: unknown): Ending {
   if (!(error instanceof KvError)) throw error;
   return error.outcome === 'applied' ? 'acknowledged' : error.outcome;

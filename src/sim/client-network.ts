@@ -25,9 +25,9 @@ import type { World } from './world.ts';
 export interface ClientQuality {
   readonly latencyMs: number;
   readonly jitterMs: number;
-  /** Probability, for each message of a member, that the rest of its stream is never heard. */
+  /** Probability per member message that the rest of its stream is silently lost. */
   readonly mute: number;
-  /** The same, that the connection breaks before the message arrives. */
+  /** Probability per member message that the connection breaks before it arrives. */
   readonly breakOnReply: number;
   /** The same for messages of the client. */
   readonly breakOnRequest: number;
@@ -35,20 +35,20 @@ export interface ClientQuality {
   readonly noReset: number;
 }
 
-/** What may wait on one stream. */
+/** Limits on pending work per stream. */
 export interface StreamLimits {
   readonly inFlightRequestsMax: number;
   readonly inFlightBytesMax: number;
 }
 
-/** What clients find at an address; null while nobody listens. */
+/** The services at an address. Null while no member listens. */
 export interface ClientDoor {
   readonly process: Process;
   readonly service: KvService;
-  /** The same for clients of etcd: whoever is asked passes commands on. */
+  /** The service for etcd clients. It forwards commands to the leader. */
   readonly etcd: KvService;
   readonly access: AccessView;
-  /** Something broke while a request was handled: the process ends. */
+  /** Ends the process after a bug in handling a request. */
   readonly onDefect: (error: unknown) => void;
 }
 
@@ -68,7 +68,7 @@ export class ClientNetwork {
   /** Sees each call as it leaves. */
   readonly onCall: (call: ClientCall) => void;
   readonly #doors: Doors;
-  /** Whether a clerk that was refused has another proof of who it is. */
+  /** Renews a refused clerk's credentials. False if none are available. */
   readonly renew: (place: string) => boolean;
   readonly #reach = new Map<string, Reach>();
   readonly #links = new Set<Link>();
@@ -124,12 +124,12 @@ export class ClientNetwork {
     };
   }
 
-  /** From where the clerk is, nobody at this address says anything. */
+  /** True if this address never answers a clerk at this place. */
   isSilent(place: string, host: string): boolean {
     return this.#reach.size > 0 && this.#reach.get(`${place}>${host}`) === 'silent';
   }
 
-  /** From where the clerk is, what is at a member's address. */
+  /** A member's address as seen from the clerk's place. */
   door(place: string, host: string): ClientDoor | 'refused' | 'silent' {
     const reach = this.#reach.get(`${place}>${host}`) ?? 'reachable';
     if (reach !== 'reachable') return reach;
@@ -191,7 +191,7 @@ export class Link implements ClerkChannel {
   #muted = false;
   #greeted = false;
   #unread = 0;
-  /** Streams keep their order: when the last message of each direction arrives. */
+  /** Arrival time of the last message in each direction, which keeps the stream in order. */
   #upUs = 0;
   #downUs = 0;
 
@@ -310,7 +310,7 @@ export class Link implements ClerkChannel {
     });
   }
 
-  /** What waits on a stream has a bound. */
+  /** Checks the stream's limits on pending work. */
   #checkLimits(): void {
     const { limits, counters } = this.#network;
     const inFlight = this.#session?.inFlight ?? 0;

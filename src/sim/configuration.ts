@@ -1,20 +1,17 @@
 import type { Entry, MemberId } from '../raft/index.ts';
 
-/** Who votes and who only listens, as the entries of a log say it. */
+/** The voters and learners according to a log. */
 export interface Configuration {
   readonly voters: readonly MemberId[];
-  /** Voters of the configuration before, while both count; otherwise empty. */
+  /** The previous voters during joint consensus. Otherwise empty. */
   readonly outgoing: readonly MemberId[];
   readonly learners: readonly MemberId[];
 }
 
-/** Of a log that nobody has told who votes. */
+/** The configuration of a log that names no voters yet. */
 export const NOBODY: Configuration = { voters: [], outgoing: [], learners: [] };
 
-/**
- * The configuration in force behind an entry. A reading of Raft §6 that shares no code with the
- * members' own.
- */
+/** The configuration after an entry. This implements Raft §6 independently of the members' code. */
 export function configurationAfter(before: Configuration, entry: Entry): Configuration {
   if (entry.kind !== 'confChange') return before;
   const { change } = entry;
@@ -36,7 +33,7 @@ export function membersIn({ voters, outgoing, learners }: Configuration): Member
   return [...new Set([...voters, ...outgoing, ...learners])];
 }
 
-/** A majority of the voters, and of those before as long as they count, are such members. */
+/** True if the matching members are a majority of the voters, and of any outgoing voters. */
 export function isQuorum(
   { voters, outgoing }: Configuration,
   isOne: (id: MemberId) => boolean,

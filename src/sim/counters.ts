@@ -19,7 +19,7 @@ export class Counters {
     return [...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1));
   }
 
-  /** Sum of all whose name begins so. */
+  /** The sum of all counters with this name prefix. */
   total(prefix: string): number {
     let sum = 0;
     for (const [name, count] of this.#counts) if (name.startsWith(prefix)) sum += count;

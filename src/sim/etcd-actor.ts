@@ -19,28 +19,28 @@ import { callOnce, type SingleEnd } from './single-calls.ts';
 import type { Stream } from './streams.ts';
 import type { World } from './world.ts';
 
-/** What all clients of etcd share in a run. */
+/** State shared by all etcd clients of a run. */
 export interface EtcdParts {
   readonly world: World;
   readonly network: ClientNetwork;
   readonly history: History;
-  /** What the committed log says. */
+  /** The replay of the committed log. */
   readonly replay: Replay;
   /** Names of all members. */
   readonly hosts: readonly string[];
   readonly skewMax: number;
 }
 
-/** What is asked, and what its end is taken for. */
+/** A request and the handler of its outcome. */
 interface Asked {
   readonly body: Operation | Query['query'];
-  /** `answer`: null unless it was answered, and not with an error. */
+  /** `answer` is null unless the call succeeded. */
   readonly end: (ending: Ending, answer: Answer | null) => void;
 }
 
 /**
- * A client of etcd: it knows nothing of leaders and sessions, calls any member, and never twice. So
- * what becomes of a call that it hears nothing certain of stays open for ever.
+ * An etcd client. It knows no leaders or sessions, calls any member, and never retries. So an
+ * uncertain outcome stays uncertain.
  */
 export class EtcdActor {
   readonly plan: EtcdPlan;
@@ -63,7 +63,7 @@ export class EtcdActor {
     return this.#process;
   }
 
-  /** Calls without an end. */
+  /** The number of pending calls. */
   get pending(): number {
     return this.#pending;
   }
@@ -77,7 +77,7 @@ export class EtcdActor {
     this.#stopped = true;
   }
 
-  /** `lane`: one call after the other. */
+  /** A lane makes one call at a time. */
   #think(lane: string): void {
     const { clock } = this.#process;
     clock.setTimer(this.#stream.exponential(this.plan.thinkMs), () => {
@@ -114,7 +114,7 @@ export class EtcdActor {
     const key = history.appendTargets().appends;
     const end = history.beginRead(lane, key);
     const ended = (ending: Ending, answer: Answer | null): void => {
-      // What it finds is told to whoever watches the world.
+      // Violations found here are reported to the world.
       this.#parts.world.guard(() => end({ ending, output: valueIn(answer), deleted: null }));
     };
     return { body: rangeOf(key), end: ended };
@@ -206,7 +206,7 @@ function operationOf(type: 'get' | 'put' | 'txn' | 'delete', value: string): KvO
   return type === 'delete' ? { type, deleted: null } : { type: 'put', value };
 }
 
-/** What a range found under its one key; null: nothing. */
+/** The value of a single-key range, or null if the key is absent. */
 function valueIn(answer: Answer | null): string | null {
   const [kv] = answer?.type === 'range' ? answer.kvs : [];
   return kv === undefined ? null : utf8String(kv.value);

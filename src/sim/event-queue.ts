@@ -1,16 +1,16 @@
 import type { Process } from './process.ts';
 
-/** What an event is to a process that was paused: sockets are read before timers, or after. */
+/** Orders events when a paused process resumes: sockets come before or after timers. */
 export type EventKind = 'io' | 'timer' | 'defer';
 
 /** Something that will happen. */
 export interface Event {
   /** When, microseconds of world time. */
   atUs: number;
-  /** Among events of one instant: the order in which they were asked for. */
+  /** Scheduling order, which breaks ties between events of one instant. */
   order: number;
   readonly kind: EventKind;
-  /** Whom it happens to; it dies with it. null: the world itself. */
+  /** The owning process, whose death discards the event. Null for world events. */
   readonly process: Process | null;
   readonly label: string;
   readonly run: () => void;

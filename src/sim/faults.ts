@@ -12,18 +12,17 @@ export interface FaultRecord {
   readonly atMs: number;
   /** When it is over, milliseconds of world time. */
   readonly untilMs: number;
-  /** What happened to whom, in words. */
+  /** A description of the fault and its target. */
   readonly what: string;
 }
 
-/** What a fault that ends at once is given to show its consequences, milliseconds. */
+/** Time allowed for the effects of an instant fault. */
 const AFTERMATH_MS = 1_000;
 
 /**
- * Injects the plan's faults at random times until `stop`. When each class strikes follows from a
- * stream of its own, and what the third kill does from another one: so any subset of what happened
- * can happen again (`only`, in the plan), at the same times. What is broken when it stops stays
- * broken: nothing heals after that by itself.
+ * Injects the plan's faults at random times until `stop`. Each class has a random stream for its
+ * timing, and each fault has one for its effect. So any subset can be replayed at the same times
+ * (`only` in the plan). After `stop`, nothing heals by itself.
  */
 export class Faults {
   readonly #stage: Stage;
@@ -41,7 +40,7 @@ export class Faults {
     });
   }
 
-  /** What has happened, in its order. */
+  /** The injected faults, in order. */
   get records(): readonly FaultRecord[] {
     return this.#records;
   }

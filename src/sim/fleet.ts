@@ -6,7 +6,7 @@ import type { MemberParts } from './member-parts.ts';
 import { MembersNote, peerUrlOf } from './members-note.ts';
 import { SimMember } from './sim-member.ts';
 
-/** A member that was added to the cluster, and what its machine is told. */
+/** A newly added member and its machine's settings. */
 export interface Joiner {
   readonly id: MemberId;
   readonly name: string;
@@ -15,21 +15,21 @@ export interface Joiner {
 
 /** The machines of a cluster whose members change. */
 export class Fleet {
-  /** Of the members, as the last committed configuration has them. */
+  /** The members of the last committed configuration. */
   readonly members: SimMember[] = [];
-  /** Of those that were removed. */
+  /** Removed members. */
   readonly former: SimMember[] = [];
   readonly #parts: Omit<MemberParts, 'onGivenUp'>;
   readonly #names: Map<MemberId, string>;
-  /** By members that are to get the vote of another one: that one. */
+  /** Maps each replacement member to the member whose vote it takes over. */
   readonly replacements = new Map<MemberId, MemberId>();
-  /** The majority that works in the end; null before that. */
+  /** The majority that is healed at the end. Null until then. */
   working: readonly SimMember[] | null = null;
   readonly #first: readonly string[];
-  /** Told when a machine can't go on as the member that it was. */
+  /** Called when a machine cannot continue under its member id. */
   onGivenUp: (id: MemberId) => void = () => {};
 
-  /** `names`: those of the first members; others are added. */
+  /** `names` holds the initial members. Later members are added to it. */
   constructor(names: Map<MemberId, string>, parts: Omit<MemberParts, 'onGivenUp'>) {
     this.#names = names;
     this.#parts = parts;
@@ -50,8 +50,9 @@ export class Fleet {
   }
 
   /**
-   * What clients find. They know the names of the first members: one of a machine that is gone
-   * leads to another, and when none leads to a member that works, all of them do.
+   * Resolves a host for clients, which know only the initial names. The name of a machine that is
+   * gone leads to another one. If no name leads to a working member, all are redirected to working
+   * members.
    */
   doorAt(host: string): ClientDoor | null {
     const { members, working } = this;

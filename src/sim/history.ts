@@ -3,7 +3,7 @@ import type { Recording } from './recording.ts';
 import { Violation } from './violation.ts';
 import type { World } from './world.ts';
 
-/** Calls and tokens of one key before its successor is used. */
+/** Calls and tokens per key before the next key is used. */
 const REGISTER_CALLS_MAX = 60;
 const REGISTER_UNKNOWN_MAX = 4;
 const APPENDS_MAX = 60;
@@ -18,13 +18,13 @@ export type Ending = 'acknowledged' | 'notApplied' | 'unknown';
 /** A key that clerks append tokens to. */
 interface AppendKey {
   readonly appends: MutableAppend[];
-  /** Longest value that anybody was told, bytes. */
+  /** The longest value length reported to any caller. */
   toldBytes: number;
-  /** What was read, to be compared with what is there at the end. */
+  /** Values read, to compare with the final value. */
   readonly reads: string[];
 }
 
-/** Everything that clerks called and were told. Time is counted in events of the world. */
+/** All calls of the clerks and their results. Time is counted in world events. */
 export class History {
   readonly #world: World;
   readonly #recording: Recording | null;
@@ -38,9 +38,9 @@ export class History {
   #tokens = 0;
   #current: { appends: string; pair: readonly [string, string] } | null = null;
   #issued = 0;
-  /** A large transaction is under way, or whoever made it has died meanwhile. */
+  /** A large transaction is pending, or its caller died during it. */
   #isLarge = false;
-  /** Those that began. */
+  /** The number of large transactions started. */
   #large = 0;
   #pending = 0;
   readonly counts: Record<Ending, number> = { acknowledged: 0, notApplied: 0, unknown: 0 };
@@ -54,7 +54,7 @@ export class History {
     return this.#issued;
   }
 
-  /** Calls without an end. */
+  /** The number of pending calls. */
   get pending(): number {
     return this.#pending;
   }
@@ -63,7 +63,7 @@ export class History {
     return this.#appendKeys;
   }
 
-  /** Keys that get each token together. */
+  /** Pairs of keys that receive each token together. */
   get pairs(): ReadonlyMap<string, string> {
     return this.#pairs;
   }
@@ -101,8 +101,8 @@ export class History {
   }
 
   /**
-   * The number of the next large transaction; null: there is one under way, and all calls together
-   * must fit into one segment of the log.
+   * The number of the next large transaction. Null if one is pending, because all pending calls
+   * must fit into one log segment.
    */
   beginLarge(): number | null {
     if (this.#isLarge) return null;
@@ -114,12 +114,12 @@ export class History {
     this.#isLarge = false;
   }
 
-  /** A text that no other contains. */
+  /** A token that is not contained in any other. */
   token(clerk: string): string {
     return `<${clerk}:${++this.#tokens}>`;
   }
 
-  /** A call began on a register; the function returned takes its end. */
+  /** Records the start of a register call. The returned function records its end. */
   beginCall(clerk: string, key: string, operation: KvOperation): (end: CallEnd) => void {
     const ended = this.#begin(clerk, `${operation.type} ${key}`);
     const called = this.#world.events;
@@ -163,7 +163,7 @@ export class History {
     };
   }
 
-  /** A linearizable read of an append key: it must show what anybody was told before. */
+  /** A linearizable read of an append key. It must include everything reported earlier. */
   beginRead(clerk: string, key: string): (end: CallEnd) => void {
     const ended = this.#begin(clerk, `get ${key}`);
     const toldBytes = this.#appendKey(key).toldBytes;
@@ -213,9 +213,9 @@ export class History {
 /** The end of a read or a register call. */
 export interface CallEnd {
   readonly ending: Ending;
-  /** What a get was told; null for others. */
+  /** The result of a get. Null for other calls. */
   readonly output: string | null;
-  /** Whether a delete found its key, as it was told; null for others. */
+  /** Whether a delete found its key. Null for other calls. */
   readonly deleted: boolean | null;
 }
 

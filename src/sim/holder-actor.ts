@@ -10,20 +10,20 @@ import type { Stream } from './streams.ts';
 import { Violation } from './violation.ts';
 import type { World } from './world.ts';
 
-/** Probability, after each piece of work, that the process ends and leaves its leases alone. */
+/** Probability after each task that the process dies without revoking its leases. */
 const DIES = 0.1;
-/** Probability that it sleeps meanwhile, for up to two lives of its leases. */
+/** Probability that it pauses, for up to two lease TTLs. */
 const SLEEPS = 0.1;
 /** Before this feature level members that were restarted end leases in another order. */
 const LEVEL_MIN = 2;
 /** How often it looks at the level, milliseconds. */
 const LOOKS_EVERY_MS = 100;
-/** Names that locks and elections share: some must wait for others. */
+/** The number of names for locks and elections. It is small, to cause contention. */
 const NAMES = 2;
 /** Changes under one lock, or proclamations of one leader, at most. */
 const ACTS_MAX = 4;
 
-/** What may end a piece of work, whatever was promised. */
+/** Errors that may legitimately end a task. */
 const EXPECTED: readonly string[] = [
   'CLOSED',
   'DEADLINE_NOT_APPLIED',
@@ -34,7 +34,7 @@ const EXPECTED: readonly string[] = [
   'SESSION_LOST_UNKNOWN',
 ];
 
-/** What all holders of a run share. */
+/** State shared by all holders of a run. */
 export interface HolderParts {
   readonly world: World;
   readonly network: ClientNetwork;
@@ -63,7 +63,7 @@ export class HolderActor {
     return this.#process;
   }
 
-  /** Starts a process in the place of the one before, whose leases end by themselves. */
+  /** Starts a new process. The leases of the previous one expire. */
   start(): void {
     const { world, network, planted, endpoints, skewMax } = this.#parts;
     this.#process?.kill();
@@ -124,7 +124,7 @@ export class HolderActor {
 
   // ── leases ───────────────────────────────────────────────────────────────────────────────────
 
-  /** Renews a lease by hand, at times too late, and mostly leaves it to its end. */
+  /** Renews a lease manually, sometimes too late, and usually lets it expire. */
   async #renew(process: Process, clerk: Clerk): Promise<void> {
     const { judge, world } = this.#parts;
     let sentMs = world.nowMs;
@@ -151,14 +151,14 @@ export class HolderActor {
     await lease.revoke();
   }
 
-  /** Some keys end with the lease; keys of others go over to it. */
+  /** Attaches some keys to the lease, possibly taking them from other leases. */
   async #attach(clerk: Clerk, lease: bigint): Promise<void> {
     for (let rest = 1 + this.#stream.below(3); rest > 0; rest--) {
       await clerk.put(`l${this.#stream.below(6)}`, this.plan.name, { lease });
     }
   }
 
-  /** The judge wants to know until when somebody believes in a lease. */
+  /** Tells the judge for how long the holder believes that it has the lease. */
   async #holding(process: Process, lease: Lease, work: () => Promise<void>): Promise<void> {
     const { judge } = this.#parts;
     judge.holds(process, lease);
@@ -196,7 +196,7 @@ export class HolderActor {
     await leadership.resign();
   }
 
-  /** Whoever observes an election hears only of what was proclaimed, in its order. */
+  /** An observer must see only proclaimed values, in order. */
   async #observe(process: Process, clerk: Clerk): Promise<void> {
     const { world, replay, network } = this.#parts;
     const name = `election${this.#stream.below(NAMES)}`;
@@ -208,7 +208,7 @@ export class HolderActor {
       for await (const leader of clerk.observe(name, { signal: leave.signal })) {
         const { key, value, createRevision, modRevision } = leader;
         const change = replay.changesOf(modRevision).find((one) => one.key === key);
-        // Who leads next may have entered the queue before the last one's word.
+        // The next leader may have queued before the last leader's final proclamation.
         const isNext =
           createRevision === last.createRevision
             ? modRevision > last.modRevision

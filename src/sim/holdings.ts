@@ -1,17 +1,17 @@
 import type { Clock } from '../io/index.ts';
 
-/** What a process has taken and not given back: timers that run, files, locks, states, links. */
+/** Resources that a process still holds: timers, files, locks, states, links. */
 export class Holdings {
   readonly #held = new Set<{ readonly what: string }>();
 
-  /** Takes note of something; the function returned, that it was given back. */
+  /** Records a resource. The returned function records its release. */
   hold(what: string): () => void {
     const one = { what };
     this.#held.add(one);
     return () => this.#held.delete(one);
   }
 
-  /** What is left, in the order in which it was taken. */
+  /** Unreleased resources, oldest first. */
   get left(): readonly string[] {
     return [...this.#held].map(({ what }) => what);
   }

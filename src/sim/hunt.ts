@@ -2,12 +2,12 @@ import type { Bug } from './bugs/all.ts';
 import { patchedCopy } from './bugs/patch.ts';
 import { forkRunner, type ReportedFailure, type Runner, WORKER } from './runner.ts';
 
-/** How bugs are looked for. */
+/** Options of the search for planted bugs. */
 export interface HuntOptions {
   readonly bugs: readonly Bug[];
   /** Seeds 1 to this. */
   readonly seedsMax: number;
-  /** Look for one bug each, side by side; at least one. */
+  /** Parallel runners, at least one. Each searches for one bug at a time. */
   readonly runners: readonly Runner[];
   /** The compiled worker; patch bugs run from a copy of it. Default: beside this file. */
   readonly worker?: string;
@@ -28,7 +28,7 @@ export interface Caught {
   readonly violation: ReportedFailure | null;
 }
 
-/** Short runs: a bug that takes long to show is rather looked for with the next seed. */
+/** Runs are short, because trying the next seed works better than a longer run. */
 const SAFETY_MS = 15_000;
 
 /** Plants one bug after the other and runs seeds until it is found. */
@@ -73,7 +73,7 @@ async function search(bug: Bug, runner: Runner, options: HuntOptions): Promise<C
     const { failure, virtualMs: ranMs } = await runner.run(task);
     virtualMs += ranMs;
     if (failure === null) continue;
-    // Anything else that goes wrong is the bug's own clumsiness, and finds nothing.
+    // Any other failure means that the bug is badly planted. It does not count as found.
     if (failure.promise === null) throw new Error(`planted '${bug.name}': ${failure.message}`);
     return { bug, seeds, virtualMs, violation: failure };
   }

@@ -15,18 +15,18 @@ import type { SnapshotPhase } from './snapshot-watch.ts';
 import type { Stage } from './stage.ts';
 import type { Stream } from './streams.ts';
 
-/** What a fault did. */
+/** The effect of a fault. */
 export interface Harm {
-  /** To whom, in words. */
+  /** A description of its target. */
   readonly what: string;
-  /** How long it is at work, milliseconds; 0: it is over at once. */
+  /** Its duration. 0 for an instant fault. */
   readonly lastsMs: number;
 }
 
-/** Does one fault, drawing from its own stream; null when there was nothing to do it to. */
+/** Injects one fault, using its own random stream. Null if there was no target. */
 export type Inject = (fault: FaultPlan, stream: Stream) => Harm | null;
 
-/** What a fault may ask of whoever schedules them. */
+/** The scheduling that faults can use. */
 export interface Scheduler {
   /** Runs something later, unless the faults have frozen by then. */
   later(delayMs: number, run: () => void): void;
@@ -38,12 +38,12 @@ type DiskLoss = 'damage' | 'damageState' | 'wipeDisk' | 'rollBackDisk';
 type DiskFaultKind = 'stallDisk' | 'diskError' | 'diskFull' | 'commitError' | 'crashAtCommit';
 
 const CRASHES = ['crashBefore', 'crashAfter'] as const;
-/** A disk is set back in the first moment that suits, looked for so often. */
+/** Attempts to find a suitable moment for a disk rollback. */
 const ROLLBACK_TRIES = 50;
 const ROLLBACK_RETRY_MS = 20;
 const DAY_MS = 24 * 60 * 60 * 1_000;
 
-/** All that can be done to what stands on a stage. */
+/** Returns the injector of all fault kinds for a stage. */
 export function injectorOf(stage: Stage, scheduler: Scheduler): Inject {
   const injector = new Injector(stage, scheduler);
   return (fault, stream) => injector.inject(fault, stream);
@@ -119,7 +119,7 @@ class Injector {
     }
   }
 
-  /** Mostly the leader: it is where faults hurt. */
+  /** Usually picks the leader, where faults hurt most. */
   #anyMember(stream: Stream): SimMember | null {
     const up = this.#stage.members.filter(({ state }) => state === 'up');
     if (up.length === 0) return null;
@@ -177,7 +177,7 @@ class Injector {
     const member = this.#anyMember(stream);
     if (member === null || !this.#mayForget(member)) return null;
     if (kind === 'rollBackDisk') {
-      // Data from before the cluster had its life are taken for those of another one.
+      // Data from before the cluster had a life would be mistaken for another cluster's.
       return member.member?.lineage.life == null ? null : this.#rollBack(member, downMs);
     }
     const damage =
@@ -205,8 +205,8 @@ class Injector {
   }
 
   /**
-   * A majority of the founders with empty disks that hears nobody else takes itself for a new
-   * cluster: docs/GUARANTEES.md.
+   * True if a majority of the founders would have empty disks. If isolated, they would form a new
+   * cluster (docs/GUARANTEES.md).
    */
   #wouldBeginAnew(member: SimMember): boolean {
     const { voters } = member.identity.confState;
@@ -217,10 +217,10 @@ class Injector {
   }
 
   /**
-   * A copy of a disk takes its place some time later: in a moment when the others have all that it
-   * forgets, nobody is a candidate whom it voted for, and it holds nothing that was replaced. A
-   * member can't know that its disk is an old one; in any other moment this may cost acknowledged
-   * commands (docs/GUARANTEES.md).
+   * Copies a disk and restores the copy later, at a safe moment. The others must hold everything
+   * that the member forgets. No candidate may depend on its vote, and no entry of the copy may have
+   * been replaced. A member cannot know that its disk is old, so any other moment could lose
+   * acknowledged commands (docs/GUARANTEES.md).
    */
   #rollBack(member: SimMember, afterMs: number): Harm {
     const { world } = this.#stage;
@@ -228,7 +228,7 @@ class Injector {
     const copy = member.copyDisk();
     let tries = ROLLBACK_TRIES;
     const attempt = (): void => {
-      // Who starts again in between may have made promises that the copy knows nothing of as well.
+      // A member that restarted meanwhile may have made more promises that the copy lacks.
       if (member.process !== process || --tries === 0) return;
       if (!this.#mayForget(member) || !this.#isSpare(member) || !copy.isPrefix()) {
         return this.#scheduler.later(ROLLBACK_RETRY_MS, attempt);
@@ -244,7 +244,7 @@ class Injector {
     return { what, lastsMs: afterMs };
   }
 
-  /** Everybody is in one term, with its leader, and needs nothing that only this member has. */
+  /** True if all members share one term and leader, and need nothing that only this one has. */
   #isSpare(member: SimMember): boolean {
     const { members, oracle } = this.#stage;
     const term = oracle.termOf(member.id);
@@ -256,8 +256,8 @@ class Injector {
   }
 
   /**
-   * For a while, snapshots do not simply arrive: receivers die, commits fail, disks stand still
-   * until somebody else sends another one. A follower that was long cut off gives occasion.
+   * Disrupts snapshot transfers for a while. Receivers die, commits fail, or disks stall until
+   * another leader sends a snapshot. Isolating a follower for a long time triggers the transfer.
    */
   #disturb(fault: FaultPlan, stream: Stream): Harm | null {
     const { members, world, peers, snapshotWatchers } = this.#stage;
@@ -282,7 +282,7 @@ class Injector {
     return { what, lastsMs };
   }
 
-  /** Somewhere between its first piece and the log that begins behind it, a snapshot is stopped. */
+  /** Interrupts a snapshot between its first piece and the log reset that follows it. */
   #interrupt(receiver: SimMember, phase: SnapshotPhase, stream: Stream): void {
     const { device, stateDevice } = receiver;
     switch (stream.below(4)) {
@@ -300,7 +300,7 @@ class Injector {
     }
   }
 
-  /** What is being installed stands still; another leader comes, and sends another one. */
+  /** Stalls an installation while a new leader sends another snapshot. */
   #overtake(device: Device, stream: Stream): void {
     device.stall(stream.between(5_000, 15_000));
     const leader = this.#stage.members.find((member) => member.isLeader);
@@ -309,8 +309,8 @@ class Injector {
   }
 
   /**
-   * A leader hears its followers later and later, and then they hear it no more: they elect another
-   * one, while answers to what it said before still reach it. It must not take them for more.
+   * Gradually delays replies to the leader, then cuts its outgoing links. The followers elect a new
+   * leader while their old replies still arrive. The old leader must not treat them as current.
    */
   #echo(stream: Stream): Harm | null {
     const { members, peers, plan } = this.#stage;
@@ -355,7 +355,7 @@ class Injector {
     return { what: `${process.name} sleeps for ${ms(lastsMs)}`, lastsMs };
   }
 
-  /** The calendar of a machine is set anew: nobody may depend on it. */
+  /** Changes a machine's wall clock. Nothing may depend on that clock. */
   #wallJump(stream: Stream): Harm | null {
     const member = this.#anyMember(stream);
     const clerk = this.#anyClerk(stream);

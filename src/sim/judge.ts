@@ -6,8 +6,8 @@ import { Violation } from './violation.ts';
 const STEPS_MAX = 2_000_000;
 
 /**
- * Compares what clerks were told with what is there at the end.
- * @param values every key with its value, read after everybody had stopped
+ * Checks the clerks' results against the final state.
+ * @param values every key with its value, read after all clerks had stopped
  * @throws Violation
  */
 export function judge(history: History, values: ReadonlyMap<string, string>): void {

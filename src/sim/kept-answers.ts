@@ -9,8 +9,8 @@ import type { Counters } from './counters.ts';
 import type { Oracle } from './oracle.ts';
 
 /**
- * Counts commands that are answered with what their session has kept. Told of each command, and by
- * what it returns, of the answer.
+ * Counts commands that get their session's stored answer. The observer is called with each command
+ * and returns a callback for the answer.
  */
 export function keptAnswers({
   oracle,

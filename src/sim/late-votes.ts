@@ -5,9 +5,9 @@ import type { Stage } from './stage.ts';
 import type { Stream } from './streams.ts';
 
 /**
- * Votes come too late: what is granted to a candidate is kept back until it asks again, in a later
- * term. Then the old votes arrive, and nobody hears it any more: the others elect somebody in the
- * term in which it counts. A vote of an earlier term must mean nothing (Raft §5.1, §5.2).
+ * Holds back a candidate's votes until it campaigns in a later term. Then delivers them and
+ * silences the candidate, so the others elect another leader in that term. Votes from an earlier
+ * term must not count (Raft §5.1, §5.2).
  */
 export function delayVotes(stage: Stage, scheduler: Scheduler, stream: Stream): Harm | null {
   const { members, peers, plan } = stage;
@@ -40,7 +40,7 @@ export function delayVotes(stage: Stage, scheduler: Scheduler, stream: Stream): 
   return { what: `${leader.name} is heard no more, votes come an election late`, lastsMs };
 }
 
-/** Nobody hears a member until it is restored. */
+/** Drops a member's outgoing messages until it is restored. */
 function silence(
   { members, peers }: Stage,
   id: MemberId,

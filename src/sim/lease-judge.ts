@@ -10,7 +10,7 @@ import type { World } from './world.ts';
 
 /** Stamps are whole milliseconds, and timers are rounded up. */
 const ROUNDING_MS = 3;
-/** A holder may hear of the end of its lease so much later than its clock says. */
+/** Allowed delay, by the holder's clock, in noticing that its lease ended. */
 const NOTICES_WITHIN_MS = 100;
 
 /** A lease that a clerk keeps alive. */
@@ -20,14 +20,14 @@ interface Held {
 }
 
 /**
- * Holds the end of each lease against what its holder was promised, in time of the world:
+ * Checks the promises of each lease, in world time:
  *
- * - it lives for its time to live after the last renewal that was answered was sent;
- * - and after a member began to lead, because nobody could renew it before;
- * - whoever keeps it alive knows that it is over before somebody else can have its keys;
- * - only who is in front of a queue changes something under that queue's condition.
+ * - It lives for its TTL from the sending of the last answered renewal.
+ * - It lives for its TTL from the start of a new leader, because it could not be renewed earlier.
+ * - Its holder learns of the end before another client can take its keys.
+ * - Only the head of a queue writes under that queue's condition.
  *
- * Clocks that run fast make all of this shorter, by no more than their deviation.
+ * Fast clocks shorten these times by at most their deviation.
  */
 export class LeaseJudge {
   readonly #world: World;
@@ -99,13 +99,13 @@ export class LeaseJudge {
     throw new Violation('leases live as long as promised', what);
   }
 
-  /** Its holder counts its life from when a renewal was sent, so it has known for some time. */
+  /** The holder counts the TTL from when it sent the renewal, so it should already know. */
   #expectNotice(lease: bigint, ttlMs: number): void {
     const held = this.#held.get(lease);
     if (held === undefined) return;
     // A slow clock of the holder and a fast one of the leader.
     const excusedMs = ttlMs / (1 - this.#skewMax) - this.#leastMs(ttlMs);
-    // Whoever has slept notices a moment after it woke up.
+    // A paused holder notices shortly after it resumes.
     this.#later(held.process, excusedMs, () =>
       this.#later(held.process, NOTICES_WITHIN_MS, () => this.#checkNotice(lease, held)),
     );
@@ -125,7 +125,7 @@ export class LeaseJudge {
     this.#world.schedule(process, when, run);
   }
 
-  /** The key whose create revision is a condition stands for a place in a queue: NAME/LEASE. */
+  /** The condition's key is a place in a queue: NAME/LEASE. */
   #checkFront({ key, createRevision }: ReplayCondition): void {
     if (createRevision === 0) return;
     const queue = key.slice(0, key.lastIndexOf('/') + 1);

@@ -4,8 +4,8 @@ import { Oracle } from './oracle.ts';
 import { Violation } from './violation.ts';
 
 /**
- * Looks on while disks are exchanged by hand: a log may be another one after every start, so only
- * this is left of Raft's promises: in one life of a cluster, equal indexes have equal states.
+ * The oracle for runs that swap disks, where a log may differ after every start. It checks only
+ * that equal indexes have equal states within one life of a cluster.
  */
 export class LifeOracle extends Oracle {
   readonly #states = new Map<string, string>();

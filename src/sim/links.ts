@@ -1,7 +1,7 @@
 import type { SimMember } from './sim-member.ts';
 import type { Stage } from './stage.ts';
 
-/** Single directions between a member and all others. */
+/** The directed links between a member and all others. */
 export function linksOf(
   { members }: Pick<Stage, 'members'>,
   member: SimMember,

@@ -6,13 +6,13 @@ import type { Stage } from './stage.ts';
 import type { Stream } from './streams.ts';
 import { Violation } from './violation.ts';
 
-/** Bounds in longest election timeouts. */
+/** Bounds, in multiples of the longest election timeout. */
 const LEADER_WITHIN = 10;
 const ENDS_WITHIN = 20;
 const LEADER_CHANGES_MAX = 2;
-/** A member that needs a snapshot commits its pieces, and then what it is, one after the other. */
+/** Sequential commits needed to install a snapshot: its pieces, then its metadata. */
 const TRANSFER_COMMITS = 20;
-/** Clerks wait as long as they were told to, and then some for the answer to be certain. */
+/** Extra time after a clerk's timeout for the outcome to become certain. */
 const GRACE_MS = 10_000;
 /** A watch waits 5 s at each of three members that are cut off, and for their refusals. */
 const CATCH_UP_MS = 60_000;
@@ -57,7 +57,7 @@ export async function proveLiveness(stage: Stage): Promise<ReadonlyMap<string, s
   await replaceLost(stage);
   await proveRest(stage, core);
   const changes = stage.oracle.leaders.size - leadersBefore;
-  // Who is to leave and leads lets others lead first.
+  // A leader that is being removed transfers leadership first.
   const left = stage.fleet.former.length - leftBefore;
   if (changes > LEADER_CHANGES_MAX + 2 * left) {
     throw new Violation('leadership is stable', `${changes} leaders after the first`);
@@ -66,7 +66,7 @@ export async function proveLiveness(stage: Stage): Promise<ReadonlyMap<string, s
   return values;
 }
 
-/** Picks members and mends everything among them. */
+/** Picks members and heals all faults among them. */
 function healCore(stage: Stage): readonly SimMember[] {
   const { world, peers, members, fleet, clients, clerks } = stage;
   const stream = world.stream('liveness');
@@ -98,8 +98,8 @@ function healCore(stage: Stage): readonly SimMember[] {
 }
 
 /**
- * A majority that keeps what it promised; or all: who may have forgotten something needs, in a
- * cluster of three, everybody else.
+ * Picks a majority with intact disks, or else all members. In a cluster of three, a member that
+ * lost data needs both others.
  */
 function pickCore(stage: Stage, stream: Stream): readonly SimMember[] {
   const members = [...stage.members];
@@ -116,15 +116,15 @@ function pickCore(stage: Stage, stream: Stream): readonly SimMember[] {
   return [...core, ...members.filter((one) => !core.includes(one) && isSuccessor(stage, one))];
 }
 
-/** It is to take the place of a member that can't come back, and nobody else will. */
+/** True if it is the only replacement for a member that cannot return. */
 function isSuccessor({ fleet, members }: Stage, { id, isGone }: SimMember): boolean {
   const replaced = fleet.replacements.get(id);
   return !isGone && members.some((member) => member.isGone && member.id === replaced);
 }
 
 /**
- * Whoever is not of the majority may go on, but not lead it: that could starve one of its members,
- * and would be right. It does not hear, or is not heard.
+ * Cuts the incoming or outgoing links of members outside the majority. They may keep running but
+ * must not lead, because that could legally starve a member of the majority.
  */
 function cutOff(
   { peers }: Stage,
@@ -152,13 +152,13 @@ function callersOf({ clerks, etcdClients, watchers, access }: Stage) {
 /** Nobody keeps a lease alive any more, so each one ends, and its keys with it. */
 async function endLeases({ world, plan, replay }: Stage, limitMs: number): Promise<void> {
   const longestMs = Math.max(0, ...plan.holders.map(({ ttlMs }) => ttlMs));
-  // Another leader gives them their whole time once more.
+  // Each new leader restarts their TTL.
   const lifeMs = ((LEADER_CHANGES_MAX + 1) * longestMs) / (1 - plan.skewMax);
   if (await world.run(lifeMs + limitMs, () => replay.leases === 0)) return;
   throw new Violation('leases end', `${replay.leases} of them have not`);
 }
 
-/** Whoever watches hears of everything in the end, also from a member that is cut off. */
+/** Every watcher must catch up eventually, even if its member is cut off. */
 async function catchUpAll({ world, watchers, replay }: Stage, limitMs: number): Promise<void> {
   let behind = watchers.length;
   for (const watcher of watchers) watcher.catchUp(replay.revision, () => behind--);
@@ -166,7 +166,7 @@ async function catchUpAll({ world, watchers, replay }: Stage, limitMs: number): 
   throw new Violation('watches catch up', `${behind} have not in ${Math.round(limitMs)} ms`);
 }
 
-/** Who lost its disk, and can't come back under its id, gets a successor. */
+/** Waits for the replacement of members that lost their disk and cannot reuse their id. */
 async function replaceLost({ world, members }: Stage): Promise<void> {
   const lost = (): SimMember[] => members.filter(({ isGone }) => isGone);
   if (await world.run(REPLACED_WITHIN_MS, () => lost().length === 0)) return;
@@ -222,7 +222,7 @@ function agree(core: readonly SimMember[]): boolean {
   return states.every((state) => state !== null && state === states[0]);
 }
 
-/** Changes of the members that were under way have come to their end since. */
+/** Pending membership changes may have removed the member meanwhile. */
 function isStill({ isGone }: SimMember): boolean {
   return !isGone;
 }

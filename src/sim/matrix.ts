@@ -2,7 +2,7 @@ import type { Command, Query } from '../api/index.ts';
 import type { PeerMessage } from '../transport/index.ts';
 import { FAULT_KINDS, type FaultKind } from './plan.ts';
 
-/** What clerks ask members for: every command and query of quorate.v1, and `status`. */
+/** Client calls: every command and query of quorate.v1, and `status`. */
 export type ClientCall = keyof typeof CLIENT_CALLS;
 
 type AnyCall =
@@ -32,7 +32,7 @@ const CLIENT_CALLS: { readonly [Call in AnyCall]: true } = {
   status: true,
 };
 
-/** Raft's own `installSnapshot` never leaves a member: pieces of it do. */
+/** Raft's `installSnapshot` is never sent whole, only as pieces. */
 type PeerCall = Exclude<PeerMessage['type'], 'installSnapshot'>;
 
 const PEER_CALLS: { readonly [Call in PeerCall]: true } = {
@@ -61,14 +61,11 @@ export const CALLS: readonly string[] = [...Object.keys(CLIENT_CALLS), ...Object
 const ROW = new Map(CALLS.map((call, row) => [call, row * FAULT_KINDS.length]));
 const COLUMN = new Map(FAULT_KINDS.map((kind, column) => [kind, column]));
 
-/**
- * Which calls were sent while which class of faults was at work: a campaign that leaves a cell
- * empty has not tried that pair.
- */
+/** Counts calls by the fault class that was active. An empty cell is an untested pair. */
 export class Matrix {
   /** Row by row. */
   readonly #counts: number[] = new Array(CALLS.length * FAULT_KINDS.length).fill(0);
-  /** Columns of what is at work now, each as often as it is. */
+  /** One column index for each active fault. */
   readonly #atWork: number[] = [];
 
   begin(kind: FaultKind): void {
@@ -79,7 +76,7 @@ export class Matrix {
     this.#atWork.splice(this.#atWork.indexOf(COLUMN.get(kind) ?? 0), 1);
   }
 
-  /** A call leaves. */
+  /** Counts a sent call. */
   add(call: ClientCall | PeerMessage['type']): void {
     if (this.#atWork.length === 0) return;
     const row = ROW.get(call);

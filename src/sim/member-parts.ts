@@ -11,7 +11,7 @@ import type { DiskSpeed } from './sim-disk.ts';
 import type { SnapshotPhase } from './snapshot-watch.ts';
 import type { World } from './world.ts';
 
-/** What all members of a run share. */
+/** State shared by all members of a run. */
 export interface MemberParts {
   readonly world: World;
   readonly oracle: Oracle;
@@ -26,7 +26,7 @@ export interface MemberParts {
   readonly disk: DiskSpeed;
   /** Length of the log's segments. */
   readonly segmentBytes: number;
-  /** A snapshot on its way into this member has come so far. */
+  /** Reports the phase of a member's incoming snapshot. */
   readonly onSnapshot: (id: MemberId, phase: SnapshotPhase) => void;
   /** A member's process is gone, however it ended. */
   readonly onDied: (process: Process) => void;
@@ -34,12 +34,12 @@ export interface MemberParts {
   readonly onGivenUp: (id: MemberId) => void;
 }
 
-/** Which machine a member is on, and what its operator has told it. */
+/** A member's machine and its settings. */
 export interface Machine {
   readonly id: MemberId;
   readonly name: string;
   readonly note: MembersNote;
-  /** It was added to a cluster that ran. */
+  /** True if it was added to a running cluster. */
   readonly isAdded: boolean;
 }
 
@@ -49,10 +49,10 @@ export type Death =
   /** The machine loses power: each unsynced change survives with probability `keep`. */
   | { readonly type: 'powerCut'; readonly keep: number };
 
-/** What a disk held at one moment. */
+/** A disk's contents at one moment. */
 export interface DiskCopy {
-  /** No entry of the log that it holds was replaced since. */
+  /** True if no log entry of the copy has been replaced since. */
   isPrefix(): boolean;
-  /** The disk is again as it was. */
+  /** Restores the disk from the copy. */
   restore(): void;
 }

@@ -6,16 +6,13 @@ import type { Peer } from '../transport/index.ts';
 import type { Process } from './process.ts';
 import type { World } from './world.ts';
 
-/** What a member needs to know of the others when it starts. */
+/** The membership that a member needs at startup. */
 type Known = Pick<KnownMembers, 'members' | 'firstVoters'>;
 
-/** A write takes so long, microseconds. */
+/** Duration of a write, in microseconds. */
 const WRITE_US = 5_000;
 
-/**
- * Who the members are: as the file MEMBERS says it beside the data, and as the flags of the first
- * start say it without one.
- */
+/** The membership from the file MEMBERS, or from the initial flags if there is no file. */
 export class MembersNote {
   readonly #flags: Known;
   #noted: Known | null = null;
@@ -24,14 +21,14 @@ export class MembersNote {
     this.#flags = flags;
   }
 
-  /** The records of the cluster are others now; a process that dies has not noted them. */
+  /** Writes the changed member records. They are lost if the process dies first. */
   follow(world: World, process: Process, { members, firstVoters }: Members): void {
     world.schedule(process, { kind: 'io', delayUs: WRITE_US, label: '' }, () => {
       this.#noted = { members, firstVoters };
     });
   }
 
-  /** The disk has another content; null: none. */
+  /** Replaces the file's contents. Null removes the file. */
   replace(by: Known | null): void {
     this.#noted = by;
   }
@@ -46,7 +43,7 @@ export class MembersNote {
     return { members, voters: voters.map(({ memberId }) => memberId), peerOf };
   }
 
-  /** Whom a member calls. */
+  /** The peers that a member dials. */
   peersOf(self: MemberId): Peer[] {
     const { members } = this.#noted ?? this.#flags;
     return members.filter(({ memberId }) => memberId !== self).map(peerOf);
@@ -58,7 +55,7 @@ export function peerOf({ memberId, peerUrls }: Pick<MemberRecord, 'memberId' | '
   return { memberId, address: { host, port: Number(port) } };
 }
 
-/** Where peers find a machine; `moves`: how often it has got another address. */
+/** A machine's peer URL after `moves` address changes. */
 export function peerUrlOf(name: string, moves = 0): string {
   return `http://${name}:${2380 + moves}`;
 }

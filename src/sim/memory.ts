@@ -2,14 +2,13 @@ import type { MemberId } from '../raft/index.ts';
 import type { Counters } from './counters.ts';
 import type { Oracle } from './oracle.ts';
 
-/** Whether a member keeps what it promised, as far as anybody knows who looks on. */
+/** Tracks from outside whether a member still holds what it promised. */
 export class Memory {
   readonly #id: MemberId;
   readonly #parts: { readonly oracle: Oracle; readonly counters: Counters };
   /**
-   * How far the log went when something was done to its disk: it may have forgotten what it
-   * promised until it holds all of that. Null: it has forgotten nothing. All begin with an empty
-   * disk.
+   * The log's end when the disk was harmed. The member is unreliable until it holds the log up to
+   * here again. Null if nothing is missing. Every member starts with an empty disk.
    */
   #forgottenUpTo: number | null = 0;
   #isRolledBack = false;
@@ -23,7 +22,7 @@ export class Memory {
     return this.#forgottenUpTo === null;
   }
 
-  /** Its disk was set back: it may find out by itself. */
+  /** Its disk was rolled back, which it may detect by itself. */
   get isRolledBack(): boolean {
     return this.#isRolledBack;
   }
@@ -36,7 +35,7 @@ export class Memory {
     oracle.lost(this.#id);
   }
 
-  /** Notices when the others have brought it up. */
+  /** Detects that the member has caught up. */
   look(): void {
     const { oracle, counters } = this.#parts;
     const upTo = this.#forgottenUpTo;

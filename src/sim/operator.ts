@@ -14,13 +14,13 @@ import { callOnce } from './single-calls.ts';
 import type { Stage } from './stage.ts';
 import type { Stream } from './streams.ts';
 
-/** After so long without an answer nobody knows what became of a request, milliseconds. */
+/** After this time without an answer, a request's outcome is unknown. */
 const PATIENCE_MS = 10_000;
-/** What is in doubt may still happen for so long, milliseconds. */
+/** A request of unknown outcome may still take effect for this long. */
 const DOUBT_MS = 30_000;
 const AGAIN_MS = 3_000;
 const TRIES_MAX = 10;
-/** So many more members than at the beginning. */
+/** Maximum number of members above the initial count. */
 const MORE_MAX = 2;
 
 type Later = (delayMs: number, run: () => void) => void;
@@ -28,18 +28,18 @@ type Later = (delayMs: number, run: () => void) => void;
 type Change = 'add' | 'addLearner' | 'promote' | 'replace' | 'remove' | 'removeLeader' | 'move';
 
 /**
- * Who runs the cluster: adds members on new machines, replaces, moves and removes some, and gives
- * a new machine in the place of one that lost its disk.
+ * The cluster's operator. It adds, replaces, moves and removes members. It also replaces machines
+ * that lost their disk.
  */
 export class Operator {
   readonly #stage: Stage;
   readonly #process: Process;
-  /** For what nobody planned. */
+  /** Randomness for unplanned replacements. */
   readonly #stream: Stream;
   #machines: number;
-  /** Removals that may still happen, by the time when nobody has to expect them any more. */
+  /** Removals that may still take effect, each with its deadline. */
   readonly #removals = new Set<{ untilMs: number }>();
-  /** The new machine for one that is gone; null while it is asked for. */
+  /** Replacement machines by lost member. Null while the request is pending. */
   readonly #successors = new Map<MemberId, SimMember | null>();
 
   /** Runs what was planned, until the faults end. */
@@ -55,13 +55,13 @@ export class Operator {
     fleet.onGivenUp = (id) => this.#succeed(id);
   }
 
-  /** A member may be on its way out: the others must keep what they promised. */
+  /** True while a removal may be pending. The other members must then lose no data. */
   get isRemoving(): boolean {
     const { nowMs } = this.#stage.world;
     return [...this.#removals].some(({ untilMs }) => untilMs > nowMs);
   }
 
-  /** Asks for some change of the members; returns it in words, or null: there is none to make. */
+  /** Requests a random membership change and describes it. Null if none is possible. */
   change(stream: Stream): string | null {
     const changes = this.#possible();
     if (changes.length === 0) return null;
@@ -173,7 +173,7 @@ export class Operator {
     if (!isLastingQuorum(this.#stage, keeps)) return null;
     const { isLeader } = member;
     const { oracle } = this.#stage;
-    // Whatever the operator hears of it.
+    // Count the removal when it commits, whatever reply the operator gets.
     const watch = (): void => {
       if (members.includes(member)) return;
       oracle.commitWatchers.delete(watch);
@@ -215,7 +215,7 @@ export class Operator {
 
   // ── machines without a disk ──────────────────────────────────────────────────────────────────
 
-  /** Somebody takes the place of a member that can't come back, until that is a member no more. */
+  /** Keeps trying to replace a lost member until it is removed. */
   #succeed(id: MemberId): void {
     const { members, world, counters } = this.#stage;
     const look = (): void => {
@@ -238,7 +238,7 @@ export class Operator {
 
   // ── requests ─────────────────────────────────────────────────────────────────────────────────
 
-  /** Asks any member, once. Null: nobody knows what became of it. */
+  /** Sends the request once, to any member. A null reply means an unknown outcome. */
   #ask(request: MemberRequest, stream: Stream, done: (reply: MemberReply | null) => void): void {
     const { clients, fleet, counters, world } = this.#stage;
     const asked = pick(stream, fleet.working ?? fleet.members, ({ state }) => state === 'up');

@@ -15,7 +15,7 @@ import { type ShadowCopy, type ShadowEntry, ShadowLog } from './shadow-log.ts';
 import { Violation } from './violation.ts';
 import { readLogBegin } from './wal-reader.ts';
 
-/** What one incarnation has shown of itself. */
+/** The observed state of one incarnation. */
 interface Seen {
   term: number;
   commitIndex: number;
@@ -27,28 +27,27 @@ interface Observed {
   seen: Seen;
 }
 
-/** What a member shows besides its status. */
+/** Observations of a member besides its status. */
 export interface Shown {
-  /** Its state is that of a snapshot up to here, and the log that begins behind it may follow. */
+  /** The index of an installed snapshot. The log may not have been reset to it yet. */
   readonly installed?: number;
-  /** All whose votes count by the configuration that it goes by. */
+  /** The voters of the member's current configuration. */
   readonly voters?: () => readonly MemberId[];
 }
 
 /** A position of the log that some member has applied. */
 interface Committed {
   readonly entry: ShadowEntry;
-  /** Term of whoever applied it first. */
+  /** The term of the first member that applied it. */
   readonly inTerm: number;
 }
 
 /**
- * Knows everything that members have put on disk, sent and shown since the world began, and checks
- * Raft's promises after every event (Raft, Fig. 3; thesis §3.8). Looks on from outside: at bytes
- * that became durable, messages that left, and status.
+ * Checks Raft's promises after every event (Raft, Fig. 3; thesis §3.8). It observes members only
+ * from outside and remembers everything: durable bytes, sent messages and status.
  */
 export class Oracle {
-  /** The configuration before the first entry: those of the beginning vote. */
+  /** The configuration before the first entry. The initial members are its voters. */
   readonly first: Configuration;
   readonly #members = new Map<MemberId, Observed>();
   readonly #counters: Counters;
@@ -57,11 +56,11 @@ export class Oracle {
   readonly #committed: Committed[] = [];
   /** State hash by applied index. */
   readonly #hashes = new Map<number, string>();
-  /** Told when a member is seen to lead a term. */
+  /** Called when a member is seen to lead a term. */
   readonly leaderWatchers = new Set<(id: MemberId, term: number) => void>();
-  /** Told when a leader has a change of the members on its disk. */
+  /** Called when a leader has persisted a membership change. */
   readonly changeWatchers = new Set<(leader: MemberId, isOfVoters: boolean) => void>();
-  /** Told of each entry when the first member applies it, in the order of their indexes. */
+  /** Called for each entry when the first member applies it, in index order. */
   readonly commitWatchers = new Set<(entry: Entry) => void>();
   /** `session:seq` of commands in committed entries. */
   readonly #commands = new Set<string>();
@@ -73,12 +72,12 @@ export class Oracle {
     for (const [id, name] of members) this.join(id, name);
   }
 
-  /** There is another member, which has promised nothing. */
+  /** Registers a new member, which has promised nothing yet. */
   join(id: MemberId, name: string): void {
     this.#members.set(id, { shadow: new ShadowLog(name, this.first), seen: nothingSeen() });
   }
 
-  /** In force behind the last entry that any member has applied. */
+  /** The configuration after the last entry that any member has applied. */
   get configuration(): Configuration {
     return this.#committed.at(-1)?.entry.configuration ?? this.first;
   }
@@ -88,7 +87,7 @@ export class Oracle {
     return this.#acknowledged;
   }
 
-  /** All that may be in force for some member: the committed one, and those at the logs' ends. */
+  /** Configurations that may be in force: the committed one and the last one of each log. */
   get configurations(): readonly Configuration[] {
     const { configuration } = this;
     const latest = membersIn(configuration).flatMap((id) => {
@@ -130,7 +129,7 @@ export class Oracle {
       bytes,
       ({ index, by, termBefore, term }) => {
         const committed = this.#committed[index - 1];
-        // Who has slept through the commit may believe an earlier leader; it did not count for it.
+        // A member that missed the commit was not in its quorum and may follow an older leader.
         const latestWord = Math.max(termBefore, by.entry.term);
         const mayBeLate = committed !== undefined && latestWord < committed.inTerm;
         if (committed !== undefined && committed.entry.chain !== by.chain && !mayBeLate) {
@@ -151,7 +150,7 @@ export class Oracle {
     }
   }
 
-  /** A file of a member's log gets its name: perhaps the log begins with it. */
+  /** A log file gets its name. It may be the start of a new log. */
   named(id: MemberId, bytes: Uint8Array): void {
     const begin = readLogBegin(bytes);
     if (begin === null) return;
@@ -159,7 +158,7 @@ export class Oracle {
     if (begin.floorTerm !== null) this.#counters.add('sometimes: member rejoined');
   }
 
-  /** A member's disk is damaged, or was taken away: its log may begin anew. */
+  /** A member's disk was damaged or removed, so it may start a new log. */
   lost(id: MemberId): void {
     this.#of(id).shadow.lose();
   }
@@ -169,26 +168,23 @@ export class Oracle {
     this.#of(id).shadow.inUse();
   }
 
-  /** What a member's disk holds, for `rollBack`. */
+  /** Copies a member's durable state for `rollBack`. */
   copyOf(id: MemberId): ShadowCopy {
     return this.#of(id).shadow.copy();
   }
 
-  /** What the disk held then is there still: nothing of it was replaced. */
+  /** True if no entry of the copy has been replaced since. */
   isPrefix(id: MemberId, { entries }: ShadowCopy): boolean {
     return this.#of(id).shadow.at(entries.length)?.chain === entries.at(-1)?.chain;
   }
 
-  /** A member's disk is again as it was. */
+  /** Restores a member's durable state from a copy. */
   rollBack(id: MemberId, to: ShadowCopy): void {
     this.lost(id);
     this.#of(id).shadow.rollBack(to);
   }
 
-  /**
-   * A member keeps what it promises: it holds all that was committed up to `index`, and is not
-   * waiting to be brought up.
-   */
+  /** True if a member holds all committed entries up to `index` and is not still recovering. */
   isWhole(id: MemberId, index: number): boolean {
     const { shadow } = this.#of(id);
     if (shadow.isForgetful) return false;
@@ -196,7 +192,7 @@ export class Oracle {
     return index === 0 || (last !== undefined && shadow.at(index)?.chain === last.entry.chain);
   }
 
-  /** All that is durable on it is so on a quorum of others, and nobody changes the members. */
+  /** True if a quorum of others holds all its durable entries and the membership is stable. */
   isSpare(id: MemberId): boolean {
     const { shadow } = this.#of(id);
     const { lastIndex } = shadow;
@@ -207,7 +203,7 @@ export class Oracle {
     });
   }
 
-  /** No change of the members is under way: all have the configuration that is committed. */
+  /** True if all members have the committed configuration. */
   get isSettled(): boolean {
     return this.configurations.length === 1 && this.configuration.outgoing.length === 0;
   }
@@ -217,7 +213,7 @@ export class Oracle {
     return this.#of(id).shadow.term;
   }
 
-  /** A message leaves: what it promises must be on disk (thesis §3.8). */
+  /** Checks that an outgoing message promises only what is on disk (thesis §3.8). */
   sending(id: MemberId, message: Message): void {
     const { shadow } = this.#of(id);
     const { term } = message;
@@ -231,8 +227,8 @@ export class Oracle {
         return;
       case 'appendEntriesReply':
         if (!message.accepted) return;
-        // A later leader's entries may have come to the disk together with what is promised here,
-        // and in its place: then it was kept for no time at all, as if this had left earlier.
+        // A later leader's entries may have replaced the promised ones in the same disk write. That
+        // is equivalent to sending this reply just before they were replaced.
         if (
           shadow.term < term ||
           (shadow.term > term ? shadow.highestIndex : shadow.lastIndex) < message.matchIndex
@@ -248,7 +244,7 @@ export class Oracle {
     }
   }
 
-  /** How a member looks after one of its events. */
+  /** Checks a member's status after one of its events. */
   observe(id: MemberId, status: MemberStatus, shown: Shown = {}): void {
     const observed = this.#of(id);
     const { seen, shadow } = observed;
@@ -301,7 +297,7 @@ export class Oracle {
     for (const watch of this.changeWatchers) watch(id, voters[0] !== voters[1]);
   }
 
-  /** A vote is a word about the past: who does not remember it has none (decision 0007). */
+  /** A member that has forgotten its past must not vote (decision 0007). */
   #checkSilence(shadow: ShadowLog, message: Message): void {
     const { type } = message;
     const isVote = type === 'requestVote' || (type === 'requestVoteReply' && message.granted);
@@ -336,7 +332,7 @@ export class Oracle {
   }
 
   /**
-   * By the configuration in its log a quorum has voted for a member that begins to lead.
+   * Checks that a new leader has a quorum of votes under the configuration in its log.
    * @throws Violation
    */
   checkVotes(id: MemberId, term: number): void {
@@ -359,7 +355,7 @@ export class Oracle {
       voters = () => [],
     }: { readonly applied: number; readonly term: number } & Shown,
   ): void {
-    // Its hash is compared, and its base reaches the log in a moment.
+    // The snapshot's hash is compared, and its base will reach the log shortly.
     if (applied <= installed && applied <= this.#committed.length) return;
     const own = shadow.at(applied);
     if (own === null) {
@@ -386,8 +382,8 @@ export class Oracle {
   }
 
   /**
-   * What a leader commits is on a quorum by the configuration that it goes by: that behind the
-   * entry, or the next one, which counts from the moment in which the leader has it.
+   * A committed entry must be on a quorum of the leader's configuration. That is the one after the
+   * entry, or the next one, which applies as soon as the leader has it.
    */
   #checkMajority(shadow: ShadowLog, index: number, votersNow: () => readonly MemberId[]): void {
     const own = shadow.at(index);
@@ -406,8 +402,8 @@ export class Oracle {
   }
 
   /**
-   * Two lists of voters counted at this entry, and the leader may have left the old one since: it
-   * does when the entry that began this is committed.
+   * Whether the leader may have left the joint configuration of this entry. It leaves when the
+   * entry that started joint consensus is committed.
    */
   #isLeft(shadow: ShadowLog, index: number, holds: (id: MemberId) => boolean): boolean {
     const configuration = shadow.configurationAt(index);

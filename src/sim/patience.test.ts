@@ -6,7 +6,7 @@ import { World } from './world.ts';
 const TIMEOUT_MS = 1_000;
 const COMMAND = new Uint8Array();
 
-/** A service that keeps the replies which it is asked for, and a watch over it. */
+/** A watched service that holds back its replies. */
 function watchedService() {
   const world = new World(1, null);
   const process = world.process('m1', { offsetMs: 0, rate: 1 });

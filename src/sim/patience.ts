@@ -2,16 +2,16 @@ import type { KvService, Query, Reply } from '../api/index.ts';
 import type { Process } from './process.ts';
 
 /**
- * A request outlives at most so many looks at it. Between two of them the process was awake for a
- * request timeout, or slept for some of it.
+ * The number of checks that a request may stay pending for. Checks are one request timeout apart,
+ * but the process may be paused for part of that.
  */
 const LOOKS_MAX = 4;
 
 /**
- * A service that is watched: a command or a query is answered, whatever has happened, not long
- * after the request timeout, for as long as its process lives.
- * @param onSilence told when one of them had no answer in time
- * @param onCommand told of every command; what it returns, of the answer
+ * Wraps a service to check that every request is answered soon after the request timeout, as long
+ * as the process lives.
+ * @param onSilence called if a request was not answered in time
+ * @param onCommand called with every command; returns a callback for the answer
  */
 export function watched(
   service: KvService,
@@ -35,7 +35,7 @@ export function watched(
   };
   look();
   const expected = (reply: Reply, waitMs = 0): Reply => {
-    // Who asks for news may be kept waiting before.
+    // A query that waits for changes gets extra time.
     const request = { looks: -Math.ceil(waitMs / timeoutMs) };
     waiting.add(request);
     return (answer) => {

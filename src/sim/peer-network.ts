@@ -23,7 +23,7 @@ import type { World } from './world.ts';
 /** How links behave when nothing in particular is wrong with them. */
 export interface LinkQuality {
   readonly latencyMs: number;
-  /** Mean of what comes on top. */
+  /** Mean extra delay. */
   readonly jitterMs: number;
   /** Probability that a message is lost. */
   readonly loss: number;
@@ -32,20 +32,20 @@ export interface LinkQuality {
   /** Probability that it comes very late, and how late on average. */
   readonly late: number;
   readonly lateMs: number;
-  /** What is under way reaches the next incarnation of its receiver. */
+  /** Messages in flight reach the receiver's next incarnation. */
   readonly survivesRestart: boolean;
 }
 
-/** A member at the network. */
+/** A member's network endpoint. */
 export interface PeerEndpoint {
   readonly process: Process;
   readonly handlers: TransportHandlers;
   /**
-   * It asks what it may have forgotten: what was meant for a process before this one is no answer.
-   * With real connections it never arrives (decision 0007 rests on that).
+   * True while the member asks what it may have forgotten. Messages for an earlier process must not
+   * reach it. Real connections guarantee that, and decision 0007 relies on it.
    */
   readonly asks?: boolean;
-  /** Whom it calls at first. Absent: everybody. */
+  /** The peers that it dials initially. Default: all. */
   readonly peers?: readonly Peer[];
   /** An assertion failed while a message was handled: the process ends. */
   readonly onDefect?: (error: Error) => void;
@@ -58,21 +58,21 @@ interface LinkState {
   slowMs: number;
   /** Nothing arrives before this, microseconds. */
   cloggedUntilUs: number;
-  /** It has no fault of quality. */
+  /** True if the link has no random faults. */
   isClean: boolean;
   sent: number;
   stragglers: number;
 }
 
-/** What a member told of the cluster, and when. */
+/** A member's report about the cluster, and its time. */
 interface Heard {
   readonly lineage: Lineage;
   readonly sentUs: number;
 }
 
-/** Nobody is told more often that a peer is unreachable, as with the real transport. */
+/** Minimum interval between reports of an unreachable peer, as in the real transport. */
 const UNREACHABLE_EVERY_MS = 1_000;
-/** A member calls again those who have closed its connection. */
+/** Redial interval after a peer closed the connection. */
 const CALLS_EVERY_MS = 1_000;
 
 /** Messages between members: as bytes, at most as reliable as the plan says. */
@@ -82,15 +82,15 @@ export class PeerNetwork {
   readonly #counters: Counters;
   readonly #members: ReadonlyMap<MemberId, string>;
   readonly #endpoints = new Map<MemberId, PeerEndpoint>();
-  /** What each member says that its data belong to. */
+  /** The lineage that each member reports for its data. */
   readonly #lineages = new Map<MemberId, Lineage>();
-  /** What an endpoint has heard of the others' lineages. */
+  /** Each endpoint's view of the other members' lineages. */
   readonly #heard = new WeakMap<PeerEndpoint, Map<MemberId, Heard>>();
   /** By sender, then by receiver. */
   readonly #links = new Map<MemberId, Map<MemberId, LinkState>>();
   readonly books = new AddressBooks();
   quality: LinkQuality;
-  /** Keep messages back: true, and the message leaves when `send` is called. */
+  /** A keeper returns true to hold a message back, and calls `send` to release it. */
   readonly keepers = new Set<(message: Message, send: () => void) => boolean>();
   #stragglersBeforeUs = 0;
   /** Sees each message as it leaves. */
@@ -119,7 +119,7 @@ export class PeerNetwork {
     this.#callAgain(id, endpoint);
   }
 
-  /** Who was removed hears of it from those whom it calls. */
+  /** A removed member learns of its removal from the peers that it dials. */
   #callAgain(id: MemberId, endpoint: PeerEndpoint): void {
     this.#world.after(CALLS_EVERY_MS, '', () => {
       const { process, handlers } = endpoint;
@@ -158,7 +158,7 @@ export class PeerNetwork {
     this.#link(from, to).slowMs = extraMs;
   }
 
-  /** What is sent arrives only after this time, all at once. */
+  /** Holds messages for this time, then delivers them all at once. */
   clog(from: MemberId, to: MemberId, durationMs: number): void {
     this.#link(from, to).cloggedUntilUs = this.#world.nowUs + durationMs * 1000;
   }
@@ -174,7 +174,7 @@ export class PeerNetwork {
     }
   }
 
-  /** Begins to count anew what links take, and what still arrives that was sent before. */
+  /** Resets the counts of sent messages and of earlier messages that still arrive. */
   countAnew(): void {
     for (const links of this.#links.values()) {
       for (const link of links.values()) Object.assign(link, { sent: 0, stragglers: 0 });
@@ -225,7 +225,7 @@ export class PeerNetwork {
     return conflictBetween(this.#lineageOf(from), this.#lineageOf(to)) === null;
   }
 
-  /** One of them calls the other at the right place, and neither was removed. */
+  /** True if one dials the other's real address and neither was removed. */
   #areLinked(
     [a, one]: readonly [MemberId, PeerEndpoint],
     [b, other]: readonly [MemberId, PeerEndpoint],
@@ -298,7 +298,7 @@ export class PeerNetwork {
     const bytes = writer.view();
     this.#world.mix(bytes.length);
     const receive = (to: TransportHandlers): void => {
-      // A first piece has a state opened.
+      // The first piece opens a state, which is asynchronous.
       this.#world.movePromises();
       to.onBulk(decodeBulkMessage(new ByteReader(bytes)));
     };
@@ -345,7 +345,7 @@ export class PeerNetwork {
     });
   }
 
-  /** On a connection what was said last comes last. */
+  /** Keeps the latest report, because real connections preserve order. */
   #hear(endpoint: PeerEndpoint, from: MemberId, heard: Heard): void {
     const all = this.#heard.get(endpoint);
     if ((all?.get(from)?.sentUs ?? 0) <= heard.sentUs) all?.set(from, heard);

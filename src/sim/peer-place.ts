@@ -2,7 +2,7 @@ import type { MemberId } from '../raft/index.ts';
 import type { AddressBooks } from './address-books.ts';
 import { peerOf, peerUrlOf } from './members-note.ts';
 
-/** Where peers find a member. */
+/** A member's peer addresses. */
 export class PeerPlace {
   readonly #member: { readonly id: MemberId; readonly name: string };
   readonly #books: AddressBooks;
@@ -17,12 +17,12 @@ export class PeerPlace {
     this.#listen();
   }
 
-  /** Not all are told of its newest address yet. */
+  /** True until all peers know the newest address. */
   get isMoving(): boolean {
     return this.#urls.length > 1;
   }
 
-  /** The machine gets another address, and keeps the one that it has. */
+  /** Adds a new address and keeps the old one. */
   move(): string {
     const url = peerUrlOf(this.#member.name, ++this.#moves);
     this.#urls = [...this.#urls, url];
@@ -30,7 +30,7 @@ export class PeerPlace {
     return url;
   }
 
-  /** All are told of the newest address: it is the only one from now on. */
+  /** Drops the old addresses once all peers know the newest. */
   hasMoved(): void {
     this.#urls = this.#urls.slice(-1);
     this.#listen();

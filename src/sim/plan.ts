@@ -47,7 +47,7 @@ export const FAULT_KINDS = [
 
 export type FaultKind = (typeof FAULT_KINDS)[number];
 
-/** How a cluster becomes another one, for which all names and addresses are the same. */
+/** Ways to replace a cluster with another that has the same names and addresses. */
 export const REPLACEMENTS = ['disksLost', 'begunAnew', 'restored'] as const;
 
 export type Replacement = (typeof REPLACEMENTS)[number];
@@ -55,13 +55,13 @@ export type Replacement = (typeof REPLACEMENTS)[number];
 /** One class of faults in a run. */
 export interface FaultPlan {
   readonly kind: FaultKind;
-  /** Mean time between two, milliseconds. */
+  /** Mean time between two faults. */
   readonly meanMs: number;
-  /** Mean duration of what has one, milliseconds. */
+  /** Mean duration of a lasting fault. */
   readonly durationMs: number;
 }
 
-/** What a clerk does. */
+/** A clerk's workload. */
 export interface ClerkPlan {
   readonly name: string;
   /** Session name; null: anonymous. */
@@ -78,7 +78,7 @@ export interface ClerkPlan {
   readonly valueBytes: number;
 }
 
-/** What a client of etcd does. */
+/** An etcd client's workload. */
 export interface EtcdPlan {
   readonly name: string;
   /** Calls under way at once. */
@@ -88,12 +88,12 @@ export interface EtcdPlan {
   readonly timeoutMs: number;
 }
 
-/** What an application does that keeps leases, locks and elections. */
+/** The workload of an application that uses leases, locks and elections. */
 export interface HolderPlan {
   readonly name: string;
-  /** Things that it does at once. */
+  /** Concurrent tasks. */
   readonly concurrency: number;
-  /** Mean pause between two, milliseconds. */
+  /** Mean pause between two tasks. */
   readonly thinkMs: number;
   readonly timeoutMs: number;
   /** Time to live of its leases. */
@@ -109,7 +109,7 @@ export interface Plan {
   readonly safetyMs: number;
   readonly peers: LinkQuality;
   readonly clients: ClientQuality;
-  /** Bounds of what waits on one stream; null: those of production, which no run comes near. */
+  /** Limits per stream. Null selects the production limits, which no run approaches. */
   readonly streamLimits: StreamLimits | null;
   readonly disk: DiskSpeed;
   /** Length of the log's segments. */
@@ -121,7 +121,7 @@ export interface Plan {
   /** Largest deviation of a clock's rate from 1. */
   readonly skewMax: number;
   readonly faults: readonly FaultPlan[];
-  /** Of the faults only these, by their names in `FaultRecord`; null: all. */
+  /** Injects only these faults, named as in `FaultRecord`. Null: all. */
   readonly only: ReadonlySet<string> | null;
   /** Networks and disks have no faults of their own. */
   readonly quiet: boolean;
@@ -129,35 +129,35 @@ export interface Plan {
   readonly etcdClients: readonly EtcdPlan[];
   readonly watchers: readonly WatcherPlan[];
   readonly holders: readonly HolderPlan[];
-  /** Users who may do some things; null: nobody has to log in. */
+  /** Users and their rights. Null if login is not required. */
   readonly access: AccessPlan | null;
   /** How another cluster is replaced after this run; null: there is none. */
   readonly replacement: Replacement | null;
 }
 
-/** Parts of a plan that a caller wants otherwise. */
+/** A caller's overrides of a plan. */
 export interface PlanChanges {
   readonly members?: number;
   readonly safetyMs?: number;
-  /** Only these classes of faults, each certainly on. */
+  /** Enables exactly these fault classes. */
   readonly faults?: readonly FaultKind[];
-  /** Not these classes; the others stay exactly as they are. */
+  /** Disables these classes and leaves the others unchanged. */
   readonly without?: readonly FaultKind[];
-  /** Of the faults that are left only these, by their names (`kill#3`). */
+  /** Keeps only these individual faults, by name (`kill#3`). */
   readonly only?: readonly string[];
   /** Networks and disks without faults of their own. */
   readonly quiet?: boolean;
-  /** So many applications that watch. */
+  /** The number of watching applications. */
   readonly watchers?: number;
-  /** So many applications that keep leases, locks and elections. */
+  /** The number of applications that use leases, locks and elections. */
   readonly holders?: number;
-  /** Whether there are users who may do some things. */
+  /** Whether access control is on. */
   readonly access?: boolean;
   /** How another cluster is replaced after the run; null: not at all. */
   readonly replacement?: Replacement | null;
 }
 
-/** What an application does that watches. */
+/** The workload of a watching application. */
 export interface WatcherPlan {
   readonly name: string;
   /** Watches at once. */
@@ -169,9 +169,9 @@ export interface WatcherPlan {
 }
 
 const KIB = 1_024;
-/** Clocks of ordinary machines differ by so much: 200 parts in a million. */
+/** Clock drift of ordinary machines: 200 parts per million. */
 export const DRIFT_MIN = 0.000_2;
-/** No run writes so much: its log is cut by the number of entries. */
+/** No run writes this much, so the entry count triggers truncation. */
 const LOG_BYTES_MAX = 64 * KIB * KIB;
 
 const CLUSTER_SIZES = [3, 3, 3, 3, 3, 3, 5, 5, 1, 3, 3, 3, 5, 5, 1, 7] as const;
@@ -245,7 +245,7 @@ function drawClients(stream: Stream, quiet: boolean): ClientQuality {
 
 function drawFaults(stream: Stream, only?: readonly FaultKind[]): FaultPlan[] {
   return FAULT_KINDS.map((kind) => {
-    // Each class draws its numbers, on or off, so that one does not shift the others.
+    // Every class draws its numbers even if disabled, so it does not shift the others.
     const on = stream.chance(kind === 'changeMembers' ? 0.5 : 0.35);
     const fault = {
       kind,
@@ -262,8 +262,8 @@ function drawStreamLimits(stream: Stream): StreamLimits | null {
 }
 
 /**
- * All calls that are under way must fit into one entry of the log, and that into a segment. A small
- * bound of the live log is reached often, and by whoever is slow to flush or to follow.
+ * All pending calls must fit into one log entry, and that entry into a segment. A small bound on
+ * the live log is reached often, especially by members that flush or follow slowly.
  */
 function drawLog(
   stream: Stream,
@@ -329,7 +329,7 @@ function drawHolders(stream: Stream, wanted?: number): HolderPlan[] {
   }));
 }
 
-/** One run in three; none where a caller wants a special world. */
+/** One run in three has a replacement, unless the plan is customized. */
 function drawReplacement(stream: Stream, changes: PlanChanges): Replacement | null {
   const drawn = stream.chance(1 / 3) ? stream.pick(REPLACEMENTS) : null;
   if (changes.replacement !== undefined) return changes.replacement;

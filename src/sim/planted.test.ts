@@ -9,14 +9,14 @@ vi.setConfig({ testTimeout: 120_000 });
 /** `QUORATE_TEST_SCALE=wide`: more healthy seeds, and a bug that takes several. */
 const FULL = process.env['QUORATE_TEST_SCALE'] !== undefined;
 /**
- * A hunt ends with the first seed that finds its bug, mostly the first. Which one it is changes
- * with everything that draws random numbers, so there are more. Bugs that need many are left to
- * `npm run sim -- --planted`.
+ * A hunt stops at the first seed that finds its bug, usually seed 1. Any change to random draws can
+ * move that seed, so we allow more. Bugs that need many seeds are left to `npm run sim --
+ * --planted`.
  */
 const SEEDS_MAX = 25;
 /** Seeds that must break nothing without a bug; campaigns run many more. */
 const HEALTHY_SEEDS = FULL ? 5 : 2;
-/** Found quickly, and of every kind: disks, votes, messages, the state machine, clients. */
+/** Quickly found bugs of every kind: disks, votes, messages, the state machine, clients. */
 const NAMES = [
   'a failed sync is tried again, and the second one believed',
   'the name of a new segment is not synced',

@@ -5,18 +5,18 @@ import type { Transport, TransportHandlers } from '../transport/index.ts';
 import type { Device } from './sim-disk.ts';
 
 /**
- * Wrappers around what production code stands on, for planting bugs: a simulator that finds nothing
- * has shown nothing. None of them in an ordinary run.
+ * Wrappers that plant bugs around the production code, to prove that the simulator can find them.
+ * An ordinary run uses none.
  */
 export interface Planted {
   disk?(disk: Disk, clock: Clock): Disk;
   transport?(transport: Transport): Transport;
-  /** What a member hears from its peers. */
+  /** Wraps the handlers of incoming peer messages. */
   handlers?(handlers: TransportHandlers): TransportHandlers;
   service?(service: KvService): KvService;
   channels?(channels: ChannelFactory): ChannelFactory;
-  /** The disk as the next incarnation finds it. */
+  /** Alters the disk before the next incarnation starts. */
   restart?(device: Device): void;
-  /** Puts methods in the place of production classes'; the function returned takes them back. */
+  /** Replaces methods of production classes. The returned function restores them. */
   substitute?(): () => void;
 }

@@ -3,20 +3,20 @@ import type { Event } from './event-queue.ts';
 import { Stream } from './streams.ts';
 import type { World } from './world.ts';
 
-/** Node's timers take no less; without it, code that waits for "now" would stop time. */
+/** Node's minimum timer delay. Without it, a loop of zero delays would stop time. */
 const TIMER_MS_MIN = 1;
 
 /** How a process's clock differs from the world's. */
 export interface Skew {
-  /** What it shows when the process starts, milliseconds. */
+  /** The clock's reading when the process starts. */
   readonly offsetMs: number;
   /** Its milliseconds per millisecond of the world. */
   readonly rate: number;
 }
 
 /**
- * One incarnation of a program: whatever it asked for (timers, deferred work, disk completions,
- * messages) dies with it. A paused one sleeps through its events and gets them afterwards.
+ * One incarnation of a program. Its timers, deferred work, disk completions and messages die with
+ * it. A paused process gets its events after it resumes.
  */
 export class Process {
   readonly name: string;
@@ -39,7 +39,7 @@ export class Process {
     return this.#alive;
   }
 
-  /** The calendar is set anew; the monotonic clock goes on. */
+  /** Shifts the wall clock. The monotonic clock is unaffected. */
   jumpWall(byMs: number): void {
     this.clock.wallOffsetMs += byMs;
   }
@@ -63,8 +63,8 @@ export class Process {
   }
 
   /**
-   * SIGCONT: what waited happens now. What the process deferred comes last; sockets come before
-   * timers or after them, for event loops differ.
+   * SIGCONT: runs the pending events, with deferred work last. Sockets come before or after timers,
+   * because event loops differ.
    */
   resume(order: 'ioFirst' | 'timersFirst'): void {
     const held = this.#held;
@@ -76,7 +76,7 @@ export class Process {
   }
 }
 
-/** A process's clock for whom promises wait: whatever it calls may settle some. */
+/** Wraps a process's clock for callbacks that may settle promises. */
 export function wakingClock({ clock }: Process, world: World): Clock {
   const waking = (run: () => void) => () => {
     world.movePromises();

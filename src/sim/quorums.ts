@@ -2,10 +2,7 @@ import type { MemberId } from '../raft/index.ts';
 import { type Configuration, isQuorum } from './configuration.ts';
 import type { Stage } from './stage.ts';
 
-/**
- * Whether such members are a quorum now, and stay one when the changes of the members that are
- * under way come to their end without anybody's doing.
- */
+/** True if these members are a quorum now and after pending automatic membership changes. */
 export function isLastingQuorum(
   { oracle, fleet }: Pick<Stage, 'oracle' | 'fleet'>,
   isOne: (id: MemberId) => boolean,
@@ -20,7 +17,7 @@ export function isLastingQuorum(
   return ahead.every((configuration) => isQuorum(configuration, isOne));
 }
 
-/** These learners have got their votes, and whom they replace is gone. */
+/** The configuration after promoting these learners and removing the members they replace. */
 function withVotes(
   before: Configuration,
   learners: readonly MemberId[],

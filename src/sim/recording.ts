@@ -1,6 +1,6 @@
 import type { Ending } from './history.ts';
 
-/** What a member was, from one moment to another. */
+/** A member's state during a time span. */
 export interface MemberSpan {
   readonly member: string;
   readonly role: string;
@@ -14,19 +14,19 @@ export interface RecordedCall {
   readonly clerk: string;
   readonly what: string;
   readonly fromMs: number;
-  /** Null: it had no end within the run. */
+  /** Null if it did not end during the run. */
   toMs: number | null;
   /** `unknown` until it has ended. */
   ending: Ending;
 }
 
-/** What a picture of a run shows besides its faults; filled while the run goes on. */
+/** Member states and calls, collected during a run for its page. */
 export class Recording {
   readonly spans: MemberSpan[] = [];
   readonly calls: RecordedCall[] = [];
   readonly #now = new Map<string, string>();
 
-  /** A member as it looks now; kept when it looks otherwise than before. */
+  /** Records a member's current state if it has changed. */
   member(span: MemberSpan): void {
     const looks = `${span.role} ${span.term}`;
     if (this.#now.get(span.member) === looks) return;
@@ -34,7 +34,7 @@ export class Recording {
     this.spans.push(span);
   }
 
-  /** A call begins; the function returned takes its end. */
+  /** Records the start of a call. The returned function records its end. */
   call(call: Pick<RecordedCall, 'clerk' | 'what' | 'fromMs'>): CallEnded {
     const recorded: RecordedCall = { ...call, toMs: null, ending: 'unknown' };
     this.calls.push(recorded);
@@ -45,5 +45,5 @@ export class Recording {
   }
 }
 
-/** Takes the end of a call. */
+/** Records the end of a call. */
 export type CallEnded = (ending: Ending, toMs: number) => void;

@@ -4,7 +4,7 @@ import { simulate } from './index.ts';
 /** Runs take processor time, and a machine may have little to spare. */
 vi.setConfig({ testTimeout: 120_000 });
 
-/** Runs seeds until one in which it happened; nothing may break meanwhile. */
+/** Runs seeds until the situation occurs. No run may fail. */
 async function happens(
   counter: string,
   options: Parameters<typeof simulate>[1],

@@ -11,24 +11,24 @@ import { Tenant } from './tenant-actor.ts';
 import { Violation } from './violation.ts';
 import type { TraceSink, World } from './world.ts';
 
-/** What a machine is given while all members are down. */
+/** The disk that a machine gets while all members are down. */
 type Disk = 'own' | 'empty' | 'restored';
 
 const TENANTS = 3;
 const ELECTS_WITHIN_MS = 30_000;
-/** Until the life is on the disks of all members. */
+/** Timeout for all members to persist the cluster's life. */
 const RECEIVES_LIFE_WITHIN_MS = 30_000;
-/** What is under way to the old members has arrived or is lost by then. */
+/** After this time, messages to the old members have arrived or are lost. */
 const DOWN_MS = 1_000;
-/** A member with its own disk starts so much later at most. */
+/** Maximum start delay of a member that keeps its disk. */
 const LATE_MS_MAX = 15_000;
 const GOES_ON_MS = 25_000;
 const ENDS_WITHIN_MS = 30_000;
 
-/** What a run has shown in which a cluster was replaced. */
+/** The result of a run that replaced a cluster. */
 export interface Replaced {
   readonly stage: Stage;
-  /** What broke; null when nothing did. */
+  /** The failure, or null. */
   readonly failure: Error | null;
 }
 
@@ -62,7 +62,7 @@ export async function replaceCluster(
   return { stage, failure };
 }
 
-/** Networks and disks are good, and nobody is there but the tenants. */
+/** A plan with healthy networks and disks, and only tenants as clients. */
 function planOf(plan: Plan): Plan {
   const { peers, clients } = plan;
   return {
@@ -142,7 +142,7 @@ class Succession {
     return this.#stream.shuffled<Disk>([other, other, isWhole ? other : 'own']);
   }
 
-  /** Starts each member on its disk; those with their own come later. */
+  /** Starts each member on its assigned disk. Members that keep their old disk start later. */
   async #exchange(disks: readonly Disk[], snapshot: readonly Uint8Array[]): Promise<void> {
     const life = Buffer.from(this.#stream.bytes(16)).toString('hex');
     for (const [i, member] of this.#stage.members.entries()) {
@@ -190,7 +190,7 @@ class Succession {
     throw new Violation('members of another life keep their data', what);
   }
 
-  /** What the new cluster acknowledged is there, and what did not happen is not. */
+  /** The new cluster must hold its acknowledged writes, and none reported as not applied. */
   async #checkSuccessor(replacedMs: number): Promise<void> {
     const puts = this.#tenants.flatMap((tenant) => tenant.puts.filter(isAfter(replacedMs)));
     const acknowledged = puts.filter(({ ending }) => ending === 'acknowledged');

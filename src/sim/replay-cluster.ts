@@ -2,7 +2,7 @@ import { ByteReader, hex } from '../lib/index.ts';
 
 /** The first byte of a command that only leaders propose. */
 const CLUSTER_COMMAND = 0;
-/** The same, of one about the members: it changes nothing that clients see. */
+/** The first byte of a membership command, which changes nothing that clients see. */
 const MEMBER_COMMAND = 2;
 const IS_PROVISIONAL = 2;
 const LIFE_BYTES = 16;
@@ -13,15 +13,12 @@ export class ReplayCluster {
   #life: string | null = null;
   #isProvisional = false;
 
-  /** Results that differ between builds follow it. */
+  /** Selects the behaviour where builds differ. */
   get level(): number {
     return this.#level;
   }
 
-  /**
-   * Executes a command if it is one about the cluster; null: it is not. Returns how many session
-   * ids are passed over.
-   */
+  /** Executes a cluster command and returns the number of skipped session ids. Null for others. */
   execute(bytes: Uint8Array): number | null {
     if (bytes[0] === MEMBER_COMMAND) return 0;
     if (bytes[0] !== CLUSTER_COMMAND) return null;

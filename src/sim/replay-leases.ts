@@ -7,21 +7,21 @@ interface Lease {
   readonly ttlMs: number;
   /** Log time of the grant or of the last keep-alive, milliseconds. */
   renewedMs: number;
-  /** Keys that end with it. */
+  /** Keys attached to it. */
   readonly keys: Set<string>;
 }
 
 /** How a lease ended. */
 export interface LeaseEnd {
   readonly how: 'expired' | 'revoked';
-  /** Of the entry that ended it. */
+  /** The term of the entry that ended it. */
   readonly term: number;
   readonly ttlMs: number;
 }
 
 /**
- * Which leases there are, by the rule of docs/STATE.md: a lease is over when log time has reached
- * max(last renewal, start of the newest term) + time to live.
+ * The live leases, by the rule of docs/STATE.md. A lease expires when log time reaches max(last
+ * renewal, start of the newest term) + time to live.
  */
 export class ReplayLeases {
   readonly #leases = new Map<bigint, Lease>();
@@ -34,7 +34,7 @@ export class ReplayLeases {
     return this.#leases.size;
   }
 
-  /** Log time goes on. Returns the leases that are over now, by deadline and then by id. */
+  /** Advances log time. Returns the expired leases, sorted by deadline and then by id. */
   advanceTo({ logMs, termStartMs }: ReplayTime): readonly bigint[] {
     this.#timeMs = logMs;
     this.#termStartMs = termStartMs;
@@ -54,7 +54,7 @@ export class ReplayLeases {
     return this.#leases.get(id)?.ttlMs ?? 0;
   }
 
-  /** One that exists is refused. */
+  /** An existing id is refused. */
   grant(id: bigint, askedMs: number): void {
     if (this.#leases.has(id)) return;
     const ttlMs = Math.max(askedMs, TTL_MS_MIN);
@@ -66,24 +66,24 @@ export class ReplayLeases {
     if (lease !== undefined) lease.renewedMs = this.#timeMs;
   }
 
-  /** Ends a lease. Returns the keys that end with it, in order. */
+  /** Ends a lease. Returns its attached keys, in order. */
   end(id: bigint): readonly string[] {
     const keys = [...(this.#leases.get(id)?.keys ?? [])].sort();
     this.#leases.delete(id);
     return keys;
   }
 
-  /** All keys that end with a lease. */
+  /** The keys attached to a lease. */
   keysOf(id: bigint): Iterable<string> {
     return this.#leases.get(id)?.keys ?? [];
   }
 
-  /** The lease that a key ends with; null: none. */
+  /** The key's lease, or null. */
   of(key: string): bigint | null {
     return this.#leaseOfKey.get(key) ?? null;
   }
 
-  /** A key ends with this lease from now on; null: with none. */
+  /** Attaches a key to a lease. Null detaches it. */
   attach(key: string, id: bigint | null): void {
     const before = this.of(key);
     if (before !== null) this.#leases.get(before)?.keys.delete(key);

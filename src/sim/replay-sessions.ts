@@ -14,11 +14,11 @@ interface Session {
   ackedSeq: number;
   activityMs: number;
   ttlMs: number;
-  /** Of its incarnations, newest first; none for one without a name. */
+  /** The nonces of its incarnations, newest first. Empty for an anonymous session. */
   nonces: string[];
   /** The user who opened it; null: nobody had to log in, and everybody may use it. */
   owner: string | null;
-  /** Numbers that were used up by what its user might not do. */
+  /** Seqs used up by denied commands. */
   readonly denied: Set<number>;
 }
 
@@ -29,8 +29,8 @@ interface Session {
 export type Admission = 'executes' | 'answered' | 'refused' | 'denied';
 
 /**
- * Which commands of the log are executed, by the rules of sessions and by nothing that members
- * do: the next seq of the incarnation in force, while the session lives in log time.
+ * Decides which logged commands execute, independently of the members' code. A command must carry
+ * the next seq of the current incarnation, and its session must be alive in log time.
  */
 export class ReplaySessions {
   readonly #sessions = new Map<number, Session>();
@@ -39,17 +39,17 @@ export class ReplaySessions {
   #nextId = 1;
   #timeMs = 0;
 
-  /** Session time goes on, and never back. */
+  /** Advances session time, which never goes back. */
   advanceTo(timeMs: number): void {
     this.#timeMs = Math.max(this.#timeMs, timeMs);
   }
 
-  /** So many of the next ids are not given out. */
+  /** Skips the next `count` ids. */
   passOverIds(count: number): void {
     this.#nextId += count;
   }
 
-  /** `user` null: everybody may use every session. False: it is another user's. */
+  /** Returns false if another user owns the session. A null `user` may use every session. */
   open({ name, nonce, ttlMs }: OpenSession, user: string | null = null): boolean {
     const nonceText = bytesKey(nonce);
     const known = name.length === 0 ? `nonce ${nonceText}` : `name ${bytesKey(name)}`;
@@ -74,7 +74,7 @@ export class ReplaySessions {
     return true;
   }
 
-  /** False: it is another user's. */
+  /** Returns false if another user owns the session. */
   close({ sessionId, incarnation }: CloseSession, user: string | null = null): boolean {
     const session = this.#living(sessionId);
     if (session === null) return true;
@@ -102,7 +102,7 @@ export class ReplaySessions {
     return 'executes';
   }
 
-  /** The command just admitted was not allowed: whoever repeats it hears the same. */
+  /** Marks the command just admitted as denied, so retries are denied too. */
   deny({ sessionId, seq }: SessionRef): void {
     this.#sessions.get(sessionId)?.denied.add(seq);
   }

@@ -1,4 +1,4 @@
-/** What time the log says it is, by the rules of docs/STATE.md; milliseconds. */
+/** Log time in milliseconds, by the rules of docs/STATE.md. */
 export class ReplayTime {
   #logMs = 0;
   #sessionMs = 0;
@@ -10,7 +10,7 @@ export class ReplayTime {
     return this.#logMs;
   }
 
-  /** Log time without what passed between terms, from level 2 on. */
+  /** Log time minus the gaps between terms, from level 2 on. */
   get sessionMs(): number {
     return this.#sessionMs;
   }

@@ -36,7 +36,7 @@ interface Context {
   readonly user: string | null;
 }
 
-/** What a revision made of one key. */
+/** A revision's change to one key. */
 export interface ReplayChange {
   readonly revision: number;
   readonly type: 'put' | 'delete';
@@ -47,20 +47,20 @@ export interface ReplayChange {
   /** 0 after a deletion, as `version`. */
   readonly createRevision: number;
   readonly version: number;
-  /** What made the key what it was before; null when there was none. */
+  /** The key's previous change, or null. */
   readonly before: ReplayChange | null;
 }
 
-/** A key that had to have been created by this revision. */
+/** A condition on a key's create revision. */
 export interface ReplayCondition {
   readonly key: string;
   readonly createRevision: number;
 }
 
 /**
- * The committed log, executed once more by a reading of the rules that shares no code with the
- * state machine: which revisions there are, what each did, and what was compacted. It knows what
- * the simulation's clients say, and refuses to guess about anything else.
+ * Re-executes the committed log in a model that shares no code with the state machine. It tracks
+ * revisions, their changes and compactions. It supports only the commands that the simulated
+ * clients send, and refuses others.
  */
 export class Replay {
   readonly #cluster = new ReplayCluster();
@@ -70,16 +70,16 @@ export class Replay {
   /** Users, roles, and what they may do. */
   readonly access = new ReplayAccess();
   #verdicts: readonly Verdict[] = [];
-  /** Told of each lease right before it ends. */
+  /** Called just before each lease ends. */
   readonly leaseWatchers = new Set<(lease: bigint, end: LeaseEnd) => void>();
-  /** Told of each change that was made under a condition, before it is made. */
+  /** Called before each conditional change. */
   readonly conditionWatchers = new Set<(condition: ReplayCondition) => void>();
   readonly #keys = new Map<string, ReplayChange>();
   /** By revision; the first that a command makes is 2. */
   readonly #revisions: (readonly ReplayChange[])[] = [[], []];
   readonly #compactions = new Set<number>();
   #compactRevision = 0;
-  /** Of the command in hand. */
+  /** The changes of the current command. */
   #changes: ReplayChange[] = [];
 
   /** The newest one. */
@@ -102,7 +102,7 @@ export class Replay {
     return this.#revisions[revision] ?? [];
   }
 
-  /** Keys that were changed last; at most so many. */
+  /** Up to `count` most recently changed keys. */
   recentKeys(count: number): readonly string[] {
     const keys = new Set<string>();
     for (let revision = this.revision; revision > 1 && keys.size < count; revision--) {
@@ -126,12 +126,12 @@ export class Replay {
     return this.#verdicts;
   }
 
-  /** What a key is now; null when it does not exist. */
+  /** A key's current state, or null if it does not exist. */
   at(key: string): ReplayChange | null {
     return this.#keys.get(key) ?? null;
   }
 
-  /** Living keys that begin so. */
+  /** Existing keys with this prefix. */
   below(prefix: string): ReplayChange[] {
     return [...this.#keys.values()].filter(({ key }) => key.startsWith(prefix));
   }
@@ -270,7 +270,7 @@ export class Replay {
     return (this.#keys.get(bytesKey(range.from))?.createRevision ?? 0) === operand.value;
   }
 
-  /** A put that names a lease which is over. */
+  /** True if the put names a lease that has ended. */
   #isRefused({ lease, ignoreValue, ignoreLease }: Put): boolean {
     if (ignoreValue === true || ignoreLease === true) {
       throw new Error('the replay knows no kept values and leases');

@@ -5,16 +5,15 @@ import { Violation } from './violation.ts';
 /** How long members are left alone while their messages are counted. */
 const QUIET_MS = 5_000;
 /**
- * Besides heartbeats and their answers, on each link: hashes of states, entries by which sessions
- * and leases end, answers to a member that nobody hears and that wants to lead, snapshots for it.
+ * Messages allowed per link besides heartbeats and their replies. These are state hashes, expiry
+ * entries of sessions and leases, and replies and snapshots for a cut-off candidate.
  */
 const BESIDES_PER_SECOND_MAX = 20;
-/** Bounds the end of a process: leadership handed over, state flushed, log closed. */
+/** Timeout of a shutdown: leadership transferred, state flushed, log closed. */
 const CLOSES_WITHIN_MS = 60_000;
 
 /**
- * Nobody asks for anything: members hold nothing for anybody, and say little more than that they
- * are there.
+ * Checks that idle members send few messages and leak nothing.
  * @throws Violation
  */
 export async function proveRest(stage: Stage, core: readonly SimMember[]): Promise<void> {
@@ -25,7 +24,7 @@ export async function proveRest(stage: Stage, core: readonly SimMember[]): Promi
   const perSecondMax = Math.ceil(heartbeatsMax) + BESIDES_PER_SECOND_MAX;
   for (const { id, name, member } of core) {
     for (const { id: to, name: other } of stage.members) {
-      // What a clogged link had held back was asked before, and each may get its answer.
+      // Each earlier request that a clogged link held back may still get an answer.
       const answers = peers.countsOf(to, id).stragglers;
       const perSecond = (peers.countsOf(id, to).sent - answers) / (QUIET_MS / 1000);
       if (perSecond <= perSecondMax) continue;
@@ -39,7 +38,7 @@ export async function proveRest(stage: Stage, core: readonly SimMember[]): Promi
 }
 
 /**
- * Everybody is stopped as an operator would.
+ * Stops every member gracefully.
  * @throws Violation
  */
 export async function proveClosing({ world }: Stage, core: readonly SimMember[]): Promise<void> {

@@ -5,13 +5,13 @@ import { type ConfState, encodeConfState } from '../raft/index.ts';
 import { memoryEngines, openStateHome, restoreSnapshot } from '../store/index.ts';
 import { openWal, type WalIdentity } from '../wal/index.ts';
 
-/** What a member's directory holds after `quorate snapshot restore`. */
+/** A member's directory after `quorate snapshot restore`. */
 export interface RestoredDisk {
   readonly image: ReturnType<typeof memoryDisk>;
   readonly engines: ReturnType<typeof memoryEngines>;
 }
 
-/** Who restores a snapshot, and as what. */
+/** The snapshot to restore and the new member's identity. */
 export interface Restoration {
   /** The snapshot's pieces. */
   readonly pieces: readonly Uint8Array[];

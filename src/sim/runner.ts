@@ -5,7 +5,7 @@ import type { PlanChanges } from './plan.ts';
 import { type RunResult, simulate } from './simulate.ts';
 import { Violation } from './violation.ts';
 
-/** A run to be made. Plain data, as everything that workers are told. */
+/** A run to execute. It is plain data, so it can be sent to a worker. */
 export interface Task {
   readonly seed: number;
   readonly changes: PlanChanges;
@@ -15,7 +15,7 @@ export interface Task {
   readonly twice: boolean;
 }
 
-/** What a run has shown, as plain data. */
+/** The result of a run, as plain data. */
 export interface Report {
   readonly seed: number;
   readonly members: number;
@@ -28,15 +28,15 @@ export interface Report {
   readonly faults: number;
   readonly traceHash: string;
   readonly counters: readonly (readonly [name: string, count: number])[];
-  /** Of `Matrix`. */
+  /** The counts of `Matrix`. */
   readonly matrix: readonly number[];
-  /** What broke; null when nothing did. */
+  /** The failure, or null. */
   readonly failure: ReportedFailure | null;
 }
 
 export interface ReportedFailure {
   readonly message: string;
-  /** Null: no promise was broken, but the simulator itself. */
+  /** The broken promise. Null if the simulator itself failed. */
   readonly promise: string | null;
   /** An assertion of the production code noticed it. */
   readonly byAssertion: boolean;
@@ -66,7 +66,7 @@ export function forkRunner(worker: string = WORKER): Runner {
   };
 }
 
-/** What a worker answers: a report, or why there is none. */
+/** A worker's answer: a report or an error. */
 export type WorkerAnswer = { readonly report: Report } | { readonly error: string };
 
 function ask(child: ChildProcess, task: Task): Promise<Report> {

@@ -9,7 +9,7 @@ import { type BaseSeen, type LogBegin, readBatch } from './wal-reader.ts';
 export interface ShadowEntry {
   readonly entry: Entry;
   readonly chain: number;
-  /** In force behind it. */
+  /** The configuration after this entry. */
   readonly configuration: Configuration;
 }
 
@@ -17,8 +17,8 @@ export interface ShadowEntry {
 export type Committed = (index: number) => ShadowEntry | null;
 
 /**
- * An entry is replaced by a batch that brings the member from one term to another; throws if it
- * must not be.
+ * Called when a batch replaces an entry, with the member's term before and after the batch. Throws
+ * if the replacement is illegal.
  */
 export type Replaced = (change: {
   readonly index: number;
@@ -27,14 +27,14 @@ export type Replaced = (change: {
   readonly term: number;
 }) => void;
 
-/** A vote counts as long as its candidate runs, and that ends when its disk is lost. */
+/** A vote is valid during its candidacy, which ends if the candidate loses its disk. */
 interface Vote {
   readonly candidate: MemberId;
   /** Disks that the candidate had lost when the vote was cast. */
   readonly losses: number;
 }
 
-/** What a disk held at one moment. */
+/** A disk's contents at one moment. */
 export interface ShadowCopy {
   readonly entries: readonly ShadowEntry[];
   readonly votes: ReadonlyMap<number, Vote>;
@@ -44,14 +44,14 @@ export interface ShadowCopy {
   readonly batchChain: number;
 }
 
-/** What is durable on one member's disk, through all its incarnations, and what was before. */
+/** The current and past durable contents of one member's disk, across all incarnations. */
 export class ShadowLog {
   readonly name: string;
   readonly #first: Configuration;
   #entries: ShadowEntry[] = [];
-  /** What the disk held that was lost, or given up; oldest first. */
+  /** Logs that were lost or discarded, oldest first. */
   readonly #lost: (readonly ShadowEntry[])[] = [];
-  /** By term; also those that the disk has lost. */
+  /** Votes by term, including those that the disk has lost. */
   #votes = new Map<number, Vote>();
   readonly #writer = new ByteWriter();
   #hardState: HardState | null = null;
@@ -59,7 +59,7 @@ export class ShadowLog {
   #sequence = 0;
   #batchChain = 0;
   #highestIndex = 0;
-  /** Something was done to the disk: the log may begin anew. */
+  /** The disk was harmed, so the member may start a new log. */
   #isExcused = false;
   #losses = 0;
 
@@ -69,7 +69,7 @@ export class ShadowLog {
     this.#first = first;
   }
 
-  /** It has forgotten what it promised, and no leader of a later term has brought it up since. */
+  /** True if it lost its promises and has not yet caught up from a leader of a later term. */
   get isForgetful(): boolean {
     const last = this.#entries.at(-1)?.entry.term ?? 0;
     return this.#floorTerm !== null && last <= this.#floorTerm;
@@ -79,7 +79,7 @@ export class ShadowLog {
     return this.#entries.length;
   }
 
-  /** The highest that ever was, also when other entries took its place. */
+  /** The highest index ever held, even if that entry was later replaced. */
   get highestIndex(): number {
     return this.#highestIndex;
   }
@@ -92,7 +92,7 @@ export class ShadowLog {
     return this.#entries[index - 1] ?? null;
   }
 
-  /** In force for the log up to `index`. */
+  /** The configuration in force at `index`. */
   configurationAt(index: number): Configuration {
     return this.at(index)?.configuration ?? this.#first;
   }
@@ -107,7 +107,7 @@ export class ShadowLog {
     return this.#losses;
   }
 
-  /** Its disk is damaged, or gone: the log may begin anew, until it is said to be in use again. */
+  /** Marks the disk as damaged or lost. A new log is allowed until it is marked in use again. */
   lose(): void {
     this.#losses++;
     this.#isExcused = true;
@@ -128,7 +128,7 @@ export class ShadowLog {
     };
   }
 
-  /** The disk is again as it was. */
+  /** Restores the disk from a copy. */
   rollBack(to: ShadowCopy): void {
     this.#lost.push(this.#entries);
     this.#entries = [...to.entries];
@@ -140,8 +140,8 @@ export class ShadowLog {
   }
 
   /**
-   * A log begins on the disk, in the place of the one before.
-   * @throws Violation when the member had no reason, or does not know how much it has forgotten
+   * A new log replaces the previous one.
+   * @throws Violation if the member had no reason, or does not know how much it has forgotten
    */
   begin({ base, hardState, floorTerm }: LogBegin, committed: Committed): void {
     const { name } = this;
@@ -191,7 +191,7 @@ export class ShadowLog {
     }
     this.#sequence = batch.sequence;
     this.#batchChain = batch.chain;
-    // Of one batch the hard state comes last, and is in force for all of it.
+    // The hard state comes last in a batch but applies to the whole batch.
     const termBefore = this.term;
     const term = Math.max(termBefore, ...batch.records.map((record) => record.term));
     for (const record of batch.records) {
@@ -224,7 +224,7 @@ export class ShadowLog {
     this.#highestIndex = Math.max(this.#highestIndex, index);
   }
 
-  /** The log is now that of the snapshot: a prefix of the committed one. */
+  /** Resets the log to the snapshot, which stands for a prefix of the committed log. */
   #restart({ baseIndex, term }: BaseSeen, committed: Committed): void {
     const last = committed(baseIndex);
     if (last === null || last.entry.term !== term) {

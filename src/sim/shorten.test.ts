@@ -10,7 +10,7 @@ const CHANGES: PlanChanges = {
   safetyMs: 5_000,
   faults: ['powerCut', 'pauseClerk', 'slowLink', 'cutClient'],
 };
-/** The fewest faults that a shortened failure may still be worth looking at with. */
+/** The most faults that a shortened failure may keep. */
 const FAULTS_MAX = 2;
 const SEEDS_MAX = 20;
 
@@ -28,7 +28,7 @@ test('a failure is shortened to the single faults that it needs, and they suffic
   expect(result.faults.length).toBeLessThan(failed.faults.length);
   expect(result.faults.map(({ kind }) => kind)).toContain('powerCut');
   expect(changes.only).toEqual(result.faults.map(({ id }) => id));
-  // The cut of the run's length was only for shortening: the changes name the whole failure.
+  // The changes alone must reproduce the failure, without the reduced run length.
   const again = await simulate(seed, changes);
   expect(again.failure?.message).toBe(result.failure?.message);
   expect(again.faults).toEqual(result.faults);

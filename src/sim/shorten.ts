@@ -4,19 +4,19 @@ import { Violation } from './violation.ts';
 /** Runs that shortening may take. */
 const RUNS_MAX = 200;
 
-/** A failure with as few faults as were found to suffice. */
+/** A failure with the smallest set of faults found. */
 export interface Shortened {
-  /** Yield it again: `only` names the faults that are left. */
+  /** Options that reproduce it. `only` names the remaining faults. */
   readonly changes: SimulateOptions;
   readonly result: RunResult;
 }
 
 /**
- * Shortens a failed run as long as it breaks the same promise. First networks and disks lose the
- * faults of their own; then single faults are left out: half of them at once, quarters, down to
- * each one (Zeller, Hildebrandt: "Simplifying and isolating failure-inducing input", 2002). What is
- * left happens when it did, because each fault draws from a stream of its own.
- * @param isOver asked before each run: whether nobody wants to wait any longer
+ * Shrinks a failed run as long as it breaks the same promise. It first disables the background
+ * faults of networks and disks. Then it drops injected faults in halves, quarters, and finally one
+ * by one (Zeller, Hildebrandt: "Simplifying and isolating failure-inducing input", 2002). The
+ * remaining faults keep their times, because each has its own random stream.
+ * @param isOver checked before each run; true stops the search
  */
 export async function shorten(
   failed: RunResult,
@@ -28,7 +28,7 @@ export async function shorten(
   const attempt = async (changes: SimulateOptions): Promise<boolean> => {
     if (++runs > RUNS_MAX || isOver()) return false;
     const { virtualMs, plan } = shortest.result;
-    // What broke while faults went on breaks as early as that, or is not looked for.
+    // A failure in the safety phase counts only if it recurs at least as early.
     const isEarly = virtualMs < plan.safetyMs;
     const safetyMs = isEarly ? Math.ceil(virtualMs) + 1 : plan.safetyMs;
     const result = await simulate(failed.seed, { ...changes, safetyMs });
@@ -55,7 +55,7 @@ export async function shorten(
   return shortest;
 }
 
-/** What broke, for comparing two runs; errors that are no violation compare by their text. */
+/** Identifies a failure for comparing runs: the broken promise, or else the error text. */
 function promiseOf(failure: Error | null): string | null {
   return failure instanceof Violation ? failure.promise : (failure?.message ?? null);
 }

@@ -36,7 +36,7 @@ async function bench(): Promise<Bench> {
   return { world, device, process, file: await opening, durable };
 }
 
-/** What a durable write was answered with; 'nothing' while it was not. */
+/** The outcome of a durable write, or 'nothing' while it is pending. */
 function writing({ world, file }: Bench): { outcome: string } {
   const result = { outcome: 'nothing' };
   world.after(0, '', () => {

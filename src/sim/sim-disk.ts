@@ -6,23 +6,23 @@ import type { World } from './world.ts';
 type MemoryDisk = ReturnType<typeof memoryDisk>;
 type MemoryFile = Awaited<ReturnType<MemoryDisk['open']>>;
 
-/** What happens to the next matching step of a disk. */
+/** A fault for the next matching disk step. */
 export type DiskFault = 'EIO' | 'ENOSPC' | 'crash';
 
 /** How fast a disk is, milliseconds. */
 export interface DiskSpeed {
   readonly baseMs: number;
-  /** Mean of what comes on top. */
+  /** Mean extra latency. */
   readonly jitterMs: number;
 }
 
-/** Who looks on while a member writes. */
+/** Observes a member's disk operations. */
 export interface DiskWatcher {
   /** These bytes of a file are durable now. */
   onDurable(path: string, bytes: Uint8Array): void;
   /** A file with these bytes is about to get this name. */
   onRename(path: string, bytes: () => Uint8Array): void;
-  /** A file is about to go. */
+  /** A file is about to be removed. */
   onRemove(path: string): void;
   onCrashAtStep(): void;
   /** Something was opened; the function returned is called when it is closed. */
@@ -37,7 +37,7 @@ export class Device {
   #speed: DiskSpeed;
   #stalledUntilUs = 0;
   #longestStallMs = 0;
-  /** What goes on when the disk answers again. */
+  /** Work to resume when the stall ends. */
   #waiting: { readonly process: Process; readonly run: () => void }[] = [];
   /** Counts down with each write or sync; at 0 the fault happens. */
   #fault: { readonly kind: DiskFault; steps: number } | null = null;
@@ -58,7 +58,7 @@ export class Device {
     return this.#stalledUntilUs > this.#world.nowUs;
   }
 
-  /** The longest time for which nothing was finished, milliseconds. */
+  /** The longest stall so far. */
   get longestStallMs(): number {
     return this.#longestStallMs;
   }
@@ -81,7 +81,7 @@ export class Device {
     return (baseMs + this.#stream.exponential(jitterMs)) * 1000;
   }
 
-  /** Nothing is finished for so long. */
+  /** Completes no operation for this long. */
   stall(durationMs: number): void {
     this.#stalledUntilUs = this.#world.nowUs + Math.ceil(durationMs * 1000);
     this.#longestStallMs = Math.max(this.#longestStallMs, durationMs);
@@ -114,7 +114,7 @@ export class Device {
     }
   }
 
-  /** One more write or sync: what becomes of it. */
+  /** Counts a write or sync and returns its fault, if any. */
   step(): DiskFault | null {
     if (this.#full) return 'ENOSPC';
     const fault = this.#fault;
@@ -130,14 +130,14 @@ export class Device {
     this.#image = this.#image.afterKill();
   }
 
-  /** The machine lost power: of each unsynced sector, length and name, `keep` survives. */
+  /** Power loss: each unsynced sector, length and name survives with probability `keep`. */
   afterPowerCut(keep: number): number {
     const lost = this.#image.unsynced().length;
     this.#image = this.#image.afterPowerCut(() => this.#stream.chance(keep));
     return lost;
   }
 
-  /** Puts another image in the place of this one; none: an empty disk. */
+  /** Replaces the disk image. Default: an empty disk. */
   replace(image: MemoryDisk = memoryDisk()): void {
     this.#image = image;
   }
@@ -267,7 +267,7 @@ class Calls {
     return this.#process.alive;
   }
 
-  /** Runs a whole call at its end; `writes`: it may fail or be the last one. */
+  /** Runs the whole call after its latency. If it `writes`, it may fail or crash the process. */
   run<T>(path: string, writes: boolean, work: () => Promise<T>): Promise<T> {
     return new Promise<T>((resolve, reject) => {
       this.later(() => {
@@ -291,7 +291,7 @@ class Calls {
     this.#world.schedule(this.#process, { kind: 'io', delayUs, label: '' }, finish);
   }
 
-  /** One step that changes the disk: the error it meets, or the end of the process. */
+  /** A step that changes the disk. It may return an error or end the process. */
   step(path: string): DiskError | null {
     const fault = this.#device.step();
     if (fault === null) return null;
@@ -304,7 +304,7 @@ class Calls {
     this.#watcher.onDurable(path, bytes);
   }
 
-  /** Lets `work` meet `error` in the image itself, so that a failed sync drops what it must. */
+  /** Injects `error` into the image during `work`, so a failed sync really drops data. */
   failing<T>(error: DiskError, work: () => T): T {
     const { image } = this.#device;
     image.intercept = () => error;

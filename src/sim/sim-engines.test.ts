@@ -19,7 +19,7 @@ class Bench {
     return this.world.process(`p${++this.#processes}`, { offsetMs: 0, rate: 1 });
   }
 
-  /** What is at the path, as a new process finds it. */
+  /** Opens the engine as a new process would. */
   async open(process = this.process(), create = false): Promise<Engine> {
     const engines = this.state.open(process, (kind) => {
       this.crashes.push(kind);
@@ -38,7 +38,7 @@ class Bench {
     return engine ?? (await opening);
   }
 
-  /** Commits one value; how that ended: 'nothing' when nobody was told. */
+  /** Commits one value and returns the outcome, or 'nothing' if none was reported. */
   async commit(engine: Engine, value: number): Promise<string> {
     let end = 'nothing';
     engine.commit([{ table: 't', key: KEY, value: Uint8Array.of(value) }], (error) => {
@@ -61,7 +61,7 @@ describe('a commit of the state', () => {
     ['EIO', 'IO', 1],
     ['ENOSPC', 'FULL', 1],
     ['crashBefore', 'nothing', 1],
-    // What a dead process is told reaches nobody else.
+    // An outcome reported to a dead process has no outside effect.
     ['crashAfter', 'done', 2],
   ])('that meets %s ends with %s, and a new process finds %d', async (fault, end, found) => {
     const { bench, engine } = await benchWith(1);

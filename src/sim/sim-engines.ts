@@ -4,26 +4,26 @@ import type { Device } from './sim-disk.ts';
 import type { Stream } from './streams.ts';
 import type { World } from './world.ts';
 
-/** What becomes of one of the next commits: it fails, or is the last before the power goes. */
+/** A fault for an upcoming commit: an error, or a power cut before or after it. */
 export type CommitFault = 'EIO' | 'ENOSPC' | 'crashBefore' | 'crashAfter';
 
-/** What can be done to the state of a member that is down. */
+/** Kinds of damage to a stopped member's state. */
 export type StateDamage = 'row' | 'current';
 
 const CURRENT = '/CURRENT';
 
-/** Where a member's state is: engines on its disk, which outlive its processes. */
+/** The engines that hold a member's state. They outlive its processes. */
 export class StateDevice {
   readonly #world: World;
   readonly #device: Device;
   readonly #stream: Stream;
-  /** A commit is many writes: it takes so many times as long as one. */
+  /** Duration of a commit, as a multiple of one write. */
   readonly #slowness: number;
   #engines: MemoryEngines = memoryEngines();
   readonly #paths = new Set<string>();
   /** Counts down with each commit; at 0 the fault happens. */
   #fault: { readonly kind: CommitFault; commits: number } | null = null;
-  /** What was damaged, and may show at any time from now on. */
+  /** The damaged item, which the member may detect at any time. */
   #damaged: string | null = null;
 
   constructor(world: World, name: string, device: Device) {
@@ -54,7 +54,7 @@ export class StateDevice {
     return this.#engines.copy();
   }
 
-  /** Puts other states in the place of these; none: an empty disk. */
+  /** Replaces all states. Default: an empty disk. */
   replace(engines: MemoryEngines = memoryEngines()): void {
     this.#engines = engines;
     this.#damaged = null;
@@ -81,7 +81,7 @@ export class StateDevice {
       this.#world.movePromises();
       const fault = this.#nextFault();
       if (fault === 'crashBefore') return onCrash(fault);
-      // What a dead process does after its last commit reaches nobody.
+      // A dead process has no outside effect after its last commit.
       if (fault === 'crashAfter') onCrash(fault);
       else failure = fault;
       run();
@@ -109,7 +109,7 @@ export class StateDevice {
     };
   }
 
-  /** Flips a bit of a row, or one of CURRENT's, or takes CURRENT away; null: nothing to damage. */
+  /** Flips a bit in a row or in CURRENT, or removes CURRENT. Null if there is nothing to damage. */
   damage(kind: StateDamage): string | null {
     if (this.#damaged !== null) return null;
     return kind === 'row' ? this.#damageRow() : this.#damageCurrent();
@@ -123,7 +123,7 @@ export class StateDevice {
     return fault.kind;
   }
 
-  /** Tables count alike: what is rare matters as much as what is many. */
+  /** All tables are equally likely, so small ones are tested as much as large ones. */
   #damageRow(): string | null {
     const paths = [...this.#paths].sort().filter((path) => this.#engines.peek(path).length > 0);
     if (paths.length === 0) return null;

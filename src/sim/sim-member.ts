@@ -28,16 +28,16 @@ import { Violation } from './violation.ts';
 
 /** How long a machine without trouble is down. */
 const RESTART_MS = 100;
-/** A member is far behind when so many committed entries are not in its state. */
+/** A member is far behind if its state lacks this many committed entries. */
 const LAG_ENTRIES = 20;
 
 /**
- * A machine with a disk, and on it, most of the time, a process with the production `Member`.
+ * A machine with a disk, which usually runs a process with the production `Member`.
  *
  *   down ──start──▶ starting ──recovered──▶ up ──crash, exit──▶ down
  *
- * Who finds its disk empty or damaged is `starting` for as long as it asks the others. Its operator
- * takes a disk away that it can't go on with, and starts it with an empty one.
+ * A member with an empty or damaged disk stays `starting` while it queries its peers. If it cannot
+ * use its disk, the operator restarts it with an empty one.
  */
 export class SimMember {
   readonly id: MemberId;
@@ -53,19 +53,19 @@ export class SimMember {
   #door: ClientDoor | null = null;
   #state: 'down' | 'starting' | 'up' = 'down';
   #incarnation = 0;
-  /** Of the present process. */
+  /** The snapshots of the current process. */
   #snapshots: SnapshotWatch;
-  /** What the present process has not given back. */
+  /** Resources that the current process holds. */
   #holdings = new Holdings();
-  /** The process that was told to do something by its operator; the one that was told to stop. */
+  /** The process that got an operator command, and the one that was told to stop. */
   #operated: Process | null = null;
   #stopping: Process | null = null;
-  /** How far others were when it came up, and had come by snapshots; null: not behind. */
+  /** The commit index and snapshot count at startup, if it started far behind. Else null. */
   #behind: { readonly index: number; readonly installed: number } | null = null;
   readonly #memory: Memory;
   /** Never starts again once it is down. */
   #staysDown = false;
-  /** Belongs to the majority that works in the end: never down for long. */
+  /** True if it belongs to the healed majority, so it is never down for long. */
   #mended = false;
   readonly #machine: Machine;
   #isGivenUp = false;
@@ -97,22 +97,22 @@ export class SimMember {
     return this.#state === 'up' ? this.#member : null;
   }
 
-  /** It can be counted on: it keeps what it promised, as far as anybody knows. */
+  /** True if the member is not known to have lost any promise. */
   get isHealthy(): boolean {
     return !this.stateDevice.isDamaged && this.#memory.isWhole;
   }
 
-  /** It takes no part any more, and never will. */
+  /** True if it has left the cluster for good. */
   get isGone(): boolean {
     return this.#isGivenUp || this.#isRemoved;
   }
 
-  /** A snapshot is on its way into it. */
+  /** True while it receives a snapshot. */
   get isReceiving(): boolean {
     return this.#snapshots.receiving;
   }
 
-  /** It is a member no more. Its process hears of that by itself. */
+  /** Marks the member as removed. Its process finds out by itself. */
   leave(): void {
     this.#isRemoved = true;
   }
@@ -121,7 +121,7 @@ export class SimMember {
     return this.member?.status().role === 'leader';
   }
 
-  /** What clients find at its address; null while nobody listens. */
+  /** Its client services, or null while it does not listen. */
   get door(): ClientDoor | null {
     return this.#state === 'up' ? this.#door : null;
   }
@@ -170,7 +170,7 @@ export class SimMember {
     );
   }
 
-  /** What waits for timers while it starts, or does what an operator wants, are promises. */
+  /** During startup and operator commands, timers settle promises. */
   #clockOf(process: Process): Clock {
     const { clock } = process;
     return {
@@ -259,7 +259,7 @@ export class SimMember {
     );
   }
 
-  /** Who has closed everything would keep for ever what it holds now. */
+  /** Anything still held after closing is a leak. */
   #checkHoldings(): void {
     const { left } = this.#holdings;
     if (left.length === 0) return;
@@ -282,7 +282,7 @@ export class SimMember {
     this.device.replace();
     this.stateDevice.replace();
     this.#machine.note.replace(null);
-    // Nobody asks what such a member has promised: its id is that of its old disk.
+    // An added member cannot rejoin, because its id belongs to its old disk.
     if (this.#machine.isAdded) this.#giveUp();
   }
 
@@ -293,13 +293,13 @@ export class SimMember {
     if (!this.#isRemoved) this.#parts.onGivenUp(this.id);
   }
 
-  /** Number of members that may have to answer after it has lost something, with itself. */
+  /** The number of voters that it may need for recovery, including itself. */
   get knownVoters(): number {
     const { voters = [] } = this.#machine.note.config;
     return 1 + voters.filter((id) => id !== this.id).length;
   }
 
-  /** What a log of this member is known by. */
+  /** The identity of this member's log. */
   get identity(): Pick<Restoration, 'identity' | 'confState'> {
     const { clusterId, confState } = this.#parts.config;
     return { identity: { clusterId, memberId: this.id }, confState };
@@ -339,7 +339,7 @@ export class SimMember {
   /** Everything about this machine works from now on. */
   mend(): void {
     this.#mended = true;
-    // It may wait for a slow commit, and answers nobody: its operator loses patience.
+    // A stopping process may hang on a slow commit, so the operator kills it.
     if (this.#stopping !== null && this.#stopping === this.#process) this.crash({ type: 'kill' });
     this.device.heal();
     this.stateDevice.heal();
@@ -352,7 +352,7 @@ export class SimMember {
     this.#staysDown = true;
   }
 
-  /** Shows the oracle what there is to see. */
+  /** Reports the member's state to the oracle. */
   observe(): void {
     const { member } = this;
     if (member === null) return;
@@ -369,7 +369,7 @@ export class SimMember {
     this.#behind = null;
   }
 
-  /** What an incarnation finds when it comes up. */
+  /** Records the state in which an incarnation starts. */
   #look(member: Member): void {
     const { oracle, counters } = this.#parts;
     const { flushedIndex } = member;
@@ -425,7 +425,7 @@ export class SimMember {
     world.guard(() => this.observe());
   }
 
-  /** The process has found a reason to end. */
+  /** Handles a process that exits by itself. */
   #exit(process: Process, error: unknown): void {
     if (!process.alive) return;
     const { world, counters } = this.#parts;
@@ -447,7 +447,7 @@ export class SimMember {
     this.restartAfter(this.#stream.between(100, 3_000));
   }
 
-  /** It says that it was removed. */
+  /** Handles a member that reports its own removal. */
   #retire(): void {
     const { world, counters } = this.#parts;
     this.stayDown();
@@ -456,7 +456,7 @@ export class SimMember {
     world.stop(new Violation('only who was removed leaves', `${this.name} is a member`));
   }
 
-  /** Its operator follows the advice that it gives, and starts it with an empty disk. */
+  /** Whether the operator follows the error's advice and restarts it with an empty disk. */
   #isDiskGivenUp(reason: Error): boolean {
     const { counters } = this.#parts;
     if (this.stateDevice.isDamaged && isOfDamage(reason)) {
@@ -485,7 +485,7 @@ export class SimMember {
     const line = (message: string): void => {
       for (const counter of countersOf(message)) counters.add(counter);
       if (!process.alive) return;
-      // What was received so far is about to be removed.
+      // The partial snapshot is about to be removed.
       if (message === 'snapshot: given up') world.movePromises();
       this.#snapshots.line(message);
       world.trace(process.name, message);

@@ -73,7 +73,7 @@ test('the calendar of a machine has no effect, however it jumps', async () => {
   expect(jumps).toBe(0);
 });
 
-/** What a few runs must have reached. */
+/** Situations that these few runs must reach. */
 const RARE = [
   'network: message lost',
   'network: message doubled',

@@ -15,11 +15,11 @@ export interface SimulateOptions extends PlanChanges {
   /** Gets a line for everything that happens. */
   readonly trace?: TraceSink;
   readonly planted?: Planted;
-  /** Takes what a picture of the run shows. */
+  /** Collects the data for the run's page. */
   readonly recording?: Recording;
 }
 
-/** What a run has shown. */
+/** The result of a run. */
 export interface RunResult {
   readonly seed: number;
   readonly plan: Plan;
@@ -31,11 +31,11 @@ export interface RunResult {
   readonly acknowledged: number;
   readonly counters: Counters;
   readonly matrix: Matrix;
-  /** What was injected, in its order. */
+  /** The injected faults, in order. */
   readonly faults: readonly FaultRecord[];
   /** Equal for equal runs. */
   readonly traceHash: string;
-  /** What broke; null when nothing did. */
+  /** The failure, or null. */
   readonly failure: Error | null;
 }
 
@@ -48,7 +48,7 @@ export async function simulate(seed: number, options: SimulateOptions = {}): Pro
   const faults = new Faults(stage);
   const restore = planted.substitute?.();
   const { stackTraceLimit } = Error;
-  // Thousands of errors in a run belong to its faults: only who listens wants to know where from.
+  // Faults cause thousands of expected errors, so capture stacks only when tracing.
   if (trace === null) Error.stackTraceLimit = 0;
   let failure: Error | null = null;
   try {
@@ -97,7 +97,7 @@ export async function simulate(seed: number, options: SimulateOptions = {}): Pro
   return failure === null ? await replaced(result, { trace, planted }) : result;
 }
 
-/** Another cluster, which is replaced under its clerks, if the plan says so. */
+/** If the plan asks for it, runs a second cluster and replaces it while clerks use it. */
 async function replaced(
   result: RunResult,
   options: { readonly trace: TraceSink | null; readonly planted: Planted },

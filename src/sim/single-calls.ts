@@ -2,7 +2,7 @@ import type { KvService, Reply } from '../api/index.ts';
 import type { ClientNetwork } from './client-network.ts';
 import type { Process } from './process.ts';
 
-/** How a call ended that was made once. */
+/** The outcome of a call without retries. */
 export type SingleEnd =
   | { readonly type: 'answered'; readonly answer: Uint8Array }
   /** It never arrived: nobody listens. */
@@ -10,12 +10,12 @@ export type SingleEnd =
   /** The connection broke, before the member had it or after. */
   | { readonly type: 'broken' };
 
-/** What comes between two reads of a member's sockets is found together, in one turn. */
+/** Requests that arrive between two socket reads are handled in one turn. */
 const READ_EVERY_US = 1_000;
 
 /**
- * One call to one member, whatever it is to the others: as clients of etcd make them, without a
- * session or a stream. It may have no end: then nobody heard it, or its answer.
+ * Makes one call to a member of any role, without a session or stream, as etcd clients do. The call
+ * never ends if the request or answer is silently lost.
  */
 export function callOnce(
   network: ClientNetwork,

@@ -1,10 +1,10 @@
 import type { TransportHandlers } from '../transport/index.ts';
 import type { Counters } from './counters.ts';
 
-/** Where a snapshot is that is on its way into a member. */
+/** The phase of an incoming snapshot. */
 export type SnapshotPhase = 'receiving' | 'installing';
 
-/** What one process shows of the snapshots that it sends and gets, by its log and its mail. */
+/** Tracks one process's snapshot transfers through its log lines and messages. */
 export class SnapshotWatch {
   readonly #counters: Counters;
   readonly #isPartitioned: () => boolean;
@@ -12,15 +12,15 @@ export class SnapshotWatch {
   /** The transfer whose pieces arrive, `term:id`; null: none. */
   #transfer: string | null = null;
   #receiving = false;
-  /** The received state is being put in the place of the own one. */
+  /** The received state is replacing the local one. */
   #installing = false;
   #installed = 0;
 
   constructor(options: {
     readonly counters: Counters;
-    /** Asked when something was installed: whether the member is cut off from somebody. */
+    /** Whether the member is cut off from a peer. Checked after an installation. */
     readonly isPartitioned: () => boolean;
-    /** Told when one begins to arrive, and when it begins to take the place of the own state. */
+    /** Called when receiving starts and when installing starts. */
     readonly onPhase: (phase: SnapshotPhase) => void;
   }) {
     this.#counters = options.counters;
@@ -38,7 +38,7 @@ export class SnapshotWatch {
     return this.#receiving;
   }
 
-  /** From when it takes the place of the own state to when the log begins behind it. */
+  /** True from the start of the state switch until the log is reset. */
   get installing(): boolean {
     return this.#installing;
   }
@@ -71,14 +71,14 @@ export class SnapshotWatch {
     this.#onPhase('installing');
   }
 
-  /** The process ends; `logIsBehind`: its state goes further than its log. */
+  /** The process ended. `logIsBehind` means that its state is ahead of its log. */
   died(logIsBehind: boolean): void {
     if (!this.#receiving) return;
     this.#counters.add('sometimes: crash while a snapshot arrives');
     if (logIsBehind) this.#counters.add('sometimes: crash between snapshot and log');
   }
 
-  /** Listens to what comes in. */
+  /** Wraps the handlers to observe incoming messages. */
   listening(handlers: TransportHandlers): TransportHandlers {
     return {
       ...handlers,

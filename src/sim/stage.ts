@@ -37,7 +37,7 @@ export interface Stage {
   readonly peers: PeerNetwork;
   readonly clients: ClientNetwork;
   readonly fleet: Fleet;
-  /** Of the fleet: who is a member now. */
+  /** The fleet's current members. */
   readonly members: readonly SimMember[];
   readonly clerks: readonly ClerkActor[];
   readonly etcdClients: readonly EtcdActor[];
@@ -45,15 +45,15 @@ export interface Stage {
   readonly holders: readonly HolderActor[];
   /** Null: nobody has to log in. */
   readonly access: AccessCast | null;
-  /** What the committed log says. */
+  /** The replay of the committed log. */
   readonly replay: Replay;
-  /** Told how far a snapshot on its way into a member has come. */
+  /** Called with the phase of a member's incoming snapshot. */
   readonly snapshotWatchers: Set<(id: MemberId, phase: SnapshotPhase) => void>;
-  /** An observer's clerk, which no fault is meant for. */
+  /** Access for an observing clerk that no fault targets. */
   readonly observer: { readonly network: ClientNetwork; readonly endpoints: readonly string[] };
 }
 
-/** Puts a plan on the stage; nothing has happened yet. */
+/** Builds the stage for a plan, without running anything. */
 export function setStage(
   plan: Plan,
   options: {
@@ -123,7 +123,7 @@ export function setStage(
   };
 }
 
-/** Shows what members say to each other to whoever looks on. */
+/** Reports peer messages to the observers. */
 function listen(
   peers: PeerNetwork,
   { world, oracle, counters, matrix }: Pick<Stage, 'world' | 'oracle' | 'counters' | 'matrix'>,
@@ -139,7 +139,7 @@ function listen(
   };
 }
 
-/** Executes what is committed in three more ways; all must come to the members' state. */
+/** Executes committed entries in three more ways. All must match the members' state. */
 function execute(
   replay: Replay,
   { world, oracle, counters, access }: Pick<Stage, 'world' | 'oracle' | 'counters' | 'access'>,
@@ -176,7 +176,7 @@ function tellOfInstall(
   for (const watcher of watchers) watcher.memberInstalls(host);
 }
 
-/** What all members are configured with. */
+/** The configuration shared by all members. */
 function configOf(plan: Plan, voters: readonly MemberId[]): MemberParts['config'] {
   return {
     clusterId: 0x51n,

@@ -2,8 +2,8 @@ import type { Random } from '../io/index.ts';
 import { Prng } from '../lib/index.ts';
 
 /**
- * Random numbers of one purpose. Streams of different names are independent, so that taking a
- * fault away does not shift what the network draws.
+ * Random numbers for one purpose. Streams with different names are independent, so removing a fault
+ * does not change the network's draws.
  */
 export class Stream implements Random {
   readonly #prng: Prng;
@@ -39,7 +39,7 @@ export class Stream implements Random {
     return from + (this.#prng.uint32() / 2 ** 32) * (to - from);
   }
 
-  /** Exponentially distributed with this mean, at most twenty times as much. */
+  /** Exponentially distributed with this mean, capped at twenty times the mean. */
   exponential(mean: number): number {
     return -Math.log(1 - this.#prng.uint32() / 2 ** 32 + 1e-9) * mean;
   }

@@ -13,7 +13,7 @@ export interface TenantPut {
   readonly key: string;
   readonly value: string;
   ending: Ending;
-  /** World time of its end, milliseconds; null: it has none. */
+  /** World time at which the put ended. Null while it is pending. */
   endedMs: number | null;
 }
 
@@ -23,7 +23,7 @@ export interface TenantPut {
  */
 export class Tenant {
   readonly puts: TenantPut[] = [];
-  /** Keys that its watch has told of. */
+  /** Keys that its watch has reported. */
   readonly told = new Set<string>();
   /** The watch ended with an error, which is an answer too. */
   watchEnded = false;

@@ -32,13 +32,13 @@ export class Twins {
   #timeMs = 0;
   #configuration: Configuration;
 
-  /** `replay` is told of each entry first. `first`: the configuration before the first entry. */
+  /** `replay` gets each entry first. `first` is the initial configuration. */
   constructor(parts: {
     readonly first: Configuration;
     readonly stream: Stream;
     readonly counters: Counters;
     readonly replay: Replay;
-    /** Told of each entry's commands and their answers; null: nobody wants to know. */
+    /** Called with each entry's commands and answers, unless null. */
     readonly onAnswers: AnswersWatcher | null;
   }) {
     this.#stream = parts.stream;

@@ -3,12 +3,12 @@ import { StoreError } from '../store/index.ts';
 import { WalError } from '../wal/index.ts';
 import { Violation } from './violation.ts';
 
-/* What members say in their logs and as reasons to end, and what it means to whoever looks on. */
+/* Interprets the members' log lines and exit reasons. */
 
 /** A disk that stood still for less than this is healthy, whatever the member's clock says. */
 const STALL_MS_MIN = 10_000;
 
-/** Words of log lines, and what they are counted as. */
+/** Log line fragments and their counters. */
 const COUNTED: readonly (readonly [words: string, counter: string])[] = [
   ['log segment full', 'log segment full'],
   ['damaged: ', 'damage found'],
@@ -22,7 +22,7 @@ export function countersOf(line: string): string[] {
   return COUNTED.filter(([words]) => line.includes(words)).map(([, name]) => `sometimes: ${name}`);
 }
 
-/** It stops because its log lacks what it had acknowledged: its disk was set back. */
+/** The member stopped because a disk rollback lost acknowledged entries. */
 export function isOfLostEntries(reason: Error): boolean {
   return reason.message.includes('Move the directory away and start with an empty one');
 }
@@ -32,7 +32,7 @@ export function isOfOtherVoters(reason: Error): boolean {
   return reason.message.includes('cannot go on as the same member');
 }
 
-/** The reason is that what is stored is not what was written. */
+/** The member stopped because stored data is corrupt. */
 export function isOfDamage(reason: unknown): boolean {
   if (reason instanceof WalError || reason instanceof StoreError) {
     return reason.code === 'CORRUPT' || isOfDamage(reason.cause);
@@ -41,8 +41,8 @@ export function isOfDamage(reason: unknown): boolean {
 }
 
 /**
- * The promise that a member breaks by ending for this reason; null: it may.
- * @param stalledMs the longest time for which its disk stood still
+ * The promise that a member breaks by exiting for this reason, or null if the exit is legal.
+ * @param stalledMs the longest stall of its disk
  */
 export function defectOf(
   reason: Error,
@@ -58,12 +58,12 @@ export function defectOf(
   return new Violation('members stop only for their disk', what, { cause: reason });
 }
 
-/** It stops because it takes its disk for dead. */
+/** The member stopped because it considers its disk dead. */
 function isOfStalledDisk({ message }: Error): boolean {
   return message.startsWith('the disk has not finished a write');
 }
 
-/** A member may stop for this: its disk failed, and not what it promises. */
+/** A disk failure is a legal reason to stop. A broken invariant is not. */
 function isExpected(reason: Error): boolean {
   if (reason.cause instanceof StoreError) return isExpected(reason.cause);
   if (reason instanceof InvariantViolation) return false;

@@ -1,11 +1,11 @@
 import { InvariantViolation } from '../lib/index.ts';
 
-/** A promise was broken: what the simulator is looking for. */
+/** A broken promise. The simulator exists to find these. */
 export class Violation extends Error {
   /** Short name of the promise, for counting. */
   readonly promise: string;
 
-  /** `cause`: what was thrown, when it was not the simulator that noticed. */
+  /** `cause` is the original error if the simulator did not detect the violation itself. */
   constructor(promise: string, what: string, options?: ErrorOptions) {
     super(`${promise}: ${what}`, options);
     this.name = 'Violation';

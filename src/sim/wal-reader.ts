@@ -8,8 +8,8 @@ import {
 } from '../raft/index.ts';
 
 /*
- * What a member puts on its disk, read from the bytes and not through the code that wrote them
- * (docs/STORAGE.md, "Batch"). Only as much as the oracle must know.
+ * Parses a member's log bytes independently of the code that wrote them (docs/STORAGE.md, "Batch").
+ * It reads only what the oracle needs.
  */
 const SEGMENT_MAGIC = 0x524f5551;
 const BATCH_MAGIC = 0x54414251;
@@ -19,7 +19,7 @@ const HEADER_BYTES = 64;
 const SECTOR_BYTES = 512;
 const KIND_DATA = 1;
 
-/** The log starts anew behind this entry: a snapshot was installed. */
+/** A snapshot was installed, and the log restarts after this entry. */
 export interface BaseSeen {
   readonly baseIndex: number;
   readonly term: number;
@@ -31,7 +31,7 @@ export interface BatchSeen {
   readonly sequence: number;
   /** Checksum of everything up to its end. */
   readonly chain: number;
-  /** Records in their order; a preamble only repeats what earlier ones said, and has none. */
+  /** Records in order. Empty for a preamble, which only repeats earlier records. */
   readonly records: readonly (HardState | Entry | BaseSeen)[];
 }
 
@@ -42,16 +42,16 @@ interface FloorSeen {
 
 type RecordSeen = HardState | Entry | BaseSeen | FloorSeen;
 
-/** What a log says that begins. */
+/** The initial state of a new log. */
 export interface LogBegin {
-  /** What the entries follow; null: the first is entry 1. */
+  /** The position before the first entry. Null if the log starts at entry 1. */
   readonly base: BaseSeen | null;
   readonly hardState: HardState | null;
-  /** Highest term in which the member may have promised what it has forgotten; null: it has not. */
+  /** The highest term of promises that the member may have forgotten. Null if it forgot none. */
   readonly floorTerm: number | null;
 }
 
-/** What a segment's file says that begins a log; null for any other file. */
+/** Reads the initial state from a log's first segment. Null for any other file. */
 export function readLogBegin(bytes: Uint8Array): LogBegin | null {
   if (bytes.length < 2 * BLOCK_BYTES) return null;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -79,7 +79,7 @@ export function readBatch(bytes: Uint8Array): BatchSeen | null {
   return { sequence, chain, records: readRecords(payloadOf(bytes)).filter(isOfData) };
 }
 
-/** A floor stands in preambles only. */
+/** A floor appears only in preambles. */
 function isOfData(record: RecordSeen): record is HardState | Entry | BaseSeen {
   return !('floorTerm' in record);
 }

@@ -18,11 +18,11 @@ import { Violation } from './violation.ts';
 import { type Watched, WatchJudge, type WatchWish } from './watch-judge.ts';
 import type { World } from './world.ts';
 
-/** Batches that a watch reads at most: who reads the last one there is waits for news. */
+/** Maximum batches per watch. A watch that has caught up waits for new changes. */
 const BATCHES_MAX = [1, 1, 1, 2, 4] as const;
-/** A watch is left after so long at most, whether it waits or not, milliseconds. */
+/** Maximum lifetime of a watch, whether it waits or not. */
 const LIFE_MS_MAX = 1_500;
-/** Probability that one waits so long for what never comes, to be told that there is no news. */
+/** Probability that a watch waits on an unused key until it is told that nothing changed. */
 const HOPES = 0.015;
 const HOPES_MS = { from: 6_000, to: 20_000 } as const;
 /** Probability that a reader sleeps before the next batch, and how long at most. */
@@ -30,22 +30,22 @@ const SLEEPS = 0.05;
 const SLEEP_MS_MAX = 8_000;
 /** Probability, after each watch, that its process ends and another one begins. */
 const RESTARTS = 0.02;
-/** Probability that also a part of the keys is watched to the end. */
+/** Probability that the final catch-up also watches a subset of the keys. */
 const PROVES_PART = 0.1;
-/** Places where watches were left, for others to go on from. */
+/** Saved positions of closed watches, for others to resume from. */
 const PLACES_MAX = 8;
 
 /** Nobody writes there. */
 const HOPELESS: WatchWish = { watched: { key: 'none' }, prevKv: false, from: null };
 
-/** Where a watch was left. */
+/** The position at which a watch was closed. */
 export interface WatchPlace {
   readonly wish: WatchWish;
-  /** The process that left it. */
+  /** The process that closed it. */
   readonly by: string;
 }
 
-/** What all watchers of a run share. */
+/** State shared by all watchers of a run. */
 export interface WatchParts {
   readonly world: World;
   readonly network: ClientNetwork;
@@ -54,7 +54,7 @@ export interface WatchParts {
   readonly planted: Planted;
   readonly endpoints: readonly string[];
   readonly skewMax: number;
-  /** Whoever takes one goes on there, with a clerk of his own. */
+  /** Any watcher may resume from one of these with its own clerk. */
   readonly places: WatchPlace[];
 }
 
@@ -64,16 +64,15 @@ interface Running {
   readonly watch: Watch<'bytes'>;
   /** Terms that had a leader when it began. */
   readonly terms: number;
-  /** Where it was when it began. */
+  /** The member that it started on. */
   readonly host: string | null;
   /** Its member got a snapshot on this connection, when this revision was the newest. */
   installed: { readonly connection: number; readonly revision: number } | null;
 }
 
 /**
- * An application that opens watches of a production `Clerk`, several at a time, reads some batches
- * of each, slowly at times, and leaves them: in the past, at the end of the history, before what is
- * compacted, and where there is nothing yet.
+ * An application that runs several watches on a production `Clerk`. It reads a few batches of each,
+ * sometimes slowly, and closes it. Watches start at past, current, compacted and future revisions.
  */
 export class WatchActor {
   readonly plan: WatcherPlan;
@@ -83,12 +82,12 @@ export class WatchActor {
   #clerk: Clerk | null = null;
   #incarnation = 0;
   #stopped = false;
-  /** Watches of the present process that have no end yet. */
+  /** Open watches of the current process. */
   #pending = 0;
   readonly #running = new Set<Running>();
-  /** Readers that take their time, to be woken. */
+  /** Wake-up functions of sleeping readers. */
   readonly #sleepers = new Set<() => void>();
-  /** The member that greeted last, and how many have. */
+  /** The member of the latest connection, and the number of connections. */
   #host: string | null = null;
   #connection = 0;
 
@@ -102,12 +101,12 @@ export class WatchActor {
     return this.#process;
   }
 
-  /** Watches without an end. */
+  /** The number of open watches. */
   get pending(): number {
     return this.#pending;
   }
 
-  /** Starts a process in the place of the one before. */
+  /** Starts a new process that replaces the previous one. */
   start(): void {
     const { world, network, planted, endpoints, skewMax } = this.#parts;
     this.#process?.kill();
@@ -139,7 +138,7 @@ export class WatchActor {
     );
   }
 
-  /** Opens nothing more, and leaves what is open. */
+  /** Closes all watches and opens no more. */
   stop(): void {
     this.#stopped = true;
     this.#parts.world.movePromises();
@@ -147,7 +146,7 @@ export class WatchActor {
     for (const wake of this.#sleepers) wake();
   }
 
-  /** A snapshot begins to take the place of a member's state. */
+  /** A member starts to install a snapshot. */
   memberInstalls(host: string): void {
     if (host !== this.#host) return;
     const { revision } = this.#parts.replay;
@@ -155,14 +154,14 @@ export class WatchActor {
   }
 
   /**
-   * Watches once more what can still be read, everything and sometimes a part of it, until all
-   * watches have come to `revision`; calls `done` then.
+   * Watches the remaining history again, for all keys and sometimes for a subset. Calls `done` when
+   * all watches reach `revision`.
    */
   catchUp(revision: number, done: () => void): void {
     const clerk = this.#clerk;
     if (clerk === null) return this.#fail(new Error('a watcher has no clerk'));
     this.#parts.world.movePromises();
-    // Of a part there may be no news, and to be sure of that takes some time.
+    // A subset may have no changes, and confirming that takes time.
     const part = this.#stream.chance(PROVES_PART) ? [this.#choose()] : [];
     const all = [{ prefix: '' }, ...part];
     Promise.all(all.map((watched) => this.#follow(clerk, watched, revision))).then(
@@ -184,7 +183,7 @@ export class WatchActor {
       }
     } catch (error) {
       if (!isCompacted(error)) throw error;
-      // A compaction that nobody waited for any more.
+      // A compaction took effect after its caller gave up.
       judge.compacted(error.compactRevision ?? 0);
       return await this.#follow(clerk, watched, to);
     }
@@ -236,7 +235,7 @@ export class WatchActor {
     });
   }
 
-  /** Nothing may go wrong with a watch but what it tells. */
+  /** Any unexpected watch error fails the run. */
   #fail(error: unknown): void {
     const { world } = this.#parts;
     const reason = error instanceof Error ? error : new Error(String(error));
@@ -307,7 +306,7 @@ export class WatchActor {
     }
   }
 
-  /** Across what a watch has gone on. */
+  /** Counts the disruptions that a watch has survived. */
   #countCrossings({ terms, host, installed }: Running, revision: number): void {
     const { network, oracle } = this.#parts;
     const { counters } = network;
@@ -315,7 +314,7 @@ export class WatchActor {
       [oracle.leaders.size > terms, 'a change of leader'],
       [host !== null && host !== this.#host, 'a change of its member'],
       [
-        // Only the state that was installed, and what came after it, reaches so far.
+        // Only the installed state and later changes reach this revision.
         installed?.connection === this.#connection && revision >= installed.revision,
         'a snapshot installed where it asks',
       ],

@@ -8,39 +8,39 @@ type Batch = WatchBatch<'bytes'>;
 type Event = WatchEvent<'bytes'>;
 type Kv = Entry<'bytes'>;
 
-/** What a watch looks at: one key, or all that begin so; an empty prefix is everything. */
+/** One key or a prefix. An empty prefix matches all keys. */
 export type Watched = { readonly key: string } | { readonly prefix: string };
 
-/** A watch as it was wished for. */
+/** A watch request. */
 export interface WatchWish {
   readonly watched: Watched;
   readonly prevKv: boolean;
-  /** Where to begin; null: behind the newest revision. */
+  /** The first revision. Null starts after the newest. */
   readonly from: number | null;
 }
 
-/** A batch with at least so many bytes filled a page of the history. */
+/** A batch of at least this size filled a page of the history. */
 const FULL_PAGE_BYTES = 256 * 1024;
 
 /**
- * Holds what one watch says against what the committed log made of the keys. A watch is judged
- * while it runs: of each batch every event, and that nothing is missing up to where it says it is.
+ * Checks a running watch against the committed log. Every event must match, and none may be missing
+ * up to the watch's reported revision.
  */
 export class WatchJudge {
   readonly #replay: Replay;
   readonly #counters: Counters;
   readonly #who: string;
   readonly #wish: WatchWish;
-  /** When it was called. */
+  /** The newest revision when the watch was requested. */
   readonly #newestAtCall: number;
-  /** When `next` was called. */
+  /** The newest revision when `next` was called. */
   #newestAtNext: number;
-  /** Where it began, and the first revision that nothing was said about. */
+  /** The start revision, and the first revision not yet reported. */
   #from = 0;
   #next = 0;
   #sawEvents = false;
 
-  /** To be made right before the call. */
+  /** Create the judge just before the call. */
   constructor(
     wish: WatchWish,
     parts: { readonly replay: Replay; readonly counters: Counters; readonly who: string },
@@ -53,12 +53,12 @@ export class WatchJudge {
     this.#newestAtNext = parts.replay.revision;
   }
 
-  /** Every change of what it watches below this was given out. */
+  /** Every watched change below this revision was delivered. */
   get nextRevision(): number {
     return this.#next;
   }
 
-  /** The watch is there, and begins with this revision. */
+  /** The watch has opened at this revision. */
   opened(from: number): void {
     this.#from = from;
     this.#next = from;
@@ -70,7 +70,7 @@ export class WatchJudge {
     this.#fail('a watch begins where it should', `it begins with ${from} instead of ${place}`);
   }
 
-  /** A batch is waited for from now on. */
+  /** The reader starts to wait for a batch. */
   asked(): void {
     this.#newestAtNext = this.#replay.revision;
   }
@@ -94,7 +94,7 @@ export class WatchJudge {
     this.#next = revision + 1;
   }
 
-  /** It ended because the history there is gone. */
+  /** The watch ended because its revision is compacted. */
   compacted(compactRevision: number): void {
     const { replay, next } = { replay: this.#replay, next: this.#next };
     if (compactRevision <= next || !replay.wasCompactedTo(compactRevision)) {
@@ -128,7 +128,7 @@ export class WatchJudge {
   #compareBefore({ prev }: Event, change: ReplayChange): void {
     const before = this.#wish.prevKv ? change.before : null;
     if (prev === null) {
-      // What was before a compacted revision cannot be read any more.
+      // The value before a compacted revision can no longer be read.
       if (before === null || change.revision <= this.#replay.compactRevision) return;
     } else if (before !== null && isEntry(prev, before)) {
       return;

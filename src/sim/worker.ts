@@ -1,7 +1,4 @@
-/**
- * A process that makes runs for another one (`forkRunner`): a task in, a report out, until whoever
- * asks is gone.
- */
+/** The child process of `forkRunner`. It answers each task with a report until its parent exits. */
 import { runTask, type Task, type WorkerAnswer } from './runner.ts';
 
 process.on('message', (task: Task) => {
@@ -11,7 +8,7 @@ process.on('message', (task: Task) => {
   );
 });
 process.on('disconnect', () => process.exit());
-// Signals reach the whole group of processes: whoever asked decides what they mean.
+// Signals reach the whole process group. The parent decides how to handle them.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => {});
 
 function answer(message: WorkerAnswer): void {

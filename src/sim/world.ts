@@ -3,26 +3,26 @@ import { Process, type Skew } from './process.ts';
 import { Stream } from './streams.ts';
 
 /**
- * Promises also go on after so many events: timers of an idle member may continue one that nobody
- * has announced with `movePromises`.
+ * Promises also run after this many events, because an idle member's timer may settle one without
+ * calling `movePromises`.
  */
 const SETTLES_EVERY = 32;
 
 /** One line of a trace. */
 export type TraceSink = (line: string) => void;
 
-/** When and as what something happens. */
+/** The time and kind of an event. */
 export interface When {
   readonly kind: EventKind;
   /** Microseconds from now, rounded up. */
   readonly delayUs: number;
-  /** For the trace; empty: not worth a line. */
+  /** The trace label. An empty label is not traced. */
   readonly label: string;
 }
 
 /**
- * Time and everything that happens in it. One event at a time; all promises that it settles are
- * continued before the next one, so the order of everything follows from the seed.
+ * Virtual time and its events. Events run one at a time, and their promise callbacks finish before
+ * the next event. So the seed determines the order of everything.
  */
 export class World {
   readonly seed: number;
@@ -49,12 +49,12 @@ export class World {
     return this.#nowUs / 1000;
   }
 
-  /** Events that have happened: a clock that tells any two of them apart. */
+  /** The number of events so far. It serves as a clock without ties. */
   get events(): number {
     return this.#events;
   }
 
-  /** Over everything that has happened: equal runs have equal hashes. */
+  /** A hash of all events so far. Equal runs have equal hashes. */
   get traceHash(): string {
     return (this.#hash >>> 0).toString(16).padStart(8, '0');
   }
@@ -85,7 +85,7 @@ export class World {
     return event;
   }
 
-  /** Something of the world itself, `delayMs` from now. */
+  /** Schedules an event that belongs to no process, `delayMs` from now. */
   after(delayMs: number, label: string, run: () => void): Event {
     return this.schedule(null, { kind: 'io', delayUs: delayMs * 1000, label }, run);
   }
@@ -97,7 +97,7 @@ export class World {
     this.#queue.push(event);
   }
 
-  /** To be called by whatever starts or settles promises: they go on before the next event. */
+  /** Call this after starting or settling promises, so they run before the next event. */
   movePromises(): void {
     this.#promisesMoved = true;
   }
@@ -116,7 +116,7 @@ export class World {
     this.#stopReason ??= reason;
   }
 
-  /** Runs what may find a broken promise: whoever called must not be the one to hear of it. */
+  /** Runs a check. A violation stops the world instead of reaching the caller. */
   guard(run: () => void): void {
     try {
       run();
@@ -131,7 +131,7 @@ export class World {
    */
   async run(durationMs: number, done: () => boolean = never): Promise<boolean> {
     const endUs = this.#nowUs + Math.ceil(durationMs * 1000);
-    // Now and then the real event loop must turn: else nobody could end a campaign.
+    // Yield to the real event loop sometimes, or a campaign could not be interrupted.
     await new Promise<void>((resolve) => setImmediate(resolve));
     await this.#settle();
     while (!done()) {
@@ -166,7 +166,7 @@ export class World {
     if (event.label !== '') this.trace(event.process?.name ?? 'world', event.label);
   }
 
-  /** Comes back when no promise has a continuation left to run: Node's next tick is after those. */
+  /** Resolves when no promise callback is left. Node's next tick runs after them. */
   async #settle(): Promise<void> {
     do {
       this.#promisesMoved = false;

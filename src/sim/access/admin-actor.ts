@@ -14,10 +14,10 @@ import type { World } from '../world.ts';
 import { verdictIn } from './judge.ts';
 import type { AccessPlan } from './plan.ts';
 
-/** From this feature level on there are users. */
+/** The first feature level with users. */
 const LEVEL_MIN = 2;
 const LOOKS_EVERY_MS = 200;
-/** After so long without an answer a command is sent again, or given up. */
+/** An unanswered command is retried or abandoned after this time. */
 const PATIENCE_MS = 1_000;
 /** Probability of two changes at once. */
 const HURRIES = 0.2;
@@ -51,8 +51,8 @@ export interface AccessParts {
 }
 
 /**
- * Makes users and roles, switches access control on, and changes all of it again and again: the
- * user `root`, as a client of etcd. Its calls come from this place.
+ * Creates users and roles, enables access control, and keeps changing all of them. It calls from
+ * its own place, as the user `root` through etcd's API.
  */
 export class AdminActor {
   static readonly place = 'admin';
@@ -99,7 +99,7 @@ export class AdminActor {
     ];
   }
 
-  /** One step after the other, each until everything in it has an answer. */
+  /** Runs the steps in order. Each waits until all its commands are answered. */
   #setUp([step, ...rest]: AuthCommand[][]): void {
     if (this.#stopped) return;
     if (step === undefined) return this.#think();
@@ -179,7 +179,7 @@ export class AdminActor {
     }
   }
 
-  /** Mostly a range that there is. */
+  /** Usually picks a range that is already granted. */
   #grantedTo(role: string): Pair {
     const grants = this.#parts.replay.access.now.roles.get(role) ?? [];
     if (grants.length === 0 || this.#stream.chance(0.1)) return this.#stream.pick(RANGES);
@@ -207,7 +207,7 @@ export class AdminActor {
         if (how.type !== 'answered') return;
         const verdict = verdictIn(how.answer);
         world.trace(AdminActor.place, `${command.type} ${command.name}: ${verdict ?? 'answered'}`);
-        // A refusal about users is an answer as well as any; one of a member is not.
+        // An auth refusal counts as an answer. An error from the member does not.
         end(how.answer[0] === encodeAuthCommand(command)[0]);
       },
     );

@@ -4,7 +4,7 @@ import type { ClientDoor } from '../client-network.ts';
 import type { Replay } from '../replay.ts';
 import { type AccessJudge, verdictIn } from './judge.ts';
 
-/** No refusal is longer. */
+/** Upper bound on the size of a refusal. */
 const REFUSAL_BYTES_MAX = 300;
 /** From this feature level on commands have callers. */
 const LEVEL_MIN = 2;
@@ -21,7 +21,7 @@ export class Callers {
   /** By place. */
   readonly #proofs = new Map<string, Caller>();
 
-  /** `users`: by the place that they call from. */
+  /** `users` maps each place to the user who calls from it. */
   constructor(parts: {
     readonly users: ReadonlyMap<string, string>;
     readonly replay: Replay;
@@ -45,7 +45,7 @@ export class Callers {
     return { ...door, service: bound(service), etcd: bound(etcd) };
   }
 
-  /** A clerk was refused, and comes back with another proof. False: there is none to get. */
+  /** Renews the credentials of a refused clerk. False if none are available. */
   renew(place: string): boolean {
     this.#proofs.delete(place);
     return true;
@@ -59,7 +59,7 @@ export class Callers {
     return proof;
   }
 
-  /** The clients that call once have no connection by which they hear that their proof is void. */
+  /** Single-call clients have no connection that would report invalid credentials. */
   #noticing(place: string, service: KvService): KvService {
     const noticed = (reply: Reply): Reply => {
       return (answer) => {

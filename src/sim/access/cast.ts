@@ -14,7 +14,7 @@ export interface AccessCast {
   readonly callers: Callers;
 }
 
-/** Null: nobody has to log in, all the time. `network` need not know members yet. */
+/** Null if the run has no access control. `network` need not know the members yet. */
 export function accessCast(
   { access, clerks, etcdClients }: Plan,
   parts: AccessParts & { readonly counters: Counters },

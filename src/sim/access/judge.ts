@@ -13,14 +13,14 @@ import type { World } from '../world.ts';
 import { needsOfQuery } from './needs.ts';
 import { DENIALS, denialOf, mayDo, ownerOf, type Rights } from './rights.ts';
 
-/** Bytes by which commands, and answers, are told apart; with their length. */
+/** Commands and answers are identified by this many bytes and their length. */
 const PRINT_BYTES = 256;
-/** An answer is judged after so long: its entry has been seen by then. */
+/** Delay before an answer is judged, so that its entry has been seen. */
 const JUDGES_AFTER_MS = 2_000;
 /** The member that answered may have died, so that others have to apply the entry first. */
 const PATIENCE_MS = 60_000;
 
-/** A member says so without the log; the command is not decided, or not by this answer. */
+/** Errors that do not come from the log, so they do not decide the command. */
 const UNDECIDED: ReadonlySet<ErrorCode> = new Set([
   'NOT_LEADER',
   'LEADERSHIP_LOST',
@@ -34,13 +34,13 @@ const UNDECIDED: ReadonlySet<ErrorCode> = new Set([
 /** An answer that was given, and when to judge it. */
 interface Given {
   readonly atMs: number;
-  /** False: what it needs is not known yet. */
+  /** Returns false if the information that it needs is still missing. */
   readonly judge: () => boolean;
 }
 
 /**
- * Knows the order of the log, and what etcd's rules say at each place of it. It holds against that
- * the answers of the state machine, and those that members give.
+ * Applies etcd's access rules at each log position. Compares the results with the answers of the
+ * state machine and of the members.
  */
 export class AccessJudge {
   readonly #world: World;
@@ -81,7 +81,7 @@ export class AccessJudge {
     }
   }
 
-  /** The same service; what it answers is judged. `who`: for messages. */
+  /** Wraps a service and judges its answers. `who` names it in messages. */
   watched(service: KvService, who: string): KvService {
     return {
       execute: (command, reply) => {
@@ -93,7 +93,7 @@ export class AccessJudge {
         });
       },
       read: (query, reply) => {
-        // All that some member has applied may be known to whoever asks.
+        // The caller may know every entry that any member has applied.
         const from = this.#replay.access.index;
         return service.read(query, (answer) => {
           const to = service.status().appliedIndex;
@@ -107,7 +107,7 @@ export class AccessJudge {
     };
   }
 
-  /** Nobody asks for anything any more. @throws Violation */
+  /** Call this after the last request. @throws Violation */
   finish(): void {
     for (const { judge } of this.#given) if (!judge()) this.#fail('an answer without its entry');
     this.#given = [];
@@ -134,7 +134,7 @@ export class AccessJudge {
     });
   }
 
-  /** An answer is that of the log to this very command of this very user. */
+  /** The answer must match the log's answer to the same command from the same user. */
   #judgeCommand(who: string, print: string, answer: Uint8Array): boolean {
     const answers = this.#answers.get(print);
     if (answers?.includes(printOf(answer)) === true) return true;
@@ -156,7 +156,7 @@ export class AccessJudge {
       const denial = denialOf(rights, caller);
       if (denial !== null) return denial === verdict;
       const needs = needsOfQuery(query);
-      // Rights do not tell the owner of a session.
+      // Rights alone do not show who owns a session.
       if (needs === null) return verdict === null || verdict === 'PERMISSION_DENIED';
       const isAllowed = mayDo(rights, ownerOf(rights, caller), needs);
       return verdict === (isAllowed ? null : 'PERMISSION_DENIED');

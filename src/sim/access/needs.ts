@@ -2,10 +2,10 @@ import type { KeyRange, Operation, Query, Txn, TxnOperation } from '../../api/in
 import { bytesKey } from '../../lib/index.ts';
 import type { Need } from './rights.ts';
 
-/** Keys that end with a lease, at the place in the log where it is asked. */
+/** Returns the keys attached to a lease at the current log position. */
 export type KeysOfLease = (lease: bigint) => Iterable<string>;
 
-/** The rights for a command, by etcd's table: for each branch of a transaction at every depth. */
+/** The rights that etcd requires for a command, including all nested transaction branches. */
 export function needsOf(operation: Operation | TxnOperation, keysOf: KeysOfLease): Need[] {
   switch (operation.type) {
     case 'range':
@@ -43,7 +43,7 @@ export function needsOf(operation: Operation | TxnOperation, keysOf: KeysOfLease
   }
 }
 
-/** The same for a query about keys; null: it needs something else, or nothing. */
+/** The rights for a query about keys. Null for other queries. */
 export function needsOfQuery(query: Query['query']): Need[] | null {
   switch (query.type) {
     case 'range':

@@ -14,8 +14,8 @@ interface Token {
 }
 
 /**
- * Users and roles as the log makes them, by the rules of etcd and docs/STATE.md. It keeps what was
- * in force after each entry, because a query may have been answered from any of these states.
+ * Replays users and roles from the log, by the rules of etcd and docs/STATE.md. It keeps the rights
+ * after every entry, because a query may have been answered from any of these states.
  */
 export class ReplayAccess {
   #now = NO_RIGHTS;
@@ -41,13 +41,13 @@ export class ReplayAccess {
     return this.#index;
   }
 
-  /** The entry at `index` is over: queries see what it did. */
+  /** Completes the entry at `index`, so queries see its effects. */
   endEntry(index: number): void {
     this.#index = index;
     if (this.#past.at(-1)?.rights !== this.#now) this.#past.push({ index, rights: this.#now });
   }
 
-  /** All that was in force after any of these entries, both included. */
+  /** The rights in force after each entry in this inclusive range. */
   between(from: number, to: number): readonly Rights[] {
     const found: Rights[] = [];
     for (let i = this.#past.length - 1; i >= 0; i--) {
@@ -58,7 +58,7 @@ export class ReplayAccess {
     return found;
   }
 
-  /** Executes a command of somebody who may do that; null: it was done. */
+  /** Executes an authorized command. Returns null on success. */
   execute(command: AuthCommand, logMs: number): AuthRefusal | null {
     switch (command.type) {
       case 'userAdd':
@@ -68,7 +68,7 @@ export class ReplayAccess {
       case 'userChangePassword':
         return this.#changeUser(command.name, ({ roles }) => ({ roles, since: this.#next }));
       case 'userLimit':
-        // How much a user may do at a time decides nothing here, but it is a change.
+        // User limits do not affect rights, but setting them counts as a change.
         return this.#changeUser(command.name, (user) => ({ ...user }));
       case 'userGrantRole':
         return this.#grantRole(command);
@@ -127,7 +127,7 @@ export class ReplayAccess {
   #grantRole({ name, role }: CommandOf<'userGrantRole'>): AuthRefusal | null {
     const user = this.#now.users.get(name);
     if (user === undefined) return 'userNotFound';
-    // This one needs no definition.
+    // The role `root` needs no definition.
     if (role !== 'root' && !this.#now.roles.has(role)) return 'roleNotFound';
     if (user.roles.has(role)) return null;
     return this.#saveUser(name, { ...user, roles: new Set([...user.roles, role]) });
@@ -189,7 +189,7 @@ export class ReplayAccess {
     const root = this.#now.users.get('root');
     if (root === undefined) return 'rootUserMissing';
     if (!root.roles.has('root')) return 'rootRoleMissing';
-    // The only change that does not count.
+    // This is the only change that does not raise the auth revision.
     this.#now = { ...this.#now, enabled: true };
     return null;
   }

@@ -16,7 +16,7 @@ export interface Grant {
 
 export interface KnownUser {
   readonly roles: ReadonlySet<string>;
-  /** Auth revision that added the user or its password: earlier proofs are void. */
+  /** Auth revision that added the user or set its password. Earlier logins are invalid. */
   readonly since: number;
 }
 
@@ -24,13 +24,13 @@ export interface KnownUser {
 export interface Rights {
   readonly enabled: boolean;
   readonly revision: number;
-  /** Auth revision at which access control was switched off last: earlier proofs are void. */
+  /** Auth revision that last disabled access control. Earlier logins are invalid. */
   readonly since: number;
   readonly users: ReadonlyMap<string, KnownUser>;
   readonly roles: ReadonlyMap<string, readonly Grant[]>;
 }
 
-/** Why somebody may not do something. */
+/** Reasons to deny a request. */
 export const DENIALS = ['LOGIN_REQUIRED', 'TOKEN_OLD', 'PERMISSION_DENIED'] as const;
 export type Denial = (typeof DENIALS)[number];
 
@@ -45,7 +45,7 @@ export const NO_RIGHTS: Rights = {
   ...{ users: new Map(), roles: new Map() },
 };
 
-/** Why a sender may do nothing at all; null: it is known, or nobody has to be. */
+/** The reason to deny every request of a sender. Null if its login is valid or not required. */
 export function denialOf(rights: Rights, sender: Sender): Denial | null {
   if (!rights.enabled || sender === null) return null;
   if (sender === undefined) return 'LOGIN_REQUIRED';
@@ -69,7 +69,7 @@ export function mayDo(rights: Rights, user: string | null, needs: Iterable<Need>
   return true;
 }
 
-/** Goes from key to key, as far as some grant allows. */
+/** Walks through the range for as long as some grant covers it. */
 function isCovered(grants: readonly Grant[], { access, from, to }: Exclude<Need, 'root'>): boolean {
   const unfit = access === 'read' ? 'write' : 'read';
   // No key is empty.

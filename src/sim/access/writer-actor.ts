@@ -29,13 +29,13 @@ const REPEATED_MAX = 10;
 
 type InSession = Extract<Command, { type: 'operation' }> & { readonly session: SessionRef };
 
-/** Commands in sessions that were sent, for everybody to send again. */
+/** Sent session commands, which any writer may replay. */
 export type Sent = InSession[];
 
 /**
- * A client of etcd that asks for all kinds of things, allowed or not: old values, both branches of
- * a transaction, leases, and what others have sent in their sessions. It expects nothing: what it
- * is told is judged by the order of the log.
+ * An etcd client that sends allowed and forbidden requests: old values, both transaction branches,
+ * leases, and replays of other users' session commands. The judge checks its answers against the
+ * log.
  */
 export class AccessWriter {
   readonly plan: AccessWriterPlan;
@@ -59,7 +59,7 @@ export class AccessWriter {
     return this.#process;
   }
 
-  /** Calls without an end. */
+  /** The number of pending calls. */
   get pending(): number {
     return this.#pending;
   }
@@ -140,11 +140,11 @@ export class AccessWriter {
     }
   }
 
-  /** `keys` are for its steps: no two of them may write the same one. */
+  /** The steps draw from `keys`, because no two may write the same key. */
   #txn(keys: string[], depth: number): Operation & { type: 'txn' } {
     const stream = this.#stream;
     const [first = '', second = '', ...rest] = keys;
-    // Whether it exists decides about the branch.
+    // The key's existence selects the branch.
     const isAbsent = { target: 'createRevision', value: 0 } as const;
     const range = singleKey(utf8Bytes(stream.pick(KEYS)));
     const step = (key: string): TxnOperation =>
@@ -187,7 +187,7 @@ export class AccessWriter {
     return { from: utf8Bytes(stream.pick(KEYS)), to: utf8Bytes(stream.pick([...KEYS, 'l'])) };
   }
 
-  /** Tells one command from all others. */
+  /** A unique value that identifies the command. */
   #value(): Uint8Array {
     return utf8Bytes(`${this.plan.name} ${this.#parts.world.events}`);
   }
@@ -208,7 +208,7 @@ export class AccessWriter {
     );
   }
 
-  /** Which number comes next in its session. One that is in doubt is sent again with another. */
+  /** Tracks the session's next seq. An uncertain seq is reused for another command. */
   #learn(command: Command, bytes: Uint8Array): void {
     const answer = decodeAnswer(bytes);
     if (answer.type === 'openSession') {
@@ -219,7 +219,7 @@ export class AccessWriter {
     if (command.type !== 'operation' || session === null) return;
     if (command.session?.sessionId !== session.sessionId) return;
     const isOver = answer.type === 'error' && answer.code.startsWith('SESSION_');
-    // A refusal may have used the number up, or not: the log knows, and the next one finds out.
+    // A refusal may or may not have used up the seq. The next command finds out.
     const isLate = answer.type === 'error' && answer.code === 'OUT_OF_ORDER';
     const seq = isLate ? session.seq - 1 : Math.max(session.seq, command.session.seq + 1);
     this.#session = isOver || seq === 0 ? null : { ...session, seq };

@@ -4,12 +4,12 @@ import type { Patch } from './patch.ts';
 /** Users whose rights change. */
 const run = { access: true } as const;
 
-/** Where a member has heard that it may answer a client of etcd. */
+/** The code that runs when a member may answer an etcd client. */
 const CONFIRMED = `replica.readBarrier((outcome) => {
                 if (outcome.type === 'confirmed')
                     return done(machine()`;
 
-/** The refusal is found before the barrier, and what is read behind it. */
+/** Checks rights before the barrier, but reads after it. */
 const CHECKED_EARLY = `const { range } = query.query;
             const denial = range && machine().refusalOf(query.caller, { read: range });
             if (denial) {
@@ -20,7 +20,7 @@ const CHECKED_EARLY = `const { range } = query.query;
             if (range) query = { ...query, caller: null };
             ${CONFIRMED}`;
 
-/** Mistakes in what users may do. Patches, as in inside.ts. */
+/** Access control bugs, planted as patches (see inside.ts). */
 export const ACCESS_BUGS: readonly Bug[] = [
   bug('the rights of a user are cached over a change', {
     file: 'kv/auth.js',

@@ -6,15 +6,15 @@ import type { Patch } from './patch.ts';
 export interface Bug {
   /** The mistake as a sentence, without a full stop. */
   readonly name: string;
-  /** Planted from outside, */
+  /** Plants the bug from outside the production code. */
   readonly planted?: Planted;
-  /** or within: a few words of the compiled code are others. */
+  /** Plants the bug by editing the compiled code. */
   readonly patches?: readonly Patch[];
-  /** What its runs must have for the mistake to matter; default: three members. */
+  /** Run settings that the bug needs in order to show. Default: three members. */
   readonly run?: PlanChanges;
 }
 
-/** Puts another method in the place of a class's, until the function returned is called. */
+/** Replaces a method of a class until the returned function is called. */
 export function replacing<T extends object, K extends keyof T>(
   prototype: T,
   name: K,

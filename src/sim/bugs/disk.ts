@@ -72,7 +72,7 @@ function writingBy(file: DiskFile, writeDurably: DiskFile['writeDurably']): Disk
 
 function reportingEarly(file: DiskFile, clock: Clock): DiskFile {
   return writingBy(file, (offset, bytes, done) => {
-    // The log uses its buffer again once it was told that it may.
+    // The log reuses its buffer once the write is reported as done.
     file.writeDurably(offset, bytes.slice(), () => 'too late to tell anybody');
     clock.defer(() => done(null));
   });
@@ -93,7 +93,7 @@ function ignoringErrors(file: DiskFile): DiskFile {
   });
 }
 
-/** After a failed sync the kernel holds the pages for clean: the next one says that all is well. */
+/** After a failed sync, the kernel marks the pages clean, so the next sync succeeds. */
 function syncingAgain(file: DiskFile): DiskFile {
   return writingBy(file, (offset, bytes, done) => {
     file.writeDurably(offset, bytes, (error) => {
@@ -110,7 +110,7 @@ function misdirecting(file: DiskFile): DiskFile {
   });
 }
 
-/** Zeros where the last block was: nothing shows that the log was ever longer. */
+/** Zeroes the last block, so nothing shows that the log was ever longer. */
 function forgetLastBlock(device: Device): void {
   const { image } = device;
   for (const path of image.paths().reverse()) {

@@ -1,9 +1,9 @@
 import type { Bug } from './bug.ts';
 
-/** Where a pending command is about to end because another leader is known. */
+/** The code that fails a pending command after a leader change. */
 const LEADER_CHANGED = 'pending.refusal === refusal)\n                continue;';
 
-/** Mistakes in passing commands on to whoever leads. Patches, as in inside.ts. */
+/** Bugs in forwarding commands to the leader, planted as patches (see inside.ts). */
 export const FORWARDING_BUGS: readonly Bug[] = [
   {
     name: 'a command that was passed on is sent again when the leader changes',

@@ -1,8 +1,8 @@
 import type { Bug } from './bug.ts';
 
 /**
- * Mistakes within functions that nothing outside can replace: a few words of the compiled code are
- * others, in a copy that one process runs (patch.ts).
+ * Bugs in functions that cannot be replaced from outside. They are planted by editing a copy of the
+ * compiled code, which a separate process runs (patch.ts).
  */
 export const INSIDE_BUGS: readonly Bug[] = [
   {
@@ -13,7 +13,7 @@ export const INSIDE_BUGS: readonly Bug[] = [
         find: 'index <= before || !log.matches({ index, term })',
         put: 'index <= before',
       },
-      // One entry a message: else the entry that begins the term travels with those before it.
+      // Send one entry per message. Otherwise the term's first entry travels with the earlier ones.
       {
         file: 'raft/options.js',
         find: 'appendBytesMax: 1024 * 1024',

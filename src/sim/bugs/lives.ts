@@ -64,7 +64,7 @@ export const LIFE_BUGS: readonly Bug[] = [
         find: 'if (same * 2 <= this.#parts.voters.length)',
         put: 'if (same < 1)',
       },
-      // Three members, three states: nobody is right for certain.
+      // Three members with three different states have no majority.
       {
         file: 'server/member.js',
         find: 'stateHash: () => this.#state.machine.stateHash(),',

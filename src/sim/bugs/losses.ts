@@ -46,7 +46,7 @@ export const LOSS_BUGS: readonly Bug[] = [
       {
         file: 'wal/open.js',
         find: 'async function openLocked(',
-        // Only the process that rejoins finds the log as it was made.
+        // Only the rejoining process finds the log in its initial state.
         put:
           'function last(_, { rejoinFloorTerm, hardState }) { return hardState?.term ===' +
           ' rejoinFloorTerm + 1 && hardState.vote === null ? rejoinFloorTerm : null; }\n' +

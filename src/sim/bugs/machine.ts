@@ -71,7 +71,7 @@ function changingApply(change: ApplyChange): () => void {
   );
 }
 
-/** Gives every operation another form. */
+/** Transforms every command of a batch. */
 function mapping(batch: CommandBatch, map: (command: Command) => Command): CommandBatch {
   const commands = batch.commands.map((bytes) =>
     isClusterCommand(bytes) ? bytes : encodeCommand(map(decodeCommand(bytes))),
@@ -90,7 +90,7 @@ function numbering(): (machine: KvStateMachine) => number {
   };
 }
 
-/** The same one everywhere, so that members still agree. */
+/** Skips the same entries on every member, so the members still agree. */
 const skipping: ApplyChange = (_, batch, apply) => {
   if (batch.index % 50 !== 0) return apply(batch);
   apply({ ...batch, commands: [] });
@@ -134,13 +134,13 @@ function signing(): ApplyChange {
   };
 }
 
-/** Of an entry's answers each goes to the command before its own. */
+/** Gives each answer of an entry to the previous command. */
 const rotatingAnswers: ApplyChange = (_, batch, apply) => {
   const [first, ...rest] = apply(batch);
   return first === undefined ? rest : [...rest, first];
 };
 
-/** Whatever incarnation a command names, it counts as the present one. */
+/** Treats every incarnation as the current one. */
 function forgiving(): ApplyChange {
   const present = new WeakMap<KvStateMachine, Map<number, number>>();
   return (machine, batch, apply) => {

@@ -110,7 +110,7 @@ function damaging(): Change {
   };
 }
 
-/** Seems to come from its sender's neighbour. */
+/** Makes a message appear to come from its sender's neighbour. */
 function misattributing(message: Message): Message {
   if (message.type !== 'appendEntriesReply') return message;
   return { ...message, from: neighbour(message) };

@@ -11,26 +11,26 @@ import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 
-/** A few words of a compiled file, and what stands there when the mistake has been made. */
+/** A text replacement that plants a bug in a compiled file. */
 export interface Patch {
-  /** Below the compiled sources: `replica/parked.js`. */
+  /** Path relative to the compiled sources, such as `replica/parked.js`. */
   readonly file: string;
-  /** Exactly one place of the file. */
+  /** Must occur exactly once in the file. */
   readonly find: string;
   readonly put: string;
 }
 
 /** A copy of the compiled sources with a mistake in it. */
 export interface PatchedCopy {
-  /** Of the copy, for `forkRunner`. */
+  /** Path of the copy's worker, for `forkRunner`. */
   readonly worker: string;
   remove(): void;
 }
 
 /**
- * Copies the compiled sources and makes a mistake in them.
+ * Copies the compiled sources and applies the patches.
  * @param worker the compiled worker, whose folder's parent is copied
- * @throws Error when a patch does not find its place, or more than one: the code has changed since
+ * @throws Error if a patch does not match exactly once, because the code has changed
  */
 export function patchedCopy(worker: string, patches: readonly Patch[]): PatchedCopy {
   const compiled = dirname(dirname(worker));
@@ -52,7 +52,7 @@ export function patchedCopy(worker: string, patches: readonly Patch[]): PatchedC
   }
 }
 
-/** @throws Error when `find` is not in the text, or more than once. */
+/** @throws Error unless `find` occurs exactly once in the text. */
 export function patched(text: string, { file, find, put }: Patch): string {
   const [before, after, ...more] = text.split(find);
   if (before === undefined || after === undefined || more.length > 0) {

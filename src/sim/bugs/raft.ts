@@ -1,7 +1,7 @@
 import { type Message, Raft, type ReadState, type Ready } from '../../raft/index.ts';
 import { type Bug, replacing, together } from './bug.ts';
 
-/** Mistakes of the consensus core and of who drives it. */
+/** Bugs in the consensus core and its driver. */
 export const RAFT_BUGS: readonly Bug[] = [
   {
     name: 'promises are sent before they are on disk',
@@ -91,7 +91,7 @@ function changingReady(change: ReadyChange): () => void {
   );
 }
 
-/** `change` may give a message another form, or take it away. */
+/** `change` may alter or drop a message. */
 function changingStep(change: (raft: Raft, message: Message) => Message | null): () => void {
   return replacing(
     Raft.prototype,
@@ -157,7 +157,7 @@ function without(message: Message): Message | null {
   return message.type === 'heartbeatReply' ? null : message;
 }
 
-/** As with a leader that sends its own commit index, and a follower that cuts it to its length. */
+/** Imitates a leader that sends its own commit index, which the follower caps at its log end. */
 function committingByHeartbeat(): () => void {
   return together(
     changingReady((ready, raft) => ({
@@ -174,7 +174,7 @@ function committingByHeartbeat(): () => void {
   );
 }
 
-/** leaderCommit is cut to the log's length and not to what the message has matched. */
+/** Caps leaderCommit at the log's length instead of the last matched index. */
 function committingBehindAppend(): () => void {
   return replacing(
     Raft.prototype,
@@ -199,7 +199,7 @@ function committingWhatIsSent(ready: Ready): Ready {
   return { ...ready, messages };
 }
 
-/** Reads that `isDue` are confirmed at once, at the commit index. */
+/** If `isDue` returns true, confirms reads at once at the commit index. */
 function answeringReads(isDue: (raft: Raft) => boolean): () => void {
   const answered = new WeakMap<Raft, ReadState[]>();
   return together(

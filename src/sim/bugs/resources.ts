@@ -1,6 +1,6 @@
 import type { Bug } from './bug.ts';
 
-/** Mistakes that cost no answer: what is not given back, not counted, or said too often. */
+/** Bugs that leave answers correct: leaks, missed accounting and excess messages. */
 export const RESOURCE_BUGS: readonly Bug[] = [
   {
     name: 'a timer goes on after everything was closed',

@@ -73,7 +73,7 @@ export const CLIENT_BUGS: readonly Bug[] = [
   },
 ];
 
-/** A command that comes again after it was executed is executed again, outside of its session. */
+/** Executes a retried command a second time, outside its session. */
 function forgettingSessions(service: KvService): KvService {
   const seen = new Set<string>();
   return {
@@ -150,7 +150,7 @@ function denyingUnknown(outcome: ProposeOutcome): ProposeOutcome {
   return isUnknown ? { type: 'notLeader', leader: null } : outcome;
 }
 
-/** What was under way when a connection ended is sent again on the next one, without its number. */
+/** After a reconnect, resends pending commands without their seq. */
 function retryingAnew(channels: ChannelFactory): ChannelFactory {
   const lost: ExecuteRequest[] = [];
   return {

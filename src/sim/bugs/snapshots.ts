@@ -1,9 +1,6 @@
 import type { Bug } from './bug.ts';
 
-/**
- * Mistakes in keeping the state apart from the log, and in moving it whole. Patches, as in
- * inside.ts.
- */
+/** Bugs in storing and transferring the state, planted as patches (see inside.ts). */
 export const SNAPSHOT_BUGS: readonly Bug[] = [
   {
     name: 'the table of sessions is missing from the snapshot',
@@ -64,7 +61,7 @@ export const SNAPSHOT_BUGS: readonly Bug[] = [
         find: 'machine: () => this.#state.machine,',
         put: 'machine: ((first) => () => first)(this.#state.machine),',
       },
-      // Whoever forgets the switch has closed nothing either.
+      // Code that misses the switch would not close the old state either.
       { file: 'store/state-home.js', find: 'before.close();', put: '' },
       { file: 'store/state-home.js', find: 'await old.engine.close();', put: '' },
     ],

@@ -8,7 +8,7 @@ import {
 import { KvStateMachine } from '../../kv/index.ts';
 import { type Bug, replacing } from './bug.ts';
 
-/** Mistakes in telling who watches what has changed. Patches as in inside.ts. */
+/** Bugs in reporting changes to watchers, planted as patches (see inside.ts). */
 export const WATCH_BUGS: readonly Bug[] = [
   {
     name: 'a page of the history that is full ends one revision too late',
@@ -58,7 +58,7 @@ export const WATCH_BUGS: readonly Bug[] = [
         find: 'new MemberFeed(parts)',
         put: 'new MemberFeed({ ...parts, machine: ((first) => () => first)(this.#state.machine) })',
       },
-      // Whoever forgets the switch has closed nothing either.
+      // Code that misses the switch would not close the old state either.
       { file: 'store/state-home.js', find: 'before.close();', put: '' },
       { file: 'store/state-home.js', find: 'await old.engine.close();', put: '' },
     ],

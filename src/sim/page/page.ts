@@ -8,13 +8,13 @@ import { STYLE } from './style.ts';
 interface Bar {
   readonly from: number;
   readonly to: number;
-  /** It had no end within the run. */
+  /** True if it did not end during the run. */
   readonly open: boolean;
-  /** Which of the style's colours. */
+  /** A colour name from the style sheet. */
   readonly color: string;
-  /** Within the bar, if there is room. */
+  /** The label inside the bar, if there is room. */
   readonly short: string;
-  /** For whoever points at it. */
+  /** The tooltip's heading. */
   readonly head: string;
 }
 
@@ -27,8 +27,8 @@ interface Lane {
 }
 
 /**
- * Draws a run as one HTML page that needs nothing else: faults by their classes, what each member
- * was in which term, and the calls of each clerk.
+ * Draws a run as a self-contained HTML page: faults by class, each member's role per term, and each
+ * clerk's calls.
  */
 export function runPage(result: RunResult, recording: Recording): string {
   const { seed, plan, virtualMs, failure, traceHash } = result;
@@ -134,7 +134,7 @@ function laneOf(name: string, kind: Lane['kind'], bars: readonly Bar[]): Lane {
   return { name, kind, rows: ends.length, bars: placed };
 }
 
-/** By name, in the order of the names. */
+/** Groups items by name, sorted by name. */
 function grouped<T>(items: readonly T[], nameOf: (item: T) => string): [string, T[]][] {
   const groups = new Map<string, T[]>();
   for (const item of items) {
@@ -149,7 +149,7 @@ function markup(text: string): string {
   return text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
 }
 
-/** JSON that cannot end the script element it stands in. */
+/** JSON escaped so that it cannot close its script element. */
 function scriptJson(data: object): string {
   return JSON.stringify(data).replaceAll('<', '\\u003c');
 }

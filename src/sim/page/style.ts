@@ -1,4 +1,4 @@
-/** The page's looks: light and dark by the reader's setting. */
+/** The page's style sheet. Light or dark follows the reader's setting. */
 export const STYLE = `
 :root { color-scheme: light dark;
   --ground: #fcfcfb; --panel: #ffffff; --ink: #1d2126; --soft: #6a727c; --line: #e3e5e8;
