@@ -1,14 +1,14 @@
 /**
- * What access control costs: puts of a user who is logged in, beside the same puts while nobody has
- * to log in. Needs h2load (Debian: nghttp2-client) and Linux.
+ * Measures the cost of access control by comparing puts with and without login. Needs h2load
+ * (Debian: nghttp2-client) and Linux.
  *
  *   npm run bench -- access
  *   npm run bench -- access --get                  linearizable gets
  *   npm run bench -- access --rounds 4 --calls 30000
  *
- * Two clusters of three members each run at the same time. The leaders get the same calls in turn,
- * 1,000 outstanding. The user may write a range of keys. The ratio is that of the processor time of
- * all members for a call, because a busy machine disturbs it less than the calls a second.
+ * Two clusters of three members run at the same time. Their leaders get the same calls in turn,
+ * 1,000 outstanding. The user may write a range of keys. The ratio compares all members' CPU time
+ * per call, which a busy machine disturbs less than the call rate.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -18,9 +18,9 @@ import { parseArgs } from 'node:util';
 import { processorUs } from './builds.js';
 import { CALLS, h2load, isInstalled, LOADS, leaderOf, revisionOf, startQuorate } from './wire.js';
 
-/** Calls with a login, of those without in the same processor time. */
+/** Calls with login divided by calls without, for equal CPU time. */
 const GOAL = 0.9;
-/** Calls that each cluster has behind it when measuring begins. */
+/** Calls sent to each cluster before measuring. */
 const WARM_UP_CALLS = 60_000;
 
 /** Resolves with an exit code: 0 if the goal was met, 2 when something is missing. */
@@ -68,7 +68,7 @@ export async function benchAccess(argv) {
   }
 }
 
-/** Adds a user who may read and write the key, and demands logins. The user's token. */
+/** Adds a user who may read and write the key, enables login, and returns the user's token. */
 async function enable([url]) {
   const post = async (path, body) => {
     const answer = await fetch(`${url}/v3/auth/${path}`, {
@@ -103,7 +103,7 @@ async function load(cluster, { bodyPath, call, calls }) {
   const before = await revisionOf(leader, token);
   const result = await h2load(leader, { bodyPath, path, load: LOADS.at(-1), calls, token });
   if (result.failed > 0) throw new Error(`${cluster.name}: ${result.failed} calls failed`);
-  // A refused put is a success to h2load.
+  // h2load counts a refused put as a success.
   const made = (await revisionOf(leader, token)) - before;
   if (call.name === 'put' && made < calls) throw new Error(`${calls} puts made ${made} revisions`);
 }

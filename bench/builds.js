@@ -1,15 +1,15 @@
 /**
- * What a call costs the processor in several builds of this server, side by side: for who changes
- * something on the way of a call. Needs h2load (Debian: nghttp2-client), Linux, and built trees:
+ * Compares the CPU cost per call of several builds. Use it after changing the request path. Needs
+ * h2load (Debian: nghttp2-client), Linux, and built trees:
  *
  *   git worktree add ../before HEAD~1 && (cd ../before && npm ci && npm run build); npm run build
  *   npm run bench -- builds ../before/dist dist
- *   npm run bench -- builds dist dist:--max-semi-space-size=64     flags for node, behind colons
+ *   npm run bench -- builds dist dist:--max-semi-space-size=64     flags for node, after colons
  *   npm run bench -- builds ../before/dist dist --get --rounds 20 --calls 100000
  *
- * Three members of each build run at the same time; the leader of one and of the next gets the
- * same calls as in `bench -- wire`, 1,000 outstanding, in turn. Printed are the user and system
- * time of all threads, and the ratio to the first. Rates on a busy machine say less than that.
+ * Three members of each build run at the same time. Their leaders get the calls of `bench -- wire`
+ * in turn, 1,000 outstanding. It prints the user and system time of all threads, and the ratio to
+ * the first build. On a busy machine, these are more reliable than rates.
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,9 +17,9 @@ import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 import { CALLS, h2load, isInstalled, LOADS, leaderOf, startQuorate } from './wire.js';
 
-/** Of /proc/PID/stat, USER_HZ (proc(5)). */
+/** The time unit of /proc/PID/stat: USER_HZ (proc(5)). */
 const TICK_US = 10_000;
-/** Calls that each has behind it when measuring begins. */
+/** Calls sent to each build before measuring. */
 const WARM_UP_CALLS = 40_000;
 
 /** Resolves with an exit code: 2 when something is missing. */
@@ -80,12 +80,12 @@ async function load(build, { directory, call, calls }) {
   if (result.failed > 0) throw new Error(`${build.name}: ${result.failed} calls failed`);
 }
 
-/** Of all members until now, microseconds. */
+/** Total CPU time of all members so far, in microseconds. */
 export function processorUs({ pids }) {
   let user = 0;
   let system = 0;
   for (const pid of pids) {
-    // Behind the name, which may hold anything: the fields from the third on.
+    // Skip the name, which may contain any character. The rest starts at the third field.
     const fields = readFileSync(`/proc/${pid}/stat`, 'utf8').split(') ').at(-1).split(' ');
     user += Number(fields[11]) * TICK_US;
     system += Number(fields[12]) * TICK_US;

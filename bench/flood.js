@@ -1,14 +1,13 @@
 /*
- * What a user who floods the cluster does to the puts of another one, with a limit on the first
- * and without.
+ * Measures how a flooding user affects another user's puts, with and without a limit on the first.
  *
  *   npm run bench -- flood                  about two minutes
  *   npm run bench -- flood --short          a smoke run without a goal
  *
- * The calm user sends a put every few milliseconds. The busy one has 1,000 puts outstanding all the
- * time, in a process of the lowest priority, as if it were on another machine: by a clerk, which
- * heeds refusals, or by etcd's API without heeding them. Rounds take turns, so that what else the
- * machine does meets all of them; the ratio of the 99th percentiles is what counts.
+ * The calm user sends a put every few milliseconds. The busy user keeps 1,000 puts outstanding. It
+ * runs at the lowest priority, as if on another machine. It uses either a clerk, which respects
+ * refusals, or etcd's API, ignoring them. Rounds alternate, so background load affects all equally.
+ * The result is the ratio of the 99th percentiles.
  * QUORATE_BENCH_DIR: where the data goes (default: the directory for temporary files).
  */
 import { fork } from 'node:child_process';
@@ -100,7 +99,7 @@ async function addUsers(endpoints) {
   return { endpoints, auth: new Login({ user: 'root', password: PASSWORD }) };
 }
 
-/** A put every few milliseconds, also while others have no answer yet. */
+/** Sends a put every few milliseconds, even while earlier ones are pending. */
 async function measure(clerk, seconds, latencies) {
   const puts = [];
   const startMs = performance.now();
@@ -166,7 +165,7 @@ async function flood(kind, endpoints) {
   await Promise.all(Array.from({ length: OUTSTANDING }, (_, id) => worker(id)));
 }
 
-/** Puts by gRPC at all members in turn, whose refusals are passed over. */
+/** Sends gRPC puts to all members in turn and ignores refusals. */
 async function etcdPuts(endpoints) {
   const clients = endpoints.map(
     (url) => new Client(new URL(url).host, credentials.createInsecure()),

@@ -1,6 +1,6 @@
 /**
- * What a flush costs, without a cluster: the rows of puts to random keys in a state of its own
- * (docs/STATE.md: one row of `keys`, one of `history`), as a member commits them.
+ * Measures flushes without a cluster. It commits the rows of random puts to a separate state, as a
+ * member would (docs/STATE.md: one row of `keys`, one of `history`).
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -52,7 +52,7 @@ class State {
     });
   }
 
-  /** Of some flushes: processor time and bytes written for each put, and the longest turn. */
+  /** Measures several flushes: CPU time and bytes written per put, and the longest turn. */
   async cost(puts, among) {
     const sum = { cpuUs: 0, wroteBytes: 0, turnMs: 0 };
     for (let flush = 0; flush < FLUSHES; flush++) {
@@ -73,7 +73,7 @@ class State {
   }
 }
 
-/** proc(5): what this process caused to be written, pages of LMDB's file included. */
+/** Bytes that this process wrote to storage, including LMDB's pages (proc(5)). */
 function bytesWritten() {
   return Number(/^write_bytes: (\d+)$/m.exec(readFileSync('/proc/self/io', 'utf8'))[1]);
 }

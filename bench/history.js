@@ -26,7 +26,7 @@ const CLERKS = 20;
 const OUTSTANDING = 50; // of each clerk
 const KEYS = 5_000;
 const LEADER_KILLS = 3;
-/** Lines are written in pieces of so many bytes. */
+/** Lines are written in pieces of this size. */
 const PIECE_BYTES = 256 * 1024;
 
 const { values: flags } = parseArgs({
@@ -157,7 +157,7 @@ function nextOperation(prng, known, unique) {
   };
 }
 
-/** What a clerk last saw of a key is what its next transaction expects there. */
+/** A clerk's next transaction expects the value that it saw last. */
 function learn(known, operation, result) {
   if (operation.type === 'get') known.set(operation.key, result.value);
   else if (operation.type === 'put') known.set(operation.key, operation.value);
@@ -167,7 +167,7 @@ function learn(known, operation, result) {
   }
 }
 
-/** Kills the leader at even distances of the run, and starts it again. */
+/** Kills and restarts the leader at regular intervals. */
 async function killLeaders(cluster, file, progress) {
   for (let kill = 1; kill <= LEADER_KILLS; kill++) {
     while (progress.ended < (CALLS * kill) / (LEADER_KILLS + 1)) await sleep(20);

@@ -1,6 +1,6 @@
 /*
- * Unary gRPC calls a second on our own HTTP/2 beside node:http2, from the same client, in one run:
- * what src/grpc exists for.
+ * Compares unary gRPC calls per second on our HTTP/2 and on node:http2, with the same client in one
+ * run. This difference is the reason for src/grpc.
  *
  *   npm run bench -- http2
  */

@@ -1,11 +1,11 @@
 /*
- * What sessions and leases that nobody uses cost a member.
+ * Measures the cost of idle sessions and leases.
  *
  *   npm run build && node bench/idle.js [COUNT…]
  *
- * For each count, so many sessions and as many leases on a store on disk. All of them are used, then
- * there is a quiet time. Prints how long the next batch and a start stop the member: processor time,
- * which other programs on the machine disturb less.
+ * It creates COUNT sessions and COUNT leases on disk, uses them all, and leaves them idle. It
+ * prints how long the next batch and a start block the member. It uses CPU time, which other
+ * programs disturb less.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,6 +1,5 @@
 /*
- * Puts beside a client that lists 48 MB again and again: what the list does to their latency, and
- * what it costs the member in memory.
+ * Measures put latency and member memory while a client repeatedly lists 48 MB.
  *
  *   npm run bench -- list
  *   npm run bench -- list --seconds 10

@@ -1,6 +1,6 @@
 /*
- * Load for a gRPC server: unary calls of /t/Echo on one connection, as many outstanding as given,
- * in frames that were made beforehand, so that this side costs next to nothing.
+ * Loads a gRPC server with unary calls of /t/Echo on one connection. The frames are prebuilt, so
+ * the client costs almost nothing.
  *
  * Run: node raw-load.js PORT OUTSTANDING SECONDS MESSAGE-BYTES; prints calls per second.
  */

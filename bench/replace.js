@@ -1,9 +1,9 @@
 /*
- * An empty member takes the place of a dead one: how long until it has the state and its vote, and
- * what that does to the puts of others.
+ * Replaces a dead member with an empty one. Measures the time until it has the state and a vote,
+ * and the effect on concurrent puts.
  *
  *   npm run bench -- replace                 1 GiB of data
- *   npm run bench -- replace --mib 100       less of it
+ *   npm run bench -- replace --mib 100       less data
  *
  * QUORATE_BENCH_DIR: where the data goes (default: the directory for temporary files).
  */

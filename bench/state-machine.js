@@ -1,10 +1,10 @@
 /*
- * What the state machine costs.
+ * Measures the cost of the state machine.
  *
  *   npm run build && node --expose-gc bench/state-machine.js
  *
- * Prints microseconds of processor time (all threads, the collector's too) per command, and bytes
- * per session. Processor time: other programs on the machine disturb it less.
+ * Prints CPU microseconds per command (all threads, including garbage collection) and bytes per
+ * session. Other programs disturb CPU time less than elapsed time.
  */
 import { encodeCommand, singleKey } from '../dist/api/index.js';
 import { KvStateMachine } from '../dist/kv/index.js';

@@ -1,22 +1,21 @@
 /**
  * Large states on real processes and the real disk:
  *
- *   npm run bench -- state                 1 GiB, ten million keys; some ten minutes
+ *   npm run bench -- state                 1 GiB, ten million keys; about ten minutes
  *   npm run bench -- state --short         a tenth of it
  *   npm run bench -- state --only restart,rate,memory,snapshot --scale 0.01
- *   npm run bench -- state --profile DIR   where the members' time goes, for Chrome's profiler
+ *   npm run bench -- state --profile DIR   CPU profiles of the members, for Chrome's profiler
  *
- *   restart    a member is killed (SIGKILL) and started: until a linearizable read is answered
- *   rate       puts of 16 + 128 bytes, random keys, 1,000 outstanding: two members of the same kind
- *              side by side, one with ten thousand keys and one with all, in turn
- *   memory     resident memory of a member for each million of those keys; etcd's beside it, if it
- *              is installed
- *   flush      only with --only: what a flush costs the store, among few keys and among all
- *   snapshot   a member of three comes back after its log is gone: how fast the state streams to
- *              it, and what that does to the puts of others; and how fast an operator can save it
+ *   restart    time for a killed member (SIGKILL) to restart and answer a linearizable read
+ *   rate       puts of 16 + 128 bytes, random keys, 1,000 outstanding; alternates between a
+ *              member with ten thousand keys and one with all keys
+ *   memory     a member's resident memory per million keys; also etcd's, if it is installed
+ *   flush      cost of a flush with few keys and with all keys (runs only with --only)
+ *   snapshot   one of three members returns after the log was truncated: transfer speed and
+ *              effect on concurrent puts; also the speed of saving a snapshot
  *
- * The machine's speed stands in every figure; the ratios and the goals at the end of a line are
- * what counts. Processor time stands beside what another program on the machine would disturb.
+ * Every figure depends on the machine, so read the ratios and goals at the end of each line.
+ * Figures that other programs can disturb also show CPU time.
  * QUORATE_BENCH_DIR: where the data goes (default: the directory for temporary files).
  */
 import { spawn, spawnSync } from 'node:child_process';
@@ -42,7 +41,7 @@ const ROUNDS = 3;
 const PARTS = ['restart', 'rate', 'memory', 'snapshot'];
 const GOALS = { restartMs: 2_000, rateRatio: 0.8, streamMibPerS: 95.4, p99Ratio: 3 };
 
-/** What is measured with. */
+/** The code under test. */
 let quorate;
 let command;
 let directory;
@@ -149,7 +148,7 @@ async function measureKeys({ keys, memoryKeys, seconds }, parts) {
   return results;
 }
 
-/** In turn, so that what else the machine does meets both; by the clock, and by processor time. */
+/** Alternates the members, so background load affects both. Compares elapsed and CPU time. */
 async function compareRates({ few, many, keys, seconds }) {
   const sums = { few: { rate: 0, cpuUs: 0 }, many: { rate: 0, cpuUs: 0 } };
   const add = async (name, cluster, among) => {
@@ -171,7 +170,7 @@ async function compareRates({ few, many, keys, seconds }) {
   );
 }
 
-/** Puts per second with so many outstanding, to keys drawn at random; the member's time for each. */
+/** Measures puts per second to random keys, and the member's CPU time per put. */
 async function putRate(cluster, { keys, seconds }) {
   const clerk = await connect(cluster);
   const { pid } = cluster.member('m1');
@@ -320,7 +319,7 @@ function etcdTxn(session, from) {
 // ── snapshot ───────────────────────────────────────────────────────────────────────────────────
 
 async function measureSnapshot({ dataBytes, seconds }) {
-  // The shortest log there is: a member that was away needs the state.
+  // The smallest log size, so a member that was down needs a snapshot.
   const cluster = await start('snapshot', 3, ['--max-log-bytes', String(8 * MIB)]);
   try {
     await cluster.kill('m3');
@@ -386,7 +385,7 @@ async function catchUp(cluster) {
   }
 }
 
-/** Between the first chunk that a member had and the installation, by its log. */
+/** Time from a member's first chunk to the installation, according to its log. */
 function transferMs(logPath) {
   const lines = readFileSync(logPath, 'utf8').match(/^\{.*$/gm) ?? [];
   const entries = lines.map((line) => JSON.parse(line));
@@ -442,7 +441,7 @@ async function loadKeys(cluster, { from = 0, keys, value, keyAt = keyOf }) {
   console.log(`           loaded ${keys - from} keys of ${value.length} bytes at ${perS(rate)}`);
 }
 
-/** Runs `work` for 0 … count − 1, so many at a time. */
+/** Runs `work` for 0 … count − 1, `width` at a time. */
 async function parallel(count, width, work) {
   let next = 0;
   const worker = async () => {
@@ -456,7 +455,7 @@ function keyOf(n) {
   return `key-${String(n).padStart(12, '0')}`;
 }
 
-/** 16 bytes in no order, the same for the same number. */
+/** A pseudo-random 16-byte key, determined by `n`. */
 function randomKey(n) {
   const key = Buffer.alloc(16);
   for (let lane = 0; lane < 4; lane++) {

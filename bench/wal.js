@@ -1,7 +1,7 @@
 /**
- * What the log costs over the bare disk, measured side by side in one run:
+ * Measures the log's overhead over the bare disk, in one run:
  *   npx tsc -p tsconfig.build.json && node bench/wal.js [--dir DIR] [--dist DIR]
- * Rounds of both alternate, because the disk of a shared machine drifts; the ratio is what counts.
+ * Rounds alternate, because disk speed drifts on a shared machine. The result is the ratio.
  */
 import * as fs from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -82,7 +82,7 @@ async function walLatencies(round) {
   return latencies;
 }
 
-/** Appends that are always `outstanding` at once, for about a second. */
+/** Keeps `outstanding` appends pending for about a second. */
 async function throughput(outstanding) {
   const wal = await open(`throughput-${outstanding}`);
   const start = performance.now();

@@ -1,16 +1,16 @@
 /**
- * etcd's own wire, side by side: three members of ours and three of a real etcd on the same machine
- * and disk, both loaded by h2load with the same gRPC calls.
+ * Compares three of our members with three real etcd members on the same machine and disk. h2load
+ * sends both the same gRPC calls.
  *
- *   npm run bench -- wire                  takes two minutes and a half
+ *   npm run bench -- wire                  takes two and a half minutes
  *   npm run bench -- wire --short          a smoke run: a second for each figure, no goals
  *   npm run bench -- wire --seconds 10
  *
- * Puts of a key of 16 bytes and a value of 128, and linearizable gets of it, sent to the leader
- * with 1, 100 and 1,000 calls outstanding. That they did what they should is looked up afterwards: every
- * put has made a revision. Before that each has ten seconds of both calls: a server runs for weeks,
- * and V8 compiles what is hot only after some hundred thousand calls. Both are started
- * with their defaults. The machine's speed stands in every figure; the ratios are what counts.
+ * The leader gets puts (16-byte key, 128-byte value) and linearizable gets, with 1, 100 and 1,000
+ * calls outstanding. A check afterwards confirms that every put made a revision. Each system first
+ * warms up for ten seconds with both calls. A real server runs for weeks, and V8 optimizes only
+ * after a few hundred thousand calls. Both use their defaults. Every figure depends on the machine,
+ * so read the ratios.
  * QUORATE_BENCH_DIR: where the data goes (default: the directory for temporary files).
  */
 import { spawn, spawnSync } from 'node:child_process';
@@ -33,7 +33,7 @@ export const CALLS = [
   { name: 'put', path: '/etcdserverpb.KV/Put', body: grpc([1, KEY], [2, VALUE]), goal: 3 },
   { name: 'get', path: '/etcdserverpb.KV/Range', body: grpc([1, KEY]), goal: 5 },
 ];
-/** What both have behind them when measuring begins. */
+/** The load that both systems get before measuring. */
 const WARM_UP = { load: LOADS[1], seconds: 5 };
 /** The load that the goals are about. */
 const GOAL_OUTSTANDING = 1_000;
@@ -119,7 +119,7 @@ function print({ name }, { outstanding }, system, { perSecond, meanMs }) {
   console.log(`${what.padEnd(32)}${system.padEnd(11)}${rate} per s   mean ${meanMs.toFixed(2)} ms`);
 }
 
-/** Loads one member with so many calls, or for so long, after a second to warm up. */
+/** Loads one member for `calls` calls or `seconds`, after one second of warm-up. */
 export async function h2load(url, { bodyPath, path, load, seconds, calls, token }) {
   const args = ['-t', '1', '-d', bodyPath];
   if (calls === undefined) args.push('-D', String(seconds), '--warm-up-time', '1');
@@ -212,7 +212,7 @@ async function untilServed(urls) {
   }
 }
 
-/** Both have the JSON gateway: where the leader is, and its revision. */
+/** Reads the leader and revision through the JSON gateway, which both systems have. */
 async function statusOf(url, token) {
   const headers = token === undefined ? {} : { authorization: token };
   const answer = await fetch(`${url}/v3/maintenance/status`, {
