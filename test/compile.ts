@@ -21,7 +21,7 @@ export function compile({
   const salt = JSON.stringify([ts.version, compilerOptions]);
   const listing = join(outDir, 'hashes.json');
   const before = readHashes(listing);
-  // An interrupted call leaves none, and the next one compiles everything.
+  // An interrupted call leaves no listing, so the next one compiles everything.
   rmSync(listing, { force: true });
   const after: Record<string, string> = {};
   for (const name of sourcesOf(join(root, 'src'))) {

@@ -21,7 +21,7 @@ async function stateFile(name: string): Promise<string> {
   return join(directory, names.find((each) => each.endsWith('.lmdb')) ?? '');
 }
 
-/** Changes a row behind the back of a member that is down, checksum and all. */
+/** Changes a row of a stopped member and updates its checksum. */
 async function alter(name: string): Promise<void> {
   const engine = await lmdbEngines().open(await stateFile(name));
   const key = utf8Bytes('key-3');
@@ -56,7 +56,7 @@ async function agreed(): Promise<void> {
   await expect.poll(states, { timeout: 10_000 }).toBe(1);
 }
 
-/** What a client of etcd is told. */
+/** The alarms that an etcd client sees. */
 async function alarmsOf(name: string): Promise<unknown> {
   const [url] = members.servers.get(name)?.clientUrls ?? [];
   const answer = await fetch(`${url}/v3/maintenance/alarm`, { method: 'POST', body: '{}' });
@@ -85,7 +85,7 @@ describe('a member with another state than a majority', () => {
     await members.stop('m3');
     await alter('m3');
     const { stopped } = await members.start('m3');
-    // The row counts when it is written over.
+    // The altered row shows only when it is overwritten.
     await put(40);
     const error = await stopped;
     expect(error?.message).toMatch(/state at entry \d+ is not that of 2 others/);
@@ -145,7 +145,7 @@ function noteOf(name: string): string {
 }
 
 test('two of three marked as damaged wait, and one note less brings all back', async () => {
-  // So much is written that the log does not reach back to the first entry.
+  // Write enough that the log no longer holds the first entry.
   members = await Members.start(3, { snapshotCount: 4, maxLogBytes: 8 * 1024 * 1024 });
   await put(18, 'v'.repeat(1_000_000));
   await agreed();

@@ -1,8 +1,8 @@
 import fc from '../node_modules/fast-check/lib/fast-check.js';
 
 /*
- * What `fast-check` is to the tests (vitest.config.ts): the library with a fixed seed, so that every
- * run asks the same. `FC_SEED=n` asks something else.
+ * Tests import this file as `fast-check` (vitest.config.ts). It fixes the seed, so every run uses
+ * the same inputs. `FC_SEED=n` picks another seed.
  */
 fc.configureGlobal({ seed: Number(process.env['FC_SEED'] ?? 1) });
 

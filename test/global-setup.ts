@@ -6,9 +6,8 @@ import { compile } from './compile.ts';
 const ROOT = new URL('..', import.meta.url).pathname;
 
 /**
- * Compiles `src` once before all tests, so that tests which start real processes run the code under
- * test on every Node we support, on a fresh clone as well as after an edit. Types are checked by
- * `npm run verify`.
+ * Compiles `src` once before all tests. Real processes then run the current code on every supported
+ * Node, even on a fresh clone. `npm run verify` checks the types.
  */
 export function setup(project: TestProject): void {
   const cache = join(ROOT, 'node_modules', '.cache', 'quorate-test');

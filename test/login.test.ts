@@ -31,7 +31,7 @@ beforeEach(async () => {
 
 afterEach(() => server.close());
 
-/** The users root and ann, who may read and write `a/`; from now on clients have to log in. */
+/** Adds root and ann, who may read and write `a/`. Then requires login. */
 async function enable(): Promise<{ endpoints: readonly string[]; auth: Login }> {
   const root = { endpoints, auth: new Login(ROOT) };
   const permission = {
@@ -50,7 +50,7 @@ async function enable(): Promise<{ endpoints: readonly string[]; auth: Login }> 
   return root;
 }
 
-/** Appends words one after the other, many under way, until a while after the change is done. */
+/** Sends many concurrent appends, in order, until shortly after the change is done. */
 async function appendDuring(clerk: Clerk, change: () => Promise<void>): Promise<string> {
   const words: string[] = [];
   const appends: Promise<unknown>[] = [];
@@ -76,7 +76,7 @@ test('appends run once while the password is changed, and end when the role is r
     endpoints,
     auth: { user: 'ann', password: () => password },
   });
-  // It began while nobody had to log in.
+  // This clerk started before login was required.
   await clerk.put('a/log', '');
   const root = await enable();
   const watch = await clerk.watch('a/watched');
@@ -110,7 +110,7 @@ test('the npm client writes exactly once while its tokens end', async () => {
   const puts = Array.from({ length: writes }, (_, i) => etcd.put(`a/${i}`).value('x').exec());
   for (const at of [20, 120, 220]) {
     await puts[at];
-    // The same password again: tokens of the old one are over all the same.
+    // Setting the same password still invalidates the old tokens.
     await changeAccess(root, { type: 'changePassword', name: 'ann', password: 'first' });
   }
   const revisions = (await Promise.all(puts)).map(({ header }) => Number(header.revision));
@@ -176,7 +176,7 @@ test('the example in docs/CLIENT.md logs in', async () => {
     .replace("'quorate'", `'${library}'`)
     .replace('10.0.0.1:2379,10.0.0.2:2379', endpoints.join())
     .replace("'ann-password'", JSON.stringify(join(directory, 'ann-password')));
-  // The addresses of the page are nobody's here.
+  // The page's example addresses do not exist here.
   expect(example).not.toContain('10.0.0.');
   const file = join(directory, 'example.mjs');
   writeFileSync(file, `${example}export { clerk };\n`);

@@ -12,7 +12,7 @@ export class Members {
   readonly #options: Partial<ServerOptions>;
   readonly #cluster: NonNullable<ServerOptions['initialCluster']>;
   readonly servers = new Map<string, Server>();
-  /** What the members said, `name: message`. */
+  /** The members' log lines, as `name: message`. */
   readonly lines: string[] = [];
 
   private constructor(root: string, ports: readonly number[], options: Partial<ServerOptions>) {
@@ -36,7 +36,7 @@ export class Members {
     return join(this.#root, name);
   }
 
-  /** `more`: for this start alone. */
+  /** `more` applies to this start only. */
   async start(name: string, more: Partial<ServerOptions> = {}): Promise<Server> {
     const self = this.#cluster.find((member) => member.name === name);
     const say = (message: string): void => void this.lines.push(`${name}: ${message}`);

@@ -5,13 +5,13 @@ import { Members } from './members.ts';
 const MIB = 1024 * 1024;
 const QUOTA_BYTES = 2 * MIB;
 const VALUE = new Uint8Array(64 * 1024).fill(0x76);
-/** So many values are more than the quota, however little the tables take besides. */
+/** This many values exceed the quota, however small the table overhead is. */
 const PUTS_MAX = QUOTA_BYTES / VALUE.length;
 
 let members: Members;
 let clerk: Clerk;
 beforeEach(async () => {
-  // Flushed after every entry or two: what is used is known at once.
+  // Flush after every entry or two, so usage is known immediately.
   members = await Members.start(3, { quotaBackendBytes: QUOTA_BYTES, snapshotCount: 4 });
   clerk = await members.clerk();
 });
@@ -20,7 +20,7 @@ afterEach(async () => {
   await members.close();
 });
 
-/** Puts until one is refused; how many were taken. */
+/** Puts until one is refused, and returns the number accepted. */
 async function fill(): Promise<number> {
   for (let taken = 0; taken <= PUTS_MAX; taken++) {
     try {
@@ -53,11 +53,11 @@ describe('a state at its quota', () => {
     await expect(clerk.append('key-0', 'more')).rejects.toMatchObject({ code: 'NO_SPACE' });
     const put = { put: 'key-0', value: 'v' } as const;
     await expect(clerk.txn({ success: [put] })).rejects.toMatchObject({ code: 'NO_SPACE' });
-    // What was refused has not happened; reading goes on.
+    // The refused write had no effect, and reads still work.
     expect(await clerk.get('key-0', { as: 'bytes' })).toEqual(VALUE);
     expect(await clerk.get(`key-${taken}`)).toBeNull();
     for (let n = 0; n < taken; n++) await clerk.delete(`key-${n}`);
-    // A deletion makes no room while the history is kept: that takes a compaction.
+    // A deletion frees no space until the history is compacted.
     await expect(clerk.put('key-0', VALUE)).rejects.toMatchObject({ code: 'NO_SPACE' });
     const { revision } = await clerk.status();
     await clerk.compact(revision);

@@ -5,9 +5,9 @@ import { utf8Bytes, utf8String } from '../src/lib/index.ts';
 import { Members } from './members.ts';
 
 /*
- * Members are replaced one by one while clients of etcd work. The client is gRPC's own on all
- * endpoints in turn, and does what etcd's does: it repeats no write, and it opens a watch or a
- * stream of keep-alives again when that ended with UNAVAILABLE, unless for want of a leader.
+ * Restarts members one by one while etcd clients work. A plain gRPC client uses all endpoints in
+ * turn and imitates etcd's client. It never retries a write. It reopens a watch or keep-alive
+ * stream after UNAVAILABLE, unless the cause is a missing leader.
  */
 
 const UNAVAILABLE = 14;
@@ -18,7 +18,7 @@ let members: Members;
 let caller: Caller;
 /** Calls m3, and the others when that is gone. */
 let loyal: Caller;
-/** What went wrong for a client. */
+/** Errors that clients saw. */
 let errors: string[];
 let isOver = false;
 
@@ -115,7 +115,7 @@ async function keepAlive(ID: bigint): Promise<void> {
   }
 }
 
-/** A stream ended: etcd's client opens another one after UNAVAILABLE, but for want of a leader. */
+/** etcd's client reopens a stream after UNAVAILABLE, unless the cause is a missing leader. */
 function mayGoOn(what: string, outcome: Outcome<null>): void {
   const isResumed =
     !outcome.ok && outcome.code === UNAVAILABLE && !outcome.text.includes('no leader');

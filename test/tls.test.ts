@@ -83,7 +83,7 @@ async function three(): Promise<[ServerOptions, ServerOptions, ServerOptions]> {
   return [a, b, c] as [ServerOptions, ServerOptions, ServerOptions];
 }
 
-/** A leader is there by then, on however busy a machine. */
+/** Enough time for an election, even on a busy machine. */
 const ELECTED_MS = 20_000;
 
 describe('three members with TLS on both ports', () => {
@@ -106,7 +106,7 @@ describe('three members with TLS on both ports', () => {
       return { peerTls: { ...peerTls, allowedCommonNames: ['a', 'b'] } };
     };
     const giveUp = new AbortController();
-    // It starts when it has heard others, so it never does.
+    // Its start needs contact with peers, so it never completes.
     const outsider = start({ ...c, signal: giveUp.signal }).then(
       () => 'started',
       () => 'given up',
@@ -149,7 +149,7 @@ test('a member is found at whichever of its peer URLs answers', async () => {
 });
 
 describe('a clerk that cannot come in is told why in one line:', () => {
-  /** The line that it gets for its question to a member. */
+  /** The line that a client gets when it queries a member. */
   async function lineOf(server: Server, tls: ClerkTls | null, scheme = 'https'): Promise<string> {
     const endpoints = server.clientUrls.map((url) => url.replace(/^https?/, scheme));
     const clerk = await Clerk.connect({ endpoints, ...(tls === null ? {} : { tls }) });
@@ -302,7 +302,7 @@ describe('the command line', () => {
       peerTls: { keyFile: 'k', allowedCommonNames: ['a', 'b'] },
       tlsProtocol: { minVersion: 'TLS1.3' },
     });
-    // etcd's default: members check each other all the same.
+    // With etcd's default, members still verify each other.
     expect(
       serverOptions(resolveSettings({ 'peer-client-cert-auth': 'false' }, {}).settings),
     ).toEqual({});

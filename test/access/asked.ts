@@ -1,7 +1,7 @@
 import type { Prng } from '../../src/lib/index.ts';
 import { cellsOf, KEYS, type Need, type Span } from './model.ts';
 
-/** A request, before it is written for one of the doors. */
+/** A request, independent of the door that carries it. */
 export type Asked =
   | { readonly type: 'range'; readonly span: Span }
   | { readonly type: 'follow'; readonly span: Span }
@@ -21,8 +21,8 @@ export interface AskedTxn {
 export type AskedStep = Extract<Asked, { type: 'range' | 'put' | 'delete' | 'txn' }>;
 
 /**
- * By lease, from 1 on: the keys after which its own keys come. A key of a lease is never a boundary,
- * and no request deletes it: so what a lease demands stays the same.
+ * For each lease from 1 on, the boundary keys that its own keys follow. A leased key is never a
+ * boundary and is never deleted, so the rights that a lease needs stay constant.
  */
 export const LEASES: readonly (readonly number[])[] = [[], [], [4], [0, 9], [5, 11], [12]];
 const LEASED = LEASES.flat().reduce((cells, key) => cells | gapAfter(key), 0);
@@ -31,7 +31,7 @@ function gapAfter(key: number): number {
   return 2 ** (2 * key + 1);
 }
 
-/** What a user needs for a request. */
+/** The rights that a request needs. */
 export function needsOf(asked: Asked): readonly Need[] {
   const attached = (lease: number): number =>
     (LEASES[lease] ?? []).reduce((cells, key) => cells | gapAfter(key), 0);
@@ -96,15 +96,15 @@ export class Asking {
   span(): Span {
     const from = this.#random.below(KEYS.length);
     if (this.#random.chance(0.4)) return { from, to: null };
-    // More often a short one.
+    // Prefer short ranges.
     const length = this.#random.chance(0.7)
       ? this.#random.below(4)
       : this.#random.below(KEYS.length);
-    // As an end, the first key would mean that there is none.
+    // The first key as a range end would mean "unbounded".
     return { from, to: Math.max(1, Math.min(from + length, KEYS.length)) };
   }
 
-  /** One that is not empty, as permissions are. */
+  /** A non-empty span, as permissions require. */
   wideSpan(): Span {
     const from = this.#random.below(KEYS.length);
     if (this.#random.chance(0.2)) return { from, to: null };
@@ -121,7 +121,7 @@ export class Asking {
     return { type: 'delete', span: this.span(), prevKv: this.#random.chance(0.3) };
   }
 
-  /** In the branch that is not taken, if it would change a lease. */
+  /** Moves a step that would change a lease into the branch that is not taken. */
   #safe(step: AskedStep): AskedStep {
     const changesLease =
       step.type === 'put'

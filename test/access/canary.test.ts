@@ -13,9 +13,9 @@ import { utf8Bytes } from '../../src/lib/index.ts';
 import { Serving } from './serving.ts';
 
 /*
- * Every password here has one word in it, like a canary in a mine. Clients of all kinds log in, fail
- * to, change passwords and are refused at a real process. Neither the word nor a token is then in
- * anything that others may see: logs, audit log, errors, metrics, files, lists of processes.
+ * Every password here contains one canary word. All kinds of clients log in, fail, change passwords
+ * and get refused at a real process. Neither the word nor a token may then appear in logs, the
+ * audit log, errors, metrics, files or process lists.
  */
 
 const CANARY = 'c4n4ry-w0rd';
@@ -29,7 +29,7 @@ const PASSWORDS = {
 let directory: string;
 let data: string;
 let member: Serving;
-/** What clients were told, except the tokens themselves. */
+/** Output that clients received, except the tokens themselves. */
 const told: string[] = [];
 const tokens: string[] = [];
 
@@ -154,7 +154,7 @@ async function useBadly(url: string, caller: Caller): Promise<void> {
     socket.end(`${start}${PASSWORDS.ann}\r\n\r\n`);
     tell(await text(socket));
   }
-  // A password in the place of the name, until the log tells of it.
+  // Send a password as the user name until the failures are logged.
   const swapped = { name: PASSWORDS.wrong, password: 'ann' };
   for (let i = 0; i < 5; i++) tell(await caller.call(call.AUTHENTICATE, swapped));
 }
@@ -173,7 +173,7 @@ async function useLibraries(url: string): Promise<void> {
   }
 }
 
-/** Whoever runs a command sees what it prints, and others see its arguments. */
+/** A command's output is visible to its user, and its arguments to everyone. */
 async function useCommands(endpoints: string): Promise<void> {
   const files = Object.entries(PASSWORDS).map(([name, password]) => {
     const path = join(directory, `${name}-password`);
@@ -215,7 +215,7 @@ function processList(): string[] {
   return lines;
 }
 
-/** Every file below the directory, and what was said. */
+/** Every file below the directory, and all output. */
 function everything(): Map<string, string> {
   const places = new Map([
     ['told', told.join('\n')],
@@ -228,7 +228,7 @@ function everything(): Map<string, string> {
   return places;
 }
 
-/** A text as it is, and as the inside of something that is in base64 or hexadecimal. */
+/** A text in plain form, and as it appears inside base64 or hexadecimal data. */
 function formsOf(secret: string): string[] {
   const inBase64 = [0, 1, 2].map((before) => {
     const text = Buffer.from(`${'-'.repeat(before)}${secret}`).toString('base64');
@@ -261,7 +261,7 @@ test('no password and no token is in anything that others may see', {
   caller.close();
   await member.stop();
   tell(member.printed);
-  // From now on tokens are signed, and the secret for that is one more.
+  // From now on tokens are signed, and the signing key is another secret.
   const key = join(directory, 'jwt.key');
   writeFileSync(key, `signed with ${CANARY} ${'0123456789'.repeat(5)}`);
   member = await start(['--auth-token', `jwt,sign-method=HS256,priv-key=${key}`]);

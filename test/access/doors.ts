@@ -43,7 +43,7 @@ export function pairOf({ from, to }: Span): { key: Uint8Array; range_end: Uint8A
   return { key: bytesOf(KEYS[from] ?? ''), range_end: bytesOf(end) };
 }
 
-/** Those that have a lease: one after each key that is named there. */
+/** A lease's keys: one after each boundary key listed for it. */
 export function keysOf(lease: number): readonly Uint8Array[] {
   return (LEASES[lease] ?? []).map((at) => bytesOf(`${KEYS[at]}\x01`));
 }
@@ -57,7 +57,7 @@ function refusalOf(code: number): Refusal {
 
 interface EtcdCall {
   readonly exchange: Exchange<object, object>;
-  /** Of the JSON gateway. */
+  /** The JSON gateway's route. */
   readonly route: string;
   readonly value: object;
   readonly isStream?: true;
@@ -169,7 +169,7 @@ export function jsonDoor(url: string): Door {
       });
       return new Promise((resolve, reject) => {
         const sent = request(`${url}/v3/${route}`, { method: 'POST', agent, headers }, (answer) => {
-          // A watch goes on: its first line says all.
+          // A watch stays open, so only its first line is checked.
           answer.once('data', (text: Buffer) => {
             resolve(refusalIn(text.toString()));
             if (route === 'watch') answer.destroy();
@@ -268,7 +268,7 @@ class ClerkStream {
 
   constructor(caller: Caller, token: string | null) {
     this.#stream = caller.stream(EXECUTE, token === null ? {} : { token });
-    // The first message says who answers.
+    // The first message identifies the member.
     this.#ready = Promise.race([this.#stream.next(), this.#stream.ended]);
     void this.#read();
     void this.#stream.ended.then((outcome) => {

@@ -1,9 +1,9 @@
 /*
- * What users may do, by the rules of etcd and without any code of the product.
+ * A model of etcd's access rules that uses no product code.
  *
- * All boundaries of ranges come from a short list of keys. They cut the space of keys into cells:
- * one for each of them, and one for the keys between two neighbours. A set of cells is a number,
- * one bit each. So a range is covered if no bit is missing.
+ * All range boundaries come from a short list of keys. They divide the key space into cells: one
+ * per listed key, and one per gap between neighbours. A set of cells is a bit mask. A range is
+ * covered if no bit is missing.
  */
 
 /** In the order of their bytes, each character one byte. No key is between `a` and `a\0`. */
@@ -24,7 +24,7 @@ export const KEYS = [
 ];
 const EVERY = 2 ** (2 * KEYS.length) - 1 - 2 ** 3;
 
-/** From one of the keys to another; `to` null: that key alone; KEYS.length: no end. */
+/** A range between two listed keys. `to` is null for one key, or KEYS.length for no end. */
 export interface Span {
   readonly from: number;
   readonly to: number | null;

@@ -20,7 +20,7 @@ const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
 const IS_FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const REQUESTS = IS_FULL ? 1_000_000 : 6_000;
 const BATCH = IS_FULL ? 5_000 : 300;
-/** Of each batch, for gRPC, JSON and the clerk's stream, which takes ten times as many a second. */
+/** Shares of each batch for gRPC, JSON and the clerk's stream, which is ten times as fast. */
 const SHARES = IS_FULL ? [0.04, 0.02, 0.94] : [0.2, 0.1, 0.7];
 
 const USERS = ['root', 'u1', 'u2', 'u3', 'u4', 'u5', 'u6'];
@@ -122,7 +122,7 @@ function oneOf<T>(items: readonly T[]): T {
 
 // ── requests ─────────────────────────────────────────────────────────────────────────────────────
 
-/** Outcomes that there were, by door. */
+/** Outcomes seen, by door. */
 const seen = new Set<string>();
 
 async function askOne(door: Door): Promise<void> {

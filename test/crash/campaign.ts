@@ -4,23 +4,23 @@ import type { Life } from './life.ts';
 import { digest, type Left } from './machine.ts';
 import { SEED } from './scale.ts';
 
-/** Who lives and dies; `K`: what it had promised when it died. */
+/** The system to crash. `K` is what it had promised at the crash. */
 export interface Subject<K> {
   /** A whole life on a new machine, up to step `dieAt`. */
   live(dieAt: number): Promise<{ readonly life: Life; readonly known: K }>;
-  /** Only what it does by itself at a start. */
+  /** Runs only the startup recovery. */
   restart(left: Left, dieAt: number): Promise<Life>;
   /** @throws when something that was promised is not there. */
   recover(left: Left, known: K): Promise<void>;
 }
 
-/** Crashes in a row: of the life, then of the recoveries. */
+/** Consecutive crashes: one during the life, the others during recovery. */
 const DEPTH = 3;
 const ALL: CutLimits = { singlesMax: Number.POSITIVE_INFINITY, randomSubsets: 16 };
 const FEW: CutLimits = { singlesMax: 1, randomSubsets: 1 };
 /**
- * Of the states after one and two crashes: where recovery is crashed too, when not in full. Those
- * in which a snapshot was on its way are all tried.
+ * In a short run, the share of states after one and two crashes whose recovery is crashed too.
+ * States with a snapshot in transfer are always tried.
  */
 const SAMPLED = [0.015, 0.03];
 
@@ -28,7 +28,7 @@ const SAMPLED = [0.015, 0.03];
 export interface Thoroughness {
   /** Every state after every crash, and every crash of its recoveries. */
   readonly full: boolean;
-  /** Otherwise the life is crashed at one step in so many [1]. */
+  /** Otherwise, the distance between crashed steps. Default: 1. */
   readonly stepsApart?: number;
   readonly random: Prng;
 }
@@ -41,9 +41,9 @@ interface Found<K> {
 }
 
 /**
- * Crashes a life at every step, tries what the power may have left, and crashes the recovery from
- * it in the same way. Every state that differs from all before it is judged once. `midInstall`:
- * states with a second engine, in which a snapshot was on its way.
+ * Crashes a life at every step and tries the states that a power cut can leave. It crashes their
+ * recovery in the same way. Each distinct state is judged once. `midInstall` counts states with a
+ * second engine, from a snapshot in transfer.
  */
 export async function campaign<K>(
   subject: Subject<K>,

@@ -16,13 +16,13 @@ import { Life } from './life.ts';
 import { type Left, NOTHING } from './machine.ts';
 import { FULL, FULL_TIMEOUT_MS, SEED } from './scale.ts';
 
-/** What a follower has promised its leaders. */
+/** A follower's promises to its leaders. */
 interface Promised {
   /** Everything up to here is durable and equal to the leader's log. */
   readonly matchIndex: number;
 }
 
-/** Lives through all that the leaders have to say; what it had promised when it ended. */
+/** Delivers all leader messages. Returns the follower's promises at its end. */
 async function live(life: Life, chunks: readonly SnapshotChunk[]): Promise<Promised> {
   let matchIndex = 0;
   const say = async (message: Parameters<Life['hear']>[0]): Promise<void> => {
@@ -37,7 +37,7 @@ async function live(life: Life, chunks: readonly SnapshotChunk[]): Promise<Promi
     await say(appendOf({ after, upTo: after + 4, commit: after + 2 }));
   }
   await say(appendOf({ after: 20, upTo: 23, commit: 18, doomed: true }));
-  // What only the first leader had is promised no more as soon as the second one speaks.
+  // Entries that only the first leader had are no longer promised once the second one sends.
   matchIndex = Math.min(matchIndex, 20);
   for (let after = 20; after < 34; after += 2) {
     await say(appendOf({ after, upTo: after + 2, commit: after + 2 }));
@@ -78,7 +78,7 @@ async function recover(left: Left, { matchIndex }: Promised): Promise<Left> {
   return end;
 }
 
-/** What was closed holds the whole state, row by row. */
+/** Checks row by row that the closed engine holds the whole state. */
 function judgeRows({ engines }: Left): void {
   expect(engines.length).toBe(1);
   const census = new StateCensus();

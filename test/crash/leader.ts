@@ -9,12 +9,12 @@ import type { SnapshotChunk } from '../../src/transport/index.ts';
 import { CLUSTER_ID, SELF } from './life.ts';
 
 /*
- * The side of the leaders, of which there are two, one after the other:
+ * The logs of two successive leaders:
  *
  *   term 2   1 … 20, and 21 … 23 that nobody else has: they are replaced
  *   term 3                21 … 60; a snapshot is taken at 45
  *
- * Their log is also the model: what a member's state is at an index follows from it alone.
+ * The log is also the model, because it alone determines a member's state at each index.
  */
 export const LAST_INDEX = 60;
 export const SNAPSHOT_INDEX = 45;
@@ -29,7 +29,7 @@ export const LOG: readonly Entry[] = Array.from({ length: LAST_INDEX }, (_, i) =
   entryAt(i + 1, i + 1 < CHANGE_INDEX ? 2 : 3),
 );
 
-/** What the first leader still appended, and nobody else has. */
+/** The first leader's last entries, which nobody else has. */
 export const DOOMED: readonly Entry[] = [21, 22, 23].map((index) => command(index, 2, index + 100));
 
 function entryAt(index: number, term: number): Entry {
@@ -66,14 +66,14 @@ function applied(machine: KvStateMachine, upTo: number): void {
   }
 }
 
-/** Hash of the state after each index; of the empty one first. */
+/** The state hash after each index, starting with the empty state. */
 export const HASHES: readonly string[] = Array.from({ length: LAST_INDEX + 1 }, (_, upTo) => {
   const machine = new KvStateMachine({ store: memoryStore(), firstLevel: 1 });
   applied(machine, upTo);
   return machine.stateHash();
 });
 
-/** Entries behind `after`, up to `upTo`, with a commit index. */
+/** The entries in (after, upTo], with a commit index. */
 export function appendOf({
   after,
   upTo,

@@ -14,14 +14,14 @@ const WAL_LIMITS = { segmentBytes: 28 * 1024 };
 const COMPACTION = { entriesMax: 12, bytesMax: 1024 * 1024 };
 const TIMING = { tickMs: 10, heartbeatMs: 100, electionTimeoutMs: 1_000, requestTimeoutMs: 5_000 };
 
-/** At least the time between two looks of a leader that founds its cluster. */
+/** At least the polling interval of a leader that founds its cluster. */
 const LOOK_MS = 50;
 
 /** One process with a production `Member` on a machine, until it is closed or dies. */
 export class Life {
   readonly machine: Machine;
   readonly #clock = new VirtualClock();
-  /** What has left the member while it lived, oldest first. */
+  /** Messages that the member sent while alive, oldest first. */
   readonly sent: PeerMessage[] = [];
   #member: Member | null = null;
   #error: Error | null = null;
@@ -30,7 +30,7 @@ export class Life {
     this.machine = machine;
   }
 
-  /** Starts a member on what is left of a machine, and lets it do what it does by itself. */
+  /** Starts a member on a machine's surviving data and lets it finish its startup. */
   static async start(
     left: Left,
     { voters, dieAt }: { voters: readonly MemberId[]; dieAt?: number },
@@ -42,7 +42,7 @@ export class Life {
     return life;
   }
 
-  /** Until the cluster has its life: so the sessions that come then have the same ids every time. */
+  /** Waits until the cluster has its life, so later sessions always get the same ids. */
   async #founded(): Promise<void> {
     for (let looks = 0; looks < 10 && !this.isDead; looks++) {
       if (this.member.status().life !== null) return;
@@ -52,12 +52,12 @@ export class Life {
     if (!this.isDead) throw new Error('the cluster got no life');
   }
 
-  /** Whether what happens now is seen by anybody. */
+  /** True once the process has no more outside effect. */
   get isDead(): boolean {
     return this.machine.isDead;
   }
 
-  /** @throws what has ended it. */
+  /** @throws the error that ended the member. */
   get member(): Member {
     if (this.#error !== null) throw this.#error;
     if (this.#member === null) throw new Error('it has not come up');
@@ -147,7 +147,7 @@ function isBulk(message: PeerMessage): message is BulkMessage {
   return ['snapshotChunk', 'snapshotChunkReply', 'stateHash'].includes(message.type);
 }
 
-/** The life of every cluster is 0: it passes over one session id. */
+/** Every cluster gets life 0, which skips one session id. */
 function randomOf(prng: Prng): Random {
   return { uint32: () => prng.uint32(), bytes: (length) => new Uint8Array(length) };
 }

@@ -13,19 +13,19 @@ interface EngineLeft {
   readonly rows: readonly Row[] | null;
 }
 
-/** What a crash left of a machine, and how to name it when a test fails. */
+/** A machine's data after a crash, with a name for failure messages. */
 export interface Left {
   readonly disk: MemoryDisk;
   readonly engines: readonly EngineLeft[];
   readonly name: string;
 }
 
-/** Of a machine that has done nothing yet. */
+/** The data of a new machine. */
 export const NOTHING: Left = { disk: memoryDisk(), engines: [], name: 'new' };
 
 /**
- * Disk and engines of one process. Every call to the disk and every commit is a step; from the step
- * `dieAt` on none happens, and none is answered: the process is dead, whatever it still thinks.
+ * The disk and engines of one process. Every disk call and commit is a step. From step `dieAt` on,
+ * no step runs or returns, so the process is effectively dead.
  */
 export class Machine {
   readonly disk: MemoryDisk;
@@ -64,7 +64,7 @@ export class Machine {
     };
   }
 
-  /** What another process finds on a machine. */
+  /** Opens the surviving data for a new process. */
   static async restart(left: Left, dieAt = Number.POSITIVE_INFINITY): Promise<Machine> {
     const machine = new Machine(left.disk.afterKill(), dieAt);
     for (const engine of left.engines) await machine.#restore(engine);
@@ -82,7 +82,7 @@ export class Machine {
     return this.#steps >= this.#dieAt;
   }
 
-  /** What the process left, in every way in which the power may have gone. */
+  /** Every state that a power cut could leave. */
   *left(limits: CutLimits, random: Prng): Generator<Left> {
     const engines = this.#engines();
     const at = `step ${this.#dieAt}`;
@@ -92,7 +92,7 @@ export class Machine {
     }
   }
 
-  /** As it is after everything has been closed. */
+  /** The state after a clean shutdown. */
   leftWhole(): Left {
     return { disk: this.disk, engines: this.#engines(), name: 'whole' };
   }
@@ -112,7 +112,7 @@ export class Machine {
   async #restore({ path, rows }: EngineLeft): Promise<void> {
     this.#paths.set(path, rows !== null);
     if (rows === null) {
-      // Made, and its first commit never happens.
+      // The engine is created, but its first commit never happens.
       void this.#memory.with({ defer() {} }).open(path, { create: true });
       return;
     }
@@ -124,7 +124,7 @@ export class Machine {
   }
 }
 
-/** Equal for what the next process cannot tell apart (as good as certainly). */
+/** A hash that identifies the state as the next process sees it. */
 export function digest({ disk, engines }: Left): string {
   const files = disk.paths().map((path) => {
     const bytes = disk.peek(path);

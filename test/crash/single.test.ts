@@ -20,7 +20,7 @@ import { FULL, FULL_TIMEOUT_MS, SEED } from './scale.ts';
 const FILLER = 'x'.repeat(3_000);
 const EVERYTHING: Query = { serializable: false, query: rangeOf(span('\x01', null)) };
 
-/** All in one session but its opening, and a second one that is opened and closed. */
+/** Opens one session and runs all operations in it. A second session is opened and closed. */
 const COMMANDS: readonly Command[] = [
   openSession('crash', 1),
   ...Array.from({ length: 36 }, (_, n) => inSession(operationOf(n), 2, n + 1)),
@@ -35,9 +35,9 @@ function operationOf(n: number) {
   return n % 3 === 0 ? put(`key-${n}`, FILLER) : append('all', `<${n}>`);
 }
 
-/** What clients know. */
+/** The clients' knowledge. */
 interface Told {
-  /** Commands that were answered: all before this one. */
+  /** All commands before this one were answered. */
   readonly answered: number;
   /** Commands that were sent. */
   readonly sent: number;
@@ -68,7 +68,7 @@ describe('a member on its own that crashes at any step', () => {
   test(
     'has executed every command that was answered, each once, in order',
     async () => {
-      // What a life without a crash answers, and shows after so many commands.
+      // The answers of a run without crashes, and its state after each command.
       const answers: unknown[] = [];
       const shown: string[] = [];
       const undisturbed = await start(NOTHING, Number.POSITIVE_INFINITY);
@@ -98,12 +98,12 @@ describe('a member on its own that crashes at any step', () => {
         let executed = sent;
         while (executed > answered && shown[executed] !== found) executed--;
         expect(found, `${answered} answered, ${sent} sent`).toBe(shown[executed]);
-        // Whoever has no answer sends again: the answers of the session are what they were.
+        // Unanswered commands are retried, and the session must give the original answers.
         for (const [n, command] of COMMANDS.entries()) {
           const isOfSession = command.type === 'operation';
           if (!isOfSession && n < answered) continue;
           const answer = await execute(life, command);
-          // A session that is opened or closed twice may say so; its commands must not.
+          // A repeated open or close may get a different answer. Commands in the session must not.
           if (isOfSession || n >= sent) expect(answer, `command ${n} again`).toEqual(answers[n]);
         }
         expect(await read(life)).toBe(shown.at(-1));

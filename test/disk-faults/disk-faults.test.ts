@@ -8,15 +8,15 @@ import { cyclesOf, FULL, SEED, teller } from '../kill/scale.ts';
 import { type Fault, type FaultyRun, faultyRun } from './faulty-run.ts';
 
 /**
- * Calls that a short run tries of each fault; a full one tries every call up to the last. More than
- * one (`CYCLES=n`) are tried after a power cut too.
+ * Calls per fault in a short run. A full run tries every call. With more than one (`CYCLES=n`),
+ * they are also tried after a power cut.
  */
 const SHORT_CALLS = cyclesOf({ full: Number.POSITIVE_INFINITY, short: 1 });
 
-/** The number of calls differs from run to run by a few: so many behind the last are tried too. */
+/** The call count varies slightly between runs, so try this many after the last. */
 const BEYOND = 5;
 
-/** Calls after which a first run dies, before a second one meets the fault: among the appends. */
+/** The call at which a first run dies, during the appends. A second run then meets the fault. */
 const BEFORE = 52;
 
 /** `CALL=n` tries this one alone. */
@@ -87,8 +87,8 @@ describe.runIf(runsLossy())('one call to the disk goes wrong', () => {
 });
 
 /**
- * All calls and some beyond, or a few of them. A full disk shows only while files are made: among
- * the first half of the calls.
+ * All calls plus a margin, or a sample. A full disk matters only while files are created, in the
+ * first half of the calls.
  */
 function callsToTry(calls: number, fault: Fault): number[] {
   if (CALL !== undefined) return [Number(CALL)];

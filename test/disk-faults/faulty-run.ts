@@ -9,7 +9,7 @@ import { lossyEnvironment } from '../kill/lossy.ts';
 import { cutPower, type Loss } from '../kill/power-cut.ts';
 import { readUndoLogs } from '../kill/undo-log.ts';
 
-/** Appends one after the other, then at once, with a rest between: one batch each, and marks. */
+/** Concurrent appends per round. Each round is one batch, and the pauses cause marks. */
 const ROUNDS = [1, 1, 4, 1, 8, 1] as const;
 /** Longer than the log's rest before a mark (10 ms). */
 const REST_MS = 30;
@@ -25,52 +25,52 @@ const KEY = 'ledger';
 /** Node's recursive mkdir looks for the directory after an EIO, and says that it is not there. */
 const MKDIR_FAILED = /ENOENT: no such file or directory, mkdir/;
 
-/** What a disk does wrong: as LOSSY_FAIL in lossy.c, without the number of the call. */
+/** A disk fault, like LOSSY_FAIL in lossy.c without the call number. */
 export type Fault = 'EIO' | 'ENOSPC' | 'kill';
 const FAULT_CODES: Readonly<Record<Fault, string>> = { EIO: '5', ENOSPC: 'full', kill: 'kill' };
 
-/** What a run with a fault at one call came to. */
+/** The result of a run with a fault at one call. */
 export interface FaultyRun {
   /** The run was long enough to reach the call. */
   readonly isHit: boolean;
   /** Calls that the member made, if nothing failed. */
   readonly calls: number;
-  /** What went against a promise, one sentence each. */
+  /** Broken promises, one sentence each. */
   readonly problems: readonly string[];
 }
 
-/** A line of the member's own that ends its log, or says why it does not start. */
+/** The member's own final error line, or its reason for not starting. */
 const OWN_ERROR = /^(?:error: |\{"level":"(?:error|fatal)").*$/gm;
 
-/** A line of a member that can go on without what it did not write. */
+/** A warning about a failed write that the member can survive. */
 const GOES_ON = /^\{"level":"warn".*the members could not be saved in the data directory: E.*$/gm;
 
-/** What a program prints that has not thought of an error. */
+/** The output of an unhandled error. */
 const STACK = /^\s+at |uncaught|unhandled/im;
 
 /**
- * When a write to the data file fails, LMDB (as the package lmdb 3.5.6 has it) says so, then may
- * write its message past the end of 100 bytes, of which the process may die: `mdb_page_flush`.
- * Nothing is lost by it, and a line was printed; so this one death by a signal is let pass.
+ * LMDB (package lmdb 3.5.6) reports a failed data write. `mdb_page_flush` may then overflow a
+ * 100-byte message buffer and crash the process. No data is lost and a line was printed, so this
+ * one death by signal is tolerated.
  */
 const LMDB_DEATH = /^Write error: (?:Input\/output error|No space left on device) position \d+/m;
 
-/** Whether a process died of LMDB's report of a failed write, and said of which. */
+/** True if a process crashed while LMDB reported a failed write. */
 export function isLmdbDeath(signal: string | null, output: string): boolean {
   return (signal === 'SIGABRT' || signal === 'SIGSEGV') && LMDB_DEATH.test(output);
 }
 
-/** What the package lmdb prints of a failed commit, before the member hears of it. */
+/** The lmdb package's output for a failed commit, printed before the member sees the error. */
 const LMDB_WORDS = /^(?:Write error: .*?)?Error: .*\n\s+at .*lmdb.*\n(?:\s+at .*\n)*/gm;
 
-/** One member on a disk of its own, started twice: with a fault, and after a power cut without. */
+/** One member on its own disk. It runs with a fault, then without one after a power cut. */
 class OneMember {
   readonly directory = realpathSync(mkdtempSync(join(tmpdir(), 'quorate-fault-')));
   readonly side = join(this.directory, 'side');
   readonly problems: string[] = [];
   readonly appends: TokenAppend[] = [];
   readonly #options: { readonly main: string; readonly library: string };
-  /** A member's identity hangs on its address. */
+  /** A member's identity depends on its address. */
   #ports: readonly MemberPorts[] | null = null;
 
   constructor(options: { readonly main: string; readonly library: string }) {
@@ -112,7 +112,7 @@ class OneMember {
       await cluster.startAll();
       await work(cluster.endpoints, gone.signal);
     } catch (error) {
-      // A member that has met its fault refuses everything from then on; any other does not.
+      // Only a member that has met its fault may refuse requests.
       await Promise.race([aborted(gone.signal), sleep(PATIENCE_MS)]);
       // On a full disk it goes on, and waits for room.
       const mayGoOn = fail?.endsWith(FAULT_CODES.ENOSPC) === true;
@@ -162,9 +162,9 @@ class OneMember {
 }
 
 /**
- * Runs the canonical workload on a member whose call number `call` meets the fault (null: none
- * does), cuts the power, starts it again on a sound disk and looks what is there. The member is a
- * new one, or (`before`) one that did the same before, died at that call and lost power.
+ * Runs the standard workload with a fault at call number `call` (null: no fault). Then cuts the
+ * power, restarts on a healthy disk and checks the data. With `before`, the member has already run
+ * the workload once and lost power at that call.
  */
 export async function faultyRun(options: {
   readonly main: string;
@@ -205,8 +205,8 @@ export async function faultyRun(options: {
 }
 
 /**
- * A member that meets a fault exits with code 1, after a line of its own that names it. A full disk
- * need not end it, nor a note that it can do without.
+ * A member that meets a fault must log it and exit with code 1. It may survive a full disk, or a
+ * failure to write an optional file.
  */
 function problemsOfEnd(
   { code, signal }: MemberExit,

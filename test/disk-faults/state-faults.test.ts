@@ -13,12 +13,12 @@ import { FULL, SEED } from '../kill/scale.ts';
 import { readUndoLogs } from '../kill/undo-log.ts';
 import { isLmdbDeath } from './faulty-run.ts';
 
-/** Calls that a short run tries of each fault; a full one tries every call. */
+/** Calls per fault in a short run. A full run tries every call. */
 const SHORT_CALLS = 3;
 
 const KEY = Uint8Array.of(7);
 
-/** Flushes three times, puts another state in force, flushes again; says what is durable. */
+/** Flushes three times, switches to another state and flushes again. Prints each durable step. */
 const SCRIPT = `
   const { openStateHome, lmdbEngines } = await import(process.argv[1] + '/store/index.js');
   const { silentLog, systemDisk } = await import(process.argv[1] + '/io/index.js');
@@ -99,7 +99,7 @@ describe.runIf(runsLossy())(
       };
     }
 
-    /** The step that the state is of after a power cut; 0: it is empty. */
+    /** The step that survived the power cut, or 0 if the state is empty. */
     async function stepAfterCut(call: number): Promise<number> {
       cutPower({ directories: [directory], side, prng: new Prng(SEED + call) });
       const [disk, engines] = [systemDisk, lmdbEngines()];
@@ -118,7 +118,7 @@ describe.runIf(runsLossy())(
       if (fault === 'kill') expect(signal, replay).toBe('SIGKILL');
       else if (!isLmdbDeath(signal, error)) expect(signal, `${replay}\n${error}`).toBeNull();
       if (isHit && code === 1) expect(error, replay).toContain(fault === '5' ? 'EIO' : 'ENOSPC');
-      // Only what is no longer in force may fail to go, and be removed by the next start.
+      // Only the removal of an obsolete state may fail. The next start removes it.
       if (code === 0) expect(told, replay).toBe(LAST_STEP);
       const found = await stepAfterCut(call);
       expect([told ?? 0, (told ?? 0) + 1], replay).toContain(found);

@@ -3,13 +3,13 @@ import { utf8Bytes } from '../../src/lib/index.ts';
 import { type Ask, only, serverStream, stream, unary } from './talk.ts';
 
 /*
- * Every method of etcd's services, with requests that ask for different rights. Keys begin with the
- * letter of what ann may do with them: r read, w write, b both, x nothing.
+ * Every method of etcd's services, with requests that need different rights. A key's first letter
+ * gives ann's rights: r read, w write, b both, x none.
  */
 
-/** Leases: of a key x, of a key b, of another key x that is revoked, of no key; and no lease. */
+/** Leases with an x key, a b key, an x key (to revoke) and no key. The last does not exist. */
 export const LEASES = { x: 71n, b: 72n, doomed: 73n, empty: 74n, none: 79n } as const;
-/** What is in the store when the cases begin: keys, and the lease of each. */
+/** The initial keys and their leases. */
 export const STORED: Readonly<Record<string, bigint>> = {
   b1: 0n,
   b2: LEASES.b,
@@ -179,7 +179,7 @@ const AUTH: readonly Case[] = [
   ['Authenticate', unary(call.AUTHENTICATE, { name: 'ann', password: 'wrong' })],
 ];
 
-/** `peerUrl`: of the only member. */
+/** `peerUrl` belongs to the only member. */
 export const casesOf = (peerUrl: string): readonly Case[] => [
   ...RANGES,
   ...CHANGES,

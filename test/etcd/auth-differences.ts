@@ -2,16 +2,16 @@ import { expect } from 'vitest';
 import { shown } from './comparable.ts';
 
 /*
- * The etcd that we are compared with is 3.4.23. These are all calls of auth.ts that it answers
- * otherwise than we do while clients have to log in, each with the reason. The newest etcd answers
- * as we do, except where the reason begins with "On purpose": those stand in docs/ETCD.md.
+ * The calls of auth.ts that etcd 3.4.23 answers differently when login is required, with reasons.
+ * The newest etcd answers as we do, except where the reason begins with "On purpose". docs/ETCD.md
+ * lists those.
  */
 
-/** Who calls. `nobody` sends no token, `stranger` one that nobody has. */
+/** The caller. `nobody` sends no token, and `stranger` sends an unknown one. */
 export type Who = 'eve' | 'ann' | 'nobody' | 'stranger' | 'root';
 
 interface Difference {
-  /** By the title of a case: who gets another answer. */
+  /** The callers that get a different answer, by case title. */
   readonly cases: Readonly<Record<string, string>>;
   /**
    * - `open`: what root gets; we refuse
@@ -114,7 +114,7 @@ const DIFFERENCES: readonly Difference[] = [
   },
 ];
 
-/** How a call is refused, by who sends it. */
+/** The expected refusal, by caller. */
 const REFUSALS: Readonly<Record<string, { readonly code: number; readonly text: string }>> = {
   eve: { code: 7, text: 'etcdserver: permission denied' },
   ann: { code: 7, text: 'etcdserver: permission denied' },
@@ -127,13 +127,13 @@ export interface Answers {
   readonly who: Who;
   readonly etcd: unknown;
   readonly ours: unknown;
-  /** What root gets from us for the same call: then both have done the same. */
+  /** Repeats the call as root on our side, so both sides have executed it. */
   readonly oursToRoot: () => Promise<unknown>;
 }
 
 const met = new Set<string>();
 
-/** Differences that no call has shown. */
+/** Listed differences that no call has shown. */
 export function unmet(): string[] {
   const listed = DIFFERENCES.flatMap(({ cases }) =>
     Object.entries(cases).flatMap(([title, by]) => by.split(' ').map((who) => `${title}: ${who}`)),

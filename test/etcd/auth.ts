@@ -8,16 +8,16 @@ import { shown } from './comparable.ts';
 import { type Ask, isRefusal, Talk, type Tokens, unary } from './talk.ts';
 
 /*
- * Equal requests of equal users to a real etcd and to a member of ours get equal answers, codes and
- * texts. auth-differences.ts lists what 3.4.23 answers otherwise while clients have to log in.
- * Before that, two of its faults are not asked for: a permission that is missing or holds no key,
- * and two permissions with one key.
+ * A real etcd and our member must give each user the same answers, codes and texts.
+ * auth-differences.ts lists where 3.4.23 differs when login is required. The tests without login
+ * avoid two etcd bugs: a permission that is missing or holds no key, and two permissions with one
+ * key.
  */
 
 const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
 const STEPS = 1_500;
 
-/** For users and roles while nobody has to log in, and for those who have to. */
+/** One pair of servers without login, and one that requires it. */
 let open: Talk;
 let closed: Talk;
 
@@ -130,7 +130,7 @@ const tokens = new Map<Who, Tokens | null>([
   ['stranger', ['wrong', 'wrong']],
 ]);
 
-/** Compares the answers to one call, with the differences that are known. */
+/** Compares the answers to one call, allowing for the known differences. */
 async function ask(title: string, who: Who, what: Ask, sent = tokens.get(who)): Promise<void> {
   const [etcd, ours] = await closed.answers(sent ?? null, what);
   const root = { token: tokens.get('root')?.[1] ?? '' };

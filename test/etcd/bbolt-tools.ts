@@ -15,7 +15,7 @@ export async function etcdctl(...args: string[]): Promise<string> {
   return stdout;
 }
 
-/** What `etcdctl snapshot status` says of a file. */
+/** The output of `etcdctl snapshot status`. */
 export interface DatabaseStatus {
   readonly hash: number;
   readonly revision: number;
@@ -31,12 +31,12 @@ export async function statusOf(file: string): Promise<DatabaseStatus> {
 export const ALL = { key: new Uint8Array(1), range_end: new Uint8Array(1) };
 const LARGE_BYTES = 20_000;
 
-/** A history in which everything occurs, by the seed: many pages, rows that are longer than one. */
+/** A seeded history with all kinds of changes, many pages, and rows longer than a page. */
 export async function makeHistory(side: Caller, { seed, steps }: { seed: number; steps: number }) {
   const requests = new Requests(seed);
   for (let step = 0; step < steps; step++) {
     const { exchange, value } = requests.next();
-    // What is compacted last leaves a third of the steps to look back to.
+    // Keep the last third of the steps uncompacted.
     if (exchange === call.COMPACT && step > (2 * steps) / 3) continue;
     if (exchange === call.RANGE || exchange === call.HASH_KV) continue;
     const outcome = await side.call(exchange as typeof call.PUT, value);

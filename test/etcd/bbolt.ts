@@ -14,8 +14,8 @@ import { ALL, contentOf, demand, etcdctl, makeHistory, statusOf } from './bbolt-
 import { RealEtcd } from './real-etcd.ts';
 
 /*
- * From etcd to here and back, with etcd's own tools: after a snapshot was restored on the other
- * side, a client sees the same keys at every revision, the same events, leases and hashes.
+ * Moves snapshots between etcd and Quorate in both directions, with etcd's tools. After a restore,
+ * a client sees the same keys at every revision, and the same events, leases and hashes.
  */
 
 const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
@@ -35,13 +35,13 @@ afterEach(async () => {
 
 afterAll(() => rm(directory, { recursive: true }));
 
-/** Somewhere new. */
+/** A fresh path. */
 function path(name: string): string {
   paths++;
   return join(directory, `${paths}-${name}`);
 }
 
-/** A caller of a real etcd, on data of its own or on those that were restored. */
+/** Starts a real etcd on new or restored data. */
 async function realEtcd(dataDir: string | null = null): Promise<{ side: Caller; address: string }> {
   const etcd = await RealEtcd.start(dataDir);
   closers.push(() => etcd.stop());
@@ -78,14 +78,14 @@ async function save(address: string, file: string): Promise<string> {
   return file;
 }
 
-/** `etcdctl snapshot restore`, and an etcd on what came out. */
+/** Runs `etcdctl snapshot restore` and starts an etcd on the result. */
 async function restoredEtcd(file: string): Promise<Caller> {
   const dataDir = path('etcd');
   await etcdctl('snapshot', 'restore', file, '--data-dir', dataDir);
   return (await realEtcd(dataDir)).side;
 }
 
-/** `quorate snapshot restore`, and a member on what came out. */
+/** Runs `quorate snapshot restore` and starts a member on the result. */
 async function restoredMember(
   file: string,
   { flags = [] }: { readonly flags?: readonly string[] } = {},
@@ -100,7 +100,7 @@ async function restoredMember(
   return member(dataDir);
 }
 
-/** Both tools say the same of a file. */
+/** Both tools must report the same status for the file. */
 async function expectSameStatus(file: string): Promise<void> {
   const theirs = await statusOf(file);
   const ours = await checkDatabaseFile(file);
@@ -121,7 +121,7 @@ test(`a real etcd goes on from a member's snapshot (seed ${SEED})`, async () => 
   await expectSameStatus(file);
   const etcd = await restoredEtcd(file);
   expect(await contentOf(etcd)).toEqual(expected);
-  // And it can change it: pages are split and merged, history is compacted.
+  // etcd can also modify the file: it splits and merges pages and compacts the history.
   await makeHistory(etcd, { seed: SEED + 1, steps: STEPS });
   const { header, kvs } = await demand(etcd, call.RANGE, ALL);
   const compaction = { revision: header?.revision ?? 0, physical: true };
@@ -198,7 +198,7 @@ test('a compaction that the file finds half done is done by whoever goes on from
   await writeFile(file, await world.database());
   await expectSameStatus(file);
   const [etcd, restored] = [await restoredEtcd(file), await restoredMember(file)];
-  // A further compaction, waited for, is done after the first one on either side.
+  // Waiting for a second compaction ensures that the first has finished on both sides.
   for (const side of [etcd, restored.side]) {
     const revision = world.machine.revision - 40;
     await demand(side, call.COMPACT, { revision, physical: true });

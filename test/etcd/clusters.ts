@@ -4,7 +4,7 @@ import { type Server, type ServerOptions, startServer } from '../../src/server/i
 import { Etcdctl } from './etcdctl-process.ts';
 import { RealEtcd } from './real-etcd.ts';
 
-/** Nobody is elected because the machine was slow: what is compared says nothing of elections. */
+/** Long enough that a slow machine causes no election. Elections are not compared here. */
 const ELECTION_TIMEOUT_MS = 3_000;
 
 /** A running cluster, and how etcdctl reaches it. */

@@ -1,9 +1,9 @@
-/* Answers of a real etcd and of ours in a form in which equal ones are equal, and can be read. */
+/* Normalizes etcd's answers and ours, so they can be compared and read. */
 
-/** What is the sides' own business. */
+/** Fields that may differ between the sides. */
 const OWN: ReadonlySet<string> = new Set(['raft_term']);
 
-/** The same without what may differ; bytes as text, so that a difference can be read. */
+/** Drops fields that may differ, and turns bytes into text for readable diffs. */
 export function comparable(value: unknown): unknown {
   if (value instanceof Uint8Array) return Buffer.from(value).toString('latin1');
   if (Array.isArray(value)) return ordered(value.map(comparable));
@@ -21,12 +21,12 @@ export function shown(value: unknown): string {
   );
 }
 
-/** A lease lives, or it does not. */
+/** Reduces a TTL to whether the lease is alive. */
 function lifeOf(ttl: unknown): unknown {
   return typeof ttl === 'number' && ttl > 0 ? 'lives' : ttl;
 }
 
-/** Keys that a sort by revision leaves equal come in any order from etcd. */
+/** etcd returns keys with equal revisions in any order. */
 function ordered(items: unknown[]): unknown[] {
   if (items.every((item) => typeof item === 'string')) return [...items].sort();
   const isKeys = items.every(

@@ -11,10 +11,9 @@ import { Sides } from './sides.ts';
 import { withoutNewFields } from './since-3-5.ts';
 
 /*
- * The same requests to a real etcd and to one member of ours: the answers are equal, field by
- * field, and so are codes and texts of errors. Left out of the comparison: the term, the order of
- * keys that a sort leaves equal, and the seconds that a lease has left. What differs on purpose
- * (docs/ETCD.md) is not asked here.
+ * Sends the same requests to a real etcd and to our member. Answers, error codes and texts must be
+ * equal. The comparison ignores the term, the order of sort ties, and remaining lease time.
+ * Deliberate differences (docs/ETCD.md) are not tested here.
  */
 
 const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
@@ -140,7 +139,7 @@ async function compareAnswers(step: Step, at: string): Promise<Outcome<object>> 
   return expected;
 }
 
-/** What both sides must agree on. Of several faults of a transaction any may be named. */
+/** The part that must match. A transaction with several faults may report any of them. */
 function summary(outcome: Outcome<object>, isTxn: boolean): object {
   if (outcome.ok) return outcome.response;
   return isTxn ? { refused: true } : { code: outcome.code, text: outcome.text };
@@ -148,7 +147,7 @@ function summary(outcome: Outcome<object>, isTxn: boolean): object {
 
 const ALL = { key: new Uint8Array(0), range_end: new Uint8Array(1) };
 
-/** With the last change that each of them sees. */
+/** Watches, each with the last change that it sees. */
 const WATCHES: readonly [Draft<WatchCreateRequest>, 'put b' | 'delete a'][] = [
   [{ ...ALL, prev_kv: true }, 'delete a'],
   [{ key: utf8Bytes('a'), range_end: utf8Bytes('b') }, 'delete a'],
@@ -157,7 +156,7 @@ const WATCHES: readonly [Draft<WatchCreateRequest>, 'put b' | 'delete a'][] = [
   [{ key: utf8Bytes('b'), range_end: new Uint8Array(1), filters: [1], fragment: true }, 'put b'],
 ];
 
-/** All of the history that is left, through watchers of several kinds. */
+/** Compares the remaining history through several kinds of watchers. */
 async function compareWatches({ compacted }: Requests): Promise<void> {
   const key = { a: utf8Bytes('a'), b: utf8Bytes('b') };
   const ends: Step[] = [
@@ -172,7 +171,7 @@ async function compareWatches({ compacted }: Requests): Promise<void> {
   }
   const [putB = 0, , deleteA = 0] = revisions;
   for (const [watch, last] of WATCHES) {
-    // Of the compacted revision itself etcd 3.4.23 has forgotten the deletions; we have not.
+    // etcd 3.4.23 drops deletions at the compact revision itself. We keep them.
     const request = { ...watch, start_revision: compacted + 1 };
     const end = last === 'put b' ? putB : deleteA;
     const [expected, actual] = await sides.both((side) => history(side, request, end));

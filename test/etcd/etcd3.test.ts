@@ -31,7 +31,7 @@ describe.each([1, 3])('on a cluster of %i', (size) => {
     await Promise.all(servers.map((server) => server.close()));
   });
 
-  /** A part of the keys that no other test looks at. */
+  /** A namespace that no other test uses. */
   function fresh(): ReturnType<Etcd3['namespace']> {
     etcd = root.namespace(`${++namespaces}/`);
     return etcd;
@@ -204,7 +204,7 @@ describe.each([1, 3])('on a cluster of %i', (size) => {
   test('a lease that is kept alive outlives its time, one that is let go does not', async () => {
     fresh();
     const [kept, released] = [etcd.lease(2), etcd.lease(2)];
-    // Each third of its time it is kept alive.
+    // The lease is renewed every third of its TTL.
     const renewals = once(kept, 'keepaliveSucceeded');
     await kept.put('kept').value('x');
     await released.put('released').value('x');
@@ -234,7 +234,7 @@ describe.each([1, 3])('on a cluster of %i', (size) => {
       note('range', await etcd.watch().inRange({ start: 'w/2', end: 'w/3' }).create()),
       note('puts', await etcd.watch().prefix('w/').only('put').create()),
       note('past', await etcd.watch().prefix('w/').startRevision(header.revision).create()),
-      // The client takes its filters the wrong way round, on a real etcd as well.
+      // The client swaps its filters, also against a real etcd.
       note('no deletes', await etcd.watch().prefix('w/').ignore('put').create()),
     ];
     const last = await etcd.watch().key('end').create();

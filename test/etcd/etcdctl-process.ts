@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 
-/** A slow machine is not what is tested. */
+/** Long timeouts, so a slow machine does not fail the tests. */
 const PATIENCE = ['--command-timeout=30s', '--dial-timeout=10s'];
 
 /** How a command of etcdctl ended. */
@@ -13,7 +13,7 @@ export interface Ended {
 
 /** `etcdctl` from the PATH, pointed at a cluster. */
 export class Etcdctl {
-  /** What each command said, without what differs from cluster to cluster: see `plain`. */
+  /** Each command's output without cluster-specific details. See `plain`. */
   readonly said: string[];
   /** `host:port` of the members' client ports. */
   readonly endpoints: readonly string[];
@@ -26,12 +26,12 @@ export class Etcdctl {
     this.said = said;
   }
 
-  /** The same for each member alone. */
+  /** One `Etcdctl` per member. */
   each(): readonly Etcdctl[] {
     return this.endpoints.map((endpoint) => new Etcdctl([endpoint], this.#flags, this.said));
   }
 
-  /** The same for one member only. */
+  /** An `Etcdctl` for the first member only. */
   first(): Etcdctl {
     return new Etcdctl(this.endpoints.slice(0, 1), this.#flags, this.said);
   }
@@ -40,7 +40,7 @@ export class Etcdctl {
   async run(args: readonly string[], input = ''): Promise<Ended> {
     const running = this.start(args);
     const { stdin } = running.process;
-    // It may have ended before: what it says of that is what counts.
+    // The command may already have exited. Its own output reports why.
     stdin?.on('error', (error: NodeJS.ErrnoException) => {
       if (error.code !== 'EPIPE') throw error;
     });
@@ -48,12 +48,12 @@ export class Etcdctl {
     return await running.ended;
   }
 
-  /** The same, and keeps what it said: what is printed, errors, and the code. */
+  /** Runs a command and records its output, errors and exit code. */
   async say(command: string, ...rest: readonly string[]): Promise<string> {
     return await this.sayFrom('', ...command.split(' '), ...rest);
   }
 
-  /** The same for one that reads its input. */
+  /** Like `say`, with standard input. */
   async sayFrom(input: string, ...args: readonly string[]): Promise<string> {
     const { code, stdout, stderr } = await this.run(args, input);
     const errors = stderr.split('\n').filter((line) => line.startsWith('Error: '));
@@ -61,7 +61,7 @@ export class Etcdctl {
     return stdout;
   }
 
-  /** Starts one that goes on until it is interrupted. */
+  /** Starts a command that runs until interrupted. */
   start(args: readonly string[]): RunningEtcdctl {
     const endpoints = `--endpoints=${this.endpoints.join(',')}`;
     return new RunningEtcdctl([endpoints, ...PATIENCE, ...this.#flags, ...args]);
@@ -91,7 +91,7 @@ export class RunningEtcdctl {
     });
   }
 
-  /** The first lines, as soon as there are so many. @throws Error when it ends before. */
+  /** Waits for the first `count` lines. @throws Error if the command ends first. */
   async lines(count: number): Promise<readonly string[]> {
     for (;;) {
       const lines = this.#stdout.split('\n');
@@ -103,14 +103,14 @@ export class RunningEtcdctl {
     }
   }
 
-  /** As a user who presses Ctrl-C. */
+  /** Simulates Ctrl-C. */
   async interrupt(): Promise<Ended> {
     this.process.kill('SIGINT');
     return await this.ended;
   }
 }
 
-/** Without what is the cluster's own: ids, places, terms, sizes, times. */
+/** Removes cluster-specific details: ids, addresses, terms, sizes, times. */
 export function plain(text: string): string {
   return text
     .replace(/"(cluster_id|member_id|raft_term|leader|raftIndex|raftTerm)":\d+/g, '"$1":#')

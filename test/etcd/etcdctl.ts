@@ -8,8 +8,8 @@ import { RealEtcd } from './real-etcd.ts';
 import { versionSince35 } from './since-3-5.ts';
 
 /*
- * Every command of etcdctl 3.4 that is about keys, members and maintenance, on a real etcd, and on
- * one and three members of ours, with and without TLS: they print the same.
+ * Runs every etcdctl 3.4 command for keys, members and maintenance. The output must be the same for
+ * a real etcd and for one or three of our members, with or without TLS.
  */
 
 let directory: string;
@@ -33,7 +33,7 @@ afterAll(async () => {
   await rm(directory, { recursive: true });
 });
 
-/** The same commands on etcd and on ours: they say the same. */
+/** Runs the same commands on etcd and on Quorate, and compares the output. */
 async function compare(talk: (ctl: Etcdctl, cluster: Cluster) => Promise<void>): Promise<void> {
   const said = async (cluster: Cluster): Promise<readonly string[]> => {
     const ctl = cluster.ctl();
@@ -100,7 +100,7 @@ test('watch', async () => {
     await ctl.run(['put', 'w1', '1']);
     await ctl.run(['put', 'w2', '2']);
     await ctl.run(['del', 'w1']);
-    // type, key, value; and what was there before.
+    // Type, key and value, plus the previous pair.
     const lines = [...(await all.lines(16)), ...(await one.lines(3))];
     const ended = await Promise.all([all.interrupt(), one.interrupt()]);
     ctl.said.push([...lines, ...ended.map(({ code }) => `(${code})`)].join('\n'));
@@ -159,7 +159,7 @@ test('lock and elect', async () => {
   });
 });
 
-/** Resolves when there are so many keys with this prefix. */
+/** Resolves when `count` keys have this prefix. */
 async function keysUnder(ctl: Etcdctl, prefix: string, count: number): Promise<void> {
   const args = ['get', '--prefix', prefix, '--keys-only'];
   await expect
@@ -168,7 +168,7 @@ async function keysUnder(ctl: Etcdctl, prefix: string, count: number): Promise<v
 }
 
 test('endpoint, member list, alarm, defrag', async () => {
-  // A line for each member, all alike: said once.
+  // Collapses the identical lines of all members into one.
   const once = (text: string): string => [...new Set(plain(text).split('\n'))].join('\n');
   await compare(async (ctl) => {
     for (const command of ['endpoint health', 'endpoint health --cluster', 'defrag']) {

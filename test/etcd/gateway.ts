@@ -5,14 +5,14 @@ import { RealEtcd } from './real-etcd.ts';
 import { httpStatusSince35, versionSince35 } from './since-3-5.ts';
 
 /*
- * The same requests in JSON to the gateway of a real etcd and to ours: status and body are equal.
- * Left out of the comparison: ids of cluster and member, the term, what etcd says of a request that
- * cannot be read (only that it says so), and what docs/ETCD.md says is different.
+ * Sends the same JSON requests to etcd's gateway and ours. Status and body must be equal. The
+ * comparison ignores cluster and member ids, the term, the wording of parse errors, and the
+ * differences in docs/ETCD.md.
  */
 
 let etcd: RealEtcd;
 let server: Server;
-/** Where each of the two is. */
+/** The addresses of both sides. */
 let sides: readonly string[];
 
 beforeAll(async () => {
@@ -44,7 +44,7 @@ async function both(path: string, body: unknown): Promise<readonly [Posted, Post
   return [theirs as Posted, ours as Posted];
 }
 
-/** Without what differs from one cluster to another. */
+/** Removes cluster-specific details. */
 function comparable(value: unknown, note?: Note): unknown {
   if (Array.isArray(value)) return value.map((each) => comparable(each));
   if (typeof value !== 'object' || value === null) return value;
@@ -146,7 +146,7 @@ test('leases', () =>
     ['lease/keepalive', '{"ID":"7"}{"ID":"8"}'],
     ['kv/put', { key: b64('leased'), lease: '7' }],
     ['kv/range', { key: b64('leased') }],
-    // Of several leases etcd lists any first.
+    // etcd lists leases in any order.
     ['lease/revoke', { ID: '9' }],
     ['lease/leases', {}],
     ['kv/lease/leases', {}],

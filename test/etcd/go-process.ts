@@ -7,7 +7,7 @@ import { buildGo, type GoProgram } from './go-build.ts';
 const DOCUMENT = new URL('../../docs/SESSIONS.md', import.meta.url);
 const CLIENT = new URL('go-client/main.go', import.meta.url);
 
-/** The Go code of docs/SESSIONS.md and a client that has it, compiled. */
+/** A compiled client that includes the Go code of docs/SESSIONS.md. */
 export class GoClient {
   readonly #program: GoProgram;
 
@@ -15,7 +15,7 @@ export class GoClient {
     this.#program = program;
   }
 
-  /** @throws Error with what the compiler said. */
+  /** @throws Error with the compiler's output. */
   static async build(): Promise<GoClient> {
     const sources = {
       'exactlyonce/exactlyonce.go': documentedCode(),
@@ -24,7 +24,7 @@ export class GoClient {
     return new GoClient(await buildGo(sources, 'client'));
   }
 
-  /** @param session null: the client as etcd's own. */
+  /** @param session null for etcd's unmodified client. */
   start(endpoints: readonly string[], session: string | null): GoWriters {
     const flags = ['-endpoints', endpoints.join(','), '-session', session ?? ''];
     return new GoWriters(spawn(this.#program.path, flags, { stdio: ['pipe', 'pipe', 'inherit'] }));
@@ -47,9 +47,9 @@ export class GoWriters {
   }
 
   /**
-   * So many writers put 0, 1, 2 … under `PREFIX<writer>`, one after the other; resolves with what
-   * became of each write: `ok`, or `error: …`.
-   * @param onEnded is told how many have ended.
+   * Each writer puts 0, 1, 2 … in order under `PREFIX<writer>`. Resolves with each write's outcome:
+   * `ok` or `error: …`.
+   * @param onEnded called with the number of finished writes.
    */
   async round(
     prefix: string,
@@ -81,7 +81,7 @@ export class GoWriters {
   }
 }
 
-/** As it stands in the document, with the name that the client of etcd 3.4 has for its messages. */
+/** The documented code, adapted to the name that the etcd 3.4 client uses for its messages. */
 function documentedCode(): string {
   const [, code] = /^```go\n(.*?)^```$/ms.exec(readFileSync(DOCUMENT, 'utf8')) ?? [];
   if (code === undefined) throw new Error(`no Go code in ${DOCUMENT.pathname}`);

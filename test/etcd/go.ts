@@ -9,7 +9,7 @@ import type { Server } from '../../src/server/index.ts';
 import { GoClient, type GoWriters } from './go-process.ts';
 import { hostOf, startMembers } from './members.ts';
 
-/* The interceptor for Go, as it stands in docs/SESSIONS.md, with etcd's own client. */
+/* Tests the Go interceptor of docs/SESSIONS.md with etcd's own client. */
 
 let go: GoClient;
 const opened: (() => unknown)[] = [];
@@ -31,7 +31,7 @@ function writers(endpoints: readonly string[], session: string | null): GoWriter
   return started;
 }
 
-/** Version and value of every key that begins so. */
+/** Version and value of every key with this prefix. */
 async function written(host: string, prefix: string): Promise<string[]> {
   const etcd = new Etcd3({ hosts: host });
   try {
@@ -51,7 +51,7 @@ describe('Go: a write whose answer is lost', () => {
     return { server, relay };
   }
 
-  /** One write, which happens; then its answer is lost. */
+  /** Makes one write that takes effect but loses its answer. */
   async function losingItsAnswer(
     { server, relay }: Awaited<ReturnType<typeof world>>,
     client: GoWriters,

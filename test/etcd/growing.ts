@@ -7,10 +7,10 @@ import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { Caller } from '../../src/etcd/testing/caller.ts';
 import { type Server, startServer } from '../../src/server/index.ts';
 
-/** Members of a cluster by the names a, b, c, …; it begins with some and is changed then. */
+/** A cluster whose membership changes. Members are named a, b, c, … */
 export abstract class Growing {
   readonly title: string;
-  /** Of running members. */
+  /** Callers of the running members. */
   readonly callers = new Map<string, Caller>();
   readonly #ports: readonly number[];
 
@@ -19,7 +19,7 @@ export abstract class Growing {
     this.#ports = ports;
   }
 
-  /** Where other members reach this one; also of one that was never added. */
+  /** A member's peer URL, even if it was never added. */
   peerUrl(name: string): string {
     return `http://127.0.0.1:${this.#ports[2 * indexOf(name)]}`;
   }
@@ -34,7 +34,7 @@ export abstract class Growing {
     return caller;
   }
 
-  /** Starts a member that was added; `known`: with all others. */
+  /** Starts an added member. `known` lists all members. */
   async start(name: string, known: readonly string[]): Promise<void> {
     await this.run(name, known, 'existing');
     this.callers.set(name, new Caller(new URL(this.clientUrl(name)).host));
@@ -142,7 +142,7 @@ export class GrowingEtcd extends Growing {
   }
 }
 
-/** As soon as it is one of the members; a learner is never `/health`. */
+/** True once it is a member. `/health` is no use, because a learner never passes it. */
 async function serves(url: string): Promise<boolean> {
   try {
     return (await fetch(`${url}/version`)).ok;

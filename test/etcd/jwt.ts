@@ -32,7 +32,7 @@ beforeAll(() => {
 
 afterAll(() => rmSync(directory, { recursive: true }));
 
-/** By the JSON gateway; throws what it says unless that is good news. */
+/** Calls the JSON gateway and throws on an error response. */
 async function call(etcd: RealEtcd, path: string, body: object, token = ''): Promise<string> {
   const response = await fetch(`${etcd.urls.client}/v3/${path}`, {
     method: 'POST',
@@ -63,7 +63,7 @@ test.each([
     await call(etcd, 'auth/enable', {});
     const theirs = JSON.parse(await call(etcd, 'auth/authenticate', USER)).token as string;
 
-    // After as many changes as there: etcd compares revisions.
+    // Make as many changes as on etcd, because it compares auth revisions.
     const users = new Users(systemClock);
     users.setPassword(USER.name, USER.password);
     const member = new Login({

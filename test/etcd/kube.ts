@@ -9,7 +9,7 @@ import { ProcessCluster } from '../../src/cli/cluster/index.ts';
 import { Members } from '../members.ts';
 import { buildGo, type GoProgram } from './go-build.ts';
 
-/* What a Kubernetes API server does, with etcd's own client: see kube-client/main.go. */
+/* Imitates a Kubernetes API server with etcd's own client. See kube-client/main.go. */
 
 const SOURCES = new URL('kube-client/', import.meta.url);
 const OBJECTS = 10_000;
@@ -26,7 +26,7 @@ interface Restartable {
   close(): Promise<void>;
 }
 
-/** What the client saw: the `Report` of kube-client/main.go. */
+/** The `Report` of kube-client/main.go. */
 interface Report {
   readonly writes: number;
   readonly failed: number;
@@ -56,7 +56,7 @@ beforeAll(async () => {
 
 afterAll(() => client?.remove());
 
-/** `loadMs`: how long the load goes on beside the restarts, at least. */
+/** `loadMs` is the minimum duration of the load during the restarts. */
 const CASES = [
   { title: 'three members', start: () => processes(3), leaseSeconds: 60, loadMs: 30_000 },
   { title: 'one member', start: () => processes(1), leaseSeconds: 5, loadMs: 12_000 },

@@ -8,7 +8,7 @@ import { changeAccess, fetchMembers, Login } from '../../src/client/index.ts';
 import { Etcdctl } from './etcdctl-process.ts';
 import { RealEtcd } from './real-etcd.ts';
 
-/* Our commands and our login against a real etcd: they say what etcdctl says. */
+/* Runs our commands and login against a real etcd. The output must match etcdctl's. */
 
 let directory: string;
 let etcd: RealEtcd;
@@ -83,6 +83,6 @@ test('a login serves many calls, and is renewed after its password was changed',
     code: 'LOGIN_REQUIRED',
     message: expect.stringMatching(/as "root": invalid user ID or password$/),
   });
-  // The calls of quorate.v1 are none of etcd's.
+  // etcd does not serve quorate.v1.
   await expect(fetchMembers(options)).rejects.toThrow(/does not serve Quorate/);
 });

@@ -8,8 +8,8 @@ import { Etcdctl, plain } from './etcdctl-process.ts';
 import { type Growing, GrowingEtcd, type GrowingOptions, GrowingQuorate } from './growing.ts';
 
 /*
- * The same changes of the members of a real etcd and of ours: answers, codes and texts are equal.
- * Ids and addresses are compared by the members' names.
+ * Applies the same membership changes to a real etcd and to Quorate. Answers, codes and texts must
+ * be equal. Ids and addresses are compared by member name.
  */
 
 const HEALTHY_AFTER_MS = 5_500;
@@ -24,7 +24,7 @@ async function begin(options: GrowingOptions): Promise<void> {
   sides = await Promise.all([GrowingEtcd.begin(options), GrowingQuorate.begin(options)]);
 }
 
-/** Who can be seen for 5 s is connected, to both. */
+/** On both sides, a member counts as connected after 5 s. */
 async function becomeHealthy(): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, HEALTHY_AFTER_MS));
 }
@@ -38,7 +38,7 @@ const both = async (act: (side: Growing) => Promise<void>): Promise<void> => {
   await Promise.all(sides.map(act));
 };
 
-/** Ids of all members that there ever were, by name. */
+/** Ids of all current and former members, by name. */
 const ids = new Map<Growing, Map<string, bigint>>();
 
 interface Member {
@@ -52,7 +52,7 @@ interface Member {
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f'];
 const UNKNOWN = 0x1fn;
 
-/** Asks the same of a member of each side; names of members stand for ids and URLs. */
+/** Sends the same request to both sides. Member names stand for ids and URLs. */
 async function ask<Request extends object>(
   at: string,
   exchange: Exchange<Request, object>,
@@ -118,7 +118,7 @@ function ascending(a: bigint, b: bigint): number {
   return a < b ? -1 : 1;
 }
 
-/** It is a success, on both sides. */
+/** Expects success on both sides. */
 async function done(outcome: Promise<Outcome<object>>): Promise<void> {
   expect(await outcome).toMatchObject({ ok: true });
 }
@@ -182,7 +182,7 @@ test('members are added, changed, promoted and removed with the same answers', a
   await done(promote('d', 'b'));
   await promote('d');
   await list('d');
-  // All voters, to 3.4.23; since 3.5.30 a quorum is enough.
+  // etcd 3.4.23 needs all voters connected. Since 3.5.30 a quorum is enough.
   await becomeHealthy();
   await done(add('e', false, 'b'));
   await update('e', 'a');
@@ -191,7 +191,7 @@ test('members are added, changed, promoted and removed with the same answers', a
   await remove('e');
   await update('e', 'e');
   await list();
-  // One that is away may go, and nobody else before.
+  // A stopped member may be removed, but no other member before it.
   await stop('d');
   await remove('d');
   await stop('c');
@@ -271,7 +271,7 @@ test('etcdctl prints the same about members, and moves the leader', async () => 
   }
 });
 
-/** Members are sorted by their ids, which are others on each side. */
+/** Members are sorted by id, and the ids differ between the sides. */
 function printed(side: Growing, text: string): string {
   const named = NAMES.reduce(
     (rest, name) =>
@@ -321,7 +321,7 @@ async function stop(name: string): Promise<void> {
   await leaderIsThere();
 }
 
-/** One that runs: else a change would wait for the next. */
+/** Waits for a running leader. Otherwise a change would wait for an election. */
 async function leaderIsThere(): Promise<void> {
   for (const side of sides) {
     const leads = async (): Promise<boolean> => side.callers.has(await leaderOf(side));
@@ -350,7 +350,7 @@ async function caughtUp(learner: string): Promise<void> {
   }
 }
 
-/** What d answers while it is a learner. */
+/** Compares the answers of d while it is a learner. */
 async function learnerServes(): Promise<void> {
   const metrics = async () => (await fetch(`${sides[1].clientUrl('d')}/metrics`)).text();
   await expect.poll(metrics, { timeout: 10_000 }).toContain('\netcd_server_is_learner 1');

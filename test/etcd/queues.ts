@@ -18,7 +18,7 @@ afterAll(() => sides.close());
 
 const NO_LEASE = 0x7fff_ffff_ffff_fff0n;
 
-/** What one side said, call by call. */
+/** Records one side's answers, call by call. */
 class Talk {
   readonly said: string[] = [];
   readonly #side: Caller;
@@ -33,7 +33,7 @@ class Talk {
     return outcome.ok ? outcome.response : null;
   }
 
-  /** A call that waits until the talk makes it end; resolves when it stands in the queue. */
+  /** Starts a blocking call, and resolves when it is queued. */
   async wait<Q, A>(
     exchange: Exchange<Q, A>,
     value: Draft<Q>,
@@ -45,7 +45,7 @@ class Talk {
     return { end, cancel: started.cancel };
   }
 
-  /** Resolves when so many keys stand in the queue. */
+  /** Resolves when the queue has this length. */
   async queued(name: string, length: number): Promise<void> {
     const range = { key: utf8Bytes(`${name}/`), range_end: utf8Bytes(`${name}0`) };
     for (;;) {
@@ -60,7 +60,7 @@ class Talk {
     stream.finish();
     const next = async (): Promise<void> => {
       const { kv, header } = await stream.next();
-      // etcd says the store's revision, and sometimes that of a later change.
+      // etcd reports the store's revision, which may belong to a later change.
       expect(header?.revision).toBeGreaterThanOrEqual(kv?.mod_revision ?? 0);
       this.said.push(`observed ${shown(kv)}`);
     };

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 
 /** A real etcd of one member, with data of its own. */
 export class RealEtcd {
-  /** `host:port` of its clients. */
+  /** Its client address, as `host:port`. */
   readonly address: string;
   readonly urls: { readonly client: string; readonly peer: string };
   readonly #process: ChildProcess;

@@ -18,7 +18,7 @@ export interface Step {
 const NONE = new Uint8Array(0);
 const ZERO = new Uint8Array(1);
 
-/** Transactions inside transactions. */
+/** Maximum nesting depth of transactions. */
 const DEPTH = 2;
 
 /** Keys at the edges: zero bytes, 0xff, prefixes of one another, none at all. */
@@ -33,8 +33,8 @@ const KEYS: readonly Uint8Array[] = [
 ];
 
 /**
- * Requests by a seed. It is told the revision that the store is at, so that revisions asked for are
- * mostly near the edges: compacted, the oldest, the newest, the next.
+ * Generates requests from a seed. It tracks the store's revision and prefers edge cases: compacted,
+ * oldest, newest and next.
  */
 export class Requests {
   readonly #random: Prng;
@@ -52,7 +52,7 @@ export class Requests {
     if (roll < 70) return { exchange: call.DELETE_RANGE, value: this.#delete() };
     if (roll < 88) return { exchange: call.TXN, value: this.#txn(DEPTH) };
     if (roll < 91) {
-      // Waited for to its end: until then etcd's hash may contain what is compacted.
+      // Wait for completion, because until then etcd's hash may include compacted rows.
       return { exchange: call.COMPACT, value: { revision: this.#revision(), physical: true } };
     }
     if (roll < 94) return { exchange: call.GRANT, value: { ID: this.#lease(), TTL: 10_000 } };
@@ -80,8 +80,8 @@ export class Requests {
   }
 
   #range(): Draft<RangeRequest> {
-    // Sorting in etcd is not stable, so a limit may cut anywhere between keys of one revision; and
-    // one with a target but no direction cuts before it sorts.
+    // etcd's sort is unstable, so a limit may cut anywhere among keys of one revision. With a
+    // target but no direction, etcd applies the limit before sorting.
     const sort_order = this.#below(3);
     const sort_target = sort_order === 0 ? 0 : this.#chance(2) ? 0 : 3;
     return {
@@ -114,7 +114,7 @@ export class Requests {
     };
   }
 
-  /** One that changes nothing. */
+  /** A read-only transaction. */
   #readTxn(depth: number): Draft<TxnRequest> {
     const operation = (): Draft<RequestOp> =>
       depth > 0 && this.#chance(4)
@@ -127,7 +127,7 @@ export class Requests {
     };
   }
 
-  /** At the bound of operations, and one beyond. */
+  /** A transaction at the operation limit, or one above it. */
   #longTxn(): Draft<TxnRequest> {
     const length = 128 + this.#below(2);
     const success = Array.from({ length }, (_, i) => ({
@@ -140,7 +140,7 @@ export class Requests {
     const roll = this.#below(20);
     if (roll < 9) return { request_put: this.#put() };
     if (roll < 14) return { request_range: this.#range() };
-    // etcd overlooks some deletes that meet a put: those from a key on, and those of inner txns.
+    // etcd misses overlaps of a put with open-ended deletes and with nested deletes.
     if (roll < 17 && depth === DEPTH) {
       const range = this.#delete();
       const range_end = range.range_end.length === 1 ? NONE : range.range_end;

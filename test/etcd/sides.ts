@@ -3,8 +3,8 @@ import { type Server, startServer } from '../../src/server/index.ts';
 import { RealEtcd } from './real-etcd.ts';
 
 /**
- * A real etcd and a member of ours, both new, with a caller for each. Ours says that it is where
- * the other one is, so that both have the same ids.
+ * A new etcd and a new Quorate member, each with a caller. Ours advertises etcd's address, so both
+ * get the same ids.
  */
 export class Sides {
   readonly theirs: Caller;
@@ -33,7 +33,7 @@ export class Sides {
     return new Sides(etcd, server);
   }
 
-  /** Holds the same conversation with both; their answers in that order. */
+  /** Runs the same calls on both sides. Returns etcd's answers first. */
   both<T>(talk: (side: Caller) => Promise<T>): Promise<[theirs: T, ours: T]> {
     return Promise.all([talk(this.theirs), talk(this.ours)]);
   }

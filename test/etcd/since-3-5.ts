@@ -1,13 +1,13 @@
 /*
- * The etcd that we answer like is 3.5, the one that we are compared with is 3.4.23. These are the
- * answers that changed in between; each makes one of 3.4.23 what it is in 3.5.
+ * We imitate etcd 3.5 but compare against 3.4.23. These functions bridge the answers that changed
+ * between the versions.
  */
 
 export function versionSince35(version: string): string {
   return version === '3.4.23' ? '3.5.28' : version.replace(/^3\.4\b/, '3.5');
 }
 
-/** The gateway tells a failed precondition as a bad request. */
+/** The gateway reports a failed precondition as a bad request. */
 export function httpStatusSince35(status: number): number {
   return status === 412 ? 400 : status;
 }
@@ -18,7 +18,7 @@ const NEW_FIELDS: Readonly<Record<string, readonly string[]>> = {
   '/etcdserverpb.Maintenance/HashKV': ['hash_revision'],
 };
 
-/** Our response without what 3.4.23 does not say. */
+/** Our response without the fields that 3.4.23 lacks. */
 export function withoutNewFields(path: string, response: object): object {
   const added = NEW_FIELDS[path] ?? [];
   return Object.fromEntries(Object.entries(response).filter(([name]) => !added.includes(name)));

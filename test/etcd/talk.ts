@@ -6,7 +6,7 @@ import { comparable } from './comparable.ts';
 import { Sides } from './sides.ts';
 import { withoutNewFields } from './since-3-5.ts';
 
-/** Ends each kind of call that a user can make: unary ones, and the first answer of a stream. */
+/** Makes a call and returns its answer, or the first answer of a stream. */
 export type Ask = (side: Caller, metadata: Readonly<Record<string, string>>) => Promise<unknown>;
 
 /** A token for each side. */
@@ -28,7 +28,7 @@ export class Talk {
     return this.sides.close();
   }
 
-  /** What each side says, in a form in which equal answers are equal. Null: no token is sent. */
+  /** The normalized answers of both sides. Null `tokens` sends no token. */
   async answers(tokens: Tokens | null, ask: Ask): Promise<[theirs: unknown, ours: unknown]> {
     const { theirs, ours } = this.sides;
     const [first, second] = [theirs, ours].map((side, i) =>
@@ -37,7 +37,7 @@ export class Talk {
     return [await first, await second];
   }
 
-  /** The same answer from both; it is returned. */
+  /** Expects the same answer from both sides and returns it. */
   async agree(tokens: Tokens | null, ask: Ask, at: string): Promise<unknown> {
     const [theirs, ours] = await this.answers(tokens, ask);
     expect(ours, at).toEqual(theirs);
@@ -88,7 +88,7 @@ export function serverStream<Request extends object, Response extends object>(
   return stream(exchange, value, true);
 }
 
-/** The same call of which only the success, or the refusal, is compared. */
+/** Reduces a call's result to success or its refusal. */
 export function only(ask: Ask): Ask {
   return async (side, metadata) => {
     const answer = await ask(side, metadata);
@@ -104,7 +104,7 @@ function said({ path }: Pick<Exchange<object, object>, 'path'>, outcome: Outcome
   if (!outcome.ok) return { code: outcome.code, text: outcome.text };
   if (outcome.response === null) return 'ended';
   const response = withoutNewFields(path, outcome.response) as Readonly<Record<string, unknown>>;
-  // `comparable` sorts lists of names: here their order counts. Each side has tokens of its own.
+  // `comparable` sorts name lists, but their order matters here. Tokens differ between sides.
   const { users = [], roles = [], leases, token, ...rest } = response;
   const isToken = typeof token === 'string' && token.length > 10;
   const names = JSON.stringify([users, roles]);

@@ -10,7 +10,7 @@ export default defineConfig({
       'test/etcd/{auth,bbolt,differential,etcdctl,gateway,go,jwt,kube,logins,membership,queues}.ts',
       'test/etcd/{clerk,clerk-cluster}.ts',
     ],
-    // One after the other: `etcdctl check perf` measures.
+    // Files run one at a time, because `etcdctl check perf` measures speed.
     fileParallelism: false,
     testTimeout: 60_000,
     hookTimeout: 60_000,

@@ -21,26 +21,26 @@ import { sleep, World, type WorldOptions } from './world.ts';
 /** Load before each fault, milliseconds: from none to this. */
 const LOAD_MS_MAX = 250;
 
-/** How often a cycle kills a clerk's process too. */
+/** Probability that a cycle also kills a clerk's process. */
 const CLERK_KILL_CHANCE = 0.4;
 
-/** How often a cycle kills an application that holds a lock or leases. */
+/** Probability that a cycle kills an application that holds a lock or leases. */
 const HOLDER_KILL_CHANCE = 0.2;
 
-/** How often the campaign says where it stands, cycles. */
+/** Cycles between progress reports. */
 const PROGRESS_CYCLES = 10;
 
 export interface CampaignOptions extends WorldOptions {
   readonly cycles: number;
-  /** What is done to the members in one cycle; all of them run again when it resolves. */
+  /** Injects one cycle's fault. All members run again when it resolves. */
   readonly strike: (world: World) => Promise<void>;
-  /** Takes a line about how far it is. */
+  /** Receives progress lines. */
   readonly tell: (line: string) => void;
 }
 
-/** What a campaign did and found. */
+/** The result of a campaign. */
 export interface CampaignReport {
-  /** What went against a promise, one sentence each; empty when all is well. */
+  /** Broken promises, one sentence each. */
   readonly failures: readonly string[];
   readonly acknowledged: number;
   /** Commands in doubt when their clerk was killed: those that had run, and those that had not. */
@@ -56,10 +56,10 @@ export interface CampaignReport {
 }
 
 /**
- * Strikes at the members again and again while clerks work, some of which are killed too and taken
- * over. No hand helps: after each strike, starting the same processes on the same directories must
- * do. At the end every acknowledged command has run, none has run twice, the members are equal, and
- * one order explains the whole history.
+ * Repeatedly strikes the members while clerks work. Some clerks are killed and taken over too.
+ * After each strike, a plain restart on the same directories must be enough. At the end, every
+ * acknowledged command must have run, and none twice. The members must be equal, and one order must
+ * explain the whole history.
  */
 export async function runCampaign(options: CampaignOptions): Promise<CampaignReport> {
   const { cycles, tell } = options;
@@ -121,7 +121,7 @@ async function verdict(world: World): Promise<Omit<CampaignReport, 'clerkKills'>
   return { ...counts(world), failures, evidence, summary: words.join('\n') };
 }
 
-/** Key by key: an append that went to another key counts as lost there, and as strange here. */
+/** Groups by key, so a misdirected append is both lost on one key and foreign on another. */
 function appendsByKey({ clerks }: World): Map<string, Append[]> {
   const keys = new Map<string, Append[]>();
   for (const append of clerks.flatMap((clerk) => clerk.appends)) {

@@ -1,18 +1,18 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** What members did behind the scenes in a campaign; all members together. */
+/** Background work during a campaign, summed over all members. */
 export interface Evidence {
-  /** Commits of the states that are in force at the end; those of replaced states are not known. */
+  /** Commits of the final states. Commits of replaced states are unknown. */
   readonly flushes: number;
   /** Snapshots begun for a member that needed entries which had been cut from the log. */
   readonly snapshotsSent: number;
   readonly snapshotsInstalled: number;
-  /** Starts that found a state half made or no longer in force, and removed it. */
+  /** Starts that removed an incomplete or obsolete state. */
   readonly statesRemoved: number;
   /** Starts that found a state ahead of the log: a crash right after an install. */
   readonly logsReset: number;
-  /** Starts that cut off a write which had never been finished. */
+  /** Starts that truncated an unfinished write. */
   readonly tailsCut: number;
 }
 
@@ -25,7 +25,7 @@ const LINES = {
   tailsCut: 'the last write before a crash was never finished; it is cut off',
 } as const;
 
-/** LMDB's two meta pages (4096 bytes each): offset of the number of the commit that wrote it. */
+/** LMDB has two meta pages: their size, and the offset of the commit number in each. */
 const META_PAGE_BYTES = 4096;
 const COMMIT_AT = 152;
 
@@ -44,7 +44,7 @@ export function evidenceOf(directory: string, members: readonly string[]): Evide
   };
 }
 
-/** What members have said of damage to their disks, one line each. */
+/** The members' log lines about disk damage. */
 export function damagesOf(directory: string, members: readonly string[]): string[] {
   return logsOf(directory, members).match(/"msg":"damaged: [^"]*/g) ?? [];
 }

@@ -3,10 +3,10 @@ import { fileURLToPath } from 'node:url';
 
 const SCRIPT = fileURLToPath(new URL('./holder-process.mjs', import.meta.url));
 
-/** Every key that holders change begins so. */
+/** The prefix of all keys that holders change. */
 export const HELD_PREFIX = 'held/';
 
-/** Something that was changed under the lock. */
+/** A change made under the lock. */
 interface Act {
   /** The lock's fencing token. */
   readonly token: number;
@@ -16,7 +16,7 @@ interface Act {
 /** An application in a process of its own that takes a lock in turn with others, and holds leases. */
 export class Holder {
   readonly acts: Act[] = [];
-  /** What went against a promise, one sentence each. */
+  /** Broken promises, one sentence each. */
   readonly failures: string[] = [];
   readonly #name: string;
   readonly #command: readonly string[];
@@ -40,7 +40,7 @@ export class Holder {
     });
   }
 
-  /** Kills the process without warning: what it holds ends with its leases. */
+  /** Kills the process without warning. Its keys expire with its leases. */
   async kill(): Promise<void> {
     const child = this.#child;
     if (child === null) return;
@@ -52,7 +52,7 @@ export class Holder {
   }
 }
 
-/** A lock has one holder at a time: in the order of revisions, no fencing token comes back. */
+/** Checks mutual exclusion: in revision order, an older fencing token never reappears. */
 export function faultsOfLock(holders: readonly Holder[]): string[] {
   const acts = holders.flatMap((holder) => holder.acts);
   acts.sort((a, b) => a.revision - b.revision);

@@ -7,9 +7,9 @@ import { sleep, type World } from './world.ts';
 const CYCLES = cyclesOf({ full: 200, short: 1 });
 const REPLAY = `SEED=${SEED} CYCLES=${CYCLES} npx vitest run test/kill/kill.test.ts`;
 
-/** How long members stay down, milliseconds: up to this. */
+/** Maximum downtime of a member. */
 const DOWN_MS_MAX = 200;
-/** How far into its start a member is killed again, milliseconds: up to this. */
+/** Maximum delay before a starting member is killed again. */
 const START_MS_MAX = 400;
 
 test(`${CYCLES} times kill -9 under load: nothing lost, nothing run twice, no hand needed`, {

@@ -33,7 +33,7 @@ const WRITER = `${OPEN}
   };
   commit(1);`;
 
-/** Says of which batch the rows are: one number, if it was committed as a whole. */
+/** Prints the batch numbers of the rows. An atomic commit gives exactly one. */
 const READER = `${OPEN}
   const found = new Set([...db.getRange({})].map(({ value }) => Number(value.slice(100))));
   console.log(JSON.stringify([...found]));
@@ -49,7 +49,7 @@ describe.runIf(runsLossy())('LMDB, as a member uses it, on a disk that forgets',
   });
   afterAll(() => rmSync(root, { recursive: true }));
 
-  /** Commits, dies at a call, loses power; returns the last batch that was durable, and what is. */
+  /** Commits, dies at a call and loses power. Returns the last confirmed batch and those found. */
   function run(seed: number, sync: 'sync' | 'noSync'): { told: number; found: number[] | null } {
     const prng = new Prng(seed);
     const [directory, side] = [join(root, 'data'), join(root, 'side')];

@@ -11,11 +11,11 @@ import { compileLossy, lossyEnvironment, runsLossy } from './lossy.ts';
 const UNKNOWN_CALLS = [
   ...['fallocate', 'truncate', 'copy_file_range', 'sendfile', 'splice', 'pwritev2'],
   ...['io_uring_setup', 'io_submit', 'symlink', 'symlinkat', 'linkat', 'mknodat', 'mmap'],
-  // Elsewhere these are what the C library makes of `rename` and its like.
+  // On other architectures, the C library uses these for `rename` and similar calls.
   ...(process.arch === 'x64' ? ['renameat', 'renameat2', 'unlinkat', 'mkdirat', 'creat'] : []),
 ];
 
-/** Whether it is there and may trace. */
+/** True if strace is installed and allowed to trace. */
 function hasStrace(): boolean {
   try {
     execFileSync('strace', ['-o', '/dev/null', 'true'], { stdio: 'ignore' });
@@ -26,7 +26,7 @@ function hasStrace(): boolean {
   }
 }
 
-/** What the member's files are changed by, past lossy.c; LMDB's table of readers may be. */
+/** File changes that bypass lossy.c. LMDB's reader table is exempt. */
 function unseenChanges(trace: string, dataDir: string): string[] {
   return trace.split('\n').filter((line) => {
     if (line.includes('io_uring_setup(') || line.includes('io_submit(')) return true;
@@ -47,7 +47,7 @@ test.runIf(runsLossy() && hasStrace())(
       throw new Error('no paths');
     try {
       const library = compileLossy(directory);
-      // -D: the member keeps its place in the family; strace stands beside it.
+      // With -D, the member stays our direct child and strace runs beside it.
       const flags = ['-D', '-f', '-y', '-qq', '--seccomp-bpf', '-o', out];
       const trace = ['strace', ...flags, '-e', `trace=${UNKNOWN_CALLS.join(',')}`];
       await using cluster = await ProcessCluster.start({

@@ -16,7 +16,7 @@ import { compileLossy, lossyEnvironment, runsLossy } from './lossy.ts';
 import { cutPower, type Loss } from './power-cut.ts';
 import { readUndoLogs } from './undo-log.ts';
 
-/** A power cut is random: each case is made so often, and one of them must lose. */
+/** Power cuts are random, so each case runs this often. At least one copy must lose data. */
 const COPIES = 24;
 
 /**
@@ -60,7 +60,7 @@ const MSYNC_PROGRAM = `
     return msync(map, 2048, MS_SYNC) != 0;
   }`;
 
-/** Calls of the above before the script. */
+/** The number of setup calls before the script. */
 const CALLS_BEFORE = 6;
 
 describe.runIf(runsLossy())('a disk that forgets what was not synced', () => {
@@ -97,7 +97,7 @@ describe.runIf(runsLossy())('a disk that forgets what was not synced', () => {
     return cutPower({ directories: [directory], side, prng: new Prng(seed) });
   }
 
-  /** What is in the directory of each copy after a power cut. */
+  /** The contents of each copy's directory after a power cut. */
   function afterCut<T>(script: string, look: (copy: string) => T): Set<T> {
     run(script, { copies: COPIES });
     cut();

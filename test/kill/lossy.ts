@@ -6,7 +6,7 @@ import { FULL } from './scale.ts';
 
 const SOURCE = fileURLToPath(new URL('./lossy.c', import.meta.url));
 
-/** Why the disk that forgets cannot be built here; null: it can. */
+/** The reason why lossy.c cannot be built here, or null if it can. */
 export function lossyObstacle(): string | null {
   if (process.platform !== 'linux') return `LD_PRELOAD as lossy.c wants it is not on this platform`;
   try {
@@ -19,8 +19,8 @@ export function lossyObstacle(): string | null {
 }
 
 /**
- * Whether tests with lossy.c are to run. Where they cannot, a full run must not pass in silence:
- * there they run, and fail with the reason; a short run says so and goes on without them.
+ * Whether to run the tests that need lossy.c. If it cannot be built, a full run still runs them and
+ * fails with the reason. A short run reports the reason and skips them.
  */
 export function runsLossy(): boolean {
   const obstacle = lossyObstacle();
@@ -42,15 +42,15 @@ export function lossyEnvironment(options: {
   readonly library: string;
   /** Absolute, without a '/' at the end; made here if they are missing. */
   readonly directories: readonly string[];
-  /** Outside of these; made here if it is missing. */
+  /** A directory outside `directories`. Created if missing. */
   readonly side: string;
   /** LOSSY_FAIL. */
   readonly fail?: string;
-  /** No sync of a file is believed. */
+  /** Ignores every file sync. */
   readonly lies?: boolean;
 }): Record<string, string> {
   const { library, directories, side, fail, lies } = options;
-  // Their own names stand in a directory that is not watched, and would never count as synced.
+  // Their parent directory is not watched, so their names would never count as synced.
   for (const path of directories) mkdirSync(path, { recursive: true, mode: 0o700 });
   mkdirSync(side, { recursive: true });
   return {

@@ -13,16 +13,16 @@ import { sleep, type World } from './world.ts';
 const CYCLES = cyclesOf({ full: 100, short: 1 });
 const REPLAY = `SEED=${SEED} CYCLES=${CYCLES} npx vitest run test/kill/power-cut.test.ts`;
 
-/** Power cuts until a lying disk must have been caught. */
+/** A lying disk must be detected within this many power cuts. */
 const LIAR_CYCLES_MAX = 10;
 
-/** How often a member is killed before the power goes: what it has left is still unsynced then. */
+/** Probability that a member is killed before the power cut, leaving unsynced data. */
 const KILL_BEFORE_CHANCE = 0.5;
 
-/** How long it stays down, milliseconds: up to this; the others go on, so it needs a snapshot. */
+/** Its maximum downtime. The others continue, so it needs a snapshot. */
 const DOWN_MS_MAX = 300;
 
-/** How long members run again before that, milliseconds: up to this. */
+/** Maximum time that members run again before the power cut. */
 const RUN_MS_MAX = 300;
 
 describe.runIf(runsLossy())('power cuts', () => {
@@ -81,7 +81,7 @@ describe.runIf(runsLossy())('power cuts', () => {
     expect(acknowledged, REPLAY).toBeGreaterThan(CYCLES);
     expect(evidence?.flushes, REPLAY).toBeGreaterThan(CYCLES);
     if (CYCLES >= 10) expect(evidence?.snapshotsInstalled, REPLAY).toBeGreaterThan(0);
-    // A few cuts may all fall into a rest between two writes.
+    // A few cuts may all fall into pauses between writes.
     if (CYCLES >= 10) expect(lost + names, REPLAY).toBeGreaterThan(0);
   });
 

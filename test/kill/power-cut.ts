@@ -16,13 +16,13 @@ import { dirname, join } from 'node:path';
 import type { Prng } from '../../src/lib/index.ts';
 import { readUndoLogs, type UndoRecord } from './undo-log.ts';
 
-/** What a disk writes wholly or not at all, bytes. */
+/** The disk's atomic write size, in bytes. */
 const SECTOR = 512;
 
-/** How much of what was not synced reaches the disk all the same; drawn for each file. */
+/** The share of unsynced data that survives, drawn per file. */
 const KEPT_SHARES = [0, 0.5, 0.9] as const;
 
-/** What a power cut took. */
+/** The data that a power cut lost. */
 export interface Loss {
   /** Sectors written since the last sync. */
   readonly unsyncedSectors: number;
@@ -35,10 +35,9 @@ export interface Loss {
 }
 
 /**
- * Acts a power cut out on what processes under lossy.c, all of them dead, have left below
- * `directories`: every sector holds what was synced last, or anything that was written to it since;
- * so do lengths; the names of a directory go back to any of their states since its last sync. Then
- * the undo logs are removed.
+ * Simulates a power cut on the files that dead processes under lossy.c left in `directories`. Each
+ * sector, file length and directory listing reverts to any state since its last sync. The undo logs
+ * are then removed.
  * @param side the processes' LOSSY_SIDE
  */
 export function cutPower(world: {
@@ -66,12 +65,12 @@ export function cutPower(world: {
   return { unsyncedSectors, lostSectors, resized, namesUndone: names.length };
 }
 
-/** Which of `count` states, oldest first, the disk holds: often the last one, or any other. */
+/** Picks the surviving state among `count`, oldest first. It is often the last one. */
 function choose(count: number, keptShare: number, prng: Prng): number {
   return count === 1 || prng.chance(keptShare) ? count - 1 : prng.below(count - 1);
 }
 
-/** For each directory: some of the last changes of its names, if it was not synced since. */
+/** Picks some of the latest unsynced name changes of each directory. */
 function namesToUndo(records: readonly UndoRecord[], prng: Prng): UndoRecord[] {
   const directories = new Map<string, UndoRecord[]>();
   for (const record of records) {
@@ -92,7 +91,7 @@ function namesToUndo(records: readonly UndoRecord[], prng: Prng): UndoRecord[] {
   return undone.sort((a, b) => b.sequence - a.sequence);
 }
 
-/** Takes a change of a name back, unless the process died before it came to it. */
+/** Undoes a name change, unless the process died before making it. */
 function undoName({ type, path, path2, inode }: UndoRecord, side: string): void {
   const saved = join(side, `${inode}.saved`);
   if (type === 'create' || type === 'mkdir') rmSync(path, { recursive: true, force: true });
@@ -121,7 +120,7 @@ interface Change {
   durable: boolean;
 }
 
-/** By file, in order: what was changed since its last sync. */
+/** Each file's changes since its last sync, in order. */
 function unsyncedChanges(records: readonly UndoRecord[]): Map<number, Change[]> {
   const files = new Map<number, Change[]>();
   for (const record of records) {
@@ -160,7 +159,7 @@ function undoContent(
     }
     const sizes = changes.slice(lastDurable(changes) + 1).map(({ record }) => record.sizeBefore);
     const size = sizes[chooseOf(sizes.length + 1)] ?? present;
-    // Also when it stays: a sector that was put back may have made the file longer.
+    // Needed even for an unchanged size, because a restored sector may have extended the file.
     ftruncateSync(fd, size);
     return { unsynced: states.size, lost, isResized: size !== present };
   } finally {
@@ -168,10 +167,7 @@ function undoContent(
   }
 }
 
-/**
- * For each sector that was changed and is not durable: the changes that saved its earlier states,
- * oldest first, from the last durable one on.
- */
+/** The undo records of each unsynced sector, oldest first, from its last durable state on. */
 function sectorStates(changes: readonly Change[]): Map<number, UndoRecord[]> {
   const states = new Map<number, UndoRecord[]>();
   const unsynced = changes.filter(({ durable }) => !durable);
@@ -193,7 +189,7 @@ function* sectorsOf({ type, offset, length, sizeBefore }: UndoRecord): Generator
   for (let at = Math.floor(offset / SECTOR); at * SECTOR < end; at++) yield at;
 }
 
-/** What a sector held before a change. */
+/** A sector's contents before a change. */
 function imageOf({ offset, data }: UndoRecord, sector: number): Uint8Array {
   const image = new Uint8Array(SECTOR);
   const from = sector * SECTOR - Math.floor(offset / SECTOR) * SECTOR;

@@ -27,7 +27,7 @@ export function nowUs(): number {
   return Math.floor(performance.now() * 1_000);
 }
 
-/** An append of the evidence, its outcome as far as it is known. */
+/** A recorded append and its known outcome. */
 export interface Append extends SessionAppend {
   readonly key: string;
   outcome: SessionAppend['outcome'];
@@ -42,7 +42,7 @@ interface Pending {
   readonly append: Append | null;
 }
 
-/** What the process says. */
+/** Messages from the process. */
 interface Opened {
   readonly lastSeq: number;
   readonly resumed: boolean;
@@ -52,21 +52,21 @@ interface Answer {
   readonly result: Result | null;
   readonly revision: number | null;
   readonly seq?: number | null;
-  /** Of a command in doubt that was asked for. */
+  /** The resolved state of an uncertain command. */
   readonly state?: string;
   readonly error?: string;
   readonly outcome?: string;
 }
 
 /**
- * A clerk with a named session in a process of its own, under load. The process can be killed; its
- * successor takes the session over, learns of each command in doubt whether it ran, and repeats the
- * others under their own numbers. Every call is written down here, outside of that process.
+ * A clerk with a named session, under load in its own process. If it is killed, a successor takes
+ * over the session and resolves each uncertain command. It retries those that did not run, with
+ * their original seqs. All calls are recorded here, outside that process.
  */
 export class RemoteClerk {
   /** Also the name of its session. */
   readonly name: string;
-  /** What went against a promise, one sentence each. */
+  /** Broken promises, one sentence each. */
   readonly failures: string[] = [];
   readonly appends: Append[] = [];
   /** Calls that were answered. */
@@ -202,7 +202,7 @@ export class RemoteClerk {
     const id = ++this.#lastId;
     const pending = { operation, seq, call, append };
     this.#pending.set(id, pending);
-    // The first attempt counts by itself; it must come to the same number.
+    // On the first attempt the clerk picks the seq itself. It must match ours.
     this.#send(id, { ...pending, seq: null });
   }
 
@@ -210,7 +210,7 @@ export class RemoteClerk {
     this.#tell({ id, operation, seq });
   }
 
-  /** What a dying process does not get is in doubt, and its successor asks. */
+  /** A message that a dying process misses stays uncertain until its successor resolves it. */
   #tell(message: object): void {
     this.#child?.send(message, () => {});
   }

@@ -1,4 +1,4 @@
-/** `QUORATE_TEST_SCALE=full`: the campaigns at the length that the claims are about. */
+/** `QUORATE_TEST_SCALE=full` runs the campaigns at their documented length. */
 export const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 
 /** `SEED=n` repeats a campaign's choices; the processes' own timing differs from run to run. */
@@ -11,7 +11,7 @@ export function cyclesOf(scale: { readonly full: number; readonly short: number 
   return FULL ? scale.full : scale.short;
 }
 
-/** Says where a long campaign stands; a short one is silent. */
+/** Prints the progress of a long campaign. A short one is silent. */
 export function teller(name: string): (line: string) => void {
   return FULL ? (line) => process.stderr.write(`${name}: ${line}\n`) : () => {};
 }

@@ -22,9 +22,9 @@ const HEADER_BYTES = 72;
 /** One record of an undo log: see `struct header` in lossy.c. Bytes and offsets of files. */
 export interface UndoRecord {
   readonly type: Exclude<(typeof KINDS)[number], ''>;
-  /** Number of the call in its process, from 1; 0 if it is none that counts. */
+  /** Number of the call in its process, from 1. 0 for an uncounted call. */
   readonly call: number;
-  /** Growing over all processes that wrote to the same logs, in the order of their starts. */
+  /** Increases across all processes that share the logs, in their start order. */
   readonly sequence: number;
   readonly inode: number;
   readonly offset: number;
@@ -35,7 +35,7 @@ export interface UndoRecord {
   readonly path: string;
   /** A rename's new name. */
   readonly path2: string;
-  /** What stood there, from the sector of `offset` on; what is missing is zeros. */
+  /** The previous contents, from the sector of `offset` on. Missing bytes are zeros. */
   readonly data: Uint8Array;
 }
 

@@ -4,16 +4,16 @@ import type { Prng } from '../../src/lib/index.ts';
 /** Appends of one clerk to one key; then comes the next key, so that values stay small. */
 const APPENDS_PER_KEY = 40;
 
-/** Keys that everybody puts to, and that transactions move on from what they last held. */
+/** Shared keys that all clerks update with puts and compare-and-set transactions. */
 const COUNTERS = 8;
 
-/** What one clerk asks: appends of unique tokens, puts, compare-and-set transactions and reads. */
+/** One clerk's requests: appends of unique tokens, puts, compare-and-set and reads. */
 export class Workload {
   readonly #clerk: string;
   readonly #prng: Prng;
   #calls = 0;
   #appends = 0;
-  /** What this clerk last knew of each counter; null: absent. */
+  /** The last known value of each counter, or null if absent. */
   readonly #known = new Map<string, string | null>();
 
   /** `clerk`: unique, without `<` and `>`. */
@@ -37,7 +37,7 @@ export class Workload {
     };
   }
 
-  /** Remembers what an answer tells of the counters. */
+  /** Updates the known counter values from an answer. */
   learn(operation: Operation, result: Result): void {
     if (operation.type === 'put') this.#known.set(operation.key, operation.value);
     if (operation.type !== 'txn' || result.type !== 'txn') return;

@@ -10,12 +10,12 @@ import { faultsOfLock, HELD_PREFIX, Holder } from './holder.ts';
 import { nowUs, RemoteClerk } from './remote-clerk.ts';
 import { Workload } from './workload.ts';
 
-/** Longest time in which everybody must get on again once all members run, milliseconds. */
+/** Timeout for progress to resume once all members run. */
 const RECOVERY_MS_MAX = 30_000;
 
 /**
- * Log entries that members keep: so few that each flushes its state many times a second, and that
- * one which was down for a moment gets a snapshot. The state is flushed every quarter of it.
+ * Log entries that members keep. It is small, so members flush many times a second and a brief
+ * outage needs a snapshot. The state is flushed after every quarter of this count.
  */
 const SNAPSHOT_COUNT = 40;
 
@@ -30,15 +30,16 @@ export interface WorldOptions {
   readonly main: string;
   readonly clerks: number;
   /**
-   * Applications that hold leases and wait for one lock [3]. They start at feature level 2, because
-   * below it restarted members end leases in another order: 0 for a cluster that stays below.
+   * Applications that hold leases and wait for one lock. Default: 3. They need feature level 2,
+   * because below it restarted members end leases in another order. Use 0 for a cluster that stays
+   * below.
    */
   readonly holders?: number;
-  /** Environment of the members beyond this process's, given the world's directory. */
+  /** Extra environment variables for the members, given the world's directory. */
   readonly environment?: (directory: string) => Readonly<Record<string, string>>;
 }
 
-/** Three member processes and several clerk processes under load, and all they ever said. */
+/** Three member processes and several clerk processes under load, with their full history. */
 export class World {
   readonly cluster: ProcessCluster;
   readonly clerks: readonly RemoteClerk[];
@@ -46,9 +47,9 @@ export class World {
   readonly recorder: HistoryRecorder;
   readonly prng: Prng;
   readonly directory: string;
-  /** What went against a promise of the members, one sentence each. */
+  /** Promises that the members broke, one sentence each. */
   readonly failures: string[] = [];
-  /** Members that this world kills right now: their end is no failure. */
+  /** Members being killed on purpose, whose exit is not a failure. */
   readonly #doomed = new Set<string>();
 
   private constructor(
@@ -117,9 +118,8 @@ export class World {
   }
 
   /**
-   * Starts dead members again; resolves when all of them serve clients.
-   * @throws Error when one finds its disk damaged, which it survives by waiting for a hand or for
-   * the others, or when it takes too long
+   * Restarts dead members and resolves when all serve clients.
+   * @throws Error on timeout, or if a member finds its disk damaged and waits for repair
    */
   async restart(names: readonly string[]): Promise<void> {
     let isStarted = false;
@@ -134,7 +134,7 @@ export class World {
     await watched;
   }
 
-  /** Starts a member and kills it again `afterMs` later, wherever its start has come to. */
+  /** Starts a member and kills it after `afterMs`, even in the middle of its startup. */
   async killWhileStarting(name: string, afterMs: number): Promise<void> {
     this.#doomed.add(name);
     const start = this.cluster.restart(name).then(
@@ -148,7 +148,7 @@ export class World {
     if (error !== null && !error.message.includes('SIGKILL')) this.failures.push(error.message);
   }
 
-  /** Waits until every clerk was answered since now. @throws Error when the cluster stands still */
+  /** Waits until every clerk gets a new answer. @throws Error if the cluster stalls */
   async progress(): Promise<void> {
     const before = this.clerks.map(({ answered }) => answered);
     await until('an answer for every clerk', () =>
@@ -189,7 +189,7 @@ export class World {
     return revisions;
   }
 
-  /** Reads every key of the clerks through one of this process, as part of the history. */
+  /** Reads all of the clerks' keys with a local clerk, as part of the history. */
   async readAll(): Promise<Map<string, string>> {
     await using clerk = await Clerk.connect({ endpoints: this.cluster.endpoints });
     const found = new Map<string, string>();
@@ -217,7 +217,7 @@ export class World {
     rmSync(this.directory, { recursive: true, force: true });
   }
 
-  /** A member ended: by our hand, or against its promise. */
+  /** Handles a member's exit, which is a failure unless we caused it. */
   onExit(member: string, how: string): void {
     if (this.#doomed.has(member)) return;
     const line = this.cluster.member(member).lastLine();
@@ -240,7 +240,7 @@ export function sleep(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
-/** Looks again and again. @throws Error after `RECOVERY_MS_MAX` */
+/** Polls until `look` is true. @throws Error after `RECOVERY_MS_MAX` */
 async function until(what: string, look: () => Promise<boolean> | boolean): Promise<void> {
   const endMs = performance.now() + RECOVERY_MS_MAX;
   while (!(await look())) {

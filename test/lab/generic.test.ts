@@ -11,7 +11,7 @@ const SEED = Number(process.env['SEED'] ?? 1);
 const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const ALL_FAULTS = { crash: true, partitions: true, unreliable: true };
 
-/** The hardest of each kind in every run, all of the lab's at full scale. */
+/** Every run has the hardest scenario of each kind. Full scale has all of the lab's. */
 const SCENARIOS: readonly (readonly [string, Scenario])[] = [
   ['Unreliable: links lose replies and break', { clients: 5, servers: 5, unreliable: true }],
   ['ManyPartitionsManyClients', { clients: 5, servers: 5, partitions: true }],

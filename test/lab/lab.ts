@@ -42,12 +42,12 @@ export class Lab {
     return new Lab(cluster, directory, seed);
   }
 
-  /** Draws what is asked and what is broken. */
+  /** Randomness for requests and faults. */
   get prng(): Prng {
     return this.#prng;
   }
 
-  /** Begins something else on the same members: with other choices, and without clerks. */
+  /** Reuses the members for another test, with a new seed and no clerks. */
   async renew(seed: number): Promise<void> {
     this.setUnreliable(false);
     this.cluster.links.heal();
@@ -59,15 +59,12 @@ export class Lab {
     return [...this.cluster.members.keys()];
   }
 
-  /** Where a member keeps what is durable. */
+  /** A member's data directory. */
   dataDirectory(member: string): string {
     return join(this.#directory, member);
   }
 
-  /**
-   * A clerk with links of its own, to all members or to some, that follows no hints past its
-   * proxies.
-   */
+  /** A clerk with its own links to some or all members. Leader hints never bypass its proxies. */
   async clerk(
     name: string,
     options: { members?: readonly string[]; session?: string } = {},
@@ -109,14 +106,14 @@ export class Lab {
     this.cluster.links.partition([left, right]);
   }
 
-  /** What was sent over a member's cut links is lost, as in the lab, and not kept by proxies. */
+  /** Discards the data that proxies hold for a member's cut links, as the lab does. */
   loseUnderWay(member: string): void {
     for (const link of this.cluster.links.around(member)) link.resetConnections();
   }
 
   /**
-   * Links that delay, lose replies of what was executed, and break; until switched off.
-   * `clients`: those of clerks too.
+   * Makes links delay, lose replies and break, until switched off. `clients` includes the clerks'
+   * links.
    */
   setUnreliable(on: boolean, { clients = true } = {}): void {
     if (this.#unreliable !== null) clearInterval(this.#unreliable);
@@ -197,8 +194,8 @@ export class Stopwatch {
   }
 
   /**
-   * The most that the quickest quarter took, milliseconds. What the protocol waits for shows there
-   * too; what a busy machine does meanwhile does not.
+   * The 25th percentile in milliseconds. It shows protocol delays, but not the noise of a busy
+   * machine.
    */
   get quickMs(): number {
     const sorted = [...this.#tookMs].sort((a, b) => a - b);

@@ -4,15 +4,15 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { Lab } from './lab.ts';
 
 /*
- * The lab's Raft part D, snapshots, on real processes: rounds in which one member is away, cut off
- * or killed, for longer than the log reaches, and comes back on a snapshot. Every third victim is
- * the leader. (On virtual time: test/virtual/raft-d-snapshots.test.ts.)
+ * The lab's Raft part D, snapshots, on real processes. Each round isolates or kills one member
+ * until it needs a snapshot to catch up. Every third victim is the leader. (On virtual time:
+ * test/virtual/raft-d-snapshots.test.ts.)
  */
 const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const ROUNDS = FULL ? 30 : 2;
 const SEED = Number(process.env['SEED'] ?? 1);
 const MEBIBYTE = 1024 * 1024;
-/** The smallest that a server takes. */
+/** The smallest value that a server accepts. */
 const LOG_BYTES_MAX = 8 * MEBIBYTE;
 const SEGMENT_BYTES = 16 * MEBIBYTE;
 const SNAPSHOT_COUNT = 10;
@@ -22,7 +22,7 @@ const FLAGS = [
   '--max-log-bytes',
   String(LOG_BYTES_MAX),
 ];
-/** More than the log keeps for a member that is away; and time for a flush, behind which it is cut. */
+/** More than the log keeps for an absent member, plus enough for a flush and truncation. */
 const PUTS_AWAY = 2 * SNAPSHOT_COUNT + 5;
 const AWAY_MS = 200;
 
@@ -33,7 +33,7 @@ beforeAll(async () => {
 afterEach(() => lab.renew(SEED));
 afterAll(() => lab.close(), 30_000);
 
-/** The hardest in every run, all of the lab's at full scale. */
+/** Every run has the hardest scenario. Full scale has all of the lab's. */
 const INSTALLS = [
   { title: 'SnapshotInstall', crash: false, unreliable: false, always: false },
   { title: 'SnapshotInstallUnreliable', crash: false, unreliable: true, always: false },
@@ -126,7 +126,7 @@ async function expectShortLogs(members: readonly string[]): Promise<void> {
   }
 }
 
-/** The index that all members have applied, as soon as it is the same one. */
+/** Waits until all members have applied the same index, and returns it. */
 async function appliedByAll(): Promise<number> {
   await lab.agreement();
   const statuses = [...(await lab.cluster.statuses()).values()];

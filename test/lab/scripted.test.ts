@@ -10,7 +10,7 @@ import {
 import { systemClock } from '../../src/io/index.ts';
 import { Lab, Stopwatch, sleep } from './lab.ts';
 
-/** One for all tests, each on keys of its own. */
+/** Shared by all tests. Each uses its own keys. */
 let lab: Lab;
 beforeAll(async () => {
   lab = await Lab.start(5);
@@ -42,7 +42,7 @@ async function appendTokens(
   return done;
 }
 
-/** The lab's thousand at full scale. */
+/** Full scale uses the lab's 1,000. */
 const APPENDS = process.env['QUORATE_TEST_SCALE'] === 'full' ? 1_000 : 200;
 
 describe('lab 3A, scripted', () => {

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test } from 'vitest';
 import { Lab, sleep } from './lab.ts';
 
-/** One for all tests: each has a session of its own, and a key of the same name. */
+/** Shared by all tests. Each has its own session and a key of the same name. */
 let lab: Lab;
 beforeAll(async () => {
   lab = await Lab.start(3);

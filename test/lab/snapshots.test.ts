@@ -6,12 +6,12 @@ import { Lab, Stopwatch, sleep } from './lab.ts';
 import { LabKeeper, type Scenario } from './workload.ts';
 
 /*
- * The lab's part B, snapshots, on real processes with LMDB: logs so short that whoever was away for
- * a moment needs a snapshot. (On virtual time: test/virtual/kv-b.test.ts.)
+ * The lab's part B, snapshots, on real processes with LMDB. Logs are so short that a brief outage
+ * needs a snapshot. (On virtual time: test/virtual/kv-b.test.ts.)
  */
 const SEED = Number(process.env['SEED'] ?? 1);
 const MEBIBYTE = 1024 * 1024;
-/** The smallest that a server takes. */
+/** The smallest value that a server accepts. */
 const LOG_BYTES_MAX = 8 * MEBIBYTE;
 const SEGMENT_BYTES = 16 * MEBIBYTE;
 const SHORT_LOG = ['--snapshot-count', '10', '--max-log-bytes', String(LOG_BYTES_MAX)];
@@ -19,7 +19,7 @@ const SHORT_LOG = ['--snapshot-count', '10', '--max-log-bytes', String(LOG_BYTES
 const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const ALL_FAULTS = { crash: true, partitions: true, unreliable: true };
 
-/** The hardest in every run, all of the lab's at full scale. */
+/** Every run has the hardest scenario. Full scale has all of the lab's. */
 const SCENARIOS: readonly (readonly [string, Scenario])[] = [
   [
     'SnapshotUnreliableRecoverConcurrentPartition: five clerks, every fault, shared keys',
@@ -118,7 +118,7 @@ describe('lab 3B, scripted', () => {
     await putLarge(clerk, 20, 100);
     for (let life = 0; life < 3; life++) {
       await lab.cluster.restart(victim);
-      // The next state is beside the one in force while it is received.
+      // An incoming state is stored beside the current one.
       await lab.until(
         async () => (statesOf(lab, victim).length > 1 ? true : null),
         'snapshot on its way',
@@ -159,7 +159,7 @@ function statesOf(lab: Lab, member: string): number[] {
   return names.filter((name) => name.endsWith('.lmdb')).map((name) => Number.parseInt(name, 10));
 }
 
-/** Measures the logs until told to stop; then says how long each member's was at most. */
+/** Samples log sizes. The returned function stops and gives each member's maximum. */
 function watchLogs(lab: Lab): () => Promise<Map<string, number>> {
   const most = new Map<string, number>();
   const state = { stopped: false };

@@ -18,7 +18,7 @@ const DOWN_MS = FULL ? 1_000 : 200;
 /** Calls for each clerk before an iteration ends, on a busy machine too. */
 const CALLS_MIN = 2;
 
-/** One of the lab's generic tests: who, how many, and what goes wrong. */
+/** One of the lab's generic tests: its participants and faults. */
 export interface Scenario {
   readonly clients: number;
   readonly servers: number;
@@ -32,7 +32,7 @@ export interface Scenario {
   readonly flags?: readonly string[];
 }
 
-/** What the clerks of one run saw. */
+/** The clerks' observations in one run. */
 interface Record {
   readonly history: Call[];
   /** Appends by key, in each clerk's order. */
@@ -40,8 +40,8 @@ interface Record {
 }
 
 /**
- * Members for one scenario after another: as long as all goes well those of the last one go on, for
- * to start them takes longer than a short scenario. Keys differ from one to the next.
+ * Reuses members between successful scenarios, because starting them takes longer than a short
+ * scenario. Each scenario uses different keys.
  */
 export class LabKeeper {
   #lab: Lab | null = null;
@@ -120,7 +120,7 @@ async function iterate(
 
 interface ClerkRun {
   readonly scenario: Scenario;
-  /** Of all keys. */
+  /** The prefix of all keys. */
   readonly prefix: string;
   readonly record: Record;
   readonly iteration: number;

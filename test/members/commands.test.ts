@@ -19,7 +19,7 @@ function endpoints(): string {
   return [...members.servers.values()].flatMap((server) => server.clientUrls).join(',');
 }
 
-/** Runs a command on the cluster; several words in one text. */
+/** Runs a space-separated command on the cluster. */
 function run(command: string, where = endpoints()): Promise<Finished> {
   return quorate([...command.split(' '), '--endpoints', where]);
 }
@@ -30,7 +30,7 @@ async function says(command: string, where = endpoints()): Promise<string> {
   return stdout.toString();
 }
 
-/** The line with which a command is refused, without its beginning. */
+/** A refused command's error line, without its prefix. */
 async function refusal(command: string, where = endpoints()): Promise<string> {
   const before = await says('member list');
   const { code, stdout, stderr } = await run(command, where);

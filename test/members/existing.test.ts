@@ -19,7 +19,7 @@ async function add({ peerUrl }: Place): Promise<void> {
   await changeMembers({ endpoints: cluster.endpoints }, { ...change, replaces: null });
 }
 
-/** Its start with this list of members; the last line that it said if it ended. */
+/** Starts a member with this member list. Returns its last line if it exits. */
 async function start(name: string, list: Record<string, string>): Promise<string> {
   const listed = Object.entries(list).map((each) => each.join('='));
   const flags = ['--initial-cluster-state', 'existing', '--initial-cluster', listed.join(',')];

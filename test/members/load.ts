@@ -5,22 +5,22 @@ import { utf8Bytes } from '../../src/lib/index.ts';
 
 const CLERKS = 2;
 const ETCD_CLIENTS = 2;
-/** Between two writes of one writer, so that the members share two cores with the tests. */
+/** Pause between one writer's writes, because members and tests share two cores. */
 const REST_MS = 5;
 
-/** How etcd says that a write may have happened. */
+/** etcd's errors for a write of unknown outcome. */
 const UNKNOWN = /etcdserver: (request timed out|leader changed)/;
 
-/** What the writers have seen. */
+/** The writers' results. */
 export interface LoadReport {
   readonly writes: number;
   /** One line for each write that failed. */
   readonly failures: readonly string[];
-  /** The same for writes of clients of etcd that may have happened: only they are told so. */
+  /** One line per write of unknown outcome. Only etcd clients get these. */
   readonly unknown: readonly string[];
   /** The longest time that an acknowledged write took, milliseconds. */
   readonly pauseMs: number;
-  /** The longest time that this process itself was late, for want of a processor. */
+  /** The longest delay of this process due to CPU contention. */
   readonly lateMs: number;
 }
 
@@ -52,7 +52,7 @@ export class Load {
     ];
   }
 
-  /** Clients of etcd learn new addresses from who runs them, or by asking for the members. */
+  /** etcd clients learn new addresses from their operator or from the member list. */
   follow(endpoints: readonly string[]): void {
     this.#callers.push(callerOf(endpoints));
   }
@@ -91,7 +91,7 @@ export class Load {
   }
 }
 
-/** Turns to all members, as etcd's own client does. */
+/** Uses all members, as etcd's own client does. */
 function callerOf(endpoints: readonly string[]): Caller {
   const hosts = endpoints.map((url) => url.replace('http://', '')).join(',');
   return new Caller(`ipv4:${hosts}`, {

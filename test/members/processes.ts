@@ -7,7 +7,7 @@ import { type ClusterMembers, fetchMembers } from '../../src/client/index.ts';
 
 const HOST = 'http://127.0.0.1';
 
-/** A member as a process of its own, and where it is. */
+/** A member process and its addresses. */
 export interface Place {
   readonly name: string;
   readonly clientUrl: string;
@@ -43,7 +43,7 @@ export class Processes {
     return place;
   }
 
-  /** A member with these flags that does not run yet. `peerPort`: default a free one. */
+  /** Prepares a member without starting it. `peerPort` defaults to a free port. */
   async make(name: string, flags: readonly string[], peerPort?: number): Promise<Place> {
     const [client, free] = await findFreePorts(2);
     const clientUrl = `${HOST}:${client}`;
@@ -92,7 +92,7 @@ export class Processes {
     return join(this.root, name);
   }
 
-  /** Client URLs of those that run. */
+  /** Client URLs of the running members. */
   get endpoints(): string[] {
     const running = [...this.#places.values()].filter((place) => place.process.running);
     return running.map(({ clientUrl }) => clientUrl);
@@ -115,7 +115,7 @@ export class Processes {
     return found.memberId;
   }
 
-  /** What it has logged, `level message`; lines that are no JSON as they are. */
+  /** A member's log as `level message`. Lines that are not JSON stay unchanged. */
   lines(name: string): string[] {
     const text = readFileSync(join(this.root, `${name}.log`), 'utf8').trimEnd();
     return text.split('\n').map((line) => {

@@ -12,7 +12,7 @@ beforeEach(() => {
 });
 afterEach(() => cluster.close());
 
-/** Each a few milliseconds later than the one before. */
+/** Each kill comes a few milliseconds later than the previous one. */
 const KILLS = process.env['QUORATE_TEST_SCALE'] === 'full' ? 30 : 3;
 
 const within = { timeout: 15_000 };

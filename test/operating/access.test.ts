@@ -11,7 +11,7 @@ import { eventually, Running } from '../../src/cli/testing/process.ts';
 
 const PAGE = readFileSync(new URL('../../docs/ACCESS.md', import.meta.url), 'utf8');
 
-/** Sections whose commands are one story. Those about tokens have tests beside their code. */
+/** Sections whose commands build on each other. Token sections are tested beside their code. */
 const STORY = ['A new cluster', 'Users and roles', 'Certificates as users'];
 
 function commandsOf(heading: string): string[] {

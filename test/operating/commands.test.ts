@@ -16,9 +16,9 @@ const [B, C] = ['10.0.0.2', '10.0.0.3'];
 
 interface Chapter {
   readonly heading: string;
-  /** What has happened, as the heading says. Default: nothing. */
+  /** Sets up the situation that the heading describes. Default: nothing. */
   readonly before?: () => Promise<void>;
-  /** The members that there are afterwards. Default: a, b and c. */
+  /** The expected members afterwards. Default: a, b and c. */
   readonly members?: readonly string[];
 }
 
@@ -71,7 +71,7 @@ async function runAll(blocks: readonly string[]): Promise<void> {
   }
 }
 
-/** `doctor` also ends with 1: it is asked while something is wrong. */
+/** `doctor` may exit with 1, because it runs while something is wrong. */
 function expectSuccess({ command, code, output, errors }: Result): void {
   const codes = command.startsWith('quorate doctor') ? [0, 1] : [0];
   expect(codes, `${command}\n${output}${errors}`).toContain(code);

@@ -5,7 +5,7 @@ import { PAGE } from './page.ts';
 
 const SRC = new URL('../../src', import.meta.url).pathname;
 
-/** The texts of the production code: pieces put together, and `…` for what is filled in. */
+/** The strings of the production code, concatenated, with `…` for interpolated values. */
 function source(): string {
   const files = readdirSync(SRC, { recursive: true, encoding: 'utf8' }).filter(
     (path) => path.endsWith('.ts') && !path.endsWith('.test.ts') && !path.includes('testing/'),

@@ -53,11 +53,11 @@ export interface Result {
   readonly errors: string;
 }
 
-/** Five machines, nothing on them. */
+/** Five empty machines. */
 export class Machines {
   readonly #root: string;
   readonly #machines: ReadonlyMap<string, Machine>;
-  /** What `export` has set. */
+  /** Variables set by `export`. */
   readonly #environment: Record<string, string> = {};
 
   private constructor(root: string, machines: ReadonlyMap<string, Machine>) {
@@ -114,7 +114,7 @@ export class Machines {
     return this.#machine(host).child !== null;
   }
 
-  /** What the members of this machine have logged. */
+  /** The log of this machine's members. */
   log(host: string): string {
     return readFileSync(join(this.#machine(host).directory, 'log'), 'utf8');
   }

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 
-/** A part of docs/OPERATING.md under one heading of the second level, or what stands before them. */
+/** A second-level section of docs/OPERATING.md, or its introduction. */
 export interface Section {
   readonly heading: string;
   /** The code blocks of a shell, in order. */

@@ -9,8 +9,8 @@ import { type Server, startServer } from '../../src/server/index.ts';
 import { HEADINGS } from './page.ts';
 
 /*
- * What the alerts say to made-up scrapes is checked by `promtool test rules` with
- * prometheus-rules.yaml beside this file: see .ci/run.
+ * `promtool test rules` checks the alerts on sample scrapes, using prometheus-rules.yaml beside
+ * this file. See .ci/run.
  */
 
 interface Rule {
@@ -25,7 +25,7 @@ const RULES = (parse(readFileSync(FILE, 'utf8')) as { groups: { rules: Rule[] }[
   ({ rules }) => rules,
 );
 
-/** Words of expressions that are no metrics. */
+/** Words in expressions that are not metric names. */
 const LANGUAGE = /^(max|min|by|on|and|or|group_right|increase|predict_linear|time|timestamp)$/;
 
 let directory = '';
@@ -63,7 +63,7 @@ test('each metric in the alerts is served by a member', async () => {
       dataDir: join(directory, name),
       initialCluster,
       listenPeerUrls: peerUrls,
-      // Only a member with TLS tells when its certificate ends.
+      // Only a member with TLS reports a certificate expiry.
       listenClientUrls: ['https://127.0.0.1:0'],
       clientTls: { auto: true },
       ...(at === 0 ? { listenMetricsUrls: [`http://127.0.0.1:${metricsPort}`] } : {}),

@@ -6,17 +6,17 @@ import { type Server, startServer } from '../../src/server/index.ts';
 import { type Surface, surfaceOf } from './surface.ts';
 
 /*
- * What programs, scripts and tools use of the released build 9c962d3 is still there and means the
- * same. This build may have more. A change that fails here breaks somebody's script: keep the old
- * name or default beside the new one.
+ * The public interface of the released build 9c962d3 must still exist and mean the same. This build
+ * may add to it. A change that fails here breaks somebody's script, so keep the old name or default
+ * beside the new one.
  */
 
 const GOLDEN = new URL('golden/interface.json', import.meta.url);
-/** `GOLDEN=write`, run in the source of a release, writes down what it has. */
+/** Run with `GOLDEN=write` in a release's source to record its interface. */
 const isWriting = process.env['GOLDEN'] === 'write';
 const ANY = ['http://127.0.0.1:0'];
 
-/** Where the released build did otherwise than etcd, and etcd's clients need what etcd does. */
+/** Places where the released build differed from etcd, but etcd's clients need etcd's way. */
 const AS_ETCD: Partial<{ readonly [Part in keyof Surface]: Readonly<Record<string, unknown>> }> = {
   routes: { '/v3/maintenance/hash': '/etcdserverpb.Maintenance/Hash' },
 };

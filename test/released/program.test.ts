@@ -13,9 +13,7 @@ const EXPORTS: Readonly<Record<string, readonly string[]>> = JSON.parse(
   readFileSync(new URL('golden/exports.json', import.meta.url), 'utf8'),
 );
 
-/*
- * `npm run verify` compiles the programs: that is the test of the types.
- */
+/* `npm run verify` tests the types by compiling the programs. */
 test.each(Object.entries(EXPORTS))(
   'the program for the entry point %s uses each of its released exports',
   (entry, names) => {

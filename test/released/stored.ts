@@ -8,16 +8,16 @@ import { Clerk, type Entry } from '../../src/client/index.ts';
 import { type Server, startServer } from '../../src/server/index.ts';
 
 /*
- * What the released build 9c962d3 stored (golden/):
+ * Data stored by the released build 9c962d3 (golden/):
  *
- *   solo.tar.gz     data directory of a member on its own, ended by kill -9
- *   three.tar.gz    those of three members, one of them ended by kill -9
+ *   solo.tar.gz     data directory of a single member, ended by kill -9
+ *   three.tar.gz    data directories of three members, one of them ended by kill -9
  *   three.snap.gz   their `quorate snapshot save`
  *   three.db.gz     their `etcdctl snapshot save`
- *   contents.json   what was in them, as that build answered; values by their first 150 bytes
+ *   contents.json   their contents as that build reported them; values cut to 150 bytes
  */
 
-/** URLs that the members had: their ids were made from these. Nobody listens there. */
+/** The original URLs, from which the member ids were derived. Nothing listens there. */
 const SOLO_PEER_URLS = ['http://127.0.0.1:27341'];
 const THREE = [1, 2, 3].map((n) => ({ name: `m${n}`, peerUrls: [`http://127.0.0.1:273${n}1`] }));
 const ANY = ['http://127.0.0.1:0'];
@@ -34,7 +34,7 @@ interface Contents {
     readonly lastSeq: number;
     readonly lastAnswer: { readonly revision: number; readonly valueBytes: number };
   };
-  /** What the key `again` was in a revision before its last one. */
+  /** An earlier value of the key `again`. */
   readonly history: { readonly revision: number; readonly value: string };
   readonly revision: number;
   readonly keys: readonly StoredKey[];
@@ -50,7 +50,7 @@ interface StoredKey extends Pick<Entry, 'createRevision' | 'modRevision' | 'vers
 
 export const CONTENTS: Contents = JSON.parse(readFileSync(golden('contents.json'), 'utf8'));
 
-/** What tells one of the clusters from the other. */
+/** The values that differ between the two clusters. */
 export interface Origin {
   readonly lease: bigint;
   /** etcd's hash over all keys and their history, at the newest revision. */

@@ -16,8 +16,8 @@ import { TestHost } from '../../src/cli/testing/host.ts';
 import { ROUTES } from '../../src/gateway/routes.ts';
 
 /*
- * What programs, scripts and tools can name of this build, as plain data. golden/interface.json
- * holds what this gave for the released build.
+ * This build's public interface as plain data. golden/interface.json holds the same data for the
+ * released build.
  */
 
 /** Flags with their defaults, by command; null: the help names none, or describes it in words. */
@@ -50,7 +50,7 @@ const PROTO_FILES = [
 ];
 const PAGES = ['/health', '/livez', '/readyz', '/version', '/metrics'];
 
-/** `clientUrl`: of a running member. */
+/** `clientUrl` must belong to a running member. */
 export async function surfaceOf(clientUrl: string): Promise<Surface> {
   const pages: [string, string | null][] = [];
   for (const path of PAGES) {
@@ -69,7 +69,7 @@ export async function surfaceOf(clientUrl: string): Promise<Surface> {
   };
 }
 
-/** Texts of which every flag takes at least one. */
+/** Sample values. Every flag accepts at least one. */
 const SAMPLES = [
   'a=http://127.0.0.1:1',
   'true',
@@ -102,7 +102,7 @@ function isTaken(variable: string, text: string, flag: string): boolean {
   }
 }
 
-/** A command and those below it, by its words. */
+/** A command and its subcommands, by name. */
 async function commandsOf(words: string): Promise<Commands> {
   const help = await helpOf(words.split(' ').filter((word) => word !== ''));
   const flags = [
@@ -137,7 +137,7 @@ async function helpOf(words: readonly string[]): Promise<string> {
   return help;
 }
 
-/** Those about Node.js itself depend on its version. */
+/** Metrics about Node.js itself depend on its version. */
 function metricsIn(text: string): Record<string, string> {
   const types = text.matchAll(/^# TYPE (?!nodejs_)(\S+) (\S+)$/gm);
   return Object.fromEntries(
@@ -149,7 +149,7 @@ function metricsIn(text: string): Record<string, string> {
   );
 }
 
-/** What the .proto files say, of the methods those that the member serves. */
+/** The messages in the .proto files, and the methods that the member serves. */
 async function protocol(clientUrl: string): Promise<Pick<Surface, 'methods' | 'messages'>> {
   const methods: Record<string, string> = {};
   const messages: Record<string, Record<string, string>> = {};

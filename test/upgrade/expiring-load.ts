@@ -4,7 +4,7 @@ import type { Prng } from '../../src/lib/index.ts';
 import { nowUs } from '../kill/remote-clerk.ts';
 
 const PREFIX = 'leased/';
-/** Put as the last one of all. */
+/** The last key that is written. */
 const END = `${PREFIX}end`;
 const PAUSE_MS = 20;
 /** The shortest time to live that is granted. */
@@ -13,15 +13,15 @@ const SHORT_MS = 2_000;
 const LONG_MS = 3_600_000;
 /** Longer than any fault lasts. */
 const PATIENCE_MS = 120_000;
-/** Leases that are kept in mind, to be kept alive or revoked. */
+/** Leases remembered for renewal or revocation. */
 const LEASES = 30;
 
 /**
- * Leases and sessions under load: granted, renewed, revoked, and ended by time.
+ * Leases and sessions under load: granted, renewed, revoked and expired.
  *
- * Members of the released build end leases in an order that depends on when each of them was last
- * started, if several end with one entry. So while such members run, only one lease at a time ends
- * by itself. `endMany` lifts that: from level 2 on all members end them in one order.
+ * If several leases expire in one entry, the released build's order depends on when each member
+ * last started. So only one lease expires at a time while such members run. `endMany` lifts that
+ * limit, because from level 2 on all members use the same order.
  */
 export class ExpiringLoad {
   /** Leases that were granted, and sessions that were left to expire. */
@@ -31,7 +31,7 @@ export class ExpiringLoad {
   readonly #recorder: HistoryRecorder;
   readonly #prng: Prng;
   readonly #leases: bigint[] = [];
-  /** The one that ends by itself while `endMany` was not called. */
+  /** The only lease that expires before `endMany` is called. */
   #short: bigint | null = null;
   #endsMany = false;
   #isOver = false;
@@ -48,7 +48,7 @@ export class ExpiringLoad {
     this.#running.catch(() => {}); // `stop` says it
   }
 
-  /** From now on leases end by themselves, many at a time, some after they were renewed. */
+  /** From now on many leases expire at a time, some after being renewed. */
   endMany(): void {
     this.#endsMany = true;
   }
@@ -108,7 +108,7 @@ export class ExpiringLoad {
     if (replaced !== undefined && isRevoked) await clerk.leases.revoke(replaced);
   }
 
-  /** Grants the one lease that ends by itself again, when it has. */
+  /** Grants the short lease again after it has expired. */
   async #renewShort(clerk: Clerk): Promise<void> {
     if (this.#short !== null && (await clerk.leases.timeToLive(this.#short)) !== null) return;
     const { id } = await clerk.leases.grant({ ttlMs: SHORT_MS });

@@ -18,8 +18,8 @@ await import(builds[name]);
 `;
 
 /**
- * Looks like one build to whoever starts members and clerks, and runs another one for each: so the
- * kill test's world serves for a mixed cluster as it is.
+ * Acts as one build but picks a real build for each member and clerk. The kill test's world can
+ * then run a mixed cluster unchanged.
  */
 export class MixedBuild {
   /** Path of its `quorate` command. */

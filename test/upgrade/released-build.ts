@@ -36,8 +36,8 @@ export async function buildReleased(directory: string): Promise<string> {
 }
 
 /**
- * Copies this build into `directory`, so that a compilation meanwhile does not change what members
- * run after a restart. `main`: its `quorate` command; returns the path of the copy.
+ * Copies this build into `directory`, so recompiling does not affect restarted members. `main` is
+ * its `quorate` command. Returns the path of the copy.
  */
 export function copyPresent(main: string, directory: string): string {
   const copy = join(directory, 'present');

@@ -102,7 +102,7 @@ describe('a cluster of the released build and this one', () => {
   );
 });
 
-/** Leases and sessions that end, and a look at all states, meanwhile. */
+/** Runs while leases and sessions expire and all states are compared. */
 async function underLoad(world: World, run: (load: ExpiringLoad) => Promise<void>): Promise<void> {
   const load = new ExpiringLoad(world.cluster.endpoints, world.recorder, new Prng(SEED));
   const comparison = new StateComparison(world.cluster);
@@ -118,7 +118,7 @@ async function underLoad(world: World, run: (load: ExpiringLoad) => Promise<void
   process.stderr.write(`upgrade: ${seen}\n`);
 }
 
-/** Restarts members that are not to be old any more, one by one, with the present build. */
+/** Upgrades the remaining members to the current build, one by one. */
 async function replaceOthers(
   world: World,
   mixed: MixedBuild,
@@ -158,7 +158,7 @@ async function chooseVictims({ prng, cluster }: World): Promise<string[]> {
   return [MEMBERS[prng.below(MEMBERS.length)] ?? 'm1'];
 }
 
-/** While an old member is there, the level must stay at 1; it tells none itself. */
+/** The level must stay at 1 while an old member runs. Old members report no level. */
 async function earlyRises({ cluster }: World): Promise<string[]> {
   const statuses = [...(await cluster.statuses())];
   return statuses
@@ -166,7 +166,7 @@ async function earlyRises({ cluster }: World): Promise<string[]> {
     .map(([member, { level }]) => `${member} is at level ${level} beside an old member`);
 }
 
-/** When the last old member is gone, the feature level rises without a hand. */
+/** The feature level rises automatically after the last old member is gone. */
 async function levelRises({ cluster }: World): Promise<void> {
   const endMs = performance.now() + LEVEL_MS_MAX;
   for (;;) {

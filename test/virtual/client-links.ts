@@ -19,18 +19,18 @@ import { ExecuteSession } from '../../src/server/index.ts';
 import { heldBackMs, type LinkQuality, latencyMs, UNRELIABLE } from './network.ts';
 import type { LabProcess } from './process.ts';
 
-/** A lost message ends its stream; so often without a word to the clerk. */
+/** A lost message ends its stream. This is the probability that the clerk is not told. */
 const SILENT = 0.25;
-/** What a broken stream had under way reaches the member very late, so often. */
+/** Probability that a broken stream's pending requests reach the member very late. */
 const STRAGGLES = 0.5;
 
-/** What clients find at a member's address. */
+/** The service at a member's address. */
 export interface Door {
   readonly process: LabProcess;
   readonly service: KvService;
 }
 
-/** The ways between clerks and members. */
+/** The links between clerks and members. */
 export class ClientLinks {
   readonly clock: VirtualClock;
   readonly prng: Prng;
@@ -108,7 +108,7 @@ class ClientStream implements ClerkChannel {
   #door: Door | null = null;
   #session: ExecuteSession | null = null;
   #state: 'open' | 'muted' | 'broken' | 'closed' = 'open';
-  /** A stream keeps its order: when the last message of each direction arrives. */
+  /** Arrival time of the last message in each direction, which keeps the stream in order. */
   #upMs = 0;
   #downMs = 0;
 
@@ -150,7 +150,7 @@ class ClientStream implements ClerkChannel {
     if (before !== 'broken') this.#closeSession();
   }
 
-  /** Ends the stream for both; what is under way to the member may still come, late. */
+  /** Ends the stream on both sides. Requests in flight may still arrive late. */
   break(): void {
     if (this.#state !== 'open' && this.#state !== 'muted') return;
     const wasMuted = this.#state === 'muted';

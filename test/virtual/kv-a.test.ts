@@ -3,13 +3,13 @@ import { runScenario, type Scenario } from './kv-workload.ts';
 import { FULL, onSeeds } from './seeds.ts';
 
 /*
- * The generic tests of the course lab's key/value part A, with its clerks, members, durations and
- * iterations, on virtual time: production members, sessions and clerks. Crashes lose what was not
- * synced, hit members one by one under load, then all at once; links lose without a word.
+ * The generic tests of the course lab's key/value part A, with the lab's sizes and durations.
+ * Production members, sessions and clerks run on virtual time. Crashes lose unsynced data and hit
+ * members one by one under load, then all at once. Links drop messages silently.
  */
 const ALL_FAULTS = { unreliable: true, crash: true, partitions: true } as const;
 
-/** The hardest in every run, all of the lab's at full scale. */
+/** Every run has the hardest scenarios. Full scale has all of the lab's. */
 const SCENARIOS: readonly (readonly [string, Scenario])[] = [
   [
     'PersistPartitionUnreliableLinearizable: 15 clerks on shared keys, seven members',

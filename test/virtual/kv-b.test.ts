@@ -6,10 +6,10 @@ import { runScenario, type Scenario } from './kv-workload.ts';
 import { FULL, onSeeds } from './seeds.ts';
 
 /*
- * The course lab's key/value part B, snapshots, on virtual time. Its servers keep a log of 1000
- * bytes, and may overstep it eightfold; here the bound is 1000 bytes or a dozen entries, and twice
- * that is the most. On a disk every write takes whole blocks of 4096 bytes: an entry costs up to
- * three (itself, its commit, the mark of a rest), and segments go as a whole.
+ * The course lab's key/value part B, snapshots, on virtual time. The lab's log bound is 1000 bytes,
+ * and servers may reach eight times that. Ours is 1000 bytes or twelve entries, and we allow twice
+ * that. On disk, an entry costs up to three 4096-byte blocks: itself, its commit and an idle mark.
+ * Segments are removed whole.
  */
 const COMPACTION = { bytesMax: 1_000, entriesMax: 12 };
 const BLOCK_BYTES = 4_096;
@@ -20,12 +20,12 @@ const LOGS: KvLabOptions = {
   logBytesMax: 2 * COMPACTION.entriesMax * 3 * BLOCK_BYTES + 2 * SEGMENT_BYTES,
 };
 
-/** The lab's thousand at full scale. */
+/** Full scale uses the lab's 1,000. */
 const APPENDS = FULL ? 1_000 : 200;
 
 const ALL_FAULTS = { unreliable: true, crash: true, partitions: true } as const;
 
-/** The hardest in every run, all of the lab's at full scale. */
+/** Every run has the hardest scenarios. Full scale has all of the lab's. */
 const SCENARIOS: readonly (readonly [string, Scenario])[] = [
   [
     'SnapshotUnreliableRecoverConcurrentPartitionLinearizable: 15 clerks on shared keys',
@@ -100,7 +100,7 @@ describe('lab 4C, scripted', () => {
           expect(await clerk.get('x')).toBe(value);
         }
       }
-      // The lab's state has no history. Ours forgets it on demand, some rows with each entry.
+      // The lab's state has no history. Ours is compacted on demand, a few rows per entry.
       for (let n = 0; n < 5; n++) {
         const { revision } = await clerk.put('x', '0');
         await clerk.compact(revision);

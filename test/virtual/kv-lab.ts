@@ -21,11 +21,11 @@ const TIMING = { tickMs: 10, heartbeatMs: 100, electionTimeoutMs: 500, requestTi
 const COMMIT_MS_MIN = 1;
 const COMMIT_MS_SPREAD = 4;
 
-/** What a lab may differ in. Default: the production bounds, which no test reaches. */
+/** Lab settings. Default: the production bounds, which no test reaches. */
 export interface KvLabOptions {
   readonly compaction?: NonNullable<MemberOptions['config']['compaction']>;
   readonly walLimits?: NonNullable<MemberOptions['walLimits']>;
-  /** A member whose log takes more bytes on its disk ends the test. Default: none does. */
+  /** The test fails if a member's log exceeds this size on disk. Default: no limit. */
   readonly logBytesMax?: number;
 }
 
@@ -36,13 +36,13 @@ const DOWN_MS_MAX = 400;
 /** How often the logs are measured, milliseconds. */
 const MEASURE_MS = 2;
 
-/** What a member is sent when it is too far behind. */
+/** Statistics of snapshot transfers. */
 export interface Transfers {
-  /** Begun with a first piece. */
+  /** Transfers whose first piece was sent. */
   readonly begun: number;
-  /** Confirmed by who received it. */
+  /** Transfers confirmed by the receiver. */
   readonly installed: number;
-  /** Bytes of the last one that was sent to its end. */
+  /** Size of the last fully sent snapshot. */
   readonly bytes: number;
 }
 
@@ -55,7 +55,7 @@ interface Machine {
   readonly engines: MemoryEngines;
   process: LabProcess | null;
   member: Member | null;
-  /** Its log was made durably: it must never be made again. */
+  /** Its log was created durably and must never be created again. */
   founded: boolean;
 }
 
@@ -75,7 +75,7 @@ export class KvLab {
   /** The transfer under way to each member: bytes sent so far. */
   readonly #sentTo = new Map<MemberId, number>();
   #logBytesMost = 0;
-  /** Probability that a chunk costs its receiver the power before it is done with it. */
+  /** Probability that a receiver loses power while it handles a chunk. */
   #fatality = 0;
   #clerks = 0;
   #promisesMoved = true;
@@ -141,14 +141,14 @@ export class KvLab {
     return this.#transfers;
   }
 
-  /** The most that a member's log took on its disk so far, in bytes. */
+  /** The largest on-disk size of any member's log so far. */
   get logBytesMost(): number {
     return this.#logBytesMost;
   }
 
   /**
-   * Lets time pass until the work is done.
-   * @throws what the work throws, what a member died of, or that nothing ended within `limitMs`.
+   * Advances time until the work is done.
+   * @throws the work's error, a member's fatal error, or a timeout after `limitMs`.
    */
   async drive<T>(work: Promise<T>, limitMs = 300_000): Promise<T> {
     const progress = { ended: false };
@@ -251,7 +251,7 @@ export class KvLab {
     for (const i of members) this.#start(this.#machine(i));
   }
 
-  /** Whoever receives a snapshot loses power with this probability a chunk; it comes back. */
+  /** Snapshot receivers lose power with this probability per chunk, then restart. */
   killReceivers(fatality: number): void {
     this.#fatality = fatality;
   }
@@ -395,7 +395,7 @@ export class KvLab {
     if (process.alive) this.#failure ??= error instanceof Error ? error : new Error(String(error));
   }
 
-  /** A turn of the real event loop: every promise that can go on goes on before it ends. */
+  /** Runs one turn of the real event loop, so all pending promise callbacks run. */
   async #settle(): Promise<void> {
     while (this.#promisesMoved) {
       this.#promisesMoved = false;

@@ -6,8 +6,8 @@ import { KvLab } from './kv-lab.ts';
 import { FULL, onSeeds } from './seeds.ts';
 
 /*
- * The course lab's memory tests for the table that makes commands run once, as rows and bytes of
- * replicated state: what a hundred thousand clients leave behind. No timing, no garbage collector.
+ * The course lab's memory tests for the session table. They count the replicated rows and bytes
+ * that 100,000 clients leave behind, independent of timing and garbage collection.
  */
 /** A tenth of the lab's in a short run. */
 const CLERKS = FULL ? 100_000 : 10_000;
@@ -45,7 +45,7 @@ class Machine {
     this.#nowMs += durationMs;
   }
 
-  /** What the session tables hold. */
+  /** The size of the session tables. */
   sessionState(): { rows: number; bytes: number } {
     let rows = 0;
     let bytes = 0;
@@ -188,7 +188,7 @@ describe('the same in a cluster', () => {
       }
       await lab.agreement();
       expect(lab.all.map((i) => lab.status(i)?.sessions)).toEqual([100, 100, 100]);
-      // A new leader's clock shows something else: log time goes on from what the log says.
+      // A new leader's clock differs, but log time continues from the log.
       lab.restart(await lab.leader());
       // Log time stands still while nobody leads.
       await lab.sleep(TTL_MS + TAKEOVER_MS);

@@ -101,7 +101,7 @@ describe('beyond the lab: exactly once', () => {
       const [heir = 0, bystander = 0] = others(lab, first);
       const { clerk, silence } = await lab.application();
       await clerk.append('k', '<1>');
-      // The entry reaches the heir alone, and nobody tells the leader.
+      // Only the next leader gets the entry, and the current leader gets no reply.
       const cut = (from: number, to: number): void =>
         lab.network.cut(BigInt(from + 1), BigInt(to + 1));
       cut(heir, first);
@@ -131,7 +131,7 @@ describe('beyond the lab: exactly once', () => {
       for (let life = 1; life <= 5; life++) {
         const { clerk, kill, silence } = await lab.application([], { session: 'payroll' });
         const lastSeq = clerk.session?.lastSeq ?? Number.NaN;
-        // What the life before left open: it ran (the answer is kept), or it is done now.
+        // The previous incarnation's pending command either has a stored answer or runs now.
         const seq = life - 1;
         if (life > 1 && lastSeq < seq) await clerk.append('ledger', `<${seq}>`, { seq });
         if (life > 1 && lastSeq === seq) {

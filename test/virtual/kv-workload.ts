@@ -10,9 +10,9 @@ import type { Clerk } from '../../src/client/index.ts';
 import { KvLab, type KvLabOptions, type Transfers } from './kv-lab.ts';
 import { FULL } from './seeds.ts';
 
-/** Of load, then quiet or a crash of all; three in the lab. */
+/** Each iteration is load, then a pause or a crash of all members. The lab has three. */
 const ITERATIONS = FULL ? 3 : 1;
-/** Fewer calls of a clerk in one of them would show that it hung; one alone may be unlucky. */
+/** Fewer calls per iteration mean that a clerk hung. A single iteration may be unlucky. */
 const CALLS_MIN = FULL ? 7 : 1;
 /** The lab's figures, milliseconds. */
 const LOAD_MS = 5_000;
@@ -21,12 +21,12 @@ const PARTITION_MS_MIN = 1_000;
 const PARTITION_MS_SPREAD = 200;
 const DOWN_MS = 1_000;
 const AFTER_HEAL_MS = 1_000;
-/** A clerk rests up to so long between its calls, so that not all of the run is one queue. */
+/** Maximum pause between a clerk's calls, so the run is not one long queue. */
 const REST_MS_MAX = 40;
-/** A crash under load hits one member; all come later. */
+/** A crash under load hits one member. The crash of all members comes later. */
 const ROLLING_CRASH_EVERY_MS = 1_500;
 
-/** One of the lab's generic tests: who, how many, and what goes wrong. */
+/** One of the lab's generic tests: its participants and faults. */
 export interface Scenario {
   readonly clerks: number;
   readonly members: number;
@@ -40,13 +40,13 @@ export interface Scenario {
   readonly partitions?: boolean;
   /** Clerks share keys; only linearizability is judged. Otherwise each has a key of its own. */
   readonly randomKeys?: boolean;
-  /** Replies between members are held back, most of them. */
+  /** Most replies between members are delayed. */
   readonly longReordering?: boolean;
-  /** Whoever receives a snapshot loses power with this probability a chunk, and comes back. */
+  /** Snapshot receivers lose power with this probability per chunk, then restart. */
   readonly killReceivers?: number;
-  /** A clerk rests up to so long between its calls. Default 40 ms. */
+  /** Maximum pause between a clerk's calls. Default 40 ms. */
   readonly restMsMax?: number;
-  /** How much of the log lives. */
+  /** Bounds of the live log. */
   readonly logs?: KvLabOptions;
 }
 
@@ -61,14 +61,14 @@ interface Run {
   isStopped: boolean;
 }
 
-/** What a run came to; equal for equal seeds. */
+/** The result of a run. Equal seeds give equal results. */
 export interface Summary {
   readonly calls: number;
   readonly endMs: number;
   /** Bytes that members sent to each other. */
   readonly bytes: number;
   readonly transfers: Transfers;
-  /** The most that a log took on a disk, in bytes; 0 when nobody measured. */
+  /** The largest on-disk log size, or 0 if not measured. */
   readonly logBytesMost: number;
 }
 

@@ -4,14 +4,14 @@ import type { LabProcess } from './process.ts';
 
 const SYNC_MS_MIN = 0.5;
 const SYNC_MS_SPREAD = 2;
-/** A new segment is filled with zeros in pieces between these. */
+/** The size range of the writes that zero a new segment. */
 const PIECE_BYTES_MIN = 4_096;
 const ZEROS = Buffer.alloc(1024 * 1024);
 
 /**
- * A machine's disk: outlives its processes. It takes its time, and what was not synced may be lost.
- * A process that dies meanwhile never hears of it, and so never takes its next step.
- * The zeros that a new segment is filled with are only a length: a lab has many logs.
+ * A machine's disk, which outlives its processes. Operations take time, and unsynced data may be
+ * lost. An operation never completes for a dead process. A new segment's zeros are stored only as a
+ * length, because a lab has many logs.
  */
 export class LabDisk {
   readonly #prng: Prng;
@@ -23,7 +23,7 @@ export class LabDisk {
     this.#prng = prng;
   }
 
-  /** Power loss: each unsynced sector, length and name survives or not, as a coin falls. */
+  /** Power loss: each unsynced sector, length and name survives at random. */
   cutPower(): void {
     this.#image = this.#image.afterPowerCut(() => this.#prng.chance(0.5));
   }
@@ -59,7 +59,7 @@ export class LabDisk {
     };
   }
 
-  /** `named`: how it is called when it is opened; a segment is not renamed while it grows. */
+  /** `named` is the file's name when opened. A segment is not renamed while it grows. */
   #file(
     named: string,
     file: DiskFile,

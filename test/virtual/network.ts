@@ -14,17 +14,17 @@ import {
 export const UNRELIABLE = {
   /** A request takes 0 … this. */
   delayMsMax: 26,
-  /** Requests that are lost, and of the replies to the others those that are lost. */
+  /** The share of requests that are lost, and likewise of replies. */
   loss: 0.1,
   /** With long reordering: replies that are held back, for 200 + U(0 … U(0 … 1999)). */
   heldBack: 2 / 3,
   heldBackMsMin: 200,
   heldBackMsSpread: 2_000,
-  /** Ours: messages that arrive twice. */
+  /** The share of messages that arrive twice. This is our addition. */
   duplicates: 0.05,
 } as const;
 
-/** A message that does not come late all the same needs a while, and may overtake another. */
+/** Even an undelayed message takes some time and may overtake another. */
 const LATENCY_MS_MIN = 0.1;
 const LATENCY_MS_SPREAD = 0.9;
 
@@ -47,9 +47,8 @@ export interface LinkQuality {
 }
 
 /**
- * Links between members, as the lab's network has them, without its mercy: messages go one way, so
- * what is lost is lost without a word; they are bytes, so nothing is shared; and they may arrive
- * twice.
+ * Links between members, harsher than the lab's. Messages are one-way, so losses are silent. They
+ * are bytes, so no memory is shared. They may also arrive twice.
  */
 export class LabNetwork {
   readonly #clock: VirtualClock;
@@ -129,7 +128,7 @@ export class LabNetwork {
     }
   }
 
-  /** Chunks are as likely to be lost, doubled and overtaken as anything else. */
+  /** Chunks are lost, duplicated and reordered like other messages. */
   sendBulk(message: BulkMessage): boolean {
     this.onSendBulk(message);
     const writer = new ByteWriter(128);

@@ -1,7 +1,7 @@
 import type { Clock, Random, Timer } from '../../src/io/index.ts';
 import type { Prng } from '../../src/lib/index.ts';
 
-/** What a process needs of the world it lives in. */
+/** The parts of the world that a process uses. */
 export interface ProcessWorld {
   readonly clock: Clock;
   readonly prng: Prng;

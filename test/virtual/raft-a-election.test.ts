@@ -3,8 +3,8 @@ import { others, RaftLab, T } from './raft-lab.ts';
 import { onSeeds } from './seeds.ts';
 
 /*
- * Part A of the course lab's Raft tests, elections, on virtual time. At every event of every run:
- * one leader a term, one vote a term, nothing said that the disk does not hold yet.
+ * Part A of the course lab's Raft tests, elections, on virtual time. Every event is checked: one
+ * leader per term, one vote per term, and no message before its state is durable.
  */
 const SEEDS = 20;
 

@@ -4,8 +4,8 @@ import { onSeeds } from './seeds.ts';
 
 /*
  * Part B of the course lab's Raft tests, log replication, on virtual time. The lab counts log
- * indexes; a position here is the place of a command among all commands, because a leader's empty
- * entries and the commands that share an entry do not count alike.
+ * indexes. We count positions among commands, because leaders add empty entries and commands can
+ * share an entry.
  */
 const SEEDS = 20;
 /** One command per entry: each is handed over in a turn of its own. */
@@ -62,7 +62,7 @@ describe('lab 3B, agreement', () => {
     const [lost] = feed(lab, leader, 1);
     lab.run(2 * T);
     expectNowhere(lab, [lost ?? null]);
-    // Nobody waits for nothing: the caller was told when leadership was lost.
+    // The caller does not hang. It was told when leadership was lost.
     expect(lost?.outcome).toMatchObject({ type: 'leadershipLost' });
   });
 
@@ -211,8 +211,7 @@ describe('lab 3B, cost', () => {
       const beforeCommands = lab.network.requests;
       const submissions = feed(lab, leader, 12);
       for (const { command } of submissions) lab.await(command, 3);
-      // The lab's bound for its commands. Here every entry and every commit goes out at once, as
-      // many together as one sync of the disk takes.
+      // The lab's bound. We send entries and commits immediately, batched per disk sync.
       expect(lab.network.requests - beforeCommands).toBeLessThanOrEqual(42);
 
       const beforeIdle = lab.network.requests;

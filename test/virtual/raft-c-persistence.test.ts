@@ -4,8 +4,8 @@ import { others, RaftLab, T } from './raft-lab.ts';
 import { onSeeds } from './seeds.ts';
 
 /*
- * Part C of the course lab's Raft tests, persistence, on virtual time. A crash is a power loss:
- * of what was not synced a random beginning survives, and messages that are under way still arrive.
+ * Part C of the course lab's Raft tests, persistence, on virtual time. A crash is a power loss. A
+ * random prefix of the unsynced data survives, and messages in flight still arrive.
  */
 const SEEDS = 10;
 
@@ -103,7 +103,7 @@ describe('lab 3C, unreliable links', () => {
       commands.push(command);
       lab.agree({ servers: 1, command });
     }
-    // What a leader took and lost again is asked for once more.
+    // Retry commands that a leader accepted and then lost.
     for (const command of commands) {
       if (lab.countApplied(command) === 0) lab.agree({ servers: 1, command });
     }
@@ -195,7 +195,7 @@ describe('beyond the lab: power', () => {
   });
 });
 
-/** How likely it is that a server dies of saying this. */
+/** Probability that a server crashes when it sends this message. */
 function fatality(message: Message): number {
   if (message.type === 'requestVoteReply') return message.granted ? 0.3 : 0;
   if (message.type === 'appendEntriesReply') return message.accepted ? 0.03 : 0;

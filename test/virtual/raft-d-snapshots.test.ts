@@ -3,11 +3,10 @@ import { others, RaftLab, T } from './raft-lab.ts';
 import { onSeeds } from './seeds.ts';
 
 /*
- * Part D of the course lab's Raft tests, snapshots, on virtual time. The lab's service takes one
- * every ten entries and lets a server keep 2000 bytes, twice what it aims at in later years; here
- * the log may hold some seven entries, and every event of every test looks that no log, in memory
- * or on disk, is longer than twice that. States travel in pieces that are lost, doubled and
- * overtaken like all messages.
+ * Part D of the course lab's Raft tests, snapshots, on virtual time. The lab takes a snapshot every
+ * ten entries and allows 2000 bytes, twice the target of its later editions. Our log may hold about
+ * seven entries. Every event checks that no log, in memory or on disk, exceeds twice that. Snapshot
+ * pieces are lost, duplicated and reordered like all messages.
  */
 const SEEDS = 3;
 const COMPACTION = { bytesMax: 300 };
@@ -45,7 +44,7 @@ interface Round {
   readonly bringBack: () => void;
 }
 
-/** How the lab's four tests of installation go on, and what ours do while the victim returns. */
+/** The rounds of the lab's four installation tests, with a hook for the victim's return. */
 function installRounds(
   lab: RaftLab,
   fault: 'disconnect' | 'crash',
@@ -72,7 +71,7 @@ function installRounds(
   expect(lab.installed).toBeGreaterThan(ROUNDS / 3);
 }
 
-/** What the victims were about when they died, over all seeds of a test. */
+/** The phases in which victims died, over all seeds of a test. */
 interface Deaths {
   receiving: number;
   writing: number;

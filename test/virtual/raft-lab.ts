@@ -24,13 +24,13 @@ export const T = 1_000;
 /** The production defaults. */
 const TIMING = { tickMs: 10, heartbeatMs: 100, electionTimeoutMs: 500, requestTimeoutMs: 5_000 };
 
-/** What leaders that committed nothing may leave in a log, one after the other. */
+/** Allowance for the empty entries of successive leaders that committed nothing. */
 const EMPTY_ENTRIES_BYTES = 64;
 
-/** More events at one instant than any server has reason for. */
+/** No correct server causes this many events at one instant. */
 const INSTANT_EVENTS_MAX = 20_000;
 
-/** What is done with a command when it is applied; its result is the command's answer. */
+/** Applies a command and returns its answer. */
 export type Application = (command: string) => string;
 
 /** A submitted command: `outcome` is null while its caller waits. */
@@ -40,11 +40,11 @@ export interface Submission {
   endedMs: number | null;
 }
 
-/** What a lab may differ in. */
+/** Lab settings. */
 export interface RaftLabOptions {
-  /** Default: commands do nothing. Called anew for each process. */
+  /** Called for each new process. Default: commands do nothing. */
   readonly application?: () => Application;
-  /** How much of the log lives. Default: the production bounds, which no test reaches. */
+  /** Bounds of the live log. Default: the production bounds, which no test reaches. */
   readonly compaction?: Partial<CompactionLimits>;
   readonly snapshotLimits?: Partial<SnapshotLimits>;
   /** Bytes of one piece of a snapshot. Default: one piece is enough. */
@@ -103,7 +103,7 @@ class CommandList implements SimpleMachine {
   }
 }
 
-/** A group of production replicas in the lab's hands: numbered from 0, on virtual time. */
+/** A group of production replicas on virtual time, numbered from 0. */
 export class RaftLab {
   readonly clock = new VirtualClock();
   readonly prng: Prng;
@@ -115,7 +115,7 @@ export class RaftLab {
   #commands = 0;
   #instant = { atMs: 0, events: 0 };
   #nextAsked = 0;
-  /** States of others that servers took over. */
+  /** The number of snapshots installed. */
   installed = 0;
 
   constructor(size: number, seed: number, options: RaftLabOptions = {}) {
@@ -179,7 +179,7 @@ export class RaftLab {
     return this.#server(i).machine.commands;
   }
 
-  /** The server writes its state now, its own or another's. */
+  /** True while the server writes its own state or a received one. */
   isWritingState(i: number): boolean {
     return this.#server(i).storage.writing;
   }
@@ -209,8 +209,8 @@ export class RaftLab {
   }
 
   /**
-   * Power loss: of what was not synced, a random beginning survives. The link stays. Whoever waits
-   * for an answer in the process gets it, so that a test can tell that nobody was forgotten.
+   * Power loss. A random prefix of the unsynced data survives, and the link stays. Pending callers
+   * get an answer, so a test can check that none was forgotten.
    */
   crash(...servers: readonly number[]): void {
     for (const i of servers) {
@@ -237,7 +237,7 @@ export class RaftLab {
 
   // ── the lab's checks ─────────────────────────────────────────────────────────────────────────
 
-  /** The reachable leader of the highest term, within ten looks of about half a second. */
+  /** The reachable leader of the highest term. Polls ten times, about half a second apart. */
   leader(): number {
     for (let look = 0; look < 10; look++) {
       this.run(450 + this.prng.below(100));
@@ -280,8 +280,9 @@ export class RaftLab {
   }
 
   /**
-   * Agreement on a command by at least `servers` servers within 10 s: asks whoever accepts it,
-   * gives each try 2 s. Without `retry`, one try. Returns the command's position.
+   * Gets at least `servers` servers to agree on a command within 10 s. It submits to any server
+   * that accepts, and waits 2 s per try. Without `retry`, it tries once. Returns the command's
+   * position.
    */
   agree(options: { servers: number; retry?: boolean; command?: string }): number {
     const { servers, retry = true, command = this.command() } = options;
@@ -334,7 +335,7 @@ export class RaftLab {
     return null;
   }
 
-  /** A process on what the disk holds. */
+  /** Starts a process from the disk's contents. */
   #start(id: MemberId, before: Server | null): Server {
     const { clock, prng, network, oracle } = this;
     const process = new LabProcess({ clock, prng, settleSoon: () => {} });
@@ -393,8 +394,8 @@ export class RaftLab {
   }
 
   /**
-   * No breach so far, and no log beyond twice its bound, in memory or on disk, but for the empty
-   * entries that new leaders must write.
+   * Checks for violations and for logs above twice their bound, in memory or on disk. The empty
+   * entries of new leaders are exempt.
    */
   #check(): void {
     this.oracle.check();

@@ -4,7 +4,7 @@ import { MemoryWal } from '../../src/replica/testing/memory-wal.ts';
 import { VirtualClock } from '../../src/replica/testing/virtual-clock.ts';
 import { RaftOracle } from './raft-oracle.ts';
 
-/* The judge of the Raft tests finds what it is there for. */
+/* The Raft oracle detects the violations that it is meant to. */
 
 const LEADS: ReplicaStatus = {
   role: 'leader',

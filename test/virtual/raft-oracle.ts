@@ -14,10 +14,10 @@ interface Applied {
  * run, dead and cut off servers included. The first breach is kept and ends the test.
  */
 export class RaftOracle {
-  /** What was applied, by position: the order that all servers must follow. */
+  /** Applied commands by position. All servers must follow this order. */
   readonly #order: Applied[] = [];
   readonly #leaders = new Map<number, MemberId>();
-  /** By term and voter: who got its vote. */
+  /** The chosen candidate, by term and voter. */
   readonly #votes = new Map<string, MemberId>();
   #breach: Error | null = null;
 
@@ -83,7 +83,7 @@ export class RaftOracle {
     this.#leaders.set(term, id);
   }
 
-  /** A server says something: is it true, and will it be after a crash? */
+  /** Checks that a sent message is true and would stay true after a crash. */
   sent(message: Message, { durable }: MemoryWal): void {
     const { from, to, term } = message;
     if (message.type === 'appendEntriesReply' && message.accepted) {

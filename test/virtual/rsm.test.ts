@@ -3,8 +3,8 @@ import { type Application, others, RaftLab, type Submission } from './raft-lab.t
 import { onSeeds } from './seeds.ts';
 
 /*
- * The course lab's tests of the layer between Raft and a service ("rsm"), on virtual time: a
- * counter on the production `Replica`. Whoever submits is answered, exactly once, whatever happens.
+ * The course lab's tests of the layer between Raft and a service ("rsm"), on virtual time. They run
+ * a counter on the production `Replica`. Every submission must be answered exactly once.
  */
 const SEEDS = 20;
 const SUBMIT_LIMIT_MS = 10_000;
@@ -24,7 +24,7 @@ class CounterLab extends RaftLab {
     super(3, seed, { application: counter });
   }
 
-  /** Submits to one server after the other until one of them has executed it; its answer. */
+  /** Submits to each server in turn until one executes the command. Returns its answer. */
   submitUntilDone(kind: 'inc' | 'dec' | 'nop'): number {
     const endMs = this.nowMs + SUBMIT_LIMIT_MS;
     while (this.nowMs < endMs) {
@@ -39,7 +39,7 @@ class CounterLab extends RaftLab {
     throw new Error(`nobody executed ${kind} within ${SUBMIT_LIMIT_MS} ms`);
   }
 
-  /** Hands all of them over in one turn; they wait. */
+  /** Submits all commands in one turn and leaves them pending. */
   submitParallel(i: number, kind: 'inc' | 'dec' | 'nop', count: number): Submission[] {
     return Array.from({ length: count }, () => {
       const submission = this.submit(i, this.named(kind));
@@ -190,7 +190,7 @@ describe('beyond the lab: answers', () => {
     lab.disconnect(first);
     const lost = lab.submitParallel(first, 'dec', 1);
     lab.run(1);
-    // The others take the same index; the first hears of it, often while its caller still waits.
+    // The others reuse the index. The first server often learns that while its caller waits.
     for (const i of others(lab.all, first)) lab.network.cut(lab.id(first), lab.id(i));
     let second: number | undefined;
     while (second === undefined) {

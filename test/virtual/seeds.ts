@@ -6,16 +6,15 @@ const { QUORATE_TEST_SCALE: SCALE } = process.env;
 /** `QUORATE_TEST_SCALE=full`, or `wide`: all scenarios, and those of the lab's full length. */
 export const FULL = SCALE === 'full' || SCALE === 'wide';
 
-/** One seed in so many, and at least one. */
+/** Runs one seed in this many, and at least one. */
 const SEEDS_SHARE = { full: 1, wide: 5 }[SCALE ?? ''] ?? 20;
 
 /** Real time a test may take for each of its seeds. */
 const LIMIT_MS_PER_SEED = 60_000;
 
 /**
- * A test that runs on seeds 1 … `count`, or on the first share of them, one after the other, and
- * tells how to replay the one that fails. `SEED=n` runs seed n alone,
- * `SEEDS=n` the seeds 1 … n.
+ * Runs a test on seeds 1 … `count`, or on the first share of them, and prints how to replay a
+ * failure. `SEED=n` runs only seed n. `SEEDS=n` runs seeds 1 … n.
  */
 export function onSeeds(
   title: string,
