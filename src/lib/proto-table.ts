@@ -3,18 +3,18 @@ import { ProtoReader, ProtoWriter } from './proto.ts';
 import { DecodeError } from './reader.ts';
 
 /*
- * The messages of etcd's API as tables: a message is a row of named fields, and one pair of
- * functions reads and writes them all. Names are those of the wire contract, snake case and all, so
- * that a request looks here as it does in etcd's documentation, and in its JSON.
+ * Protobuf messages as tables. A message is a list of named fields, and one pair of functions reads
+ * and writes all messages. etcd's fields keep their snake-case wire names, so a request looks as it
+ * does in etcd's documentation and JSON.
  *
  *   const KEY_VALUE = new MessageType('KeyValue', { key: bytes(1), version: int(4), … });
  *   type KeyValue = MessageOf<typeof KEY_VALUE>;
  *
- * Every field of a decoded message is there: what did not come has its default; a message, and a
- * member of a oneof, is then null. To encode, fields may be left out. Unknown fields are skipped.
+ * A decoded message has every field. An absent field gets its default, which is null for messages
+ * and oneof members. Fields may be omitted when encoding. Unknown fields are skipped.
  */
 
-/** Messages inside one another. etcd bounds them not at all, its clients' nesting is below ten. */
+/** Maximum nesting depth. etcd has no limit, and its clients stay below ten. */
 const DEPTH_MAX = 32;
 
 type Kind = 'bytes' | 'string' | 'bool' | 'int' | 'id' | 'message';
@@ -28,7 +28,7 @@ export interface Field<T> {
   readonly isMember: boolean;
   /** The value of an absent field. Lists get a new array each time. */
   readonly initial: T;
-  /** The message inside; null for other kinds. A function, as messages may hold themselves. */
+  /** The nested type, or null for other kinds. A function, because types may be recursive. */
   readonly message: (() => MessageType<unknown>) | null;
   /** Replaces the encoding that `kind` stands for. */
   readonly coding: Coding<unknown> | null;
@@ -50,7 +50,7 @@ export type ValuesOf<F extends Fields> = {
 /** The decoded form of a message type. */
 export type MessageOf<M> = M extends MessageType<infer T> ? T : never;
 
-/** The same as it may be given to `encode`: every field may be left out. */
+/** The input of `encode`: every field is optional. */
 export type Draft<T> = T extends Uint8Array | string | boolean | number | bigint | null
   ? T
   : T extends readonly (infer Item)[]
@@ -73,8 +73,8 @@ export function bool(number: number): Field<boolean> {
 }
 
 /**
- * An integer that counts or orders: int64, uint64, an enum. Beyond ±(2^53 − 1) it is read as that
- * bound: no revision, count or time ever gets there, so every comparison comes out the same.
+ * A counting or ordering integer: int64, uint64 or an enum. Decoding clamps it to ±(2^53 − 1). No
+ * revision, count or time is that large, so comparisons are unaffected.
  */
 export function int(number: number): Field<number> {
   return scalar(number, 'int', 0);
@@ -93,7 +93,7 @@ export function list<T>(field: Field<T>): Field<readonly NonNullable<T>[]> {
   return { ...field, isList: true, initial: [] };
 }
 
-/** A member of a oneof that is no message. */
+/** A scalar member of a oneof. */
 export function member<T>(field: Field<T>): Field<T | null> {
   return { ...field, isMember: true, initial: null };
 }
@@ -113,17 +113,17 @@ interface NamedField extends Field<unknown> {
   readonly name: string;
 }
 
-/** One for all messages: encoding is synchronous and never nested. */
+/** Shared by all messages, because encoding is synchronous and never nested. */
 const WRITER = new ProtoWriter();
 
 /** A message of the API; `T` is what it decodes to. */
 export class MessageType<T> {
-  /** As the .proto calls it. */
+  /** The name in the .proto. */
   readonly name: string;
-  /** In the order of their numbers: that in which they are written. */
+  /** Sorted by field number, which is the write order. */
   readonly fields: readonly NamedField[];
   readonly #byNumber: (NamedField | undefined)[] = [];
-  /** A message of no fields: to be copied, which is cheaper than to be put together. */
+  /** A message with all defaults. Copying it is cheaper than building one. */
   readonly #empty: Readonly<Record<string, unknown>>;
   readonly #lists: readonly string[];
 
@@ -143,7 +143,7 @@ export class MessageType<T> {
     return WRITER.finish();
   }
 
-  /** @throws DecodeError on bytes that are no such message. */
+  /** @throws DecodeError if the bytes are not a valid message of this type. */
   decode(input: Uint8Array): T {
     return this.read(new ProtoReader(input, DEPTH_MAX));
   }
@@ -230,7 +230,7 @@ function readField(reader: ProtoReader, field: Field<unknown>): unknown {
   }
 }
 
-/** Numbers in a list come one by one or packed: a reader takes both. */
+/** Accepts both packed and unpacked lists of numbers. */
 function readItems(reader: ProtoReader, field: Field<unknown>): unknown[] {
   if (field.kind === 'int') return reader.uint64s().map(saturated);
   return [readField(reader, field)];
