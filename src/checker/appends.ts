@@ -165,7 +165,7 @@ function judgeOrder(reading: Reading, appends: readonly TokenAppend[]): string[]
     const place = reading.places[i] as number;
     if (place === 0) continue;
     if (place < (lastPlaces.get(clerk) ?? 0)) {
-      faults.push(`order: ${token} of ${clerk} stands too early`);
+      faults.push(`order: ${token} of ${clerk} appears too early`);
     }
     lastPlaces.set(clerk, place);
   }
@@ -188,7 +188,7 @@ function sweep(
   reads.forEach((read, i) => {
     const version = versionOf(read.seen);
     if (version === null && faults.length < FAULTS_MAX) {
-      faults.push(`read: ${read.clerk} saw what is no beginning of the final value`);
+      faults.push(`read: ${read.clerk} did not see a prefix of the final value`);
     }
     versions[appends.length + i] = version ?? 0;
   });
@@ -215,7 +215,7 @@ function sweep(
         faults.push(`stale: ${call.clerk} read ${version} tokens after ${highest} had been seen`);
       }
     } else if (version > 0 && version <= highest) {
-      faults.push(`early: ${call.token} of ${call.clerk} stands before what was done when called`);
+      faults.push(`early: ${call.token} of ${call.clerk} precedes an already completed append`);
     }
   }
   return faults;

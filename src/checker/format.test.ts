@@ -68,10 +68,10 @@ describe('a wrong line is named, with what is wrong', () => {
   test.each<[string[], string]>([
     [[], 'line 1: the history is empty'],
     [['{'], 'line 1: is not JSON'],
-    [[call({})], 'line 1: is no header of a history: "quorateHistory" is missing'],
+    [[call({})], 'line 1: not a history header: "quorateHistory" is missing'],
     [
       ['{"quorateHistory":2,"unit":"ns"}'],
-      'line 1: version 2 of the format is not known; this is 1',
+      'line 1: version 2 of the format is not supported; expected 1',
     ],
     [['{"quorateHistory":1}'], 'line 1: "unit" is missing: expected one of ns, us'],
     [[HEADER, '[]'], 'line 2: it is not an object'],

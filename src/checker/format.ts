@@ -179,12 +179,12 @@ class Fields {
 
 function headerOf(fields: Fields): HistoryHeader {
   if (!fields.has('quorateHistory')) {
-    throw new FieldError('is no header of a history: "quorateHistory" is missing');
+    throw new FieldError('not a history header: "quorateHistory" is missing');
   }
   const version = fields.integer('quorateHistory');
   if (version !== FORMAT_VERSION) {
     throw new FieldError(
-      `version ${version} of the format is not known; this is ${FORMAT_VERSION}`,
+      `version ${version} of the format is not supported; expected ${FORMAT_VERSION}`,
     );
   }
   return {

@@ -155,7 +155,7 @@ describe('one line says what is wrong', () => {
     ['user add x --interactive=maybe', EXIT.usage, 'expected true or false'],
     ['user', EXIT.usage, 'user needs a command: add, delete, get'],
     ['quota set a/ 5M', EXIT.usage, "'5M' is not a size: write bytes from 1 on"],
-    ['quota delete none/', EXIT.failed, 'there is no quota of this prefix'],
+    ['quota delete none/', EXIT.failed, 'this prefix has no quota'],
     ['user limit x', EXIT.usage, 'give one of --requests-per-second, --watches'],
     ['user limit x --watches -1', EXIT.usage, "'-1' is not a whole number from 1 to 1000000000"],
     ['user limit nobody --watches 1', EXIT.failed, 'user name not found'],

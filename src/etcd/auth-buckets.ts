@@ -95,7 +95,7 @@ export function readAuthRevision({ key, value }: DatabaseRow): number | null {
   if (bytesKey(key) !== REVISION) return null;
   const revision =
     value.length === 8 ? new DataView(value.buffer, value.byteOffset).getBigUint64(0) : 0n;
-  if (revision < 1n || revision > REVISION_MAX) throw new DecodeError('no auth revision', 0);
+  if (revision < 1n || revision > REVISION_MAX) throw new DecodeError('invalid auth revision', 0);
   return Number(revision);
 }
 
@@ -107,7 +107,7 @@ export function readUser({ key, value }: DatabaseRow): User {
   const { name, password, roles, options } = USER.decode(value);
   checkName(name, key);
   const passwordHash = utf8String(password);
-  if (passwordHash === null) throw new DecodeError('the password of a user is no hash', 0);
+  if (passwordHash === null) throw new DecodeError('a user has an invalid password hash', 0);
   const noPassword = options?.no_password === true;
   return { name, passwordHash, noPassword, roles, since: 1 };
 }
@@ -126,6 +126,6 @@ export function readRole({ key, value }: DatabaseRow): Role {
 
 function checkName(name: string, key: Uint8Array): void {
   if (name === '' || name !== utf8String(key)) {
-    throw new DecodeError('a user or a role has another name than its row', 0);
+    throw new DecodeError('the name of a user or role differs from its row key', 0);
   }
 }

@@ -241,12 +241,12 @@ const REFUSALS: Readonly<Record<AuthRefusal, readonly [GrpcStatus, string]>> = {
   tokenUnknown: ['UNAUTHENTICATED', 'invalid auth token'],
   nameTooLong: ['INVALID_ARGUMENT', 'name is too long: at most 1536 bytes'],
   tooManyQuotas: ['RESOURCE_EXHAUSTED', 'too many quotas: delete one'],
-  quotaNotFound: ['FAILED_PRECONDITION', 'there is no quota of this prefix'],
+  quotaNotFound: ['FAILED_PRECONDITION', 'this prefix has no quota'],
   tooManyUsers: ['RESOURCE_EXHAUSTED', 'too many users: delete one'],
   tooManyRoles: ['RESOURCE_EXHAUSTED', 'too many roles: delete one'],
   tooManyGrants: [
     'RESOURCE_EXHAUSTED',
-    'too much is granted to one user or role: revoke some of it, or add another role',
+    'too many grants for one user or role: revoke some, or add another role',
   ],
 };
 

@@ -86,7 +86,7 @@ async function change({ member }: EtcdContext, request: MemberRequest): Promise<
   const reply = decodeMemberReply(bytes);
   if (reply === null) {
     expectAnswer(bytes, 'skip');
-    throw new Error('no answer to a change of the members');
+    throw new Error('no answer to a membership change');
   }
   if (reply.type === 'changed') return reply.memberId;
   const [status, text] = REFUSALS[reply.reason];

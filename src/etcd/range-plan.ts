@@ -137,7 +137,7 @@ export type LiveChange = Change & { readonly after: NonNullable<Change['after']>
 export function changeAt(rows: Pick<StateRows, 'changeOf'>, id: ChangeId): LiveChange {
   const change = rows.changeOf(id);
   if (change === null || change.after === null) {
-    throw new Error(`change ${id.revision}.${id.sub} of a key that lives is not in the history`);
+    throw new Error(`change ${id.revision}.${id.sub} of an existing key is not in the history`);
   }
   return { ...change, after: change.after };
 }

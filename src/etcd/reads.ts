@@ -164,7 +164,7 @@ async function operationParts(
     const parts = await txnParts(context, operation, { result, header: {} });
     return parts === null ? null : nested(RESPONSE_TXN, parts);
   }
-  throw new Error(`a transaction that changes nothing has a ${operation.type}`);
+  throw new Error(`a read-only transaction contains a ${operation.type}`);
 }
 
 function countOf({ type, range, revision }: Range): Range {

@@ -34,7 +34,7 @@ export async function openSession(
   name: string,
 ): Promise<void> {
   const { random, limits } = context;
-  if (name === '') throw invalid(`${SESSION_METADATA.open} names no session`);
+  if (name === '') throw invalid(`${SESSION_METADATA.open} needs a session name`);
   const ttlSeconds = Math.min(
     numberIn(call, SESSION_METADATA.ttl) ?? limits.sessionTtlMs / 1000,
     limits.sessionTtlSecondsMax,
@@ -45,7 +45,7 @@ export async function openSession(
   const command = { type: 'openSession', name: utf8Bytes(name), nonce, ttlMs } as const;
   const opened = await decided(context, command);
   if (opened.type === 'error') throw errorOf(opened);
-  if (opened.type !== 'openSession') throw new Error(`${opened.type} answers an opening`);
+  if (opened.type !== 'openSession') throw new Error(`unexpected answer: ${opened.type}`);
   call.setHeader(SESSION_METADATA.session, tokenOf(opened, context.member));
   call.setHeader(SESSION_METADATA.lastSeq, `${opened.lastSeq}`);
   call.setHeader(SESSION_METADATA.resumed, `${opened.resumed}`);
@@ -86,7 +86,7 @@ function tokenOf(
 function sessionOf(token: string, name: string): TokenPlace {
   const [id = '', incarnation = '', life = null, ...rest] = token.split('/');
   if (rest.length > 0 || (life !== null && !/^[0-9a-f]{32}$/.test(life))) {
-    throw invalid(`${name} is no token of a session`);
+    throw invalid(`${name} is not a valid session token`);
   }
   return { sessionId: numberOf(id, name), incarnation: numberOf(incarnation, name), life };
 }
@@ -114,7 +114,7 @@ function isOfThisLife(life: string | null, member: LifeOfMember): boolean {
 export function sessionOfWrite(token: string, member: LifeOfMember): Omit<TokenPlace, 'life'> {
   const { life, ...place } = sessionOf(token, SESSION_METADATA.session);
   if (isOfThisLife(life, member)) return place;
-  const message = 'the session is over: the cluster was restored or begun anew';
+  const message = 'the cluster was restored or recreated: open a new session';
   throw errorOf({ code: 'SESSION_EXPIRED', message });
 }
 
@@ -131,7 +131,7 @@ export function numberIn(call: Pick<GrpcCall, 'metadata'>, name: string): number
 function numberOf(text: string, name: string): number {
   const value = Number(text);
   if (String(value) === text && Number.isSafeInteger(value) && value >= 0) return value;
-  throw invalid(`${name} is no number`);
+  throw invalid(`${name} must be a non-negative integer`);
 }
 
 export function invalid(message: string): ReturnType<typeof etcdError> {

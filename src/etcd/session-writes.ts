@@ -125,11 +125,11 @@ function placeIn(call: GrpcCall, { member }: EtcdContext): SessionRef | null {
   const seq = numberIn(call, SESSION_METADATA.seq);
   if (token === null && seq === null) return null;
   if (token === null || seq === null) {
-    throw invalid(`${SESSION_METADATA.session} and ${SESSION_METADATA.seq} go together`);
+    throw invalid(`${SESSION_METADATA.session} and ${SESSION_METADATA.seq} must be sent together`);
   }
   const ackedSeq = numberIn(call, SESSION_METADATA.acked) ?? 0;
   if (seq === 0 || ackedSeq >= seq) {
-    throw invalid(`${SESSION_METADATA.seq} counts from 1, ${SESSION_METADATA.acked} is below it`);
+    throw invalid(`${SESSION_METADATA.seq} must be above 0 and above ${SESSION_METADATA.acked}`);
   }
   return { ...sessionOfWrite(token, member), seq, ackedSeq };
 }
@@ -258,10 +258,10 @@ class SessionWrite implements Write {
     const { sessionId, seq } = this.#ref;
     const place = `number ${seq} of session ${sessionId}`;
     if (answer.type === 'skip') {
-      const message = `${place} was refused before, and is used up`;
+      const message = `${place} was refused earlier and cannot be reused`;
       throw errorOf({ code: 'CANCELLED_NOT_APPLIED', message });
     }
-    const message = `${place} was another request, of type "${answer.type}"`;
+    const message = `${place} was already used by a request of type "${answer.type}"`;
     throw errorOf({ code: 'INVALID_ARGUMENT', message });
   }
 }

@@ -169,10 +169,10 @@ export interface DatabaseChange extends ChangeId, Change {}
 /** @throws DecodeError if the row is malformed or inconsistent. */
 export function readChangeRow({ key, value }: DatabaseRow): DatabaseChange {
   const isDeletion = key.length === 18 && key[17] === TOMBSTONE;
-  if (key.length !== 17 && !isDeletion) throw new DecodeError('a row is no change of a key', 0);
+  if (key.length !== 17 && !isDeletion) throw new DecodeError('malformed history row', 0);
   const change = readRevision(key.subarray(0, 17));
   const kv = KEY_VALUE.decode(value);
-  if (kv.key.length === 0) throw new DecodeError('a change of no key', 0);
+  if (kv.key.length === 0) throw new DecodeError('a history row has an empty key', 0);
   if (isDeletion) return { ...change, key: kv.key, after: null };
   const { create_revision: createRevision, mod_revision: modRevision, version, lease } = kv;
   const isSound =
@@ -180,7 +180,7 @@ export function readChangeRow({ key, value }: DatabaseRow): DatabaseChange {
     createRevision >= 1 &&
     createRevision <= modRevision &&
     version >= 1;
-  if (!isSound) throw new DecodeError(`the change of revision ${change.revision} is none`, 0);
+  if (!isSound) throw new DecodeError(`invalid change at revision ${change.revision}`, 0);
   const after = { createRevision, version, lease: lease === 0n ? null : lease, value: kv.value };
   return { ...change, key: kv.key, after };
 }
@@ -189,7 +189,7 @@ export function readChangeRow({ key, value }: DatabaseRow): DatabaseChange {
 export function readLeaseRow({ key, value }: DatabaseRow): { lease: bigint; ttlSeconds: number } {
   const { ID, TTL } = LEASE.decode(value);
   const isSound = key.length === 8 && ID !== 0n && TTL >= 0 && ID === readUint64(key, 0);
-  if (!isSound) throw new DecodeError(`the lease ${ID.toString(16)} is none`, 0);
+  if (!isSound) throw new DecodeError(`invalid lease ${ID.toString(16)}`, 0);
   return { lease: ID, ttlSeconds: TTL };
 }
 

@@ -130,7 +130,7 @@ describe('a snapshot for etcdctl', () => {
     expect(stream.ended).toBeNull();
     clock.pass(1);
     await settled();
-    expect(stream.status).toMatch(/^RESOURCE_EXHAUSTED: .*nothing .* was read for 1000 ms/);
+    expect(stream.status).toMatch(/^RESOURCE_EXHAUSTED: .*read no snapshot data for 1000 ms/);
     expect(file.isClosed).toBe(true);
     expect(file.reads).toBe(6);
   });
@@ -185,7 +185,7 @@ describe('a snapshot for etcdctl', () => {
     const { call } = world(async () => new TestFile(500));
     const first = call();
     call();
-    expect(() => call()).toThrow('this member sends 2 snapshots already');
+    expect(() => call()).toThrow('already sending 2 snapshots');
     first.handlers.onClosed();
     await settled();
     call();

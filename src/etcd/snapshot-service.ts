@@ -17,7 +17,7 @@ export function snapshotMethod(context: EtcdContext): GrpcServerStreamMethod {
     type: 'serverStream',
     open(_request, call, stream) {
       if (streams === limits.snapshotsMax) {
-        throw etcdError('RESOURCE_EXHAUSTED', `this member sends ${streams} snapshots already`);
+        throw etcdError('RESOURCE_EXHAUSTED', `already sending ${streams} snapshots: retry later`);
       }
       streams++;
       const outgoing = new Outgoing(context, stream);
@@ -115,7 +115,7 @@ class Outgoing {
     const { bufferedBytes } = this.#stream;
     this.#stall = this.#clock.setTimer(snapshotStallMs, () => {
       if (this.#stream.bufferedBytes < bufferedBytes) return this.#watchStall();
-      const said = `nothing of the snapshot was read for ${snapshotStallMs} ms`;
+      const said = `the client read no snapshot data for ${snapshotStallMs} ms`;
       this.#end(etcdError('RESOURCE_EXHAUSTED', said));
     });
   }

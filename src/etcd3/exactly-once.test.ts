@@ -289,7 +289,7 @@ describe('a session', () => {
 
   test('is one for each client', async () => {
     const etcd = await once(plain());
-    await expect(once(etcd)).rejects.toThrow('this client has a session already');
+    await expect(once(etcd)).rejects.toThrow('this client already has a session');
   });
 });
 

@@ -28,7 +28,7 @@ export interface ExactlyOnceOptions {
 export async function withExactlyOnce(etcd: Etcd3, options: ExactlyOnceOptions): Promise<Etcd3> {
   // All calls go through the pool. It is protected, but part of the published types.
   const pool = etcd['pool'];
-  if (POOLS.has(pool)) throw new Error('this client has a session already');
+  if (POOLS.has(pool)) throw new Error('this client already has a session');
   POOLS.add(pool);
   const writer = new SessionWriter(pool, options);
   const { exec } = pool;
@@ -115,7 +115,7 @@ class SessionWriter {
     const deadlineMs = this.#deadlineMs();
     const ownMs = Number(call.options?.deadline ?? Number.POSITIVE_INFINITY) - Date.now();
     if (!(await this.#slots.take(Math.min(ownMs, deadlineMs - performance.now())))) {
-      throw new ExactlyOnceError(`${call.method}: those before it took too long`, 'notApplied', {});
+      throw new ExactlyOnceError(`${call.method}: earlier writes took too long`, 'notApplied', {});
     }
     // An abandoned write keeps its slot until its seq is used up, so later writes cannot pile up.
     let usedUp = Promise.resolve();

@@ -100,7 +100,7 @@ function exactToken(token: string): string {
 function messageIn(type: MessageType<unknown>, json: unknown, depth: number): object {
   if (depth > DEPTH_MAX) throw new JsonError('messages nested too deep');
   if (typeof json !== 'object' || json === null || Array.isArray(json)) {
-    throw new JsonError(`${type.name} is no object`);
+    throw new JsonError(`${type.name} is not an object`);
   }
   const message: Record<string, unknown> = {};
   const fields = fieldsByName(type);
@@ -111,7 +111,7 @@ function messageIn(type: MessageType<unknown>, json: unknown, depth: number): ob
       message[field.name] = valueIn(type, field, value, depth);
       continue;
     }
-    if (!Array.isArray(value)) throw wrong(type, field, 'no list');
+    if (!Array.isArray(value)) throw wrong(type, field, 'not a list');
     message[field.name] = value.map((item: unknown) => valueIn(type, field, item, depth));
   }
   return message;
@@ -122,7 +122,7 @@ function valueIn(type: MessageType<unknown>, field: Field, value: unknown, depth
     case 'bytes':
       return bytesIn(type, field, value);
     case 'string':
-      if (typeof value !== 'string') throw wrong(type, field, 'no string');
+      if (typeof value !== 'string') throw wrong(type, field, 'not a string');
       return value;
     case 'bool':
       if (typeof value !== 'boolean') throw wrong(type, field, 'neither true nor false');
@@ -165,7 +165,7 @@ const MAX = BigInt(Number.MAX_SAFE_INTEGER);
 function integerIn(type: MessageType<unknown>, field: Field, value: unknown): bigint {
   if (typeof value === 'number') {
     if (Number.isSafeInteger(value)) return BigInt(value);
-    throw wrong(type, field, 'no integer');
+    throw wrong(type, field, 'not an integer');
   }
   if (typeof value === 'string' && /^-?[0-9]{1,20}$/.test(value)) {
     const integer = BigInt(value);
@@ -173,7 +173,7 @@ function integerIn(type: MessageType<unknown>, field: Field, value: unknown): bi
       return integer;
     }
   }
-  throw wrong(type, field, 'no 64-bit integer');
+  throw wrong(type, field, 'not a 64-bit integer');
 }
 
 function wrong(type: MessageType<unknown>, { name }: Field, what: string): JsonError {
@@ -185,7 +185,7 @@ function placeOf(type: MessageType<unknown>, { name }: Field): string {
 }
 
 function inner(field: Field): MessageType<unknown> {
-  if (field.message === null) throw new Error(`${field.name} is no message`);
+  if (field.message === null) throw new Error(`${field.name} is not a message`);
   return field.message();
 }
 

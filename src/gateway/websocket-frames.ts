@@ -81,8 +81,8 @@ export class FrameReader {
   #frameAt(input: Uint8Array, start: number): Frame | number {
     const [first, second] = [input[start], input[start + 1]];
     if (first === undefined || second === undefined) return start + 2;
-    if ((first & RESERVED) !== 0) throw new SocketError(CLOSE.protocol, 'an unknown extension');
-    if ((second & MASKED) === 0) throw new SocketError(CLOSE.protocol, 'a frame without a mask');
+    if ((first & RESERVED) !== 0) throw new SocketError(CLOSE.protocol, 'unknown extension');
+    if ((second & MASKED) === 0) throw new SocketError(CLOSE.protocol, 'frame is not masked');
     const view = new DataView(input.buffer, input.byteOffset, input.byteLength);
     let length = second & LENGTH;
     let at = start + 2;
@@ -93,7 +93,7 @@ export class FrameReader {
     at += lengthBytes;
     const isControl = (first & 0x08) !== 0;
     if (isControl && (length > CONTROL_BYTES_MAX || (first & FINAL) === 0)) {
-      throw new SocketError(CLOSE.protocol, 'a control frame in pieces, or too long');
+      throw new SocketError(CLOSE.protocol, 'control frame is fragmented or too long');
     }
     if (!isControl && this.#bytes + length > this.#messageBytesMax) {
       const text = `a message is larger than ${this.#messageBytesMax} bytes`;
@@ -121,10 +121,10 @@ export class FrameReader {
       case KIND.continuation:
         break;
       default:
-        throw new SocketError(CLOSE.protocol, `an unknown kind of frame, ${kind}`);
+        throw new SocketError(CLOSE.protocol, `unknown frame opcode ${kind}`);
     }
     if ((kind === KIND.continuation) !== (this.#parts !== null)) {
-      throw new SocketError(CLOSE.protocol, 'the pieces of a message are out of order');
+      throw new SocketError(CLOSE.protocol, 'message fragments are out of order');
     }
     const parts = this.#parts ?? [];
     parts.push(payload);

@@ -220,7 +220,7 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
     const code = error?.code ?? GRPC_STATUS.UNAVAILABLE;
     this.#conclude(code);
     const { path, remote } = this;
-    this.#context.log.info('large answer broken off', { remote, path, reason: error?.message });
+    this.#context.log.info('large answer aborted', { remote, path, reason: error?.message });
     // gRPC reads these as CANCELLED, RESOURCE_EXHAUSTED and UNAVAILABLE.
     if (code === GRPC_STATUS.DEADLINE_EXCEEDED) this.#stream.reset('CANCEL');
     else if (code === GRPC_STATUS.RESOURCE_EXHAUSTED) this.#stream.reset('ENHANCE_YOUR_CALM');

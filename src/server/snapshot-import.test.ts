@@ -198,7 +198,7 @@ describe('a file is refused', () => {
 
   test('when it is of something else than etcd, or rows are none of etcd', async () => {
     expect(await refusal(await databaseOf({ other: [] }))).toMatch("no bucket 'key'");
-    expect(await refusal(await databaseOf({ key: [row('key', 'value')] }))).toMatch('no change');
+    expect(await refusal(await databaseOf({ key: [row('key', 'value')] }))).toMatch('malformed');
     const wrong = row('00000000_00000000', '');
     expect(await refusal(await databaseOf({ key: [wrong] }))).toMatch('has no revision');
     const lease = row('12345678', 'x');
@@ -216,11 +216,11 @@ describe('a file is refused', () => {
 
   test('when users or roles are none of etcd', async () => {
     const auth = [row('authRevision', 'x')];
-    expect(await refusal(await databaseOf({ auth, key: [] }))).toMatch('no auth revision');
+    expect(await refusal(await databaseOf({ auth, key: [] }))).toMatch('invalid auth revision');
     const other = [row('u', '\n\x01v')];
     for (const table of ['authUsers', 'authRoles']) {
       const refused = await refusal(await databaseOf({ [table]: other, key: [] }));
-      expect(refused).toMatch('another name than its row');
+      expect(refused).toMatch('differs from its row key');
     }
     const long = [row('u'.repeat(1_537), '')];
     expect(await refusal(await databaseOf({ authUsers: long, key: [] }))).toMatch('1537 bytes');

@@ -79,7 +79,7 @@ describe('the verdict is bad when', () => {
   test("appends stand in another order than their clerk's calls", () => {
     const judgement = judge(withLog('<a 2><b 1><a 1><b 2><a 3><b 3>'));
     expect(judgement).toMatchObject({ missing: 0, repeated: 0, outOfOrder: 1 });
-    expect(judgement.failures).toContain('log: order: <a 2> of a stands too early');
+    expect(judgement.failures).toContain('log: order: <a 2> of a appears too early');
   });
 
   test('a whole key is gone', () => {

@@ -267,7 +267,7 @@ export class Http2Connection implements StreamHost {
     else if (!isEnd) this.#guard.count('emptyData');
     if (stream === undefined || stream.remoteEnded) {
       if (this.#resets.has(streamId)) return;
-      throw new Http2Error('STREAM_CLOSED', 'DATA behind the end', streamId);
+      throw new Http2Error('STREAM_CLOSED', 'DATA after END_STREAM', streamId);
     }
     stream.receive(frame.bytes.subarray(frame.from, frame.to), frameBytes, isEnd);
   }
@@ -306,7 +306,7 @@ export class Http2Connection implements StreamHost {
     if (this.#resets.has(streamId)) return;
     if (stream === undefined) throw new Http2Error('STREAM_CLOSED', 'HEADERS on a closed stream');
     if (stream.remoteEnded) {
-      throw new Http2Error('STREAM_CLOSED', 'HEADERS behind the end', streamId);
+      throw new Http2Error('STREAM_CLOSED', 'HEADERS after END_STREAM', streamId);
     }
     if (!block.endStream) {
       throw new Http2Error('PROTOCOL_ERROR', 'trailers do not end the stream', streamId);
@@ -404,7 +404,7 @@ export class Http2Connection implements StreamHost {
     if (frame.to - frame.from < 8) throw new Http2Error('FRAME_SIZE_ERROR', 'short GOAWAY');
     const code = readU32(frame.bytes, frame.from + 4);
     if (code !== ERROR.NO_ERROR) {
-      this.#options.log.debug('grpc client gives up', { remote: this.remote, code });
+      this.#options.log.debug('grpc client sent GOAWAY', { remote: this.remote, code });
     }
     this.#guard.count('ignored');
     if (this.#state === 'open') this.#state = 'draining';
@@ -414,7 +414,7 @@ export class Http2Connection implements StreamHost {
 
   /** Deprecated (section 5.3.2): checked and forgotten. */
   #handlePriority(frame: Frame): void {
-    if (frame.streamId === 0) throw new Http2Error('PROTOCOL_ERROR', 'PRIORITY of no stream');
+    if (frame.streamId === 0) throw new Http2Error('PROTOCOL_ERROR', 'PRIORITY on stream 0');
     expectLength(frame, 5);
     this.#guard.count('ignored');
   }
@@ -491,5 +491,5 @@ function expectLength(frame: Frame, bytes: number): void {
 
 /** @throws Http2Error PROTOCOL_ERROR when the frame names a stream. */
 function expectConnection(frame: Frame): void {
-  if (frame.streamId !== 0) throw new Http2Error('PROTOCOL_ERROR', 'not for a stream');
+  if (frame.streamId !== 0) throw new Http2Error('PROTOCOL_ERROR', 'frame must be on stream 0');
 }

@@ -67,10 +67,10 @@ export function checkTrailers(streamId: number, fields: readonly HeaderField[]):
 function checkRegular(streamId: number, fields: readonly HeaderField[]): number | null {
   let contentLength: number | null = null;
   for (const field of fields) {
-    if (isPseudo(field)) throw malformed(streamId, 'pseudo-header behind other headers');
+    if (isPseudo(field)) throw malformed(streamId, 'pseudo-header after other headers');
     if (!field.isLegal) throw malformed(streamId, 'illegal character in a header');
     if (CONNECTION_FIELDS.has(field.name) || (field.name === 'te' && field.value !== 'trailers')) {
-      throw malformed(streamId, `header ${field.name} has no place in HTTP/2`);
+      throw malformed(streamId, `header ${field.name} is not allowed in HTTP/2`);
     }
     if (field.name !== 'content-length') continue;
     const told = parseLength(field.value);

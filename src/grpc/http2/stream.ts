@@ -227,7 +227,7 @@ export class Http2Stream implements SendingStream {
     if (isEnd) this.#checkLength();
     if (this.#isPaused && bytes.length > 0) {
       if (!this.hold(bytes.length)) {
-        throw new Http2Error('ENHANCE_YOUR_CALM', 'too much unread', this.id);
+        throw new Http2Error('ENHANCE_YOUR_CALM', 'too much unread data', this.id);
       }
       this.#unread ??= new ByteQueue();
       this.#unread.push(bytes.slice());
