@@ -62,7 +62,7 @@ test('a token counts at every member at once, and ends everywhere with its passw
   const token = await logIn('m1');
   const change = { ...ROOT, password: 'other' };
   expect(await call('m2', 'auth/user/changepw', change, token)).toMatchObject({ status: 200 });
-  // 400 where the change arrives during the call: the revision is old.
+  // The status is 400 (old auth revision) if the change arrives during the call.
   for (const status of await readEverywhere(token)) expect([400, 401]).toContain(status);
   const next = await logIn('m3', 'other');
   expect(await call('m3', 'auth/user/changepw', ROOT, next)).toMatchObject({ status: 200 });

@@ -123,9 +123,9 @@ class Succession {
   }
 
   /**
-   * Only a member that has received the life of its cluster is known to belong to it. One that was
-   * behind has none yet; a cluster begun anew takes it in, and its data are replaced. Clerks cannot
-   * tell a new cluster from one without a life. Decision 0012 names both limits.
+   * Only a member that has received its cluster's life is known to belong to it. A lagging member
+   * has none yet, so a recreated cluster accepts it and replaces its data. Clerks cannot tell a new
+   * cluster from one without a life. Decision 0012 names both limits.
    */
   async #receiveLife(): Promise<void> {
     const { members } = this.#stage;

@@ -1,6 +1,6 @@
 import { defineConfig } from 'vitest/config';
 
-/** `npm run test:etcd`: needs `etcd`, `etcdctl` and `go` in the PATH, so it is no part of `npm test`. */
+/** `npm run test:etcd` needs `etcd`, `etcdctl` and `go` in the PATH, so `npm test` omits it. */
 // biome-ignore lint/style/noDefaultExport: vitest reads it
 export default defineConfig({
   test: {

@@ -26,7 +26,7 @@ const KEPT_SHARES = [0, 0.5, 0.9] as const;
 export interface Loss {
   /** Sectors written since the last sync. */
   readonly unsyncedSectors: number;
-  /** Those of them that went back to an earlier state. */
+  /** Unsynced sectors that reverted to an earlier state. */
   readonly lostSectors: number;
   /** Files whose length went back. */
   readonly resized: number;

@@ -118,7 +118,7 @@ async function underLoad(world: World, run: (load: ExpiringLoad) => Promise<void
   process.stderr.write(`upgrade: ${seen}\n`);
 }
 
-/** Upgrades the remaining members to the current build, one by one. */
+/** Upgrades the members not listed in `old` to the current build, one by one. */
 async function replaceOthers(
   world: World,
   mixed: MixedBuild,

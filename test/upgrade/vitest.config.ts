@@ -4,7 +4,7 @@ import { defineConfig } from 'vitest/config';
 // biome-ignore lint/style/noDefaultExport: vitest reads it
 export default defineConfig({
   test: {
-    // Compiles src: the members of the present build run that.
+    // Compiles src for the members that run the current build.
     globalSetup: ['test/global-setup.ts'],
     include: ['test/upgrade/upgrade.ts'],
     hookTimeout: 300_000,

@@ -10,7 +10,7 @@ export class ByteQueue {
   #pieces: Uint8Array[] = [];
   #head = 0;
   #length = 0;
-  /** The block that small pieces are copied to; its last #blockUsed bytes stand in #pieces. */
+  /** The block that small pieces are copied to. #pieces refers to its used part. */
   #block = NONE;
   #blockUsed = 0;
   /** Offset of the last piece in the block, or −1 if that piece is not in the block. */

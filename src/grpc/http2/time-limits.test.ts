@@ -64,7 +64,7 @@ describe('time limits', () => {
     expect(await client.resets()).toEqual([]);
     clock.pass(1);
     expect(await client.resets()).toEqual(['1: NO_ERROR']);
-    // Frames that were already in flight are no violation.
+    // Frames that were already in flight are not a violation.
     client.feed(frame('DATA', 0, 1, message(Buffer.of(1))));
     expect(await client.resets()).toHaveLength(1);
     await lastTimers(client, () => clock.timers);
