@@ -26,7 +26,7 @@ import { ReplayTime } from './replay-time.ts';
 
 const NOTHING = new Uint8Array(0);
 
-/** Why a command was not allowed, or changed nothing about users; null: neither. */
+/** The reason why a command was denied or an auth change was refused. Otherwise null. */
 export type Verdict = Denial | AuthRefusal | null;
 
 /** The sender of a command, and its term. */

@@ -7,9 +7,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 const [, , module, endpoints, name] = process.argv;
 const { Clerk, KvError } = await import(module);
 
-/** The shortest that there is, milliseconds. */
+/** The minimum lease TTL, in milliseconds. */
 const TTL_MS = 2_000;
-/** What may end a lease or a wait while members are killed. */
+/** Errors that may end a lease or a wait while members are killed. */
 const EXPECTED = ['LEASE_LOST', 'LEASE_NOT_FOUND', 'DEADLINE_NOT_APPLIED', 'DEADLINE_UNKNOWN'];
 
 process.on('disconnect', () => process.exit(0));

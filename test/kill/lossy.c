@@ -194,7 +194,7 @@ static pthread_mutex_t *lock_file(ino_t inode) {
   return mutex;
 }
 
-/* Saves what stands in a part of a file, by whole sectors. The caller holds the file's mutex. */
+/* Saves the contents of a file range, by whole sectors. The caller holds the file's mutex. */
 static uint64_t save(struct header *header, int fd, const char *path, uint64_t end) {
   uint64_t from = header->offset / SECTOR * SECTOR;
   uint64_t to = (end + SECTOR - 1) / SECTOR * SECTOR;
@@ -405,7 +405,7 @@ static int change_names(struct header header, int grows, const char *given, cons
   pthread_mutex_lock(&names_mutex);
   struct stat stat;
   int result = -1, is_there = lstat(path, &stat) == 0, error;
-  /* What must fail by itself changes nothing and does not count. */
+  /* A call that must fail anyway changes nothing and does not count. */
   int changes = is_there == (header.type != MKDIR);
   if (changes && fails(grows, &header.call)) {
     error = errno;

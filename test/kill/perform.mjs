@@ -33,7 +33,7 @@ export async function perform(clerk, operation, options) {
   }
 }
 
-/** What became of a command: `{ state }`, and with `executed` also `result` and `revision`. */
+/** A command's outcome: `{ state }`, and with `executed` also `result` and `revision`. */
 export async function resolve(clerk, seq) {
   const resolution = await clerk.resolve(seq);
   const { state } = resolution;

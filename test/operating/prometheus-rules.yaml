@@ -1,4 +1,4 @@
-# What each alert says to made-up scrapes, for `promtool test rules`: see .ci/run.
+# Expected alerts for sample scrapes, for `promtool test rules`: see .ci/run.
 rule_files: [../../packaging/prometheus-rules.yaml]
 evaluation_interval: 1m
 tests:

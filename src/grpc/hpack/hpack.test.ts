@@ -88,7 +88,7 @@ describe('the table', () => {
     expect(table.at(62)?.name).toBe('e');
     expect(table.at(63)?.name).toBe('c');
     expect(table.at(64)).toBeNull();
-    table.insert(field('x', 'y'.repeat(68))); // 101: fits never, and empties it
+    table.insert(field('x', 'y'.repeat(68))); // 101: never fits, so it empties the table
     expect([table.entries, table.sizeBytes]).toEqual([0, 0]);
     table.resize(0);
     table.insert(field('a', 'b'));

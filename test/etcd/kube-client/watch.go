@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/clientv3"
 )
 
-// Watch is that of one resource, with what it has told.
+// Watch follows one resource and records its events.
 type Watch struct {
 	prefix string
 
@@ -25,7 +25,7 @@ type Watch struct {
 	end     string
 }
 
-// watchAll starts a watch for every resource behind the list, all on the client's connection.
+// watchAll starts a watch for every resource after the list, all on the client's connection.
 func (w *World) watchAll() error {
 	prefixes := []string{eventPrefix}
 	for number := 0; number < *resources; number++ {
@@ -93,7 +93,7 @@ func (w *Watch) take(event *clientv3.Event) {
 	}
 }
 
-// settle waits until the watches have told everything that was acknowledged, or stand still.
+// settle waits until the watches have reported every acknowledged write, or stall.
 func (w *World) settle() {
 	for quiet := 0; quiet < 20 && len(w.lost()) > 0; quiet++ {
 		time.Sleep(500 * time.Millisecond)

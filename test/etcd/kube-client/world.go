@@ -24,7 +24,7 @@ const (
 type World struct {
 	client *clientv3.Client
 	value  string
-	// Of the list that all watches start behind, and the mod_revision of each object in it.
+	// The revision of the initial list, and the mod_revision of each object in it.
 	listed   int64
 	versions map[string]int64
 
@@ -122,7 +122,7 @@ func (w *World) listPages() (count int, revision int64, err error) {
 	}
 }
 
-// loads are what goes on side by side until the channel closes.
+// loads are the workloads that run concurrently until the channel closes.
 func (w *World) loads() []func(<-chan struct{}) {
 	all := []func(<-chan struct{}){w.writeEvents, w.compactAgainAndAgain, w.listAgainAndAgain}
 	for writer := 0; writer < *writers; writer++ {
@@ -136,7 +136,7 @@ func (w *World) loads() []func(<-chan struct{}) {
 	return all
 }
 
-// update changes an object as it was read, as often as others come in between.
+// update reads and changes an object, retrying after each conflict.
 func (w *World) update(key string) {
 	ctx, cancel := deadline()
 	defer cancel()
@@ -183,7 +183,7 @@ func (w *World) writeEvents(stop <-chan struct{}) {
 	}
 }
 
-// compactAgainAndAgain forgets what was older than one interval, if nobody else did.
+// compactAgainAndAgain compacts history older than one interval, if nobody else did.
 func (w *World) compactAgainAndAgain(stop <-chan struct{}) {
 	version, revision := int64(0), w.listed
 	for pause(stop, *compact); !isOver(stop); pause(stop, *compact) {
