@@ -1,4 +1,4 @@
-/** A write ended without an answer from the cluster. It can no longer run later. */
+/** A write got no answer. If its outcome is unknown, it may still run, before any later write. */
 export class ExactlyOnceError extends Error {
   /** Whether the write took effect. `unknown` means at most once. */
   readonly outcome: 'notApplied' | 'unknown';

@@ -59,7 +59,7 @@ function isWrite({ service, method }: PoolCall): boolean {
 
 const TIMEOUT_MS = 60_000;
 /**
- * Writes that may hold a seq at once. A server takes 100 concurrent calls per connection. With
+ * Writes that may hold a seq at once. The first release takes 100 calls per connection. With
  * more, a retry would queue behind its successors, which in turn wait for it.
  */
 const NUMBERED_MAX = 50;

@@ -1,6 +1,9 @@
-import { encryptedNetwork, type Io, type Network, tlsNetwork } from '../io/index.ts';
+import { decodeMembers } from '../api/index.ts';
+import { type Address, encryptedNetwork, type Io, type Network, tlsNetwork } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
+import type { MemberId } from '../raft/index.ts';
 import {
+  askMembers,
   type Lineage,
   openTransport,
   type PeerTransport,
@@ -10,13 +13,48 @@ import type { OpenAskLink } from './ask-terms.ts';
 import type { ServerConfig } from './config.ts';
 import type { Secured, SecuredPorts } from './secured-ports.ts';
 
+/** How long a member may take to list the members, milliseconds. */
+const ASKED_WITHIN_MS = 3_000;
+
 /** Links at the peer address, for a member that must ask the others before it opens. */
 export function askLinks(parts: PeerParts): OpenAskLink {
-  return (onMessage, lineage, onRemoved) =>
-    openPeerTransport(
+  const { config, io } = parts;
+  return async (onMessage, lineage, onRemoved) => {
+    const transport = await openPeerTransport(
       { ...parts, clientUrls: [], lineage },
       { onMessage, onBulk: () => {}, onUnreachable: () => {}, onRemoved },
     );
+    const peers = new Map(config.peers.map((peer) => [peer.memberId, peer]));
+    const lookUp = async (silent: readonly MemberId[], at: MemberId): Promise<void> => {
+      const address = peers.get(at)?.address;
+      if (address === undefined) return;
+      const { clusterId, members } = decodeMembers(await askPeerForMembers(parts, address));
+      if (clusterId !== config.clusterId) return;
+      for (const member of members) {
+        if (silent.includes(member.memberId)) peers.set(member.memberId, config.peerOf(member));
+      }
+      transport.setPeers([...peers.values()]);
+    };
+    return {
+      send: (messages) => transport.send(messages),
+      lineageOf: (memberId) => transport.lineageOf(memberId),
+      lookUp(silent, at) {
+        lookUp(silent, at).catch((error: unknown) => {
+          io.log.debug('address lookup failed; the next one follows', { error: String(error) });
+        });
+      },
+      close: () => transport.close(),
+    };
+  };
+}
+
+/** The encoded member list from a peer port. */
+export function askPeerForMembers(
+  { secured, io }: PeerParts,
+  address: Address,
+): Promise<Uint8Array> {
+  const network = networkOf(secured, io);
+  return askMembers({ network, clock: io.clock, address, timeoutMs: ASKED_WITHIN_MS });
 }
 
 interface PeerParts {
@@ -61,7 +99,7 @@ export function openPeerTransport(
 }
 
 /** The network for peers: plain, or TLS with the peer certificates. */
-export function networkOf({ peer }: SecuredPorts, io: Io): Network {
+function networkOf({ peer }: SecuredPorts, io: Io): Network {
   return peer === null ? io.network : peerNetwork(peer, io);
 }
 

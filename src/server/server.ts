@@ -24,7 +24,7 @@ import type { Members } from '../kv/index.ts';
 import { deferred } from '../lib/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { type Engines, lmdbEngines, memoryEngines } from '../store/index.ts';
-import { askMembers, type PeerTransport } from '../transport/index.ts';
+import type { PeerTransport } from '../transport/index.ts';
 import { type Audit, openAudit } from './access/audit.ts';
 import { readRootHash } from './access/first-root.ts';
 import { openLogin } from './access/open-login.ts';
@@ -51,7 +51,7 @@ import { type PeerSources, watchPeers } from './metrics-peers.ts';
 import { warnOfServerOptions } from './option-names.ts';
 import type { ServerOptions } from './options.ts';
 import { dialableUrls } from './own-address.ts';
-import { askLinks, networkOf, openPeerTransport } from './peer-links.ts';
+import { askLinks, askPeerForMembers, openPeerTransport } from './peer-links.ts';
 import { recoverAtStart } from './recover.ts';
 import { type OpenMemberOptions, openMember } from './rejoin.ts';
 import { certificateEnds, openSecured, type SecuredPorts, tlsOf } from './secured-ports.ts';
@@ -61,9 +61,6 @@ import { resolveTls } from './tls.ts';
 import { formatUrl } from './url.ts';
 import { VERSION } from './version.ts';
 import { reportWaiting } from './waiting.ts';
-
-/** How long a member may take to say who the members are. */
-const ASKED_WITHIN_MS = 3_000;
 
 /** A running member. */
 export interface Server {
@@ -171,11 +168,10 @@ async function joined(
   options: ServerOptions,
   { config, secured, io }: Pick<Parts, 'config' | 'secured' | 'io'>,
 ): Promise<ServerConfig> {
-  const { disk, log, clock } = io;
+  const { disk, log } = io;
   const { dataDir, membership: listed, peers } = config;
-  const network = networkOf(secured, io);
   const ask = (address: Address): Promise<Uint8Array> =>
-    askMembers({ network, clock, address, timeoutMs: ASKED_WITHIN_MS });
+    askPeerForMembers({ config, secured, io }, address);
   const membership =
     options.join === undefined
       ? await findInCluster({ listed, peers, ask, log })

@@ -34,6 +34,13 @@ export class AddressBooks {
     });
   }
 
+  /** Copies some addresses from one member's view into another's. */
+  copy(ids: readonly MemberId[], from: object, to: object): void {
+    const { peers, removed } = this.#bookOf(to);
+    const told = [...(this.#bookOf(from).peers ?? [])].filter(([id]) => ids.includes(id));
+    if (peers !== null) this.#books.set(to, { peers: new Map([...peers, ...told]), removed });
+  }
+
   turnsAway(endpoint: object, id: MemberId): boolean {
     return this.#bookOf(endpoint).removed.has(id);
   }

@@ -217,6 +217,14 @@ export class PeerNetwork {
     };
   }
 
+  /** `from` asks `at` for addresses. It needs a connection of its own for that. */
+  lookUp(from: MemberId, wanted: readonly MemberId[], at: MemberId): void {
+    const [asker, teller] = [this.#endpoints.get(from), this.#endpoints.get(at)];
+    if (asker === undefined || teller === undefined || teller.asks === true) return;
+    const isReached = this.#isConnected(from, at) && this.#isConnected(at, from);
+    if (isReached && this.books.finds(asker, at)) this.books.copy(wanted, teller, asker);
+  }
+
   #isConnected(from: MemberId, to: MemberId): boolean {
     const receiver = this.#endpoints.get(to);
     if (this.#link(from, to).isCut || receiver?.process.alive !== true) return false;

@@ -1,0 +1,51 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { findFreePorts } from '../../src/cli/cluster/index.ts';
+import { changeMembers } from '../../src/client/index.ts';
+import { type Server, startServer } from '../../src/server/index.ts';
+
+test('two members that moved and lost their disks find each other through a third', async () => {
+  const root = await mkdtemp(join(tmpdir(), 'quorate-moved-'));
+  const urls = (await findFreePorts(7)).map((port) => `http://127.0.0.1:${port}`);
+  const at = (n: number): string[] => urls.slice(n, n + 1);
+  const initialCluster = [0, 1, 2, 3, 4].map((n) => ({ name: `m${n}`, peerUrls: at(n) }));
+  const servers: Server[] = [];
+  const ending = new AbortController();
+  onTestFinished(async () => {
+    ending.abort();
+    await Promise.all(servers.map((server) => server.close()));
+    await rm(root, { recursive: true });
+  });
+  const start = async (n: number, place: number): Promise<Server> => {
+    const server = await startServer({
+      name: `m${n}`,
+      dataDir: join(root, String(place)),
+      initialCluster,
+      initialAdvertisePeerUrls: at(n),
+      listenPeerUrls: at(place),
+      listenClientUrls: ['http://127.0.0.1:0'],
+      electionTimeoutMs: 2_000,
+      signal: ending.signal,
+    });
+    servers.push(server);
+    await server.ready;
+    return server;
+  };
+  const first = await Promise.all(initialCluster.map((_, n) => start(n, n)));
+  const options = { endpoints: first.flatMap((server) => server.clientUrls), timeoutMs: 20_000 };
+  const moving = first.slice(3);
+  await expect
+    .poll(() => first.every((each) => each.status().life), { timeout: 20_000 })
+    .toBe(true);
+  const { life } = first[0]?.status() ?? {};
+  for (const [n, server] of moving.entries()) {
+    const { memberId } = server.status();
+    await changeMembers(options, { type: 'update', memberId, peerUrls: at(5 + n) });
+  }
+  for (const server of moving) await server.close();
+  for (const back of await Promise.all([start(3, 5), start(4, 6)])) {
+    await expect.poll(() => back.status().life, { timeout: 20_000 }).toBe(life);
+  }
+}, 90_000);
