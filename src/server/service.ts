@@ -127,41 +127,15 @@ export function createService(
     },
   });
 
+  const read = readerOf(parts, (refusal) => encodeRefusal(refusal, 'read', parts));
   return {
-    execute(command: Uint8Array, reply: Reply) {
-      const inner = innerOf(command);
-      if (inner === null || isInternal(inner) || isOfEtcd(inner)) return reply(NOT_A_COMMAND);
-      if (isMemberRequest(inner)) {
-        const notLeader = { type: 'notLeader', leader: replica.status().leader } as const;
-        return parts.changeMembers(command, (answer) =>
-          reply(answer ?? encodeRefusal(notLeader, 'command', parts)),
-        );
-      }
-      const refusal = parts.refusalOf(inner);
-      if (refusal !== null) return reply(refusal);
-      replica.propose(command, (outcome) => {
-        if (outcome.type === 'applied') return reply(outcome.answer);
-        if (outcome.type !== 'notLeader') parts.failures.proposals++;
-        reply(encodeRefusal(outcome, 'command', parts));
-      });
-    },
+    execute: executorOf(parts, {
+      isBarred: (command) => isInternal(command) || isOfEtcd(command),
+      refuse: (refusal) => encodeRefusal(refusal, 'command', parts),
+    }),
     read(query: Query, reply: Reply) {
       if (isWaiting(query)) return followers.follow(query.query, reply, query.caller);
-      const answer = (refusal: Refusal | null): void => {
-        reply(
-          refusal === null
-            ? machine().query(query, replica.logTimeMs())
-            : encodeRefusal(refusal, 'read', parts),
-        );
-      };
-      if (query.serializable) answer(parts.isOpen() ? null : { type: 'stopped' });
-      else {
-        replica.readBarrier((outcome) => {
-          if (outcome.type === 'confirmed') return answer(null);
-          countReadFailure(parts.failures, outcome);
-          answer(outcome);
-        });
-      }
+      read(query, reply);
       return undefined;
     },
     status: parts.status,
@@ -186,39 +160,17 @@ export type ForwarderPeers = Pick<
 export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): Forwarder {
   const { replica, machine } = parts;
   const encoded = (refusal: Refusal): Uint8Array => encodeRefusal(refusal, 'command', parts);
+  // Null makes the forwarder try the leader.
+  const refuse = (refusal: Refusal): Uint8Array | null =>
+    refusal.type === 'notLeader' ? null : encoded(refusal);
   return new Forwarder({
     ...peers,
     leadership: () => replica.status(),
     // A member of the first builds does not join a cluster of level 2.
     mayTellIndex: () => machine().level > 1,
     announceCommit: (memberId) => replica.announceCommit(memberId),
-    execute(command, done) {
-      const inner = innerOf(command);
-      if (inner === null || isInternal(inner)) return done(NOT_A_COMMAND);
-      if (isMemberRequest(inner)) return parts.changeMembers(command, done);
-      const refusal = parts.refusalOf(inner);
-      if (refusal !== null) return done(refusal);
-      replica.propose(command, (outcome) => {
-        if (outcome.type === 'applied') return done(outcome.answer);
-        if (outcome.type === 'notLeader') return done(null);
-        parts.failures.proposals++;
-        done(encoded(outcome));
-      });
-    },
-    read(query, done) {
-      if (query.serializable) {
-        return done(
-          parts.isOpen()
-            ? machine().query(query, replica.logTimeMs())
-            : encoded({ type: 'stopped' }),
-        );
-      }
-      replica.readBarrier((outcome) => {
-        if (outcome.type === 'confirmed') return done(machine().query(query, replica.logTimeMs()));
-        countReadFailure(parts.failures, outcome);
-        done(outcome.type === 'notLeader' ? null : encoded(outcome));
-      });
-    },
+    execute: executorOf(parts, { isBarred: isInternal, refuse }),
+    read: readerOf(parts, refuse),
     refusals: {
       noLeader: encoded({ type: 'notLeader', leader: null }),
       leadershipLost: encoded({ type: 'leadershipLost', leader: null }),
@@ -227,6 +179,52 @@ export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): For
       stopped: encoded({ type: 'stopped' }),
     },
   });
+}
+
+/** Passes commands into this member's log. `refuse` answers those that are not decided here. */
+function executorOf<Refused>(
+  parts: ServiceParts,
+  rules: {
+    readonly isBarred: (command: Uint8Array) => boolean;
+    readonly refuse: (refusal: Refusal) => Refused;
+  },
+): (command: Uint8Array, done: (answer: Uint8Array | Refused) => void) => void {
+  const { replica } = parts;
+  const { isBarred, refuse } = rules;
+  return (command, done) => {
+    const inner = innerOf(command);
+    if (inner === null || isBarred(inner)) return done(NOT_A_COMMAND);
+    if (isMemberRequest(inner)) {
+      const notLeader = { type: 'notLeader', leader: replica.status().leader } as const;
+      return parts.changeMembers(command, (answer) => done(answer ?? refuse(notLeader)));
+    }
+    const refusal = parts.refusalOf(inner);
+    if (refusal !== null) return done(refusal);
+    replica.propose(command, (outcome) => {
+      if (outcome.type === 'applied') return done(outcome.answer);
+      if (outcome.type !== 'notLeader') parts.failures.proposals++;
+      done(refuse(outcome));
+    });
+  };
+}
+
+/** Answers queries from this member's state; linearizable ones after a read barrier. */
+function readerOf<Refused>(
+  parts: ServiceParts,
+  refuse: (refusal: Refusal) => Refused,
+): (query: Query, done: (answer: Uint8Array | Refused) => void) => void {
+  const { replica, machine } = parts;
+  return (query, done) => {
+    if (query.serializable) {
+      if (!parts.isOpen()) return done(refuse({ type: 'stopped' }));
+      return done(machine().query(query, replica.logTimeMs()));
+    }
+    replica.readBarrier((outcome) => {
+      if (outcome.type === 'confirmed') return done(machine().query(query, replica.logTimeMs()));
+      countReadFailure(parts.failures, outcome);
+      done(refuse(outcome));
+    });
+  };
 }
 
 /** The answer for a request that came to no decision here. */

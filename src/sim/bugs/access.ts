@@ -4,7 +4,7 @@ import type { Patch } from './patch.ts';
 /** Users whose rights change. */
 const run = { access: true } as const;
 
-/** The code that runs when a member may answer an etcd client. */
+/** The code that runs when a member may answer a read. */
 const CONFIRMED = `replica.readBarrier((outcome) => {
                 if (outcome.type === 'confirmed')
                     return done(machine()`;

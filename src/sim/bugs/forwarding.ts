@@ -51,7 +51,7 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     ],
   },
   {
-    name: 'a member answers reads of clients of etcd from its own state',
+    name: 'a member answers unconfirmed reads from its own state',
     patches: [
       {
         file: 'server/service.js',

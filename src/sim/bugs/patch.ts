@@ -52,9 +52,10 @@ export function patchedCopy(worker: string, patches: readonly Patch[]): PatchedC
   }
 }
 
-/** @throws Error unless `find` occurs exactly once in the text. */
+/** @throws Error unless `find` occurs exactly once in the text. Indentation does not count. */
 export function patched(text: string, { file, find, put }: Patch): string {
-  const [before, after, ...more] = text.split(find);
+  const pattern = find.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replace(/\n */g, '\n *');
+  const [before, after, ...more] = text.split(new RegExp(pattern));
   if (before === undefined || after === undefined || more.length > 0) {
     throw new Error(`a planted bug does not fit ${file} any more: ${JSON.stringify(find)}`);
   }
