@@ -104,11 +104,13 @@ class SavedMachine implements StateMachine {
 
   flush(done: Done): void {
     const position = this.#position;
-    const bytes = encodeSaved({
-      position,
-      logTimeMs: this.#logTimeMs,
-      state: this.#machine.save(),
-    });
+    let bytes: Uint8Array;
+    try {
+      bytes = encodeSaved({ position, logTimeMs: this.#logTimeMs, state: this.#machine.save() });
+    } catch (cause) {
+      // Closing the replica waits for `done`.
+      return this.#clock.defer(() => done(asError(cause)));
+    }
     const flushing = this.#unflushedBytes;
     this.#storage.write(bytes, (error) => {
       if (error !== null) return done(error);
@@ -146,13 +148,12 @@ class SavedMachine implements StateMachine {
       },
       finish: (finished) => {
         bytes = concatBytes(chunks);
-        const problem = problemOf(bytes);
+        const problem = problemOf(() => decodeSaved(bytes));
         this.#clock.defer(() => finished(problem));
       },
       install: (installed) => {
         this.#storage.write(bytes, (error) => {
-          if (error === null) this.restore(bytes);
-          installed(error);
+          installed(error ?? problemOf(() => this.restore(bytes)));
         });
       },
       discard: (discarded) => this.#clock.defer(() => discarded(null)),
@@ -207,11 +208,15 @@ function decodeSaved(bytes: Uint8Array): Saved {
   return { position: { index, term, confState }, logTimeMs, state };
 }
 
-function problemOf(bytes: Uint8Array): Error | null {
+function problemOf(run: () => void): Error | null {
   try {
-    decodeSaved(bytes);
+    run();
     return null;
   } catch (cause) {
-    return cause instanceof Error ? cause : new Error(String(cause));
+    return asError(cause);
   }
+}
+
+function asError(cause: unknown): Error {
+  return cause instanceof Error ? cause : new Error(String(cause));
 }
