@@ -1,0 +1,134 @@
+import { systemClock as clock } from '../io/index.ts';
+import { deferred } from '../lib/index.ts';
+import { grouped, ReplicaError, type ReplicaErrorCode } from './error.ts';
+import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
+import { checkCallOptions } from './options.ts';
+import type { ReplicaCallOptions } from './types.ts';
+
+/** One `execute` or `read`. */
+export interface Call {
+  readonly method: 'execute' | 'read';
+  readonly promise: Promise<unknown>;
+  /** A leader may have the command, so a failure leaves its outcome unknown. */
+  isSent: boolean;
+  /** Removes the call from the queue where it waits. */
+  onEnd: () => void;
+  /** Ends the call with the value or the error of `result`. Only the first end counts. */
+  end(result: () => unknown): void;
+}
+
+interface Failure {
+  readonly code: ReplicaErrorCode;
+  readonly reason: string;
+  readonly cause?: unknown;
+}
+
+/** The pending calls of a member. Each one ends by its deadline. */
+export class Calls {
+  readonly #pending = new Set<Call>();
+  /** One listener per signal, because Node warns of more than ten. */
+  readonly #bySignal = new Map<AbortSignal, { calls: Set<Call>; abort: () => void }>();
+  readonly #diagnose: () => string;
+  #bytes = 0;
+  #stop: Failure | null = null;
+
+  /** `diagnose` gives the likely cause of a timeout. */
+  constructor(diagnose: () => string) {
+    this.#diagnose = diagnose;
+  }
+
+  get count(): number {
+    return this.#pending.size;
+  }
+
+  /** @throws ReplicaError if the call cannot begin. */
+  begin(method: Call['method'], options: ReplicaCallOptions, bytes: number): Call {
+    checkCallOptions(method, options);
+    const { timeoutMs = EMBED_DEFAULTS.timeoutMs, signal } = options;
+    const refusal = this.#stop ?? (signal?.aborted ? cancelled(signal) : this.#overload(bytes));
+    if (refusal !== null) throw errorOf({ method, isSent: false }, refusal);
+    const { promise, resolve } = deferred<unknown>();
+    const end = (result: () => unknown): void => {
+      if (!this.#pending.delete(call)) return;
+      this.#bytes -= bytes;
+      timer.cancel();
+      unwatch?.();
+      call.onEnd();
+      resolve(new Promise((settle) => settle(result())));
+    };
+    const call: Call = { method, promise, isSent: false, onEnd: () => {}, end };
+    const timer = clock.setTimer(timeoutMs, () => {
+      const reason = `no answer within ${grouped(timeoutMs)} ms (${this.#diagnose()})`;
+      fail(call, { code: 'TIMEOUT', reason });
+    });
+    const unwatch = signal === undefined ? null : this.#watch(signal, call);
+    this.#pending.add(call);
+    this.#bytes += bytes;
+    return call;
+  }
+
+  /** Refuses new calls; pending ones go on. */
+  refuseNew(): void {
+    this.#stop ??= CLOSED;
+  }
+
+  /** Ends all calls. `cause`: the member's failure; null if it was closed. */
+  stop(cause: Error | null): void {
+    if (cause !== null) {
+      this.#stop = { code: 'STOPPED', reason: `the replica has stopped (${cause.message})`, cause };
+    }
+    this.#stop ??= CLOSED;
+    for (const call of this.#pending) fail(call, this.#stop);
+  }
+
+  #overload(bytes: number): Failure | null {
+    const { callsMax, callBytesMax } = EMBED_LIMITS;
+    if (this.#pending.size < callsMax && this.#bytes + bytes <= callBytesMax) return null;
+    const limit = `${grouped(callsMax)} calls or ${grouped(callBytesMax)} bytes`;
+    return { code: 'OVERLOADED', reason: `at most ${limit} may be pending: await some first` };
+  }
+
+  /** Returns the function that ends the watch. */
+  #watch(signal: AbortSignal, call: Call): () => void {
+    const { calls, abort } = this.#bySignal.get(signal) ?? this.#listen(signal);
+    calls.add(call);
+    return () => {
+      calls.delete(call);
+      if (calls.size > 0) return;
+      signal.removeEventListener('abort', abort);
+      this.#bySignal.delete(signal);
+    };
+  }
+
+  #listen(signal: AbortSignal): { calls: Set<Call>; abort: () => void } {
+    const calls = new Set<Call>();
+    const abort = (): void => {
+      for (const call of calls) fail(call, cancelled(signal));
+    };
+    signal.addEventListener('abort', abort);
+    this.#bySignal.set(signal, { calls, abort });
+    return { calls, abort };
+  }
+}
+
+const CLOSED: Failure = { code: 'STOPPED', reason: 'the replica is closed' };
+
+function cancelled(signal: AbortSignal): Failure {
+  return { code: 'CANCELLED', reason: 'the signal was aborted', cause: signal.reason };
+}
+
+function fail(call: Call, failure: Failure): void {
+  call.end(() => {
+    throw errorOf(call, failure);
+  });
+}
+
+function errorOf(
+  { method, isSent }: Pick<Call, 'method' | 'isSent'>,
+  { code, reason, cause }: Failure,
+): ReplicaError {
+  if (method === 'read') return new ReplicaError(code, `read: ${reason}`, { cause });
+  const fate = isSent ? 'the outcome of the command is unknown' : 'the command did not run';
+  const outcome = isSent ? 'unknown' : 'notApplied';
+  return new ReplicaError(code, `execute: ${reason}; ${fate}`, { outcome, cause });
+}

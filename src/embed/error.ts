@@ -1,0 +1,46 @@
+import { inspect } from 'node:util';
+
+/** Why a call failed; docs/EMBEDDING.md has the table. */
+export type ReplicaErrorCode =
+  | 'INVALID_ARGUMENT'
+  | 'INVALID_ANSWER'
+  | 'OVERLOADED'
+  | 'TIMEOUT'
+  | 'CANCELLED'
+  | 'STOPPED';
+
+/** A failed `execute` or `read`. */
+export class ReplicaError extends Error {
+  readonly code: ReplicaErrorCode;
+  /** Whether the command ran. `unknown`: it may have run or may still run, once at most. */
+  readonly outcome: 'notApplied' | 'unknown' | 'applied';
+
+  constructor(
+    code: ReplicaErrorCode,
+    message: string,
+    options: { outcome?: ReplicaError['outcome']; cause?: unknown } = {},
+  ) {
+    super(message, options.cause === undefined ? {} : { cause: options.cause });
+    this.name = 'ReplicaError';
+    this.code = code;
+    this.outcome = options.outcome ?? 'notApplied';
+  }
+}
+
+/** A wrong argument, short enough for one line. */
+export function shown(value: unknown): string {
+  if (typeof value === 'function') return 'a function';
+  if (Array.isArray(value)) return 'an array';
+  if (typeof value === 'object' && value !== null) return 'an object';
+  return inspect(value, { maxStringLength: 80, breakLength: Number.POSITIVE_INFINITY });
+}
+
+/** 1234 as `1,234`. */
+export function grouped(count: number): string {
+  return count.toLocaleString('en-US');
+}
+
+/** The first line of anything that was thrown. */
+export function reasonOf(cause: unknown): string {
+  return (cause instanceof Error ? cause.message : inspect(cause)).split('\n')[0] ?? '';
+}

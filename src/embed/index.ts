@@ -1,0 +1,21 @@
+/**
+ * `quorate/replica`: replicates an application's own state machine (docs/EMBEDDING.md).
+ *
+ *   execute ─► queue ─► one request at a time ─► leader ─► log ─► apply on every member
+ *                         ▲ sent again until it is applied here       │ the local answer returns
+ *
+ *   start.ts       opens everything, and closes it in reverse
+ *   options.ts     the options and their checks
+ *   directory.ts   the data directory: lock, owner, state and log
+ *   peers.ts       links to the other members; the question that an empty member asks first
+ *   member.ts      the running member: reads, forwarding, status
+ *   calls.ts       pending calls, with their deadlines and signals
+ *   commands.ts    the queue, and the request in flight
+ *   sessions.ts    the replicated state around the machine, which discards repeated requests
+ *   values.ts      commands, answers and states as bytes
+ */
+export * from '../replica/index.ts';
+export { ConfigError } from '../server/shared.ts';
+export { ReplicaError, type ReplicaErrorCode } from './error.ts';
+export { startReplica } from './start.ts';
+export type * from './types.ts';

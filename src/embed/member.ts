@@ -1,0 +1,218 @@
+import { systemClock as clock, systemRandom as random, type Timer } from '../io/index.ts';
+import { Replica } from '../replica/index.ts';
+import { handOver } from '../server/shared.ts';
+import type { BulkMessage, Transport } from '../transport/index.ts';
+import { type Call, Calls } from './calls.ts';
+import { Commands } from './commands.ts';
+import type { Directory } from './directory.ts';
+import { ReplicaError, reasonOf, shown } from './error.ts';
+import { EMBED_LIMITS } from './limits.ts';
+import type { Config } from './options.ts';
+import { lineageOf } from './peers.ts';
+import type { SessionMachine } from './sessions.ts';
+import type { ReplicaCallOptions, RunningReplicaStatus } from './types.ts';
+import { encodeValue } from './values.ts';
+
+export interface MemberParts<M> {
+  readonly config: Config;
+  readonly directory: Directory;
+  readonly transport: Transport;
+  readonly machine: M;
+  readonly sessions: SessionMachine;
+  readonly onFailure: (error: Error) => void;
+}
+
+/** A `Replica` that takes commands and reads whether it leads or not. */
+export class EmbeddedMember<M> {
+  readonly replica: Replica;
+  readonly #parts: MemberParts<M>;
+  readonly #calls = new Calls(() => this.#diagnose());
+  readonly #commands: Commands;
+  /** Queries of the pending reads. */
+  readonly #queries = new Map<Call, () => unknown>();
+  /** Pending reads that no leader confirmed. They are tried again. */
+  readonly #unconfirmed = new Set<Call>();
+  #hasLife: boolean;
+  #timer: Timer | null = null;
+  #isScheduled = false;
+  #isStopped = false;
+
+  constructor(parts: MemberParts<M>) {
+    const { config, directory, transport, sessions, onFailure } = parts;
+    const { name, memberId: id, log, timing } = config;
+    const { wal, stateMachine } = directory;
+    this.#parts = parts;
+    this.#hasLife = directory.life !== null;
+    this.replica = new Replica({
+      ...{ id, wal, stateMachine, clock, random, log, timing, onFailure },
+      compaction: { entriesMax: config.snapshotCount },
+      send: (messages) => transport.send(messages),
+      sendBulk: (message) => transport.sendBulk(message),
+      onChange: () => this.#schedule(),
+    });
+    this.#commands = new Commands({
+      member: name,
+      resendMs: timing.electionTimeoutMs,
+      row: () => sessions.rowOf(name),
+      leaderTerm: () => {
+        const { leader, term } = this.replica.status();
+        return leader === null ? null : term;
+      },
+      send: (request) => this.#sendToLeader(request),
+    });
+    sessions.onChange = () => this.#stateChanged();
+    this.#stateChanged();
+    this.#tick();
+  }
+
+  async execute(command: unknown, options: ReplicaCallOptions = {}): Promise<unknown> {
+    const bytes = encodeCommand(command);
+    const call = this.#calls.begin('execute', options, bytes.length);
+    this.#commands.add(call, bytes);
+    this.#schedule();
+    return await resultOf(call);
+  }
+
+  async read<T>(query: (machine: M) => T, options: ReplicaCallOptions = {}): Promise<T> {
+    if (typeof query !== 'function') {
+      const message = `read: query is ${shown(query)}: give a function that reads the machine`;
+      throw new ReplicaError('INVALID_ARGUMENT', message);
+    }
+    const call = this.#calls.begin('read', options, 0);
+    this.#queries.set(call, () => query(this.#parts.machine));
+    call.onEnd = () => this.#queries.delete(call);
+    this.#confirm(call);
+    return (await resultOf(call)) as T;
+  }
+
+  status(): RunningReplicaStatus {
+    const { name, members } = this.#parts.config;
+    const { leader, term, applied } = this.replica.status();
+    const ids = this.#parts.transport.connectedPeers();
+    const connected = members
+      .filter((each) => ids.includes(each.memberId))
+      .map((each) => each.name);
+    const leading = this.#isStopped ? null : members.find((each) => each.memberId === leader);
+    return { name, leader: leading?.name ?? null, term, applied, connected };
+  }
+
+  receive(message: BulkMessage): void {
+    if (message.type === 'snapshotChunk' || message.type === 'snapshotChunkReply') {
+      this.replica.stepBulk(message);
+    } else if (message.type === 'forward') {
+      // A refusal needs no reply, because the sender repeats its request.
+      for (const request of message.commands) {
+        this.replica.propose(request, ({ type }) => {
+          if (type === 'applied') this.replica.announceCommit(message.from);
+        });
+      }
+    }
+  }
+
+  /** Lets pending calls finish and another member lead. Takes six election timeouts at most. */
+  async drain(): Promise<void> {
+    const { config, transport } = this.#parts;
+    const { memberId, timing } = config;
+    this.#calls.refuseNew();
+    const endMs = clock.nowMs() + 4 * timing.electionTimeoutMs;
+    while (this.#calls.count > 0 && clock.nowMs() < endMs) {
+      await new Promise<void>((resolve) => clock.setTimer(timing.tickMs, resolve));
+    }
+    await handOver({
+      ...{ memberId, clock, timing },
+      successors: () => this.replica.successors,
+      isConnected: (id) => transport.connectedPeers().includes(id),
+      leader: () => this.replica.status().leader,
+      transferTo: (heir) => this.replica.transferLeadership(heir),
+      isClosing: () => this.#isStopped,
+    });
+  }
+
+  /** Ends all calls. `cause`: the failure; null if the member is closed. */
+  stop(cause: Error | null): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#calls.stop(cause);
+  }
+
+  #sendToLeader(request: Uint8Array): boolean {
+    const { config, transport } = this.#parts;
+    const [from, to] = [config.memberId, this.replica.status().leader];
+    if (to === null) return false;
+    if (to !== from) {
+      return transport.sendBulk({ type: 'forward', from, to, firstId: 0, commands: [request] });
+    }
+    // Only a refusal calls back before `propose` returns.
+    let isTaken = true;
+    this.replica.propose(request, () => {
+      isTaken = false;
+    });
+    return isTaken;
+  }
+
+  #confirm(call: Call): void {
+    const query = this.#queries.get(call);
+    if (query === undefined) return;
+    this.replica.readBarrier(({ type }) => {
+      if (type === 'confirmed') call.end(query);
+      else this.#unconfirmed.add(call);
+    });
+  }
+
+  #stateChanged(): void {
+    const { sessions, directory, transport } = this.#parts;
+    if (!this.#hasLife && sessions.life !== null) {
+      this.#hasLife = true;
+      directory.keepLife(sessions.life);
+      transport.setLineage(lineageOf(sessions.life));
+    }
+    this.#commands.maybeAnswer();
+    this.#schedule();
+  }
+
+  #tick(): void {
+    this.#timer = clock.setTimer(this.#parts.config.timing.heartbeatMs, () => this.#tick());
+    this.#schedule();
+  }
+
+  /** Sends at the end of the turn, so that the commands of one turn share a request. */
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    clock.defer(() => {
+      this.#isScheduled = false;
+      if (this.#isStopped) return;
+      this.#commands.maybeSend();
+      const reads = [...this.#unconfirmed];
+      this.#unconfirmed.clear();
+      for (const call of reads) this.#confirm(call);
+    });
+  }
+
+  #diagnose(): string {
+    const { name, leader, connected } = this.status();
+    const names = this.#parts.config.members.map((each) => each.name);
+    const missing = names.filter((each) => each !== name && !connected.includes(each));
+    const leads = leader === null ? 'no leader' : `the leader is ${leader}`;
+    return missing.length === 0 ? leads : `${leads}; no connection to ${missing.join(', ')}`;
+  }
+}
+
+function encodeCommand(command: unknown): Uint8Array {
+  try {
+    if (command === undefined) throw new TypeError('the command is missing: give JSON or bytes');
+    return encodeValue('the command', command, EMBED_LIMITS.valueBytesMax);
+  } catch (cause) {
+    throw new ReplicaError('INVALID_ARGUMENT', `execute: ${reasonOf(cause)}`, { cause });
+  }
+}
+
+/** An error that a timer made gets the stack of the caller. */
+async function resultOf(call: Call): Promise<unknown> {
+  try {
+    return await call.promise;
+  } catch (error) {
+    if (error instanceof ReplicaError) Error.captureStackTrace(error);
+    throw error;
+  }
+}

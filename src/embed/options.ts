@@ -1,0 +1,226 @@
+import { createHash } from 'node:crypto';
+import { inspect } from 'node:util';
+import { isAsyncFunction } from 'node:util/types';
+import {
+  type Address,
+  type Log,
+  type LogFields,
+  type OptionNames,
+  realPath,
+  silentLog,
+  unknownOptions,
+} from '../io/index.ts';
+import type { ConfState, MemberId } from '../raft/index.ts';
+import type { ReplicaTiming } from '../replica/index.ts';
+import { bindAddress, ConfigError, localhostAddress, parseUrl } from '../server/shared.ts';
+import type { Peer } from '../transport/index.ts';
+import { grouped, ReplicaError, reasonOf, shown } from './error.ts';
+import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
+import { encodeState } from './sessions.ts';
+import type { Machine, ReplicaCallOptions, ReplicaTls, StartReplicaOptions } from './types.ts';
+
+const OPTIONS: OptionNames<StartReplicaOptions> = {
+  dataDir: true,
+  members: true,
+  machine: true,
+  name: true,
+  listen: true,
+  tls: true,
+  electionTimeoutMs: true,
+  snapshotCount: true,
+  log: true,
+  signal: true,
+};
+const TLS_OPTIONS: OptionNames<ReplicaTls> = { certFile: true, keyFile: true, trustedCaFile: true };
+const CALL_OPTIONS: OptionNames<ReplicaCallOptions> = { timeoutMs: true, signal: true };
+
+export interface NamedPeer extends Peer {
+  readonly name: string;
+}
+
+/** Checked options. Ids follow from the names alone, so that addresses may change. */
+export interface Config {
+  readonly name: string;
+  readonly memberId: MemberId;
+  readonly clusterId: bigint;
+  /** Absolute, without links. */
+  readonly dataDir: string;
+  /** All members, sorted by name. */
+  readonly members: readonly NamedPeer[];
+  readonly confState: ConfState;
+  readonly listen: Address;
+  readonly timing: ReplicaTiming;
+  readonly snapshotCount: number;
+  readonly log: Log;
+}
+
+/** @throws ConfigError */
+export async function readConfig(options: StartReplicaOptions): Promise<Config> {
+  checkOptions(options);
+  const dataDir = await realPath(options.dataDir);
+  const localhost = await localhostAddress();
+  const members = membersOf(options.members, localhost);
+  const names = members.map((member) => member.name);
+  const name = options.name ?? (names.length === 1 ? names[0] : undefined);
+  const own = members.find((member) => member.name === name);
+  if (own === undefined) {
+    throw refusal(`name is ${shown(name)}: say which member this is, one of ${names.join(', ')}`);
+  }
+  const { listen, electionTimeoutMs = EMBED_DEFAULTS.electionTimeoutMs } = options;
+  const voters = members.map(({ memberId }) => memberId).sort((a, b) => (a < b ? -1 : 1));
+  return {
+    name: own.name,
+    memberId: own.memberId,
+    clusterId: idOf(`cluster ${names.join(' ')}`),
+    dataDir,
+    members,
+    confState: { voters, outgoingVoters: [], learners: [], learnersNext: [], autoLeave: false },
+    listen: listen === undefined ? own.address : addressOf('listen', listen, localhost),
+    timing: {
+      tickMs: electionTimeoutMs / 50,
+      heartbeatMs: electionTimeoutMs / 5,
+      electionTimeoutMs,
+      requestTimeoutMs: 10 * electionTimeoutMs,
+    },
+    snapshotCount: options.snapshotCount ?? EMBED_DEFAULTS.snapshotCount,
+    log: options.log ?? standardErrorLog(own.name),
+  };
+}
+
+/** @throws ReplicaError */
+export function checkCallOptions(method: string, options: ReplicaCallOptions): void {
+  const problem =
+    objectProblem('options', options, CALL_OPTIONS) ??
+    integerProblem('timeoutMs', options.timeoutMs, { min: 1, max: EMBED_LIMITS.timeoutMsMax }) ??
+    signalProblem(options.signal);
+  if (problem !== null) throw new ReplicaError('INVALID_ARGUMENT', `${method}: ${problem}`);
+}
+
+/** The error for a start that cannot work. */
+export function refusal(problem: string, options: { cause?: unknown } = {}): ConfigError {
+  return new ConfigError(`startReplica: ${problem}`, options);
+}
+
+function checkOptions(options: StartReplicaOptions): void {
+  const problem =
+    objectProblem('options', options, OPTIONS) ??
+    pathProblem('dataDir', options.dataDir) ??
+    integerProblem('electionTimeoutMs', options.electionTimeoutMs, { min: 50, max: 50_000 }) ??
+    integerProblem('snapshotCount', options.snapshotCount, { min: 1, max: 1_000_000 }) ??
+    signalProblem(options.signal) ??
+    tlsProblem(options.tls) ??
+    logProblem(options.log) ??
+    machineProblem(options.machine);
+  if (problem !== null) throw refusal(problem);
+  try {
+    encodeState(options.machine);
+  } catch (cause) {
+    throw refusal(`machine.save failed: ${reasonOf(cause)}`, { cause });
+  }
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+function objectProblem(what: string, value: unknown, known: object): string | null {
+  if (isObject(value)) return unknownOptions(value, known)[0] ?? null;
+  return `${what} is ${shown(value)}: give { ${Object.keys(known).slice(0, 3).join(', ')} }`;
+}
+
+function pathProblem(what: string, path: unknown): string | null {
+  const said = `${what} is ${shown(path)}`;
+  if (typeof path !== 'string' || path.trim() === '') return `${said}: give a path as a string`;
+  return /^~(\/|$)/.test(path) ? `${said}: only a shell expands ~, so give the full path` : null;
+}
+
+function integerProblem(
+  what: string,
+  value: number | undefined,
+  { min, max }: { min: number; max: number },
+): string | null {
+  if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) return null;
+  return `${what} is ${shown(value)}: give an integer from ${min} to ${grouped(max)}`;
+}
+
+function signalProblem(signal: AbortSignal | undefined): string | null {
+  if (signal === undefined || typeof signal?.throwIfAborted === 'function') return null;
+  return `signal is ${shown(signal)}: give an AbortSignal`;
+}
+
+function tlsProblem(tls: ReplicaTls | undefined): string | null {
+  if (tls === undefined) return null;
+  return (
+    objectProblem('tls', tls, TLS_OPTIONS) ??
+    pathProblem('tls.certFile', tls.certFile) ??
+    pathProblem('tls.keyFile', tls.keyFile) ??
+    pathProblem('tls.trustedCaFile', tls.trustedCaFile)
+  );
+}
+
+function logProblem(log: Log | undefined): string | null {
+  const levels = ['debug', 'info', 'warn', 'error'] as const;
+  if (log === undefined || levels.every((level) => typeof log?.[level] === 'function')) return null;
+  return 'log needs the functions debug, info, warn and error, as console has them';
+}
+
+function machineProblem(machine: Machine): string | null {
+  if (!isObject(machine)) return `machine is ${shown(machine)}: give { apply, save, restore }`;
+  for (const name of ['apply', 'save', 'restore'] as const) {
+    const given = machine[name];
+    if (typeof given !== 'function') return `machine.${name} is ${shown(given)}: give a function`;
+    if (isAsyncFunction(given)) return `machine.${name} is async: make it synchronous`;
+  }
+  return null;
+}
+
+function membersOf(given: StartReplicaOptions['members'], localhost: string): NamedPeer[] {
+  if (!isObject(given)) {
+    throw refusal(`members is ${shown(given)}: give addresses by name, as { a: 'HOST:PORT' }`);
+  }
+  const names = Object.keys(given).sort();
+  const { membersMax } = EMBED_LIMITS;
+  // Two members survive no failure, and one of them cannot safely refill the other.
+  if (names.length === 0 || names.length === 2 || names.length > membersMax) {
+    throw refusal(`members has ${names.length} names: give 1, or 3 to ${membersMax}`);
+  }
+  const owners = new Map<string, string>();
+  return names.map((name) => {
+    if (!/^[\w.:-]{1,128}$/.test(name)) {
+      throw refusal(`members has the name ${shown(name)}: use 1 to 128 letters, digits or _.:-`);
+    }
+    const address = addressOf(`members.${name}`, given[name], localhost);
+    if (address.port === 0 && names.length > 1) {
+      throw refusal(`members.${name} has port 0: give a port that the others can call`);
+    }
+    const place = `${address.host.toLowerCase()}:${address.port}`;
+    if (owners.has(place)) {
+      throw refusal(`members ${owners.get(place)} and ${name} share ${place}: give each its own`);
+    }
+    owners.set(place, name);
+    return { name, memberId: idOf(`member ${name}`), address };
+  });
+}
+
+function addressOf(what: string, text: unknown, localhost: string): Address {
+  try {
+    const { host, port } = bindAddress(parseUrl(what, `http://${text}`), localhost);
+    return { host, port };
+  } catch (cause) {
+    throw refusal(`${what} is ${shown(text)}: write HOST:PORT, with a port up to 65535`, { cause });
+  }
+}
+
+/** Never 0, which Raft does not take. */
+function idOf(text: string): bigint {
+  return createHash('sha256').update(text).digest().readBigUInt64BE() | 1n;
+}
+
+/** A member that waits or stops must say why, also in a program that has no logger. */
+function standardErrorLog(name: string): Log {
+  const write = (message: string, fields: LogFields = {}): void => {
+    const details = inspect(fields, { breakLength: Number.POSITIVE_INFINITY });
+    console.error(`quorate ${name}: ${message}${details === '{}' ? '' : ` ${details}`}`);
+  };
+  return { ...silentLog, warn: write, error: write };
+}

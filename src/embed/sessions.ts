@@ -1,0 +1,175 @@
+import { isPromise } from 'node:util/types';
+import { ByteReader, ByteWriter, DecodeError, EMPTY_BYTES, utf8Bytes } from '../lib/index.ts';
+import type { SimpleMachine } from '../replica/index.ts';
+import { reasonOf } from './error.ts';
+import type { AppliedAt, Machine } from './types.ts';
+import { decodeValue, encodeAnswer, encodeValue, textOf } from './values.ts';
+
+/*
+ * Each start of a member is a session with one request in flight (thesis §6.3). So the state needs
+ * one row per member, and nothing expires.
+ *
+ *   request := version:u8 (1)  member:text  session:text  replaces:text  seq:varint  commands:list
+ *   state   := version:u8 (1)  life:text  count:varint  row…  machine's value:bytes
+ *   row     := member:text  session:text  seq:varint  answers:list
+ *   list    := count:varint  value:bytes…                             (an empty text is null)
+ */
+const VERSION = 1;
+
+/** Commands of one member that run together. */
+export interface Request {
+  readonly member: string;
+  /** 32 random hexadecimal digits. */
+  readonly session: string;
+  /**
+   * The member's session in the sender's state. A process only knows of earlier ones, so a delayed
+   * request of a dead process cannot take the row back.
+   */
+  readonly replaces: string | null;
+  /** Rises within a session. It has gaps where the sender gave up. */
+  readonly seq: number;
+  readonly commands: readonly Uint8Array[];
+}
+
+/** A member's last applied request. Its sender may get the answers through a snapshot. */
+export interface SessionRow {
+  readonly session: string;
+  readonly seq: number;
+  readonly answers: readonly Uint8Array[];
+}
+
+/** The application's machine, with each request applied once at most. */
+export class SessionMachine implements SimpleMachine {
+  /** Called after a request was applied or a snapshot restored. */
+  onChange: () => void = () => {};
+  readonly #machine: Machine;
+  readonly #rows = new Map<string, SessionRow>();
+  #life: string | null = null;
+  /** The machine threw. Its state may be half changed, and must never be saved. */
+  #failure: Error | null = null;
+
+  constructor(machine: Machine) {
+    this.#machine = machine;
+  }
+
+  /** The cluster's first session. It tells clusters with the same member names apart. */
+  get life(): string | null {
+    return this.#life;
+  }
+
+  rowOf(member: string): SessionRow | null {
+    return this.#rows.get(member) ?? null;
+  }
+
+  apply(bytes: Uint8Array, at: AppliedAt): Uint8Array {
+    const { member, session, replaces, seq, commands } = decodeRequest(bytes);
+    const row = this.rowOf(member);
+    const isNew = row?.session === session ? seq > row.seq : replaces === (row?.session ?? null);
+    if (!isNew) return EMPTY_BYTES;
+    const what = `apply failed at log entry ${at.index}`;
+    const answers = commands.map((command) =>
+      encodeAnswer(this.#guard(what, () => this.#machine.apply(decodeValue(command), at))),
+    );
+    this.#rows.set(member, { session, seq, answers });
+    this.#life ??= session;
+    this.onChange();
+    return EMPTY_BYTES;
+  }
+
+  save(): Uint8Array {
+    const writer = new ByteWriter();
+    writer.u8(VERSION);
+    writeText(writer, this.#life);
+    writer.varint(this.#rows.size);
+    for (const [member, { session, seq, answers }] of this.#rows) {
+      writeText(writer, member);
+      writeText(writer, session);
+      writer.varint(seq);
+      writeList(writer, answers);
+    }
+    writer.bytes(this.#guard('save failed', () => encodeState(this.#machine)));
+    return writer.view();
+  }
+
+  restore(bytes: Uint8Array): void {
+    const reader = readerOf(bytes);
+    this.#life = readText(reader) || null;
+    this.#rows.clear();
+    for (let left = reader.count(1); left > 0; left--) {
+      const [member, session, seq] = [readText(reader), readText(reader), reader.varint()];
+      // A view would keep the whole snapshot in memory.
+      const answers = readList(reader).map((answer) => new Uint8Array(answer));
+      this.#rows.set(member, { session, seq, answers });
+    }
+    const state = decodeValue(reader.bytes());
+    reader.end();
+    this.#guard('restore failed', () => this.#machine.restore(state));
+    this.onChange();
+  }
+
+  #guard<T>(what: string, run: () => T): T {
+    if (this.#failure !== null) throw this.#failure;
+    try {
+      const result = run();
+      if (isPromise(result)) throw new TypeError('it returned a promise, but must be synchronous');
+      return result;
+    } catch (cause) {
+      const advice = 'No data is lost: correct the machine and start again';
+      this.#failure = new Error(`machine.${what}: ${reasonOf(cause)}. ${advice}`, { cause });
+      throw this.#failure;
+    }
+  }
+}
+
+/** @throws Error if `save` returns something that `restore` would not get back. */
+export function encodeState(machine: Machine): Uint8Array {
+  const state = machine.save();
+  if (state === undefined) throw new TypeError('it returned undefined: return the whole state');
+  return encodeValue('the state', state, null);
+}
+
+export function encodeRequest({ member, session, replaces, seq, commands }: Request): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(VERSION);
+  for (const text of [member, session, replaces]) writeText(writer, text);
+  writer.varint(seq);
+  writeList(writer, commands);
+  return writer.view();
+}
+
+function decodeRequest(bytes: Uint8Array): Request {
+  const reader = readerOf(bytes);
+  const request = {
+    member: readText(reader),
+    session: readText(reader),
+    replaces: readText(reader) || null,
+    seq: reader.varint(),
+    commands: readList(reader),
+  };
+  reader.end();
+  return request;
+}
+
+function readerOf(bytes: Uint8Array): ByteReader {
+  const reader = new ByteReader(bytes);
+  const version = reader.u8();
+  if (version !== VERSION) throw new DecodeError(`format ${version} needs a newer Quorate`, 0);
+  return reader;
+}
+
+function writeText(writer: ByteWriter, text: string | null): void {
+  writer.bytes(utf8Bytes(text ?? ''));
+}
+
+function readText(reader: ByteReader): string {
+  return textOf(reader.bytes());
+}
+
+function writeList(writer: ByteWriter, values: readonly Uint8Array[]): void {
+  writer.varint(values.length);
+  for (const value of values) writer.bytes(value);
+}
+
+function readList(reader: ByteReader): Uint8Array[] {
+  return Array.from({ length: reader.count(1) }, () => reader.bytes());
+}

@@ -1,0 +1,97 @@
+import type { Log } from '../io/index.ts';
+
+/**
+ * An application's state machine. Commands, answers and the saved state are JSON values or a
+ * `Uint8Array`. All three functions are synchronous. If one throws, the member stops.
+ */
+export interface Machine<Command = unknown, Answer = unknown, State = unknown> {
+  /** Changes the state. It runs on every member and after restarts, so it must be deterministic. */
+  apply(command: Command, at: AppliedAt): Answer;
+  /** Returns the whole state. */
+  save(): State;
+  /** Replaces the whole state by one that `save` returned. */
+  restore(state: State): void;
+}
+
+/** A command's place in the log; the same on every member. */
+export interface AppliedAt {
+  /** Index of the log entry. Several commands may share one. */
+  readonly index: number;
+  /** Log time: about how long the cluster has run. It never decreases, and it is not a date. */
+  readonly timeMs: number;
+}
+
+/** PEM files. Each certificate must name the host that its member has in `members`. */
+export interface ReplicaTls {
+  readonly certFile: string;
+  readonly keyFile: string;
+  readonly trustedCaFile: string;
+}
+
+/** How to start one member. */
+export interface StartReplicaOptions<M extends Machine = Machine> {
+  /** This member's own directory; created if it is missing. */
+  readonly dataDir: string;
+  /** `HOST:PORT` of all members, by name. Addresses may change between starts; names may not. */
+  readonly members: Readonly<Record<string, string>>;
+  /** A new object in its initial state. */
+  readonly machine: M;
+  /** This member's name in `members`. A sole member needs none. */
+  readonly name?: string;
+  /** `HOST:PORT` to listen on. Default: this member's address in `members`. */
+  readonly listen?: string;
+  /** Default: none, so any process that reaches the port can take part. */
+  readonly tls?: ReplicaTls;
+  /** Time without a leader before an election, 50 to 50,000. Default 500. */
+  readonly electionTimeoutMs?: number;
+  /** Log entries to keep. The state is saved after a quarter of them. Default 10,000. */
+  readonly snapshotCount?: number;
+  /** Default: warnings and errors go to standard error. */
+  readonly log?: Log;
+  /** Ends a start that still waits for other members. */
+  readonly signal?: AbortSignal;
+}
+
+/** Bounds of one call. */
+export interface ReplicaCallOptions {
+  /** Default 30,000. */
+  readonly timeoutMs?: number;
+  readonly signal?: AbortSignal;
+}
+
+/** A member's own view, which may be out of date. */
+export interface RunningReplicaStatus {
+  readonly name: string;
+  /** The leader's name; null while none is known. */
+  readonly leader: string | null;
+  readonly term: number;
+  /** Index of the last log entry that the machine has applied. */
+  readonly applied: number;
+  /** Names of the other members that this one is connected to. */
+  readonly connected: readonly string[];
+}
+
+/** A running member. Every member takes commands and reads. */
+export interface RunningReplica<M extends Machine = Machine> {
+  /**
+   * Replicates a command and returns the machine's answer. The commands of one member run in the
+   * order of the calls, once each, also if the leader dies.
+   * @throws ReplicaError
+   */
+  execute(
+    command: Parameters<M['apply']>[0],
+    options?: ReplicaCallOptions,
+  ): Promise<ReturnType<M['apply']>>;
+  /**
+   * Calls `query` when the machine has every command that any member answered before this call.
+   * `query` must not change the state.
+   * @throws ReplicaError, or the error of `query`
+   */
+  read<T>(query: (machine: M) => T, options?: ReplicaCallOptions): Promise<T>;
+  status(): RunningReplicaStatus;
+  /** Resolves when directory and port are free: with null after `close`, else with the failure. */
+  readonly stopped: Promise<Error | null>;
+  /** Lets pending calls finish, hands leadership over, and saves the state. Safe to call twice. */
+  close(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
