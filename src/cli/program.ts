@@ -41,6 +41,7 @@ const COMMANDS: ReadonlyMap<string, () => Promise<MakeCommand>> = new Map([
   ['doctor', async () => (await import('./doctor.ts')).doctorCommand],
   ['resolve', async () => (await import('./resolve.ts')).resolveCommand],
   ['check', async () => (await import('./check.ts')).checkCommand],
+  ['completion', async () => (await import('./completion.ts')).completionCommand],
 ]);
 
 const EXIT_CODES = `
@@ -62,7 +63,8 @@ export async function run(argv: readonly string[], host: Host): Promise<ExitCode
     .addHelpText('after', EXIT_CODES)
     .hook('preAction', async (_program, action) => await addLogin(action, host));
   const called = COMMANDS.get(argv[0] ?? '');
-  const loads = called === undefined ? [...COMMANDS.values()] : [called];
+  const needsAll = called === undefined || argv[0] === 'completion';
+  const loads = needsAll ? [...COMMANDS.values()] : [called];
   for (const makeCommand of await Promise.all(loads.map((load) => load()))) {
     program.addCommand(
       makeCommand(host, (exitCode) => {

@@ -1,10 +1,10 @@
 import { defineConfig } from 'vitest/config';
 
-/** Installs from the registry and needs several versions of Node: only CI runs it. */
+/** Installs from the registry and needs several shells and versions of Node: only CI runs it. */
 // biome-ignore lint/style/noDefaultExport: vitest reads it
 export default defineConfig({
   test: {
-    include: ['test/install/install.ts'],
+    include: ['test/install/{install,completion}.ts'],
     // An installation compiles the package, in one of the cases.
     testTimeout: 500_000,
     hookTimeout: 500_000,
