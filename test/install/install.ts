@@ -24,6 +24,31 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** Use every export: test/released. */
 const PROGRAMS = fileURLToPath(new URL('../released/program', import.meta.url));
 const PROGRAM = fileURLToPath(new URL('program.mjs', import.meta.url));
+const REQUIRE = fileURLToPath(new URL('require.cjs', import.meta.url));
+
+const ENTRIES = Object.keys(JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')).exports)
+  .filter((path) => path !== './package.json')
+  .map((path) => `quorate${path.slice(1)}`);
+
+/** Both module systems see the same classes, and a machine's types reach its replica. */
+const TYPED_MODULE = `
+  import { Clerk } from 'quorate';
+  import { startReplica } from 'quorate/replica';
+  import { clerk } from './common.cjs';
+  export const same: Clerk = clerk;
+  const replica = await startReplica({
+    dataDir: 'a',
+    members: { a: '127.0.0.1:0' },
+    machine: {
+      count: 0,
+      apply(by: number) { return (this.count += by); },
+      save() { return this.count; },
+      restore(count: number) { this.count = count; },
+    },
+  });
+  export const counts: number[] = [await replica.execute(1), await replica.read((m) => m.count)];
+  // @ts-expect-error
+  await replica.execute('one');`;
 
 /** The oldest Node that package.json allows, and the current lines. */
 const NODE_VERSIONS = ['20.19', '22', '24', '26'];
@@ -61,26 +86,59 @@ describe('the packed package, installed on', () => {
     await expectToWork(place);
   });
 
-  test('any Node, has types that fit programs written for the released build', async () => {
-    const place = { cwd: join(directory, 'typed'), env: withoutNpm() };
-    mkdirSync(place.cwd);
-    await install(tarball, place);
-    for (const name of ['etcd3', '@types']) {
-      symlinkSync(join(ROOT, 'node_modules', name), join(place.cwd, 'node_modules', name));
-    }
-    const programs = readdirSync(PROGRAMS).map((name) => {
-      const text = readFileSync(join(PROGRAMS, name), 'utf8');
-      writeFileSync(
-        join(place.cwd, name),
-        text.replace(/'[./]+src\/(\w+)\/index.ts'/g, entryPoint),
-      );
-      return name;
+  describe('any Node,', () => {
+    let place: Place;
+
+    beforeAll(async () => {
+      place = { cwd: join(directory, 'typed'), env: withoutNpm() };
+      mkdirSync(place.cwd);
+      await install(tarball, place);
+      for (const name of ['etcd3', '@types']) {
+        symlinkSync(join(ROOT, 'node_modules', name), join(place.cwd, 'node_modules', name));
+      }
     });
-    const tsc = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc');
-    const flags = '--noEmit --strict --target es2023 --module nodenext --types node'.split(' ');
-    // Reports its errors on standard output, which the failure shows.
-    const ended = run('node', [tsc, ...flags, ...programs], place);
-    expect(await ended.catch((error: { stdout: string }) => error.stdout)).toBe('');
+
+    test('has types that fit programs written for the released build', async () => {
+      const programs = readdirSync(PROGRAMS).map((name) => {
+        const text = readFileSync(join(PROGRAMS, name), 'utf8');
+        return [name, text.replace(/'[./]+src\/(\w+)\/index.ts'/g, entryPoint)];
+      });
+      expect(await typeErrors(Object.fromEntries(programs), '--module nodenext', place)).toBe('');
+    });
+
+    test.each([
+      '--module node16',
+      // One check of the declarations' own text is enough, and it takes the most time.
+      '--module nodenext --skipLibCheck',
+      '--module preserve --moduleResolution bundler --skipLibCheck',
+    ])('has types of every entry for ES modules and CommonJS with %s', async (flags) => {
+      const uses = ENTRIES.map(
+        (entry, i) => `import * as entry${i} from '${entry}';
+          export const name${i}: keyof typeof entry${i} = Object.keys(entry${i})[0] as any;
+          // @ts-expect-error
+          entry${i}.missing;`,
+      ).join('\n');
+      const programs = {
+        'common.cts': `${uses}\nexport declare const clerk: import('quorate').Clerk;`,
+        'module.mts': `${uses}\n${TYPED_MODULE}`,
+      };
+      expect(await typeErrors(programs, flags, place)).toBe('');
+    });
+
+    test('lets CommonJS require every entry, and loads LMDB only for the server', async () => {
+      copyFileSync(REQUIRE, join(place.cwd, 'require.cjs'));
+      const others = ENTRIES.filter((entry) => entry !== 'quorate/server');
+      expect(await run('node', ['require.cjs', ...others], place)).toBe('');
+      expect(await run('node', ['require.cjs', 'quorate/server'], place)).toContain('lmdb');
+    });
+
+    test('has no source maps and no links to them, because it has no sources', () => {
+      const dist = join(place.cwd, 'node_modules', 'quorate', 'dist');
+      const files = readdirSync(dist, { recursive: true, encoding: 'utf8' });
+      const hasLink = (file: string): boolean =>
+        /\.m?[jt]s$/.test(file) && readFileSync(join(dist, file)).includes('sourceMappingURL');
+      expect(files.filter((file) => file.endsWith('.map') || hasLink(file))).toEqual([]);
+    });
   });
 });
 
@@ -96,6 +154,19 @@ describe('the repository, installed by its git URL on the oldest Node', () => {
     await expectToWork(await placeFor(version, 'cloned'));
   });
 });
+
+/** Writes the programs, given by file name, and returns the compiler's complaints. */
+async function typeErrors(
+  programs: Readonly<Record<string, string>>,
+  flags: string,
+  place: Place,
+): Promise<string> {
+  for (const [name, text] of Object.entries(programs)) writeFileSync(join(place.cwd, name), text);
+  const tsc = join(ROOT, 'node_modules', 'typescript', 'bin', 'tsc');
+  const all = `--noEmit --strict --target es2023 --types node ${flags}`.split(' ');
+  const ended = run('node', [tsc, ...all, ...Object.keys(programs)], place);
+  return await ended.catch((error: Error & { stdout: string }) => error.stdout || error.message);
+}
 
 /** Turns the source's index into the name by which a user imports it. */
 function entryPoint(_: string, folder: string): string {

@@ -3,6 +3,7 @@
 import { strict as assert } from 'node:assert';
 import { open } from 'node:fs/promises';
 import { Clerk, fetchSnapshot } from 'quorate';
+import { startReplica } from 'quorate/replica';
 import { checkSnapshotFile, restoreMember, startServer } from 'quorate/server';
 
 const ANY = ['http://127.0.0.1:0'];
@@ -49,4 +50,12 @@ assert.equal(await reader.get('greeting'), 'hello, world');
 assert.equal(await reader.get('holder'), 'me');
 await reader.close();
 await restored.close();
+
+const replica = await startReplica({
+  dataDir: 'doubler',
+  members: { a: '127.0.0.1:0' },
+  machine: { apply: (number) => 2 * number, save: () => null, restore() {} },
+});
+assert.equal(await replica.execute(21), 42);
+await replica.close();
 console.log('done');
