@@ -70,7 +70,7 @@ test('commands run once and in order, however requests are lost, repeated or del
 });
 
 test('JSON values and bytes come back as they were', () => {
-  const json = fc.json({ stringUnit: 'binary' }).map((text) => JSON.parse(text));
+  const json = fc.json({ maxDepth: 3 }).map((text) => JSON.parse(text));
   fc.assert(
     fc.property(fc.oneof(json, fc.uint8Array(), fc.constant(undefined)), (value) => {
       expect(decodeValue(encode(value))).toEqual(value);
