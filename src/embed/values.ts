@@ -1,4 +1,4 @@
-import { concatBytes, DecodeError, isBytes, utf8Bytes, utf8String } from '../lib/index.ts';
+import { concatBytes, DecodeError, isBytes } from '../lib/index.ts';
 import { grouped, ReplicaError, reasonOf, shown } from './error.ts';
 import { EMBED_LIMITS } from './limits.ts';
 
@@ -12,10 +12,12 @@ const JSON_TEXT = 1;
 const BYTES = 2;
 const INVALID_ANSWER = 3;
 
+const DECODER = new TextDecoder('utf-8', { fatal: true });
+
 /** @throws Error for a value that JSON would change, or one above `bytesMax`. */
 export function encodeValue(what: string, value: unknown, bytesMax: number | null): Uint8Array {
   if (value === undefined) return Uint8Array.of(NOTHING);
-  const body = isBytes(value) ? value : utf8Bytes(jsonOf(what, value));
+  const body = isBytes(value) ? value : Buffer.from(jsonOf(what, value));
   if (bytesMax !== null && body.length > bytesMax) {
     throw new RangeError(
       `${what} is ${grouped(body.length)} bytes; at most ${grouped(bytesMax)} fit: split it`,
@@ -29,7 +31,7 @@ export function encodeAnswer(answer: unknown): Uint8Array {
   try {
     return encodeValue('its answer', answer, EMBED_LIMITS.valueBytesMax);
   } catch (cause) {
-    return concatBytes([Uint8Array.of(INVALID_ANSWER), utf8Bytes(reasonOf(cause))]);
+    return concatBytes([Uint8Array.of(INVALID_ANSWER), Buffer.from(reasonOf(cause))]);
   }
 }
 
@@ -52,11 +54,9 @@ export function decodeValue(bytes: Uint8Array): unknown {
   }
 }
 
-/** @throws DecodeError */
+/** Decodes natively, because a state may have megabytes. @throws TypeError */
 export function textOf(bytes: Uint8Array): string {
-  const text = utf8String(bytes);
-  if (text === null) throw new DecodeError('text is not UTF-8', 0);
-  return text;
+  return DECODER.decode(bytes);
 }
 
 function jsonOf(what: string, value: unknown): string {
