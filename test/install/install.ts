@@ -36,15 +36,16 @@ const TYPED_MODULE = `
   import { startReplica } from 'quorate/replica';
   import { clerk } from './common.cjs';
   export const same: Clerk = clerk;
+  const machine = {
+    count: 0,
+    apply(by: number) { return (this.count += by); },
+    save() { return this.count; },
+    restore(count: number) { this.count = count; },
+  };
   const replica = await startReplica({
     dataDir: 'a',
     members: { a: '127.0.0.1:0' },
-    machine: {
-      count: 0,
-      apply(by: number) { return (this.count += by); },
-      save() { return this.count; },
-      restore(count: number) { this.count = count; },
-    },
+    machine,
   });
   export const counts: number[] = [await replica.execute(1), await replica.read((m) => m.count)];
   // @ts-expect-error
