@@ -3,7 +3,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { createGrpcServer, unaryMethod } from '../grpc/index.ts';
 import { silentLog } from '../io/index.ts';
 import { Prng } from '../lib/index.ts';
-import { openDoor } from '../server/door.ts';
+import { openDoor } from '../server/doors/door.ts';
 import { type Server, startServer } from '../server/index.ts';
 import { ExactlyOnceError, type ExactlyOnceOptions, withExactlyOnce } from './index.ts';
 import { DeafRelay } from './testing/deaf-relay.ts';

@@ -6,8 +6,8 @@ import { systemClock } from './clock.ts';
 import { encryptedNetwork } from './encrypted-network.ts';
 import { silentLog } from './log.ts';
 import { networkSuite } from './testing/network-suite.ts';
-import { openTlsMaterial, type TlsMaterial } from './tls-material.ts';
-import { keepSelfSigned } from './tls-self-signed.ts';
+import { openTlsMaterial, type TlsMaterial } from './tls/material.ts';
+import { keepSelfSigned } from './tls/self-signed.ts';
 
 let directory: string;
 let material: TlsMaterial;

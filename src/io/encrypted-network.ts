@@ -10,9 +10,9 @@ import {
   startListening,
 } from './socket-connection.ts';
 import { lookUp } from './system-network.ts';
-import type { TlsMaterial } from './tls-material.ts';
-import { ALL_NAMES } from './tls-rules.ts';
-import { createTlsServer } from './tls-server.ts';
+import type { TlsMaterial } from './tls/material.ts';
+import { ALL_NAMES } from './tls/rules.ts';
+import { createTlsServer } from './tls/server.ts';
 
 export interface EncryptedNetworkOptions {
   /** Its certificate may be self-signed. */

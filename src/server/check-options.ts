@@ -1,7 +1,7 @@
 import { systemDisk } from '../io/index.ts';
 import { readConfig, resolveConfig } from './config.ts';
+import { resolveTls } from './doors/tls.ts';
 import { ConfigError, type ServerOptions } from './options.ts';
-import { resolveTls } from './tls.ts';
 import { parseUrl } from './url.ts';
 
 type OptionName = keyof ServerOptions;

@@ -3,9 +3,8 @@ import type { ConfState, MemberId } from '../raft/index.ts';
 import type { CompactionLimits, ReplicaTiming } from '../replica/index.ts';
 import type { Peer } from '../transport/index.ts';
 import { type AccessConfig, accessWarnings, resolveAccess } from './access/token-settings.ts';
-import type { AutoCompactionPolicy } from './auto-compaction.ts';
 import { DEFAULT_ENDING, directoryOfFormerName } from './former-name.ts';
-import { readMembership } from './members-file.ts';
+import { readMembership } from './membership/members-file.ts';
 import {
   type ConfiguredMember,
   findsItself,
@@ -13,9 +12,10 @@ import {
   type Membership,
   type StoredMembership,
   settleMembership,
-} from './membership.ts';
+} from './membership/membership.ts';
 import { ConfigError, SERVER_DEFAULTS, type ServerOptions } from './options.ts';
 import { IPV4_LOOPBACK, isAnyHost, localhostAddress } from './own-address.ts';
+import type { AutoCompactionPolicy } from './upkeep/auto-compaction.ts';
 import { bindAddress, type Place, parseUrl } from './url.ts';
 
 /** A checked configuration: ids derived, defaults filled in, addresses parsed. */

@@ -1,6 +1,6 @@
 import { type Disk, DiskError } from '../io/index.ts';
 import { ConfigError } from './options.ts';
-import { RESTORE_MARK } from './restore-folder.ts';
+import { RESTORE_MARK } from './snapshots/restore-folder.ts';
 
 /** etcd's folder inside its data directory. */
 const ETCD_FOLDER = 'member';

@@ -1,6 +1,6 @@
 import { realPath, systemDisk } from '../io/index.ts';
 import { resolveDataDir } from './config.ts';
-import { readMembership } from './members-file.ts';
+import { readMembership } from './membership/members-file.ts';
 import { SERVER_DEFAULTS, type ServerOptions } from './options.ts';
 
 /**

@@ -1,18 +1,27 @@
 /**
- * The composition root: one member of a cluster, put together from log, transport, replica, state
- * machine and door, on the machine's io or on another one. `access/` has the gate in front of all
- * methods, logins, limits per user and the audit log.
+ * The composition root. server.ts builds one member from its configuration (config.ts, options.ts),
+ * on the machine's io or on another one.
+ *
+ *   member/       the running member: state, services, forwarding to the leader, followers
+ *   doors/        client ports: HTTP, TLS and the clerk's stream
+ *   access/       the gate in front of all methods, logins, limits per user, the audit log
+ *   membership/   the list of members: first start, joining, changes
+ *   recovery/     starting after a lost disk, or after a lost majority
+ *   snapshots/    backups, restores and etcd's files
+ *   upkeep/       quota, disk space, automatic compaction, scrubbing
+ *   metrics/      Prometheus metrics
+ *   divergence.ts compares this member's state with the others'
  */
 
 export { type AuditEntry, lineOf as auditLine } from './access/audit.ts';
 export { serviceOf } from './access/caller-service.ts';
 export { newRootPassword } from './access/root-password.ts';
-export type { AskLink, OpenAskLink } from './ask-terms.ts';
 export { checkOptions } from './check-options.ts';
-export { ExecuteSession } from './execute-session.ts';
+export { ExecuteSession } from './doors/execute-session.ts';
 export { hasData } from './has-data.ts';
-export { Member } from './member.ts';
-export type { MemberOptions } from './member-options.ts';
+export { Member } from './member/member.ts';
+export type { MemberOptions } from './member/member-options.ts';
+export { MemberRemovedError } from './membership/removed.ts';
 export {
   ConfigError,
   type InitialMember,
@@ -20,21 +29,21 @@ export {
   SERVER_DEFAULTS,
   type ServerOptions,
 } from './options.ts';
-export { type OpenedSurvivor, openSurvivor, type Survivor } from './recover.ts';
-export { type OpenMemberOptions, openMember } from './rejoin.ts';
-export { MemberRemovedError } from './removed.ts';
-export {
-  type Restored,
-  type RestoredMember,
-  type RestoreOptions,
-  restoreMember,
-} from './restore.ts';
+export type { AskLink, OpenAskLink } from './recovery/ask-terms.ts';
+export { type OpenedSurvivor, openSurvivor, type Survivor } from './recovery/recover.ts';
+export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 export { type Server, startServer } from './server.ts';
-export { checkDatabaseFile, type DatabaseSummary, isDatabaseFile } from './snapshot-database.ts';
+export { checkDatabaseFile, type DatabaseSummary, isDatabaseFile } from './snapshots/database.ts';
 export {
   checkSnapshotFile,
   SnapshotCheck,
   SnapshotError,
   type SnapshotFileOptions,
   type SnapshotSummary,
-} from './snapshot-file.ts';
+} from './snapshots/file.ts';
+export {
+  type Restored,
+  type RestoredMember,
+  type RestoreOptions,
+  restoreMember,
+} from './snapshots/restore.ts';

@@ -9,7 +9,7 @@ import {
 } from '../../api/index.ts';
 import type { Clock } from '../../io/index.ts';
 import { KvStateMachine } from '../../kv/index.ts';
-import { Followers } from '../../server/followers.ts';
+import { Followers } from '../../server/member/followers.ts';
 import { memoryStore } from '../../store/index.ts';
 
 import type { Backend } from './fake-cluster.ts';

@@ -19,8 +19,8 @@ import {
   SIGNATURE,
   type Signer,
   signatureOf,
-} from '../tls-certificate.ts';
-import type { TlsFiles } from '../tls-credentials.ts';
+} from '../tls/certificate.ts';
+import type { TlsFiles } from '../tls/credentials.ts';
 
 /** A certificate for a test, and its key. */
 export interface Issued {

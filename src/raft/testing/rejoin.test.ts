@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../lib/index.ts';
-import type { Answer } from '../../server/ask-terms.ts';
-import { floorOf } from '../../server/floor.ts';
+import type { Answer } from '../../server/recovery/ask-terms.ts';
+import { floorOf } from '../../server/recovery/floor.ts';
 import type { MemberId } from '../index.ts';
 import { Cluster } from './cluster.ts';
 

@@ -12,7 +12,7 @@ import {
 import { memoryDisk, silentLog, systemClock, systemRandom } from '../../io/index.ts';
 import { memoryEngines } from '../../store/index.ts';
 import { resolveConfig } from '../config.ts';
-import { Member } from '../member.ts';
+import { Member } from '../member/member.ts';
 import { FirstRoot, readRootHash } from './first-root.ts';
 
 const HASH = `$2b$10$${'a'.repeat(53)}`;

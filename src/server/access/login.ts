@@ -2,14 +2,14 @@ import type { AccessView, Caller } from '../../api/index.ts';
 import { etcdError } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import type { Clock, Log, Random } from '../../io/index.ts';
-import { decoyHash } from '../bcrypt.ts';
-import type { PasswordHasher } from '../passwords.ts';
+import { decoyHash } from './bcrypt.ts';
 import { CertifiedUsers } from './certified-users.ts';
 import { Confirmations } from './confirmations.ts';
 import { isJwt, type JwtSettings, JwtTokens } from './jwt-tokens.ts';
 import { LoginDelays, type Visitor } from './login-delays.ts';
 import { notEnabled, tokenInvalid } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
+import type { PasswordHasher } from './passwords.ts';
 import { SimpleTokens } from './simple-tokens.ts';
 import type { TokenParts, Tokens } from './tokens.ts';
 

@@ -1,6 +1,6 @@
 import { decodeAnswer, encodeCall, KvError } from '../../api/index.ts';
 import type { Io } from '../../io/index.ts';
-import type { Member } from '../member.ts';
+import type { Member } from '../member/member.ts';
 import { CONFIRMATION } from './barrier.ts';
 import { Login, type TokenSettings } from './login.ts';
 

@@ -7,10 +7,10 @@ import {
   type WatcherCounts,
 } from '../../etcd/index.ts';
 import type { Io } from '../../io/index.ts';
-import { clerkMethods } from '../clerk-service.ts';
-import type { Member } from '../member.ts';
-import { membersMethods } from '../members-service.ts';
-import { snapshotMethods } from '../snapshot-service.ts';
+import { clerkMethods } from '../doors/clerk-service.ts';
+import type { Member } from '../member/member.ts';
+import { membersMethods } from '../membership/members-service.ts';
+import { snapshotMethods } from '../snapshots/service.ts';
 import { serviceOf } from './caller-service.ts';
 import { type GateParts, gatedMethods, type Methods } from './gate.ts';
 import { limitedService } from './limited-service.ts';

@@ -3,7 +3,7 @@ import { memoryDisk, silentLog, systemClock, systemRandom } from '../../io/index
 import { memoryEngines } from '../../store/index.ts';
 import { Closers } from '../closers.ts';
 import { resolveConfig } from '../config.ts';
-import { Member } from '../member.ts';
+import { Member } from '../member/member.ts';
 import { noAudit } from './audit.ts';
 import { startAccess } from './start.ts';
 

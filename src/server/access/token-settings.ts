@@ -1,6 +1,6 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
-import { PASSWORD_COST } from '../bcrypt.ts';
 import { ConfigError, type JwtOptions, SERVER_DEFAULTS, type ServerOptions } from '../options.ts';
+import { PASSWORD_COST } from './bcrypt.ts';
 import { type JwsKeys, SIGN_METHODS, type SignMethod } from './jws.ts';
 import type { JwtSettings } from './jwt-tokens.ts';
 import { readPrivateKey, readPublicKey, readSecret } from './key-files.ts';

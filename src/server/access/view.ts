@@ -1,5 +1,5 @@
 import type { AccessView } from '../../api/index.ts';
-import type { MemberState } from '../state.ts';
+import type { MemberState } from '../member/state.ts';
 
 /** Users and rights in the state of a member, also after a snapshot has replaced its machine. */
 export function accessView(

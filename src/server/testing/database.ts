@@ -4,7 +4,7 @@ import { memoryDisk, systemClock } from '../../io/index.ts';
 import { KvStateMachine } from '../../kv/index.ts';
 import { compareBytes, type Prng, utf8Bytes } from '../../lib/index.ts';
 import { type DurableStore, durableStore, type Engine, memoryEngines } from '../../store/index.ts';
-import { exportDatabase } from '../snapshot-export.ts';
+import { exportDatabase } from '../snapshots/export.ts';
 
 /** A state machine on an engine in memory, with a log that the test writes. */
 export class MachineWorld {

@@ -39,7 +39,7 @@ export const ACCESS_BUGS: readonly Bug[] = [
             this.#guard.demandOperation(rights, checked);`,
   }),
   bug('a query is checked before the read barrier', {
-    file: 'server/service.js',
+    file: 'server/member/service.js',
     find: CONFIRMED,
     put: CHECKED_EARLY,
   }),

@@ -9,7 +9,7 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     name: 'a command that was passed on is sent again when the leader changes',
     patches: [
       {
-        file: 'server/forwarder.js',
+        file: 'server/member/forwarder.js',
         find: LEADER_CHANGED,
         put: `${LEADER_CHANGED} { this.#pending.delete(id); this.#tryAgain(pending); continue; }`,
       },
@@ -19,7 +19,7 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     name: 'who passed a command on says that it did not happen when the leader changes',
     patches: [
       {
-        file: 'server/forwarder.js',
+        file: 'server/member/forwarder.js',
         find: LEADER_CHANGED,
         put: `${LEADER_CHANGED} { this.#end(id, refusals.noLeader); continue; }`,
       },
@@ -29,12 +29,12 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     name: 'a command that was passed on is never answered when its answer is lost',
     patches: [
       {
-        file: 'server/forwarder.js',
+        file: 'server/member/forwarder.js',
         find: 'if (deadlineMs <= nowMs)',
         put: 'if (false)',
       },
       {
-        file: 'server/forwarder.js',
+        file: 'server/member/forwarder.js',
         find: LEADER_CHANGED,
         put: `${LEADER_CHANGED} continue;`,
       },
@@ -44,7 +44,7 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     name: 'answers to commands that were passed on belong to the next one',
     patches: [
       {
-        file: 'server/forwarder.js',
+        file: 'server/member/forwarder.js',
         find: 'answers.push({ id: firstId + i, answer });',
         put: 'answers.push({ id: firstId + commands.length - 1 - i, answer });',
       },
@@ -54,7 +54,7 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     name: 'a member answers unconfirmed reads from its own state',
     patches: [
       {
-        file: 'server/service.js',
+        file: 'server/member/service.js',
         find: "if (outcome.type === 'confirmed')\n                    return done(machine()",
         put: "if (outcome.type !== 'stopped')\n                    return done(machine()",
       },

@@ -66,7 +66,7 @@ export const LIFE_BUGS: readonly Bug[] = [
       },
       // Three members with three different states have no majority.
       {
-        file: 'server/member.js',
+        file: 'server/member/member.js',
         find: 'stateHash: () => this.#state.machine.stateHash(),',
         put: 'stateHash: () => String(config.memberId).repeat(32),',
       },

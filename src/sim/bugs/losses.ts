@@ -9,7 +9,7 @@ export const LOSS_BUGS: readonly Bug[] = [
     name: 'a member with an empty disk starts as if it were new',
     patches: [
       {
-        file: 'server/rejoin.js',
+        file: 'server/recovery/rejoin.js',
         find: 'if (await hasWal(walPlace(options)))',
         put: 'if (true)',
       },
@@ -58,7 +58,7 @@ export const LOSS_BUGS: readonly Bug[] = [
     name: 'who lost its disk goes by the lowest term that it hears',
     patches: [
       {
-        file: 'server/floor.js',
+        file: 'server/recovery/floor.js',
         find: 'return Math.max(...terms);',
         put: 'return Math.min(...terms);',
       },
@@ -68,12 +68,12 @@ export const LOSS_BUGS: readonly Bug[] = [
     name: 'one answer is enough for who lost its disk',
     patches: [
       {
-        file: 'server/floor.js',
+        file: 'server/recovery/floor.js',
         find: 'if (terms.length < majority)',
         put: 'if (terms.length < 1)',
       },
       {
-        file: 'server/floor.js',
+        file: 'server/recovery/floor.js',
         find: 'if (needsAll && voteless < majority && answers.size < membersMax - 1)',
         put: 'if (false)',
       },

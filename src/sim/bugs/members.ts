@@ -16,7 +16,7 @@ export const MEMBER_BUGS: readonly Bug[] = [
         put: 'state.log.confIndex > state.log.commitIndex',
       },
       {
-        file: 'server/member.js',
+        file: 'server/member/member.js',
         find: 'leads() && state.appliedTerm === replica.status().term',
         put: 'leads()',
       },
@@ -89,7 +89,7 @@ export const MEMBER_BUGS: readonly Bug[] = [
     name: 'a new member gets its vote before it has caught up',
     patches: [
       {
-        file: 'server/member-changes.js',
+        file: 'server/membership/member-changes.js',
         find: 'return progress?.isActive === true && progress.matchIndex >= this.#lastCommit;',
         put: 'return progress !== null;',
       },
@@ -98,7 +98,9 @@ export const MEMBER_BUGS: readonly Bug[] = [
   },
   {
     name: 'who lost its disk comes back under its id although others vote now',
-    patches: [{ file: 'server/ask-terms.js', find: 'if (theirs === undefined)', put: 'if (true)' }],
+    patches: [
+      { file: 'server/recovery/ask-terms.js', find: 'if (theirs === undefined)', put: 'if (true)' },
+    ],
     run: { members: 3, faults: ['changeMembers', 'wipeDisk'] },
   },
 ];

@@ -29,7 +29,11 @@ export const RESOURCE_BUGS: readonly Bug[] = [
   {
     name: 'bytes of commands that were passed on stay counted when they are answered',
     patches: [
-      { file: 'server/forwarder.js', find: 'this.#bytes -= pending.command.length;', put: '' },
+      {
+        file: 'server/member/forwarder.js',
+        find: 'this.#bytes -= pending.command.length;',
+        put: '',
+      },
     ],
   },
 ];

@@ -11,7 +11,7 @@ export const SNAPSHOT_BUGS: readonly Bug[] = [
     patches: [
       leavingOut('position'),
       {
-        file: 'server/state.js',
+        file: 'server/member/state.js',
         find: 'if (!isStateOf(claimed, positionOf(get)))',
         put: 'if (claimed.clusterId === null)',
       },
@@ -31,7 +31,7 @@ export const SNAPSHOT_BUGS: readonly Bug[] = [
     name: 'the log is cut before the flush is durable',
     patches: [
       {
-        file: 'server/state.js',
+        file: 'server/member/state.js',
         find: 'const position = statePosition(this.#machine.position);',
         put: 'const position = (this.#durable = statePosition(this.#machine.position));',
       },
@@ -57,7 +57,7 @@ export const SNAPSHOT_BUGS: readonly Bug[] = [
     name: 'reads go on in the old state after another one was installed',
     patches: [
       {
-        file: 'server/member.js',
+        file: 'server/member/member.js',
         find: 'machine: () => this.#state.machine,',
         put: 'machine: ((first) => () => first)(this.#state.machine),',
       },

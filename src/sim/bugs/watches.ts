@@ -44,7 +44,7 @@ export const WATCH_BUGS: readonly Bug[] = [
     name: 'that there is no news is not confirmed',
     patches: [
       {
-        file: 'server/followers.js',
+        file: 'server/member/followers.js',
         find: 'this.#parts.confirm((refusal) => {',
         put: '((done) => done(null))((refusal) => {',
       },
@@ -54,7 +54,7 @@ export const WATCH_BUGS: readonly Bug[] = [
     name: 'who watches is told what was before a snapshot was installed',
     patches: [
       {
-        file: 'server/member.js',
+        file: 'server/member/member.js',
         find: 'new MemberFeed(parts)',
         put: 'new MemberFeed({ ...parts, machine: ((first) => () => first)(this.#state.machine) })',
       },

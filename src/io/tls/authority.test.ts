@@ -1,0 +1,60 @@
+import { spawnSync } from 'node:child_process';
+import { X509Certificate } from 'node:crypto';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { TlsAuthority } from './authority.ts';
+
+const NOW_MS = Date.now();
+const LIFETIME = { fromMs: NOW_MS - 60_000, toMs: NOW_MS + 3_600_000 };
+
+let directory: string;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'quorate-authority-'));
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+test('a certificate is valid for its names and addresses, and for no others', async () => {
+  const authority = await TlsAuthority.create('members', LIFETIME);
+  const hosts = ['db1.example', '10.0.0.1', 'fd00::1', '::1'];
+  const subject = { commonName: 'db1.example', hosts, usage: ['serverAuth'] } as const;
+  const { certificate } = await authority.issue(subject, LIFETIME);
+  const read = new X509Certificate(certificate);
+  expect(read.checkIssued(new X509Certificate(authority.pair.certificate))).toBe(true);
+  expect(read.checkHost('db1.example')).toBe('db1.example');
+  expect(read.checkHost('db2.example')).toBeUndefined();
+  for (const address of hosts.slice(1)) expect(read.checkIP(address), address).toBe(address);
+  expect(read.checkIP('10.0.0.2')).toBeUndefined();
+});
+
+test('an authority that was kept signs for those who believe the first certificate', async () => {
+  const { pair } = await TlsAuthority.create('members', LIFETIME);
+  const subject = { commonName: 'root', usage: ['clientAuth'] } as const;
+  const { certificate } = await TlsAuthority.open(pair).issue(subject, LIFETIME);
+  const authority = new X509Certificate(pair.certificate);
+  expect(new X509Certificate(certificate).verify(authority.publicKey)).toBe(true);
+  expect(new X509Certificate(certificate).issuer).toBe('CN=members');
+  const other = await TlsAuthority.create('members', LIFETIME);
+  expect(() => TlsAuthority.open({ ...pair, key: other.pair.key })).toThrow(/not match the/);
+});
+
+test.skipIf(spawnSync('openssl', ['version']).status !== 0)(
+  'OpenSSL accepts the certificates at its strictest, each for its own use alone',
+  async () => {
+    const authority = await TlsAuthority.create('clients', LIFETIME);
+    const caFile = join(directory, 'ca.crt');
+    writeFileSync(caFile, authority.pair.certificate);
+    const verify = async (usage: 'serverAuth' | 'clientAuth', purpose: string) => {
+      const subject = { commonName: 'x', hosts: ['127.0.0.1'], usage: [usage] } as const;
+      const file = join(directory, `${usage}.crt`);
+      writeFileSync(file, (await authority.issue(subject, LIFETIME)).certificate);
+      const args = ['verify', '-x509_strict', '-check_ss_sig', '-purpose', purpose];
+      const { stdout, stderr } = spawnSync('openssl', [...args, '-CAfile', caFile, file]);
+      return `${stdout}${stderr}`;
+    };
+    expect(await verify('serverAuth', 'sslserver')).toMatch(/: OK\n$/);
+    expect(await verify('clientAuth', 'sslclient')).toMatch(/: OK\n$/);
+    expect(await verify('serverAuth', 'sslclient')).toMatch(/unsuitable certificate purpose/);
+  },
+);

@@ -1,0 +1,80 @@
+import type { IncomingMessage } from 'node:http';
+import type { HttpExchange } from '../../gateway/index.ts';
+
+/*
+ * A web page can reach any member that the browser's user can reach. The operator limits that with
+ * `--cors` and `--host-whitelist`, as in etcd.
+ */
+
+/** Methods and headers that an allowed page of another site may use. */
+const GRANTS = {
+  'access-control-allow-methods': 'POST, GET, OPTIONS',
+  'access-control-allow-headers': 'accept, content-type, authorization',
+} as const;
+
+const NOT_LISTENING = { onData() {}, onEnd() {}, onDrain() {}, onClosed() {} };
+
+/**
+ * Lets pages of these origins (`*`: all) call the member and read its answers. Other requests pass
+ * unchanged, and their handler decides.
+ */
+export function allowOrigins(
+  origins: readonly string[],
+  handle: (exchange: HttpExchange) => void,
+): (exchange: HttpExchange) => void {
+  if (origins.length === 0) return handle;
+  return (exchange) => {
+    const origin = exchange.header('origin');
+    if (origin === null) return handle(exchange);
+    const granted = origins.includes('*') ? '*' : origins.includes(origin) ? origin : null;
+    if (granted === null) return handle(exchange);
+    const grants = { 'access-control-allow-origin': granted, vary: 'origin', ...GRANTS };
+    if (exchange.method === 'OPTIONS') {
+      exchange.listen(NOT_LISTENING);
+      exchange.respond(204, grants);
+      return exchange.end();
+    }
+    handle({
+      method: exchange.method,
+      url: exchange.url,
+      path: exchange.path,
+      remote: exchange.remote,
+      connection: exchange.connection,
+      commonName: exchange.commonName,
+      // Hide the origin, so that handlers that refuse other sites accept this one.
+      header: (name) => (name === 'origin' ? null : exchange.header(name)),
+      respond: (status, headers) => exchange.respond(status, { ...headers, ...grants }),
+      listen: (handlers) => exchange.listen(handlers),
+      write: (bytes) => exchange.write(bytes),
+      end: () => exchange.end(),
+      get bufferedBytes() {
+        return exchange.bufferedBytes;
+      },
+      pause: () => exchange.pause(),
+      resume: () => exchange.resume(),
+      destroy: () => exchange.destroy(),
+    });
+  };
+}
+
+/**
+ * Returns `handle`, or a refusal if the request came without TLS and names an unlisted host (`*`
+ * allows all). This stops DNS rebinding (CVE-2018-5702), because the attacking page still sends its
+ * own host name.
+ */
+export function forHost(
+  hosts: readonly string[],
+  request: Pick<IncomingMessage, 'headers' | 'socket'>,
+  handle: (exchange: HttpExchange) => void,
+): (exchange: HttpExchange) => void {
+  if (hosts.includes('*') || 'encrypted' in request.socket) return handle;
+  const host = (request.headers.host ?? '').replace(/:\d+$/, '').replace(/^\[(.*)\]$/, '$1');
+  if (hosts.includes(host)) return handle;
+  const text = `this member does not answer for host '${host}': see --host-whitelist\n`;
+  return (exchange) => {
+    exchange.listen(NOT_LISTENING);
+    exchange.respond(421, { 'content-type': 'text/plain; charset=utf-8' });
+    exchange.write(Buffer.from(text));
+    exchange.end();
+  };
+}

@@ -1,0 +1,213 @@
+import {
+  API_LIMITS,
+  decodeCommand,
+  decodeExecuteRequests,
+  type ErrorCode,
+  type ExecuteRequest,
+  encodeAnswer,
+  encodeExecuteReplies,
+  encodeHello,
+  type IdentifiedAnswer,
+  type KvService,
+  REPLY_OVERHEAD_BYTES_MAX,
+  type Withdraw,
+} from '../../api/index.ts';
+import type { Clock } from '../../io/index.ts';
+import { assert, DecodeError, unreachable } from '../../lib/index.ts';
+import { EXECUTE_LIMITS, type ExecuteLimits } from '../limits.ts';
+
+/** Time between checks whether the cluster has a life yet, milliseconds. */
+const LOOK_MS = 100;
+
+/** The carrier of an Execute stream: gRPC in production, a virtual link in simulations. */
+export interface ExecuteOptions {
+  readonly service: KvService;
+  readonly clock: Clock;
+  /** Client URLs of all members. Returns a new array after a change. Default: none are sent. */
+  readonly memberUrls?: () => readonly string[];
+  /** Sends one encoded ExecuteReply. */
+  readonly send: (message: Uint8Array) => void;
+  /** Bytes given to `send` that the client has not taken yet. */
+  readonly bufferedBytes: () => number;
+  /** The last answer after `stop` was sent: the stream may end. */
+  readonly onDrained: () => void;
+  /** Default EXECUTE_LIMITS. */
+  readonly limits?: Partial<ExecuteLimits>;
+}
+
+/**
+ * The server's side of one Execute stream, whatever carries it: says hello, checks requests,
+ * passes them to the service, and sends the answers of one turn of the event loop as one message.
+ */
+export class ExecuteSession {
+  readonly #options: ExecuteOptions;
+  readonly #limits: ExecuteLimits;
+  #state: 'open' | 'stopping' | 'closed' = 'open';
+  /** Requests that the service has not answered yet. */
+  #inFlight = 0;
+  #inFlightBytes = 0;
+  /** Cancel functions of waiting queries, by request id. */
+  readonly #waiting = new Map<number, Withdraw>();
+  /** Answers of this turn. */
+  #answers: IdentifiedAnswer[] = [];
+  #answersBytes = 0;
+  #flushing = false;
+  /** When the cluster was last seen without a life; null once the client knows it. */
+  #lookedMs: number | null = null;
+  /** The member URLs last sent to the client. */
+  #toldUrls: readonly string[] | undefined;
+
+  constructor(options: ExecuteOptions) {
+    this.#options = options;
+    this.#limits = { ...EXECUTE_LIMITS, ...options.limits };
+    this.#greet(false);
+  }
+
+  /** Requests whose answer is still to come. */
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
+  /**
+   * Takes one encoded ExecuteRequest. A request that cannot be served gets an error as its answer.
+   * @throws DecodeError when the message itself cannot be read: the stream is then beyond repair.
+   */
+  receive(message: Uint8Array): void {
+    for (const request of decodeExecuteRequests(message)) this.#admit(request);
+  }
+
+  /** New requests are refused with STOPPING, those in flight still get their answer. */
+  stop(): void {
+    if (this.#state !== 'open') return;
+    this.#state = 'stopping';
+    this.#scheduleFlush();
+  }
+
+  /** The client is gone. Cancels its waiting queries and discards later answers. */
+  close(): void {
+    this.#state = 'closed';
+    for (const withdraw of [...this.#waiting.values()]) withdraw();
+    this.#answers = [];
+    this.#answersBytes = 0;
+  }
+
+  #admit(request: ExecuteRequest): void {
+    const { id, body } = request;
+    if (body.type === 'withdrawal') return this.#waiting.get(id)?.();
+    const overload = this.#overload();
+    if (this.#state !== 'open') return this.#refuse(id, 'STOPPING', 'this member is stopping');
+    if (overload !== null) return this.#refuse(id, 'OVERLOADED', overload);
+    switch (body.type) {
+      case 'command': {
+        const refusal = this.#refusal(body.command);
+        if (refusal !== null) return this.#refuse(id, refusal.code, refusal.message);
+        this.#options.service.execute(body.command, this.#expect(id, body.command.length));
+        return;
+      }
+      case 'query': {
+        const withdraw = this.#options.service.read(body.query, this.#expect(id, 0));
+        if (withdraw !== undefined) this.#waiting.set(id, withdraw);
+        return;
+      }
+      default:
+        unreachable(body);
+    }
+  }
+
+  #overload(): string | null {
+    const { inFlightRequestsMax, inFlightBytesMax, unreadBytesMax } = this.#limits;
+    if (this.#inFlight >= inFlightRequestsMax) return 'too many requests in flight on this stream';
+    if (this.#inFlightBytes >= inFlightBytesMax) return 'too many bytes in flight on this stream';
+    const unread = this.#options.bufferedBytes() + this.#answersBytes;
+    return unread > unreadBytesMax ? 'too many answers on this stream were not read' : null;
+  }
+
+  /** The reason to keep a command out of the log. A malformed command could never be applied. */
+  #refusal(command: Uint8Array): { code: ErrorCode; message: string } | null {
+    const { commandBytesMax } = this.#limits;
+    if (command.length > commandBytesMax) {
+      const message = `command of ${command.length} bytes exceeds ${commandBytesMax}`;
+      return { code: 'TOO_LARGE', message };
+    }
+    try {
+      decodeCommand(command);
+      return null;
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      return { code: 'INVALID_ARGUMENT', message: `not a command: ${error.message}` };
+    }
+  }
+
+  #refuse(id: number, code: ErrorCode, message: string): void {
+    this.#answer(id, encodeAnswer({ type: 'error', code, message, leader: null }));
+  }
+
+  /** Counts a request as in flight until the returned function gets its answer. */
+  #expect(id: number, bytes: number): (answer: Uint8Array) => void {
+    this.#inFlight++;
+    this.#inFlightBytes += bytes;
+    return (answer) => {
+      this.#inFlight--;
+      this.#inFlightBytes -= bytes;
+      this.#waiting.delete(id);
+      const left = { inFlight: this.#inFlight, bytes: this.#inFlightBytes };
+      assert(left.inFlight > 0 || left.bytes === 0, 'requests were answered twice', left);
+      this.#answer(id, answer);
+    };
+  }
+
+  #answer(id: number, answer: Uint8Array): void {
+    if (this.#state === 'closed') return;
+    const bytes = answer.length + REPLY_OVERHEAD_BYTES_MAX;
+    const full =
+      this.#answersBytes + bytes > API_LIMITS.streamMessageBytesMax ||
+      this.#answers.length === API_LIMITS.streamMessageRequestsMax;
+    if (full) this.#sendAnswers();
+    this.#answers.push({ id, answer });
+    this.#answersBytes += bytes;
+    this.#scheduleFlush();
+  }
+
+  #scheduleFlush(): void {
+    if (this.#flushing) return;
+    this.#flushing = true;
+    this.#options.clock.defer(() => {
+      this.#flushing = false;
+      this.#sendAnswers();
+      if (this.#state === 'stopping' && this.#inFlight === 0) this.#options.onDrained();
+    });
+  }
+
+  /** Sends the hello. With `isNews` it is a repeat, sent only if the cluster has a life. */
+  #greet(isNews: boolean): void {
+    const { service, clock, send } = this.#options;
+    const { clusterId, memberId, leader, role, life } = service.status();
+    this.#lookedMs = typeof life === 'string' ? null : clock.nowMs();
+    if (isNews && this.#lookedMs !== null) return;
+    const memberUrls = this.#options.memberUrls?.();
+    this.#toldUrls = memberUrls;
+    // A clerk takes a leader without a life for a new cluster, so the life must be known first.
+    const part = role === 'leader' && life !== undefined ? 'leads' : 'follows';
+    send(
+      encodeHello({
+        ...{ clusterId, memberId },
+        ...(typeof life === 'string' ? { life } : {}),
+        ...(leader === null ? {} : { part }),
+        ...(memberUrls === undefined ? {} : { memberUrls }),
+        ...(isNews ? { isNews } : {}),
+      }),
+    );
+  }
+
+  #sendAnswers(): void {
+    if (this.#answers.length === 0) return;
+    const isDue =
+      this.#lookedMs !== null && this.#options.clock.nowMs() >= this.#lookedMs + LOOK_MS;
+    const isMoved = this.#lookedMs === null && this.#options.memberUrls?.() !== this.#toldUrls;
+    if (isDue || isMoved) this.#greet(true);
+    const message = encodeExecuteReplies(this.#answers);
+    this.#answers = [];
+    this.#answersBytes = 0;
+    this.#options.send(message);
+  }
+}

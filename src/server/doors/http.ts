@@ -1,0 +1,152 @@
+import type { MemberStatus } from '../../api/index.ts';
+import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../etcd/index.ts';
+import {
+  GATEWAY_PREFIXES,
+  type Gateway,
+  type HttpExchange,
+  type HttpHandlers,
+} from '../../gateway/index.ts';
+
+export interface HttpHandlerOptions {
+  readonly status: () => MemberStatus;
+  /** The kinds of alarms that are raised. Default: none. */
+  readonly alarms?: () => readonly string[];
+  /** Counts the results of `/health`. */
+  readonly health?: HealthTally;
+  /** Serves the paths below GATEWAY_PREFIXES. Default: they are not served. */
+  readonly gateway?: Gateway;
+  /** The product's version. */
+  readonly version: string;
+  /** Prometheus text. */
+  readonly metrics: () => Promise<string>;
+  /** Called when a page fails. Default: only the client is told. */
+  readonly onDefect?: (error: Error) => void;
+}
+
+/** How often a member was found healthy, and how often not. */
+export interface HealthTally {
+  successes: number;
+  failures: number;
+}
+
+interface Page {
+  readonly status: number;
+  readonly type: 'application/json' | 'text/plain; charset=utf-8' | typeof METRICS_TYPE;
+  readonly body: string;
+}
+
+const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
+
+/**
+ * The pages for operators and their tools, as etcd has them: /health, /livez, /readyz, /version,
+ * /metrics, by GET and HEAD. And the JSON gateway.
+ */
+export function createHttpHandler(options: HttpHandlerOptions): (exchange: HttpExchange) => void {
+  const pages = new Map<string, (query: URLSearchParams) => Promise<Page> | Page>([
+    ['/health', (query) => health(options, query)],
+    ['/version', () => json(200, versions(options.version))],
+    ['/metrics', async () => ({ status: 200, type: METRICS_TYPE, body: await options.metrics() })],
+  ]);
+  const answer = async ({ method, path, url }: HttpExchange): Promise<Page> => {
+    const [, kind, check] = /^\/(livez|readyz)(?:\/(\w+))?$/.exec(path) ?? [];
+    const page = pages.get(path);
+    if (page === undefined && kind === undefined) return json(404, { error: 'not found' });
+    const query = new URLSearchParams(url.slice(path.length + 1));
+    if (method !== 'GET' && method !== 'HEAD') return json(405, { error: 'method not allowed' });
+    if (page !== undefined) return page(query);
+    return checked(kind === 'livez' ? LIVENESS : readiness(options), check, query);
+  };
+  return (exchange) => {
+    if (
+      options.gateway !== undefined &&
+      GATEWAY_PREFIXES.some((prefix) => exchange.path.startsWith(prefix))
+    ) {
+      return options.gateway.handle(exchange);
+    }
+    exchange.listen(NOT_LISTENING);
+    answer(exchange)
+      .catch((error: unknown) => {
+        options.onDefect?.(error instanceof Error ? error : new Error(String(error)));
+        return json(500, { error: 'internal error' });
+      })
+      .then((page) => send(exchange, page))
+      .catch(() => exchange.destroy());
+  };
+}
+
+function health(options: HttpHandlerOptions, query: URLSearchParams): Page {
+  const reason = sickness(options, query);
+  const { health: tally } = options;
+  if (tally !== undefined) tally[reason === null ? 'successes' : 'failures']++;
+  if (reason !== null) return json(503, { health: 'false', reason });
+  return json(200, { health: 'true', reason: '' });
+}
+
+/** As in etcd, `?serializable=true` checks only this member; `?exclude=NOSPACE` skips an alarm. */
+function sickness({ status, alarms }: HttpHandlerOptions, query: URLSearchParams): string | null {
+  const excluded = query.getAll('exclude');
+  const alarm = alarms?.().find((name) => !excluded.includes(name));
+  if (alarm !== undefined) return `ALARM ${alarm}`;
+  const isLocal = query.get('serializable') === 'true';
+  return !isLocal && status().leader === null ? 'RAFT NO LEADER' : null;
+}
+
+/** Names of checks, each with why it failed, or null. */
+type Checks = readonly (readonly [name: string, failure: string | null])[];
+
+const LIVENESS: Checks = [['serializable_read', null]];
+
+function readiness({ status, alarms }: HttpHandlerOptions): Checks {
+  const isCorrupt = alarms?.().includes('CORRUPT') === true;
+  return [
+    ['data_corruption', isCorrupt ? 'the alarm CORRUPT is raised' : null],
+    ['serializable_read', null],
+    ['linearizable_read', status().leader === null ? 'no leader' : null],
+    ['non_learner', null],
+  ];
+}
+
+/** As in etcd: `/readyz`, `/readyz/CHECK`, `?exclude=CHECK`, and `?verbose` to list all. */
+function checked(results: Checks, name: string | undefined, query: URLSearchParams): Page {
+  const excluded = query.getAll('exclude');
+  const wanted =
+    name === undefined
+      ? results.filter(([each]) => !excluded.includes(each))
+      : results.filter(([each]) => each === name);
+  if (name !== undefined && wanted.length === 0) return json(404, { error: 'no such check' });
+  const isGood = wanted.every(([, failure]) => failure === null);
+  if (isGood && !query.has('verbose')) return text(200, 'ok');
+  const lines = wanted.map(([each, failure]) =>
+    failure === null ? `[+]${each} ok` : `[-]${each} failed: ${failure}`,
+  );
+  return isGood ? text(200, [...lines, 'ok'].join('\n')) : text(503, lines.join('\n'));
+}
+
+/** Clients of etcd look at the first two, and take `x.y.z` for a version. */
+function versions(quorate: string): Readonly<Record<string, string>> {
+  return { etcdserver: ETCD_VERSION, etcdcluster: ETCD_CLUSTER_VERSION, quorate };
+}
+
+function json(status: number, value: Readonly<Record<string, string>>): Page {
+  return { status, type: 'application/json', body: `${JSON.stringify(value)}\n` };
+}
+
+function text(status: number, line: string): Page {
+  return { status, type: 'text/plain; charset=utf-8', body: `${line}\n` };
+}
+
+/** Pages ignore the request body, and discard an answer that the client does not read. */
+const NOT_LISTENING: HttpHandlers = { onData() {}, onEnd() {}, onDrain() {}, onClosed() {} };
+
+function send(exchange: HttpExchange, page: Page): void {
+  const body = Buffer.from(page.body);
+  exchange.respond(page.status, {
+    'content-type': page.type,
+    'content-length': String(body.length),
+    'cache-control': 'no-store',
+    'x-content-type-options': 'nosniff',
+    ...(page.status === 405 ? { allow: 'GET, HEAD' } : {}),
+  });
+  if (exchange.method !== 'HEAD') exchange.write(body);
+  exchange.end();
+}

@@ -1,0 +1,69 @@
+import { API_LIMITS } from '../../api/index.ts';
+import { ETCD_LIMITS, type EtcdLimits } from '../../etcd/index.ts';
+import { GRPC_LIMITS, type GrpcLimits } from '../../grpc/index.ts';
+import { ConfigError, type ServerOptions } from '../options.ts';
+
+/** Service limits that an operator has changed. */
+export interface ServiceLimits {
+  readonly etcd: Partial<EtcdLimits>;
+  readonly grpc: Partial<GrpcLimits>;
+}
+
+/** @throws ConfigError for an invalid number. */
+export function serviceLimits(options: ServerOptions): ServiceLimits {
+  const { maxRequestBytes, maxTxnOps, watchProgressNotifyIntervalMs, maxConcurrentStreams } =
+    options;
+  const requestBytesMax = atLeastOne('--max-request-bytes', maxRequestBytes);
+  // Otherwise the store's own limit applies, which does not count the frame.
+  const isLower = (requestBytesMax ?? Infinity) < API_LIMITS.requestBytesMax;
+  const etcd = {
+    requestBytesMax: isLower ? requestBytesMax : undefined,
+    txnOperationsMax: atMost(
+      atLeastOne('--max-txn-ops', maxTxnOps),
+      // The state machine of every member has the same bound.
+      ETCD_LIMITS.txnOperationsMax,
+    ),
+    progressIntervalMs: atLeastOne(
+      '--watch-progress-notify-interval',
+      watchProgressNotifyIntervalMs,
+    ),
+  };
+  const streams = atLeastOne('--max-concurrent-streams', maxConcurrentStreams);
+  return {
+    etcd: onlyGiven(etcd),
+    // etcd's default of 2^32 − 1 means "no limit". Our own limit is high enough for that.
+    grpc: onlyGiven({
+      streamsMax: atMost(streams, GRPC_LIMITS.streamsMax),
+      keepaliveMs: keepaliveMs(options),
+    }),
+  };
+}
+
+/**
+ * One period serves as both interval and timeout: a ping must be answered before the next one. Two
+ * periods detect a lost client, as interval plus timeout do in etcd.
+ */
+function keepaliveMs(options: ServerOptions): number | undefined {
+  const { grpcKeepaliveIntervalMs: intervalMs, grpcKeepaliveTimeoutMs: timeoutMs } = options;
+  // In etcd, 0 means never. Keep the default, or lost clients would hold their watches forever.
+  if (!intervalMs && !timeoutMs) return undefined;
+  const { keepaliveMs: defaultMs } = GRPC_LIMITS;
+  const lostMs = (intervalMs || defaultMs) + (timeoutMs || defaultMs);
+  return Math.min(defaultMs, Math.ceil(lostMs / 2));
+}
+
+function atLeastOne(option: string, value: number | undefined): number | undefined {
+  if (value === undefined || (Number.isSafeInteger(value) && value >= 1)) return value;
+  throw new ConfigError(`${option}: ${value} is not possible: give an integer from 1`);
+}
+
+function atMost(value: number | undefined, max: number): number | undefined {
+  return value === undefined ? undefined : Math.min(value, max);
+}
+
+function onlyGiven<Name extends string>(
+  values: Readonly<Record<Name, number | undefined>>,
+): Partial<Record<Name, number>> {
+  const given = Object.entries(values).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(given) as Partial<Record<Name, number>>;
+}

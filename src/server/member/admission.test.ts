@@ -1,0 +1,31 @@
+import { expect, test } from 'vitest';
+import { type Alarm, decodeAnswer, encodeCommand } from '../../api/index.ts';
+import { silentLog } from '../../io/index.ts';
+import { put, text, txn } from '../../kv/testing/harness.ts';
+import { Quota } from '../upkeep/quota.ts';
+import { refusalOf } from './admission.ts';
+
+const quota = new Quota({ quotaBytes: 0, usedBytes: () => 0, log: silentLog });
+const command = encodeCommand({ type: 'operation', session: null, operation: put('a', 'b') });
+
+function codeOf(alarms: readonly Alarm[], leads: boolean): string | null {
+  const refusal = refusalOf(command, { quota, alarms, level: 2, leads: () => leads });
+  const answer = refusal && decodeAnswer(refusal);
+  return answer?.type === 'error' ? answer.code : null;
+}
+
+test('only the leader refuses for an alarm: others may hear later that it was disarmed', () => {
+  const alarms: Alarm[] = [{ memberId: 5n, kind: 'noSpace' }];
+  expect([codeOf(alarms, true), codeOf(alarms, false)]).toEqual(['NO_SPACE', null]);
+  expect(codeOf([], true)).toBe(null);
+});
+
+test('a leader keeps new steps out of the log until all members know them', () => {
+  const operation = txn([], [{ type: 'increment', key: text('n'), by: 1 }]);
+  const bytes = encodeCommand({ type: 'operation', session: null, operation });
+  const [early, later] = [1, 2].map((level) =>
+    refusalOf(bytes, { quota, alarms: [], level, leads: () => true }),
+  );
+  expect(early && decodeAnswer(early)).toMatchObject({ code: 'OVERLOADED' });
+  expect(later).toBeNull();
+});

@@ -1,0 +1,61 @@
+import {
+  type Alarm,
+  type AlarmKind,
+  type ErrorCode,
+  encodeAnswer,
+  isAlarmCommand,
+  needsStepsLevel,
+  STEPS_LEVEL,
+} from '../../api/index.ts';
+import { decoded, mayAddData, mayChangeData, type Quota } from '../upkeep/quota.ts';
+
+const FULL = refusal(
+  'NO_SPACE',
+  'database space exceeded: delete keys and compact, raise --quota-backend-bytes, or make room ' +
+    'on the disk',
+);
+
+/** An alarm that was raised by hand must be disarmed by hand. */
+const RAISED: Readonly<Record<AlarmKind, Uint8Array>> = {
+  noSpace: refusal('NO_SPACE', 'the alarm NOSPACE was raised: disarm it (etcdctl alarm disarm)'),
+  corrupt: refusal('CORRUPT', 'the alarm CORRUPT was raised: disarm it (etcdctl alarm disarm)'),
+};
+
+/** The clerk retries this one, because a new cluster reaches the level within a moment. */
+const TOO_NEW = refusal(
+  'OVERLOADED',
+  `increment, move and unchangedSince need feature level ${STEPS_LEVEL}: start and upgrade all ` +
+    'members (quorate status)',
+);
+
+function refusal(code: ErrorCode, message: string): Uint8Array {
+  return encodeAnswer({ type: 'error', code, message, leader: null });
+}
+
+/** The conditions that decide whether a command may enter the log. */
+interface Admission {
+  readonly quota: Quota;
+  readonly alarms: readonly Alarm[];
+  /** Feature level of the cluster. */
+  readonly level: number;
+  readonly leads: () => boolean;
+}
+
+/**
+ * The refusal of an encoded command; null if it may enter the log. The leader checks before it
+ * proposes, so an alarm changes no result of the state machine. Other members do not check, because
+ * they may not know yet that an alarm was disarmed.
+ */
+export function refusalOf(
+  command: Uint8Array,
+  { quota, alarms, level, leads }: Admission,
+): Uint8Array | null {
+  const early = level < STEPS_LEVEL ? decoded(command) : null;
+  if (early !== null && needsStepsLevel(early) && leads()) return TOO_NEW;
+  if (alarms.length > 0 && !isAlarmCommand(command) && leads()) {
+    const isRaised = (kind: AlarmKind): boolean => alarms.some((alarm) => alarm.kind === kind);
+    if (isRaised('corrupt') && mayChangeData(command)) return RAISED.corrupt;
+    if (isRaised('noSpace') && mayAddData(command)) return RAISED.noSpace;
+  }
+  return quota.refuses(command) ? FULL : null;
+}

@@ -1,0 +1,287 @@
+import { expect, test } from 'vitest';
+import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { utf8Bytes, utf8String } from '../../lib/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import type { Forward, ForwardReply } from '../../transport/index.ts';
+import type { ForwardLimits } from '../limits.ts';
+import { type AttemptDone, Forwarder, type ForwardRefusals } from './forwarder.ts';
+
+const REFUSALS: ForwardRefusals = {
+  noLeader: utf8Bytes('noLeader'),
+  leadershipLost: utf8Bytes('leadershipLost'),
+  timeout: utf8Bytes('timeout'),
+  overloaded: utf8Bytes('overloaded'),
+  stopped: utf8Bytes('stopped'),
+};
+
+/** Members that forward commands to each other. The leader executes them. */
+class World {
+  readonly clock = new ManualClock();
+  leader: MemberId | null = 1n;
+  term = 1;
+  /** False: there are no links, so messages are not taken. */
+  hasLinks = true;
+  /** True: messages are taken and lost. */
+  loses = false;
+  /** The executed commands, in order. */
+  readonly executed: string[] = [];
+  readonly members = new Map<MemberId, Forwarder>();
+  /** Index of the last entry that each has applied; a command is an entry. */
+  readonly applied = new Map<MemberId, number>();
+  /** False if some members run one of the first builds. */
+  mayTellIndex = true;
+  /** Members that were told at once how far the log is committed. */
+  readonly told: MemberId[] = [];
+
+  constructor(limits: Partial<ForwardLimits> = {}) {
+    for (const id of [1n, 2n]) this.members.set(id, this.#member(id, limits));
+  }
+
+  #member(memberId: MemberId, limits: Partial<ForwardLimits>): Forwarder {
+    return new Forwarder({
+      memberId,
+      clock: this.clock,
+      random: { uint32: () => 7 },
+      requestTimeoutMs: 1_000,
+      execute: (command, done) => this.#execute(memberId, command, done),
+      read: (_query, done) => done(this.leader === null ? null : utf8Bytes('read')),
+      leadership: () => ({ leader: this.leader, term: this.term }),
+      send: (message) => this.#send(message),
+      isConnected: () => this.hasLinks,
+      appliedIndex: () => this.applied.get(memberId) ?? 1_000,
+      mayTellIndex: () => this.mayTellIndex,
+      announceCommit: (to) => void this.told.push(to),
+      refusals: REFUSALS,
+      limits,
+    });
+  }
+
+  #execute(at: MemberId, command: Uint8Array, done: AttemptDone): void {
+    if (this.leader !== at) return done(null);
+    this.executed.push(utf8String(command) ?? '');
+    done(utf8Bytes(`done ${utf8String(command)}`));
+  }
+
+  #send(message: Forward | ForwardReply): boolean {
+    if (!this.hasLinks) return false;
+    if (!this.loses) this.clock.defer(() => this.members.get(message.to)?.receive(message));
+    return true;
+  }
+
+  /** Gives a command to a member; its answers arrive in the list. */
+  ask(at: MemberId, command: string): string[] {
+    const answers: string[] = [];
+    this.members.get(at)?.execute(utf8Bytes(command), (answer) => {
+      answers.push(utf8String(answer) ?? '');
+    });
+    return answers;
+  }
+}
+
+test('a command given to a follower is executed once, by the leader, and answered', () => {
+  const world = new World();
+  const answers = [world.ask(2n, 'a'), world.ask(2n, 'b'), world.ask(1n, 'c')];
+  world.clock.pass(1);
+  expect(answers).toEqual([['done a'], ['done b'], ['done c']]);
+  expect([...world.executed].sort()).toEqual(['a', 'b', 'c']);
+});
+
+/** A member that is three entries behind the leader, and what it says to a client. */
+function askedBehind(world: World): string[] {
+  world.applied.set(1n, 10).set(2n, 7);
+  const answers = world.ask(2n, 'a');
+  world.clock.pass(1);
+  expect(world.executed).toEqual(['a']);
+  return answers;
+}
+
+test('a follower answers when it has applied the command itself, which it learns at once', () => {
+  const world = new World();
+  const answers = askedBehind(world);
+  expect(world.told).toEqual([2n]);
+  world.members.get(2n)?.applied(9);
+  expect(answers).toEqual([]);
+  world.members.get(2n)?.applied(10);
+  expect(answers).toEqual(['done a']);
+});
+
+test('a follower that cannot apply a command gives the answer it knows in the end', () => {
+  const world = new World({ applyWaitMs: 300 });
+  const answers = askedBehind(world);
+  Object.assign(world, { leader: 3n, term: 2, hasLinks: false });
+  world.members.get(2n)?.leaderChanged();
+  world.clock.pass(200);
+  expect(answers).toEqual([]);
+  world.clock.pass(200);
+  expect(answers).toEqual(['done a']);
+});
+
+test('a command whose outcome shows here is answered, also if its answer never comes', () => {
+  const world = new World();
+  world.loses = true;
+  const answers = [world.ask(2n, 'a'), world.ask(2n, 'b')];
+  world.clock.pass(1);
+  world.members.get(2n)?.settle(utf8Bytes('a'), utf8Bytes('known'));
+  expect(answers).toEqual([['known'], []]);
+});
+
+test('closing gives the answers that are known', () => {
+  const world = new World();
+  const answers = askedBehind(world);
+  world.members.get(2n)?.close();
+  expect(answers).toEqual(['done a']);
+});
+
+test('a member of the first builds tells no index, and its answers are given at once', () => {
+  const world = new World();
+  world.mayTellIndex = false;
+  expect(askedBehind(world)).toEqual(['done a']);
+});
+
+test('commands are cut into messages within the bounds, and none is lost', () => {
+  const world = new World({ messageBytesMax: 8, messageItemsMax: 2 });
+  const commands = ['aa', 'bb', 'cc', 'much longer than a message', 'dd'];
+  const answers = commands.map((command) => world.ask(2n, command));
+  world.clock.pass(1);
+  expect(answers).toEqual(commands.map((command) => [`done ${command}`]));
+  expect(world.executed).toEqual(commands);
+});
+
+test('without a leader a command waits for one, and is refused when none comes', () => {
+  const world = new World();
+  world.leader = null;
+  const [late, never] = [world.ask(2n, 'late'), world.ask(2n, 'never')];
+  world.clock.pass(500);
+  expect([late, never]).toEqual([[], []]);
+  world.leader = 1n;
+  world.clock.pass(100);
+  expect(late).toEqual(['done late']);
+  world.leader = null;
+  const refused = world.ask(2n, 'refused');
+  world.clock.pass(1_100);
+  expect(refused).toEqual(['noLeader']);
+  expect(world.executed).toEqual(['late', 'never']);
+});
+
+test('one that the transport did not take, or that met no leader, is tried again', () => {
+  const world = new World();
+  world.hasLinks = false;
+  const unsent = world.ask(2n, 'unsent');
+  world.clock.pass(100);
+  world.hasLinks = true;
+  world.clock.pass(100);
+  expect(unsent).toEqual(['done unsent']);
+  world.leader = 2n;
+  const moved = world.ask(1n, 'moved');
+  world.leader = 1n;
+  world.clock.pass(200);
+  expect(moved).toEqual(['done moved']);
+  expect(world.executed).toEqual(['unsent', 'moved']);
+});
+
+test('one whose answer stays away ends as unknown, and is never sent again', () => {
+  const world = new World();
+  world.loses = true;
+  const answers = world.ask(2n, 'lost');
+  world.clock.pass(900);
+  expect(answers).toEqual([]);
+  world.loses = false;
+  world.clock.pass(500);
+  expect(answers).toEqual(['timeout']);
+  expect(world.executed).toEqual([]);
+});
+
+/** Leaves a command unanswered at the first leader, then changes the leader. */
+function givenToFormerLeader(world: World): string[] {
+  world.loses = true;
+  const answers = world.ask(2n, 'given');
+  world.clock.pass(1);
+  world.leader = null;
+  world.members.get(2n)?.leaderChanged();
+  expect(answers).toEqual([]);
+  Object.assign(world, { leader: 3n, term: 2 });
+  return answers;
+}
+
+test('a new leader ends at once what was given to one that is out of reach', () => {
+  const world = new World();
+  const answers = givenToFormerLeader(world);
+  world.hasLinks = false;
+  world.members.get(2n)?.leaderChanged();
+  expect(answers).toEqual(['leadershipLost']);
+});
+
+test('a former leader that is connected may still answer, for a while', () => {
+  const world = new World();
+  const silent = givenToFormerLeader(world);
+  const late = new World();
+  const answers = givenToFormerLeader(late);
+  for (const { members } of [world, late]) members.get(2n)?.leaderChanged();
+  const reply = { id: 7 * 2 ** 20, answer: utf8Bytes('done given') };
+  const message = { type: 'forwardReply', from: 1n, to: 2n, appliedIndex: null } as const;
+  late.members.get(2n)?.receive({ ...message, answers: [reply] });
+  expect(answers).toEqual(['done given']);
+  world.clock.pass(400);
+  expect(silent).toEqual([]);
+  world.clock.pass(200);
+  expect(silent).toEqual(['leadershipLost']);
+});
+
+test('an answer of somebody who was not asked, or to another id, is not taken', () => {
+  const world = new World();
+  world.loses = true;
+  const answers = world.ask(2n, 'mine');
+  world.clock.pass(1);
+  const answer = utf8Bytes('forged');
+  const answers2 = [{ id: 7 * 2 ** 20, answer }];
+  const forged = { type: 'forwardReply', to: 2n, answers: answers2, appliedIndex: null } as const;
+  world.members.get(2n)?.receive({ ...forged, from: 3n });
+  world.members.get(2n)?.receive({ ...forged, from: 1n, answers: [{ id: 8, answer }] });
+  expect(answers).toEqual([]);
+  world.members.get(2n)?.receive({ ...forged, from: 1n });
+  expect(answers).toEqual(['forged']);
+});
+
+test('beyond its bounds it refuses, and what ended makes room again', () => {
+  const world = new World({ pendingMax: 2, pendingBytesMax: 10 });
+  world.leader = null;
+  world.ask(2n, 'one');
+  world.ask(2n, 'two');
+  expect(world.ask(2n, 'three')).toEqual(['overloaded']);
+  world.leader = 1n;
+  world.clock.pass(200);
+  expect(world.ask(2n, 'eleven bytes')).toEqual(['overloaded']);
+  const fits = world.ask(2n, 'ten bytes.');
+  world.clock.pass(1);
+  expect(fits).toEqual(['done ten bytes.']);
+});
+
+test('reads wait for a leader as well', () => {
+  const world = new World();
+  world.leader = null;
+  const answers: string[] = [];
+  const query = { serializable: false, query: { type: 'leases' } } as const;
+  world.members.get(2n)?.read(query, (answer) => answers.push(utf8String(answer) ?? ''));
+  world.clock.pass(200);
+  expect(answers).toEqual([]);
+  world.leader = 1n;
+  world.clock.pass(100);
+  expect(answers).toEqual(['read']);
+});
+
+test('closing answers everything: sent ones as unknown, others as not applied', () => {
+  const world = new World();
+  world.loses = true;
+  const sent = world.ask(2n, 'sent');
+  world.clock.pass(1);
+  world.leader = null;
+  const waiting = world.ask(2n, 'waiting');
+  world.clock.pass(1);
+  world.members.get(2n)?.close();
+  expect([sent, waiting, world.ask(2n, 'late')]).toEqual([
+    ['leadershipLost'],
+    ['stopped'],
+    ['stopped'],
+  ]);
+  expect(world.clock.timers).toBe(0);
+});

@@ -1,0 +1,367 @@
+import type { KvService, Query, Reply } from '../../api/index.ts';
+import type { Clock, Random, Timer } from '../../io/index.ts';
+import { assert, equalBytes, IntMap } from '../../lib/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import type { Forward, ForwardAnswer, ForwardReply } from '../../transport/index.ts';
+import { FORWARD_LIMITS, type ForwardLimits } from '../limits.ts';
+
+/** Gets the encoded answer of a local attempt; null if nothing happened for lack of a leader. */
+export type AttemptDone = (answer: Uint8Array | null) => void;
+
+/** Encoded answers for requests that get no result. */
+export interface ForwardRefusals {
+  /** Not applied: no leader was found in time. */
+  readonly noLeader: Uint8Array;
+  /** Unknown: the command was forwarded, and the leader has changed. */
+  readonly leadershipLost: Uint8Array;
+  /** Unknown: the command was forwarded, and no answer came in time. */
+  readonly timeout: Uint8Array;
+  /** Not applied: too many wait. */
+  readonly overloaded: Uint8Array;
+  /** Not applied: this member is being closed. */
+  readonly stopped: Uint8Array;
+}
+
+export interface ForwarderParts {
+  readonly memberId: MemberId;
+  readonly clock: Clock;
+  readonly random: Pick<Random, 'uint32'>;
+  readonly requestTimeoutMs: number;
+  /** Executes the command if this member leads. */
+  readonly execute: (command: Uint8Array, done: AttemptDone) => void;
+  /** Answers the query if a leader confirms it. */
+  readonly read: (query: Query, done: AttemptDone) => void;
+  readonly leadership: () => Leadership;
+  /** False: not sent. */
+  readonly send: (message: Forward | ForwardReply) => boolean;
+  /** Index of the last entry that this member has applied. */
+  readonly appliedIndex: () => number;
+  /** Whether all members understand a reply that carries an index. */
+  readonly mayTellIndex: () => boolean;
+  /** Tells that member at once how far the log is committed. */
+  readonly announceCommit: (memberId: MemberId) => void;
+  /** True while there is a link to that member. */
+  readonly isConnected: (memberId: MemberId) => boolean;
+  readonly refusals: ForwardRefusals;
+  /** Default FORWARD_LIMITS. */
+  readonly limits?: Partial<ForwardLimits>;
+}
+
+/** The leader known to this member, and its term. */
+export interface Leadership {
+  readonly leader: MemberId | null;
+  readonly term: number;
+}
+
+interface Request {
+  readonly command: Uint8Array;
+  readonly reply: Reply;
+  readonly deadlineMs: number;
+}
+
+interface Pending extends Request {
+  readonly id: number;
+  readonly leader: MemberId;
+  readonly term: number;
+  /** The answer if the deadline passes first. */
+  readonly refusal: Uint8Array;
+  /** The leader's answer, held until this member has applied the command; null: none yet. */
+  readonly answer: Uint8Array | null;
+}
+
+/**
+ * A service that answers at any member, for clients that do not track the leader. Other members
+ * forward each command to the leader once. They retry until the deadline only if the command was
+ * certainly not accepted. So no command is applied twice, and the reported outcome is as exact as
+ * the leader's.
+ *
+ *   execute ──▶ here? ──no──▶ queued for this turn ──▶ pending ──▶ answered ──▶ applied here
+ *                 ▲              │ no leader, no link     │ "I do not lead"
+ *                 └── retryMs ── waiting ◀────────────────┘
+ *
+ * As in etcd, a client that has its answer sees the change at the member it called, even with a
+ * serializable read. A member that is cut off meanwhile cannot apply the command. It still returns
+ * the known answer after `applyWaitMs`. Only a serializable read may then miss the change.
+ */
+export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
+  readonly #parts: ForwarderParts;
+  readonly #limits: ForwardLimits;
+  /** To be sent at the end of this turn. */
+  #queue: Request[] = [];
+  /** Sent and not answered, by id. */
+  readonly #pending = new IntMap<Pending>();
+  /** Commands with an answer, by the index that this member has to apply first; ascending. */
+  #answered: { readonly index: number; readonly ids: readonly number[] }[] = [];
+  /** To be tried again. */
+  #waiting: (() => void)[] = [];
+  /** This turn's answers to commands that peers forwarded. */
+  readonly #answers = new Map<MemberId, ForwardAnswer[]>();
+  /** Size of the commands that are queued, pending or waiting. */
+  #bytes = 0;
+  /**
+   * Ids must differ from those of the previous process, whose answers may still be in flight. Null
+   * before the first id.
+   */
+  #nextId: number | null = null;
+  #isFlushing = false;
+  #timer: Timer | null = null;
+  #isClosed = false;
+
+  constructor(parts: ForwarderParts) {
+    this.#parts = parts;
+    this.#limits = { ...FORWARD_LIMITS, ...parts.limits };
+  }
+
+  // ── this member's clients ────────────────────────────────────────────────────────────────────
+
+  execute(command: Uint8Array, reply: Reply): void {
+    const { clock, requestTimeoutMs } = this.#parts;
+    this.#try({ command, reply, deadlineMs: clock.nowMs() + requestTimeoutMs });
+  }
+
+  /** @returns undefined: nothing waits for changes here. */
+  read(query: Query, reply: Reply): undefined {
+    const { clock, requestTimeoutMs, refusals } = this.#parts;
+    const deadlineMs = clock.nowMs() + requestTimeoutMs;
+    const attempt = (): void => {
+      if (this.#isClosed) return reply(refusals.stopped);
+      this.#parts.read(query, (answer) => {
+        if (answer !== null) reply(answer);
+        else if (clock.nowMs() >= deadlineMs) reply(refusals.noLeader);
+        else this.#wait(attempt);
+      });
+    };
+    attempt();
+  }
+
+  /**
+   * The leader changed or became unknown. A former leader answers every forwarded command, even if
+   * it can no longer commit it. If it is still connected, its answers get a little time to arrive.
+   */
+  leaderChanged(): void {
+    const { leadership, clock, isConnected, refusals } = this.#parts;
+    const { leader, term } = leadership();
+    if (leader === null) return;
+    const refusal = refusals.leadershipLost;
+    const endMs = clock.nowMs() + this.#limits.lateAnswerMs;
+    for (const pending of this.#pending.values()) {
+      const { id, deadlineMs } = pending;
+      if (pending.term >= term || pending.refusal === refusal) continue;
+      if (pending.answer !== null) continue;
+      if (!isConnected(pending.leader)) this.#end(id, refusal);
+      else this.#pending.set(id, { ...pending, refusal, deadlineMs: Math.min(deadlineMs, endMs) });
+    }
+  }
+
+  /** Answers a command whose outcome this member knows, and whose answer may not come any more. */
+  settle(command: Uint8Array, answer: Uint8Array): void {
+    for (const pending of this.#pending.values()) {
+      if (equalBytes(pending.command, command)) this.#end(pending.id, answer);
+    }
+  }
+
+  /** Answers everything that waits. Safe to call twice. */
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    this.#timer = null;
+    const { stopped, leadershipLost } = this.#parts.refusals;
+    for (const { command, reply } of this.#queue.splice(0)) {
+      this.#bytes -= command.length;
+      reply(stopped);
+    }
+    for (const { id, answer } of this.#pending.values()) this.#end(id, answer ?? leadershipLost);
+    this.#answered = [];
+    for (const attempt of this.#waiting.splice(0)) attempt();
+  }
+
+  #try(request: Request): void {
+    const { refusals, execute } = this.#parts;
+    if (this.#isClosed) return request.reply(refusals.stopped);
+    execute(request.command, (answer) => {
+      if (answer !== null) return request.reply(answer);
+      const { pendingMax, pendingBytesMax } = this.#limits;
+      const count = this.#queue.length + this.#pending.size + this.#waiting.length;
+      const bytes = this.#bytes + request.command.length;
+      if (count >= pendingMax || bytes > pendingBytesMax) return request.reply(refusals.overloaded);
+      this.#bytes = bytes;
+      this.#queue.push(request);
+      this.#schedule();
+    });
+  }
+
+  #tryAgain(request: Request): void {
+    const { clock, refusals } = this.#parts;
+    const { command, deadlineMs, reply } = request;
+    if (clock.nowMs() < deadlineMs) {
+      return this.#wait(() => {
+        this.#bytes -= command.length;
+        this.#try(request);
+      });
+    }
+    this.#bytes -= command.length;
+    reply(refusals.noLeader);
+  }
+
+  #wait(attempt: () => void): void {
+    this.#waiting.push(attempt);
+    this.#arm();
+  }
+
+  // ── between members ──────────────────────────────────────────────────────────────────────────
+
+  /** Takes a message that the transport received. */
+  receive(message: Forward | ForwardReply): void {
+    if (this.#isClosed) return;
+    if (message.type === 'forward') return this.#serve(message);
+    const index = message.appliedIndex ?? 0;
+    const isApplied = index <= this.#parts.appliedIndex();
+    const ids: number[] = [];
+    for (const { id, answer } of message.answers) {
+      const pending = this.#pending.get(id);
+      if (pending === undefined || pending.leader !== message.from) continue;
+      if (answer === null) {
+        this.#pending.delete(id);
+        this.#tryAgain(pending);
+      } else if (isApplied) {
+        this.#end(id, answer);
+      } else {
+        this.#keep(pending, answer);
+        ids.push(id);
+      }
+    }
+    if (ids.length > 0) this.#answered.push({ index, ids });
+  }
+
+  /** Holds an answer back until `applied`, within bounds. */
+  #keep(pending: Pending, answer: Uint8Array): void {
+    const endMs = this.#parts.clock.nowMs() + this.#limits.applyWaitMs;
+    const deadlineMs = Math.min(pending.deadlineMs, endMs);
+    this.#pending.set(pending.id, { ...pending, answer, deadlineMs });
+  }
+
+  /** This member has applied the log up to `index`. */
+  applied(index: number): void {
+    while ((this.#answered[0]?.index ?? Number.POSITIVE_INFINITY) <= index) {
+      for (const id of this.#answered.shift()?.ids ?? []) {
+        const answer = this.#pending.get(id)?.answer ?? null;
+        if (answer !== null) this.#end(id, answer);
+      }
+    }
+  }
+
+  #serve({ from, firstId, commands }: Forward): void {
+    for (const [i, command] of commands.entries()) {
+      this.#parts.execute(command, (answer) => {
+        const answers = this.#answers.get(from) ?? [];
+        this.#answers.set(from, answers);
+        answers.push({ id: firstId + i, answer });
+        this.#schedule();
+      });
+    }
+  }
+
+  #end(id: number, answer: Uint8Array): void {
+    const pending = this.#pending.get(id);
+    if (pending === undefined) return;
+    this.#pending.delete(id);
+    this.#bytes -= pending.command.length;
+    const isEmpty = this.#queue.length + this.#pending.size + this.#waiting.length === 0;
+    assert(!isEmpty || this.#bytes === 0, 'commands that are gone count', { bytes: this.#bytes });
+    pending.reply(answer);
+  }
+
+  // ── once a turn ──────────────────────────────────────────────────────────────────────────────
+
+  #schedule(): void {
+    if (this.#isFlushing) return;
+    this.#isFlushing = true;
+    this.#parts.clock.defer(() => {
+      this.#isFlushing = false;
+      this.#sendAnswers();
+      this.#sendQueue();
+    });
+  }
+
+  #sendQueue(): void {
+    const { memberId, leadership, send, refusals } = this.#parts;
+    const queue = this.#queue;
+    this.#queue = [];
+    const { leader, term } = leadership();
+    for (const part of partsOf(queue, ({ command }) => command.length, this.#limits)) {
+      const commands = part.map(({ command }) => command);
+      const firstId = this.#takeIds(commands.length);
+      const isElsewhere = leader !== null && leader !== memberId;
+      if (
+        !isElsewhere ||
+        !send({ type: 'forward', from: memberId, to: leader, firstId, commands })
+      ) {
+        for (const request of part) this.#tryAgain(request);
+        continue;
+      }
+      for (const [i, request] of part.entries()) {
+        const id = firstId + i;
+        const refusal = refusals.timeout;
+        this.#pending.set(id, { ...request, id, leader, term, refusal, answer: null });
+      }
+      this.#arm();
+    }
+  }
+
+  #takeIds(count: number): number {
+    const first = this.#nextId ?? this.#parts.random.uint32() * 2 ** 20;
+    this.#nextId = first + count;
+    return first;
+  }
+
+  /** If an answer is lost, its command times out with an unknown outcome. */
+  #sendAnswers(): void {
+    const { memberId, send, mayTellIndex, announceCommit } = this.#parts;
+    const appliedIndex = mayTellIndex() ? this.#parts.appliedIndex() : null;
+    for (const [to, answers] of this.#answers) {
+      if (appliedIndex !== null) announceCommit(to);
+      for (const part of partsOf(answers, ({ answer }) => answer?.length ?? 0, this.#limits)) {
+        send({ type: 'forwardReply', from: memberId, to, answers: part, appliedIndex });
+      }
+    }
+    this.#answers.clear();
+  }
+
+  #arm(): void {
+    if (this.#timer !== null || this.#isClosed) return;
+    this.#timer = this.#parts.clock.setTimer(this.#limits.retryMs, () => {
+      this.#timer = null;
+      this.#look();
+    });
+  }
+
+  /** Fails expired requests and retries the rest. */
+  #look(): void {
+    const nowMs = this.#parts.clock.nowMs();
+    for (const { id, deadlineMs, refusal, answer } of this.#pending.values()) {
+      if (deadlineMs <= nowMs) this.#end(id, answer ?? refusal);
+    }
+    for (const attempt of this.#waiting.splice(0)) attempt();
+    if (this.#pending.size > 0) this.#arm();
+  }
+}
+
+/** In pieces of at most `messageBytesMax` and `messageItemsMax`; one item always fits. */
+function* partsOf<T>(
+  items: readonly T[],
+  sizeOf: (item: T) => number,
+  { messageBytesMax, messageItemsMax }: ForwardLimits,
+): Generator<readonly T[]> {
+  let start = 0;
+  let bytes = 0;
+  for (const [i, item] of items.entries()) {
+    const size = sizeOf(item);
+    if (i > start && (bytes + size > messageBytesMax || i - start === messageItemsMax)) {
+      yield items.slice(start, i);
+      start = i;
+      bytes = 0;
+    }
+    bytes += size;
+  }
+  if (start < items.length) yield items.slice(start);
+}

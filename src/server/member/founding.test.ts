@@ -1,0 +1,140 @@
+import { expect, test } from 'vitest';
+import { type ClusterState, encodeClusterCommand } from '../../kv/index.ts';
+import { hex } from '../../lib/index.ts';
+import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
+import { FIRST_LINEAGE, type Lineage } from '../../transport/index.ts';
+import { seededRandom } from '../../transport/testing/index.ts';
+import { Founding, knownLife, lineageOf } from './founding.ts';
+
+const BLANK: ClusterState = { level: 1, life: null };
+const LIFE = { id: 'a'.repeat(32), previous: null, isProvisional: false };
+
+/** Member 1 of three. Its proposals are recorded, and applied when the test says so. */
+class Scene {
+  readonly clock = new VirtualClock();
+  readonly state = { machine: BLANK, flush: (done: (error: null) => void) => done(null) };
+  readonly peers = new Map<bigint, Lineage>();
+  readonly proposed: string[] = [];
+  readonly told: Lineage[] = [];
+  readonly lines: string[] = [];
+  leads = true;
+  readonly founding: Founding;
+
+  constructor(machine: ClusterState = BLANK) {
+    this.state.machine = machine;
+    const say = (message: string): void => void this.lines.push(message);
+    this.founding = new Founding({
+      clock: this.clock,
+      log: { debug: say, info: say, warn: say, error: say },
+      random: seededRandom(1),
+      state: this.state,
+      others: () => [2n, 3n],
+      voters: () => [1n, 2n, 3n],
+      isEmpty: false,
+      leads: () => this.leads,
+      lineageOf: (id) => this.peers.get(id) ?? null,
+      tell: (lineage) => this.told.push(lineage),
+      propose: (command, done) => {
+        this.proposed.push(hex(command));
+        done();
+      },
+    });
+  }
+
+  apply(machine: ClusterState): void {
+    this.state.machine = machine;
+    this.founding.afterApply();
+  }
+
+  meet(id: bigint, cluster: ClusterState): void {
+    this.peers.set(id, lineageOf(cluster, false));
+  }
+
+  /** The commands of the next moments, each once. */
+  next(): string[] {
+    this.proposed.length = 0;
+    for (let look = 0; look < 4; look++) {
+      this.clock.advance(50);
+      this.founding.look();
+    }
+    return [...new Set(this.proposed.map((command) => command.slice(0, 6)))];
+  }
+}
+
+let scene: Scene;
+
+const RAISE = hex(encodeClusterCommand({ level: 2, life: null, isProvisional: false }));
+const GIVE_LIFE = '000200';
+
+test('the level rises when all members know it; the life comes when all have it', () => {
+  scene = new Scene();
+  scene.meet(2n, BLANK);
+  expect(scene.next()).toEqual([]);
+  scene.meet(3n, BLANK);
+  expect(scene.next()).toEqual([RAISE]);
+  scene.apply({ level: 2, life: null });
+  const voters = [1n, 2n, 3n];
+  expect(scene.told).toEqual([{ ...lineageOf({ level: 2, life: null }, false), voters }]);
+  scene.meet(2n, { level: 2, life: null });
+  expect(scene.next()).toEqual([]);
+  scene.meet(3n, { level: 2, life: null });
+  expect(scene.next()).toEqual([GIVE_LIFE]);
+  expect(scene.proposed[0]).toHaveLength(6 + 32);
+  scene.apply({ level: 2, life: LIFE });
+  expect(scene.told.at(-1)?.life).toEqual(LIFE);
+  expect([scene.next(), scene.founding.awaited]).toEqual([[], []]);
+});
+
+test('nothing rises beside a member of the first builds; the status says why', () => {
+  scene = new Scene();
+  scene.peers.set(2n, FIRST_LINEAGE);
+  expect(scene.next()).toEqual([]);
+  expect(scene.founding.awaited).toEqual([
+    { memberId: 2n, reason: 'its build knows level 1 only: upgrade it' },
+    { memberId: 3n, reason: 'not seen since this leader started' },
+  ]);
+  scene.clock.advance(600_000);
+  scene.founding.look();
+  expect(scene.lines).toHaveLength(1);
+});
+
+test('a member whose data belong to another life is not waited for in silence', () => {
+  scene = new Scene();
+  scene.meet(2n, BLANK);
+  scene.meet(3n, { level: 2, life: LIFE });
+  expect(scene.next()).toEqual([]);
+  expect(scene.founding.awaited.map(({ reason }) => reason)).toEqual([
+    'its data belong to another life of the cluster',
+  ]);
+  expect(scene.founding.isApart).toBe(true);
+});
+
+test('the first leader of a restored cluster replaces its life at once', () => {
+  scene = new Scene({ level: 2, life: { ...LIFE, isProvisional: true } });
+  scene.founding.leadershipChanged();
+  expect(scene.proposed).toHaveLength(1);
+});
+
+test('followers propose nothing', () => {
+  scene = new Scene();
+  scene.leads = false;
+  scene.meet(2n, BLANK);
+  scene.meet(3n, BLANK);
+  expect(scene.next()).toEqual([]);
+});
+
+test('a new leader says that there is no life only when it knows all that was before', () => {
+  const told = (
+    life: ClusterState['life'],
+    role: 'leader' | 'follower',
+    appliedTerm: number,
+  ): string | null | undefined => {
+    return knownLife(life, { role, term: 3, appliedTerm });
+  };
+  expect(told(null, 'leader', 2)).toBe(undefined);
+  expect(told(null, 'leader', 3)).toBe(null);
+  expect(told(null, 'follower', 2)).toBe(null);
+  expect(told(LIFE, 'leader', 2)).toBe(LIFE.id);
+  expect(told({ ...LIFE, isProvisional: true }, 'leader', 2)).toBe(undefined);
+  expect(told({ ...LIFE, isProvisional: true }, 'leader', 3)).toBe(null);
+});

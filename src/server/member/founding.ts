@@ -1,0 +1,231 @@
+import type { MemberStatus } from '../../api/index.ts';
+import type { Clock, Log, Random } from '../../io/index.ts';
+import {
+  type ClusterCommand,
+  type ClusterState,
+  encodeClusterCommand,
+  LEVEL_MAX,
+} from '../../kv/index.ts';
+import { hex } from '../../lib/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import { conflictBetween, type Lineage } from '../../transport/index.ts';
+import type { WalRecovery } from '../../wal/index.ts';
+
+/*
+ * The leader raises the cluster's feature level and gives it its life (docs/decisions/0012):
+ *
+ *   level 1, no life ── all voters know level 2 ──► level 2, no life
+ *                    ── all voters have reached it ──► level 2, life
+ *   level 2, provisional life of a restored snapshot ── at once ──► level 2, life
+ *
+ * The first step is a step of its own, so that a member without a life and with data is known to
+ * belong to the cluster: it has reached level 2.
+ */
+
+/** A wait is logged after this long, milliseconds. */
+const PATIENCE_MS = 30_000;
+/** Between two such lines, milliseconds. */
+const REPORT_EVERY_MS = 3_600_000;
+
+const LIFE_BYTES = 16;
+
+/** A voter that delays the next step. */
+export interface Awaited {
+  readonly memberId: MemberId;
+  readonly reason: string;
+}
+
+export interface FoundingParts {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly random: Pick<Random, 'bytes'>;
+  readonly state: {
+    readonly machine: ClusterState;
+    flush(done: (error: Error | null) => void): void;
+  };
+  /** All members but this one. */
+  readonly others: () => readonly MemberId[];
+  /** The voters of the last configuration in this member's log. */
+  readonly voters: () => readonly MemberId[];
+  /** The member had no data when it started, and may join every life. */
+  readonly isEmpty: boolean;
+  readonly leads: () => boolean;
+  /** The lineage that a peer last reported; null before the first contact. */
+  readonly lineageOf: (memberId: MemberId) => Lineage | null;
+  /** Sends this member's lineage to all peers. */
+  readonly tell: (lineage: Lineage) => void;
+  /** Puts the command into the log. `done` is called once, however it ends. */
+  readonly propose: (command: Uint8Array, done: () => void) => void;
+}
+
+/** Raises the level and assigns the life while this member leads. Reports both to the peers. */
+export class Founding {
+  readonly #parts: FoundingParts;
+  /** The cluster state at the last check. */
+  #seen: ClusterState;
+  /** The cluster state reported to the peers. It is durable. */
+  #told: ClusterState;
+  #awaited: readonly Awaited[] = [];
+  #waitsSinceMs: number | null = null;
+  #reportedMs: number | null = null;
+  #isProposing = false;
+
+  constructor(parts: FoundingParts) {
+    this.#parts = parts;
+    const { level, life } = parts.state.machine;
+    this.#seen = { level, life };
+    this.#told = this.#seen;
+  }
+
+  /** The lineage of this member's data. */
+  get lineage(): Lineage {
+    const { isEmpty, voters } = this.#parts;
+    return { ...lineageOf(this.#told, isEmpty), voters: voters() };
+  }
+
+  /** The voters for which the next step waits; empty on followers, and when all is done. */
+  get awaited(): readonly Awaited[] {
+    return this.#parts.leads() ? this.#awaited : [];
+  }
+
+  /** Whether a peer reported data of another life. */
+  get isApart(): boolean {
+    const { others, lineageOf } = this.#parts;
+    return others().some((id) => {
+      const lineage = lineageOf(id);
+      return lineage !== null && conflictBetween(this.lineage, lineage) === 'life';
+    });
+  }
+
+  /** A batch was applied, or the state of another member installed. */
+  afterApply(): void {
+    const { state, tell } = this.#parts;
+    const { level, life } = state.machine;
+    if (level === this.#seen.level && life === this.#seen.life) return;
+    const cluster = { level, life };
+    this.#seen = cluster;
+    state.flush((error) => {
+      // The replica gets the error at its own next flush, and stops.
+      if (error !== null) return;
+      this.#told = cluster;
+      tell(this.lineage);
+    });
+  }
+
+  /** The set of voters has changed. */
+  votersChanged(): void {
+    this.#parts.tell(this.lineage);
+  }
+
+  /** A new leader does not wait for the next check. */
+  leadershipChanged(): void {
+    this.#step();
+  }
+
+  /** Called periodically. */
+  look(): void {
+    this.#step();
+  }
+
+  #step(): void {
+    const { leads, propose } = this.#parts;
+    if (this.#isProposing || !leads()) return;
+    const command = this.#next();
+    this.#reportWait();
+    if (command === null) return;
+    this.#isProposing = true;
+    propose(encodeClusterCommand(command), () => {
+      this.#isProposing = false;
+    });
+  }
+
+  /** The next command for the cluster; null: nothing to do, or somebody is awaited. */
+  #next(): ClusterCommand | null {
+    const { state, random } = this.#parts;
+    const { level, life } = state.machine;
+    const newLife = (): string => hex(random.bytes(LIFE_BYTES));
+    this.#awaited = [];
+    // Only members that were restored from the same snapshot, or are empty, have come this far.
+    if (life?.isProvisional === true) return { level, life: newLife(), isProvisional: false };
+    if (life === null && level > 1) {
+      this.#await((lineage) => (lineage.level > 1 ? null : 'has not reached level 2 yet'));
+      return this.#awaited.length > 0 ? null : { level, life: newLife(), isProvisional: false };
+    }
+    if (level >= LEVEL_MAX) return null;
+    let next = LEVEL_MAX;
+    this.#await(({ levelMax }) => {
+      next = Math.min(next, levelMax);
+      return levelMax > level ? null : `its build knows level ${levelMax} only: upgrade it`;
+    });
+    return this.#awaited.length > 0 ? null : { level: next, life: null, isProvisional: false };
+  }
+
+  /** Notes the voters that are not ready yet. */
+  #await(problemOf: (lineage: Lineage) => string | null): void {
+    const { others, lineageOf } = this.#parts;
+    this.#awaited = others().flatMap((memberId) => {
+      const lineage = lineageOf(memberId);
+      const reason =
+        lineage === null
+          ? 'not seen since this leader started'
+          : conflictBetween(this.lineage, lineage) !== null
+            ? 'its data belong to another life of the cluster'
+            : problemOf(lineage);
+      return reason === null ? [] : [{ memberId, reason }];
+    });
+  }
+
+  #reportWait(): void {
+    const { clock, log, state } = this.#parts;
+    if (this.#awaited.length === 0) {
+      this.#waitsSinceMs = null;
+      return;
+    }
+    const nowMs = clock.nowMs();
+    this.#waitsSinceMs ??= nowMs;
+    if (nowMs - this.#waitsSinceMs < PATIENCE_MS) return;
+    if (this.#reportedMs !== null && nowMs - this.#reportedMs < REPORT_EVERY_MS) return;
+    this.#reportedMs = nowMs;
+    log.info('the cluster keeps its feature level until all its members can follow', {
+      level: state.machine.level,
+      waitsFor: this.#awaited.map(({ memberId, reason }) => `${memberId.toString(16)}: ${reason}`),
+    });
+  }
+}
+
+/**
+ * Whether a member without data may join any life of the cluster. Three kinds may:
+ *
+ * - a member that lost its data, because it only follows until it has caught up
+ * - a newly added member, for the same reason, until it has a state
+ * - one of two members, because neither decides alone
+ *
+ * All other members without data start a new cluster.
+ */
+export function mayJoinAnyLife(
+  { rejoinFloorTerm, hardState, entries, confState: { voters } }: WalRecovery,
+  { memberId, durableIndex }: { readonly memberId: MemberId; readonly durableIndex: number },
+): boolean {
+  if (rejoinFloorTerm !== null) return true;
+  // An added member's log starts with a configuration that does not include it.
+  if (!voters.includes(memberId)) return durableIndex === 0;
+  return voters.length < 3 && hardState === null && entries.length === 0;
+}
+
+/**
+ * The life that a member reports to clerks. A new leader without a life reports nothing until it
+ * has applied an entry of its own term. An earlier entry may still assign the life.
+ */
+export function knownLife(
+  life: ClusterState['life'],
+  of: Pick<MemberStatus, 'role' | 'term'> & { readonly appliedTerm: number },
+): string | null | undefined {
+  // A provisional one is about to be replaced.
+  if (life !== null && !life.isProvisional) return life.id;
+  return of.role === 'leader' && of.appliedTerm < of.term ? undefined : null;
+}
+
+/** The lineage that a member with this state reports to its peers. */
+export function lineageOf({ level, life }: ClusterState, isEmpty: boolean): Lineage {
+  return { levelMax: LEVEL_MAX, level, life, isEmpty: isEmpty && life === null };
+}

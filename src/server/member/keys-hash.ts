@@ -1,0 +1,101 @@
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { Worker } from 'node:worker_threads';
+import type { HistorySpan } from '../../etcd/index.ts';
+import type { Log } from '../../io/index.ts';
+import { StateView } from '../../kv/index.ts';
+import type { EngineImage, PageTree } from '../../store/index.ts';
+import type { MemberState } from './state.ts';
+
+/** The thread's input. */
+export interface KeysHashTask {
+  readonly tree: PageTree;
+  readonly span: HistorySpan;
+}
+
+/** Exists only in compiled code. Only tests run the source directly. */
+const PROGRAM = new URL('./keys-hash-worker.js', import.meta.url);
+
+/** No image is available if another commit starts right after the flush, so it is retried. */
+const ATTEMPTS_MAX = 5;
+
+/**
+ * Hashes the keys of a member's state, one request at a time. A gibibyte takes seconds, so a
+ * separate thread reads the pages of the state file.
+ */
+export class KeysHasher {
+  readonly #state: MemberState;
+  readonly #program: URL;
+  #last: Promise<unknown> = Promise.resolve();
+  readonly #log: Log;
+  readonly #workers = new Set<Worker>();
+  #isClosed = false;
+
+  /** `program`: the thread's script. */
+  constructor(state: MemberState, log: Log, program = PROGRAM) {
+    this.#state = state;
+    this.#log = log;
+    this.#program = program;
+  }
+
+  /**
+   * The same hash as `hashHistory`. Null if the caller must compute it on the main thread: the
+   * state has no file, was compacted meanwhile or is closed, or the worker failed.
+   */
+  hash(span: HistorySpan): Promise<number | null> {
+    const hash = this.#last
+      .then(() => this.#hash(span))
+      .catch((cause: Error) => {
+        if (!this.#isClosed) this.#log.warn(`no thread hashes the keys: ${cause.message}`);
+        return null;
+      });
+    this.#last = hash;
+    return hash;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const worker of this.#workers) worker.terminate();
+  }
+
+  async #hash(span: HistorySpan): Promise<number | null> {
+    if (!existsSync(fileURLToPath(this.#program))) return null;
+    const image = await this.#image();
+    if (image === null) return null;
+    try {
+      const { tree, view } = image;
+      const { compactRevision, compacting } = new StateView(view).span;
+      if (tree === null || compacting || compactRevision !== span.compactRevision) return null;
+      return await this.#run({ tree, span });
+    } finally {
+      image.close();
+    }
+  }
+
+  /** An image that includes all applied entries. */
+  async #image(): Promise<EngineImage | null> {
+    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+      const image = await new Promise<EngineImage | null>((resolve, reject) => {
+        this.#state.flush((error) => {
+          if (error === null) resolve(this.#state.store.image());
+          else reject(error);
+        });
+      });
+      if (image !== null) return image;
+    }
+    return null;
+  }
+
+  #run(task: KeysHashTask): Promise<number> {
+    return new Promise((resolve, reject) => {
+      const worker = new Worker(this.#program, { workerData: task });
+      this.#workers.add(worker);
+      worker.once('message', resolve);
+      worker.once('error', reject);
+      worker.once('exit', () => {
+        this.#workers.delete(worker);
+        reject(new Error('the thread that hashes the keys has ended'));
+      });
+    });
+  }
+}

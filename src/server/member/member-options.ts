@@ -1,0 +1,93 @@
+import type { MemberRecord } from '../../api/index.ts';
+import type { Io } from '../../io/index.ts';
+import type { Members } from '../../kv/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import type { Engines } from '../../store/index.ts';
+import { openWal, type Wal, type WalLimits } from '../../wal/index.ts';
+import type { ServerConfig } from '../config.ts';
+import { SERVER_DEFAULTS } from '../options.ts';
+import { reserveBytesOf } from '../upkeep/disk-space.ts';
+import type { MemberState, StateTimers } from './state.ts';
+
+/** A member's configuration and I/O. */
+export interface MemberOptions {
+  readonly config: Pick<
+    ServerConfig,
+    'name' | 'clusterId' | 'memberId' | 'dataDir' | 'mayCreateLog' | 'confState' | 'timing'
+  > &
+    Partial<
+      Pick<
+        ServerConfig,
+        | 'quotaBytes'
+        | 'autoCompaction'
+        | 'compaction'
+        | 'members'
+        | 'voters'
+        | 'peerOf'
+        | 'isStrictReconfig'
+        | 'scrubIntervalMs'
+        | 'access'
+      >
+    >;
+  readonly io: Pick<Io, 'clock' | 'disk' | 'log' | 'random'>;
+  /** Storage for the state's rows. */
+  readonly engines: Engines;
+  /** How clients reach this member. Called on every use. */
+  readonly clientUrls: () => readonly string[];
+  /** Called when the members or their addresses change. */
+  readonly onMembers?: (members: Members) => void;
+  /** Default WAL_LIMITS. */
+  readonly walLimits?: Partial<WalLimits>;
+  /** Default: nothing of the state is timed. */
+  readonly timers?: StateTimers;
+}
+
+/** The member's data directory, which may be in memory. */
+export function directoryOf({ config }: MemberOptions): string {
+  return config.dataDir ?? 'memory';
+}
+
+/** The bounds that housekeeping enforces. */
+export function boundsOf({
+  quotaBytes = 0,
+  compaction,
+  autoCompaction = null,
+  scrubIntervalMs = 0,
+}: MemberOptions['config']) {
+  const reserveBytes = reserveBytesOf(compaction?.bytesMax ?? SERVER_DEFAULTS.maxLogBytes);
+  return { quotaBytes, reserveBytes, autoCompaction, scrubIntervalMs };
+}
+
+/** @throws WalError */
+export async function openLog(
+  options: MemberOptions,
+  state: MemberState,
+  onFailure: (error: Error) => void,
+): Promise<Wal> {
+  const { config, io, walLimits = {} } = options;
+  const directory = directoryOf(options);
+  const { index, term } = state.durable;
+  return await openWal({
+    disk: io.disk,
+    clock: io.clock,
+    log: io.log,
+    directory,
+    identity: { clusterId: config.clusterId, memberId: config.memberId },
+    confState: config.confState,
+    base: index === 0 ? null : { index, term },
+    limits: walLimits,
+    onFailure,
+  });
+}
+
+/** The members according to the configuration, for a state that has no records yet. */
+export function firstRecords({ config }: MemberOptions): MemberRecord[] {
+  const { members = [], confState } = config;
+  const recordOf = (memberId: MemberId): MemberRecord => {
+    const member = members.find((each) => each.memberId === memberId);
+    const { name = '', peerUrls = [], role = 'voter' } = member ?? {};
+    return { memberId, name, peerUrls, clientUrls: [], role, replaces: null };
+  };
+  const ids = members.length > 0 ? members.map(({ memberId }) => memberId) : confState.voters;
+  return [...ids].sort((a, b) => (a < b ? -1 : 1)).map(recordOf);
+}

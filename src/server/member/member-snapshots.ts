@@ -1,0 +1,73 @@
+import type { ClusterMember } from '../../api/index.ts';
+import type { DatabaseFile } from '../../etcd/index.ts';
+import { GrpcError } from '../../grpc/index.ts';
+import type { Replica } from '../../replica/index.ts';
+import { StoreError } from '../../store/index.ts';
+import { exportDatabase } from '../snapshots/export.ts';
+import type { OpenedSnapshot } from '../snapshots/service.ts';
+import { directoryOf, type MemberOptions } from './member-options.ts';
+import type { MemberState } from './state.ts';
+
+export interface MemberSnapshotsParts {
+  readonly options: MemberOptions;
+  readonly state: MemberState;
+  readonly replica: Pick<Replica, 'readBarrier'>;
+  readonly members: () => readonly ClusterMember[];
+  /** Called when the state is damaged. */
+  readonly onDamage: (finding: StoreError) => void;
+}
+
+/** The state of a member for backups, in Quorate's format and in etcd's. */
+export class MemberSnapshots {
+  readonly #parts: MemberSnapshotsParts;
+
+  constructor(parts: MemberSnapshotsParts) {
+    this.#parts = parts;
+  }
+
+  /** `local`: without asking a leader whether this member is up to date. */
+  async open({ local }: { readonly local: boolean }): Promise<OpenedSnapshot> {
+    const { state } = this.#parts;
+    if (!local) await this.#caughtUp();
+    await this.#flushed();
+    const estimatedBytes = state.store.usage().usedBytes;
+    return { reader: state.readRows(), estimatedBytes };
+  }
+
+  async openDatabase({ signal }: { readonly signal: AbortSignal }): Promise<DatabaseFile> {
+    const { options, state, onDamage } = this.#parts;
+    const { io } = options;
+    // As in etcd, a member without a leader exports its local state.
+    await this.#caughtUp().catch((cause: Error) => io.log.warn(`snapshot: ${cause.message}`));
+    await this.#flushed();
+    signal.throwIfAborted();
+    const onClosed = options.timers?.snapshot();
+    const view = state.store.view();
+    const members = this.#parts.members();
+    const directory = directoryOf(options);
+    try {
+      return await exportDatabase({ ...io, directory, view, members, signal, onClosed });
+    } catch (cause) {
+      if (!(cause instanceof StoreError) || cause.code !== 'CORRUPT') throw cause;
+      onDamage(cause);
+      throw new GrpcError('DATA_LOSS', `the state is damaged: ${cause.message}`, { cause });
+    }
+  }
+
+  #flushed(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.#parts.state.flush((error) => (error === null ? resolve() : reject(error)));
+    });
+  }
+
+  /** Resolves when this member has applied all that was acknowledged before the call. */
+  async #caughtUp(): Promise<void> {
+    const outcome = await new Promise<string>((resolve) => {
+      this.#parts.replica.readBarrier(({ type }) => resolve(type));
+    });
+    if (outcome === 'confirmed') return;
+    throw new Error(
+      'no leader confirmed that this member is up to date: ask for its local state (--local)',
+    );
+  }
+}

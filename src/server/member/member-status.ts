@@ -1,0 +1,44 @@
+import type { LeaderHint, MemberStatus } from '../../api/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import type { Replica } from '../../replica/index.ts';
+import { VERSION } from '../version.ts';
+import { type Awaited, knownLife } from './founding.ts';
+import type { MemberOptions } from './member-options.ts';
+import type { MemberState } from './state.ts';
+
+export interface MemberStatusParts {
+  readonly config: Pick<MemberOptions['config'], 'clusterId' | 'memberId' | 'name'>;
+  readonly replica: Pick<Replica, 'status'>;
+  readonly state: MemberState;
+  readonly logBytes: number;
+  readonly hintOf: (leader: MemberId) => LeaderHint;
+  /** The members that delay raising the feature level. */
+  readonly awaited: readonly Awaited[];
+  readonly nameOf: (memberId: MemberId) => string;
+}
+
+/** How a member sees itself, now. */
+export function memberStatus(parts: MemberStatusParts): MemberStatus {
+  const { config, state, logBytes, awaited, hintOf, nameOf } = parts;
+  const { clusterId, memberId, name } = config;
+  const { machine, appliedTerm, appliedIndex } = state;
+  const { role, term, leader, commitIndex } = parts.replica.status();
+  return {
+    clusterId,
+    memberId,
+    name,
+    version: VERSION,
+    role,
+    leader: leader === null ? null : hintOf(leader),
+    term,
+    commitIndex,
+    appliedIndex,
+    revision: machine.revision,
+    stateHash: machine.stateHash(),
+    sessions: machine.sessions,
+    logBytes,
+    level: machine.level,
+    life: knownLife(machine.life, { role, term, appliedTerm }),
+    awaited: awaited.map((each) => `${nameOf(each.memberId)}: ${each.reason}`),
+  };
+}

@@ -1,0 +1,500 @@
+import type {
+  AccessView,
+  KnownMembers,
+  KvService,
+  LeaderHint,
+  MemberStatus,
+} from '../../api/index.ts';
+import type { EtcdMember } from '../../etcd/index.ts';
+import type { Timer } from '../../io/index.ts';
+import { MEMBERS_LEVEL, type OperationTally } from '../../kv/index.ts';
+import { deferred } from '../../lib/index.ts';
+import { type MemberId, membersOf, votersOf } from '../../raft/index.ts';
+import { Replica, type ReplicaStatus } from '../../replica/index.ts';
+import type { StoreError } from '../../store/index.ts';
+import type { Lineage, Transport, TransportHandlers } from '../../transport/index.ts';
+import type { Wal } from '../../wal/index.ts';
+import { accessView } from '../access/view.ts';
+import { Divergence } from '../divergence.ts';
+import { MemberChanges } from '../membership/member-changes.ts';
+import { MemberRemovedError, removalOf } from '../membership/removed.ts';
+import { Roster } from '../membership/roster.ts';
+import type { OpenedSnapshot, SnapshotSource } from '../snapshots/service.ts';
+import { Housekeeping } from '../upkeep/housekeeping.ts';
+import { refusalOf } from './admission.ts';
+import { receiveBulk } from './bulk.ts';
+import { etcdMember } from './etcd-member.ts';
+import { MemberFeed } from './feed.ts';
+import type { Forwarder } from './forwarder.ts';
+import { Founding, mayJoinAnyLife } from './founding.ts';
+import { handOver } from './hand-over.ts';
+import {
+  boundsOf,
+  directoryOf,
+  firstRecords,
+  type MemberOptions,
+  openLog,
+} from './member-options.ts';
+import { MemberSnapshots } from './member-snapshots.ts';
+import { memberStatus } from './member-status.ts';
+import {
+  createForwarder,
+  createService,
+  encodeRefusal,
+  type MemberFailures,
+  type MemberService,
+  type ServiceParts,
+} from './service.ts';
+import { MemberState } from './state.ts';
+import { MemberThreads } from './threads.ts';
+
+/** Time between checks for a leader's background work, milliseconds. */
+const LOOK_MS = 50;
+
+/**
+ * One member without its doors: log, replica, state machine and service. `startServer` puts sockets
+ * around it, a simulator puts something else there.
+ */
+export class Member implements SnapshotSource {
+  /** As clients of etcd see it. */
+  readonly etcd: EtcdMember;
+  /** Users and their rights in its state. */
+  readonly access: AccessView;
+  /** For the transport to call. */
+  readonly handlers: TransportHandlers;
+  readonly #options: MemberOptions;
+  readonly #wal: Wal;
+  readonly #replica: Replica;
+  readonly #state: MemberState;
+  readonly #housekeeping: Housekeeping;
+  readonly #divergence: Divergence;
+  readonly #founding: Founding;
+  readonly #roster: Roster;
+  readonly #changes: MemberChanges;
+  readonly #snapshots: MemberSnapshots;
+  readonly #threads: MemberThreads;
+  readonly #service: MemberService;
+  readonly #forwarder: Forwarder;
+  /** Reports the error and stops the member. */
+  readonly #stopFor: (error: Error) => void;
+  /** Like `#stopFor`, for a removal, which is not a failure. */
+  readonly #onRemoved: (error: MemberRemovedError) => void;
+  readonly #ready = deferred<void>();
+  #transport: Transport | null = null;
+  #closing: Promise<void> | null = null;
+  /** Set while this member waits for another one to take over. */
+  #handingOver: Promise<void> | null = null;
+  #look: Timer | null = null;
+  /** Set when this member was removed: it ends in a moment. */
+  #leaving: Timer | null = null;
+  #leader: MemberId | null = null;
+  #leaderChanges = 0;
+  readonly failures: MemberFailures = { proposals: 0, reads: 0, slowReads: 0 };
+
+  private constructor(
+    options: MemberOptions,
+    { state, wal }: { state: MemberState; wal: Wal },
+    onFailure: (error: Error) => void,
+  ) {
+    this.#options = options;
+    this.#state = state;
+    this.#wal = wal;
+    const { config, io } = options;
+    this.#stopFor = (error) => {
+      io.log.error(`this member stops: ${error.message}`);
+      onFailure(error);
+    };
+    this.#onRemoved = onFailure;
+    this.#replica = new Replica({
+      id: config.memberId,
+      wal,
+      stateMachine: state,
+      send: (messages) => this.#transport?.send(messages),
+      sendBulk: (message) => this.#transport?.sendBulk(message) ?? false,
+      clock: io.clock,
+      random: io.random,
+      log: io.log,
+      timing: config.timing,
+      compaction: config.compaction ?? {},
+      onChange: (status) => this.#reportChange(status),
+      onConfiguration: () => this.#founding.votersChanged(),
+      onFailure,
+    });
+    this.#divergence = this.#openDivergence();
+    this.#housekeeping = this.#openHousekeeping();
+    this.#roster = this.#openRoster();
+    this.#founding = this.#openFounding();
+    this.#threads = new MemberThreads(state, io.log, config.access?.passwordCost);
+    const parts = this.#serviceParts();
+    const feed = new MemberFeed(parts);
+    this.#changes = this.#openChanges(parts);
+    this.#service = createService(parts, { feed, clock: io.clock });
+    this.#forwarder = this.#createForwarder(parts);
+    this.#snapshots = new MemberSnapshots({
+      ...{ options, state, replica: this.#replica },
+      members: () => this.etcd.members(),
+      onDamage: (finding) => this.#stopDamaged(finding),
+    });
+    this.etcd = this.#etcdMember(parts, feed);
+    this.access = accessView(state, () => this.#replica.logTimeMs());
+    state.onApplied = (index) => {
+      this.#housekeeping.afterApply();
+      this.#divergence.applied(index);
+      this.#founding.afterApply();
+      this.#roster.afterApply();
+      feed.applied();
+      this.#forwarder.applied(index);
+    };
+    const bulkParts = { ...parts, divergence: this.#divergence, forwarder: this.#forwarder };
+    this.handlers = {
+      onMessage: (message) => this.#replica.step(message),
+      onBulk: (message) => receiveBulk(message, bulkParts),
+      onUnreachable: (memberId) => this.#replica.reportUnreachable(memberId),
+      onRemoved: () => this.#removed(0),
+    };
+    this.#lookAgain();
+  }
+
+  /** Schedules a leader's background work. */
+  #lookAgain(): void {
+    this.#look = this.#options.io.clock.setTimer(LOOK_MS, () => {
+      this.#founding.look();
+      this.#changes.look();
+      this.#lookAgain();
+    });
+  }
+
+  #openDivergence(): Divergence {
+    const { config, io } = this.#options;
+    const replica = this.#replica;
+    return new Divergence({
+      memberId: config.memberId,
+      get voters() {
+        return replica.confState.voters;
+      },
+      clock: io.clock,
+      log: io.log,
+      stateHash: () => this.#state.machine.stateHash(),
+      send: (message) => this.#transport?.sendBulk(message),
+      onDiverged: (finding) => this.#stopDamaged(finding),
+    });
+  }
+
+  #openHousekeeping(): Housekeeping {
+    const { config, io } = this.#options;
+    return new Housekeeping({
+      clock: io.clock,
+      log: io.log,
+      state: this.#state,
+      ...boundsOf(config),
+      onDamage: (finding) => this.#stopDamaged(finding),
+      leads: () => this.#replica.status().role === 'leader',
+      logTimeMs: () => this.#replica.logTimeMs(),
+      execute: (command, reply) => this.service.execute(command, reply),
+    });
+  }
+
+  #openRoster(): Roster {
+    const { config, onMembers } = this.#options;
+    return new Roster({
+      ...config,
+      known: () => this.#state.machine.members,
+      first: firstRecords(this.#options),
+      onChange: (members) => onMembers?.(members),
+      // A removed leader first has to tell the others that it is gone.
+      onRemoved: () => this.#removed(config.timing.electionTimeoutMs),
+    });
+  }
+
+  /** The cluster goes on without this member, for good. */
+  #removed(afterMs: number): void {
+    if (this.#leaving !== null || this.#closing !== null) return;
+    const { config, io } = this.#options;
+    this.#forwarder.settle(...removalOf(config.memberId));
+    this.#leaving = io.clock.setTimer(afterMs, () => {
+      this.#onRemoved(new MemberRemovedError(config.name, config.dataDir));
+    });
+  }
+
+  #openChanges(service: ServiceParts): MemberChanges {
+    const { config, io, clientUrls } = this.#options;
+    const state = this.#state;
+    const replica = this.#replica;
+    const leads = (): boolean => replica.status().role === 'leader';
+    return new MemberChanges({
+      ...{ ...io, memberId: config.memberId, leads },
+      isStrict: config.isStrictReconfig ?? true,
+      requestTimeoutMs: config.timing.requestTimeoutMs,
+      mayDecide: () => leads() && state.appliedTerm === replica.status().term,
+      isReady: () => {
+        const { level, life } = state.machine;
+        return level >= MEMBERS_LEVEL && life !== null && !life.isProvisional;
+      },
+      refusalOf: (caller) => state.machine.refusalOf(caller, 'root'),
+      known: () => state.machine.members,
+      first: () => this.#roster.members,
+      infoOf: (id) =>
+        id === config.memberId
+          ? { name: config.name, clientUrls: clientUrls() }
+          : (this.#transport?.peerInfo(id) ?? null),
+      isConnected: (id) => this.#isConnected(id),
+      progressOf: (id) => replica.progressOf(id),
+      commitIndex: () => replica.status().commitIndex,
+      propose: (command, done) => replica.propose(command, done),
+      change: (change, done) => replica.changeMembers(change, done),
+      handOver: () => this.handOver(),
+      encodeOutcome: (outcome) => encodeRefusal(outcome, 'command', service),
+    });
+  }
+
+  #openFounding(): Founding {
+    const { config, io } = this.#options;
+    const { memberId } = config;
+    const replica = this.#replica;
+    return new Founding({
+      ...io,
+      state: this.#state,
+      others: () => membersOf(replica.confState).filter((id) => id !== memberId),
+      voters: () => votersOf(replica.confState),
+      isEmpty: mayJoinAnyLife(this.#wal.recovery, {
+        memberId,
+        durableIndex: this.#state.durable.index,
+      }),
+      leads: () => this.#replica.status().role === 'leader',
+      lineageOf: (id) => this.#transport?.lineageOf(id) ?? null,
+      tell: (lineage) => this.#transport?.setLineage(lineage),
+      propose: (command, done) => this.#replica.proposeToNewerBuilds(command, done),
+    });
+  }
+
+  /** The state is damaged, and no later start may use it. */
+  #stopDamaged(finding: StoreError): void {
+    this.#state.reportDamage(finding);
+    this.#stopFor(finding);
+  }
+
+  /** The service for clients of every door. */
+  get service(): KvService {
+    return this.#service;
+  }
+
+  #serviceParts(): ServiceParts {
+    return {
+      replica: this.#replica,
+      machine: () => this.#state.machine,
+      hintOf: (leader) => this.#hintOf(leader),
+      isApart: () => this.#founding.isApart,
+      status: () => this.status(),
+      isOpen: () => this.#closing === null,
+      refusalOf: (command) =>
+        refusalOf(command, {
+          quota: this.#housekeeping.quota,
+          alarms: this.#state.machine.alarms,
+          level: this.#state.machine.level,
+          leads: () => this.#replica.status().role === 'leader',
+        }),
+      failures: this.failures,
+      changeMembers: (request, done) => this.#changes.request(request, done),
+    };
+  }
+
+  #createForwarder(parts: ServiceParts): Forwarder {
+    const { config, io } = this.#options;
+    return createForwarder(parts, {
+      memberId: config.memberId,
+      clock: io.clock,
+      random: io.random,
+      requestTimeoutMs: config.timing.requestTimeoutMs,
+      send: (message) => this.#transport?.sendBulk(message) ?? false,
+      isConnected: (id) => this.#isConnected(id),
+      appliedIndex: () => this.#state.appliedIndex,
+    });
+  }
+
+  #etcdMember(service: ServiceParts, feed: MemberFeed): EtcdMember {
+    const { config, clientUrls } = this.#options;
+    return etcdMember({
+      config,
+      members: () => this.#roster.members,
+      service,
+      forwarder: this.#forwarder,
+      feed,
+      state: this.#state,
+      threads: this.#threads,
+      quotaBytes: config.quotaBytes ?? 0,
+      isOutOfSpace: () => this.#housekeeping.quota.isFull,
+      disagreeing: () => this.disagreeing,
+      openDatabase: (asked) => this.#snapshots.openDatabase(asked),
+      clientUrls,
+      transport: () => this.#transport,
+    });
+  }
+
+  /**
+   * Recovers state and log and starts to take part, once `connect` was called.
+   * `onFailure`: a bug, damaged data or a dead disk; the member has stopped.
+   * @throws WalError, StoreError
+   */
+  static async open(options: MemberOptions, onFailure: (error: Error) => void): Promise<Member> {
+    const { config, io, engines } = options;
+    const directory = directoryOf(options);
+    const { clusterId } = config;
+    const { disk, log } = io;
+    const state = await MemberState.open({ disk, log, engines, directory, clusterId });
+    try {
+      const wal = await openLog(options, state, onFailure);
+      state.timers = options.timers ?? null;
+      return new Member(options, { state, wal }, onFailure);
+    } catch (error) {
+      await state.close();
+      throw error;
+    }
+  }
+
+  /** Gives the member its links to the peers. Messages sent earlier are lost. */
+  connect(transport: Transport): void {
+    this.#transport = transport;
+    transport.setLineage(this.lineage);
+    this.#roster.connect(transport);
+  }
+
+  /** As the cluster has recorded them. */
+  get members(): KnownMembers {
+    return this.#roster.told;
+  }
+
+  /** The lineage of the member's data, which the transport reports to peers. */
+  get lineage(): Lineage {
+    return this.#founding.lineage;
+  }
+
+  /** Resolves when a leader is known for the first time. */
+  get ready(): Promise<void> {
+    return this.#ready.promise;
+  }
+
+  /** Commands that wait for their answer. */
+  get parked(): number {
+    return this.#replica.status().parked;
+  }
+
+  /** Leader changes since the start, including those from no leader to a leader. */
+  get leaderChanges(): number {
+    return this.#leaderChanges;
+  }
+
+  /** The number of keys, and of operations since the state was opened. */
+  get keys(): { readonly count: number; readonly tally: Readonly<OperationTally> } {
+    const { keys: count, tally } = this.#state.machine;
+    return { count, tally };
+  }
+
+  /** Times that this member was late with its heartbeats as a leader. */
+  get lateHeartbeats(): number {
+    return this.#replica.status().lateHeartbeats;
+  }
+
+  /** Members whose state was not this one's when they were last compared. */
+  get disagreeing(): readonly MemberId[] {
+    return this.#divergence.disagreeing;
+  }
+
+  /** Completed scrubs that found no damage. */
+  get scrubs(): number {
+    return this.#housekeeping.scrubs;
+  }
+
+  /** Bytes that the disk takes before writes stop; null if unknown. */
+  get roomBytes(): number | null {
+    return this.#housekeeping.roomBytes;
+  }
+
+  /** Index of the last entry whose effect survives a crash without the log. */
+  get flushedIndex(): number {
+    return this.#state.durable.index;
+  }
+
+  status(): MemberStatus {
+    return memberStatus({
+      config: this.#options.config,
+      replica: this.#replica,
+      state: this.#state,
+      logBytes: this.#wal.sizeBytes,
+      hintOf: (leader) => this.#hintOf(leader),
+      awaited: this.#founding.awaited,
+      nameOf: (memberId) => this.#roster.nameOf(memberId),
+    });
+  }
+
+  openSnapshot(options: { readonly local: boolean }): Promise<OpenedSnapshot> {
+    return this.#snapshots.open(options);
+  }
+
+  /** Lets another member lead before this one goes; see `handOver`. */
+  handOver(): Promise<void> {
+    const { config, io } = this.#options;
+    this.#handingOver ??= handOver({
+      ...config,
+      clock: io.clock,
+      successors: () => this.#replica.successors,
+      isConnected: (id) => this.#isConnected(id),
+      leader: () => this.#replica.status().leader,
+      transferTo: (heir) => this.#replica.transferLeadership(heir),
+      isClosing: () => this.#closing !== null,
+    }).finally(() => {
+      this.#handingOver = null;
+    });
+    return this.#handingOver;
+  }
+
+  #isConnected(memberId: MemberId): boolean {
+    return this.#transport?.connectedPeers().includes(memberId) ?? false;
+  }
+
+  /**
+   * Refuses queries that wait for changes, so that their clients move to another member. All other
+   * calls are still served.
+   */
+  dismissFollowers(): void {
+    this.#service.close();
+  }
+
+  /** Answers everything that waits, then closes log and state. Safe to call twice. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    this.#look?.cancel();
+    this.#leaving?.cancel();
+    this.#housekeeping.close();
+    this.#changes.close();
+    this.#divergence.close();
+    this.#threads.close();
+    this.#forwarder.close();
+    this.#service.close();
+    await this.#replica.close();
+    await this.#handingOver;
+    await this.#state.close();
+  }
+
+  #hintOf(leader: MemberId): LeaderHint {
+    const own = leader === this.#options.config.memberId;
+    const urls = own ? this.#options.clientUrls() : this.#transport?.peerInfo(leader)?.clientUrls;
+    return { memberId: leader, clientUrls: urls ?? [] };
+  }
+
+  #reportChange(status: ReplicaStatus): void {
+    const { log } = this.#options.io;
+    if (status.leader !== null) this.#ready.resolve();
+    this.#forwarder.leaderChanged();
+    this.#founding.leadershipChanged();
+    if (status.leader === this.#leader) return;
+    this.#leader = status.leader;
+    if (status.leader !== null) this.#leaderChanges++;
+    const fields = { term: status.term, role: status.role };
+    if (status.leader === null) log.warn('no leader', fields);
+    else log.info('leader', { ...fields, leader: status.leader.toString(16) });
+  }
+}

@@ -1,0 +1,116 @@
+import { decodeMembers } from '../../api/index.ts';
+import {
+  type Address,
+  encryptedNetwork,
+  type Io,
+  type Network,
+  tlsNetwork,
+} from '../../io/index.ts';
+import { assert } from '../../lib/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import {
+  askMembers,
+  type Lineage,
+  openTransport,
+  type PeerTransport,
+  type TransportHandlers,
+} from '../../transport/index.ts';
+import type { ServerConfig } from '../config.ts';
+import type { Secured, SecuredPorts } from '../doors/secured-ports.ts';
+import type { OpenAskLink } from '../recovery/ask-terms.ts';
+
+/** How long a member may take to list the members, milliseconds. */
+const ASKED_WITHIN_MS = 3_000;
+
+/** Links at the peer address, for a member that must ask the others before it opens. */
+export function askLinks(parts: PeerParts): OpenAskLink {
+  const { config, io } = parts;
+  return async (onMessage, lineage, onRemoved) => {
+    const transport = await openPeerTransport(
+      { ...parts, clientUrls: [], lineage },
+      { onMessage, onBulk: () => {}, onUnreachable: () => {}, onRemoved },
+    );
+    const peers = new Map(config.peers.map((peer) => [peer.memberId, peer]));
+    const lookUp = async (silent: readonly MemberId[], at: MemberId): Promise<void> => {
+      const address = peers.get(at)?.address;
+      if (address === undefined) return;
+      const { clusterId, members } = decodeMembers(await askPeerForMembers(parts, address));
+      if (clusterId !== config.clusterId) return;
+      for (const member of members) {
+        if (silent.includes(member.memberId)) peers.set(member.memberId, config.peerOf(member));
+      }
+      transport.setPeers([...peers.values()]);
+    };
+    return {
+      send: (messages) => transport.send(messages),
+      lineageOf: (memberId) => transport.lineageOf(memberId),
+      lookUp(silent, at) {
+        lookUp(silent, at).catch((error: unknown) => {
+          io.log.debug('address lookup failed; the next one follows', { error: String(error) });
+        });
+      },
+      close: () => transport.close(),
+    };
+  };
+}
+
+/** The encoded member list from a peer port. */
+export function askPeerForMembers(
+  { secured, io }: PeerParts,
+  address: Address,
+): Promise<Uint8Array> {
+  const network = networkOf(secured, io);
+  return askMembers({ network, clock: io.clock, address, timeoutMs: ASKED_WITHIN_MS });
+}
+
+interface PeerParts {
+  readonly config: ServerConfig;
+  readonly secured: SecuredPorts;
+  readonly io: Io;
+}
+
+interface PeerLinkParts extends PeerParts {
+  readonly clientUrls: readonly string[];
+  readonly lineage: Lineage;
+}
+
+export function openPeerTransport(
+  { config, secured, io, clientUrls, lineage }: PeerLinkParts,
+  handlers: TransportHandlers,
+): Promise<PeerTransport> {
+  const [listen, ...alsoListen] = config.listenPeers;
+  assert(listen !== undefined, 'nowhere to listen for peers');
+  return openTransport({
+    network: networkOf(secured, io),
+    clock: io.clock,
+    random: io.random,
+    log: io.log,
+    listen,
+    alsoListen,
+    self: {
+      clusterId: config.clusterId,
+      memberId: config.memberId,
+      incarnation: new DataView(io.random.bytes(8).buffer).getBigUint64(0),
+      info: { name: config.name, clientUrls },
+    },
+    lineage,
+    peers: config.peers,
+    // A link that is silent for two election timeouts is as good as dead.
+    limits: {
+      linkTimeoutMs: 2 * config.timing.electionTimeoutMs,
+      keepAliveMs: config.timing.electionTimeoutMs / 2,
+    },
+    handlers,
+  });
+}
+
+/** The network for peers: plain, or TLS with the peer certificates. */
+function networkOf({ peer }: SecuredPorts, io: Io): Network {
+  return peer === null ? io.network : peerNetwork(peer, io);
+}
+
+function peerNetwork({ tls, material }: Secured, { clock, log }: Io): Network {
+  const { allowed, proveHosts, askCertificate } = tls;
+  if (!askCertificate) return encryptedNetwork({ material, clock, log });
+  return tlsNetwork({ material, allowed, proveHosts, clock, log });
+}

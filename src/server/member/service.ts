@@ -1,0 +1,265 @@
+import {
+  commandOf,
+  type ErrorCode,
+  encodeAnswer,
+  isAlarmCommand,
+  isAuthCommand,
+  isMemberCommand,
+  isMemberRequest,
+  type KvService,
+  type LeaderHint,
+  type MemberStatus,
+  type Query,
+  type Reply,
+  type StateFeed,
+  validateQuery,
+} from '../../api/index.ts';
+import type { Clock } from '../../io/index.ts';
+import { isClusterCommand, type KvStateMachine } from '../../kv/index.ts';
+import { DecodeError, unreachable } from '../../lib/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import type { Refusal, Replica } from '../../replica/index.ts';
+import { Followers, type WaitingQuery } from './followers.ts';
+import { type AttemptDone, Forwarder, type ForwarderParts } from './forwarder.ts';
+
+/** Dependencies of the service. */
+export interface ServiceParts {
+  readonly replica: Replica;
+  /** The current machine. A snapshot replaces it. */
+  readonly machine: () => KvStateMachine;
+  /** How clients reach the leader. */
+  readonly hintOf: (leader: MemberId) => LeaderHint;
+  readonly status: () => MemberStatus;
+  /** False once the state is closed. */
+  readonly isOpen: () => boolean;
+  /** Other members refuse this one, because its data belong to another life of the cluster. */
+  readonly isApart: () => boolean;
+  /** The answer to a command that must not enter the log now; null for one that may. */
+  readonly refusalOf: (command: Uint8Array) => Uint8Array | null;
+  /** Where failures are counted. */
+  readonly failures: MemberFailures;
+  /**
+   * Carries out a `MemberRequest`, with its caller if there is one; null: this member does not
+   * lead, and nothing happened.
+   */
+  readonly changeMembers: (request: Uint8Array, done: AttemptDone) => void;
+}
+
+/** Failures since the start. */
+export interface MemberFailures {
+  /** Commands that were not decided here, unless another member leads. */
+  proposals: number;
+  /** Reads that no leader confirmed. */
+  reads: number;
+  /** Reads that were not confirmed in time. */
+  slowReads: number;
+}
+
+function countReadFailure(failures: MemberFailures, { type }: Refusal): void {
+  if (type === 'timeout') failures.slowReads++;
+  else if (type !== 'stopped') failures.reads++;
+}
+
+/**
+ * Only the leader itself proposes commands about the cluster and its members, so every door refuses
+ * them. Alarms, users and roles are for clients of etcd.
+ */
+const NOT_A_COMMAND = encodeAnswer({
+  type: 'error',
+  code: 'INVALID_ARGUMENT',
+  message: 'not a command',
+  leader: null,
+});
+
+function isInternal(command: Uint8Array): boolean {
+  return isClusterCommand(command) || isMemberCommand(command);
+}
+
+function isOfEtcd(command: Uint8Array): boolean {
+  return isAlarmCommand(command) || isAuthCommand(command);
+}
+
+/** The command without its caller; null for bytes that are neither. */
+function innerOf(bytes: Uint8Array): Uint8Array | null {
+  try {
+    return commandOf(bytes);
+  } catch (cause) {
+    if (cause instanceof DecodeError) return null;
+    throw cause;
+  }
+}
+
+const WITHDRAWN = encodeAnswer({
+  type: 'error',
+  code: 'CANCELLED_NOT_APPLIED',
+  message: 'the query was withdrawn',
+  leader: null,
+});
+
+/** A member's service, until it is closed. */
+export interface MemberService extends KvService {
+  /** Refuses queries that wait for changes. The replica refuses the rest when it closes. */
+  close(): void;
+}
+
+/**
+ * Commands go through the log. Linearizable queries wait for a read barrier, and other queries read
+ * local state. Queries that wait for changes follow the feed.
+ */
+export function createService(
+  parts: ServiceParts,
+  { feed, clock }: { readonly feed: StateFeed; readonly clock: Clock },
+): MemberService {
+  const { replica, machine } = parts;
+  const followers = new Followers({
+    feed,
+    clock,
+    refusalOf: (caller, range) => machine().refusalOf(caller, { read: range }),
+    confirm(done) {
+      replica.readBarrier((outcome) => {
+        done(outcome.type === 'confirmed' ? null : encodeRefusal(outcome, 'read', parts));
+      });
+    },
+    refusals: {
+      stopped: encodeRefusal({ type: 'stopped' }, 'read', parts),
+      overloaded: encodeRefusal({ type: 'overloaded' }, 'read', parts),
+      withdrawn: WITHDRAWN,
+    },
+  });
+
+  const read = readerOf(parts, (refusal) => encodeRefusal(refusal, 'read', parts));
+  return {
+    execute: executorOf(parts, {
+      isBarred: (command) => isInternal(command) || isOfEtcd(command),
+      refuse: (refusal) => encodeRefusal(refusal, 'command', parts),
+    }),
+    read(query: Query, reply: Reply) {
+      if (isWaiting(query)) return followers.follow(query.query, reply, query.caller);
+      read(query, reply);
+      return undefined;
+    },
+    status: parts.status,
+    close: () => followers.close(),
+  };
+}
+
+/** A malformed query does not wait. It takes the normal path and is refused at once. */
+function isWaiting(query: Query): query is Query & { readonly query: WaitingQuery } {
+  const { serializable, query: asked } = query;
+  if (serializable || asked.type !== 'changes' || asked.from === null) return false;
+  return asked.waitMs > 0 && validateQuery(query) === null;
+}
+
+/** Dependencies for forwarding commands. */
+export type ForwarderPeers = Pick<
+  ForwarderParts,
+  'memberId' | 'clock' | 'random' | 'requestTimeoutMs' | 'send' | 'isConnected' | 'appliedIndex'
+>;
+
+/** The service for clients that do not track the leader. It works at any member. */
+export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): Forwarder {
+  const { replica, machine } = parts;
+  const encoded = (refusal: Refusal): Uint8Array => encodeRefusal(refusal, 'command', parts);
+  // Null makes the forwarder try the leader.
+  const refuse = (refusal: Refusal): Uint8Array | null =>
+    refusal.type === 'notLeader' ? null : encoded(refusal);
+  return new Forwarder({
+    ...peers,
+    leadership: () => replica.status(),
+    // A member of the first builds does not join a cluster of level 2.
+    mayTellIndex: () => machine().level > 1,
+    announceCommit: (memberId) => replica.announceCommit(memberId),
+    execute: executorOf(parts, { isBarred: isInternal, refuse }),
+    read: readerOf(parts, refuse),
+    refusals: {
+      noLeader: encoded({ type: 'notLeader', leader: null }),
+      leadershipLost: encoded({ type: 'leadershipLost', leader: null }),
+      timeout: encoded({ type: 'timeout' }),
+      overloaded: encoded({ type: 'overloaded' }),
+      stopped: encoded({ type: 'stopped' }),
+    },
+  });
+}
+
+/** Passes commands into this member's log. `refuse` answers those that are not decided here. */
+function executorOf<Refused>(
+  parts: ServiceParts,
+  rules: {
+    readonly isBarred: (command: Uint8Array) => boolean;
+    readonly refuse: (refusal: Refusal) => Refused;
+  },
+): (command: Uint8Array, done: (answer: Uint8Array | Refused) => void) => void {
+  const { replica } = parts;
+  const { isBarred, refuse } = rules;
+  return (command, done) => {
+    const inner = innerOf(command);
+    if (inner === null || isBarred(inner)) return done(NOT_A_COMMAND);
+    if (isMemberRequest(inner)) {
+      const notLeader = { type: 'notLeader', leader: replica.status().leader } as const;
+      return parts.changeMembers(command, (answer) => done(answer ?? refuse(notLeader)));
+    }
+    const refusal = parts.refusalOf(inner);
+    if (refusal !== null) return done(refusal);
+    replica.propose(command, (outcome) => {
+      if (outcome.type === 'applied') return done(outcome.answer);
+      if (outcome.type !== 'notLeader') parts.failures.proposals++;
+      done(refuse(outcome));
+    });
+  };
+}
+
+/** Answers queries from this member's state; linearizable ones after a read barrier. */
+function readerOf<Refused>(
+  parts: ServiceParts,
+  refuse: (refusal: Refusal) => Refused,
+): (query: Query, done: (answer: Uint8Array | Refused) => void) => void {
+  const { replica, machine } = parts;
+  return (query, done) => {
+    if (query.serializable) {
+      if (!parts.isOpen()) return done(refuse({ type: 'stopped' }));
+      return done(machine().query(query, replica.logTimeMs()));
+    }
+    replica.readBarrier((outcome) => {
+      if (outcome.type === 'confirmed') return done(machine().query(query, replica.logTimeMs()));
+      countReadFailure(parts.failures, outcome);
+      done(refuse(outcome));
+    });
+  };
+}
+
+/** The answer for a request that came to no decision here. */
+export function encodeRefusal(
+  refusal: Refusal,
+  what: 'command' | 'read',
+  { hintOf, isApart }: ServiceParts,
+): Uint8Array {
+  const [code, message] = describe(refusal, what);
+  const leaderId = 'leader' in refusal ? refusal.leader : null;
+  const leader = leaderId === null ? null : hintOf(leaderId);
+  const isLost = 'leader' in refusal && leader === null && isApart();
+  const said = isLost ? `${message}: ${APART}` : message;
+  return encodeAnswer({ type: 'error', code, message: said, leader });
+}
+
+const APART = 'its data belong to another life of the cluster than those of other members';
+
+function describe(refusal: Refusal, what: 'command' | 'read'): readonly [ErrorCode, string] {
+  switch (refusal.type) {
+    case 'notLeader':
+      return what === 'read'
+        ? ['READ_UNCONFIRMED', 'no leader confirmed the read']
+        : ['NOT_LEADER', 'this member does not lead'];
+    case 'leadershipLost':
+      return ['LEADERSHIP_LOST', 'leadership was lost before the command was decided'];
+    case 'timeout':
+      return what === 'read'
+        ? ['READ_UNCONFIRMED', 'this member did not catch up in time']
+        : ['REQUEST_TIMEOUT', 'the command was not decided in time'];
+    case 'overloaded':
+      return ['OVERLOADED', 'too many requests are waiting'];
+    case 'stopped':
+      return ['STOPPING', 'this member is stopping'];
+    default:
+      unreachable(refusal);
+  }
+}

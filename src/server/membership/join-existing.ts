@@ -1,0 +1,100 @@
+import { decodeMembers, type KnownMembers, type MemberRecord } from '../../api/index.ts';
+import type { Log } from '../../io/index.ts';
+import { DecodeError } from '../../lib/index.ts';
+import type { Peer } from '../../transport/index.ts';
+import { ConfigError } from '../options.ts';
+import { formatUrl, type Place } from '../url.ts';
+import { JoinError } from './join.ts';
+import { type Membership, maybeSame } from './membership.ts';
+
+/*
+ * Starts a new member the way etcd does. An operator has already added it by its peer URLs. It uses
+ * them to find itself in the running cluster's member list.
+ */
+
+const STATE = '--initial-cluster-state existing';
+
+export interface ExistingParts {
+  /** From `--initial-cluster`. These ids are not the cluster's real ones. */
+  readonly listed: Membership;
+  /** The other members of that list. */
+  readonly peers: readonly Peer[];
+  /** Asks a peer port; rejects with the reason. */
+  readonly ask: (place: Place) => Promise<Uint8Array>;
+  readonly log: Log;
+}
+
+/**
+ * @throws ConfigError if the list differs from the cluster's; JoinError if no member answers. Both
+ *   messages are one line.
+ */
+export async function findInCluster(parts: ExistingParts): Promise<Membership> {
+  const { listed, log } = parts;
+  const known = await askPeers(parts);
+  const own = listed.members.find((member) => member.memberId === listed.memberId);
+  const { name = '', peerUrls = [] } = own ?? {};
+  const self = known.members.find((member) => maybeSame(member.peerUrls, peerUrls));
+  if (self === undefined) {
+    throw new ConfigError(
+      `${STATE}: no member was added with the peer URL ${peerUrls}: run ` +
+        `'quorate member add ${name} --peer-urls ${peerUrls}' first, or start with --join URL`,
+    );
+  }
+  checkList(listed, known);
+  if (self.role === 'voter' || self.clientUrls.length > 0) throw ranBefore(self, name);
+  log.info('joining: found among the members of the cluster; its state comes next', {
+    clusterId: known.clusterId.toString(16),
+    memberId: self.memberId.toString(16),
+  });
+  const members = known.members.map((member) => (member === self ? { ...member, name } : member));
+  const { clusterId, firstVoters } = known;
+  return { clusterId, memberId: self.memberId, token: null, members, firstVoters };
+}
+
+/** As in etcd, the flags must list all other members. */
+function checkList(listed: Membership, { members }: KnownMembers): void {
+  const isListed = ({ peerUrls }: MemberRecord): boolean =>
+    listed.members.some((member) => maybeSame(member.peerUrls, peerUrls));
+  const missing = members.find((member) => !isListed(member));
+  if (missing !== undefined) {
+    const { name, memberId, peerUrls } = missing;
+    throw new ConfigError(
+      `--initial-cluster: lacks ${name || memberId.toString(16)}=${peerUrls}, a member of the ` +
+        'cluster: list all of them',
+    );
+  }
+  const other = listed.members.find(
+    ({ peerUrls }) => !members.some((member) => maybeSame(member.peerUrls, peerUrls)),
+  );
+  if (other === undefined) return;
+  throw new ConfigError(
+    `--initial-cluster: the cluster has no member at ${other.peerUrls} ('${other.name}'): leave ` +
+      'it out, or correct its URL',
+  );
+}
+
+/** The member's promises were lost with its data. */
+function ranBefore({ name, memberId }: MemberRecord, wanted: string): ConfigError {
+  const called = name || wanted;
+  return new ConfigError(
+    `${STATE}: '${called}' has run in this cluster, and its data directory is empty: correct ` +
+      `--data-dir; or, if the disk is lost, remove member ${memberId.toString(16)} and add it ` +
+      `again, or start with --join URL --replace ${called}`,
+  );
+}
+
+async function askPeers({ peers, ask }: ExistingParts): Promise<KnownMembers> {
+  const failures: string[] = [];
+  for (const { address, alsoAt = [] } of peers) {
+    for (const place of [address, ...alsoAt] as Place[]) {
+      try {
+        return decodeMembers(await ask(place));
+      } catch (cause) {
+        if (!(cause instanceof Error)) throw cause;
+        const said = cause instanceof DecodeError ? 'unreadable answer' : cause.message;
+        failures.push(`${formatUrl(place)}: ${said}`);
+      }
+    }
+  }
+  throw new JoinError(`${STATE}: no other member says who the members are: ${failures.join('; ')}`);
+}

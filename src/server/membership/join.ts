@@ -1,0 +1,175 @@
+import { readFile } from 'node:fs/promises';
+import type { MemberRecord } from '../../api/index.ts';
+import {
+  type ClerkTls,
+  type ClusterMembers,
+  changeMembers,
+  type ErrorCode,
+  fetchMembers,
+  KvError,
+  Login,
+  type MembersOptions,
+} from '../../client/index.ts';
+import type { Log } from '../../io/index.ts';
+import { ConfigError, SERVER_DEFAULTS, type ServerOptions } from '../options.ts';
+import { dialableUrls, isAnyHost, isLoopback } from '../own-address.ts';
+import { parseUrl } from '../url.ts';
+import { type Membership, ownPeerUrls } from './membership.ts';
+
+/*
+ * A new member asks a running cluster to add it, and gets its id from the cluster. After it has
+ * started, it receives the data through the log or as a snapshot.
+ */
+
+/** The cluster cannot be asked, or does not take this member now. */
+export class JoinError extends Error {
+  constructor(message: string, cause?: KvError) {
+    super(message, { cause });
+    this.name = 'JoinError';
+  }
+}
+
+/** Longer than a member takes to refuse a change. */
+const ANSWERS_WITHIN_MS = 10_000;
+
+/** Advice for errors that kept the request from reaching the cluster. */
+const ADVICE: Partial<Record<ErrorCode, string>> = {
+  UNREACHABLE: 'name the client URL of a member that runs',
+  LOGIN_REQUIRED: 'name a user with the role root: --join-user, --join-password-file',
+  PERMISSION_DENIED: 'name a user with the role root: --join-user, --join-password-file',
+  BAD_PEER: 'name the client URL of a member, not its peer URL',
+};
+
+/** @throws ConfigError, JoinError with one line: why it was not added. Nothing has changed then. */
+export async function joinCluster(options: ServerOptions, log: Log): Promise<Membership> {
+  const name = options.name ?? SERVER_DEFAULTS.name;
+  const tls = await tlsOf(options);
+  const endpoints = options.join ?? [];
+  const auth = options.joinAuth && new Login(options.joinAuth);
+  const asking = { endpoints, tls, auth, timeoutMs: ANSWERS_WITHIN_MS };
+  log.info(`joining: asking ${endpoints.join(', ')} for the members of the cluster`);
+  try {
+    const known = await fetchMembers(asking);
+    const peerUrls = await calledAt(options, known, log);
+    const self = { name, peerUrls, known, replaces: replacedBy(known, options, peerUrls) };
+    const { memberId, role } = await addSelf(asking, self, options);
+    const others = known.members.filter((member) => member.memberId !== memberId);
+    const members = [...others, { memberId, name, peerUrls, role }];
+    const { clusterId, firstVoters } = known;
+    log.info('joining: added to the cluster; its state comes next', {
+      clusterId: clusterId.toString(16),
+      memberId: memberId.toString(16),
+      members: others.map((member) => member.name || member.memberId.toString(16)),
+    });
+    return { clusterId, memberId, token: null, members, firstVoters };
+  } catch (cause) {
+    if (!(cause instanceof KvError)) throw cause;
+    const advice = ADVICE[cause.code];
+    const said = advice === undefined ? cause.message : `${cause.message}: ${advice}`;
+    throw new JoinError(`--join: '${name}' was not added: ${said}`, cause);
+  }
+}
+
+interface Self {
+  readonly name: string;
+  readonly peerUrls: readonly string[];
+  readonly known: ClusterMembers;
+  readonly replaces: MemberRecord | null;
+}
+
+async function addSelf(
+  asking: MembersOptions,
+  { name, peerUrls, known, replaces }: Self,
+  { joinAsLearner }: ServerOptions,
+): Promise<Pick<MemberRecord, 'memberId' | 'role'>> {
+  const attempt = known.members.find((member) => isAttempt(member, name, peerUrls));
+  // The role of the earlier attempt still applies.
+  const isLearner = joinAsLearner ?? attempt?.role === 'learner';
+  const isOther = (member: MemberRecord): boolean => member !== attempt && member !== replaces;
+  if (known.members.some((member) => member.name === name && isOther(member))) {
+    throw new ConfigError(
+      `--join: the cluster has a member '${name}' already: give this one another --name, or ` +
+        `add --replace ${name} if that one has lost its disk`,
+    );
+  }
+  // The earlier attempt may have had log entries or even a vote. This directory is empty, so the
+  // member cannot reuse that id.
+  if (attempt !== undefined) {
+    await changeMembers(asking, { type: 'remove', memberId: attempt.memberId });
+  }
+  const leaves = replaces?.memberId ?? attempt?.replaces ?? null;
+  const change = { type: 'add', name, peerUrls, isLearner, replaces: leaves } as const;
+  return { memberId: await changeMembers(asking, change), role: isLearner ? 'learner' : 'joining' };
+}
+
+/** Whether the record is from an earlier start of this member that never became a voter. */
+function isAttempt(member: MemberRecord, name: string, peerUrls: readonly string[]): boolean {
+  const isNamed = member.name === name || member.name === '';
+  return member.role !== 'voter' && isNamed && String(member.peerUrls) === String(peerUrls);
+}
+
+function replacedBy(
+  { members }: ClusterMembers,
+  { name = SERVER_DEFAULTS.name, replace: wanted }: ServerOptions,
+  peerUrls: readonly string[],
+): MemberRecord | null {
+  if (wanted === undefined) return null;
+  const others = members.filter((member) => !isAttempt(member, name, peerUrls));
+  const found = others.find(
+    (member) => member.name === wanted || member.memberId.toString(16) === wanted.toLowerCase(),
+  );
+  if (found !== undefined) return found;
+  // The earlier attempt did the replacement. Only this member's own data is missing.
+  const attempt = members.find((member) => isAttempt(member, name, peerUrls));
+  if (attempt !== undefined && attempt.clientUrls.length === 0) return null;
+  const names = others.map((member) => member.name || member.memberId.toString(16)).join(', ');
+  throw new ConfigError(`--replace: there is no member '${wanted}', only ${names}`);
+}
+
+/**
+ * The URLs at which the other members dial this one.
+ * @throws ConfigError for URLs that they cannot reach.
+ */
+async function calledAt(
+  options: ServerOptions,
+  { members }: ClusterMembers,
+  log: Log,
+): Promise<readonly string[]> {
+  const given = ownPeerUrls(options);
+  const option =
+    options.initialAdvertisePeerUrls === undefined
+      ? '--listen-peer-urls'
+      : '--initial-advertise-peer-urls';
+  const urls = await dialableUrls(given);
+  for (const [at, url] of given.entries()) {
+    if (!isAnyHost(parseUrl(option, url).host)) continue;
+    log.warn(`${option}: '${url}': nobody can dial that: others are told ${urls[at] ?? urls[0]}`);
+  }
+  const elsewhere = members
+    .flatMap((member) => member.peerUrls)
+    .find((url) => !isLoopback(parseUrl('--join', url).host));
+  for (const url of urls) {
+    const { host, port } = parseUrl(option, url);
+    if (port === 0) {
+      throw new ConfigError(`${option}: '${url}': name a port, which the other members can call`);
+    }
+    if (elsewhere === undefined || !isLoopback(host)) continue;
+    throw new ConfigError(
+      `${option}: '${url}' leads nowhere from other machines, and a member is at ${elsewhere}: ` +
+        'name an address of this machine',
+    );
+  }
+  return urls;
+}
+
+/** Uses the client port's certificates, which the other members trust. */
+async function tlsOf({ clientTls }: ServerOptions): Promise<ClerkTls | undefined> {
+  if (clientTls === undefined) return undefined;
+  const { trustedCaFile, certFile, keyFile, auto = false } = clientTls;
+  const [ca, cert, key] = await Promise.all(
+    [trustedCaFile, certFile, keyFile].map((file) => (file === undefined ? null : readFile(file))),
+  );
+  // Self-signed certificates prove nothing, on either side.
+  const insecureSkipVerify = auto && ca === null;
+  return { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }), insecureSkipVerify };
+}

@@ -1,0 +1,393 @@
+import {
+  type Caller,
+  decodeCall,
+  decodeMemberRequest,
+  encodeAnswer,
+  encodeMemberCommand,
+  encodeMemberReply,
+  isCall,
+  type KvError,
+  type MemberRecord,
+  type MemberRefusal,
+  type MemberRequest,
+} from '../../api/index.ts';
+import type { Clock, Log } from '../../io/index.ts';
+import type { Members } from '../../kv/index.ts';
+import { DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
+import type { ConfChange, MemberId, MemberProgress, ProposeRefusal } from '../../raft/index.ts';
+import type { ProposeDone, ProposeOutcome } from '../../replica/index.ts';
+import type { MemberInfo } from '../../transport/index.ts';
+import type { AttemptDone } from '../member/forwarder.ts';
+import { newMemberId } from './ids.ts';
+import { refusalOfChange, type Standing } from './member-checks.ts';
+
+/*
+ * The leader's part in membership changes. It handles one at a time, so a decision based on the
+ * applied records is logged before anything else changes them.
+ *
+ *   no records ── found ──▶ records ◀── put ── a member reported another name or address
+ *                              │
+ *   add ─▶ joining ── caught up ─▶ voter; the member it replaces leaves in the same step
+ */
+
+/** A peer counts as connected after this long; etcd's rule. */
+const CONNECTED_MS = 5_000;
+/** Requests that wait for their turn. */
+const WAITING_MAX = 64;
+/** The part of the log that a learner must have before somebody promotes it by hand. */
+const NEAR_SHARE = 0.9;
+
+export interface MemberChangesParts {
+  readonly memberId: MemberId;
+  readonly clock: Clock;
+  readonly log: Log;
+  /** Refuse changes that would leave no quorum of started and connected members. */
+  readonly isStrict: boolean;
+  readonly requestTimeoutMs: number;
+  /** This member leads and has applied an entry of its own term, so no older one is pending. */
+  readonly mayDecide: () => boolean;
+  readonly leads: () => boolean;
+  /** All members support membership changes, and the cluster has its life. */
+  readonly isReady: () => boolean;
+  /** Why the caller may not change the members; null: allowed. */
+  readonly refusalOf: (caller: Caller | null | undefined) => KvError | null;
+  readonly known: () => Members | null;
+  /** The initial members, according to this member's configuration. */
+  readonly first: () => readonly MemberRecord[];
+  /** The member's last report; null if there was none. */
+  readonly infoOf: (id: MemberId) => MemberInfo | null;
+  readonly isConnected: (id: MemberId) => boolean;
+  readonly progressOf: (id: MemberId) => MemberProgress | null;
+  readonly commitIndex: () => number;
+  readonly propose: (command: Uint8Array, done: ProposeDone) => void;
+  readonly change: (change: ConfChange, done: ProposeDone) => ProposeRefusal | null;
+  /** Lets another member lead. */
+  readonly handOver: () => Promise<void>;
+  /** The answer for a change that came to no decision. */
+  readonly encodeOutcome: (outcome: Exclude<ProposeOutcome, { type: 'applied' }>) => Uint8Array;
+}
+
+interface Waiting {
+  readonly request: MemberRequest;
+  readonly done: AttemptDone;
+  readonly deadlineMs: number;
+}
+
+/** Maintains the member records and executes change requests while this member leads. */
+export class MemberChanges {
+  readonly #parts: MemberChangesParts;
+  #waiting: Waiting[] = [];
+  #isBusy = false;
+  /** Since when a member is connected without a break. */
+  readonly #connectedMs = new Map<MemberId, number>();
+  /** The commit index at the last check. A member that has reached it has caught up. */
+  #lastCommit = Number.POSITIVE_INFINITY;
+
+  constructor(parts: MemberChangesParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Carries out an encoded `MemberRequest` with its caller. `done` gets an encoded `MemberReply` or
+   * error; null: this member does not lead, and nothing happened.
+   */
+  request(bytes: Uint8Array, done: AttemptDone): void {
+    const { clock, requestTimeoutMs, leads } = this.#parts;
+    if (!leads()) return done(null);
+    const { caller, command } = isCall(bytes)
+      ? decodeCall(bytes)
+      : { caller: undefined, command: bytes };
+    const denial = this.#parts.refusalOf(caller);
+    if (denial !== null) return done(errorAnswer(denial));
+    const request = decoded(command);
+    if (request === null) return done(refusal('invalidUrls', 'not a request'));
+    if (this.#waiting.length >= WAITING_MAX) return done(refusal('changing', 'too many requests'));
+    this.#waiting.push({ request, done, deadlineMs: clock.nowMs() + requestTimeoutMs });
+    this.#next();
+  }
+
+  /** Called periodically on every member. */
+  look(): void {
+    this.#noteConnections();
+    if (!this.#parts.leads()) {
+      // An old commit index cannot tell which members have caught up in a later term.
+      this.#lastCommit = Number.POSITIVE_INFINITY;
+      return this.#dismiss();
+    }
+    this.#next();
+    this.#lastCommit = this.#parts.commitIndex();
+  }
+
+  close(): void {
+    this.#dismiss();
+  }
+
+  /** Redirects the waiting requests, because another member leads or soon will. */
+  #dismiss(): void {
+    for (const { done } of this.#waiting.splice(0)) done(null);
+  }
+
+  #noteConnections(): void {
+    const { clock, known, isConnected } = this.#parts;
+    const nowMs = clock.nowMs();
+    for (const { memberId } of known()?.members ?? []) {
+      if (!isConnected(memberId)) this.#connectedMs.delete(memberId);
+      else if (!this.#connectedMs.has(memberId)) this.#connectedMs.set(memberId, nowMs);
+    }
+  }
+
+  /** The next thing to do, unless one is under way. */
+  #next(): void {
+    if (this.#isBusy) return;
+    const { mayDecide, isReady, known } = this.#parts;
+    if (!mayDecide() || !isReady()) return this.#refuseOverdue();
+    const present = known();
+    if (present === null) return this.#found();
+    const waiting = this.#waiting.shift();
+    if (waiting !== undefined) return this.#decide(waiting, present);
+    if (this.#keepRecords(present) || this.#finishReplacing(present)) return;
+    this.#promoteReady(present);
+  }
+
+  #refuseOverdue(): void {
+    const nowMs = this.#parts.clock.nowMs();
+    const isOver = ({ deadlineMs }: Waiting): boolean => nowMs >= deadlineMs;
+    const overdue = this.#waiting.filter(isOver);
+    this.#waiting = this.#waiting.filter((each) => !isOver(each));
+    for (const { done } of overdue) {
+      done(refusal('levelTooLow', 'not all members run a build that can change them: upgrade'));
+    }
+  }
+
+  // ── records ──────────────────────────────────────────────────────────────────────────────────
+
+  #found(): void {
+    const members = this.#parts.first().map((member) => this.#asTold(member));
+    this.#propose(encodeMemberCommand({ type: 'found', members }));
+  }
+
+  /** True when a record was out of date. */
+  #keepRecords({ members }: Members): boolean {
+    for (const member of members) {
+      const told = this.#asTold(member);
+      if (told === member) continue;
+      this.#propose(encodeMemberCommand({ type: 'put', member: told }));
+      return true;
+    }
+    return false;
+  }
+
+  /** The record, updated from the member's last report. The same object if nothing changed. */
+  #asTold(member: MemberRecord): MemberRecord {
+    const info = this.#parts.infoOf(member.memberId);
+    if (info === null) return member;
+    const name = info.name === '' ? member.name : info.name;
+    const clientUrls = info.clientUrls.length === 0 ? member.clientUrls : info.clientUrls;
+    const isSame = name === member.name && String(clientUrls) === String(member.clientUrls);
+    return isSame ? member : { ...member, name, clientUrls };
+  }
+
+  #propose(command: Uint8Array): void {
+    this.#isBusy = true;
+    this.#parts.propose(command, () => this.#free());
+  }
+
+  #free(): void {
+    this.#isBusy = false;
+  }
+
+  // ── a vote for who has caught up ─────────────────────────────────────────────────────────────
+
+  #promoteReady({ members }: Members): void {
+    const ready = members.find(({ role, memberId }) => {
+      const progress = role === 'joining' ? this.#parts.progressOf(memberId) : null;
+      return progress?.isActive === true && progress.matchIndex >= this.#lastCommit;
+    });
+    if (ready === undefined) return;
+    const { memberId } = ready;
+    const self = this.#parts.memberId;
+    const leaves = replacedBy(ready, members);
+    const hasHeir = members.some((one) => one.role === 'voter' && one.memberId !== self);
+    if (leaves === self && hasHeir) return this.#leaveFirst(() => {});
+    const outcome = this.#promote(ready, leaves === self ? null : leaves, () => this.#free());
+    if (outcome !== null) return;
+    const name = ready.name || memberId.toString(16);
+    const replaced = leaves === null ? {} : { replaces: leaves.toString(16) };
+    this.#parts.log.info(`${name} has caught up and gets its vote`, replaced);
+  }
+
+  /**
+   * A sole voter has no successor to lead while it is replaced. So the new member first gets its
+   * vote, then leads, and then the old one leaves. Returns true while this is in progress.
+   */
+  #finishReplacing({ members }: Members): boolean {
+    const successor = members.find((one) => one.role === 'voter' && replacedBy(one, members));
+    const memberId = successor === undefined ? null : replacedBy(successor, members);
+    if (memberId === null) return false;
+    if (memberId === this.#parts.memberId) this.#leaveFirst(() => {});
+    else {
+      const change = { action: 'remove', memberId } as const;
+      this.#change({ type: 'simple', change, context: EMPTY_BYTES }, () => this.#free());
+    }
+    return true;
+  }
+
+  #promote(
+    member: MemberRecord,
+    leaves: MemberId | null,
+    done: ProposeDone,
+  ): ProposeRefusal | null {
+    const replaces = leaves === null ? member.replaces : null;
+    const record: MemberRecord = { ...member, role: 'voter', replaces };
+    const context = encodeMemberCommand({ type: 'put', member: record });
+    const vote = { action: 'addVoter', memberId: member.memberId } as const;
+    if (leaves === null) return this.#change({ type: 'simple', change: vote, context }, done);
+    const changes = [vote, { action: 'remove', memberId: leaves } as const];
+    return this.#change({ type: 'enterJoint', changes, autoLeave: true, context }, done);
+  }
+
+  #change(change: ConfChange, done: ProposeDone): ProposeRefusal | null {
+    this.#isBusy = true;
+    const problem = this.#parts.change(change, done);
+    if (problem !== null) this.#free();
+    return problem;
+  }
+
+  /** This member is being removed. It hands over first, so that no outcome is left unknown. */
+  #leaveFirst(done: () => void): void {
+    this.#isBusy = true;
+    const end = (): void => {
+      this.#free();
+      done();
+    };
+    this.#parts.handOver().then(end, end);
+  }
+
+  // ── requests ─────────────────────────────────────────────────────────────────────────────────
+
+  #decide(waiting: Waiting, known: Members): void {
+    const { memberId, clock } = this.#parts;
+    const { request, done } = waiting;
+    const id = request.type === 'add' ? newIdOf(request, clock.wallMs(), known) : request.memberId;
+    const refused = refusalOfChange(request, id, this.#standing(known));
+    if (refused !== null) return done(refusal(refused.reason, refused.text));
+    const member = known.members.find((each) => each.memberId === id);
+    const isPromoted = request.type === 'promote' && member !== undefined;
+    const replaced = isPromoted ? replacedBy(member, known.members) : null;
+    if ((request.type === 'remove' ? id : replaced) === memberId) {
+      return this.#leaveFirst(() => done(this.#parts.leads() ? NO_SUCCESSOR : null));
+    }
+    const problem = this.#carryOut(request, id, known, (outcome) => {
+      this.#free();
+      done(
+        outcome.type === 'applied'
+          ? encodeMemberReply({ type: 'changed', memberId: id })
+          : outcome.type === 'notLeader'
+            ? null
+            : this.#parts.encodeOutcome(outcome),
+      );
+    });
+    if (problem !== null) this.#retry(waiting, problem);
+  }
+
+  /** The core does not take the change now. */
+  #retry(waiting: Waiting, problem: ProposeRefusal): void {
+    const { done, deadlineMs } = waiting;
+    if (problem === 'notLeader' || problem === 'transferring') return done(null);
+    if (problem === 'confChangeInvalid') {
+      return done(
+        refusal('changing', 'the members have just changed: look at them, and ask again'),
+      );
+    }
+    if (this.#parts.clock.nowMs() < deadlineMs) this.#waiting.unshift(waiting);
+    else done(refusal('changing', 'the previous change is not finished: ask again later'));
+  }
+
+  #carryOut(
+    request: MemberRequest,
+    memberId: MemberId,
+    { members }: Members,
+    done: ProposeDone,
+  ): ProposeRefusal | null {
+    const simple = (action: 'addLearner' | 'remove', context: Uint8Array) =>
+      this.#change({ type: 'simple', change: { action, memberId }, context }, done);
+    const before = members.find((member) => member.memberId === memberId);
+    switch (request.type) {
+      case 'add': {
+        const { name, peerUrls, isLearner, replaces } = request;
+        const role = isLearner ? 'learner' : 'joining';
+        const member = { memberId, name, peerUrls, clientUrls: [], role, replaces } as const;
+        return simple('addLearner', encodeMemberCommand({ type: 'put', member }));
+      }
+      case 'remove':
+        return simple('remove', EMPTY_BYTES);
+      case 'update': {
+        const member = { ...(before as MemberRecord), peerUrls: request.peerUrls };
+        this.#isBusy = true;
+        this.#parts.propose(encodeMemberCommand({ type: 'put', member }), done);
+        return null;
+      }
+      case 'promote': {
+        const learner = before as MemberRecord;
+        return this.#promote(learner, replacedBy(learner, members), done);
+      }
+      default:
+        return request satisfies never;
+    }
+  }
+
+  #standing(known: Members): Standing {
+    const { memberId, clock, isStrict, isConnected, progressOf, commitIndex } = this.#parts;
+    const nowMs = clock.nowMs();
+    return {
+      known,
+      isStrict,
+      // A member may have disconnected since the last check.
+      isConnected: (id) => {
+        const connectedMs = this.#connectedMs.get(id) ?? nowMs;
+        return id === memberId || (isConnected(id) && nowMs - connectedMs >= CONNECTED_MS);
+      },
+      isSeen: (id) => id === memberId || isConnected(id),
+      isNear: (id) => {
+        const matchIndex = id === memberId ? commitIndex() : (progressOf(id)?.matchIndex ?? 0);
+        return matchIndex >= commitIndex() * NEAR_SHARE;
+      },
+    };
+  }
+}
+
+/** An id by etcd's rule, but never that of a member removed within the same second. */
+function newIdOf(
+  { peerUrls }: Extract<MemberRequest, { type: 'add' }>,
+  wallMs: number,
+  { removed }: Members,
+): MemberId {
+  for (let seconds = Math.floor(wallMs / 1000); ; seconds++) {
+    const id = newMemberId(peerUrls, seconds);
+    if (!removed.includes(id)) return id;
+  }
+}
+
+/** The member that leaves when this one gets its vote; null: none, or it has left before. */
+function replacedBy({ replaces }: MemberRecord, members: readonly MemberRecord[]): MemberId | null {
+  return members.some(({ memberId }) => memberId === replaces) ? replaces : null;
+}
+
+const NO_SUCCESSOR = refusal('unhealthy', 'it leads, and no other voter can take over now');
+
+function decoded(bytes: Uint8Array): MemberRequest | null {
+  try {
+    return decodeMemberRequest(bytes);
+  } catch (cause) {
+    if (cause instanceof DecodeError) return null;
+    throw cause;
+  }
+}
+
+function errorAnswer({ code, message }: KvError): Uint8Array {
+  return encodeAnswer({ type: 'error', code, message, leader: null });
+}
+
+function refusal(reason: MemberRefusal, text: string): Uint8Array {
+  return encodeMemberReply({ type: 'refused', reason, text });
+}

@@ -1,0 +1,214 @@
+import { crc32 } from 'node:zlib';
+import { type Disk, DiskError, type Log } from '../../io/index.ts';
+import type { Members } from '../../kv/index.ts';
+import { utf8Bytes, utf8String } from '../../lib/index.ts';
+import { readWalOwner } from '../../wal/index.ts';
+import type { ConfiguredMember, Membership, StoredMembership } from './membership.ts';
+
+/*
+ * MEMBERS says who the members are, in lines that a person can read. It is written when the member
+ * has its log, and again when names or schemes change:
+ *
+ *   quorate members 1
+ *   {"clusterId":"…","memberId":"…","token":"…","members":[{"name":"a",…}]}
+ *   crc32 3f0a6d17          of the two lines above
+ *
+ * Without it, or when it is damaged, the flags say who the others are, and have to fit the log.
+ */
+
+export const MEMBERS_FILE = 'MEMBERS';
+const NEW_NAME = 'MEMBERS.new';
+const HEAD = 'quorate members 1\n';
+const LENGTH_MAX = 1024 * 1024;
+
+/**
+ * The member stored in a data directory; null if it has to come from the flags. The log identifies
+ * the directory's owner. The file only lists the other members.
+ */
+export async function readMembership(
+  disk: Disk,
+  directory: string,
+): Promise<StoredMembership | null> {
+  try {
+    const noted = await readFile(disk, directory);
+    const owner = await readWalOwner(disk, directory);
+    if (owner === null) {
+      // The log is lost or unreadable. A state beside it shows that the member has data.
+      return noted !== null && (await hasState(disk, directory)) ? fromNote(noted) : null;
+    }
+    const { clusterId, memberId } = owner.identity;
+    if (noted?.clusterId === clusterId && noted.memberId === memberId) return fromNote(noted);
+    const isAlone = String(owner.confState?.voters) === String(memberId);
+    return { clusterId, memberId, noted: null, isAlone };
+  } catch (error) {
+    // Opening the directory fails in the same way, and that error says what to do.
+    if (error instanceof DiskError) return null;
+    throw error;
+  }
+}
+
+function fromNote(noted: Membership): StoredMembership {
+  const { clusterId, memberId, members } = noted;
+  return { clusterId, memberId, noted, isAlone: members.length === 1 };
+}
+
+async function hasState(disk: Disk, directory: string): Promise<boolean> {
+  try {
+    return (await disk.list(`${directory}/state`)).includes('CURRENT');
+  } catch (error) {
+    if (error instanceof DiskError && error.code === 'ENOENT') return false;
+    throw error;
+  }
+}
+
+/** Writes the members durably to the data directory, unless they are already there. */
+export async function keepMembership(
+  disk: Disk,
+  directory: string,
+  membership: Membership,
+): Promise<void> {
+  const text = encode(membership);
+  const names = await disk.list(directory);
+  if (names.includes(MEMBERS_FILE) && (await readText(disk, directory)) === text) return;
+  const path = `${directory}/${NEW_NAME}`;
+  if (names.includes(NEW_NAME)) await disk.remove(path);
+  const file = await disk.open(path, { create: true });
+  try {
+    await file.write(0, [utf8Bytes(text)]);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+  await disk.rename(path, `${directory}/${MEMBERS_FILE}`);
+  await disk.syncDirectory(directory);
+}
+
+/**
+ * Like `keepMembership`, for a running member, which keeps serving if the write fails. Until the
+ * file is written, a restart needs the flags of the first start.
+ */
+async function noteMembers(
+  membership: Membership,
+  { dataDir, disk, log }: Omit<NoteOptions, 'membership'>,
+): Promise<void> {
+  if (dataDir === null) return;
+  try {
+    await keepMembership(disk, dataDir, membership);
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error;
+    log.warn(`the members could not be saved in the data directory: ${error.message}`);
+  }
+}
+
+interface NoteOptions {
+  /** null: nothing is kept. */
+  readonly dataDir: string | null;
+  readonly membership: Membership;
+  readonly disk: Disk;
+  readonly log: Log;
+}
+
+/** Keeps the note in line with the records of the cluster, one write after the other. */
+export class MembersNote {
+  readonly #options: NoteOptions;
+  #next: Membership | null = null;
+  #isRecorded = false;
+  #writing: Promise<void> = Promise.resolve();
+
+  constructor(options: NoteOptions) {
+    this.#options = options;
+  }
+
+  /** Notes the members of the configuration, unless the records are known. */
+  begin(): Promise<void> {
+    if (!this.#isRecorded) this.#write(this.#options.membership);
+    return this.#writing;
+  }
+
+  follow({ members, removed, firstVoters }: Members): void {
+    this.#isRecorded = true;
+    const { clusterId, memberId, token, members: noted } = this.#options.membership;
+    // The state of a member that has just started may be older than the note.
+    const ids = new Set([...members.map((member) => member.memberId), ...removed]);
+    const coming = noted.filter((member) => !ids.has(member.memberId));
+    this.#write({ clusterId, memberId, token, members: [...members, ...coming], firstVoters });
+  }
+
+  /** Resolves when the last write is done. */
+  close(): Promise<void> {
+    return this.#writing;
+  }
+
+  #write(membership: Membership): void {
+    const isQueued = this.#next !== null;
+    this.#next = membership;
+    if (isQueued) return;
+    this.#writing = this.#writing.then(() => {
+      const next = this.#next ?? membership;
+      this.#next = null;
+      return noteMembers(next, this.#options);
+    });
+  }
+}
+
+async function readText(disk: Disk, directory: string): Promise<string | null> {
+  const file = await disk.open(`${directory}/${MEMBERS_FILE}`, { create: false });
+  try {
+    return utf8String(await file.read({ offset: 0, length: LENGTH_MAX }));
+  } finally {
+    await file.close();
+  }
+}
+
+/** Null when there is none, or a damaged one. */
+async function readFile(disk: Disk, directory: string): Promise<Membership | null> {
+  try {
+    return decode((await readText(disk, directory)) ?? '');
+  } catch (error) {
+    if (error instanceof DiskError && error.code === 'ENOENT') return null;
+    throw error;
+  }
+}
+
+function encode({ clusterId, memberId, token, members, firstVoters }: Membership): string {
+  const content = {
+    clusterId: clusterId.toString(16),
+    memberId: memberId.toString(16),
+    token,
+    members: members.map(({ name, memberId: id, peerUrls, role = 'voter' }) => {
+      const ofVoter = { name, memberId: id.toString(16), peerUrls };
+      return role === 'voter' ? ofVoter : { ...ofVoter, role };
+    }),
+    ...(firstVoters && { firstVoters: firstVoters.map((id) => id.toString(16)) }),
+  };
+  const lines = `${HEAD}${JSON.stringify(content)}\n`;
+  return `${lines}crc32 ${crc32(utf8Bytes(lines)).toString(16).padStart(8, '0')}\n`;
+}
+
+function decode(text: string): Membership | null {
+  const [, json = ''] = text.split('\n');
+  // The checksum vouches for the form: only `encode` writes it.
+  const lines = `${HEAD}${json}\n`;
+  const end = `crc32 ${crc32(utf8Bytes(lines)).toString(16).padStart(8, '0')}\n`;
+  if (text !== lines + end) return null;
+  const content = JSON.parse(json) as Written;
+  return {
+    clusterId: idOf(content.clusterId),
+    memberId: idOf(content.memberId),
+    token: content.token,
+    members: content.members.map((member) => ({ ...member, memberId: idOf(member.memberId) })),
+    ...(content.firstVoters && { firstVoters: content.firstVoters.map(idOf) }),
+  };
+}
+
+type Written = {
+  readonly clusterId: string;
+  readonly memberId: string;
+  readonly token: string | null;
+  readonly members: readonly (Omit<ConfiguredMember, 'memberId'> & { readonly memberId: string })[];
+  readonly firstVoters?: readonly string[];
+};
+
+function idOf(hex: string): bigint {
+  return BigInt(`0x${hex}`);
+}

@@ -1,0 +1,331 @@
+import type { MemberRole } from '../../api/index.ts';
+import { KvError, parseEndpoint } from '../../client/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import {
+  ConfigError,
+  type InitialMember,
+  SERVER_DEFAULTS,
+  type ServerOptions,
+} from '../options.ts';
+import { maybeSamePlace, parseUrl } from '../url.ts';
+import { initialIds } from './ids.ts';
+
+/*
+ * Determines the members. At the first start they come from the flags, and the ids are derived from
+ * them (ids.ts). After that they are stored with the data (members-file.ts), and differing flags
+ * are ignored. Other ids would mean another member, without this one's promises.
+ */
+
+/** A member as configured at the start. */
+export interface ConfiguredMember extends InitialMember {
+  readonly memberId: MemberId;
+  /** Default: voter. */
+  readonly role?: MemberRole;
+}
+
+/** A cluster, and this member's place in it. */
+export interface Membership {
+  readonly clusterId: bigint;
+  readonly memberId: MemberId;
+  /** The token from which the ids were derived; null if it is no longer known. */
+  readonly token: string | null;
+  /** All members, this one among them. */
+  readonly members: readonly ConfiguredMember[];
+  /**
+   * The voters at the start of the log. If present, the members come from the cluster's own
+   * records, and flags no longer affect them.
+   */
+  readonly firstVoters?: readonly MemberId[];
+}
+
+/** The member stored in a data directory. */
+export type StoredMembership = Pick<Membership, 'clusterId' | 'memberId'> & {
+  /** Null if the members were not recorded, as in directories of the first release. */
+  readonly noted: Membership | null;
+  /** It is certainly the only member. */
+  readonly isAlone: boolean;
+};
+
+/** The result of combining flags and stored data. */
+export interface Settled {
+  readonly name: string;
+  readonly membership: Membership;
+  /** One line for each ignored flag. */
+  readonly warnings: readonly string[];
+}
+
+/** The id of a member that the cluster has not added yet. */
+const UNDECIDED = 0n;
+const MEMBERS_MAX = 9;
+const NAME_BYTES_MAX = 128;
+
+/**
+ * The membership from the flags, if the member is new or they still describe it. Otherwise the
+ * stored membership.
+ * @throws ConfigError for flags that make no cluster, and for data of a member with another name.
+ */
+export function settleMembership(
+  options: ServerOptions,
+  stored: StoredMembership | null = null,
+  joined: Membership | null = null,
+): Settled {
+  const name = options.name ?? stored?.noted?.members.find(isMember(stored))?.name;
+  const named = name ?? SERVER_DEFAULTS.name;
+  checkName('--name', named);
+  if (joined !== null) return { name: named, membership: joined, warnings: [] };
+  if (stored === null) {
+    const membership = joins(options)
+      ? undecided(options, named)
+      : initialMembership(options, named);
+    return { name: named, membership, warnings: [] };
+  }
+  const isRecorded = stored.noted?.firstVoters !== undefined;
+  const initial = isRecorded ? null : attemptInitial(options, named);
+  const renamed = renaming(named, stored.noted);
+  // The same ids: only names and schemes can be new.
+  if (initial?.clusterId === stored.clusterId && initial.memberId === stored.memberId) {
+    return { name: named, membership: initial, warnings: renamed };
+  }
+  const { membership, warnings } = keepStored(options, named, stored);
+  return { name: named, membership, warnings: [...renamed, ...warnings] };
+}
+
+/**
+ * Whether a member with an empty directory is added to a cluster that runs.
+ * @throws ConfigError for options that contradict each other.
+ */
+export function joins({
+  join,
+  replace,
+  joinAsLearner = false,
+  initialCluster,
+}: ServerOptions): boolean {
+  if (join === undefined) {
+    if (replace === undefined && !joinAsLearner) return false;
+    const option = replace === undefined ? '--learner' : '--replace';
+    throw new ConfigError(`${option}: goes with --join URL, which names a member of the cluster`);
+  }
+  for (const url of join) checkEndpoint(url);
+  if (initialCluster === undefined) return true;
+  throw new ConfigError(
+    '--join: --initial-cluster begins a new cluster, and --join adds to one that runs: ' +
+      'leave one of them out',
+  );
+}
+
+/** Whether this new member was already added, and asks the listed members for its id. */
+export function findsItself({ initialClusterState, initialCluster = [] }: ServerOptions): boolean {
+  return initialClusterState === 'existing' && initialCluster.length > 1;
+}
+
+function checkEndpoint(url: string): void {
+  try {
+    parseEndpoint(url);
+  } catch (cause) {
+    if (!(cause instanceof KvError)) throw cause;
+    throw new ConfigError(`--join: ${cause.message}`, { cause });
+  }
+}
+
+/** This member's role, as far as it is known. */
+export function roleIn(membership: Membership): MemberRole {
+  return membership.members.find(isMember(membership))?.role ?? 'voter';
+}
+
+/** The membership of a member that the cluster has not added yet. */
+function undecided(options: ServerOptions, name: string): Membership {
+  const members = [{ name, peerUrls: ownPeerUrls(options), memberId: UNDECIDED }];
+  checkMembers('--initial-advertise-peer-urls', members);
+  const firstVoters = [UNDECIDED];
+  return { clusterId: UNDECIDED, memberId: UNDECIDED, token: null, members, firstVoters };
+}
+
+function renaming(name: string, noted: Membership | null): string[] {
+  const before = noted?.members.find(isMember(noted))?.name ?? name;
+  return before === name ? [] : [`--name: '${before}' is called '${name}' from now on`];
+}
+
+function isMember({ memberId }: Pick<Membership, 'memberId'>) {
+  return (member: ConfiguredMember): boolean => member.memberId === memberId;
+}
+
+/** Null if the flags describe no valid cluster, which is harmless once there is data. */
+function attemptInitial(options: ServerOptions, name: string): Membership | null {
+  try {
+    return initialMembership(options, name);
+  } catch (error) {
+    if (error instanceof ConfigError) return null;
+    throw error;
+  }
+}
+
+function initialMembership(options: ServerOptions, name: string): Membership {
+  const members = initialMembers(options, name);
+  const token = options.initialClusterToken ?? SERVER_DEFAULTS.initialClusterToken;
+  const { clusterId, members: ids } = initialIds(members, token);
+  const idOf = (member: string): MemberId => ids.get(member) as MemberId;
+  return {
+    clusterId,
+    memberId: idOf(name),
+    token,
+    members: members.map((member) => ({ ...member, memberId: idOf(member.name) })),
+  };
+}
+
+function initialMembers(options: ServerOptions, name: string): readonly InitialMember[] {
+  const own = ownPeerUrls(options);
+  const members = options.initialCluster ?? [{ name, peerUrls: own }];
+  const option = '--initial-cluster';
+  if (members.length > MEMBERS_MAX) {
+    throw new ConfigError(
+      `${option}: ${members.length} members, at most ${MEMBERS_MAX} are possible`,
+    );
+  }
+  checkMembers(option, members);
+  const self = members.find((member) => member.name === name);
+  if (self === undefined) {
+    throw new ConfigError(
+      `${option}: this member's name '${name}' is not in it: add ${name}=URL or correct --name`,
+    );
+  }
+  if (options.initialAdvertisePeerUrls !== undefined && !maybeSame(self.peerUrls, own)) {
+    throw new ConfigError(
+      `${option}: '${name}' has ${self.peerUrls.join(',')} there but ${own.join(',')} in ` +
+        '--initial-advertise-peer-urls: make them equal',
+    );
+  }
+  return members;
+}
+
+function checkMembers(option: string, members: readonly InitialMember[]): void {
+  const names = new Set<string>();
+  const urls = new Set<string>();
+  for (const member of members) {
+    checkName(option, member.name);
+    if (names.has(member.name))
+      throw new ConfigError(`${option}: name '${member.name}' stands twice`);
+    names.add(member.name);
+    if (member.peerUrls.length === 0)
+      throw new ConfigError(`${option}: '${member.name}' has no URL`);
+    for (const url of member.peerUrls) {
+      parseUrl(option, url);
+      if (urls.has(url)) throw new ConfigError(`${option}: URL '${url}' stands twice`);
+      urls.add(url);
+    }
+  }
+}
+
+/** Where the other members reach this one. */
+export function ownPeerUrls(options: ServerOptions): readonly string[] {
+  return (
+    options.initialAdvertisePeerUrls ?? options.listenPeerUrls ?? [SERVER_DEFAULTS.listenPeerUrl]
+  );
+}
+
+function checkName(option: string, name: string): void {
+  const problem = problemOfName(name);
+  if (problem !== null) throw new ConfigError(`${option}: ${problem}`);
+}
+
+/** Null for a name that a member can have. */
+export function problemOfName(name: string): string | null {
+  if (name !== '' && Buffer.byteLength(name) <= NAME_BYTES_MAX && !/[\s=,]/.test(name)) return null;
+  return `'${name}' is not a member name: 1 to ${NAME_BYTES_MAX} bytes, no space, '=' or ','`;
+}
+
+// ── with data ───────────────────────────────────────────────────────────────────────────────────
+
+function keepStored(
+  options: ServerOptions,
+  name: string,
+  stored: StoredMembership,
+): Pick<Settled, 'membership' | 'warnings'> {
+  const { clusterId, memberId, noted } = stored;
+  if (noted === null) {
+    if (!stored.isAlone) throw unknownOthers(stored);
+    const members = [{ name, peerUrls: ownPeerUrls(options), memberId }];
+    return {
+      membership: { clusterId, memberId, token: null, members },
+      warnings: unnoted(options),
+    };
+  }
+  const other = noted.members.find((member) => member.name === name);
+  if (other !== undefined && other.memberId !== memberId) {
+    const own = noted.members.find(isMember(noted))?.name;
+    throw new ConfigError(
+      `--name: '${name}' is another member of this cluster, and the data directory belongs to ` +
+        `'${own}': correct --data-dir or --name`,
+    );
+  }
+  const isTls = options.listenPeerUrls?.some((url) => /^https:/i.test(url)) ?? false;
+  const members = noted.members.map((member) => ({
+    ...member,
+    name: member.memberId === memberId ? name : member.name,
+    // All peers use TLS or none does, so this member's listener decides the scheme.
+    peerUrls: member.peerUrls.map((url) => withScheme(url, isTls ? 'https' : 'http')),
+  }));
+  const membership = { ...noted, members };
+  return { membership, warnings: differences(options, membership) };
+}
+
+/** The error must not suggest an empty directory, because that would be another member. */
+function unknownOthers({ clusterId, memberId }: StoredMembership): ConfigError {
+  return new ConfigError(
+    `--initial-cluster: the data directory belongs to member ${memberId.toString(16)} of cluster ` +
+      `${clusterId.toString(16)}, which these flags do not describe: start it with the ` +
+      '--initial-... flags of its first start (once: then they are noted), or correct --data-dir',
+  );
+}
+
+function withScheme(url: string, scheme: string): string {
+  return url.replace(/^https?(?=:)/i, (present) =>
+    present.toLowerCase() === scheme ? present : scheme,
+  );
+}
+
+/** One line for each flag that differs from the stored data, with the value in use. */
+function differences(options: ServerOptions, { memberId, members, token }: Membership): string[] {
+  const self = members.find((member) => member.memberId === memberId);
+  const given: [flag: string, value: string | undefined, counts: string | null | undefined][] = [
+    ['--initial-cluster', listed(options.initialCluster), listed(members)],
+    ['--initial-cluster-token', options.initialClusterToken, token],
+    [
+      '--initial-advertise-peer-urls',
+      sorted(options.initialAdvertisePeerUrls),
+      sorted(self?.peerUrls),
+    ],
+  ];
+  return given.flatMap(([flag, value, counts]) => {
+    if (value === undefined || value === (counts ?? value)) return [];
+    return [`${flag}: '${value}' is ignored because the member has data; '${counts}' counts`];
+  });
+}
+
+function unnoted(options: ServerOptions): string[] {
+  const given = [
+    options.initialCluster && '--initial-cluster',
+    options.initialClusterToken && '--initial-cluster-token',
+    options.initialAdvertisePeerUrls && '--initial-advertise-peer-urls',
+  ].filter((flag) => typeof flag === 'string');
+  const flags = given.length === 0 ? 'the peer URLs' : given.join(', ');
+  return [
+    `${flags}: ignored because this member has data and was created with other values; ` +
+      'it stays the only member of its cluster',
+  ];
+}
+
+/** In the format of `--initial-cluster`, sorted. */
+function listed(members: readonly InitialMember[] | undefined): string | undefined {
+  return sorted(members?.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)));
+}
+
+function sorted(texts: readonly string[] | undefined): string | undefined {
+  return texts && [...texts].sort().join(',');
+}
+
+/** False for URLs that certainly lead to different places: a name may stand for any address. */
+export function maybeSame(a: readonly string[], b: readonly string[]): boolean {
+  const [left, right] = [a, b].map((urls) => urls.map((url) => parseUrl('--initial-cluster', url)));
+  if (left === undefined || right === undefined || left.length !== right.length) return false;
+  return left.every((place) => right.some((each) => maybeSamePlace(place, each)));
+}

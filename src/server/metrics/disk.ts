@@ -1,0 +1,95 @@
+import { performance } from 'node:perf_hooks';
+import { Counter, Gauge, Histogram, type Registry } from 'prom-client';
+import type { StateTimers } from '../member/state.ts';
+import { RecentTimes } from './recent-times.ts';
+
+/** Disk metrics with etcd's names and buckets. Durations are in seconds. */
+export interface DiskTimes {
+  /** Bytes written to the log. */
+  readonly walBytes: Counter;
+  /** Entries of the log that took long to apply. */
+  readonly slowApplies: Counter;
+  /** One durable write to the log. */
+  readonly walWrite: Histogram;
+  /** The same for recent writes only. */
+  readonly recentWrites: RecentTimes;
+  /** One synced transaction of the state. */
+  readonly commit: Histogram;
+  /** One snapshot, from capturing its state until its reader finishes or leaves. */
+  readonly snapshot: Histogram;
+}
+
+/** As etcd: an entry that takes longer is slow, milliseconds. */
+const SLOW_APPLY_MS = 100;
+
+export function diskTimes(): DiskTimes {
+  return {
+    walBytes: new Counter({
+      name: 'etcd_disk_wal_write_bytes_total',
+      help: 'Bytes written to the log.',
+      registers: [],
+    }),
+    slowApplies: new Counter({
+      name: 'etcd_server_slow_apply_total',
+      help: 'Entries of the log that took more than 100 ms to apply.',
+      registers: [],
+    }),
+    walWrite: new Histogram({
+      name: 'etcd_disk_wal_fsync_duration_seconds',
+      help: 'Durable writes to the log.',
+      buckets: doubling(0.001, 14),
+      registers: [],
+    }),
+    recentWrites: new RecentTimes(() => performance.now()),
+    commit: new Histogram({
+      name: 'etcd_disk_backend_commit_duration_seconds',
+      help: 'Durable writes of the state: many commands at a time.',
+      buckets: doubling(0.001, 14),
+      registers: [],
+    }),
+    snapshot: new Histogram({
+      name: 'etcd_disk_backend_snapshot_duration_seconds',
+      help: 'Snapshots to other members and to operators, until they are through.',
+      buckets: doubling(0.01, 17),
+      registers: [],
+    }),
+  };
+}
+
+/** Lets the state measure itself. */
+export function stateTimers({ commit, snapshot, slowApplies }: DiskTimes): StateTimers {
+  return {
+    flush: () => commit.startTimer(),
+    snapshot: () => snapshot.startTimer(),
+    apply() {
+      const startMs = performance.now();
+      return () => {
+        if (performance.now() - startMs > SLOW_APPLY_MS) slowApplies.inc();
+      };
+    },
+  };
+}
+
+export function registerDisk(registry: Registry, times: DiskTimes): void {
+  registry.registerMetric(times.walWrite);
+  registry.registerMetric(times.walBytes);
+  registry.registerMetric(times.slowApplies);
+  registry.registerMetric(times.commit);
+  registry.registerMetric(times.snapshot);
+  new Gauge({
+    name: 'quorate_wal_write_recent_seconds',
+    help: 'Median (0.5) and longest (1) of the last durable writes to the log.',
+    labelNames: ['quantile'],
+    registers: [registry],
+    collect() {
+      const { median, longest } = times.recentWrites.read();
+      this.set({ quantile: '0.5' }, median);
+      this.set({ quantile: '1' }, longest);
+    },
+  });
+}
+
+/** `count` bounds, each twice the one before. */
+function doubling(first: number, count: number): number[] {
+  return Array.from({ length: count }, (_, i) => first * 2 ** i);
+}

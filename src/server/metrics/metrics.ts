@@ -1,0 +1,258 @@
+import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
+import type { LimitName, MemberStatus } from '../../api/index.ts';
+import {
+  ETCD_CLUSTER_VERSION,
+  ETCD_VERSION,
+  type EtcdMember,
+  type WatcherCounts,
+} from '../../etcd/index.ts';
+import type { MethodTally } from '../../grpc/index.ts';
+import type { HealthTally } from '../doors/http.ts';
+import type { Member } from '../member/member.ts';
+import { type DiskTimes, registerDisk } from './disk.ts';
+import { grpcMetrics } from './grpc.ts';
+import { registerLimits } from './limits.ts';
+import { type PeerSources, registerPeers } from './peers.ts';
+
+/** The sources that a scrape reads, besides the member's status. */
+export interface MetricSources {
+  readonly status: () => MemberStatus;
+  /** Commands that wait for their answer. */
+  readonly parked: () => number;
+  /** The machine's clock, milliseconds since 1970. */
+  readonly wallMs: () => number;
+  /** Bytes that the disk takes before writes stop; null if unknown. */
+  readonly roomBytes: () => number | null;
+  /** The state, for metrics that have etcd's names. */
+  readonly etcd: Pick<EtcdMember, 'usage' | 'feed' | 'isLearner'>;
+  /** Bytes that the state may take; 0: no bound. */
+  readonly quotaBytes: number;
+  readonly keys: () => Member['keys'];
+  readonly watchers: () => WatcherCounts;
+  /** Requests refused because of a limit of their user, since the start. */
+  readonly refusedByLimit: Readonly<Record<LimitName, number>>;
+  /** Members whose state is not this one's: etcd's CORRUPT alarm. */
+  readonly disagreeingMembers: () => number;
+  /** Leader changes seen. */
+  readonly leaderChanges: () => number;
+  /** Counted at this member since its start. */
+  readonly failures: Member['failures'];
+  /** Times that it was late with its heartbeats as a leader. */
+  readonly lateHeartbeats: () => number;
+  /** Answers to health requests. */
+  readonly health: Readonly<HealthTally>;
+  readonly diskTimes: DiskTimes;
+  /** Tallies of all gRPC methods; always the same objects. */
+  readonly calls: () => readonly MethodTally[];
+  readonly peers: PeerSources;
+  /** Completed scrubs that found no damage, since the start. */
+  readonly scrubs: () => number;
+  /** One for each TLS port. */
+  readonly certificateEnds: () => readonly CertificateEnd[];
+}
+
+/** The earliest expiry among a port's certificates. */
+export interface CertificateEnd {
+  readonly port: 'client' | 'peer';
+  /** Milliseconds since 1970. */
+  readonly expiresMs: number;
+}
+
+type Readings = readonly [name: string, help: string, read: (status: MemberStatus) => number][];
+
+/** Prometheus metrics of one member, read at scrape time; the text of `GET /metrics`. */
+export function createMetrics(sources: MetricSources): () => Promise<string> {
+  const registry = new Registry();
+  collectDefaultMetrics({ register: registry });
+  for (const [name, help, read] of [...ownGauges(sources), ...etcdGauges(sources)]) {
+    new Gauge({
+      name,
+      help,
+      registers: [registry],
+      collect() {
+        this.set(read(sources.status()));
+      },
+    });
+  }
+  const labelled = (name: string, help: string, labels: Readonly<Record<string, string>>): void => {
+    const gauge = new Gauge({ name, help, labelNames: Object.keys(labels), registers: [registry] });
+    gauge.set(labels, 1);
+  };
+  for (const [name, help, read] of etcdCounters(sources)) {
+    new Counter({
+      name,
+      help,
+      registers: [registry],
+      collect() {
+        this.reset();
+        this.inc(read(sources.status()));
+      },
+    });
+  }
+  registerDisk(registry, sources.diskTimes);
+  registerLimits(registry, sources.refusedByLimit);
+  const { memberId } = sources.status();
+  registerPeers(registry, memberId, sources.peers);
+  labelled('etcd_server_id', 'This member.', { server_id: memberId.toString(16) });
+  labelled('etcd_server_version', 'The compatible etcd version.', {
+    server_version: ETCD_VERSION,
+  });
+  labelled('etcd_cluster_version', 'Likewise.', {
+    cluster_version: ETCD_CLUSTER_VERSION.replace(/\.0$/, ''),
+  });
+  new Gauge({
+    name: 'quorate_tls_certificate_expires_seconds',
+    help: 'Earliest expiry of the local certificates, seconds since 1970.',
+    labelNames: ['port'],
+    registers: [registry],
+    collect() {
+      for (const { port, expiresMs } of sources.certificateEnds()) {
+        this.set({ port }, expiresMs / 1000);
+      }
+    },
+  });
+  let calls: (() => string) | null = null;
+  return async () => {
+    calls ??= grpcMetrics(sources.calls());
+    return `${await registry.metrics()}\n${calls()}`;
+  };
+}
+
+function ownGauges(sources: MetricSources): Readings {
+  const { parked, peers, disagreeingMembers, scrubs, wallMs, roomBytes } = sources;
+  return [
+    ['quorate_server_has_leader', '1 when a leader is known.', hasLeader],
+    ['quorate_server_is_leader', '1 when this member leads.', isLeader],
+    ['quorate_raft_term', 'Latest term seen.', (s) => s.term],
+    ['quorate_raft_commit_index', 'Highest log index known committed.', (s) => s.commitIndex],
+    ['quorate_raft_applied_index', 'Highest log index applied.', (s) => s.appliedIndex],
+    ['quorate_kv_revision', 'Revision of the newest change.', (s) => s.revision],
+    ['quorate_sessions', 'Live sessions.', (s) => s.sessions],
+    ['quorate_wal_bytes', 'Bytes of the log on disk.', (s) => s.logBytes],
+    ['quorate_proposals_pending', 'Commands waiting for their answer.', parked],
+    ['quorate_peers_connected', 'Established links to peers.', () => peers.connected().length],
+    ['quorate_members_disagreeing', 'Members with another state: an alarm.', disagreeingMembers],
+    ['quorate_state_scrubs', 'Times that all stored rows were verified since the start.', scrubs],
+    ['quorate_clock_seconds', "The machine's clock, since 1970.", () => wallMs() / 1000],
+    [
+      'quorate_disk_room_bytes',
+      'Bytes that the disk takes before writes are refused; +Inf: it does not say.',
+      () => roomBytes() ?? Number.POSITIVE_INFINITY,
+    ],
+  ];
+}
+
+/** Gauges for alerts and dashboards made for etcd. */
+function etcdGauges(sources: MetricSources): Readings {
+  const { etcd, parked, quotaBytes, keys, watchers } = sources;
+  const { feed } = etcd;
+  return [
+    ['etcd_server_has_leader', '1 when a leader is known.', hasLeader],
+    ['etcd_server_is_leader', '1 when this member leads.', isLeader],
+    ['etcd_server_is_learner', '1 when this member does not vote.', () => Number(etcd.isLearner)],
+    ['etcd_server_proposals_pending', 'Commands waiting for their answer.', parked],
+    [
+      'etcd_server_quota_backend_bytes',
+      'Bytes the state may take; without a quota the largest number that is exact.',
+      // etcd's alert rules divide the size of the state by it.
+      () => (quotaBytes === 0 ? Number.MAX_SAFE_INTEGER : quotaBytes),
+    ],
+    [
+      'etcd_mvcc_db_total_size_in_bytes',
+      "Bytes of the state's file.",
+      () => etcd.usage().fileBytes,
+    ],
+    [
+      'etcd_debugging_mvcc_db_total_size_in_bytes',
+      'The same, by the name that dashboards made for etcd 3.3 look for.',
+      () => etcd.usage().fileBytes,
+    ],
+    ['etcd_mvcc_db_total_size_in_use_in_bytes', 'Bytes in use.', () => etcd.usage().usedBytes],
+    ['etcd_debugging_mvcc_keys_total', 'Number of keys.', () => keys().count],
+    ['etcd_debugging_mvcc_watcher_total', 'Number of watchers.', () => watchers().watchers],
+    [
+      'etcd_debugging_mvcc_slow_watcher_total',
+      'Watchers that have not got everything yet.',
+      () => watchers().slow,
+    ],
+    [
+      'etcd_debugging_mvcc_pending_events_total',
+      'Total revisions pending for slow watchers.',
+      () => watchers().pending,
+    ],
+    ['etcd_debugging_mvcc_current_revision', 'Newest revision.', () => feed.revision],
+    ['etcd_debugging_mvcc_compact_revision', 'Oldest readable one.', () => feed.compactRevision],
+  ];
+}
+
+function etcdCounters(sources: MetricSources): Readings {
+  const { keys, leaderChanges, failures, lateHeartbeats, health, calls, peers } = sources;
+  const inAll = (read: (tally: MethodTally) => number): number =>
+    calls().reduce((sum, tally) => sum + read(tally), 0);
+  return [
+    ['etcd_server_leader_changes_seen_total', 'Leaders seen.', leaderChanges],
+    ['etcd_server_proposals_committed_total', 'Highest index committed.', (s) => s.commitIndex],
+    ['etcd_server_proposals_applied_total', 'Highest index applied.', (s) => s.appliedIndex],
+    [
+      'etcd_server_proposals_failed_total',
+      'Commands that were not decided.',
+      () => failures.proposals,
+    ],
+    [
+      'etcd_server_read_indexes_failed_total',
+      'Reads that no leader confirmed.',
+      () => failures.reads,
+    ],
+    [
+      'etcd_server_slow_read_indexes_total',
+      'Reads that were not confirmed in time.',
+      () => failures.slowReads,
+    ],
+    [
+      'etcd_server_heartbeat_send_failures_total',
+      'Times that the leader was late with its heartbeats.',
+      lateHeartbeats,
+    ],
+    ['etcd_mvcc_put_total', 'Puts, also in transactions.', () => keys().tally.puts],
+    ['etcd_mvcc_delete_total', 'Deletes, also in transactions.', () => keys().tally.deletes],
+    ['etcd_mvcc_range_total', 'Ranges read, also in transactions.', () => keys().tally.ranges],
+    ['etcd_mvcc_txn_total', 'Transactions of several operations.', () => keys().tally.txns],
+    ['etcd_server_health_success', 'Times that /health said yes.', () => health.successes],
+    ['etcd_server_health_failures', 'Times that /health said no.', () => health.failures],
+    [
+      'etcd_network_client_grpc_received_bytes_total',
+      'Bytes of the messages of gRPC clients.',
+      () => inAll(({ receivedBytes }) => receivedBytes),
+    ],
+    [
+      'etcd_network_client_grpc_sent_bytes_total',
+      'Bytes of the messages to gRPC clients.',
+      () => inAll(({ sentBytes }) => sentBytes),
+    ],
+    ...(peers.sendFailures.size === 0 ? [] : peerCounters(peers)),
+  ];
+}
+
+/** As in etcd, a sole member has none of these counters. */
+function peerCounters({ traffic }: PeerSources): Readings {
+  return [
+    [
+      'etcd_network_peer_received_bytes_total',
+      'Bytes from all other members.',
+      () => traffic()?.bytesReceived ?? 0,
+    ],
+    [
+      'etcd_network_peer_sent_bytes_total',
+      'Bytes to all other members.',
+      () => traffic()?.bytesSent ?? 0,
+    ],
+  ];
+}
+
+function hasLeader({ leader }: MemberStatus): number {
+  return leader === null ? 0 : 1;
+}
+
+function isLeader({ role }: MemberStatus): number {
+  return role === 'leader' ? 1 : 0;
+}

@@ -1,0 +1,91 @@
+import { Counter, Gauge, Histogram, type Registry } from 'prom-client';
+import type { MemberId } from '../../raft/index.ts';
+import type { TransportHandlers, TransportMetrics } from '../../transport/index.ts';
+import { type RoundTripParts, RoundTrips } from './round-trips.ts';
+
+/** Sources of the metrics about peer links. */
+export interface PeerSources {
+  /** Null while there are no links. */
+  readonly traffic: () => Pick<TransportMetrics, 'bytesSent' | 'bytesReceived'> | null;
+  /** All other members. */
+  readonly peers: () => readonly MemberId[];
+  /** Members to which there is a link now. */
+  readonly connected: () => readonly MemberId[];
+  /** How often messages to a member were lost, by its id. */
+  readonly sendFailures: ReadonlyMap<MemberId, number>;
+  readonly roundTrips: Histogram;
+}
+
+export function registerPeers(
+  registry: Registry,
+  memberId: MemberId,
+  { sendFailures, roundTrips, peers, connected }: Omit<PeerSources, 'traffic'>,
+): void {
+  registry.registerMetric(roundTrips);
+  new Gauge({
+    name: 'etcd_network_active_peers',
+    help: '1 while there is a link to the member.',
+    labelNames: ['Local', 'Remote'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      const linked = connected();
+      const Local = memberId.toString(16);
+      for (const id of peers()) {
+        this.set({ Local, Remote: id.toString(16) }, linked.includes(id) ? 1 : 0);
+      }
+    },
+  });
+  new Counter({
+    name: 'etcd_network_peer_sent_failures_total',
+    help: 'Times that messages to a member were lost; at most one a second is counted.',
+    labelNames: ['To'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const [id, failures] of sendFailures) this.inc({ To: id.toString(16) }, failures);
+    },
+  });
+}
+
+export interface WatchedPeers extends Omit<PeerSources, 'traffic' | 'connected'> {
+  /** The given handlers, wrapped with counters. */
+  readonly handlers: TransportHandlers;
+  close(): void;
+}
+
+/** Counts lost messages and measures round trips to the peers. */
+export function watchPeers(
+  handlers: TransportHandlers,
+  parts: Omit<RoundTripParts, 'onMeasured'>,
+): WatchedPeers {
+  const sendFailures = new Map(parts.peers().map((memberId) => [memberId, 0]));
+  const roundTrips = new Histogram({
+    name: 'etcd_network_peer_round_trip_time_seconds',
+    help: 'How long a message to a member and its answer take; every 30 s.',
+    labelNames: ['To'],
+    buckets: Array.from({ length: 16 }, (_, i) => 0.0001 * 2 ** i),
+    registers: [],
+  });
+  const onMeasured = (peer: MemberId, seconds: number): void =>
+    roundTrips.observe({ To: peer.toString(16) }, seconds);
+  const trips = new RoundTrips({ ...parts, onMeasured });
+  const counted: TransportHandlers = {
+    ...handlers,
+    onUnreachable(memberId) {
+      sendFailures.set(memberId, (sendFailures.get(memberId) ?? 0) + 1);
+      handlers.onUnreachable(memberId);
+    },
+    onBulk(message) {
+      const rest = message.type === 'forwardReply' ? trips.receive(message) : message;
+      if (rest !== null) handlers.onBulk(rest);
+    },
+  };
+  return {
+    handlers: counted,
+    sendFailures,
+    roundTrips,
+    peers: parts.peers,
+    close: () => trips.close(),
+  };
+}

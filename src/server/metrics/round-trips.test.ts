@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest';
+import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { isClusterCommand } from '../../kv/index.ts';
+import type { Forward } from '../../transport/index.ts';
+import { RoundTrips } from './round-trips.ts';
+
+test('each member is asked now and then what it refuses at once, and its answer is timed', () => {
+  const clock = new ManualClock();
+  const asked: Forward[] = [];
+  const measured: [bigint, number][] = [];
+  let mayAsk = false;
+  const trips = new RoundTrips({
+    memberId: 1n,
+    peers: () => [2n, 3n],
+    clock,
+    mayAsk: () => mayAsk,
+    send: (message) => asked.push(message) > 0,
+    onMeasured: (peer, seconds) => void measured.push([peer, seconds]),
+  });
+  clock.pass(1_000);
+  expect(asked).toEqual([]);
+  mayAsk = true;
+  clock.pass(30_000);
+  expect(asked.map(({ to }) => to)).toEqual([2n, 3n]);
+  expect(asked.every(({ commands }) => commands.every(isClusterCommand))).toBe(true);
+
+  const reply = { type: 'forwardReply', to: 1n, appliedIndex: 5 } as const;
+  const answers = [{ id: asked[0]?.firstId ?? 0, answer: Uint8Array.of(1) }];
+  clock.pass(250);
+  const others = [{ id: 2 ** 40, answer: Uint8Array.of(2) }];
+  const strange = { ...reply, from: 3n, answers };
+  expect(trips.receive(strange)).toBe(strange);
+  // The same message carries an answer to another request.
+  const mixed = { ...reply, from: 2n, answers: [...answers, ...others] };
+  expect(trips.receive(mixed)).toEqual({ ...mixed, answers: others });
+  expect(trips.receive(mixed)).toBe(mixed);
+  expect(measured).toEqual([[2n, 0.25]]);
+  trips.close();
+  expect(clock.timers).toBe(0);
+});

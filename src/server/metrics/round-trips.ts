@@ -1,0 +1,78 @@
+import type { Clock, Timer } from '../../io/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import type { Forward, ForwardReply } from '../../transport/index.ts';
+
+/** As etcd. */
+const INTERVAL_MS = 30_000;
+/** Delay of the first probe, so that the links are up. */
+const FIRST_MS = 1_000;
+/** Any member refuses a forwarded command with this prefix at once. */
+const REFUSED_COMMAND = Uint8Array.of(0);
+/** Ids of client commands are higher. */
+const IDS_MAX = 2 ** 20;
+
+export interface RoundTripParts {
+  readonly memberId: MemberId;
+  readonly peers: () => readonly MemberId[];
+  readonly clock: Clock;
+  /** Whether all members know such a command. */
+  readonly mayAsk: () => boolean;
+  readonly send: (message: Forward) => boolean;
+  readonly onMeasured: (peer: MemberId, seconds: number) => void;
+}
+
+/** Periodically measures the round-trip time to each peer. */
+export class RoundTrips {
+  readonly #parts: RoundTripParts;
+  /** When the last question to each member left, by its id. */
+  readonly #asked = new Map<number, { readonly peer: MemberId; readonly sentMs: number }>();
+  #nextId = 1;
+  #timer: Timer;
+
+  constructor(parts: RoundTripParts) {
+    this.#parts = parts;
+    this.#timer = this.#later(FIRST_MS);
+  }
+
+  /**
+   * Consumes the answers to probes, which peers batch with other answers. Returns the rest of the
+   * reply; null if nothing is left.
+   */
+  receive(reply: ForwardReply): ForwardReply | null {
+    const answers = reply.answers.filter(({ id }) => !this.#take(reply.from, id));
+    if (answers.length === reply.answers.length) return reply;
+    return answers.length === 0 ? null : { ...reply, answers };
+  }
+
+  #take(from: MemberId, id: number): boolean {
+    const asked = this.#asked.get(id);
+    if (asked === undefined || asked.peer !== from) return false;
+    this.#asked.delete(id);
+    const { clock, onMeasured } = this.#parts;
+    onMeasured(from, (clock.nowMs() - asked.sentMs) / 1000);
+    return true;
+  }
+
+  close(): void {
+    this.#timer.cancel();
+  }
+
+  #later(delayMs: number): Timer {
+    return this.#parts.clock.setTimer(delayMs, () => {
+      this.#timer = this.#later(INTERVAL_MS);
+      if (this.#parts.mayAsk()) this.#ask();
+    });
+  }
+
+  #ask(): void {
+    const { memberId, peers, clock, send } = this.#parts;
+    // A probe that is still unanswered after a whole interval is lost.
+    this.#asked.clear();
+    for (const peer of peers()) {
+      const id = this.#nextId;
+      this.#nextId = (id % (IDS_MAX - 1)) + 1;
+      this.#asked.set(id, { peer, sentMs: clock.nowMs() });
+      send({ type: 'forward', from: memberId, to: peer, firstId: id, commands: [REFUSED_COMMAND] });
+    }
+  }
+}

@@ -1,0 +1,149 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { findFreePorts } from '../../cli/cluster/index.ts';
+import { Clerk, fetchSnapshot } from '../../client/index.ts';
+import { restoreMember } from '../index.ts';
+import { DiskCluster } from '../testing/disk-cluster.ts';
+
+let root = '';
+let cluster: DiskCluster;
+beforeEach(async () => {
+  root = await mkdtemp(join(tmpdir(), 'quorate-lives-'));
+  cluster = new DiskCluster(root, await findFreePorts(3));
+});
+afterEach(async () => {
+  await cluster.close();
+  await rm(root, { recursive: true, force: true });
+});
+
+const lifeOf = (name: string) => cluster.servers.get(name)?.status().life ?? null;
+
+/** Resolves when all members that run know one life; returns it. */
+async function founded(): Promise<string> {
+  const lives = () => new Set([...cluster.servers.keys()].map(lifeOf));
+  await expect.poll(() => !lives().has(null) && lives().size, { timeout: 10_000 }).toBe(1);
+  return [...lives()][0] as string;
+}
+
+const refusals = (name: string) =>
+  cluster.lines.filter((line) => line.startsWith(`${name}: another life of this cluster`));
+
+/** Reads a member's local state, without asking the leader. */
+async function localValue(name: string, key: string): Promise<string | null> {
+  const endpoints = cluster.servers.get(name)?.clientUrls ?? [];
+  const clerk = await Clerk.connect({ endpoints });
+  try {
+    return await clerk.get(key, { serializable: true });
+  } finally {
+    await clerk.close();
+  }
+}
+
+/** A consistent copy of the cluster's state, in a file. */
+async function save(): Promise<string> {
+  const file = join(root, 'backup');
+  const endpoints = [...cluster.servers.values()].flatMap((server) => server.clientUrls);
+  const chunks: Uint8Array[] = [];
+  for await (const { data } of fetchSnapshot({ endpoints })) chunks.push(data.slice());
+  await writeFile(file, chunks);
+  return file;
+}
+
+/** Replaces a stopped member's state with the one in the file. */
+async function restore(name: string, file: string): Promise<void> {
+  await wipe(name);
+  const member = { name, dataDir: cluster.directory(name), initialCluster: cluster.members };
+  await restoreMember({ file, member });
+}
+
+async function wipe(name: string): Promise<void> {
+  await rm(cluster.directory(name), { recursive: true });
+}
+
+test('three new members have level 2 and one life within a second after the election', async () => {
+  await cluster.startAll();
+  await Promise.all([...cluster.servers.values()].map((server) => server.ready));
+  const electedMs = performance.now();
+  expect(await founded()).toMatch(/^[0-9a-f]{32}$/);
+  expect(performance.now() - electedMs).toBeLessThan(1000);
+  expect([...cluster.servers.values()].map((server) => server.status().level)).toEqual([2, 2, 2]);
+});
+
+describe('a member with the last copy of the data keeps them', () => {
+  test('when the two others have lost their disks and began anew without it', async () => {
+    await cluster.startAll();
+    const life = await founded();
+    await cluster.append('old');
+    await cluster.agreed();
+    for (const name of ['a', 'b', 'c']) await cluster.stop(name);
+    await Promise.all(['b', 'c'].map(wipe));
+    await Promise.all(['b', 'c'].map((name) => cluster.start(name)));
+    await cluster.append('new');
+    await cluster.start('a');
+    await expect.poll(() => refusals('a').length, { timeout: 10_000 }).toBe(1);
+    await cluster.use((clerk) => clerk.put('more', 'x'), ['b', 'c']);
+    expect(lifeOf('a')).toBe(life);
+    expect([await localValue('a', 'k'), await localValue('b', 'k')]).toEqual(['old', 'new']);
+    expect(cluster.servers.get('b')?.status().life).toBe(null);
+  });
+
+  test('when the two others were restored from an older backup', async () => {
+    await cluster.startAll();
+    await founded();
+    await cluster.append('saved');
+    const file = await save();
+    await cluster.append('+late');
+    await cluster.agreed();
+    for (const name of ['a', 'b', 'c']) await cluster.stop(name);
+    for (const name of ['b', 'c']) await restore(name, file);
+    await Promise.all(['b', 'c'].map((name) => cluster.start(name)));
+    const second = await founded();
+    await cluster.append('+restored');
+    await cluster.start('a');
+    await expect.poll(() => refusals('a').length, { timeout: 10_000 }).toBe(1);
+    expect(lifeOf('a')).not.toBe(second);
+    expect(await localValue('a', 'k')).toBe('saved+late');
+    expect(await localValue('b', 'k')).toBe('saved+restored');
+    // Without its old data it may join.
+    await cluster.stop('a');
+    await wipe('a');
+    await cluster.start('a');
+    await cluster.agreed();
+    expect(lifeOf('a')).toBe(second);
+  });
+});
+
+test('a clerk goes on after a restore, and says what did not survive it', async () => {
+  const [port = 0, clientPort = 0] = await findFreePorts(2);
+  cluster = new DiskCluster(root, [port]);
+  const listenClientUrls = [`http://127.0.0.1:${clientPort}`];
+  await cluster.start('a', { listenClientUrls });
+  const life = await founded();
+  const clerk = await Clerk.connect({ endpoints: listenClientUrls });
+  try {
+    await clerk.put('k', 'saved');
+    const file = await save();
+    const lock = await clerk.lock('work');
+    const watch = await clerk.watch('k');
+    const next = watch.next();
+    const ended = expect(next).rejects.toMatchObject({ code: 'CLUSTER_REPLACED' });
+    const session = clerk.session?.id;
+    await cluster.stop('a');
+    await restore('a', file);
+    await cluster.start('a', { listenClientUrls });
+    expect(await founded()).not.toBe(life);
+    await clerk.put('k', 'new');
+    expect(await clerk.get('k')).toBe('new');
+    expect(clerk.session?.id).not.toBe(session);
+    await ended;
+    expect(lock.signal.reason).toMatchObject({ code: 'CLUSTER_REPLACED' });
+    const again = await clerk.watch('k');
+    await clerk.put('k', 'newer');
+    expect((await again.next()).value?.events).toHaveLength(1);
+    await again.return();
+  } finally {
+    await clerk.close();
+  }
+});

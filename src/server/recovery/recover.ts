@@ -1,0 +1,278 @@
+import { randomBytes } from 'node:crypto';
+import { readdir, stat } from 'node:fs/promises';
+import { encodeMemberCommand, type MemberRecord } from '../../api/index.ts';
+import { type Disk, type Log, realPath, systemClock } from '../../io/index.ts';
+import { encodeClusterCommand, LEVEL_MAX, provisionalLifeRows } from '../../kv/index.ts';
+import { type ConfState, confAfter, type MemberId, membersOf } from '../../raft/index.ts';
+import { decodeBatch } from '../../replica/index.ts';
+import { lmdbEngines } from '../../store/index.ts';
+import { openWal, type Wal } from '../../wal/index.ts';
+import { MemberState } from '../member/state.ts';
+import { keepMembership, readMembership } from '../membership/members-file.ts';
+import type { Membership } from '../membership/membership.ts';
+import { ConfigError, SERVER_DEFAULTS } from '../options.ts';
+
+/*
+ * After the loss of the majority, one survivor becomes a cluster of its own, with a new life:
+ *
+ *   state on disk ── all entries of the log, in memory ── two more entries, and the new life
+ *        │                                                       │
+ *        └──────────── one transaction ──────────────────────────┘
+ *
+ * Before that transaction the directory belongs to the old member, and after it to the new one. The
+ * new state is ahead of the log, so the log is reset (src/wal/reconcile.ts).
+ */
+
+/** A summary of a survivor's data. */
+export interface Survivor {
+  readonly name: string;
+  readonly memberId: bigint;
+  readonly clusterId: bigint;
+  readonly dataDir: string;
+  /** The revision after applying its whole log. */
+  readonly revision: number;
+  readonly keys: number;
+  /** Term of the last entry. The survivor with the highest term has lost the least. */
+  readonly lastTerm: number;
+  /** Index of the last entry. It decides between survivors with equal terms. */
+  readonly lastIndex: number;
+  /** When its log or state was last written. */
+  readonly written: Date;
+  /** Entries at the end of its log that it does not know to be committed. */
+  readonly uncertain: number;
+  /** Reasons why it may be a bad choice, one sentence each. */
+  readonly doubts: readonly string[];
+  /** `name=URL,…` of the other members, none of which may start again with its data. */
+  readonly others: readonly string[];
+}
+
+/** A survivor that is locked: nobody can start it meanwhile. */
+export interface OpenedSurvivor {
+  readonly survivor: Survivor;
+  /** Makes it a cluster of one. A crash at any moment leaves the old member or the new one. */
+  recover(): Promise<void>;
+  close(): Promise<void>;
+}
+
+export interface SurvivorOptions {
+  readonly dataDir: string;
+  readonly disk: Disk;
+  readonly log: Log;
+}
+
+/**
+ * Reads a member's directory without changing it.
+ * @throws ConfigError, WalError, StoreError: it has no data, is damaged, or its member runs.
+ */
+export async function openSurvivor(options: SurvivorOptions): Promise<OpenedSurvivor> {
+  const { disk, log } = options;
+  const dataDir = await realPath(options.dataDir);
+  const stored = await readMembership(disk, dataDir);
+  if (stored === null) {
+    throw new ConfigError(`--data-dir: '${dataDir}' holds no data of a member`);
+  }
+  const { clusterId, memberId } = stored;
+  const place = { disk, log, directory: dataDir };
+  const written = await lastWrite(dataDir);
+  const state = await MemberState.open({ ...place, engines: lmdbEngines(), clusterId });
+  try {
+    const { index, term } = state.durable;
+    let onFailure = (_error: Error): void => {};
+    const wal = await openWal({
+      ...{ ...place, clock: systemClock, identity: { clusterId, memberId } },
+      confState: ALONE(memberId),
+      base: index === 0 ? null : { index, term },
+      onFailure: (error) => onFailure(error),
+    });
+    const { noted } = stored;
+    const parts = { dataDir, disk, state, wal, memberId, clusterId, noted, written };
+    const close = async (): Promise<void> => {
+      await wal.close();
+      await state.close();
+    };
+    try {
+      const replayed = replay(parts);
+      return {
+        survivor: survey(parts, replayed),
+        recover: () =>
+          new Promise((resolve, reject) => {
+            onFailure = reject;
+            begin(parts, replayed).then(resolve, reject);
+          }),
+        close,
+      };
+    } catch (cause) {
+      await wal.close();
+      throw cause;
+    }
+  } catch (cause) {
+    await state.close();
+    throw cause;
+  }
+}
+
+/**
+ * Recovers without confirmation, for scripts that were written for etcd.
+ * @returns false: there was nothing to do.
+ * @throws as `openSurvivor`
+ */
+export async function recoverAtStart(options: SurvivorOptions): Promise<boolean> {
+  const { disk, log } = options;
+  if ((await readMembership(disk, await realPath(options.dataDir))) === null) return false;
+  const opened = await openSurvivor(options);
+  try {
+    const { others, revision, keys, lastTerm, lastIndex, written, doubts } = opened.survivor;
+    if (others.length === 0) {
+      log.warn('--force-new-cluster: this is the only member already: leave the flag out');
+      return false;
+    }
+    await opened.recover();
+    log.warn('--force-new-cluster: a cluster of its own now; leave the flag out from now on', {
+      ...{ revision, keys, doubts },
+      ...{ lastTerm, lastIndex, written: written.toISOString() },
+      neverStartAgain: others,
+    });
+    return true;
+  } finally {
+    await opened.close();
+  }
+}
+
+/** When the log or the state was last written. Call it before they are opened. */
+async function lastWrite(dataDir: string): Promise<Date> {
+  const names = await readdir(dataDir, { recursive: true });
+  const files = await Promise.all(names.map((name) => stat(`${dataDir}/${name}`)));
+  const written = files.filter((file) => file.isFile()).map(({ mtimeMs }) => mtimeMs);
+  return new Date(Math.max(0, ...written));
+}
+
+interface Parts {
+  readonly dataDir: string;
+  readonly disk: Disk;
+  readonly state: MemberState;
+  readonly wal: Wal;
+  readonly memberId: MemberId;
+  readonly clusterId: bigint;
+  readonly noted: Membership | null;
+  readonly written: Date;
+}
+
+/** Where the log ends. */
+interface Replayed {
+  readonly index: number;
+  readonly term: number;
+  /** Above every term that this member has seen. */
+  readonly nextTerm: number;
+  readonly conf: ConfState;
+}
+
+/** Applies the whole log in memory, because its last entries may be acknowledged writes. */
+function replay({ state, wal }: Parts): Replayed {
+  const { entries, hardState, confState } = wal.recovery;
+  let conf = state.durable.confState ?? confState;
+  let { index, term } = state.durable;
+  for (const entry of entries) {
+    ({ index, term } = entry);
+    const batch = entry.kind === 'command' ? decodeBatch(entry.data) : null;
+    const timeMs = Math.max(batch?.timeMs ?? 0, state.logTimeMs);
+    const applied = { index, term, timeMs, commands: batch?.commands ?? [] };
+    if (entry.kind === 'confChange') {
+      conf = confAfter(conf, entry.change);
+      state.apply({ ...applied, confState: conf, context: entry.change.context });
+    } else state.apply({ ...applied, confState: index === 1 ? conf : null });
+  }
+  return { index, term, nextTerm: Math.max(term, hardState?.term ?? 0) + 1, conf };
+}
+
+function survey(parts: Parts, { index: lastIndex, term: lastTerm, conf }: Replayed): Survivor {
+  const { state, wal, dataDir, memberId, clusterId, written } = parts;
+  const { machine } = state;
+  if (lastIndex === 0) {
+    throw new ConfigError(`--data-dir: '${dataDir}' holds a member without any data`);
+  }
+  if (machine.members?.removed.includes(memberId) === true) {
+    throw new ConfigError(
+      `--data-dir: '${dataDir}' belongs to a member that was removed: take another survivor`,
+    );
+  }
+  const records = recordsOf(parts, conf);
+  const self = records.find((member) => member.memberId === memberId);
+  const doubts: string[] = [];
+  if (!conf.voters.includes(memberId))
+    doubts.push('It had no vote, so it may lack more than others.');
+  if (wal.recovery.rejoinFloorTerm !== null) {
+    doubts.push('It had lost its data before, and was not up to date again.');
+  }
+  return {
+    ...{ memberId, clusterId, dataDir, lastIndex, doubts },
+    name: self?.name || SERVER_DEFAULTS.name,
+    revision: machine.revision,
+    keys: machine.keys,
+    ...{ lastTerm, written },
+    uncertain: Math.max(0, lastIndex - (wal.recovery.hardState?.commitIndex ?? 0)),
+    others: records
+      .filter((member) => member.memberId !== memberId)
+      .map(({ name, memberId: id, peerUrls }) => `${name || id.toString(16)}=${peerUrls}`),
+  };
+}
+
+/** All members, from the state or else from the MEMBERS file. */
+function recordsOf({ state, noted }: Parts, conf: ConfState): readonly MemberRecord[] {
+  const known = state.machine.members?.members;
+  if (known !== undefined) return known;
+  return membersOf(conf).map((memberId) => {
+    const member = noted?.members.find((each) => each.memberId === memberId);
+    const { name = '', peerUrls = [] } = member ?? {};
+    return { memberId, name, peerUrls, clientUrls: [], role: 'voter', replaces: null };
+  });
+}
+
+async function begin(parts: Parts, { index, nextTerm: term, conf }: Replayed): Promise<void> {
+  const { state, wal, disk, dataDir, memberId, clusterId, noted } = parts;
+  const members = recordsOf(parts, conf);
+  const self = members.find((member) => member.memberId === memberId);
+  const { name = '', peerUrls = [SERVER_DEFAULTS.listenPeerUrl] } = self ?? {};
+  const record = {
+    memberId,
+    name,
+    peerUrls,
+    clientUrls: [],
+    role: 'voter',
+    replaces: null,
+  } as const;
+  const timeMs = state.logTimeMs;
+  const level = encodeClusterCommand({ level: LEVEL_MAX, life: null, isProvisional: false });
+  const found = encodeMemberCommand({ type: 'found', members });
+  state.apply({ index: index + 1, term, timeMs, commands: [level, found], confState: null });
+  // This removes all other members and retires their ids.
+  const context = encodeMemberCommand({ type: 'put', member: record });
+  const base = { index: index + 2, term };
+  state.apply({ ...base, timeMs, commands: [], confState: ALONE(memberId), context });
+  const { store } = state;
+  const life = randomBytes(16).toString('hex');
+  const rows = provisionalLifeRows((table, key) => store.get(table, key), life, {
+    keepsMembers: true,
+  });
+  for (const { table, key, value } of rows) store.put(table, key, value);
+  await new Promise<void>((resolve, reject) => {
+    state.flush((error) => (error === null ? resolve() : reject(error)));
+  });
+  await new Promise<void>((resolve) => {
+    const hardState = { term, vote: null, commitIndex: base.index };
+    wal.append({ hardState, entries: [], base }, resolve);
+  });
+  const firstVoters = state.machine.members?.firstVoters ?? [memberId];
+  const token = noted?.token ?? null;
+  await keepMembership(disk, dataDir, {
+    ...{ clusterId, memberId, token, firstVoters },
+    members: [{ name, memberId, peerUrls }],
+  });
+}
+
+const ALONE = (memberId: MemberId): ConfState => ({
+  voters: [memberId],
+  outgoingVoters: [],
+  learners: [],
+  learnersNext: [],
+  autoLeave: false,
+});

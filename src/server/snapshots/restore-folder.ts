@@ -1,0 +1,169 @@
+import { mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { dirname } from 'node:path';
+import { DiskError, type DiskLock, systemDisk } from '../../io/index.ts';
+import { MEMBERS_FILE } from '../membership/members-file.ts';
+import { ConfigError } from '../options.ts';
+
+/*
+ * Creates a data directory atomically. An unfinished one contains the folder RESTORING, locked by
+ * its creator. That distinguishes an interrupted attempt from a running one and from real data.
+ *
+ *   a new directory       is built as DIR.part, which holds RESTORING, and then renamed
+ *   an existing one       may be a mount point, which cannot be replaced. Its content is built in
+ *                         DIR/RESTORING/data and moved up. No member starts before that.
+ */
+
+/** The folder that marks an unfinished directory. */
+export const RESTORE_MARK = 'RESTORING';
+const CONTENT = 'data';
+/** Entries in the root of a new file system. */
+const FILE_SYSTEM_OWN = 'lost+found';
+
+/** An unfinished directory is removed only if it has no names but these. */
+const KNOWN_NAMES: readonly string[] = ['LOCK', MEMBERS_FILE, 'state', 'wal', RESTORE_MARK];
+
+/** A data directory that is being built. */
+export interface UnfinishedFolder {
+  /** Where to put the data. */
+  readonly path: string;
+  /** Moves it into place, durably. Its content must already be synced. */
+  finish(): Promise<void>;
+  /** Removes it. */
+  discard(): Promise<void>;
+}
+
+/**
+ * Begins to make `directory`, which must not exist, or be empty. Removes what an interrupted
+ * attempt left.
+ * @throws ConfigError when something is in the way; DiskError.
+ */
+export async function beginFolder(directory: string): Promise<UnfinishedFolder> {
+  await checkFolder(directory);
+  const path = partOf(directory);
+  if ((await foreignIn(path)) === null) await removeLeftover(path);
+  return (await namesIn(directory)) === null ? beginNew(directory) : beginInside(directory);
+}
+
+async function beginNew(directory: string): Promise<UnfinishedFolder> {
+  const path = partOf(directory);
+  const mark = `${path}/${RESTORE_MARK}`;
+  await systemDisk.makeDirectory(path);
+  await systemDisk.makeDirectory(mark);
+  const lock = await systemDisk.lock(mark);
+  return {
+    path,
+    async finish() {
+      await lock.release();
+      await rm(mark, { recursive: true });
+      await systemDisk.syncDirectory(path);
+      await rename(path, directory);
+      await systemDisk.syncDirectory(dirname(directory));
+    },
+    async discard() {
+      await lock.release();
+      await rm(path, { recursive: true, force: true });
+    },
+  };
+}
+
+async function beginInside(directory: string): Promise<UnfinishedFolder> {
+  const mark = `${directory}/${RESTORE_MARK}`;
+  const path = `${mark}/${CONTENT}`;
+  await mkdir(mark, { recursive: true, mode: 0o700 });
+  const lock = await lockLeftover(directory);
+  const clear = async (): Promise<void> => {
+    for (const name of (await namesIn(directory)) ?? []) {
+      if (name === RESTORE_MARK || !KNOWN_NAMES.includes(name)) continue;
+      await rm(`${directory}/${name}`, { recursive: true });
+    }
+    await rm(path, { recursive: true, force: true });
+  };
+  await clear();
+  await systemDisk.makeDirectory(path);
+  return {
+    path,
+    async finish() {
+      await systemDisk.syncDirectory(mark);
+      for (const name of await systemDisk.list(path)) {
+        await rename(`${path}/${name}`, `${directory}/${name}`);
+      }
+      await systemDisk.syncDirectory(directory);
+      await lock.release();
+      await rm(mark, { recursive: true });
+      await systemDisk.syncDirectory(directory);
+    },
+    async discard() {
+      await clear();
+      await lock.release();
+      await rm(mark, { recursive: true });
+    },
+  };
+}
+
+/**
+ * Changes nothing.
+ * @throws ConfigError when something is in the way of `beginFolder`.
+ */
+export async function checkFolder(directory: string): Promise<void> {
+  const present = await namesIn(directory);
+  const names = (present ?? []).filter((name) => name !== FILE_SYSTEM_OWN);
+  const isLeftover =
+    names.includes(RESTORE_MARK) && names.every((name) => KNOWN_NAMES.includes(name));
+  if (names.length > 0 && !isLeftover) {
+    throw new ConfigError(
+      `--data-dir: '${directory}' is not empty: name a new directory, or move that one away`,
+    );
+  }
+  if (present !== null) return;
+  const path = partOf(directory);
+  const foreign = await foreignIn(path);
+  if (foreign === null) return;
+  throw new ConfigError(
+    `--data-dir: '${path}' is needed and holds ${foreign}: move that away, or name another ` +
+      'directory',
+  );
+}
+
+/** An entry of the directory that no interrupted attempt left; null if there is none. */
+async function foreignIn(path: string): Promise<string | null> {
+  const names = (await namesIn(path)) ?? [];
+  const foreign = names.find((name) => !KNOWN_NAMES.includes(name));
+  if (foreign !== undefined) return `'${foreign}'`;
+  return names.length === 0 || names.includes(RESTORE_MARK) ? null : 'data of a member';
+}
+
+function partOf(directory: string): string {
+  return `${directory}.part`;
+}
+
+async function removeLeftover(path: string): Promise<void> {
+  const names = await namesIn(path);
+  if (names === null) return;
+  if (names.length > 0) await (await lockLeftover(path)).release();
+  await rm(path, { recursive: true });
+}
+
+/** @throws ConfigError if another restore is running there. */
+async function lockLeftover(path: string): Promise<DiskLock> {
+  try {
+    return await systemDisk.lock(`${path}/${RESTORE_MARK}`);
+  } catch (cause) {
+    if (!(cause instanceof DiskError) || cause.code !== 'ELOCKED') throw cause;
+    throw new ConfigError(
+      `--data-dir: another restore is making '${path}': wait for it, or name another directory`,
+      { cause },
+    );
+  }
+}
+
+/** Null when there is no such directory. @throws ConfigError when it is something else. */
+async function namesIn(directory: string): Promise<string[] | null> {
+  try {
+    return await readdir(directory);
+  } catch (cause) {
+    const code = cause instanceof Error && 'code' in cause ? cause.code : null;
+    if (code === 'ENOENT') return null;
+    const said = cause instanceof Error ? cause.message : String(cause);
+    throw new ConfigError(`--data-dir: '${directory}' can't be used: ${said}`, { cause });
+  }
+}

@@ -1,0 +1,264 @@
+import { createHash } from 'node:crypto';
+import { realPath, silentLog, systemClock, systemDisk } from '../../io/index.ts';
+import {
+  configurationRow,
+  type KvPosition,
+  PACKED_TABLES,
+  positionOf,
+  provisionalLifeRows,
+  type RowLookup,
+} from '../../kv/index.ts';
+import { assert, ByteWriter } from '../../lib/index.ts';
+import { encodeConfState } from '../../raft/index.ts';
+import {
+  type Engine,
+  lmdbEngines,
+  openStateHome,
+  restoreSnapshot,
+  type SnapshotRestore,
+} from '../../store/index.ts';
+import { openWal } from '../../wal/index.ts';
+import { resolveConfig, type ServerConfig } from '../config.ts';
+import { keepMembership } from '../membership/members-file.ts';
+import { ConfigError, type ServerOptions } from '../options.ts';
+import { isDatabaseFile } from './database.ts';
+import {
+  checkSnapshotFile,
+  inFileError,
+  readChunks,
+  SnapshotError,
+  type SnapshotFileOptions,
+  type SnapshotSummary,
+} from './file.ts';
+import { importDatabase, verifyForImport } from './import.ts';
+import { isStateOf } from './meta.ts';
+import { beginFolder, checkFolder } from './restore-folder.ts';
+
+/*
+ * Builds a member's data directory from a snapshot. The member belongs to a new cluster, which
+ * starts with the snapshot's state and log position.
+ *
+ *   DIR.part/state   the snapshot's rows, with the new cluster's configuration and a provisional
+ *                    life; for an etcd file, the rows built from its history
+ *   DIR.part/wal     an empty log that starts after them
+ *   DIR              DIR.part, when both are durable
+ *
+ * The result depends only on the file and the shared flags. Members restored from the same file
+ * therefore agree without talking.
+ */
+
+/** The identity of the restored member. Other options are given when it starts. */
+export type RestoredMember = Pick<
+  ServerOptions,
+  'name' | 'initialCluster' | 'initialClusterToken' | 'initialAdvertisePeerUrls'
+> & {
+  /** Must not exist, or be empty. Default: `NAME.quorate`. */
+  readonly dataDir?: string;
+};
+
+export interface RestoreOptions extends SnapshotFileOptions {
+  /** The snapshot: one of ours, or one of etcd's. */
+  readonly file: string;
+  readonly member: RestoredMember;
+  /** Accept an etcd file whose SHA-256 is missing or wrong. */
+  readonly skipHashCheck?: boolean;
+  /**
+   * Raises the revision by this amount, and marks all earlier revisions as compacted. Old etcd
+   * watchers then fail as compacted, instead of waiting for revisions that they have already seen.
+   * Default: revisions continue from the snapshot.
+   */
+  readonly bumpRevision?: number;
+}
+
+/** More than any cluster writes between a backup and its restore; etcd's documentation: 10^9. */
+const REVISION_BUMP_MAX = 2 ** 40;
+
+/** The result of a restore. */
+export interface Restored {
+  /** Where the new cluster begins; `stateHash` is that of the snapshot. */
+  readonly position: KvPosition;
+  /** Live keys; their history is not counted. */
+  readonly keys: number;
+  readonly dataDir: string;
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+}
+
+/**
+ * Makes the directory, durably and as a whole, or nothing. The file is verified from end to end
+ * before anything is written; `onProgress` counts it twice.
+ * @throws SnapshotError, ConfigError, StoreError, WalError; the signal's reason.
+ */
+export async function restoreMember(options: RestoreOptions): Promise<Restored> {
+  const { member, onProgress, signal, bumpRevision = null } = options;
+  checkBump(bumpRevision);
+  const config = resolveConfig(member);
+  assert(config.dataDir !== null, 'a restored member needs a directory');
+  const directory = await realPath(config.dataDir);
+  // Before the file is read, which may take long.
+  await checkFolder(directory);
+  const stage = (number: 0 | 1): SnapshotFileOptions => ({
+    onProgress: (bytes, total) => onProgress?.(number * total + bytes, 2 * total),
+    ...(signal === undefined ? {} : { signal }),
+  });
+  const fill = await verified(options, stage);
+  const folder = await beginFolder(directory);
+  try {
+    const making = { config, part: folder.path };
+    const content = await makeState({ ...making, bumpRevision }, (engine) =>
+      fill(engine, stage(1)),
+    );
+    await makeLog(making, content.position);
+    await keepMembership(systemDisk, folder.path, config.membership);
+    await folder.finish();
+    const { clusterId, memberId } = config;
+    return { ...content, dataDir: directory, clusterId, memberId };
+  } catch (cause) {
+    await folder.discard();
+    throw cause;
+  }
+}
+
+/** A summary of a snapshot's content. */
+type Content = Pick<Restored, 'position' | 'keys'>;
+
+/** Puts a snapshot's rows into a new engine. */
+type Fill = (engine: Engine, options: SnapshotFileOptions) => Promise<Content>;
+
+/** Verifies the whole file, and returns the function that imports it. */
+async function verified(
+  { file, skipHashCheck = false }: RestoreOptions,
+  stage: (number: 0) => SnapshotFileOptions,
+): Promise<Fill> {
+  if (await isDatabaseFile(file)) {
+    await verifyForImport(file, { ...stage(0), skipHashCheck });
+    return (engine, options) => importDatabase(file, engine, options);
+  }
+  const summary = await checkSnapshotFile(file, stage(0));
+  if (summary.position.index === 0) throw inFileError(file, 'the state is empty: nothing to do');
+  return (engine, options) => takeRows({ file, summary }, engine, options);
+}
+
+interface Making {
+  readonly config: ServerConfig;
+  readonly part: string;
+}
+
+function checkBump(bumpRevision: number | null): void {
+  if (bumpRevision === null) return;
+  if (Number.isSafeInteger(bumpRevision) && bumpRevision > 0 && bumpRevision <= REVISION_BUMP_MAX) {
+    return;
+  }
+  throw new ConfigError(
+    `--bump-revision: ${bumpRevision} is not possible: give an integer from 1 to ` +
+      `${REVISION_BUMP_MAX}`,
+  );
+}
+
+async function makeState(
+  { config, part, bumpRevision }: Making & { readonly bumpRevision: number | null },
+  fill: (engine: Engine) => Promise<Content>,
+): Promise<Content> {
+  const home = await openStateHome({
+    disk: systemDisk,
+    engines: lmdbEngines(),
+    log: silentLog,
+    directory: `${part}/state`,
+    packed: PACKED_TABLES,
+  });
+  try {
+    const fresh = await home.create();
+    const { keys, position } = await fill(fresh.engine);
+    const { revision } = await beginLife(fresh.engine, { config, bumpRevision });
+    await fresh.adopt();
+    return { keys, position: { ...position, revision } };
+  } finally {
+    await home.close();
+  }
+}
+
+async function takeRows(
+  { file, summary }: { readonly file: string; readonly summary: SnapshotSummary },
+  engine: Engine,
+  options: SnapshotFileOptions,
+): Promise<Content> {
+  const restore = restoreSnapshot(engine);
+  for await (const chunk of readChunks(file, options)) await written(restore, chunk);
+  await finished(restore);
+  const found = positionOf((table, key) => engine.get(table, key));
+  if (!isStateOf(summary, found)) {
+    throw new SnapshotError(`${file}: was changed while it was read`);
+  }
+  return { position: summary.position, keys: summary.keys };
+}
+
+function written(restore: SnapshotRestore, chunk: Uint8Array): Promise<void> {
+  return settled((done) => restore.write(chunk, done));
+}
+
+function finished(restore: SnapshotRestore): Promise<void> {
+  return settled((done) => restore.finish(done));
+}
+
+/**
+ * Replaces the state's members with those of the new cluster, and its life with a provisional one.
+ * Returns the new cluster's starting position.
+ */
+async function beginLife(
+  engine: Engine,
+  { config, bumpRevision }: { readonly config: ServerConfig; readonly bumpRevision: number | null },
+): Promise<KvPosition> {
+  const get: RowLookup = (table, key) => engine.get(table, key);
+  const conf = new ByteWriter();
+  encodeConfState(conf, config.confState);
+  const life = provisionalLife(positionOf(get), config.clusterId, bumpRevision);
+  const rows = [
+    configurationRow(conf.finish()),
+    ...provisionalLifeRows(get, life, { revisionBump: bumpRevision }),
+  ];
+  await settled((done) => engine.commit(rows, done));
+  return positionOf(get);
+}
+
+/**
+ * The same for all members that are restored from one file with the same flags: the cluster's id
+ * follows from its members and the token.
+ */
+function provisionalLife(
+  { index, term, revision, stateHash }: KvPosition,
+  clusterId: bigint,
+  bumpRevision: number | null,
+): string {
+  const facts = [index, term, revision, stateHash, clusterId, bumpRevision ?? 0];
+  return createHash('sha256').update(facts.join(' ')).digest('hex').slice(0, 32);
+}
+
+function settled(start: (done: (error: Error | null) => void) => void): Promise<void> {
+  return new Promise((resolvePromise, reject) => {
+    start((error) => (error === null ? resolvePromise() : reject(error)));
+  });
+}
+
+/** Creates a log that starts after the state, as if a snapshot had just been installed. */
+async function makeLog({ config, part }: Making, { index, term }: KvPosition): Promise<void> {
+  const { clusterId, memberId, confState } = config;
+  let onFailure = (_error: Error): void => {};
+  const wal = await openWal({
+    disk: systemDisk,
+    clock: systemClock,
+    log: silentLog,
+    directory: part,
+    identity: { clusterId, memberId },
+    confState,
+    onFailure: (error) => onFailure(error),
+  });
+  try {
+    await new Promise<void>((resolvePromise, reject) => {
+      onFailure = reject;
+      const hardState = { term, vote: null, commitIndex: index };
+      wal.append({ hardState, entries: [], base: { index, term } }, resolvePromise);
+    });
+  } finally {
+    await wal.close();
+  }
+}

@@ -1,0 +1,203 @@
+import { decodeAnswer, encodeCall, encodeCommand, type Operation } from '../../api/index.ts';
+import type { Clock, Log, Timer } from '../../io/index.ts';
+import type { StoreError } from '../../store/index.ts';
+import type { MemberState } from '../member/state.ts';
+import { AutoCompaction, type AutoCompactionPolicy } from './auto-compaction.ts';
+import { DiskSpace } from './disk-space.ts';
+import { Quota } from './quota.ts';
+import { Scrub } from './scrub.ts';
+
+/** The longest delay in noticing an expired lease while no client writes. */
+const LEASE_LOOK_MS = 200;
+/** Time between two compaction steps while no client writes. */
+const COMPACTION_STEP_MS = 10;
+/** The longest delay in noticing freed space, in a full state or after a compaction. */
+const FREED_LOOK_MS = 200;
+
+/** Applies if no retention is configured and space is low. */
+const SCARCE_POLICY: AutoCompactionPolicy = { mode: 'periodic', retentionMs: 3_600_000 };
+const SCARCE_INTERVAL_MS = 60_000;
+const SCARCE_REASON = 'there is little room left, so history older than an hour is compacted';
+
+export interface HousekeepingParts {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly state: MemberState;
+  /** 0: no bound. */
+  readonly quotaBytes: number;
+  /** Bytes of the disk that writes leave free: see `DiskSpace`. */
+  readonly reserveBytes: number;
+  /** null: history is compacted when somebody asks, or when there is little room. */
+  readonly autoCompaction: AutoCompactionPolicy | null;
+  /** Time between two scrubs of all stored data; 0: never. */
+  readonly scrubIntervalMs: number;
+  /** The state is damaged: the member has to stop. */
+  readonly onDamage: (finding: StoreError) => void;
+  readonly leads: () => boolean;
+  /** Log time now, milliseconds. */
+  readonly logTimeMs: () => number;
+  readonly execute: (command: Uint8Array, reply: (answer: Uint8Array) => void) => void;
+}
+
+/**
+ * A member's background work: it watches quota and disk, and compacts old revisions. Each log entry
+ * removes a bounded number of compacted rows, so that all members do the same. If no client writes,
+ * the leader appends empty entries until the compaction is done. It also appends one when a lease
+ * is due.
+ */
+export class Housekeeping {
+  readonly quota: Quota;
+  /** Bytes that the state took after the last flush. */
+  #flushedBytes: number;
+  readonly #scrub: Scrub;
+  readonly #parts: HousekeepingParts;
+  readonly #autoCompaction: AutoCompaction;
+  readonly #space: DiskSpace;
+  /** The last compaction whose removals are all flushed. */
+  #flushedCompaction: number;
+  #stepTimer: Timer | null = null;
+  #leaseTimer: Timer | null = null;
+  #flushTimer: Timer | null = null;
+  /** One flush at a time, because more would only keep a slow disk busy. */
+  #isFlushing = false;
+  #closed = false;
+
+  constructor(parts: HousekeepingParts) {
+    const { clock, log, state, quotaBytes, reserveBytes } = parts;
+    this.#parts = parts;
+    this.#flushedBytes = state.store.usage().usedBytes;
+    const usedBytes = (): number => this.#flushedBytes + state.unflushedBytes;
+    this.#flushedCompaction = state.machine.compactRevision;
+    this.#space = new DiskSpace({
+      clock,
+      log,
+      freeBytes: () => state.store.freeBytes(),
+      reusableBytes: () => {
+        const { fileBytes, usedBytes: inUse } = state.store.usage();
+        return fileBytes - inUse;
+      },
+      reserveBytes,
+      onChange: () => {
+        state.lacksRoom = this.#space.isFull;
+        this.#lookAtQuota();
+      },
+    });
+    this.quota = new Quota({ quotaBytes, log, usedBytes, isDiskFull: () => this.#space.isFull });
+    this.#autoCompaction = this.#createAutoCompaction();
+    state.onFlushed = () => {
+      this.#flushedBytes = state.store.usage().usedBytes;
+      this.#lookAtQuota();
+    };
+    this.#scrub = new Scrub({
+      clock,
+      log,
+      store: () => state.store,
+      intervalMs: parts.scrubIntervalMs,
+      onDamage: parts.onDamage,
+    });
+    state.onReplaced = () => this.#scrub.restart();
+    this.#lookAtQuota();
+    this.afterApply();
+    this.#watchLeases();
+  }
+
+  #createAutoCompaction(): AutoCompaction {
+    const { clock, log, state, autoCompaction: policy, leads } = this.#parts;
+    const common = {
+      clock,
+      log,
+      revision: () => state.machine.revision,
+      compact: (revision: number) => this.#run({ type: 'compact', revision }),
+    };
+    if (policy !== null) return new AutoCompaction({ ...common, policy, leads });
+    return new AutoCompaction({
+      ...common,
+      policy: SCARCE_POLICY,
+      intervalMs: SCARCE_INTERVAL_MS,
+      reason: SCARCE_REASON,
+      leads: () => leads() && (this.quota.isNearlyReached || this.#space.isNearlyFull),
+    });
+  }
+
+  /** Completed scrubs that found no damage. */
+  get scrubs(): number {
+    return this.#scrub.passes;
+  }
+
+  /** See `DiskSpace.roomBytes`. */
+  get roomBytes(): number | null {
+    return this.#space.roomBytes;
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#autoCompaction.close();
+    this.#space.close();
+    this.#scrub.close();
+    this.#flushTimer?.cancel();
+    this.#stepTimer?.cancel();
+    this.#leaseTimer?.cancel();
+  }
+
+  /** Something was applied: the state has grown, and a compaction may have something to do. */
+  afterApply(): void {
+    const { clock, state, leads } = this.#parts;
+    this.#lookAtQuota();
+    if (!state.machine.hasSteps || this.#stepTimer !== null || this.#closed) return;
+    this.#stepTimer = clock.setTimer(COMPACTION_STEP_MS, () => {
+      this.#stepTimer = null;
+      if (leads() && state.machine.hasSteps) this.#run({ type: 'skip' });
+      this.afterApply();
+    });
+  }
+
+  /**
+   * Flushes recent removals, because usage is known only after a flush. In a full state or after a
+   * compaction, there may be too few writes to trigger one.
+   */
+  #lookAtQuota(): void {
+    const { clock, state } = this.#parts;
+    this.quota.look();
+    const { compacting, compactRevision } = state.machine;
+    const hasFreed = !compacting && compactRevision !== this.#flushedCompaction;
+    if (!(this.quota.isFull || hasFreed) || this.#closed) return;
+    if (this.#flushTimer !== null || this.#isFlushing) return;
+    this.#flushTimer = clock.setTimer(FREED_LOOK_MS, () => {
+      this.#flushTimer = null;
+      if (this.#closed) return;
+      if (!state.machine.compacting) this.#flushedCompaction = state.machine.compactRevision;
+      if (state.unflushedBytes === 0) return;
+      this.#isFlushing = true;
+      // The replica gets any error at its own next flush, and stops unless the disk is only full.
+      state.flush(() => {
+        this.#isFlushing = false;
+        this.#lookAtQuota();
+      });
+    });
+  }
+
+  /** Leases end by log time, and log time passes with entries. */
+  #watchLeases(): void {
+    const { clock, state, leads, logTimeMs } = this.#parts;
+    this.#leaseTimer = clock.setTimer(LEASE_LOOK_MS, () => {
+      if (this.#closed) return;
+      const deadlineMs = state.machine.nextLeaseDeadlineMs;
+      if (deadlineMs !== null && deadlineMs <= logTimeMs() && leads()) this.#run({ type: 'skip' });
+      this.#watchLeases();
+    });
+  }
+
+  /** A refusal is harmless: another leader will run the operation, or it has already run. */
+  #run(operation: Operation): void {
+    const command = encodeCommand({ type: 'operation', session: null, operation });
+    // No client sent this, so it needs no user. Older builds know neither callers nor users.
+    const { enabled } = this.#parts.state.machine.auth.state;
+    const sent = enabled ? encodeCall({ caller: null, command }) : command;
+    this.#parts.execute(sent, (bytes) => {
+      const answer = decodeAnswer(bytes);
+      if (answer.type !== 'error') return;
+      const { code, message } = answer;
+      this.#parts.log.debug('housekeeping refused', { operation: operation.type, code, message });
+    });
+  }
+}

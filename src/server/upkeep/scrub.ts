@@ -1,0 +1,169 @@
+import type { Clock, Log, Timer } from '../../io/index.ts';
+import { StateCensus } from '../../kv/index.ts';
+import { type EngineUsage, type EngineView, type Row, StoreError } from '../../store/index.ts';
+
+/** Delay of the first pass after a start or an installed snapshot, so other work goes first. */
+const FIRST_MS = 5 * 60_000;
+/** A slice of a pass ends at the first of these limits. */
+const SLICE_MS = 1;
+const SLICE_ROWS = 256;
+const SLICE_BYTES = 512 * 1024;
+/** The pause after a slice, as a multiple of its duration: a pass takes 2 % of the event loop. */
+const REST = 49;
+/**
+ * A pass holds a view, which pins all rows replaced meanwhile. The file may grow until its unused
+ * part reaches this size, or an eighth of the used part.
+ */
+const WASTE_BYTES_MAX = 256 * 1024 * 1024;
+const WASTE_SHARE_MAX = 1 / 8;
+
+export interface ScrubParts {
+  readonly clock: Clock;
+  readonly log: Log;
+  /** The durable store. It is replaced when a snapshot is installed. */
+  readonly store: () => { view(): EngineView; usage(): EngineUsage };
+  /** From the end of a pass to the next one, milliseconds; 0: none. etcd: --corrupt-check-time. */
+  readonly intervalMs: number;
+  /** Called when stored data is damaged. The scrub then stops. */
+  readonly onDamage: (finding: StoreError) => void;
+}
+
+/** A running scan of all rows. */
+interface Pass {
+  readonly view: EngineView;
+  readonly rows: Iterator<Row>;
+  /** Sums the rows up; null once the pass goes on in a later view. */
+  readonly census: StateCensus | null;
+  readonly fileBytes: number;
+}
+
+/**
+ * Rereads all stored data slowly and repeatedly. Otherwise damage to unread rows would show only
+ * when another member is lost. It verifies each row's checksum, and compares the hash of all rows
+ * with the state's running hash. That also detects missing and stale rows.
+ *
+ * A pass holds one view, which pins the space of rows replaced meanwhile. If that space grows too
+ * large, the pass continues in a newer view and leaves the hash to the next pass.
+ */
+export class Scrub {
+  readonly #parts: ScrubParts;
+  #pass: Pass | null = null;
+  #timer: Timer | null = null;
+  #closed = false;
+  /** The row that was read last. */
+  #last: Row | null = null;
+  #rows = 0;
+  /** Completed passes that found no damage. */
+  passes = 0;
+
+  constructor(parts: ScrubParts) {
+    this.#parts = parts;
+    this.restart();
+  }
+
+  /** Starts over, because the state was replaced. */
+  restart(): void {
+    this.#stop();
+    if (this.#closed || this.#parts.intervalMs === 0) return;
+    this.#arm(Math.min(FIRST_MS, this.#parts.intervalMs));
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.#stop();
+  }
+
+  #stop(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+    this.#letGo();
+    this.#last = null;
+    this.#rows = 0;
+  }
+
+  /** Closes the iterator and then the view, because an open iterator would pin it. */
+  #letGo(): void {
+    this.#pass?.rows.return?.();
+    this.#pass?.view.close();
+    this.#pass = null;
+  }
+
+  #arm(ms: number): void {
+    this.#timer = this.#parts.clock.setTimer(ms, () => this.#run());
+  }
+
+  #run(): void {
+    const { clock, onDamage } = this.#parts;
+    const startMs = clock.nowMs();
+    try {
+      if (this.#slice(startMs)) return this.#finished();
+      const tookMs = Math.max(SLICE_MS, clock.nowMs() - startMs);
+      this.#arm(REST * tookMs);
+    } catch (cause) {
+      if (!(cause instanceof StoreError)) throw cause;
+      this.close();
+      // A closed view: the state was replaced, or the member stops.
+      if (cause.code !== 'CLOSED') onDamage(cause);
+    }
+  }
+
+  /** Reads some rows. Returns true after the last one. */
+  #slice(startMs: number): boolean {
+    const { clock } = this.#parts;
+    const pass = this.#renewed();
+    let bytes = 0;
+    for (let count = 0; count < SLICE_ROWS && bytes < SLICE_BYTES; count++) {
+      const next = pass.rows.next();
+      if (next.done === true) return true;
+      this.#last = next.value;
+      this.#rows++;
+      pass.census?.add(next.value);
+      bytes += next.value.key.length + next.value.value.length;
+      if (clock.nowMs() - startMs >= SLICE_MS) return false;
+    }
+    return false;
+  }
+
+  /** The current pass, moved to a new view if the old one pins too much space. */
+  #renewed(): Pass {
+    const store = this.#parts.store();
+    const { fileBytes, usedBytes } = store.usage();
+    const pass = this.#pass;
+    if (pass !== null) {
+      const wasteMax = Math.max(WASTE_BYTES_MAX, WASTE_SHARE_MAX * usedBytes);
+      if (fileBytes <= pass.fileBytes || fileBytes - usedBytes <= wasteMax) return pass;
+      this.#letGo();
+    }
+    const view = store.view();
+    const rows = view.rows(this.#last ?? undefined)[Symbol.iterator]();
+    const census = pass === null ? new StateCensus() : null;
+    this.#pass = { view, rows, census, fileBytes };
+    return this.#pass;
+  }
+
+  #finished(): void {
+    const { log, intervalMs, onDamage } = this.#parts;
+    const census = this.#pass?.census ?? null;
+    const rows = this.#rows;
+    const finding = census === null ? null : hashProblem(census);
+    this.#stop();
+    if (finding !== null) {
+      this.close();
+      return onDamage(finding);
+    }
+    this.passes++;
+    log.info('all stored rows were verified', { rows, isHashCompared: census !== null });
+    this.#arm(intervalMs);
+  }
+}
+
+/** An error if the rows are intact but do not add up to the state's hash; otherwise null. */
+function hashProblem(census: StateCensus): StoreError | null {
+  const { position, stateHash } = census.finish();
+  if (stateHash === position.stateHash) return null;
+  return new StoreError(
+    'CORRUPT',
+    `the stored rows at entry ${position.index} have the hash ${stateHash}, the state there has ` +
+      `${position.stateHash}: rows are missing, or not what was written last`,
+  );
+}
