@@ -3,7 +3,9 @@
  * and without a key that everybody uses, the same with revisions, and 10^7 appends.
  * Run: npm run build && node --max-old-space-size=12000 bench/checker.js [scale, 1 by default]
  */
-import { checkRevisions, checkTimedAppends, digestOf, linearize } from '../dist/checker/index.js';
+import { checkTimedAppends } from '../dist/checker/appends.js';
+import { checkRevisions, digestOf } from '../dist/checker/index.js';
+import { linearize } from '../dist/checker/linearizable.js';
 import { Prng } from '../dist/lib/index.js';
 
 const SCALE = Number(process.argv[2] ?? 1);

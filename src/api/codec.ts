@@ -35,7 +35,6 @@ export {
   encodeLimitUser,
   encodeUserLimits,
   encodeUserLimitsRequest,
-  type LimitUserRequest,
 } from './codec/limits.ts';
 export {
   type ChangeMembersResult,
@@ -59,6 +58,5 @@ export {
   encodeSnapshotChunk,
   encodeSnapshotRequest,
   type SnapshotChunk,
-  type SnapshotRequest,
 } from './codec/snapshot.ts';
 export { decodeStatus, encodeStatus } from './codec/status.ts';

@@ -15,7 +15,6 @@ export {
   isAlarmCommand,
 } from './alarm.ts';
 export {
-  AUTH_REFUSALS,
   type AuthCommand,
   type AuthRefusal,
   type AuthState,
@@ -30,7 +29,6 @@ export {
   ROOT_ROLE,
   type Role,
   readPermission,
-  TOKEN_HASH_BYTES,
   type User,
   writePermission,
 } from './auth.ts';
@@ -54,10 +52,8 @@ export type * from './command.ts';
 export {
   ERRORS,
   type ErrorCode,
-  errorCodeOf,
   KvError,
   type Outcome,
-  type Retry,
 } from './errors.ts';
 export {
   isInside,
@@ -116,7 +112,6 @@ export {
   LIMIT_NAMES,
   type LimitName,
   type LimitsChange,
-  limitsOf,
   NO_LIMITS,
   readLimits,
   USER_LIMIT_MAX,

@@ -15,32 +15,22 @@
  */
 export {
   checkAppends,
-  checkTimedAppends,
-  type TimedAppend,
-  type TimedRead,
   type TokenAppend,
 } from './appends.ts';
-export { checkExactlyOnce, type Executions, type SessionAppend } from './exactly-once.ts';
-export { callLine, faultLine, HistoryFormatError, headerLine } from './format.ts';
+export { checkExactlyOnce, type SessionAppend } from './exactly-once.ts';
+export { callLine, HistoryFormatError, headerLine } from './format.ts';
 export type {
   Call,
-  Compare,
-  Digest,
-  FaultBand,
   History,
-  HistoryHeader,
   KvOperation,
   Operation,
-  Outcome,
-  RecordedCall,
   Result,
-  Seen,
   TxnStep,
 } from './history.ts';
-export { JUDGE_BOUNDS, type Judgement, judge } from './judge.ts';
-export { checkLinearizable, type Linearization, linearize, type Verdict } from './linearizable.ts';
+export { JUDGE_BOUNDS, judge } from './judge.ts';
+export { checkLinearizable } from './linearizable.ts';
 export { historyPage } from './page/page.ts';
 export { HistoryReader, HistoryRecorder, historyLines, type OpenCall } from './recorder.ts';
-export { carriesRevisions, checkRevisions, type RevisionVerdict } from './revisions.ts';
+export { carriesRevisions, checkRevisions } from './revisions.ts';
 export { digestOf } from './values.ts';
 export { judgementLines } from './words.ts';

@@ -418,11 +418,6 @@ export const SERVE_FLAGS = {
 
 export type ServeFlagName = keyof typeof SERVE_FLAGS;
 
-/** The flag's other name; null when it has none. */
-export function aliasOf(flag: ServeFlagName): string | null {
-  return (SERVE_FLAGS[flag] as ServeFlag<unknown>).alias ?? null;
-}
-
 /** The values by flag. Unset flags are missing. */
 export type ServeSettings = {
   readonly [Flag in ServeFlagName]?: ReturnType<(typeof SERVE_FLAGS)[Flag]['parse']>;

@@ -22,7 +22,7 @@ export type { MessageType } from '../lib/index.ts';
 export { alarmNames } from './alarm-service.ts';
 export { readAuthRevision, readRole, readUser, saysAuthEnabled } from './auth-buckets.ts';
 export { accessRefusal, changeAccess } from './auth-service.ts';
-export type { EtcdMember, LoginRequest, WatchCount } from './context.ts';
+export type { EtcdMember, WatchCount } from './context.ts';
 export { crc32c } from './crc32c.ts';
 export type { OpenState } from './database-hash.ts';
 export { errorOf, etcdError } from './errors.ts';
@@ -40,18 +40,16 @@ export {
 export * as kvMessages from './messages/kv.ts';
 export * as leaseMessages from './messages/lease.ts';
 export * as watchMessages from './messages/watch.ts';
-export { type EtcdOptions, type EtcdServices, etcdMethods, etcdServices } from './methods.ts';
-export { SESSION_METADATA } from './session-open.ts';
+export { type EtcdOptions, etcdServices } from './methods.ts';
+
 export {
-  type DatabaseBucket,
-  type DatabaseChange,
   type DatabaseRow,
   databaseBuckets,
   readChangeRow,
   readCompactionRow,
   readLeaseRow,
 } from './snapshot-buckets.ts';
-export type { DatabaseFile, OpenDatabase } from './snapshot-file.ts';
+export type { DatabaseFile } from './snapshot-file.ts';
 export type { HistorySpan, StateRows } from './state-rows.ts';
 export { ETCD_CLUSTER_VERSION, ETCD_VERSION } from './version.ts';
 export type { WatcherCounts } from './watch-hub.ts';

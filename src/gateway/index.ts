@@ -14,8 +14,8 @@
  *   websocket-*.ts    the WebSocket adapter: one JSON value per message
  */
 export { type HttpExchange, type HttpHandlers, nodeExchange } from './exchange.ts';
-export { createGateway, type Gateway, type GatewayOptions } from './gateway.ts';
+export { createGateway, type Gateway } from './gateway.ts';
 export { http2Exchange } from './http2-exchange.ts';
-export { GATEWAY_LIMITS, type GatewayLimits } from './limits.ts';
+
 export { PREFIXES as GATEWAY_PREFIXES } from './routes.ts';
 export { serveWebSocket, type UpgradeRequest } from './websocket-exchange.ts';

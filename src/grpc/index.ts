@@ -12,14 +12,12 @@
  */
 
 export { parseTimeoutMs } from './headers.ts';
-export { type HeaderList, headerList } from './hpack/index.ts';
-export { commonNameOf, type Http2Stream, type StreamHandlers, type Wire } from './http2/index.ts';
+export { headerList } from './hpack/index.ts';
+export { commonNameOf, type Http2Stream } from './http2/index.ts';
 export { GRPC_LIMITS, type GrpcLimits } from './limits.ts';
 export type {
   GrpcBidiMethod,
   GrpcCall,
-  GrpcClientStreamHandlers,
-  GrpcClientStreamMethod,
   GrpcConnection,
   GrpcMethod,
   GrpcReply,
@@ -31,6 +29,6 @@ export type {
   MessageSource,
 } from './method.ts';
 export { replyWith, unaryMethod } from './method-adapters.ts';
-export { createGrpcServer, type GrpcServer, type GrpcServerOptions } from './server.ts';
-export { GRPC_STATUS, GrpcError, type GrpcStatus, type GrpcTrailers } from './status.ts';
+export { createGrpcServer, type GrpcServer } from './server.ts';
+export { GRPC_STATUS, GrpcError, type GrpcStatus } from './status.ts';
 export { HANDLING_SECONDS, type MethodTally } from './tally.ts';

@@ -26,27 +26,24 @@
  *   state-view.ts      reads a state's contents from its rows
  *   tables.ts          the tables with their incremental hash; row formats are in docs/STATE.md
  */
-export { ALARMS_LEVEL } from './alarms.ts';
-export { AUTH_LEVEL } from './auth.ts';
+
 export type { CommandBatch } from './batch.ts';
-export { StateCensus, type StateTotals } from './census.ts';
+export { StateCensus } from './census.ts';
 export {
   type ClusterCommand,
   ClusterLevelError,
-  type ClusterLife,
   type ClusterState,
   clusterOf,
   encodeClusterCommand,
   isClusterCommand,
   LEVEL_MAX,
 } from './cluster.ts';
-export { type ImportEnd, type ImportedChange, type ImportTotals, StateImport } from './import.ts';
+export { type ImportedChange, type ImportTotals, StateImport } from './import.ts';
 export { KV_LIMITS, type KvLimits } from './limits.ts';
 export {
   type ConfigurationChange,
   MEMBERS_LEVEL,
   type Members,
-  readMembersRow,
 } from './members.ts';
 export {
   configurationRow,

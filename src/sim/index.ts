@@ -38,17 +38,16 @@
  *   lease-judge.ts     checks the promises of leases, locks and elections
  */
 export { BUGS, type Bug } from './bugs/all.ts';
-export { type Patch, patched } from './bugs/patch.ts';
-export { type Campaign, type CampaignOptions, runCampaign } from './campaign.ts';
+export { patched } from './bugs/patch.ts';
+export { type Campaign, runCampaign } from './campaign.ts';
 export { Counters } from './counters.ts';
 export type { FaultRecord } from './faults.ts';
-export { type Caught, type HuntOptions, hunt } from './hunt.ts';
+export { type Caught, hunt } from './hunt.ts';
 export { CALLS, Matrix } from './matrix.ts';
 export { runPage } from './page/page.ts';
-export { drawPlan, FAULT_KINDS, type FaultKind, type Plan, type PlanChanges } from './plan.ts';
-export type { Planted } from './planted.ts';
+export { drawPlan, FAULT_KINDS, type FaultKind, type PlanChanges } from './plan.ts';
+
 export { Recording } from './recording.ts';
-export { forkRunner, type Report, type Runner, reportOf, runHere, WORKER } from './runner.ts';
-export { type Shortened, shorten } from './shorten.ts';
-export { type RunResult, type SimulateOptions, simulate } from './simulate.ts';
-export { Violation } from './violation.ts';
+export { forkRunner, type Report, type Runner, reportOf, runHere } from './runner.ts';
+export { shorten } from './shorten.ts';
+export { type RunResult, simulate } from './simulate.ts';

@@ -22,46 +22,39 @@
  * `testing/` holds the conformance suites of stores and engines.
  */
 export { durableStore } from './durable-store.ts';
-export { StoreError, type StoreErrorCode } from './error.ts';
+export { StoreError } from './error.ts';
 export { imageBytes, isImage } from './image-format.ts';
 export { restoreImage } from './image-restore.ts';
-export { type ImageStream, writeImage } from './image-writer.ts';
-export { KEY_BYTES_MAX } from './limits.ts';
+export { writeImage } from './image-writer.ts';
+
 export { lmdbEngines } from './lmdb-engine.ts';
 export { openPageTree } from './lmdb-pages.ts';
 export {
-  type MemoryCommit,
   type MemoryEngines,
-  type MemoryEnginesOptions,
   memoryEngines,
 } from './memory-engine.ts';
 export { memoryStore } from './memory-store.ts';
 export type { Packing } from './packing.ts';
-export type { SnapshotTotals } from './snapshot-format.ts';
+
 export { SnapshotParser } from './snapshot-parser.ts';
 export { restoreSnapshot, type SnapshotRestore } from './snapshot-restore.ts';
-export { type SnapshotOptions, type SnapshotStream, writeSnapshot } from './snapshot-writer.ts';
+export { writeSnapshot } from './snapshot-writer.ts';
 export {
   type FreshState,
   openStateHome,
   resetState,
   type StateHome,
-  type StateHomeOptions,
 } from './state-home.ts';
 export type {
   Change,
-  Done,
   DurableStore,
   Engine,
   EngineImage,
-  EngineOptions,
   Engines,
   EngineUsage,
   EngineView,
-  KeySpan,
   OrderedStore,
   PageTree,
-  RangeSpan,
   Row,
   StoreEntry,
 } from './types.ts';

@@ -11,15 +11,13 @@
  */
 export { askMembers } from './ask-members.ts';
 export { decodeBulkMessage, encodeBulkMessage } from './bulk-codec.ts';
-export { TRANSPORT_LIMITS, type TransportLimits, WIRE_LIMITS } from './limits.ts';
+export { TRANSPORT_LIMITS } from './limits.ts';
 export {
   conflictBetween,
   FIRST_LINEAGE,
   type Lineage,
-  type LineageConflict,
-  type LineageLife,
 } from './lineage.ts';
-export { decodeMessage, encodeMessage, messageBytes } from './message-codec.ts';
+export { decodeMessage, encodeMessage } from './message-codec.ts';
 export type { TransportMetrics } from './metrics.ts';
 export { openTransport } from './transport.ts';
 export type {
@@ -37,6 +35,4 @@ export type {
   StateHash,
   Transport,
   TransportHandlers,
-  TransportOptions,
-  TransportSelf,
 } from './types.ts';

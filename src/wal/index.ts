@@ -19,9 +19,9 @@
  *   records.ts          the records in batches, and Raft's rules for them
  *   format.ts           headers, checksums, mask
  */
-export { WalError, type WalErrorCode } from './error.ts';
+export { WalError } from './error.ts';
 export { payloadBytesMax, WAL_LIMITS, type WalLimits } from './limits.ts';
 export { type OpenWalOptions, openWal } from './open.ts';
-export { readWalOwner, type WalOwner } from './owner.ts';
+export { readWalOwner } from './owner.ts';
 export { type FreshLog, hasWal, replaceWal, type Salvage, salvageWal } from './salvage.ts';
 export type * from './types.ts';

@@ -7,7 +7,7 @@
  *   wire ◀─ outbox ◀─ sender ◀──────────── stream ◀─ respond, write, end
  */
 export { Budget } from './budget.ts';
-export { type ConnectionLimits, Http2Connection, type SharedBudgets } from './connection.ts';
-export type { RequestHead } from './request-head.ts';
+export { Http2Connection, type SharedBudgets } from './connection.ts';
+
 export type { Http2Stream, StreamHandlers } from './stream.ts';
 export { commonNameOf, socketWire, type Wire } from './wire.ts';

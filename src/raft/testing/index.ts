@@ -6,11 +6,8 @@
  * - `runScenario` runs the texts in ../scenarios.
  * - `Schedule` runs random faults and load.
  */
-export { Cluster, type ClusterEvent, type ClusterOptions } from './cluster.ts';
-export { showEvent, showMessage } from './format.ts';
-export { Member, type Observation } from './member.ts';
-export { changed, confAfter, everyone, isQuorum } from './membership.ts';
-export { Oracle } from './oracle.ts';
+export { Cluster } from './cluster.ts';
+
 export { runScenario } from './scenario.ts';
-export { Schedule } from './schedule.ts';
+
 export * from './solo.ts';
