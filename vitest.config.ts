@@ -3,31 +3,28 @@ import { configDefaults, defineConfig } from 'vitest/config';
 
 const LONG = [
   'src/sim/*.test.ts',
-  'src/cli/sim.test.ts',
   'src/{kv,wal,store,checker}/*.test.ts',
-  'src/**/*.system.test.ts',
   'test/**/*.test.ts',
 ] as const;
 
 /**
- * Real processes for tens of seconds. `npm test` leaves them out, so that it takes minutes. They run
+ * Many real processes, or long simulations. `npm test` leaves them out to stay short. They run
  * when their file or folder is named, in CI, and with `npm run test:all`.
  */
 const WIDE = [
-  'test/lab/{generic,raft-d,scripted,snapshots}.test.ts',
-  'test/divergence.test.ts',
-  'test/members/{commands,existing,move,recover,serve}.test.ts',
+  'test/{access,disk-faults,examples,lab,members,recipes}/*.test.ts',
+  'test/{divergence,login,replica,tokens}.test.ts',
   'test/operating/{access,commands}.test.ts',
-  'test/{login,tokens}.test.ts',
-  'test/access/canary.test.ts',
-  'test/kill/power-cut.test.ts',
-  'src/sim/{planted,rejoin,watches}.test.ts',
-  'src/cli/{doctor,following,local,serve}.system.test.ts',
-  'src/cli/heap-growth.test.ts',
+  'test/kill/{lossy*,power-cut}.test.ts',
+  'test/crash/follower.test.ts',
+  'test/virtual/{kv-memory,raft-d-snapshots}.test.ts',
+  'src/sim/{members,planted,rejoin,shorten,simulate,watches,access/access,page/page}.test.ts',
+  'src/cli/{heap-growth,sim}.test.ts',
+  'src/**/*.system.test.ts',
 ] as const;
 
 const isNamed = process.argv.slice(2).some((word) => /^(\.\/)?(src|test)\b/.test(word));
-const leftOut = process.env['QUORATE_TEST_SCALE'] === undefined && !isNamed ? WIDE : [];
+const isWide = process.env['QUORATE_TEST_SCALE'] !== undefined || isNamed;
 
 export default defineConfig({
   resolve: {
@@ -41,15 +38,22 @@ export default defineConfig({
   test: {
     // Compiles src once: whole-process tests start the compiled command.
     globalSetup: ['test/global-setup.ts'],
-    testTimeout: 30_000,
-    hookTimeout: 30_000,
+    // Limits for hanging tests. They are far above the usual times, because machines differ much.
+    testTimeout: 90_000,
+    hookTimeout: 60_000,
+    expect: { poll: { timeout: 10_000 } },
     // Two cores: one file at a time per core; real processes of one file must not starve another.
     maxWorkers: 2,
     projects: [
       {
         extends: true,
         // Files share a process and its modules: starting anew would take half of their time.
-        test: { name: 'unit', include: ['src/**/*.test.ts'], exclude: [...LONG], isolate: false },
+        test: {
+          name: 'unit',
+          include: ['src/**/*.test.ts'],
+          exclude: [...LONG, ...WIDE],
+          isolate: false,
+        },
       },
       {
         extends: true,
@@ -57,9 +61,10 @@ export default defineConfig({
         test: {
           name: 'long',
           include: [...LONG],
-          exclude: [...configDefaults.exclude, ...leftOut],
+          exclude: [...configDefaults.exclude, ...WIDE],
         },
       },
+      { extends: true, test: { name: 'wide', include: isWide ? [...WIDE] : [] } },
     ],
   },
 });

@@ -112,7 +112,8 @@ describe('a member on its own that crashes at any step', () => {
 
       const subject: Subject<Told> = { live, restart: start, recover };
       // Steps in a row are alike, and follower.test.ts tries each in every run.
-      const thoroughness = { full: FULL, stepsApart: 3, random: new Prng(SEED) };
+      const stepsApart = process.env['QUORATE_TEST_SCALE'] === undefined ? 3 : 1;
+      const thoroughness = { full: FULL, stepsApart, random: new Prng(SEED) };
       const result = await campaign(subject, thoroughness);
       expect(result.steps).toBeGreaterThan(150);
       expect(result.states).toBeGreaterThan(FULL ? 100 : 50);
