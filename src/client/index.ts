@@ -11,6 +11,7 @@
  *   ClerkCore    deadlines, signals, closing                     core.ts call.ts
  *   ClientSession, Reads   queue requests, interpret answers     session.ts window.ts reads.ts
  *   Link         the connection: member choice and failover      link.ts roster.ts backoff.ts
+ *   Outbox       batches requests, and tracks those in flight    outbox.ts
  *   Silence, Deadline   timeouts for slow links and busy processes   silence.ts deadline.ts
  *   Watch        a cursor in the history                         watch.ts
  *   Leases, Lease   by id; held and kept alive                   lease.ts

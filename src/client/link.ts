@@ -1,8 +1,6 @@
 import {
   type Answer,
-  API_LIMITS,
   decodeAnswer,
-  type ExecuteRequest,
   type Hello,
   type IdentifiedAnswer,
   KvError,
@@ -15,11 +13,10 @@ import type { ChannelFactory, ClerkChannel } from './channel.ts';
 import { ClusterIdentity } from './cluster-identity.ts';
 import { denialBy, wantsLogin } from './credentials.ts';
 import { CLERK_LIMITS } from './limits.ts';
+import { Outbox } from './outbox.ts';
 import type { Place, Roster } from './roster.ts';
 import { Silence } from './silence.ts';
-import type { Outgoing, Source, Urgency, Verdict } from './source.ts';
-
-const WITHDRAWAL = { type: 'withdrawal' } as const;
+import type { Source, Urgency, Verdict } from './source.ts';
 
 /** A member's refusal, with its leader hint. */
 interface Refusal {
@@ -62,17 +59,9 @@ export class Link {
   readonly #clock: Clock;
   readonly #channels: ChannelFactory;
   readonly #roster: Roster;
-  readonly #sources: readonly Source[];
+  readonly #outbox: Outbox;
   #state: State = { type: 'idle' };
-  readonly #inFlight = new Map<number, Outgoing>();
-  /** Requests in flight that the member must answer without waiting. */
-  #promptCount = 0;
-  #lastId = 0;
-  /** Ids of cancelled requests that the member has not been told about yet. */
-  #withdrawn: number[] = [];
   #flushing = false;
-  /** The source to ask first. Rotates whenever the channel is full. */
-  #firstSource = 0;
   readonly #silence: Silence;
   /** Silences in a row. */
   #silences = 0;
@@ -108,7 +97,7 @@ export class Link {
     });
     this.#channels = options.channels;
     this.#roster = options.roster;
-    this.#sources = options.sources;
+    this.#outbox = new Outbox(options.sources, () => this.#silence.listen());
   }
 
   /** The last attempt's error; null if it succeeded. */
@@ -141,13 +130,13 @@ export class Link {
 
   /** Cancels a sent request, so that the member can stop holding it. */
   withdraw(id: number): void {
-    this.#withdrawn.push(id);
+    this.#outbox.withdraw(id);
     this.wake();
   }
 
   /** Ends a long background pause; false if the pause is unchanged. */
   #cutShort(pause: Pause): boolean {
-    if (pause.urgency === 'caller' || this.#urgency() !== 'caller') return false;
+    if (pause.urgency === 'caller' || this.#outbox.urgency() !== 'caller') return false;
     pause.timer.cancel();
     this.#backoff.hurry();
     return true;
@@ -163,7 +152,7 @@ export class Link {
   // ── connecting ───────────────────────────────────────────────────────────────────────────────
 
   #connectSoon(): void {
-    const urgency = this.#urgency();
+    const urgency = this.#outbox.urgency();
     if (urgency === 'none') {
       this.#state = { type: 'idle' };
       return;
@@ -173,7 +162,7 @@ export class Link {
   }
 
   #connect(): void {
-    if (this.#urgency() === 'none') {
+    if (this.#outbox.urgency() === 'none') {
       this.#state = { type: 'idle' };
       return;
     }
@@ -229,56 +218,7 @@ export class Link {
   #flush(): void {
     const state = this.#state;
     if (state.type !== 'open' || state.pause !== null) return;
-    const { channel } = state;
-    let batch: ExecuteRequest[] = this.#withdrawn.map((id) => ({ id, body: WITHDRAWAL }));
-    this.#withdrawn = [];
-    let batchBytes = 0;
-    while (!(state.probing && this.#promptCount > 0)) {
-      if ((channel.unsentBytes ?? 0) >= CLERK_LIMITS.unsentBytesMax) {
-        // `#moved` resumes. Rotate, so that writes cannot starve a keep-alive on a slow link.
-        this.#firstSource = (this.#firstSource + 1) % this.#sources.length;
-        break;
-      }
-      const outgoing = this.#nextOutgoing();
-      if (outgoing === null) {
-        this.#firstSource = 0;
-        break;
-      }
-      const id = this.#expect(outgoing);
-      const full =
-        batch.length === API_LIMITS.streamMessageRequestsMax ||
-        batchBytes + outgoing.bytes > CLERK_LIMITS.messageBytesMax;
-      if (full && batch.length > 0) {
-        channel.send(batch);
-        batch = [];
-        batchBytes = 0;
-      }
-      batch.push({ id, body: outgoing.body });
-      batchBytes += outgoing.bytes;
-    }
-    if (batch.length > 0) channel.send(batch);
-  }
-
-  /** Registers a request and returns its id. The first prompt request starts the silence timer. */
-  #expect(outgoing: Outgoing): number {
-    const isPrompt = outgoing.waitMs === undefined;
-    const isFirst = isPrompt ? this.#promptCount === 0 : this.#inFlight.size === 0;
-    if (isPrompt) this.#promptCount++;
-    const id = ++this.#lastId;
-    this.#inFlight.set(id, outgoing);
-    outgoing.sent?.(id);
-    if (isFirst) this.#silence.listen();
-    return id;
-  }
-
-  #nextOutgoing(): Outgoing | null {
-    const { length } = this.#sources;
-    for (let at = 0; at < length; at++) {
-      const source = this.#sources[(this.#firstSource + at) % length] as Source;
-      const outgoing = source.next();
-      if (outgoing !== null) return outgoing;
-    }
-    return null;
+    this.#outbox.flush(state.channel, state.probing);
   }
 
   /** Part of a message arrived at either end, so the link is alive and may have room. */
@@ -290,12 +230,9 @@ export class Link {
   /** The current silence timeout; null while no traffic is expected. */
   #silenceMsMax(): number | null {
     if (this.#state.type === 'connecting') return this.#patient(CLERK_LIMITS.connectTimeoutMs);
-    if (this.#state.type !== 'open' || this.#inFlight.size === 0) return null;
-    let longestMs = 0;
-    if (this.#promptCount === 0) {
-      for (const { waitMs = 0 } of this.#inFlight.values()) longestMs = Math.max(longestMs, waitMs);
-    }
-    return this.#patient(CLERK_LIMITS.attemptTimeoutMs) + longestMs;
+    const { waitMs } = this.#outbox;
+    if (this.#state.type !== 'open' || waitMs === null) return null;
+    return this.#patient(CLERK_LIMITS.attemptTimeoutMs) + waitMs;
   }
 
   #patient(baseMs: number): number {
@@ -323,7 +260,7 @@ export class Link {
     let refusal: Refusal | null = null as Refusal | null;
     let denial: KvError | null = null;
     for (const reply of replies) {
-      const outgoing = this.#inFlight.get(reply.id);
+      const outgoing = this.#outbox.find(reply.id);
       if (outgoing === undefined) continue; // nobody waits for it any more
       const answer = decodeOrError(reply.answer);
       if (answer instanceof DecodeError) {
@@ -331,8 +268,7 @@ export class Link {
         this.#fail(place, new KvError('BAD_PEER', said, { cause: answer }));
         return;
       }
-      this.#inFlight.delete(reply.id);
-      if (outgoing.waitMs === undefined) this.#promptCount--;
+      this.#outbox.settle(reply.id, outgoing);
       if (answer.type === 'error' && wantsLogin(answer.code)) {
         denial = denialBy(place.text, answer.code, answer.message);
         // The request is valid and was not executed. Retry it after the login.
@@ -354,7 +290,7 @@ export class Link {
   #judge(place: Place, seen: ReadonlySet<Verdict>, refusal: Refusal | null): void {
     if (seen.has('done')) this.#hintsInRow = 0;
     // Any member can serve a watch. For a caller, only a leader's answer ends the outage.
-    const isBack = seen.has('done') || (seen.has('local') && this.#urgency() !== 'caller');
+    const isBack = seen.has('done') || (seen.has('local') && this.#outbox.urgency() !== 'caller');
     if (isBack) this.#backoff.served();
     if (seen.has('done') || seen.has('local')) {
       this.#logins = 0;
@@ -375,7 +311,7 @@ export class Link {
     const nowMs = this.#clock.nowMs();
     if (!elsewhere) {
       this.#hintsInRow = 0;
-      this.#backoff.postponed(this.#urgency());
+      this.#backoff.postponed(this.#outbox.urgency());
       this.#pause();
       return;
     }
@@ -405,7 +341,7 @@ export class Link {
       this.#roster.used(state.place);
       this.#flush();
     });
-    state.pause = { timer, urgency: this.#urgency() };
+    state.pause = { timer, urgency: this.#outbox.urgency() };
   }
 
   // ── leaving ──────────────────────────────────────────────────────────────────────────────────
@@ -460,7 +396,7 @@ export class Link {
 
   #backOff(): void {
     this.#hintsInRow = 0;
-    this.#backoff.failed(this.#urgency());
+    this.#backoff.failed(this.#outbox.urgency());
   }
 
   #leave(): void {
@@ -470,21 +406,7 @@ export class Link {
     if (state.type === 'open') state.pause?.timer.cancel();
     if (state.type === 'connecting' || state.type === 'open') state.channel.close();
     this.#silence.stop();
-    const lost = [...this.#inFlight.values()];
-    this.#inFlight.clear();
-    this.#promptCount = 0;
-    this.#withdrawn = [];
-    for (const outgoing of lost) outgoing.lost();
-  }
-
-  #urgency(): Urgency {
-    let most: Urgency = 'none';
-    for (const source of this.#sources) {
-      const urgency = source.urgency();
-      if (urgency === 'caller') return 'caller';
-      if (urgency === 'background') most = 'background';
-    }
-    return most;
+    this.#outbox.loseAll();
   }
 }
 
