@@ -132,7 +132,9 @@ export class ClerkCore {
     try {
       return await answerTo(measured(what, written), clarified);
     } catch (error) {
-      if (error instanceof KvError && error.code === 'LEASE_NOT_FOUND') this.expiries.forget();
+      // A shared lease may be gone, or hold keys that this user may no longer write.
+      const code = error instanceof KvError ? error.code : null;
+      if (code === 'LEASE_NOT_FOUND' || code === 'PERMISSION_DENIED') this.expiries.forget();
       throw error;
     }
   }

@@ -6,6 +6,8 @@ import { CLERK_LIMITS } from './limits.ts';
 /** A lease for the keys that expire at about the same time. */
 interface Shared {
   readonly id: bigint;
+  /** Its deadline on the wall clock. Unlike the clerk's clock, that runs on during a suspend. */
+  readonly wallMs: number;
   keys: number;
   /** Deadline for retrying the grant, on the clerk's clock; null once granted. */
   triedUntilMs: number | null;
@@ -38,6 +40,7 @@ export class Expiries {
     const known = this.#byDeadlineMs.get(deadlineMs);
     const fits =
       known !== undefined &&
+      known.wallMs >= this.#core.clock.wallMs() + lifeMs &&
       known.keys < expiryKeysPerLeaseMax &&
       (known.triedUntilMs === null || known.triedUntilMs >= nowMs + timeoutMs);
     const shared = fits ? known : this.#grant({ deadlineMs, nowMs, timeoutMs });
@@ -55,7 +58,8 @@ export class Expiries {
     // Twice the write's timeout, so that later writes can rely on this grant too.
     const timeoutMs = Math.min(2 * times.timeoutMs, CLERK_LIMITS.timeoutMsMax);
     const id = randomLeaseId(this.#core.random);
-    const shared: Shared = { id, keys: 0, triedUntilMs: nowMs + timeoutMs };
+    const wallMs = this.#core.clock.wallMs() + deadlineMs - nowMs;
+    const shared: Shared = { id, wallMs, keys: 0, triedUntilMs: nowMs + timeoutMs };
     if (this.#byDeadlineMs.size >= CLERK_LIMITS.expiriesKept) this.forget();
     this.#byDeadlineMs.set(deadlineMs, shared);
     const ttlMs = Math.min(Math.ceil(deadlineMs - nowMs), API_LIMITS.leaseTtlMsMax);

@@ -217,7 +217,8 @@ export class LiveMap<A extends ValueAs = 'text'> {
   #confirm(sentMs: number): void {
     this.#confirmedMs = sentMs;
     const restMs = this.#staleAfterMs - this.#ageMs;
-    if (restMs <= 0 || this.#closing.signal.aborted) return;
+    if (this.#closing.signal.aborted) return;
+    if (restMs <= 0) return this.#becomeStale(null);
     this.#timer?.cancel();
     this.#timer = this.#core.clock.setTimer(Math.ceil(restMs), () => this.#becomeStale(null));
     if (this.#isToldStale) this.#listeners.emit('fresh', { revision: this.#revision });

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { MachineWorld } from './testing/machine-world.ts';
 
 test('a key lives its ttlMs and little longer, and frequent puts share leases', async () => {
@@ -31,6 +31,15 @@ test('a shared lease that was revoked by hand fails one put, not all later ones'
   expect((await world.refusal(put())).code).toBe('LEASE_NOT_FOUND');
   await world.run(put());
   expect(await world.run(clerk.get('k'))).toBe('v');
+});
+
+test('after a suspend of the machine, a key does not get a lease that has aged', async () => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk();
+  await world.run(clerk.put('before', '', { ttlMs: 3_600_000 }));
+  vi.spyOn(world.clock, 'wallMs').mockReturnValue(world.clock.wallMs() + 3_000_000);
+  await world.run(clerk.put('after', '', { ttlMs: 3_600_000 }));
+  expect(world.backend.machine.leases).toBe(2);
 });
 
 test('update and compareAndSet keep the lease of a key', async () => {

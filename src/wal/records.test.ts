@@ -37,7 +37,7 @@ test('a preamble says what the segments before it said, or it is wrong', () => {
 test('a first preamble settles nothing that the log does not have', () => {
   const content = new LogContent();
   content.beginBehind({ index: 3, term: 2 });
-  expect(content.applyPreamble(encodePreamble(PREAMBLE))).toContain('settles entry 4');
+  expect(content.applyPreamble(encodePreamble(PREAMBLE))).toContain('commits entry 4');
 });
 
 test('a preamble is read whole or not at all', () => {
