@@ -12,13 +12,14 @@ const LONG = [
  * when their file or folder is named, in CI, and with `npm run test:all`.
  */
 const WIDE = [
-  'test/{access,disk-faults,examples,lab,members,recipes}/*.test.ts',
-  'test/{divergence,login,replica,tokens}.test.ts',
+  'test/{access,crash,disk-faults,examples,lab,members,recipes}/*.test.ts',
+  'test/{divergence,login,quota,replica,tokens}.test.ts',
   'test/operating/{access,commands}.test.ts',
   'test/kill/{lossy*,power-cut}.test.ts',
-  'test/crash/follower.test.ts',
-  'test/virtual/{kv-memory,raft-d-snapshots}.test.ts',
-  'src/sim/{members,planted,rejoin,shorten,simulate,watches,access/access,page/page}.test.ts',
+  'test/etcd/etcd3.test.ts',
+  'test/virtual/{kv-b,kv-memory,kv-scripted,raft-c-persistence,raft-d-snapshots}.test.ts',
+  'src/sim/{campaign,planted,rejoin,shorten,simulate,watches,access/access,page/page}.test.ts',
+  'src/{checker/oracle,grpc/fuzz,server/snapshots/export,store/packing,wal/compaction}.test.ts',
   'src/cli/{heap-growth,sim}.test.ts',
   'src/**/*.system.test.ts',
 ] as const;
