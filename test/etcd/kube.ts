@@ -56,9 +56,9 @@ beforeAll(async () => {
 
 afterAll(() => client?.remove());
 
-/** `loadMs` is the minimum duration of the load during the restarts. */
+/** `loadMs` is how long the load goes on after the restarts. */
 const CASES = [
-  { title: 'three members', start: () => processes(3), leaseSeconds: 60, loadMs: 30_000 },
+  { title: 'three members', start: () => processes(3), leaseSeconds: 60, loadMs: 22_000 },
   { title: 'one member', start: () => processes(1), leaseSeconds: 5, loadMs: 12_000 },
   { title: 'three members with TLS', start: () => withTls(3), leaseSeconds: 5, loadMs: 12_000 },
   { title: 'one member with TLS', start: () => withTls(1), leaseSeconds: 5, loadMs: 12_000 },
@@ -97,10 +97,9 @@ async function load(
   try {
     const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
     expect((await lines.next()).value, 'the client ended; its reason is above').toBe('ready');
-    const over = sleep(loadMs);
     for (const name of cluster.names) await cluster.restart(name);
     await cluster.killLeader?.();
-    await over;
+    await sleep(loadMs);
     child.stdin.write('stop\n');
     return JSON.parse(String((await lines.next()).value)) as Report;
   } finally {

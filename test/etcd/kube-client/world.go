@@ -210,11 +210,14 @@ func (w *World) compactAgainAndAgain(stop <-chan struct{}) {
 }
 
 func (w *World) listAgainAndAgain(stop <-chan struct{}) {
-	for pause(stop, time.Second); !isOver(stop); pause(stop, 2*time.Second) {
+	// On a slow machine, compactions overtake every list. Then one more runs after they have ended.
+	overtaken := false
+	for pause(stop, time.Second); overtaken || !isOver(stop); pause(stop, 2*time.Second) {
 		start := time.Now()
 		count, revision, err := w.listPages()
-		if err == rpctypes.ErrCompacted && time.Since(start) > *compact {
-			continue // Its revision was forgotten meanwhile, as it should be.
+		overtaken = err == rpctypes.ErrCompacted && time.Since(start) > *compact
+		if overtaken {
+			continue
 		}
 		if w.isFailure("list", err) {
 			continue
