@@ -52,7 +52,7 @@ beforeEach(async () => {
     limits: {
       closeMs: 100,
       lingerMs: 20,
-      keepaliveMs: 40,
+      keepaliveMs: 400,
       messageBytesMax: 1000,
       pingsMax: 20,
       settingsMax: 10,
