@@ -125,7 +125,8 @@ export async function h2load(url, { bodyPath, path, load, seconds, calls, token 
   if (calls === undefined) args.push('-D', String(seconds), '--warm-up-time', '1');
   else args.push('-n', String(calls));
   args.push('-c', String(load.connections), '-m', String(load.streams));
-  if (token !== undefined) args.push('-H', `authorization: ${token}`);
+  // The header of etcd's gRPC clients. Unlike `authorization`, h2load lets HPACK index it.
+  if (token !== undefined) args.push('-H', `token: ${token}`);
   args.push('-H', 'content-type: application/grpc', '-H', 'te: trailers', `${url}${path}`);
   const child = spawn('h2load', args, { stdio: ['ignore', 'pipe', 'inherit'] });
   let said = '';

@@ -36,7 +36,9 @@ export function serviceOf(service: KvService, caller: Caller | undefined): KvSer
 }
 
 function behind(head: Uint8Array, command: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(head.length + command.length);
+  // From Node's pool: memory of its own for each command costs more than the check of its rights.
+  const { buffer, byteOffset, length } = Buffer.allocUnsafe(head.length + command.length);
+  const bytes = new Uint8Array(buffer, byteOffset, length);
   copyBytes(bytes, 0, head);
   bytes.set(command, head.length);
   return bytes;
