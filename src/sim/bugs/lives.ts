@@ -11,7 +11,8 @@ export const LIFE_BUGS: readonly Bug[] = [
         put: 'if (deadlineMs <= nowMs)',
       },
     ],
-    run: { members: 3, faults: ['restartEach'], holders: 3 },
+    // It shows only if several renewed leases end in one entry, so it takes many holders.
+    run: { members: 3, faults: ['restartEach'], holders: 40 },
   },
   {
     name: 'leases grow older while nobody leads',
