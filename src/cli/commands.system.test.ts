@@ -201,7 +201,7 @@ describe('a command of a session', () => {
   test('whose reply is lost ends in doubt, exit code 4; repeated, it runs once', async () => {
     const [port = 0] = await findFreePorts(1);
     await using link = await LinkProxy.open({ host: '127.0.0.1', port });
-    // Clerks are told no way around the link.
+    // Advertise only the link, so that clerks cannot bypass it.
     await using _member = await startServer({
       dataDir: { memory: true },
       listenClientUrls: [`http://127.0.0.1:${port}`],

@@ -36,7 +36,7 @@ export function processHost(): Host {
   process.stdout.on('error', () => {
     reading = false;
   });
-  process.stderr.on('error', () => {}); // nobody reads the errors: there is nowhere left to say so
+  process.stderr.on('error', () => {}); // there is nowhere left to report this
   return {
     environment: process.env,
     stdin: process.stdin,

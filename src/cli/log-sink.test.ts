@@ -16,8 +16,8 @@ import { pathToFileURL } from 'node:url';
 import { afterEach, beforeEach, describe, expect, inject, test } from 'vitest';
 
 /**
- * Logs `LINES` lines as fast as it can, some each turn, and measures its longest turn; then says so
- * over its control channel, and logs one line more each time it is told to.
+ * Logs `LINES` lines quickly, a few per turn, and reports its longest turn over the control
+ * channel. After that, it logs one more line per request.
  */
 const CHATTERBOX = `
 const { processLog } = await import(process.env.LOG_MODULE);

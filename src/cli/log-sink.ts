@@ -130,7 +130,7 @@ function openTerminal(fd: number): number {
   try {
     return openSync('/dev/tty', constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);
   } catch {
-    return fd; // no controlling terminal: the one we were given has to do
+    return fd; // no controlling terminal, so use the given descriptor
   }
 }
 

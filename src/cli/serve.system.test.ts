@@ -23,7 +23,7 @@ import { eventually, type Finished, quorate, quorateCommand } from './testing/pr
 /** `QUORATE_TEST_SCALE=wide`: every kind of wrong URL; otherwise one for each way to find it. */
 const FULL = process.env['QUORATE_TEST_SCALE'] !== undefined;
 
-/** Urls with picked ports: no test of this file can meet another process. */
+/** The system picks these ports, so no test can reach another process. */
 const LOOPBACK = [
   ...['--listen-client-urls', 'http://127.0.0.1:0'],
   ...['--listen-peer-urls', 'http://127.0.0.1:0'],
@@ -117,7 +117,7 @@ function refused(
   });
 }
 
-/** Its one error line; whatever was logged before stands in JSON lines of its own. */
+/** The only error line. Earlier log lines are JSON. */
 function errorLine({ stderr }: Finished): string {
   const lines = stderr.trimEnd().split('\n');
   const errors = lines.filter((line) => !line.startsWith('{'));

@@ -76,7 +76,7 @@ async function receive(
 ): Promise<SnapshotSummary> {
   const progress = showProgress('saving');
   const { promise: stopped, reject } = deferred<never>();
-  stopped.catch(() => {}); // it also happens while nothing is written
+  stopped.catch(() => {}); // it may reject while no write awaits it
   const stop = (): void => reject(new CliError(EXIT.interrupted, 'interrupted'));
   options.signal?.addEventListener('abort', stop);
   try {

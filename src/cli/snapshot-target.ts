@@ -35,8 +35,8 @@ export interface TargetOptions {
 }
 
 /**
- * Opens the place that a user named: `-` for standard output, a file, or a pipe or device that is
- * there already and is written to. Only a regular file is ever replaced.
+ * Opens a file, an existing pipe or device, or standard output (`-`). Only a regular file is ever
+ * replaced.
  * @throws CliError in one line.
  */
 export async function openTarget(path: string, options: TargetOptions): Promise<Target> {
@@ -62,7 +62,7 @@ async function look(path: string): Promise<Stats | null> {
   }
 }
 
-/** `/dev/stdout` and every other name of what standard output is connected to. */
+/** True for any path that leads to standard output, such as `/dev/stdout`. */
 function isStandardOutput({ dev, ino }: Stats): boolean {
   const own = fstatSync(process.stdout.fd);
   return own.dev === dev && own.ino === ino;
@@ -137,8 +137,8 @@ class FileTarget implements Target {
 }
 
 /**
- * Whether there is a file that may be replaced.
- * @throws CliError when there is something that may not.
+ * True if a replaceable file exists.
+ * @throws CliError if the path exists and must not be replaced.
  */
 async function refuseToReplace(path: string, force: boolean): Promise<boolean> {
   const found = await look(path);

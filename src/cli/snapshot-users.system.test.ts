@@ -67,7 +67,7 @@ async function makeUsers(caller: Caller): Promise<void> {
   expect(outcomes.filter(({ ok }) => !ok)).toEqual([]);
 }
 
-/** All that can be asked. */
+/** Everything that the API reports about users and roles. */
 async function usersOf(caller: Caller): Promise<readonly object[]> {
   const outcomes = [
     await caller.call(call.USER_LIST, {}),

@@ -271,7 +271,7 @@ function blockedError(name: string, key: Uint8Array): KvError {
   return new KvError('INVALID_ARGUMENT', `${name}: ${said}: delete it, or take another name`);
 }
 
-/** The cluster may know that a lease is over before its holder does. */
+/** The cluster may know that a lease has ended before its holder does. */
 function lossOrError(error: unknown): unknown {
   if (!(error instanceof KvError && error.code === 'LEASE_NOT_FOUND')) return error;
   return new KvError('LEASE_LOST', error.message, { cause: error });

@@ -139,7 +139,7 @@ describe('finding the leader', () => {
     world.cluster.leader = null;
     const calls = Array.from({ length: 500 }, () => later(clerk.append('k', 'x')));
     await world.clock.advance(4_000);
-    // 500 that found the leader gone; then one probe at a time.
+    // 500 requests went to the lost leader. After that, the clerk sends one probe at a time.
     expect(world.cluster.requests - requests).toBeLessThan(500 + 80);
     expect(world.cluster.opened - opened).toBeLessThan(80);
     world.cluster.leader = 1;

@@ -34,7 +34,7 @@ function chunk(fill: number): Uint8Array {
 /** Before the chunks of a snapshot: its magic and version. */
 const HEAD = Buffer.from('QUORSNAP\x01\0\0\0', 'latin1');
 
-/** After them: its trailer, which names the length of everything. */
+/** The snapshot's trailer, which holds the total length. */
 function tailOf(chunks: number): Uint8Array {
   const tail = Buffer.alloc(49);
   tail[0] = 2;

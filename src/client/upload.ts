@@ -84,7 +84,7 @@ export class Upload {
     if (this.#session.destroyed) return;
     const markedBytes = this.#sentBytes;
     const isSent = this.#session.ping((error) => {
-      if (error !== null) return; // the connection is gone, and its owner hears of that
+      if (error !== null) return; // the connection's owner gets this error too
       this.#arrivedBytes = Math.max(this.#arrivedBytes, markedBytes);
       this.#onArrived();
     });

@@ -13,7 +13,7 @@ describe('IntMap', () => {
       const map = new IntMap<number>();
       const model = new Map<number, number>();
       for (let step = 0; step < 20_000; step++) {
-        // The window moves on, as that of streams does, and is wide at times.
+        // Keys come from a sliding window, like stream ids. The window is sometimes wide.
         const key = keyOf(Math.floor(step / 50) + prng.below(step % 2000 < 300 ? 200 : 20));
         if (prng.chance(0.5)) {
           map.set(key, step);

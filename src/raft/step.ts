@@ -54,7 +54,7 @@ function settleTerm(state: State, message: Message): boolean {
   }
   if (message.term === state.term) return true;
   if (message.type === 'requestVote' && !message.leadershipTransfer && hearsLeader(state)) {
-    return false; // who can't hear the leader must not depose it: Raft §6, thesis §4.2.3
+    return false; // an isolated member must not depose the leader: Raft §6, thesis §4.2.3
   }
   becomeFollower(state, { term: message.term, leader: leaderNamedBy(message) });
   return true;
@@ -116,7 +116,7 @@ function stepCandidate(
     case 'heartbeatReply':
     case 'installSnapshotReply':
     case 'readIndexReply':
-      return; // the first two: see `step`; the others answer what an earlier role asked
+      return; // `step` handles the first two; the others are meant for another role
     default:
       unreachable(message);
   }

@@ -13,7 +13,7 @@ import { Recorder } from './testing/recorder.ts';
  */
 const SEGMENT_BYTES = 64 * 1024;
 const LOG_BYTES_MAX = 256 * 1024;
-/** The bound, half of it for followers that may need it, the active segment and the oldest. */
+/** The log's bound, plus half of it for slow followers, plus the active and the oldest segment. */
 const FILE_BYTES_MAX = 1.5 * LOG_BYTES_MAX + 2 * SEGMENT_BYTES;
 const TERMS = 1_500;
 

@@ -11,7 +11,7 @@ test.each([1.0002, 0.9998])(
     const follower = new LogTime(() => nowMs * rate, 0);
     const random = new Prng(1);
     while (nowMs < 30 * DAY_MS) {
-      // Entries are rare, and come now and then late.
+      // Entries are rare and sometimes late.
       const stampMs = nowMs;
       const lateMs = random.uint32() % 50;
       nowMs += lateMs;

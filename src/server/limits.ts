@@ -47,7 +47,7 @@ export type FollowLimits = { readonly [Name in keyof typeof FOLLOW_LIMITS]: numb
 export const SNAPSHOT_LIMITS = {
   /** Streams of one member at a time. */
   streamsMax: 2,
-  /** Bytes that wait for the client to read before another chunk is made. */
+  /** The next chunk waits while this many bytes are unread by the client. */
   bufferedBytesMax: 1024 * 1024,
   /** A client that has not read those within this time loses its stream. */
   stallMs: 30_000,

@@ -31,7 +31,7 @@
  *   oracle.ts          Raft's promises after every event   shadow-log.ts, wal-reader.ts   disks
  *   configuration.ts, quorums.ts   current and future voters   change-rules.ts   legal changes
  *   patience.ts        checks that every request is answered
- *   history.ts         the clerks' calls and results    judge.ts   checks that history
+ *   history.ts         the clerks' calls and results
  *   replay.ts, replay-*.ts   a model of the committed log   watch-judge.ts   checks watches
  *   access/            changes user rights and checks that members enforce them
  *   twins.ts           compares a reopened state with one that keeps running

@@ -33,7 +33,7 @@ test('plans differ in size, faults and work, and draw every class of faults', ()
 });
 
 const RUNS = Math.ceil(FAULT_KINDS.length / CLASSES_A_RUN);
-/** Neighbours in the list are alike, so each run takes classes that are apart. */
+/** Adjacent fault classes are similar, so each run takes classes from across the list. */
 const GROUPS = Array.from({ length: RUNS }, (_, run) =>
   FAULT_KINDS.filter((_kind, at) => at % RUNS === run),
 );

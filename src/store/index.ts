@@ -12,6 +12,8 @@
  *   durable-store.ts   changes in memory (layer.ts) over an engine
  *   engine.ts          tables, checksums (row.ts), small rows in blocks (packing.ts) and
  *                      commits, on a raw store:
+ *     stored-view.ts     reads one state of it
+ *     movable-store.ts   moves it to a compact file while it serves
  *     lmdb-engine.ts     LMDB (lmdb-files.ts, lmdb-image.ts)
  *     lmdb-pages.ts      the same file read without LMDB, on another thread
  *     memory-engine.ts   memory, for the simulator and tests

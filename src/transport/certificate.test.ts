@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { heartbeat, host, World } from './testing/index.ts';
 
-/** A world where hosts prove who they are, and `m9` is a member's machine with its certificate. */
+/** A world where hosts authenticate. `m9` is a member's machine with its certificate. */
 function provingWorld(): World {
   const world = new World();
   world.network.provesHost = (claimed, real) => claimed === real;

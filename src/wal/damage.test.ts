@@ -71,7 +71,7 @@ function positionsOf(bytes: Uint8Array, i: number): Position[] {
   }
 }
 
-/** Fails on everything but the same content or a refusal; says whether it was refused. */
+/** Fails unless the log has the same content or is refused. Returns which of the two happened. */
 function judge(changed: Segments, what: string): 'same' | 'refused' {
   let content: string;
   try {

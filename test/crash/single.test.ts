@@ -111,7 +111,7 @@ describe('a member on its own that crashes at any step', () => {
       };
 
       const subject: Subject<Told> = { live, restart: start, recover };
-      // Steps in a row are alike, and follower.test.ts tries each in every run.
+      // Consecutive steps are similar, and follower.test.ts always tries all of them.
       const stepsApart = process.env['QUORATE_TEST_SCALE'] === undefined ? 3 : 1;
       const thoroughness = { full: FULL, stepsApart, random: new Prng(SEED) };
       const result = await campaign(subject, thoroughness);

@@ -141,7 +141,7 @@ export function unmet(): string[] {
   return listed.filter((each) => !met.has(each));
 }
 
-/** Fails when the answers differ and the table does not say so, or the other way round. */
+/** Fails unless the answers differ exactly where the table says so. */
 export async function compare({ title, who, etcd, ours, oursToRoot }: Answers): Promise<void> {
   const at = `${title}, asked by ${who}`;
   const listed = DIFFERENCES.find(({ cases }) => cases[title]?.split(' ').includes(who));

@@ -57,7 +57,7 @@ export function lossyEnvironment(options: {
     LD_PRELOAD: library,
     LOSSY_DIRS: directories.map((path) => `${path}/`).join(':'),
     LOSSY_SIDE: side,
-    UV_USE_IO_URING: '0', // its writes pass by every library
+    UV_USE_IO_URING: '0', // io_uring writes would bypass lossy.c
     ...(fail === undefined ? {} : { LOSSY_FAIL: fail }),
     ...(lies === true ? { LOSSY_LIES: '1' } : {}),
   };

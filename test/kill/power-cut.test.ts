@@ -85,7 +85,7 @@ describe.runIf(runsLossy())('power cuts', () => {
     if (CYCLES >= 10) expect(lost + names, REPLAY).toBeGreaterThan(0);
   });
 
-  // In every run lossy-lmdb.test.ts shows that missing syncs lose commits.
+  // Short runs rely on lossy-lmdb.test.ts to show that missing syncs lose commits.
   if (CYCLES >= LIAR_CYCLES_MAX) {
     test('a disk that lies about its syncs is found out', { timeout: 120_000 }, async () => {
       const { failures } = await cutAgainAndAgain(LIAR_CYCLES_MAX, { lies: true });
@@ -94,7 +94,7 @@ describe.runIf(runsLossy())('power cuts', () => {
   }
 });
 
-/** Kills one member and starts it again, so that the power cut meets what two processes wrote. */
+/** Kills and restarts one member, so that the power cut hits the writes of two processes. */
 async function killOneBefore(world: World): Promise<void> {
   const { prng, members } = world;
   const name = members[prng.below(members.length)] ?? '';

@@ -105,7 +105,7 @@ describe('lab 3B, scripted', () => {
     await lab.agreement();
   });
 
-  // In every run test/virtual/kv-b.test.ts does it in virtual time.
+  // Short runs rely on test/virtual/kv-b.test.ts, which does this in virtual time.
   const killedReceiver = async (): Promise<void> => {
     const leader = await lab.leader();
     const [victim = ''] = lab.members.filter((name) => name !== leader);

@@ -45,7 +45,7 @@ export class ExpiringLoad {
 
   start(): void {
     this.#running = this.#run();
-    this.#running.catch(() => {}); // `stop` says it
+    this.#running.catch(() => {}); // `stop` throws it
   }
 
   /** From now on many leases expire at a time, some after being renewed. */

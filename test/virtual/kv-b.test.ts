@@ -170,7 +170,7 @@ describe('beyond the lab: what a snapshot must hold', () => {
   );
 });
 
-/** The lab's script: member 2 is away while the log goes on, then all depends on it. */
+/** The lab's script: member 2 misses many entries, and is then needed for the majority. */
 async function snapshotRpc(lab: KvLab): Promise<void> {
   const first = await lab.clerk();
   await first.put('a', 'A');

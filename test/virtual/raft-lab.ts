@@ -73,7 +73,7 @@ interface CommandListOptions {
   readonly onRestored: (commands: readonly string[]) => void;
 }
 
-/** The replicated state: all commands in order, and what the application makes of them. */
+/** The replicated state: all commands in order, and the application's state. */
 class CommandList implements SimpleMachine {
   readonly #options: CommandListOptions;
   #application: Application;
@@ -191,7 +191,7 @@ export class RaftLab {
     this.#check();
   }
 
-  /** Lets time pass until it holds; false when it did not within `limitMs`. */
+  /** Advances time until `holds` is true. Returns false after `limitMs`. */
   runUntil(holds: () => boolean, limitMs: number): boolean {
     const endMs = this.nowMs + limitMs;
     while (!holds() && this.clock.step(endMs)) this.#check();

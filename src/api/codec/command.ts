@@ -30,10 +30,9 @@ export function encodeCommand(command: Command): Uint8Array {
 }
 
 /**
- * Keys and values are views of `bytes`. Copy one to keep it beyond the command, or a small
- * key holds on to a whole log entry. (Most are only looked at; a copy of each would cost more than
- * the rest of the decoding.)
- * @throws DecodeError on bytes that are no Command, on missing bodies, on ids beyond 2^53 − 1.
+ * Keys and values are views of `bytes`, because copies would more than double the decoding time.
+ * Copy any that you keep, or a small key retains a whole log entry.
+ * @throws DecodeError for a malformed Command, a missing body, or an id above 2^53 − 1.
  */
 export function decodeCommand(bytes: Uint8Array): Command {
   return readCommand(new ProtoReader(bytes, MESSAGE_DEPTH_MAX));

@@ -2,7 +2,7 @@ import { type ProtoReader, ProtoWriter } from '../../lib/index.ts';
 import { isSingleKey, type KeyRange, rangeEndOf } from '../key-range.ts';
 import { API_LIMITS } from '../limits.ts';
 
-/** A Txn stands in a TxnOperation, which stands in a Txn, …; the rest of any message is flatter. */
+/** Each nested transaction takes two levels: Txn and TxnOperation. Nothing else nests deeper. */
 export const MESSAGE_DEPTH_MAX = 2 * API_LIMITS.txnDepthMax + 4;
 
 /** One for all messages: encoding is synchronous and never nested. */
@@ -15,7 +15,7 @@ export function writeMessage(write: (writer: ProtoWriter) => void): Uint8Array {
   return WRITER.finish();
 }
 
-/** A message without fields of ours. */
+/** Skips all fields of a message. */
 export function readNothing(reader: ProtoReader): void {
   while (reader.next()) reader.skip();
 }
@@ -23,9 +23,9 @@ export function readNothing(reader: ProtoReader): void {
 const ONE_BYTE = Uint8Array.of(1);
 
 /**
- * Fields 1 and 2 of every message that has a range: etcd's `key` and `range_end`. That pair has no
- * way to say "below the empty key" or "below a zero byte", which hold no key: its `range_end` would
- * mean one key, or every key from there on. Such a range travels as another empty one.
+ * Writes a range as fields 1 and 2, which are etcd's `key` and `range_end`. An empty `range_end`
+ * means one key, and a zero byte means no upper bound. A range that really ends there holds no key,
+ * so it is sent as another empty range.
  */
 export function writeKeyRange(writer: ProtoWriter, range: KeyRange): void {
   const { to } = range;

@@ -120,7 +120,7 @@ export class LinkProxy {
   }
 
   #accept(near: Socket): void {
-    near.on('error', () => {}); // 'close' follows, and that is where the pair ends
+    near.on('error', () => {}); // 'close' follows and ends the pair
     if (this.#mode === 'reset') {
       near.resetAndDestroy();
       return;

@@ -153,7 +153,7 @@ export class MemberProcess {
       stdio: ['ignore', logFd, logFd, 'ipc'],
       serialization: 'advanced',
       env: { ...this.spec.environment },
-      detached: true, // Ctrl-C is for whoever started the cluster; it stops the members in order
+      detached: true, // only the parent gets Ctrl-C, and it stops the members in order
     });
     closeSync(logFd);
     const run: Run = {

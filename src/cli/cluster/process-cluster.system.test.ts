@@ -20,7 +20,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true });
 });
 
-/** The leader that all running members agree on, another one than `former`. */
+/** Waits until all running members agree on a leader other than `former`. */
 function agreedLeader(former: string | null = null): Promise<string> {
   return eventually('the members agree on a leader', 10_000, async () => {
     const statuses = await cluster.statuses();
@@ -30,7 +30,7 @@ function agreedLeader(former: string | null = null): Promise<string> {
   });
 }
 
-/** The cluster through links of a client's own, so that cutting them concerns nobody else. */
+/** A clerk with its own links, so that cutting them affects nobody else. */
 async function clerkOf(client: string): Promise<Clerk> {
   return Clerk.connect({ endpoints: await cluster.endpointsOf(client), discover: false });
 }

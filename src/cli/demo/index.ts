@@ -12,6 +12,7 @@
  *   watch.ts      what the members say of themselves
  *   collect.ts    reads back what the cluster holds
  *   verify.ts     judges it against what the clerks were told; pure
+ *   page.ts       the dashboard with buttons for faults; wishes.ts holds the pressed one
  *   display.ts    live table, or plain lines; report.ts says the verdict in words
  */
 export { demoCommand } from './demo.ts';

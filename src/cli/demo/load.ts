@@ -183,7 +183,7 @@ export class LoadClerk {
   }
 
   #failed(clerk: Clerk, command: Command, error: unknown): void {
-    if (!this.#isOpen(clerk, command)) return; // what the successor found out counts
+    if (!this.#isOpen(clerk, command)) return; // the successor has resolved it
     this.#open.delete(command.seq);
     if (error instanceof KvError && error.outcome === 'notApplied') command.outcome = 'notApplied';
     this.anomalies.push(`gave up: seq ${command.seq} of ${this.name}: ${reasonOf(error)}`);

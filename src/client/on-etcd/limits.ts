@@ -12,9 +12,12 @@ export const ON_ETCD_LIMITS = {
   catchUpWaitMs: 500,
   /** Longest idle life of a session, as on Quorate. */
   sessionTtlMsMax: 31 * 24 * 60 * 60_000,
-  /** A session's lease is renewed after this share of the idle life, and is that much longer. */
+  /**
+   * A session's lease is renewed after this share of the idle timeout. The lease outlasts the
+   * timeout by the same share.
+   */
   sessionRenewalShare: 0.1,
-  /** Nonces of its incarnations that a named session remembers. */
+  /** A named session remembers the nonces of this many incarnations. */
   sessionNoncesMax: 17,
   /** A watcher is closed if its reader asks for no batch for so long. */
   watcherIdleMs: 1_000,

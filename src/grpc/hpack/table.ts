@@ -85,7 +85,9 @@ export class HeaderTable {
     this.#sizeBytes += field.sizeBytes;
   }
 
-  /** Changes the limit, ≤ the bytesMax of the constructor, and evicts what no longer fits. */
+  /**
+   * Sets the limit and evicts entries above it. It must not exceed the constructor's `bytesMax`.
+   */
   resize(limitBytes: number): void {
     this.#changes++;
     this.#limitBytes = limitBytes;

@@ -34,7 +34,7 @@ function repeated(count: number, make: (i: number) => Uint8Array): Buffer {
 /** Stream ids of a client's n-th call. */
 const idOf = (n: number): number => 2 * n + 1;
 
-/** Frames of each kind of flood: `count` of them, on a connection with nothing open. */
+/** For each kind of flood, builds `count` frames for a connection without open streams. */
 const FLOODS: Record<string, { max: number; make: (count: number) => Uint8Array; text: string }> = {
   'PING (CVE-2019-9512)': { max: 20, make: (n) => repeated(n, () => PING), text: 'pings' },
   'SETTINGS (CVE-2019-9515)': {

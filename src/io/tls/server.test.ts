@@ -25,7 +25,7 @@ interface Caller {
   readonly shown: ShownCertificate | null;
 }
 
-/** A server as clients meet it; `caller` is the first that comes in. */
+/** Opens a server. `caller` is its first client. */
 async function open(options: Partial<TlsServerOptions> = {}) {
   const log = new RecordingLog();
   const files = authority.files(authority.issue());

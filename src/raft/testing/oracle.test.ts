@@ -13,8 +13,8 @@ import {
 } from './solo.ts';
 
 /*
- * An oracle that never objects proves nothing. Here messages are forged that no correct member
- * would send, so that correct cores break an invariant, and the oracle has to say which.
+ * These tests prove that the oracle can fail. Forged messages make correct cores break an
+ * invariant, and the oracle must name it.
  */
 
 const THREE = [1n, 2n, 3n];

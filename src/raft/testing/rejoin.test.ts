@@ -10,7 +10,7 @@ const SEED = process.env['SEED'];
 const SEEDS = Number(process.env['SEEDS'] ?? 60);
 const STEPS = 1500;
 
-/** A member that lost its disk, and what the others told it since. */
+/** A member that lost its disk, with the answers that it has received since. */
 interface Lost {
   readonly answers: Map<MemberId, Answer>;
   /** Highest term in which it may have voted; null if the damage destroyed that. */

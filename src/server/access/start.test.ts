@@ -13,7 +13,7 @@ afterEach(async () => {
   closers = new Closers();
 });
 
-/** The first warning of a new member without doors that is told to listen for other machines. */
+/** Returns the first warning of a new member with a public listen address. No port is opened. */
 async function warningOf(rootHash: string | null): Promise<string> {
   const timing = { heartbeatIntervalMs: 10, electionTimeoutMs: 50, requestTimeoutMs: 3_000 };
   const config = resolveConfig({ listenClientUrls: ['http://10.0.0.1:2379'], ...timing });

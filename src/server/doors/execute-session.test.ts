@@ -100,7 +100,7 @@ function messages(): { id: number; answer: Answer }[][] {
   });
 }
 
-/** Codes of the errors sent so far, "ok" for answers that are none. */
+/** The error code of each answer so far, or "ok" for a success. */
 function codes(): string[] {
   return messages()
     .flat()

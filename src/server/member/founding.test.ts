@@ -50,7 +50,7 @@ class Scene {
     this.peers.set(id, lineageOf(cluster, false));
   }
 
-  /** The commands of the next moments, each once. */
+  /** Advances time and returns the distinct commands proposed. */
   next(): string[] {
     this.proposed.length = 0;
     for (let look = 0; look < 4; look++) {

@@ -67,7 +67,7 @@ test('only a leader itself proposes a cluster command: no door lets one through'
   });
   const answers: unknown[] = [];
   const reply = (answer: Uint8Array): void => void answers.push(decodeAnswer(answer));
-  // Clerks; etcd's clients by gRPC and by the gateway; what another member passes on.
+  // Commands come from clerks, from etcd clients (gRPC and gateway), and from other members.
   service.execute(cluster, reply);
   forwarder.execute(cluster, reply);
   forwarder.receive({ type: 'forward', from: 2n, to: 1n, firstId: 1, commands: [cluster] });

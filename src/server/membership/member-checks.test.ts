@@ -33,7 +33,7 @@ function urlOf(id: MemberId): string {
 }
 
 const NEW = 99n;
-/** As etcd's clients ask for it: its name is known when it starts. */
+/** An add request as etcd's clients send it, without a name. */
 const ADD: Extract<MemberRequest, { type: 'add' }> = {
   type: 'add',
   name: '',

@@ -6,14 +6,14 @@ import { readWalOwner } from '../../wal/index.ts';
 import type { ConfiguredMember, Membership, StoredMembership } from './membership.ts';
 
 /*
- * MEMBERS says who the members are, in lines that a person can read. It is written when the member
- * has its log, and again when names or schemes change:
+ * The text file MEMBERS lists the members. It is written once the member has a log, and again when
+ * names or schemes change:
  *
  *   quorate members 1
  *   {"clusterId":"…","memberId":"…","token":"…","members":[{"name":"a",…}]}
  *   crc32 3f0a6d17          of the two lines above
  *
- * Without it, or when it is damaged, the flags say who the others are, and have to fit the log.
+ * If the file is missing or damaged, the members come from the flags, which must match the log.
  */
 
 export const MEMBERS_FILE = 'MEMBERS';
@@ -108,7 +108,7 @@ interface NoteOptions {
   readonly log: Log;
 }
 
-/** Keeps the note in line with the records of the cluster, one write after the other. */
+/** Updates the file from the cluster's member records, one write at a time. */
 export class MembersNote {
   readonly #options: NoteOptions;
   #next: Membership | null = null;
@@ -160,7 +160,7 @@ async function readText(disk: Disk, directory: string): Promise<string | null> {
   }
 }
 
-/** Null when there is none, or a damaged one. */
+/** Null if the file is missing or damaged. */
 async function readFile(disk: Disk, directory: string): Promise<Membership | null> {
   try {
     return decode((await readText(disk, directory)) ?? '');

@@ -77,7 +77,7 @@ describe('a snapshot that a real etcd made', () => {
     const world = await imported(path);
     const shown = (bytes: Uint8Array) =>
       bytes.length === 9_000 ? '9000 x' : Buffer.from(bytes).toString('base64');
-    // Answers of any type; these are to ranges, and a wrong one has no `kvs` to compare.
+    // These are range answers. The cast is safe, because another type would fail the comparison.
     const revisions = world.revisions() as unknown as { readonly kvs: readonly KeyValue[] }[];
     const found = revisions.map(({ kvs }) =>
       kvs.map(({ key, value, createRevision, modRevision, version, lease }) => ({
@@ -278,7 +278,7 @@ describe('a file is refused', () => {
   });
 });
 
-/** A state that can be worked with, and that knows its own hash. */
+/** Checks that the state is usable and that its hash is right. */
 function expectSound(world: MachineWorld, at: string): void {
   const operations = [
     { type: 'put', key: Buffer.from('a'), value: Buffer.from('b'), prevKv: false },

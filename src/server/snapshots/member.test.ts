@@ -9,7 +9,7 @@ import { memoryEngines } from '../../store/index.ts';
 import { resolveConfig } from '../config.ts';
 import { Member } from '../member/member.ts';
 
-/* A member that is asked for a file for etcd, without its doors. */
+/* Exports etcd snapshots from a member directly, without a client port. */
 
 let close: () => Promise<void> = async () => {};
 
@@ -70,7 +70,7 @@ test('without a leader it is what the member has', async () => {
 
 test('a damaged row is no part of a file: the member stops', async () => {
   const { member, engines, failures, ask } = await alone(1);
-  // More than a block of the history: the next flush adds to the last one, and reads no other.
+  // Write more than one block of history, so that the next flush reads only the last block.
   for (let n = 0; n < 40; n++) await put(member, 'a');
   await (await ask()).close();
   const [path = ''] = await engines.list('/d/state');

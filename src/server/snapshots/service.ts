@@ -139,7 +139,7 @@ class Outgoing {
     });
   }
 
-  /** Ends the stream, unless that has happened; null: with OK. */
+  /** Ends the stream if it is still open. A null error means status OK. */
   end(error: GrpcError | null): void {
     if (this.#isOver) return;
     this.#isOver = true;
