@@ -1,26 +1,25 @@
 import { fileURLToPath } from 'node:url';
 import { configDefaults, defineConfig } from 'vitest/config';
 
-const LONG = [
-  'src/sim/*.test.ts',
-  'src/{kv,wal,store,checker}/*.test.ts',
-  'test/**/*.test.ts',
-] as const;
+const DATA = 'src/{kv,wal,store,checker}/*.test.ts';
+const LONG = ['src/sim/*.test.ts', 'test/**/*.test.ts'] as const;
 
 /**
  * Many real processes, or long simulations. `npm test` leaves them out to stay short. They run
  * when their file or folder is named, in CI, and with `npm run test:all`.
  */
 const WIDE = [
-  'test/{access,crash,disk-faults,examples,lab,members,recipes}/*.test.ts',
-  'test/{divergence,login,quota,replica,tokens}.test.ts',
+  'test/{access,conformance,crash,disk-faults,examples,lab,members,recipes}/*.test.ts',
+  'test/{divergence,login,quota,replica,tls,tokens}.test.ts',
   'test/operating/{access,commands}.test.ts',
   'test/kill/{lossy*,power-cut}.test.ts',
   'test/etcd/etcd3.test.ts',
   'test/virtual/{kv-b,kv-memory,kv-scripted,raft-c-persistence,raft-d-snapshots}.test.ts',
-  'src/sim/{campaign,planted,rejoin,shorten,simulate,watches,access/access,page/page}.test.ts',
+  'src/sim/{campaign,members,planted,rejoin,shorten,simulate,watches,access/access,page/page}.test.ts',
   'src/{checker/oracle,grpc/fuzz,server/snapshots/export,store/packing,wal/compaction}.test.ts',
-  'src/cli/{heap-growth,sim}.test.ts',
+  'src/{api/fuzz,kv/quotas,kv/reopened,raft/testing/fuzz,server/snapshots/import,wal/damage}.test.ts',
+  'src/store/{durable-store,first-state,image,snapshot}.test.ts',
+  'src/cli/{heap-growth,init,sim}.test.ts',
   'src/**/*.system.test.ts',
 ] as const;
 
@@ -52,9 +51,13 @@ export default defineConfig({
         test: {
           name: 'unit',
           include: ['src/**/*.test.ts'],
-          exclude: [...LONG, ...WIDE],
+          exclude: [DATA, ...LONG, ...WIDE],
           isolate: false,
         },
+      },
+      {
+        extends: true,
+        test: { name: 'data', include: [DATA], exclude: [...WIDE], isolate: false },
       },
       {
         extends: true,

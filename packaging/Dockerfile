@@ -6,7 +6,7 @@ RUN npm ci && npm pack && npm install --global --prefix /installed ./quorate-*.t
 
 FROM node:24-slim
 COPY --from=build /installed /usr/local
-# Any user will do, also one without a name; the volume has to belong to it or to its group.
+# Any user id works, even without a name. That user or its group must own the volume.
 RUN install -d -m 0770 -o node -g 0 /var/lib/quorate
 USER node
 ENV QUORATE_DATA_DIR=/var/lib/quorate

@@ -10,7 +10,7 @@ spec:
   ports:
     - { name: client, port: 2379 }
 ---
-# The members' own names. They need each other before they are ready.
+# DNS names of the members. They must resolve before the members are ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -39,7 +39,7 @@ metadata:
 spec:
   serviceName: quorate-members
   replicas: 3
-  # A new cluster starts together: one by one, the first would wait for ever.
+  # Start all pods together, because the first one cannot become ready alone.
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: quorate }

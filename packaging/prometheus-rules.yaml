@@ -21,7 +21,7 @@ groups:
         annotations:
           summary: 'No member reaches the member {{ $labels.Remote }}'
           description: >-
-            The cluster works, but may lose fewer members than before. `quorate doctor` tells the
+            The cluster works, but tolerates fewer failures. `quorate doctor` tells the
             member's name and how many more may fail. Start it again, or replace it.
           runbook: One member is lost
 
@@ -65,7 +65,7 @@ groups:
         expr: quorate_members_disagreeing > 0
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.instance }} found that {{ $value }} members hold other data'
+          summary: '{{ $labels.instance }} found that {{ $value }} members hold different data'
           description: >-
             Save the state of each member with `quorate snapshot save --local`, then decide which
             members to trust.
@@ -91,7 +91,7 @@ groups:
         annotations:
           summary: 'The disk of {{ $labels.instance }} takes only {{ $value | humanize1024 }}B more'
           description: >-
-            When nothing is left, writes are refused. Make the disk larger, or delete what else lies
+            When nothing is left, writes are refused. Make the disk larger, or delete other files
             on it.
           runbook: A full disk, a full quota
 
@@ -114,7 +114,7 @@ groups:
             The certificate of the {{ $labels.port }} port of {{ $labels.instance }} ends in
             {{ $value | humanizeDuration }}
           description: >-
-            Put a new certificate and key in the place of the old files. The member reads them within
+            Replace the certificate and key files. The member reads them within
             10 seconds, without a restart.
           runbook: Certificates that end
 
@@ -127,7 +127,7 @@ groups:
         annotations:
           summary: 'The clocks of the members differ by {{ $value | humanizeDuration }}'
           description: >-
-            Data are safe, but certificates and log lines go by these clocks. Let a time service run on
+            Data are safe, but certificates and log lines depend on these clocks. Run a time service on
             each machine; `quorate doctor` names the members.
           runbook: Clocks
 
@@ -136,7 +136,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: '{{ $labels.instance }} stands still for {{ $value | humanizeDuration }} at a time'
+          summary: '{{ $labels.instance }} pauses for {{ $value | humanizeDuration }} at a time'
           description: >-
             Members that wait so long for a processor lose their leadership. Give the machine more
             cores, or move other programs away from it.

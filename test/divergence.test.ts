@@ -88,9 +88,9 @@ describe('a member with another state than a majority', () => {
     // The altered row shows only when it is overwritten.
     await put(40);
     const error = await stopped;
-    expect(error?.message).toMatch(/state at entry \d+ is not that of 2 others/);
+    expect(error?.message).toMatch(/state at entry \d+ differs from that of 2 others/);
     for (const name of ['m1', 'm2']) {
-      const hasAlarm = (): boolean => said(name, 'alarm: a member holds another state');
+      const hasAlarm = (): boolean => said(name, 'alarm: another member has a different state');
       await expect.poll(hasAlarm, { message: name, timeout: 5_000 }).toBe(true);
       expect(await alarmsOf(name)).toEqual(['CORRUPT']);
     }
@@ -136,7 +136,7 @@ describe('a sole member with a damaged row', () => {
 
 /** Marks the state of a member that is down, as the member does when a majority contradicts it. */
 async function mark(name: string): Promise<void> {
-  const text = "generation 1\nthis member's state at entry 16 is not that of 2 others\n";
+  const text = "generation 1\nthis member's state at entry 16 differs from that of 2 others\n";
   await writeFile(noteOf(name), text);
 }
 

@@ -230,7 +230,7 @@ describe('a clerk that cannot come in is told why in one line:', () => {
 
   test('its key or certificate cannot be used', async () => {
     const connecting = (tls: ClerkTls) => Clerk.connect({ endpoints: 'https://127.0.0.1:1', tls });
-    await expect(connecting({ cert: 'x' })).rejects.toThrow(/^tls: certificate and key/);
+    await expect(connecting({ cert: 'x' })).rejects.toThrow(/^tls: give both certificate/);
     await expect(connecting({ cert: 'x', key: 'x' })).rejects.toThrow(/^tls: cannot be used/);
   });
 });

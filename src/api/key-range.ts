@@ -1,4 +1,4 @@
-import { compareBytes, concatBytes, EMPTY_BYTES } from '../lib/index.ts';
+import { compareBytes, concatBytes, copyBytes, EMPTY_BYTES } from '../lib/index.ts';
 
 /**
  * A set of neighbouring keys: `from` ≤ key < `to`; `to` null means no upper bound.
@@ -19,7 +19,7 @@ export function singleKey(key: Uint8Array): KeyRange {
 /** The smallest key above this one. */
 export function keyAfter(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
-  next.set(key);
+  copyBytes(next, 0, key);
   return next;
 }
 
@@ -65,12 +65,10 @@ export function withPrefix(prefix: Uint8Array, { from, to }: KeyRange): KeyRange
 /** True when no other key than `from` is inside. */
 export function isSingleKey(range: KeyRange): boolean {
   const { from, to } = range;
-  return (
-    to !== null &&
-    to.length === from.length + 1 &&
-    to[from.length] === 0 &&
-    compareBytes(to.subarray(0, from.length), from) === 0
-  );
+  if (to === null || to.length !== from.length + 1 || to[from.length] !== 0) return false;
+  // A view of a small array would move its bytes off the heap, which costs far more than the loop.
+  for (let i = 0; i < from.length; i++) if (to[i] !== from[i]) return false;
+  return true;
 }
 
 /** Smallest byte string above all that begin with `prefix`; null when there is none. */

@@ -1,5 +1,5 @@
-import { ProtoReader, utf8String } from '../lib/index.ts';
-import { MESSAGE_DEPTH_MAX, writeMessage } from './codec/writing.ts';
+import { bytes, list, MessageType, message, utf8String } from '../lib/index.ts';
+import { flag, uint } from './codec/tables.ts';
 import type { ErrorCode } from './errors.ts';
 
 /* A quota limits the total bytes of keys and values under a prefix. */
@@ -45,51 +45,26 @@ export function isQuotaRefusal(error: {
   return error.code === 'NO_SPACE' && error.message.startsWith(REFUSED);
 }
 
+const LIMIT = { prefix: bytes(1), limitBytes: uint(2) };
+const CHANGE = new MessageType('ChangeQuotaRequest', LIMIT);
+const QUOTA = new MessageType('Quota', { ...LIMIT, usedBytes: uint(3), isCounting: flag(4) });
+const QUOTAS = new MessageType('QuotasResult', { quotas: list(message(1, () => QUOTA)) });
+
 export function encodeQuotaChange({ prefix, limitBytes }: QuotaChange): Uint8Array {
-  return writeMessage((writer) => {
-    writer.bytes(1, prefix);
-    writer.uint(2, limitBytes ?? 0);
-  });
+  return CHANGE.encode({ prefix, limitBytes: limitBytes ?? 0 });
 }
 
 /** @throws DecodeError on bytes that are not a ChangeQuotaRequest. */
-export function decodeQuotaChange(bytes: Uint8Array): QuotaChange {
-  const { prefix, limitBytes } = readQuota(new ProtoReader(bytes, MESSAGE_DEPTH_MAX));
-  return { prefix, limitBytes: limitBytes || null };
+export function decodeQuotaChange(input: Uint8Array): QuotaChange {
+  const { prefix, limitBytes } = CHANGE.decode(input);
+  return { prefix: prefix.slice(), limitBytes: limitBytes || null };
 }
 
 export function encodeQuotas(quotas: readonly Quota[]): Uint8Array {
-  return writeMessage((writer) => {
-    for (const { prefix, limitBytes, usedBytes, isCounting } of quotas) {
-      const begun = writer.begin(1);
-      writer.bytes(1, prefix);
-      writer.uint(2, limitBytes);
-      writer.uint(3, usedBytes);
-      writer.bool(4, isCounting);
-      writer.end(begun);
-    }
-  });
+  return QUOTAS.encode({ quotas });
 }
 
 /** @throws DecodeError on bytes that are not a QuotasResult. */
-export function decodeQuotas(bytes: Uint8Array): readonly Quota[] {
-  const reader = new ProtoReader(bytes, MESSAGE_DEPTH_MAX);
-  const quotas: Quota[] = [];
-  while (reader.next()) {
-    if (reader.field === 1) quotas.push(reader.message(readQuota));
-    else reader.skip();
-  }
-  return quotas;
-}
-
-function readQuota(reader: ProtoReader): Quota {
-  const quota = { prefix: new Uint8Array(0), limitBytes: 0, usedBytes: 0, isCounting: false };
-  while (reader.next()) {
-    if (reader.field === 1) quota.prefix = reader.bytes().slice();
-    else if (reader.field === 2) quota.limitBytes = reader.uint();
-    else if (reader.field === 3) quota.usedBytes = reader.uint();
-    else if (reader.field === 4) quota.isCounting = reader.bool();
-    else reader.skip();
-  }
-  return quota;
+export function decodeQuotas(input: Uint8Array): readonly Quota[] {
+  return QUOTAS.decode(input).quotas.map((quota) => ({ ...quota, prefix: quota.prefix.slice() }));
 }

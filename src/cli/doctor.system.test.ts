@@ -3,8 +3,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Clerk } from '../client/index.ts';
+import type { Problem } from '../doctor/index.ts';
 import { ProcessCluster } from './cluster/index.ts';
-import type { Problem } from './doctor/examination.ts';
 import { EXIT } from './exit.ts';
 import { eventually, quorate, quorateCommand } from './testing/process.ts';
 

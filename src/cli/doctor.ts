@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { type Examination, type Problem, problemsOf, summary } from '../doctor/index.ts';
 import {
   type ClientFlags,
   callerOptions,
@@ -8,10 +9,7 @@ import {
   endpointsOf,
   tlsOf,
 } from './client-command.ts';
-import { CLUSTER_RULES, summary } from './doctor/cluster-rules.ts';
-import type { Examination, Problem } from './doctor/examination.ts';
 import { examine } from './doctor/examine.ts';
-import { MACHINE_RULES } from './doctor/machine-rules.ts';
 import { EXIT, type ExitCode } from './exit.ts';
 import type { Host } from './host.ts';
 import { statusJson } from './output.ts';
@@ -40,7 +38,7 @@ async function doctor(flags: ClientFlags, host: Host): Promise<ExitCode> {
       tls: await tlsOf(flags, host),
       status: (endpoint) => clerk.status(endpoint, options),
     });
-    const problems = [...CLUSTER_RULES, ...MACHINE_RULES].flatMap((rule) => rule(examination));
+    const problems = problemsOf(examination);
     await host.out(
       flags.writeOut === 'json' ? asJson(examination, problems) : asText(examination, problems),
     );

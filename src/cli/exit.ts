@@ -1,3 +1,7 @@
+import { oneLine } from '../lib/index.ts';
+
+export { oneLine };
+
 /** Exit codes; documented in docs/CLI.md. */
 export const EXIT = {
   ok: 0,
@@ -33,11 +37,6 @@ export class CliError extends Error {
 /** A wrong flag, variable or input. */
 export function usageError(message: string): CliError {
   return new CliError(EXIT.usage, message);
-}
-
-/** `text` as one line that cannot harm a terminal: control characters become spaces. */
-export function oneLine(text: string): string {
-  return text.replace(/[\p{Cc}\u2028\u2029]+/gu, ' ').trim();
 }
 
 /** The message of whatever was thrown, and of its causes as far as they say something new. */

@@ -109,6 +109,8 @@ function welcome(cluster: ProcessCluster, directory: string): string {
     '',
     ...rows,
     '',
+    `Dashboard: http://${first}/`,
+    '',
     'Try, in another terminal:',
     `  ${quorate} put greeting hello${at}`,
     `  ${quorate} get greeting${at}`,

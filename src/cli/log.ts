@@ -1,6 +1,6 @@
+import { createRequire } from 'node:module';
 import { isatty } from 'node:tty';
 import { type Logger, pino } from 'pino';
-import { prettyFactory } from 'pino-pretty';
 import type { Log, LogFields } from '../io/index.ts';
 import { LogSink } from './log-sink.ts';
 
@@ -83,6 +83,10 @@ function logOf(logger: Logger): Log {
 }
 
 function prettyLines(fd: number): (line: string) => string {
+  // Loaded on demand, because a service logs JSON.
+  const { prettyFactory }: typeof import('pino-pretty') = createRequire(import.meta.url)(
+    'pino-pretty',
+  );
   const pretty = prettyFactory({
     colorize: isatty(fd) && process.env['NO_COLOR'] === undefined,
     translateTime: 'SYS:HH:MM:ss.l',

@@ -15,11 +15,10 @@ export type OutputFormat = 'simple' | 'json';
 export function formatResult(result: Result, format: OutputFormat): Uint8Array {
   if (format === 'json') return Buffer.from(`${JSON.stringify(resultJson(result))}\n`);
   switch (result.type) {
-    case 'put':
-      return Buffer.from('OK\n');
     case 'append':
       return Buffer.from(`${result.valueBytes}\n`);
     case 'delete':
+    case 'leaseRevoke':
       return Buffer.from(`${result.deleted}\n`);
     case 'increment':
       return Buffer.from(`${result.value}\n`);
@@ -36,10 +35,8 @@ export function formatResult(result: Result, format: OutputFormat): Uint8Array {
     case 'leaseGrant':
     case 'leaseKeepAlive':
       return Buffer.from(`${seconds(result.ttlMs)}s\n`);
-    case 'leaseRevoke':
-      return Buffer.from(`${result.deleted}\n`);
     default:
-      return result satisfies never;
+      return Buffer.from('OK\n');
   }
 }
 
@@ -89,8 +86,6 @@ export function resultJson(result: Result): object {
       const prev = result.prev.length === 0 ? {} : { prev_kvs: result.prev.map(entryJson) };
       return { header, deleted: result.deleted, ...prev };
     }
-    case 'increment':
-      return { header, value: result.value };
     case 'move':
       return { header, kvs: result.entries.map(entryJson) };
     case 'range': {
@@ -101,15 +96,13 @@ export function resultJson(result: Result): object {
       const responses = result.results.map((each) => ({ [responseName(each)]: resultJson(each) }));
       return { header, succeeded: result.succeeded, responses };
     }
-    case 'compact':
-      return { header };
     case 'leaseGrant':
     case 'leaseKeepAlive':
       return { header, ttl: seconds(result.ttlMs) };
-    case 'leaseRevoke':
-      return { header, deleted: result.deleted };
-    default:
-      return result satisfies never;
+    default: {
+      const { type: _type, revision: _revision, ...fields } = result;
+      return { header, ...fields };
+    }
   }
 }
 

@@ -1,12 +1,17 @@
 import { type Command, Option } from 'commander';
-import type { RangeOptions } from '../client/index.ts';
+import {
+  type Clerk,
+  KvError,
+  type RangeOptions,
+  type ReadOptions,
+  type Span,
+} from '../client/index.ts';
 import { argumentBytes, keyBytes } from './bytes-input.ts';
 import { type ClientFlags, clientCommand, positiveFlag, read } from './client-command.ts';
 import { EXIT, type ExitCode, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 import { formatKeys, formatResult, lines, type RangeResult } from './output.ts';
 import { spanOf } from './span.ts';
-import { wholeRange } from './whole-range.ts';
 
 const EXAMPLES = `
 Prints each key and its value on a line of its own, as they are. For keys or values with line
@@ -133,4 +138,33 @@ function format(result: RangeResult, flags: RangeFlags): Uint8Array {
   if (flags.countOnly === true) return Buffer.from(`${result.count}\n`);
   if (flags.printValueOnly === true) return lines(result.entries.map(({ value }) => value));
   return flags.keysOnly === true ? formatKeys(result) : formatResult(result, 'simple');
+}
+
+/** Values requested at once: as many maximum-size values as fit into one answer. */
+const VALUES_AT_A_TIME = 5;
+
+/**
+ * Reads a range of any size. If the answer exceeds a member's limit of 8 MiB, this reads the keys
+ * first. It then reads each value at the same revision.
+ */
+export async function wholeRange(
+  clerk: Clerk,
+  span: Span,
+  { wanted, read }: { readonly wanted: RangeOptions; readonly read: ReadOptions<'bytes'> },
+): Promise<Omit<RangeResult, 'type'>> {
+  try {
+    return await clerk.range(span, { ...read, ...wanted });
+  } catch (error) {
+    const isTooLarge = error instanceof KvError && error.code === 'TOO_LARGE';
+    if (!isTooLarge || wanted.keysOnly === true) throw error;
+  }
+  const keys = await clerk.range(span, { ...read, ...wanted, keysOnly: true });
+  const at = { ...read, revision: wanted.revision ?? keys.revision };
+  const entries: RangeResult['entries'][number][] = [];
+  for (let from = 0; from < keys.entries.length; from += VALUES_AT_A_TIME) {
+    const some = keys.entries.slice(from, from + VALUES_AT_A_TIME);
+    const found = await Promise.all(some.map(({ key }) => clerk.range(key, at)));
+    entries.push(...found.flatMap((each) => each.entries));
+  }
+  return { ...keys, entries };
 }

@@ -85,6 +85,12 @@ export const SERVE_FLAGS = {
     help: 'host names for which plain HTTP/1.1 is answered (default: *, all)',
     parse: parseList,
   },
+  dashboard: {
+    argument: 'BOOL',
+    help: 'serve the dashboard at / of the client ports (default: true)',
+    boolean: true,
+    parse: parseBoolean,
+  },
   'listen-peer-urls': {
     argument: 'URLS',
     help: 'where other members are served (default: http://localhost:2380)',

@@ -19,6 +19,7 @@ export function serverOptions(settings: ServeSettings): ServerOptions {
     listenMetricsUrls: settings['listen-metrics-urls'],
     corsOrigins: settings.cors,
     hostWhitelist: settings['host-whitelist'],
+    dashboard: settings.dashboard,
     listenPeerUrls: settings['listen-peer-urls'],
     initialAdvertisePeerUrls: settings['initial-advertise-peer-urls'],
     initialCluster: settings['initial-cluster'],

@@ -5,7 +5,17 @@ import {
   PERMISSION_TYPES,
   type Permission,
 } from '../api/index.ts';
-import { EMPTY_BYTES, ProtoReader, ProtoWriter } from '../lib/index.ts';
+import {
+  bool,
+  bytes,
+  DecodeError,
+  EMPTY_BYTES,
+  int,
+  list,
+  MessageType,
+  message,
+  string,
+} from '../lib/index.ts';
 import { expectChange, expectFields, expectKind, type Fields } from './fields.ts';
 import type { GrpcStatus } from './grpc-status.ts';
 import { askFirst, type UnaryOptions } from './unary.ts';
@@ -14,9 +24,6 @@ import { askFirst, type UnaryOptions } from './unary.ts';
  * Manages users, roles and their rights through etcd's Auth API (etcdserverpb.Auth). These calls
  * work with any member of Quorate or etcd.
  */
-
-/** Messages inside an answer: the header, or a permission. */
-const DEPTH_MAX = 1;
 
 /** Whether clients have to log in. */
 export interface AccessStatus {
@@ -73,17 +80,7 @@ export async function changeAccess(options: UnaryOptions, change: AccessChange):
 
 /** @throws KvError as `changeAccess`. */
 export async function fetchAccessStatus(options: UnaryOptions): Promise<AccessStatus> {
-  const read = (bytes: Uint8Array): AccessStatus => {
-    const reader = new ProtoReader(bytes, DEPTH_MAX);
-    let [enabled, authRevision] = [false, 0];
-    while (reader.next()) {
-      if (reader.field === 2) enabled = reader.bool();
-      else if (reader.field === 3) authRevision = reader.uint();
-      else reader.skip();
-    }
-    return { enabled, authRevision };
-  };
-  return await ask(options, { method: 'AuthStatus', read });
+  return await ask(options, { method: 'AuthStatus', read: (input) => STATUS.decode(input) });
 }
 
 /** Names of all users. @throws KvError as `changeAccess`. */
@@ -111,16 +108,7 @@ export async function fetchPermissions(
   role: string,
 ): Promise<readonly Permission[]> {
   expectKind(role, 'role', 'text');
-  const read = (bytes: Uint8Array): readonly Permission[] => {
-    const reader = new ProtoReader(bytes, DEPTH_MAX);
-    const permissions: Permission[] = [];
-    while (reader.next()) {
-      if (reader.field === 2) permissions.push(reader.message(readPermission));
-      else reader.skip();
-    }
-    return permissions;
-  };
-  return await ask(options, { method: 'RoleGet', request: texts(role), read });
+  return await ask(options, { method: 'RoleGet', request: texts(role), read: readPermissions });
 }
 
 async function ask<T>(
@@ -163,6 +151,27 @@ export function accessRefusalOf({ code, message, quorateCode }: GrpcStatus): KvE
 
 // ── messages ───────────────────────────────────────────────────────────────────────────────────
 
+// These tables repeat a few of src/etcd, so that applications need not load that folder.
+const SPAN = { key: bytes(2), rangeEnd: bytes(3) };
+const RIGHT = new MessageType('Permission', { type: int(1), ...SPAN });
+const USER_OPTIONS = new MessageType('UserAddOptions', { noPassword: bool(1) });
+const ADD_USER = new MessageType('AuthUserAddRequest', {
+  name: string(1),
+  password: string(2),
+  options: message(3, () => USER_OPTIONS),
+});
+const GRANT = new MessageType('AuthRoleGrantPermissionRequest', {
+  role: string(1),
+  permission: message(2, () => RIGHT),
+});
+const REVOKE = new MessageType('AuthRoleRevokePermissionRequest', { role: string(1), ...SPAN });
+const STATUS = new MessageType('AuthStatusResponse', { enabled: bool(2), authRevision: int(3) });
+const ROLE = new MessageType('AuthRoleGetResponse', { permissions: list(message(2, () => RIGHT)) });
+/** The shape of every request that holds only one or two strings. */
+const TEXTS = new MessageType('Texts', { first: string(1), second: string(2) });
+/** The shape of every response that lists users or roles. */
+const NAMES = new MessageType('Names', { names: list(string(2)) });
+
 /** Method and request. */
 function callOf(change: AccessChange): readonly [method: string, request: Uint8Array] {
   switch (change.type) {
@@ -186,65 +195,35 @@ function callOf(change: AccessChange): readonly [method: string, request: Uint8A
       return ['RoleDelete', texts(change.name)];
     case 'grantPermission':
       return ['RoleGrantPermission', grantMessage(change.role, change.permission)];
-    case 'revokePermission': {
-      const writer = new ProtoWriter();
-      writer.string(1, change.role);
-      writer.bytes(2, change.key);
-      writer.bytes(3, change.rangeEnd);
-      return ['RoleRevokePermission', writer.finish()];
-    }
+    case 'revokePermission':
+      return ['RoleRevokePermission', REVOKE.encode(change)];
     default:
       return change satisfies never;
   }
 }
 
-/** A message of texts, in fields 1, 2, … */
-function texts(...values: readonly string[]): Uint8Array {
-  const writer = new ProtoWriter();
-  for (const [at, value] of values.entries()) writer.string(at + 1, value);
-  return writer.finish();
+function texts(first: string, second = ''): Uint8Array {
+  return TEXTS.encode({ first, second });
 }
 
 function userMessage({ name, password }: NewUser): Uint8Array {
-  const writer = new ProtoWriter();
-  writer.string(1, name);
-  writer.string(2, password ?? '');
-  const options = writer.begin(3);
-  writer.bool(1, password === null);
-  writer.end(options);
-  return writer.finish();
+  const options = { noPassword: password === null };
+  return ADD_USER.encode({ name, password: password ?? '', options });
 }
 
 function grantMessage(role: string, { type, key, rangeEnd }: Permission): Uint8Array {
-  const writer = new ProtoWriter();
-  writer.string(1, role);
-  const permission = writer.begin(2);
-  writer.uint(1, PERMISSION_TYPES.indexOf(type));
-  writer.bytes(2, key);
-  writer.bytes(3, rangeEnd);
-  writer.end(permission);
-  return writer.finish();
+  const permission = { type: PERMISSION_TYPES.indexOf(type), key, rangeEnd };
+  return GRANT.encode({ role, permission });
 }
 
-function readNames(bytes: Uint8Array): readonly string[] {
-  const reader = new ProtoReader(bytes, DEPTH_MAX);
-  const names: string[] = [];
-  while (reader.next()) {
-    if (reader.field === 2) names.push(reader.string());
-    else reader.skip();
-  }
-  return names;
+function readNames(input: Uint8Array): readonly string[] {
+  return NAMES.decode(input).names;
 }
 
-function readPermission(reader: ProtoReader): Permission {
-  let [number, key, rangeEnd] = [0, EMPTY_BYTES, EMPTY_BYTES];
-  while (reader.next()) {
-    if (reader.field === 1) number = reader.uint();
-    else if (reader.field === 2) key = reader.bytes().slice();
-    else if (reader.field === 3) rangeEnd = reader.bytes().slice();
-    else reader.skip();
-  }
-  const type = PERMISSION_TYPES[number];
-  if (type === undefined) throw reader.error(`permission ${number}`);
-  return { type, key, rangeEnd };
+function readPermissions(input: Uint8Array): readonly Permission[] {
+  return ROLE.decode(input).permissions.map(({ type: number, key, rangeEnd }) => {
+    const type = PERMISSION_TYPES[number];
+    if (type === undefined) throw new DecodeError(`unknown permission type ${number}`, 0);
+    return { type, key: key.slice(), rangeEnd: rangeEnd.slice() };
+  });
 }

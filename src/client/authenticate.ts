@@ -1,12 +1,13 @@
 import { KvError } from '../api/index.ts';
 import type { Timer } from '../io/index.ts';
-import { DecodeError, ProtoReader, ProtoWriter } from '../lib/index.ts';
+import { DecodeError, MessageType, member, string } from '../lib/index.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
 import { GrpcCall, type GrpcIo } from './grpc-call.ts';
 import type { GrpcStatus } from './grpc-status.ts';
 import { CLERK_LIMITS } from './limits.ts';
 
-const TOKEN_FIELD = 2;
+const REQUEST = new MessageType('AuthenticateRequest', { user: string(1), password: string(2) });
+const RESPONSE = new MessageType('AuthenticateResponse', { token: member(string(2)) });
 const FAILED_PRECONDITION = '9';
 
 export interface Credentials {
@@ -43,8 +44,7 @@ export function authenticate(
       if (error === null) resolve(token);
       else reject(error);
     };
-    const cancel = (): void =>
-      end(new KvError('CANCELLED_NOT_APPLIED', 'the login was called off'));
+    const cancel = (): void => end(new KvError('CANCELLED_NOT_APPLIED', 'the login was cancelled'));
     /** Connecting has its own timeout. The member's time for the login starts at the greeting. */
     const wait = (restMs: number): void => {
       timer = io.clock.setTimer(CLERK_LIMITS.loginBeatMs, () => {
@@ -62,35 +62,22 @@ export function authenticate(
       onEnd(error, status) {
         if (status !== null && isNotEnabled(status)) end(null);
         else if (error !== null) end(failureOf(error, status, credentials.user));
-        else if (token === null) end(new KvError('BAD_PEER', `${place}: a login without a token`));
+        else if (token === null) end(new KvError('BAD_PEER', `${place}: the login gave no token`));
         else end(null);
       },
     });
     signal.addEventListener('abort', cancel);
-    call.send(encodeCredentials(credentials));
+    call.send(REQUEST.encode(credentials));
     call.endSending();
     wait(CLERK_LIMITS.loginTimeoutMs);
     if (signal.aborted) cancel();
   });
 }
 
-function encodeCredentials({ user, password }: Credentials): Uint8Array {
-  const writer = new ProtoWriter();
-  writer.string(1, user);
-  writer.string(2, password);
-  return writer.finish();
-}
-
 /** Null if the answer has no token or is malformed. */
 function readToken(message: Uint8Array): string | null {
   try {
-    const reader = new ProtoReader(message, 0);
-    let token: string | null = null;
-    while (reader.next()) {
-      if (reader.field === TOKEN_FIELD) token = reader.string();
-      else reader.skip();
-    }
-    return token;
+    return RESPONSE.decode(message).token;
   } catch (error) {
     if (error instanceof DecodeError) return null;
     throw error;

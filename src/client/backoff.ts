@@ -15,6 +15,8 @@ export class Backoff {
   /** Time of the first of these failures; null for none. */
   #sinceMs: number | null = null;
   #notBeforeMs = 0;
+  /** When the next detour is due; null before the second failure. */
+  #detourMs: number | null = null;
 
   constructor(clock: Clock, random: Random) {
     this.#clock = clock;
@@ -32,6 +34,8 @@ export class Backoff {
     this.#failures++;
     const nowMs = this.#clock.nowMs();
     this.#sinceMs ??= nowMs;
+    // The first failure may be an idle connection that closed long before the next call.
+    if (doublings >= 0) this.#detourMs ??= nowMs + CLERK_LIMITS.detourMs;
     const fullMs =
       doublings < 0
         ? 0
@@ -54,6 +58,14 @@ export class Backoff {
   served(): void {
     this.#failures = 0;
     this.#sinceMs = null;
+    this.#detourMs = null;
+  }
+
+  /** True once per interval of a long outage. The usual members may be cut off from the rest. */
+  takeDetour(): boolean {
+    if (this.#detourMs === null || this.#clock.nowMs() < this.#detourMs) return false;
+    this.#detourMs = null;
+    return true;
   }
 
   /** Shortens a long background delay, because a caller is now waiting. */

@@ -1,7 +1,7 @@
 import type { KvError } from '../api/index.ts';
-import type { Clock, Timer } from '../io/index.ts';
+import type { Clock } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
-import { setDeadline } from './deadline.ts';
+import { SharedDeadline } from './deadline.ts';
 
 /** Why a caller stops waiting. */
 export type GiveUpReason = 'deadline' | 'abort' | 'closed';
@@ -22,7 +22,8 @@ export class Call<T> {
   readonly promise: Promise<T>;
   readonly timeoutMs: number;
   readonly #signal: AbortSignal | undefined;
-  readonly #timer: Timer;
+  readonly #deadline: SharedDeadline;
+  readonly #place: number;
   readonly #onGiveUp: (reason: GiveUpReason) => KvError;
   readonly #resolve: (value: T) => void;
   readonly #reject: (error: Error) => void;
@@ -37,7 +38,8 @@ export class Call<T> {
     this.#onGiveUp = onGiveUp;
     this.timeoutMs = patience.timeoutMs;
     this.#signal = patience.signal;
-    this.#timer = setDeadline(patience.clock, patience.timeoutMs, () => this.giveUp('deadline'));
+    this.#deadline = SharedDeadline.after(patience.clock, patience.timeoutMs);
+    this.#place = this.#deadline.join(this);
     this.#signal?.addEventListener('abort', this.#onAbort);
   }
 
@@ -69,7 +71,7 @@ export class Call<T> {
   #end(): boolean {
     if (this.#settled) return false;
     this.#settled = true;
-    this.#timer.cancel();
+    this.#deadline.leave(this.#place);
     this.#signal?.removeEventListener('abort', this.#onAbort);
     return true;
   }

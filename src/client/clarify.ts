@@ -42,8 +42,8 @@ function counterWords(operation: Operation): string | null {
 function leaseWords(operation: Operation): string {
   const leases = new Set(leasesOf(operation));
   const [lease] = leases;
-  if (lease === undefined || leases.size > 1) return 'a lease was never granted, or is over';
-  return `lease ${lease.toString(16)} (${lease}n) was never granted, or is over`;
+  if (lease === undefined || leases.size > 1) return 'a lease was never granted, or has ended';
+  return `lease ${lease.toString(16)} (${lease}n) was never granted, or has ended`;
 }
 
 function leasesOf(operation: Operation | TxnOperation): readonly bigint[] {

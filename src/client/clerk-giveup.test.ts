@@ -9,9 +9,7 @@ describe('a caller who stops waiting (fault model C5)', () => {
     const clerk = await world.clerk();
     const refusal = await world.refusal(clerk.put('k', 'v', { timeoutMs: 300 }));
     expect([refusal.code, refusal.outcome]).toEqual(['DEADLINE_NOT_APPLIED', 'notApplied']);
-    expect(refusal.message).toMatch(
-      /^put: no answer within 300 ms, not applied; last trouble: m\d/,
-    );
+    expect(refusal.message).toMatch(/^put: no answer within 300 ms, not applied; last error: m\d/);
     expect(refusal.cause).toMatchObject({ code: 'UNREACHABLE' });
   });
 

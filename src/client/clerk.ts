@@ -339,7 +339,8 @@ export class Clerk {
     const answer = await this.#core.ask('resolve', { serializable: false, query }, options);
     const { state, answer: kept } = expectType(answer, 'resolve', wanted('resolve', {}));
     if (state !== 'executed') return { state };
-    if (kept === null) throw new KvError('BAD_PEER', 'resolve: executed, but without its answer');
+    if (kept === null)
+      throw new KvError('BAD_PEER', 'resolve: the command ran, but its answer is missing');
     return resolutionOf(decodeAnswer(kept));
   }
 
@@ -442,7 +443,7 @@ export async function createClerk(options: ClerkOptions, io: ClerkIo): Promise<C
   try {
     if (checked.session.name !== null) await core.open(signal === undefined ? {} : { signal });
     else if (signal?.aborted === true) {
-      const said = 'connecting: called off before it began';
+      const said = 'connecting: cancelled before it began';
       throw new KvError('CANCELLED_NOT_APPLIED', said, { cause: signal.reason });
     }
   } catch (error) {

@@ -33,10 +33,10 @@ test('members of one life are one cluster, also if it was given after the first 
 test('another life is the successor if it has a leader; a member left behind has none', () => {
   const { meet, replaced } = scene();
   meet(0, { life: 'a' });
-  expect(meet(1, { life: 'b' })).toMatch('of another life');
+  expect(meet(1, { life: 'b' })).toMatch('to another life');
   expect(replaced).toEqual([]);
   expect(meet(1, { life: 'b', part: 'follows' })).toBe(null);
-  expect(meet(0, { life: 'a' })).toMatch('of another life');
+  expect(meet(0, { life: 'a' })).toMatch('to another life');
   expect(replaced).toEqual(['CLUSTER_REPLACED']);
 });
 
@@ -45,7 +45,7 @@ test('a leader without a life leads a new cluster; a follower may only be late',
   meet(0, { life: 'a' });
   expect(meet(1, { part: 'follows' })).toMatch('does not know the life');
   expect(meet(1, { part: 'leads' })).toBe(null);
-  expect(meet(0, { life: 'a' })).toMatch('of another life');
+  expect(meet(0, { life: 'a' })).toMatch('to another life');
   expect(meet(1, { life: 'b', part: 'leads' })).toBe(null);
   expect(replaced).toEqual(['CLUSTER_REPLACED']);
 });
@@ -54,7 +54,7 @@ test('another cluster id is a successor only where the old cluster was', () => {
   const { meet, replaced } = scene();
   const other = { clusterId: 2n, life: 'b', part: 'leads' } as const;
   meet(0, { life: 'a' });
-  expect(meet(1, other)).toMatch('of another cluster: 2, not 1');
+  expect(meet(1, other)).toMatch('to another cluster: 2, not 1');
   expect(replaced).toEqual([]);
   expect(meet(0, other)).toBe(null);
   expect(meet(1, other)).toBe(null);

@@ -33,7 +33,7 @@ export class ClusterIdentity {
       this.#homes.clear();
       this.#formerLife = this.#life;
       this.#life = null;
-      const said = `${place.text}: the cluster was restored or begun anew`;
+      const said = `${place.text}: the cluster was restored or recreated`;
       this.#onReplaced(new KvError('CLUSTER_REPLACED', said));
     }
     this.#clusterId = clusterId;
@@ -57,9 +57,9 @@ export class ClusterIdentity {
 
 function strangeness({ clusterId, life }: Hello, known: bigint): string {
   if (clusterId !== known) {
-    return `is of another cluster: ${clusterId.toString(16)}, not ${known.toString(16)}`;
+    return `belongs to another cluster: ${clusterId.toString(16)}, not ${known.toString(16)}`;
   }
   return life === undefined
     ? 'does not know the life of the cluster yet'
-    : 'is of another life of the cluster';
+    : 'belongs to another life of the cluster';
 }

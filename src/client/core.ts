@@ -18,7 +18,7 @@ import { clarify } from './clarify.ts';
 import { type Endpoint, parseEndpoint } from './endpoint.ts';
 import { type ClerkEvents, ObservedChannels } from './events.ts';
 import { Expiries } from './expiries.ts';
-import { answerTo } from './for-caller.ts';
+import { answerTo, forCaller } from './for-caller.ts';
 import { withJson } from './json-ids.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { Link } from './link.ts';
@@ -130,12 +130,12 @@ export class ClerkCore {
         ? this.#enqueue({ what, operation, wantedSeq: null }, patience)
         : this.#writeAt(what, operation, seq, patience);
     try {
-      return await answerTo(measured(what, written), clarified);
+      return await measured(what, written);
     } catch (error) {
       // A shared lease may be gone, or hold keys that this user may no longer write.
       const code = error instanceof KvError ? error.code : null;
       if (code === 'LEASE_NOT_FOUND' || code === 'PERMISSION_DENIED') this.expiries.forget();
-      throw error;
+      throw forCaller(error, clarified);
     }
   }
 
@@ -295,8 +295,9 @@ export class ClerkCore {
     },
     patience: Patience,
   ): Promise<Written> {
-    const bytes = operationBytes(request.operation);
-    const written = this.#session.write({ ...request, bytes }, patience);
+    const { what, operation, wantedSeq } = request;
+    const bytes = operationBytes(operation);
+    const written = this.#session.write({ what, operation, wantedSeq, bytes }, patience);
     this.#link.wake();
     return written;
   }
@@ -343,7 +344,7 @@ export class ClerkCore {
   #checkUsable(what: string, signal: AbortSignal | undefined): void {
     if (this.#closing !== null) throw new KvError('CLOSED', `${what}: the clerk is closed`);
     if (signal?.aborted !== true) return;
-    throw new KvError('CANCELLED_NOT_APPLIED', `${what}: called off before it began, not applied`, {
+    throw new KvError('CANCELLED_NOT_APPLIED', `${what}: cancelled before it began, not applied`, {
       cause: signal.reason,
     });
   }

@@ -44,7 +44,7 @@ export function checkAuth(auth: ClerkAuth): ClerkAuth {
 
 function checkSecret(secret: unknown, name: string): void {
   if (typeof secret === 'string' || typeof secret === 'function') return;
-  throw invalid(`${name}: expected a text, or a function that gives it`);
+  throw invalid(`${name}: expected a string, or a function that returns one`);
 }
 
 /** @throws KvError LOGIN_REQUIRED when the function fails. */
@@ -59,7 +59,7 @@ export async function readSecret(secret: Secret, name: 'password' | 'token'): Pr
   }
   // Editors add a byte order mark or a line break, which are no part of the secret.
   if (typeof text === 'string') return text.replace(/^\ufeff/, '').replace(/[\r\n]+$/, '');
-  throw new KvError('LOGIN_REQUIRED', `cannot log in: ${name}: its function gave no text`);
+  throw new KvError('LOGIN_REQUIRED', `cannot log in: ${name}: its function returned no text`);
 }
 
 /** The token to send, without the trailing line feed from its file. */

@@ -99,7 +99,7 @@ const SYSTEM_CODE = /^E[A-Z]+$/;
 
 function contextOf({ ca, cert, key }: ClerkTls): SecureContext {
   if ((cert === undefined) !== (key === undefined)) {
-    throw new KvError('INVALID_ARGUMENT', 'tls: certificate and key are needed both, or none');
+    throw new KvError('INVALID_ARGUMENT', 'tls: give both certificate and key, or neither');
   }
   try {
     return createSecureContext({

@@ -69,7 +69,7 @@ export class FrameReader {
   }
 
   #lengthOf(bytes: Uint8Array): number {
-    if (bytes[0] !== 0) throw new FrameError('a compressed message, which was not agreed on');
+    if (bytes[0] !== 0) throw new FrameError('an unexpected compressed message');
     const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1);
     if (length > this.#messageBytesMax) {
       throw new FrameError(

@@ -249,13 +249,13 @@ export class Lease {
   #restMs(nowMs: number): number {
     const restMs = Math.floor(this.#aliveUntilMs - nowMs);
     if (restMs >= 1) return restMs;
-    throw new KvError('DEADLINE_NOT_APPLIED', 'this process stood still for too long');
+    throw new KvError('DEADLINE_NOT_APPLIED', 'this process was paused for too long');
   }
 
   #lossBy(cause: KvError): KvError {
     const why =
       cause.code === 'LEASE_NOT_FOUND'
-        ? 'it is over'
+        ? 'it has ended'
         : `not kept alive within its ${this.ttlMs} ms`;
     return new KvError('LEASE_LOST', `${this.#name}: ${why}: ${cause.message}`, { cause });
   }
@@ -291,7 +291,7 @@ export async function holdLease(core: Core, leases: Leases, options: GrantOption
     await leases.keepAlive(id, calls);
   } catch (cause) {
     if (!(cause instanceof KvError && cause.code === 'LEASE_NOT_FOUND')) throw cause;
-    const said = `lease ${id.toString(16)}: was over before this clerk heard of it`;
+    const said = `lease ${id.toString(16)}: expired before the grant was answered`;
     throw new KvError('LEASE_LOST', said, { cause });
   }
   return new Lease(core, leases, { id, ttlMs, sentMs });

@@ -72,7 +72,7 @@ export const CLERK_LIMITS = {
   /** Pause before the second retry; doubles with each further one. The first retry is immediate. */
   backoffFirstMs: 10,
   /** Longest pause early in an outage. This is the delay that the client adds to a failover. */
-  backoffMaxMs: 150,
+  backoffMaxMs: 40,
   /** Later, the longest pause is this fraction of the outage so far. */
   backoffShareOfOutage: 1 / 8,
   /** Cap on that pause while a caller with a deadline waits. */
@@ -83,6 +83,8 @@ export const CLERK_LIMITS = {
   hintsInRowMax: 3,
   /** A failed member is tried last for this long. */
   failedRecentlyMs: 1_000,
+  /** During an outage, the clerk tries a new connection or a spare member this often. */
+  detourMs: 2_000,
   /** Best-effort end of an anonymous session when the clerk is closed. */
   closeTimeoutMs: 500,
 

@@ -166,7 +166,8 @@ export class Link {
       this.#state = { type: 'idle' };
       return;
     }
-    const place = this.#target ?? this.#roster.next(this.#clock.nowMs());
+    const place =
+      this.#target ?? this.#roster.next(this.#clock.nowMs(), this.#backoff.takeDetour());
     this.#target = null;
     this.#roster.used(place);
     // Ignore events from a channel that is no longer the current one.
@@ -247,7 +248,7 @@ export class Link {
     const [code, what] =
       state.type === 'open'
         ? (['CONNECTION_LOST', 'no answer'] as const)
-        : (['UNREACHABLE', 'no answer to connecting'] as const);
+        : (['UNREACHABLE', 'no answer to the connection attempt'] as const);
     const said = `${state.place.text}: ${what} within ${allowedMs} ms`;
     this.#fail(state.place, new KvError(code, said));
   }
@@ -320,8 +321,10 @@ export class Link {
       leader !== null && leader !== place && this.#hintsInRow < CLERK_LIMITS.hintsInRowMax;
     if (followsHint) this.#hintsInRow++;
     else this.#backOff();
-    const target = followsHint ? leader : this.#roster.next(nowMs);
-    if (target === place) {
+    const isDetour = !followsHint && this.#backoff.takeDetour();
+    const target = followsHint ? leader : this.#roster.next(nowMs, isDetour);
+    // Behind a load balancer or a DNS name, a new connection may reach another member.
+    if (target === place && !isDetour) {
       this.#pause();
       return;
     }

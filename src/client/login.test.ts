@@ -212,9 +212,9 @@ describe('without a login', () => {
 
   it.each([
     [{}, 'auth: user: a name is needed'],
-    [{ user: 'ann' }, 'auth: password: expected a text, or a function that gives it'],
+    [{ user: 'ann' }, 'auth: password: expected a string, or a function that returns one'],
     [{ user: 'ann', password: 'p', token: 't' }, /^auth: give either user and password, or a/],
-    [{ token: 7 }, 'auth: token: expected a text, or a function that gives it'],
+    [{ token: 7 }, 'auth: token: expected a string, or a function that returns one'],
   ])('%j is refused', async (auth, said) => {
     await expect(clerkOf(auth as never)).rejects.toThrow(said);
   });

@@ -57,7 +57,7 @@ test.each<[string, (clerk: Clerk) => Promise<unknown>, string]>([
   [
     'a lease that is not there',
     (clerk) => clerk.put('k', 'v', { lease: 77n }),
-    'put: lease 4d (77n) was never granted, or is over',
+    'put: lease 4d (77n) was never granted, or has ended',
   ],
 ])('%s', async (_, call, message) => {
   const world = new MachineWorld();

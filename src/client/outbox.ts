@@ -1,4 +1,5 @@
 import { API_LIMITS, type ExecuteRequest } from '../api/index.ts';
+import { IntMap } from '../lib/index.ts';
 import type { ClerkChannel } from './channel.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { Outgoing, Source, Urgency } from './source.ts';
@@ -9,7 +10,7 @@ const WITHDRAWAL = { type: 'withdrawal' } as const;
 export class Outbox {
   readonly #onWaiting: () => void;
   readonly #sources: readonly Source[];
-  readonly #inFlight = new Map<number, Outgoing>();
+  readonly #inFlight = new IntMap<Outgoing>();
   /** Requests in flight that the member must answer without waiting. */
   #promptCount = 0;
   #lastId = 0;
@@ -61,7 +62,7 @@ export class Outbox {
 
   /** The channel has ended: all requests in flight go back to their sources. */
   loseAll(): void {
-    const lost = [...this.#inFlight.values()];
+    const lost = this.#inFlight.values();
     this.#inFlight.clear();
     this.#promptCount = 0;
     this.#withdrawn = [];

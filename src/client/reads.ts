@@ -67,7 +67,7 @@ export class Reads implements Source {
     const { readsQueueMax } = CLERK_LIMITS;
     if (this.#waiting.size >= readsQueueMax) {
       const kind = this.#waitingUrgency === 'caller' ? 'reads' : 'watches';
-      const said = `${question.what}: ${readsQueueMax} ${kind} wait in this clerk, and no more may`;
+      const said = `${question.what}: ${readsQueueMax} ${kind} are pending: await some first`;
       throw new KvError('OVERLOADED', said);
     }
     const call: Call<Answer> = new Call<Answer>(patience, (reason) => {
@@ -82,7 +82,7 @@ export class Reads implements Source {
         trouble: this.#trouble(),
       });
     });
-    const read: Read = { ...question, call, sentAs: null };
+    const read: Read = { call, sentAs: null, ...question };
     this.#waiting.add(read);
     this.#unsent.push(read);
     this.#unsent.compact(this.#waiting.size, (waiting) => !waiting.call.settled);

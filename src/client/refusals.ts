@@ -21,7 +21,7 @@ export function givenUpError(facts: {
   readonly trouble: KvError | null;
 }): KvError {
   const { what, reason, call, inDoubt, place, trouble } = facts;
-  const why = trouble === null ? '' : `; last trouble: ${trouble.message}`;
+  const why = trouble === null ? '' : `; last error: ${trouble.message}`;
   const end = inDoubt ? unknownEnd(place) : 'not applied';
   switch (reason) {
     case 'deadline':
@@ -33,7 +33,7 @@ export function givenUpError(facts: {
     case 'abort':
       return new KvError(
         inDoubt ? 'CANCELLED_UNKNOWN' : 'CANCELLED_NOT_APPLIED',
-        `${what}: called off, ${end}`,
+        `${what}: cancelled, ${end}`,
         { cause: call.abortReason },
       );
     case 'closed':

@@ -2,6 +2,7 @@ import {
   type Answer,
   type KeyValue,
   KvError,
+  type Operation,
   type RangeResult,
   type TxnOperationResult,
 } from '../api/index.ts';
@@ -83,13 +84,7 @@ export type StepOutcome<A extends ValueAs = 'text'> =
 /** The result of a whole command. */
 export type CommandOutcome<A extends ValueAs = 'text'> =
   | StepOutcome<A>
-  | { readonly type: 'compact'; readonly revision: number }
-  | {
-      readonly type: 'leaseGrant' | 'leaseKeepAlive';
-      readonly revision: number;
-      readonly ttlMs: number;
-    }
-  | { readonly type: 'leaseRevoke'; readonly revision: number; readonly deleted: number };
+  | Exclude<Extract<Answer, { type: Operation['type'] }>, TxnOperationResult | { type: 'skip' }>;
 
 export interface CompactOutcome {
   readonly seq: number;
@@ -218,14 +213,16 @@ export function resolutionOf(answer: Answer): Resolution {
       const said = `a command was answered with "${answer.type}"`;
       return { state: 'refused', error: new KvError('BAD_PEER', said) };
     }
-    case 'compact':
-      return { state: 'executed', result: { type: 'compact', revision: answer.revision } };
-    case 'leaseGrant':
-    case 'leaseKeepAlive':
-    case 'leaseRevoke':
-      return { state: 'executed', result: answer };
-    default:
+    case 'put':
+    case 'append':
+    case 'delete':
+    case 'range':
+    case 'txn':
+    case 'increment':
+    case 'move':
       return { state: 'executed', result: stepOutcomeOf(answer, 'bytes') };
+    default:
+      return { state: 'executed', result: answer };
   }
 }
 

@@ -46,12 +46,12 @@ export class Roster {
 
   /**
    * Chooses a member when no leader is known. Prefers members without a recent failure, then the
-   * least recently used. Chooses a spare only if all others failed recently.
+   * least recently used. Chooses a spare only if all others failed recently, or on a detour.
    */
-  next(nowMs: number): Place {
+  next(nowMs: number, isDetour = false): Place {
     let best: Place | null = null;
     for (const place of this.#places.values()) {
-      if (best === null || this.#before(place, best, nowMs)) best = place;
+      if (best === null || this.#before(place, best, { nowMs, isDetour })) best = place;
     }
     assert(best !== null, 'the roster is empty');
     return best;
@@ -111,10 +111,10 @@ export class Roster {
     return place.failedAtMs === null || nowMs - place.failedAtMs >= CLERK_LIMITS.failedRecentlyMs;
   }
 
-  #before(a: Place, b: Place, nowMs: number): boolean {
+  #before(a: Place, b: Place, { nowMs, isDetour }: { nowMs: number; isDetour: boolean }): boolean {
     const healthyA = this.#healthy(a, nowMs);
     if (healthyA !== this.#healthy(b, nowMs)) return healthyA;
-    if (healthyA && a.isSpare !== b.isSpare) return b.isSpare;
+    if (healthyA && !isDetour && a.isSpare !== b.isSpare) return b.isSpare;
     return (a.usedAt ?? 0) < (b.usedAt ?? 0);
   }
 

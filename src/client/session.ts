@@ -99,13 +99,13 @@ export class ClientSession implements Source {
     request: Pick<Write, 'what' | 'operation' | 'bytes' | 'wantedSeq'>,
     patience: Patience,
   ): Promise<Written> {
-    const { what, wantedSeq } = request;
+    const { what, operation, wantedSeq } = request;
     this.#refuseFenced(what);
     if (wantedSeq !== null) this.#checkWanted(what, wantedSeq);
     const bytes = request.bytes + COMMAND_BYTES;
     this.#queue.checkRoom(what, bytes);
     const call = new Call<Written>(patience, (reason) => this.#giveUp(write, reason));
-    const write: Write = { ...request, bytes, call, slot: null };
+    const write: Write = { what, operation, wantedSeq, bytes, call, slot: null };
     this.#queue.push(write);
     return call.promise;
   }
@@ -247,7 +247,7 @@ export class ClientSession implements Source {
     if (seq === next) return;
     const session = `session ${JSON.stringify(info.name)}`;
     if (seq > next) throw outOfOrder(what, seq, next);
-    const said = `${what}: seq ${seq} of ${session} is under way in this clerk`;
+    const said = `${what}: seq ${seq} of ${session} is pending in this clerk`;
     throw new KvError('INVALID_ARGUMENT', said);
   }
 

@@ -62,7 +62,8 @@ export class Silence {
       this.#heardAtMs = nowMs;
       this.#isExcused = true;
     }
-    if (nowMs - this.#heardAtMs < allowedMs) this.#wait();
+    // The same sum as in `#wait`. Another rounding could set timers of 0 ms for ever.
+    if (nowMs < this.#heardAtMs + allowedMs) this.#wait();
     else this.#onSilent(allowedMs);
   }
 }

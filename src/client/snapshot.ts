@@ -28,7 +28,7 @@ export interface FetchSnapshotOptions {
   readonly endpoints: string | readonly string[];
   /** For `https` endpoints, as for a clerk. */
   readonly tls?: ClerkTls;
-  /** As for a clerk; a `Login` for several calls. */
+  /** The same as a clerk's `auth`. Pass a `Login` to share one login between calls. */
   readonly auth?: ClerkAuth | Login;
   /**
    * Take the member's local state, even without a leader. Otherwise the snapshot includes every
@@ -156,7 +156,7 @@ class Incoming {
   async next(): Promise<SnapshotChunk | null> {
     const { signal } = this.#options;
     const cancel = (): void =>
-      this.#fail(new KvError('CANCELLED_NOT_APPLIED', 'the snapshot was called off'));
+      this.#fail(new KvError('CANCELLED_NOT_APPLIED', 'the snapshot was cancelled'));
     if (signal?.aborted === true) cancel();
     if (this.#waiting.length === 0 && this.#end === null) {
       this.#silence.listen();
@@ -179,7 +179,7 @@ class Incoming {
 
   /** Error for a truncated snapshot that the member reported as complete. */
   endedEarly(bytes: number): KvError {
-    const said = `${this.#place}: sent no whole snapshot: it ends too early, after ${bytes} bytes`;
+    const said = `${this.#place}: incomplete snapshot: it ends too early, after ${bytes} bytes`;
     return new KvError('BAD_PEER', said);
   }
 

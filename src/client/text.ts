@@ -1,5 +1,5 @@
 import { type KeyValue, KvError } from '../api/index.ts';
-import { isBytes } from '../lib/index.ts';
+import { briefCopy, isBytes } from '../lib/index.ts';
 import { expected } from './arguments.ts';
 import { keyText } from './clarify.ts';
 
@@ -28,6 +28,9 @@ export type Input<A extends ValueAs> = Bytes | (A extends 'json' ? unknown : nev
 export type Out<A extends ValueAs> = A extends 'bytes' ? Uint8Array : string;
 
 const LONE_SURROGATE = /\p{Surrogate}/u;
+const ASCII = /^[ -~]*$/;
+/** V8 keeps arrays up to this size on its heap, where they are cheap. TextEncoder's are not. */
+const SHORT_BYTES_MAX = 64;
 const encoder = new TextEncoder();
 /** Strict, and without dropping a leading byte order mark: text comes back as it went in. */
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
@@ -38,6 +41,7 @@ const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
  */
 export function bytesOf(value: unknown, what: string): Uint8Array {
   if (typeof value === 'string') {
+    if (value.length <= SHORT_BYTES_MAX && ASCII.test(value)) return asciiBytes(value);
     // Every lone surrogate encodes as U+FFFD, so different keys would collide.
     if (LONE_SURROGATE.test(value)) {
       throw new KvError('INVALID_ARGUMENT', `${what}: text with half a surrogate pair`);
@@ -47,6 +51,12 @@ export function bytesOf(value: unknown, what: string): Uint8Array {
   // A plain Uint8Array, also for a Buffer, whose slice would share its memory.
   if (isBytes(value)) return new Uint8Array(value);
   throw expected(what, 'a string or a Uint8Array', value);
+}
+
+function asciiBytes(text: string): Uint8Array {
+  const bytes = new Uint8Array(text.length);
+  for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
+  return bytes;
 }
 
 /** @throws KvError INVALID_ARGUMENT if text is requested and the bytes are not UTF-8. */
@@ -70,7 +80,8 @@ export function formatOf<A extends ValueAs>(options: Format<A>): A {
 /** @throws KvError INVALID_ARGUMENT for a value that the format cannot hold. */
 export function valueBytes(value: unknown, as: ValueAs, what = 'value'): Uint8Array {
   if (as !== 'json') {
-    if (typeof value === 'string' || isBytes(value)) return bytesOf(value, what);
+    if (typeof value === 'string') return bytesOf(value, what);
+    if (isBytes(value)) return briefCopy(value);
     throw expected(what, "a string or a Uint8Array (or pass { as: 'json' })", value);
   }
   let json: string | undefined;

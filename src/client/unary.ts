@@ -127,7 +127,7 @@ function askOne(
     /** A member that has greeted may have accepted the request. */
     const lost = (said: string, cause?: Error): void =>
       end(new KvError(call.isGreeted ? 'CONNECTION_LOST' : 'UNREACHABLE', said, { cause }));
-    const cancel = (): void => end(new KvError('CANCELLED_UNKNOWN', 'the request was called off'));
+    const cancel = (): void => end(new KvError('CANCELLED_UNKNOWN', 'the request was cancelled'));
     const silence = new Silence(systemClock, {
       allowedMs: () => (call.isGreeted ? answerMs : connectMs),
       onSilent: (allowedMs) => lost(`${place}: silent for ${Math.round(allowedMs)} ms`),

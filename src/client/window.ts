@@ -1,4 +1,4 @@
-import { assert } from '../lib/index.ts';
+import { assert, IntMap } from '../lib/index.ts';
 
 /**
  * One seq that was taken and is not answered.
@@ -24,7 +24,7 @@ export interface Slot<T> {
  * interleave with earlier attempts.
  */
 export class SeqWindow<T> {
-  readonly #slots = new Map<number, Slot<T>>();
+  readonly #slots = new IntMap<Slot<T>>();
   #firstSeq: number;
   #nextSeq: number;
   /** The next seq to send. Lower slots are sent, or wait for the rewind. */
@@ -74,7 +74,7 @@ export class SeqWindow<T> {
   }
 
   /** All unanswered slots in order of their seq. */
-  slots(): IterableIterator<Slot<T>> {
+  slots(): readonly Slot<T>[] {
     return this.#slots.values();
   }
 
@@ -121,6 +121,6 @@ export class SeqWindow<T> {
     slot.sent = false;
     this.#sentCount--;
     this.#slots.delete(slot.seq);
-    while (this.#firstSeq < this.#nextSeq && !this.#slots.has(this.#firstSeq)) this.#firstSeq++;
+    while (this.#firstSeq < this.#nextSeq && this.get(this.#firstSeq) === null) this.#firstSeq++;
   }
 }

@@ -40,7 +40,7 @@ export class WriteQueue {
     const { queueRequestsMax, queueBytesMax } = CLERK_LIMITS;
     if (this.#count < queueRequestsMax && this.#bytes + bytes <= queueBytesMax) return;
     const waiting = `${this.#count} commands with ${this.#bytes} bytes wait in this clerk`;
-    const limits = `at most ${queueRequestsMax} with ${queueBytesMax} bytes may`;
+    const limits = `the limit is ${queueRequestsMax} commands or ${queueBytesMax} bytes`;
     const said = `${what}: ${waiting}, ${limits}: await some first; not applied`;
     throw new KvError('OVERLOADED', said);
   }

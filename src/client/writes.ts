@@ -74,7 +74,7 @@ export function writingOf(core: Core, options: WriteOptions & Format<ValueAs>): 
       const { seq, timeoutMs } = options;
       if (timeoutMs !== undefined) checkTimeout(timeoutMs, 'timeoutMs');
       if (seq === undefined) return core.expiries.leaseFor(ttlMs, timeoutMs);
-      const said = 'ttlMs cannot go with seq, because its lease takes a seq too: pass a lease';
+      const said = 'ttlMs cannot be used with seq, because its lease needs a seq too: pass a lease';
       throw new KvError('INVALID_ARGUMENT', said);
     },
   };

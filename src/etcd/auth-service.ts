@@ -237,7 +237,7 @@ const REFUSALS: Readonly<Record<AuthRefusal, readonly [GrpcStatus, string]>> = {
   rootNeeded: ['INVALID_ARGUMENT', 'invalid auth management'],
   notEnabled: ['FAILED_PRECONDITION', 'authentication is not enabled'],
   changedMeanwhile: ['UNAVAILABLE', 'the user was changed meanwhile: log in again'],
-  tooManyTokens: ['RESOURCE_EXHAUSTED', 'too many are logged in: use one login for many calls'],
+  tooManyTokens: ['RESOURCE_EXHAUSTED', 'too many active logins: reuse one token for many calls'],
   tokenUnknown: ['UNAUTHENTICATED', 'invalid auth token'],
   nameTooLong: ['INVALID_ARGUMENT', 'name is too long: at most 1536 bytes'],
   tooManyQuotas: ['RESOURCE_EXHAUSTED', 'too many quotas: delete one'],

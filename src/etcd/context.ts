@@ -30,7 +30,7 @@ import type { EtcdLimits } from './limits.ts';
 import type { ResponseHeader } from './messages/common.ts';
 import { closeSession, openSession, SESSION_METADATA } from './session-open.ts';
 import type { OpenDatabase } from './snapshot-file.ts';
-import type { HistorySpan, StateRows } from './state-rows.ts';
+import type { HistorySpan, PastCounts, StateRows } from './state-rows.ts';
 
 /** The parts of a member that the etcd services use. */
 export interface EtcdMember {
@@ -58,6 +58,10 @@ export interface EtcdMember {
   refusalOf(need: AccessNeed): KvError | null;
   /** The state's rows, valid in this turn. Null once the member is closed. */
   rows(): StateRows | null;
+  /** Valid in this turn, if `rows` is not null. */
+  pastCounts(): PastCounts;
+  /** Returns the state's free pages to the file system, while the member keeps serving. */
+  defragment(): Promise<void>;
   members(): readonly ClusterMember[];
   readonly openDatabase: OpenDatabase;
   /** A stable view of the state, for reads that span turns. Null once the member is closed. */

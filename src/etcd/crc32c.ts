@@ -13,29 +13,26 @@ const TABLES = tables();
 export function crc32c(bytes: Uint8Array, sum = 0): number {
   let crc = ~sum;
   let at = 0;
-  for (; at + SLICES <= bytes.length; at += SLICES) crc = stepOf8(bytes, at, crc);
-  for (; at < bytes.length; at++) {
-    crc = (crc >>> 8) ^ table(0, (crc ^ (bytes[at] as number)) & 0xff);
+  const { length } = bytes;
+  const words = new DataView(bytes.buffer, bytes.byteOffset, length);
+  const table = TABLES;
+  for (; at + SLICES <= length; at += SLICES) {
+    const low = crc ^ words.getInt32(at, true);
+    const high = words.getInt32(at + 4, true);
+    crc =
+      (table[0x700 | (low & 0xff)] as number) ^
+      (table[0x600 | ((low >>> 8) & 0xff)] as number) ^
+      (table[0x500 | ((low >>> 16) & 0xff)] as number) ^
+      (table[0x400 | (low >>> 24)] as number) ^
+      (table[0x300 | (high & 0xff)] as number) ^
+      (table[0x200 | ((high >>> 8) & 0xff)] as number) ^
+      (table[0x100 | ((high >>> 16) & 0xff)] as number) ^
+      (table[high >>> 24] as number);
+  }
+  for (; at < length; at++) {
+    crc = (crc >>> 8) ^ (table[(crc ^ (bytes[at] as number)) & 0xff] as number);
   }
   return ~crc >>> 0;
-}
-
-function stepOf8(bytes: Uint8Array, at: number, crc: number): number {
-  const byte = (i: number): number => bytes[at + i] as number;
-  return (
-    table(7, (crc & 0xff) ^ byte(0)) ^
-    table(6, ((crc >>> 8) & 0xff) ^ byte(1)) ^
-    table(5, ((crc >>> 16) & 0xff) ^ byte(2)) ^
-    table(4, (crc >>> 24) ^ byte(3)) ^
-    table(3, byte(4)) ^
-    table(2, byte(5)) ^
-    table(1, byte(6)) ^
-    table(0, byte(7))
-  );
-}
-
-function table(slice: number, byte: number): number {
-  return TABLES[256 * slice + byte] as number;
 }
 
 function tables(): Int32Array {

@@ -1,5 +1,5 @@
-import { type ChangeEvent, isInside, type KeyRange, KvError } from '../api/index.ts';
-import type { Follower, Pages, WatchHub } from './watch-hub.ts';
+import type { ChangeEvent, KeyRange } from '../api/index.ts';
+import type { Follower, WatchHub } from './watch-hub.ts';
 
 export interface FollowingOptions {
   readonly range: KeyRange;
@@ -15,57 +15,39 @@ export interface FollowingOptions {
 
 /** Follows the changes of some keys until it has seen enough, or is stopped. */
 export class Following implements Follower {
+  readonly range: KeyRange;
+  readonly prevKv = false;
   readonly #hub: WatchHub;
   readonly #options: FollowingOptions;
-  #next: number;
-  #isOver = false;
 
   constructor(hub: WatchHub, options: FollowingOptions) {
+    const { from, to } = options.range;
+    // The hub indexes the range, so its bytes must not change.
+    this.range = { from: new Uint8Array(from), to: to === null ? null : new Uint8Array(to) };
     this.#hub = hub;
     this.#options = options;
-    this.#next = options.from;
-    hub.add(this);
-    hub.schedule();
+    hub.add(this, options.from);
   }
 
-  get places(): readonly number[] {
-    return [this.#next];
+  isBlocked(): boolean {
+    return this.#options.isBlocked?.() === true;
   }
 
-  follow(pages: Pages): boolean {
-    if (this.#isOver || this.#next > pages.revision) return false;
-    if (this.#options.isBlocked?.() === true) return false;
-    try {
-      const { range } = this.#options;
-      const page = pages.next({ from: this.#next, range, prevKv: false });
-      if (page === null) return true;
-      this.#take(page.events);
-      this.#next = page.next;
-    } catch (cause) {
-      if (!(cause instanceof KvError && cause.code === 'COMPACTED')) throw cause;
-      this.stop();
-      this.#options.onCompacted();
-    }
-    return !this.#isOver && this.#next <= pages.revision;
+  onEvents(events: readonly ChangeEvent[]): void {
+    if (events.some((event) => this.#options.onChange(event))) this.stop();
+  }
+
+  onCompacted(): void {
+    this.#options.onCompacted();
   }
 
   /** Continues after the consumer was blocked. */
   resume(): void {
-    this.#hub.schedule();
+    this.#hub.resume();
   }
 
   /** Safe to call twice. */
   stop(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
     this.#hub.remove(this);
-  }
-
-  #take(changes: readonly ChangeEvent[]): void {
-    const { range, onChange } = this.#options;
-    for (const change of changes) {
-      if (!isInside(change.kv.key, range) || !onChange(change)) continue;
-      return this.stop();
-    }
   }
 }

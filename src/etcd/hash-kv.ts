@@ -32,7 +32,7 @@ const BUCKET_NAME = utf8Bytes('key');
 export async function hashKeys(context: EtcdContext, revision: number): Promise<KeysHash> {
   const { feed } = context.member;
   for (let attempt = 0; attempt < context.limits.hashAttemptsMax; attempt++) {
-    await compactionsEnd(context);
+    await compactionsEnd(context, context.limits.compactionWaitMs);
     const now = { revision: feed.revision, compactRevision: feed.compactRevision };
     if (revision > 0 && revision <= now.compactRevision) throw refusal('COMPACTED');
     if (revision > now.revision) throw refusal('FUTURE_REVISION');
@@ -101,7 +101,7 @@ function isInForce(rows: StateRows, { id, change }: BucketRow, revision: number)
 }
 
 /** Resolves when compaction has nothing left to remove. Rejects on timeout. */
-function compactionsEnd({ member, clock, limits }: EtcdContext): Promise<void> {
+export function compactionsEnd({ member, clock }: EtcdContext, waitMs: number): Promise<void> {
   const { feed } = member;
   return new Promise((resolve, reject) => {
     if (!feed.compacting) return resolve();
@@ -111,7 +111,7 @@ function compactionsEnd({ member, clock, limits }: EtcdContext): Promise<void> {
       timer.cancel();
       resolve();
     });
-    const timer = clock.setTimer(limits.compactionWaitMs, () => {
+    const timer = clock.setTimer(waitMs, () => {
       stop();
       reject(refusal('REQUEST_TIMEOUT'));
     });

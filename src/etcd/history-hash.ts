@@ -1,5 +1,6 @@
-import { ByteWriter, utf8Bytes } from '../lib/index.ts';
+import { utf8Bytes } from '../lib/index.ts';
 import { crc32c, joinedCrc32c } from './crc32c.ts';
+import { type Crc, RowSum } from './row-sum.ts';
 import type { Change, ChangeId, HistorySpan } from './state-rows.ts';
 
 /*
@@ -24,12 +25,12 @@ interface PastChange extends Change {
 }
 
 /** `span.compacting` must be false. @throws DecodeError */
-export function hashHistory(rows: HistoryRows, span: HistorySpan): number {
-  const recent = sumOfRecent(rows, span);
-  const old = sumOfOld(rows, span, recent.replaced);
+export function hashHistory(rows: HistoryRows, span: HistorySpan, crc: Crc = crc32c): number {
+  const recent = sumOfRecent(rows, span, crc);
+  const old = sumOfOld(rows, span, recent.replaced, crc);
   // If no key lives at R, etcd leaves nothing out.
   const livesAny = old.keys + recent.keysAdded > 0;
-  const { sum } = livesAny ? old : sumOfOld(rows, span, new Set());
+  const { sum } = livesAny ? old : sumOfOld(rows, span, new Set(), crc);
   return joinedCrc32c(sum, recent.sum, recent.bytes);
 }
 
@@ -49,9 +50,13 @@ interface RecentSum {
   readonly keysAdded: number;
 }
 
-function sumOfRecent(rows: HistoryRows, { revision, compactRevision }: HistorySpan): RecentSum {
+function sumOfRecent(
+  rows: HistoryRows,
+  { revision, compactRevision }: HistorySpan,
+  crc: Crc,
+): RecentSum {
   const replaced = new Set<PlaceInHistory>();
-  const row = new RowSum();
+  const row = new RowSum(crc);
   let keysAdded = 0;
   for (const { id, change } of rows.history({ revision: compactRevision + 1, sub: 0 })) {
     if (id.revision > revision) break;
@@ -69,8 +74,9 @@ function sumOfOld(
   rows: HistoryRows,
   { compactRevision }: HistorySpan,
   replaced: ReadonlySet<PlaceInHistory>,
+  crc: Crc,
 ): { readonly sum: number; readonly keys: number } {
-  const row = new RowSum(crc32c(BUCKET_NAME));
+  const row = new RowSum(crc, crc32c(BUCKET_NAME));
   let keys = 0;
   if (compactRevision === 0) return { sum: row.sum, keys };
   for (const { id, change } of rows.history({ revision: 0, sub: 0 })) {
@@ -83,72 +89,3 @@ function sumOfOld(
 }
 
 const BUCKET_NAME = utf8Bytes('key');
-
-const UNDERSCORE = 0x5f;
-const TOMBSTONE = 0x74;
-/** Tags of mvccpb.KeyValue. */
-const KEY = 0x0a;
-const CREATE_REVISION = 0x10;
-const MOD_REVISION = 0x18;
-const VERSION = 0x20;
-const VALUE = 0x2a;
-const LEASE = 0x30;
-
-/** Checksums the exact rows of key-bucket.ts without building them. */
-class RowSum {
-  readonly #writer = new ByteWriter();
-  /** Revision, underscore, sub. */
-  readonly #id = new Uint8Array(17).fill(UNDERSCORE, 8, 9);
-  sum: number;
-  bytes = 0;
-
-  constructor(sum = 0) {
-    this.sum = sum;
-  }
-
-  add(id: ChangeId, { key, after }: Change): void {
-    const writer = this.#writer;
-    writer.clear();
-    setUint64(this.#id, 0, id.revision);
-    setUint64(this.#id, 9, id.sub);
-    writer.raw(this.#id);
-    if (after === null) writer.u8(TOMBSTONE);
-    writer.u8(KEY);
-    writer.bytes(key);
-    if (after !== null) {
-      writer.u8(CREATE_REVISION);
-      writer.varint(after.createRevision);
-      writer.u8(MOD_REVISION);
-      writer.varint(id.revision);
-      writer.u8(VERSION);
-      writer.varint(after.version);
-      if (after.value.length > 0) {
-        writer.u8(VALUE);
-        writer.bytes(after.value);
-      }
-      if (after.lease !== null) writeLease(writer, after.lease);
-    }
-    this.sum = crc32c(writer.view(), this.sum);
-    this.bytes += writer.length;
-  }
-}
-
-/** Big-endian. */
-function setUint64(bytes: Uint8Array, at: number, value: number): void {
-  setUint32(bytes, at, Math.floor(value / 2 ** 32));
-  setUint32(bytes, at + 4, value >>> 0);
-}
-
-function setUint32(bytes: Uint8Array, at: number, value: number): void {
-  bytes[at] = value >>> 24;
-  bytes[at + 1] = value >>> 16;
-  bytes[at + 2] = value >>> 8;
-  bytes[at + 3] = value;
-}
-
-function writeLease(writer: ByteWriter, lease: bigint): void {
-  writer.u8(LEASE);
-  let rest = lease;
-  for (; rest > 0x7fn; rest >>= 7n) writer.u8(Number(rest & 0x7fn) | 0x80);
-  writer.u8(Number(rest));
-}

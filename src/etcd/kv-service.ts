@@ -4,12 +4,12 @@ import { watchCall } from './call-watch.ts';
 import { type EtcdContext, encodedUnary, type Methods, unary } from './context.ts';
 import { errorOf } from './errors.ts';
 import { checkKey, checkPut, checkTxn } from './kv-check.ts';
+import { encodePutResponse } from './kv-responses.ts';
 import {
   deleteOf,
   deleteResponse,
   isSerializable,
   putOf,
-  putResponse,
   rangeOf,
   txnOf,
   txnResponse,
@@ -20,7 +20,6 @@ import {
   DELETE_RANGE_REQUEST,
   DELETE_RANGE_RESPONSE,
   PUT_REQUEST,
-  PUT_RESPONSE,
   RANGE_REQUEST,
   TXN_REQUEST,
   TXN_RESPONSE,
@@ -36,19 +35,20 @@ export function kvMethods(context: EtcdContext, writes: Writes): Methods {
       const { serializable } = request;
       readRange(context, rangeOf(request), { serializable, reply });
     }),
-    Put: writes.method(PUT, {
+    Put: writes.method(PUT_REQUEST, {
       operationOf(request) {
         checkPut(request);
         return putOf(request);
       },
-      responseOf: (result, write) => putResponse(result, write.headerOf(result.revision)),
+      responseOf: (result, write) => encodePutResponse(result, write.headerOf(result.revision)),
     }),
-    DeleteRange: writes.method(DELETE_RANGE, {
+    DeleteRange: writes.method(DELETE_RANGE_REQUEST, {
       operationOf(request) {
         checkKey(request);
         return deleteOf(request);
       },
-      responseOf: (result, write) => deleteResponse(result, write.headerOf(result.revision)),
+      responseOf: (result, write) =>
+        DELETE_RANGE_RESPONSE.encode(deleteResponse(result, write.headerOf(result.revision))),
     }),
     Txn: encodedUnary(context, TXN_REQUEST, (request, call, reply) => {
       const response = writes.run(call, async (write) => {
@@ -77,8 +77,6 @@ export function kvMethods(context: EtcdContext, writes: Writes): Methods {
   };
 }
 
-const PUT = { request: PUT_REQUEST, response: PUT_RESPONSE };
-const DELETE_RANGE = { request: DELETE_RANGE_REQUEST, response: DELETE_RANGE_RESPONSE };
 const COMPACT = { request: COMPACTION_REQUEST, response: HEADER_ONLY };
 
 /**

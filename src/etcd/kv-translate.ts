@@ -48,13 +48,17 @@ const SORT_TARGETS = ['key', 'version', 'createRevision', 'modRevision', 'value'
 export function rangeOf(request: RangeRequest): Range {
   const order = orderOf(request);
   const bounds = boundsOf(request);
-  return {
+  const range: Range = {
     type: 'range',
     range: keyRange(request.key, request.range_end),
     limit: request.limit > 0 ? request.limit : null,
     revision: request.revision > 0 ? request.revision : null,
     keysOnly: request.keys_only,
     countOnly: request.count_only,
+  };
+  if (order === null && bounds === null) return range;
+  return {
+    ...range,
     ...(order === null ? {} : { order }),
     ...(bounds === null ? {} : { bounds }),
   };
@@ -76,7 +80,9 @@ function boundsOf(request: RangeRequest): RevisionBounds | null {
     minCreateRevision: minOf(request.min_create_revision),
     maxCreateRevision: maxOf(request.max_create_revision),
   };
-  return Object.values(bounds).every((bound) => bound === null) ? null : bounds;
+  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = bounds;
+  const first = minModRevision ?? maxModRevision ?? minCreateRevision ?? maxCreateRevision;
+  return first === null ? null : bounds;
 }
 
 function minOf(revision: number): number | null {

@@ -37,9 +37,9 @@ export function leaseMethods(context: EtcdContext, writes: Writes): Methods {
         return { header: write.headerOf(revision), ID: lease, TTL: Math.ceil(ttlMs / 1000) };
       }),
     ),
-    LeaseRevoke: writes.method(REVOKE, {
+    LeaseRevoke: writes.method(LEASE_ID_REQUEST, {
       operationOf: ({ ID }) => ({ type: 'leaseRevoke', lease: ID }),
-      responseOf: ({ revision }, write) => ({ header: write.headerOf(revision) }),
+      responseOf: ({ revision }, write) => HEADER_ONLY.encode({ header: write.headerOf(revision) }),
     }),
     LeaseKeepAlive: keepAliveMethod(context),
     LeaseTimeToLive: unary(context, TIME_TO_LIVE, ({ ID, keys }) => timeToLive(context, ID, keys)),
@@ -51,7 +51,6 @@ export function leaseMethods(context: EtcdContext, writes: Writes): Methods {
 }
 
 const GRANT = { request: LEASE_GRANT_REQUEST, response: LEASE_GRANT_RESPONSE };
-const REVOKE = { request: LEASE_ID_REQUEST, response: HEADER_ONLY };
 const TIME_TO_LIVE = { request: LEASE_TIME_TO_LIVE_REQUEST, response: LEASE_TIME_TO_LIVE_RESPONSE };
 const LEASES = { request: EMPTY_REQUEST, response: LEASE_LEASES_RESPONSE };
 

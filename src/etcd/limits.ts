@@ -10,7 +10,7 @@ export const ETCD_LIMITS = {
   /** Watchers of one stream; more are refused. */
   watchersPerStreamMax: 100_000,
   /** Unread answer bytes of a watching client. Above this, its watchers pause. */
-  watchUnreadBytesMax: 1024 * 1024,
+  watchUnreadBytesMax: 128 * 1024,
   /** Larger read answers are built piece by piece while they are sent. */
   heldAnswerBytesMax: 256 * 1024,
   /** Key and value bytes per page of such a read. A single pair may exceed it. */
@@ -18,11 +18,11 @@ export const ETCD_LIMITS = {
   /** Total attempts for a read that compactions interrupt before it answers. */
   readAttemptsMax: 5,
   /** Changes that a watcher scans per page. */
-  watchPageChangesMax: 1_000,
+  watchPageChangesMax: 500,
   /** Key and value bytes per page. A single revision may exceed it. */
   watchPageBytesMax: 256 * 1024,
-  /** Pages read for lagging watchers in one turn. */
-  watchPagesPerTurnMax: 32,
+  /** Pages read in one turn for up-to-date watchers, and again for lagging ones. */
+  watchPagesPerTurnMax: 16,
   /** Larger answers are split into fragments if the watcher asked for that. */
   watchFragmentBytesMax: 1.5 * 1024 * 1024,
   /** Interval of notifications to an idle watcher with progress_notify. */
@@ -55,6 +55,8 @@ export const ETCD_LIMITS = {
   hashAttemptsMax: 5,
   /** How long a hash waits for the end of a compaction. */
   compactionWaitMs: 5_000,
+  /** The same for a defragmentation, which can return only the space of removed rows. */
+  defragmentWaitMs: 10 * 60 * 1000,
   /** Snapshot files that one member builds and sends at a time. */
   snapshotsMax: 2,
   /** Bytes of a file in one message. */

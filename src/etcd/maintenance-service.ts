@@ -3,7 +3,7 @@ import { unavailable } from './cluster-service.ts';
 import { clusterHeaderOf, type EtcdContext, headerOf, type Methods, unary } from './context.ts';
 import { hashDatabase } from './database-hash.ts';
 import { errorOf, etcdError } from './errors.ts';
-import { hashKeys } from './hash-kv.ts';
+import { compactionsEnd, hashKeys } from './hash-kv.ts';
 import {
   ALARM_TYPE,
   HASH_KV_REQUEST,
@@ -21,9 +21,12 @@ export function maintenanceMethods(context: EtcdContext): Methods {
   return {
     Status: unary(context, STATUS, async () => status(context)),
     Alarm: alarmMethod(context),
-    // Pages freed by compaction are reused, so there is nothing to defragment. As in etcd, the
-    // response has no header.
-    Defragment: unary(context, DEFRAGMENT, async () => ({})),
+    Defragment: unary(context, DEFRAGMENT, async () => {
+      await compactionsEnd(context, context.limits.defragmentWaitMs);
+      await context.member.defragment();
+      // As in etcd, the response has no header.
+      return {};
+    }),
     Hash: unary(context, HASH, async () => {
       const { hash, revision } = await hashDatabase(context);
       return { header: headerOf(context, revision), hash };

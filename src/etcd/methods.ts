@@ -1,15 +1,18 @@
-import type { GrpcMethod } from '../grpc/index.ts';
+import { GRPC_STATUS, GrpcError, type GrpcMethod } from '../grpc/index.ts';
 import type { Clock, Random } from '../io/index.ts';
 import { authMethods } from './auth-service.ts';
 import { clusterMethods } from './cluster-service.ts';
 import {
+  decoded,
   type EtcdContext,
   type EtcdMember,
+  headerOf,
   type LoginRequest,
   type Methods,
   wantsLeader,
 } from './context.ts';
 import { electionMethods } from './election-service.ts';
+import { errorOf } from './errors.ts';
 import { healthMethods } from './health-service.ts';
 import { kvMethods } from './kv-service.ts';
 import { exceptForLearners } from './learner.ts';
@@ -17,9 +20,11 @@ import { leaseMethods } from './lease-service.ts';
 import { ETCD_LIMITS, type EtcdLimits } from './limits.ts';
 import { lockMethods } from './lock-service.ts';
 import { maintenanceMethods } from './maintenance-service.ts';
-import { refusedMethod } from './refused-method.ts';
+import { WATCH_REQUEST, WATCH_RESPONSE } from './messages/watch.ts';
+import { asQueueError } from './queue-method.ts';
 import { Writes } from './session-writes.ts';
 import { type WatcherCounts, WatchHub } from './watch-hub.ts';
+import { reasonOf, refusedWatcher } from './watch-refusal.ts';
 import { WatchStream } from './watch-stream.ts';
 
 export interface EtcdOptions {
@@ -91,5 +96,37 @@ function watchMethods(context: EtcdContext, hub: WatchHub): Methods {
         return new WatchStream(context, { hub, stream, wantsLeader: wantsLeader(call) });
       },
     },
+  };
+}
+
+/** A client that gets one of these has to log in again. */
+const LOGIN_ERRORS: ReadonlySet<number> = new Set([
+  GRPC_STATUS.INVALID_ARGUMENT,
+  GRPC_STATUS.UNAUTHENTICATED,
+]);
+
+/**
+ * The method for a caller without a valid login. Most methods refuse the call. A Watch stream stays
+ * open and refuses each watcher, because etcd's clients log in again only after that.
+ * @throws the refusal, in the service's wording.
+ */
+function refusedMethod(context: EtcdContext, path: string, refusal: unknown): GrpcMethod {
+  if (!(refusal instanceof GrpcError)) throw refusal;
+  const [, service, name] = path.split('/');
+  const isQueue = service === 'v3lockpb.Lock' || service === 'v3electionpb.Election';
+  if (isQueue && name !== 'Observe') throw asQueueError(refusal);
+  if (service !== 'etcdserverpb.Watch' || !LOGIN_ERRORS.has(refusal.code)) throw refusal;
+  return {
+    type: 'bidi',
+    open: (_call, stream) => ({
+      onMessage(message) {
+        if (decoded(WATCH_REQUEST, message).create_request === null) return;
+        const header = headerOf(context, context.member.feed.revision);
+        stream.send(WATCH_RESPONSE.encode({ header, ...refusedWatcher(reasonOf(refusal)) }));
+      },
+      onEnd() {},
+      onClosed() {},
+      onStopping: () => stream.end(errorOf({ code: 'STOPPING', message: '' })),
+    }),
   };
 }

@@ -3,7 +3,7 @@ import { compareBytes, concatBytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf } from './errors.ts';
 import { KEY_VALUE } from './messages/common.ts';
-import type { Change, ChangeId, StateRows } from './state-rows.ts';
+import type { Change, ChangeId, PastCounts, StateRows } from './state-rows.ts';
 
 /*
  * Plans the answer to a large range over several turns. The plan lists each key's last change at
@@ -29,6 +29,8 @@ export interface PlanOptions {
 
 /** Cost of reading a key in a page, in bytes. */
 const LOOK_BYTES = 512;
+/** Rows that a turn may read to derive the count. */
+const COUNT_STEPS_MAX = 256;
 /** Values are sorted by a prefix of this length. Only ties are read again. */
 const RANK_BYTES = 32;
 
@@ -56,6 +58,7 @@ export async function planRange(
     if (rows === null) throw errorOf({ code: 'STOPPING', message: '' });
     if (member.feed.compactRevision > options.revision) return null;
     search.look(rows, context.limits.readPageBytesMax);
+    search.shareCount(member.pastCounts());
     await new Promise<void>((resolve) => clock.defer(resolve));
   }
   const rows = member.rows();
@@ -71,13 +74,18 @@ class Search {
   readonly #neededMax: number;
   readonly #found: Found[] = [];
   #from: Uint8Array | null;
+  /** Keys scanned so far. */
   #count = 0;
+  /** Keys of the whole range; null while unknown. */
+  #total: number | null;
 
   constructor(range: Range, options: PlanOptions) {
     const { limit, order, countOnly } = range;
     this.#range = range;
     this.#options = options;
-    const isWhole = limit === null || order !== undefined;
+    this.#total = options.count;
+    const isSorted = order !== undefined && (order.target !== 'key' || order.descending);
+    const isWhole = limit === null || isSorted;
     this.#neededMax = countOnly ? 0 : isWhole ? Number.MAX_SAFE_INTEGER : limit + 1;
     this.#from = range.range.from;
   }
@@ -89,7 +97,7 @@ class Search {
   /** Looks at the next keys. */
   look(rows: StateRows, bytesMax: number): void {
     const { range, bounds } = this.#range;
-    const { revision, count } = this.#options;
+    const { revision } = this.#options;
     let bytesLeft = bytesMax;
     const from = this.#from ?? range.from;
     this.#from = null;
@@ -100,11 +108,20 @@ class Search {
         const change = changeAt(rows, by);
         if (isWithin(by, change, bounds)) this.#found.push(this.#foundAt(by, change));
         bytesLeft -= change.after.value.length;
-      } else if (count !== null) return;
+      } else if (this.#total !== null) return;
       if (bytesLeft > 0) continue;
       this.#from = successorOf(key);
       return;
     }
+  }
+
+  /** The scan and the cache both work towards the count. The first to finish tells the other. */
+  shareCount(counts: PastCounts): void {
+    if (this.#total !== null || this.#found.length < this.#neededMax) return;
+    const { range } = this.#range;
+    const { revision } = this.#options;
+    if (this.isOver) counts.remember(range, { revision, count: this.#count });
+    else this.#total = counts.count(range, { revision, stepsMax: COUNT_STEPS_MAX });
   }
 
   plan(rows: StateRows): RangePlan {
@@ -116,7 +133,7 @@ class Search {
       keysOnly,
       bytes: cut.reduce((sum, { bytes }) => sum + bytes, 0),
       more: cut.length < ordered.length,
-      count: this.#options.count ?? this.#count,
+      count: this.#total ?? this.#count,
     };
   }
 

@@ -178,3 +178,24 @@ test('a range at a revision that is compacted meanwhile is refused as compacted'
   const answer = world.call('Range', RANGE, { request, limits: SMALL });
   await expect(answer).rejects.toThrow('etcdserver: mvcc: required revision has been compacted');
 });
+
+test('large pages of a past revision have exact counts, without a scan of the rest', async () => {
+  const world = new ReadWorld();
+  const prng = new Prng(6);
+  const keyOf = (n: number): Uint8Array => utf8Bytes(`a${1_000 + n}`);
+  for (let n = 0; n < 900; n++) {
+    world.apply({ type: 'put', key: keyOf(n), value: keyOf(n), prevKv: false });
+  }
+  const { revision } = world.machine;
+  let turns = 0;
+  world.onTurn = () => {
+    turns++;
+    world.apply(randomOperation(prng));
+  };
+  for (let seen = 0; seen < 50; seen += 10) {
+    const request = { ...EVERYTHING, key: keyOf(seen), limit: 10, revision };
+    const { count, more, kvs } = await world.call('Range', RANGE, { request, limits: SMALL });
+    expect([count, more, kvs.length]).toEqual([900 - seen, true, 10]);
+  }
+  expect(turns).toBeLessThan(100);
+});

@@ -10,7 +10,8 @@ import type { GrpcReply, MessageSource } from '../grpc/index.ts';
 import type { Draft } from '../lib/index.ts';
 import { type AnswerTo, ask, type EtcdContext, headerOf } from './context.ts';
 import { errorOf, expectType } from './errors.ts';
-import { innerHeader, rangeResponse, txnResponse } from './kv-translate.ts';
+import { encodeRangeResponse } from './kv-responses.ts';
+import { innerHeader, txnResponse } from './kv-translate.ts';
 import type { ResponseHeader } from './messages/common.ts';
 import { RANGE_RESPONSE, TXN_RESPONSE } from './messages/kv.ts';
 import { nested, type Parts, PlannedMessage } from './planned-message.ts';
@@ -39,7 +40,7 @@ export function readRange(
       const result = smallAnswer(bytes, 'range');
       if (result === null) return answerLargeRange(context, range, reply);
       const header = headerOf(context, result.revision);
-      reply.answer(RANGE_RESPONSE.encode(rangeResponse(result, header)));
+      reply.answer(encodeRangeResponse(result, header));
     } catch (error) {
       reply.fail(error);
     }
@@ -92,7 +93,7 @@ async function planned(
 
 /** Reads locally, because the first attempt confirmed that the state is recent enough. */
 async function planLargeRange(context: EtcdContext, range: Range): Promise<Parts | null> {
-  // Current keys are counted up front. Keys at a past revision are counted during the scan.
+  // Current keys are counted up front. Keys at a past revision are counted while planning.
   if (range.revision !== null) {
     const { revision } = context.member.feed;
     return rangeParts(context, range, {

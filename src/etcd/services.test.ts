@@ -300,6 +300,9 @@ test('hashes change with what is written, and with nothing else', async () => {
     expect(all.header?.revision).toBe(keys.header?.revision);
     return [all.hash, keys.hash];
   };
+  // A lease of an earlier test could expire between two hashes.
+  const { leases } = await ok(caller().call(call.LEASES, {}));
+  for (const { ID } of leases) await caller().call(call.REVOKE, { ID });
   const before = await hashes();
   await ok(caller().call(call.RANGE, { key: key('hashed') }));
   expect(await hashes()).toEqual(before);

@@ -9,7 +9,7 @@ import {
   type SessionRef,
 } from '../api/index.ts';
 import { type GrpcCall, GrpcError, type GrpcUnaryMethod, replyWith } from '../grpc/index.ts';
-import type { Draft, MessageType } from '../lib/index.ts';
+import type { MessageType } from '../lib/index.ts';
 import {
   type AnswerTo,
   type EtcdContext,
@@ -38,10 +38,10 @@ export interface Write {
 }
 
 /** A single-operation method: converts the request and the result. */
-export interface OperationMethod<Request, Response, T extends Operation['type']> {
+export interface OperationMethod<Request, T extends Operation['type']> {
   /** @throws GrpcError if the request is refused before execution. */
   readonly operationOf: (request: Request) => Operation & { readonly type: T };
-  readonly responseOf: (result: AnswerTo<T>, write: Write) => Draft<Response>;
+  readonly responseOf: (result: AnswerTo<T>, write: Write) => Uint8Array;
 }
 
 /**
@@ -77,25 +77,23 @@ export class Writes {
   }
 
   /** Builds a single-operation method. These are the busiest, so they avoid promises. */
-  method<Request, Response, T extends Operation['type']>(
-    types: { readonly request: MessageType<Request>; readonly response: MessageType<Response> },
-    { operationOf, responseOf }: OperationMethod<Request, Response, T>,
+  method<Request, T extends Operation['type']>(
+    type: MessageType<Request>,
+    { operationOf, responseOf }: OperationMethod<Request, T>,
   ): GrpcUnaryMethod {
-    const encoded = (result: AnswerTo<T>, write: Write): Uint8Array =>
-      types.response.encode(responseOf(result, write));
-    return encodedUnary(this.#context, types.request, (request, call, reply) => {
+    return encodedUnary(this.#context, type, (request, call, reply) => {
       const ref = placeIn(call, this.#context);
       if (ref === null) {
         executeFor<T>(
           this.#context,
           operationOf(request),
-          (result) => reply.answer(encoded(result, this.#plain)),
+          (result) => reply.answer(responseOf(result, this.#plain)),
           (error) => reply.fail(error),
         );
         return;
       }
       const response = this.#runNumbered(call, ref, async (write) =>
-        encoded(await write.execute<T>(operationOf(request)), write),
+        responseOf(await write.execute<T>(operationOf(request)), write),
       );
       replyWith(response, reply);
     });

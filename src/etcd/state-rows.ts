@@ -34,6 +34,14 @@ export interface StateRows {
   leases(): Iterable<{ readonly lease: bigint; readonly ttlMs: number }>;
 }
 
+/** A member's cache of key counts at uncompacted revisions. */
+export interface PastCounts {
+  /** Null if `stepsMax` rows were not enough to derive the count. The next call continues. */
+  count(range: KeyRange, at: { revision: number; stepsMax: number }): number | null;
+  /** Records the result of a scan. */
+  remember(range: KeyRange, found: { revision: number; count: number }): void;
+}
+
 /** How far the history goes. */
 export interface HistorySpan {
   /** The oldest revision that can be read; 0 while nothing was compacted. */

@@ -1,20 +1,38 @@
-import type { ChangesPage, KeyRange, StateFeed } from '../api/index.ts';
+import {
+  type AuthState,
+  type ChangeEvent,
+  type ChangesPage,
+  type KeyRange,
+  KvError,
+} from '../api/index.ts';
 import type { Timer } from '../io/index.ts';
 import type { EtcdContext } from './context.ts';
-import type { EtcdLimits } from './limits.ts';
+import { type RangeGroup, RangeIndex } from './watch-index.ts';
 
 /** Delay before retrying followers that a slow client blocks. */
 const LATER_MS = 50;
+/**
+ * A message costs far more than an event. So after sending the same events to many followers, the
+ * hub rests, and their next messages carry several events.
+ */
+const COPIES_PER_REST_MS = 10;
+const REST_MS_MAX = 10;
 
-/** A reader that follows the history. */
+const EVERYTHING: KeyRange = { from: new Uint8Array(0), to: null };
+
+/** A reader that follows the history. Its methods may add and remove followers. */
 export interface Follower {
-  /**
-   * Advances as far as this turn's pages and the client allow. Returns true if it can continue in
-   * the next turn.
-   */
-  follow(pages: Pages): boolean;
-  /** The next revision of each of its watchers. */
-  readonly places: readonly number[];
+  readonly range: KeyRange;
+  /** If false, its events may still carry previous values. */
+  readonly prevKv: boolean;
+  /** True while it accepts no events. Call `WatchHub.resume` when that ends. */
+  isBlocked(): boolean;
+  /** Takes its next events, up to `revision`. Their bytes are valid only during the call. */
+  onEvents(events: readonly ChangeEvent[], revision: number): void;
+  /** Its next changes were compacted. The hub has removed it. */
+  onCompacted(compactRevision: number): void;
+  /** Users, roles or permissions have changed. Called before any further event. */
+  onRightsChanged?(): void;
 }
 
 /** Statistics about the watchers. */
@@ -26,75 +44,121 @@ export interface WatcherCounts {
   readonly pending: number;
 }
 
-/** The pages of history read in one turn of the event loop. */
-export interface Pages {
-  /** The newest revision. */
-  readonly revision: number;
-  /**
-   * The page that starts at `from`. It may include changes outside the range. Null if this turn's
-   * read budget is spent.
-   * @throws KvError COMPACTED.
-   */
-  next(wanted: WantedPage): ChangesPage | null;
-}
-
-export interface WantedPage {
-  readonly from: number;
+/**
+ * A follower's position in the history.
+ * - `live`: it has all changes up to the hub's revision, even if `next` is lower.
+ * - `lagging`: it needs older changes.
+ * - `blocked`: it needs older changes, but its client has to read first.
+ */
+interface Cursor {
+  readonly follower: Follower;
   readonly range: KeyRange;
-  readonly prevKv: boolean;
+  state: 'live' | 'lagging' | 'blocked' | 'removed';
+  /** It wants no change below this revision. */
+  next: number;
 }
 
 /**
- * Wakes followers when the history grows. Nothing is queued: a follower is a cursor that advances
- * when its client can accept more. Up-to-date followers, usually all of them, share one read.
- * Lagging followers read their own pages, a limited number per turn.
+ * Hands the history to its followers. Nothing is queued: a follower is a cursor that advances when
+ * its client can accept more. Live followers share one read, and a change costs nothing for those
+ * that do not watch its key. Lagging followers share pages too, if they are close to each other.
  */
 export class WatchHub {
   readonly #context: EtcdContext;
-  readonly #followers = new Set<Follower>();
-  /** The followers in round-robin order. Null if the list must be rebuilt. */
-  #turns: readonly Follower[] | null = null;
-  /** The follower that goes first in the next turn, because the last turn did not reach it. */
-  #first = 0;
-  /** The revision that shared reads have reached. Followers below it read their own pages. */
+  readonly #cursors = new Map<Follower, Cursor>();
+  readonly #index = new RangeIndex<Cursor>();
+  /** In round-robin order. */
+  readonly #lagging = new Set<Cursor>();
+  readonly #blocked = new Set<Cursor>();
+  #afterTurn = new Set<() => void>();
+  /** The number of followers that want previous values. */
+  #prevKvs = 0;
+  /** The revision that live followers have reached. */
   #revision = 0;
+  /** The auth state that all followers were last checked against. */
+  #checked: AuthState | null = null;
   #isScheduled = false;
+  /** When the last turn ended with pages left to read; null if it left none. */
+  #pausedMs: number | null = null;
+  /** True if a blocked follower may accept events again. */
+  #mayResume = false;
   #later: Timer | null = null;
+  #rest: Timer | null = null;
   #unsubscribe: (() => void) | null = null;
 
   constructor(context: EtcdContext) {
     this.#context = context;
   }
 
-  add(follower: Follower): void {
-    this.#followers.add(follower);
-    this.#turns = null;
-    const { feed } = this.#context.member;
-    this.#unsubscribe ??= feed.onApplied(() => {
-      if (feed.revision > this.#revision) this.schedule();
-    });
+  /** The follower gets the changes from revision `from` on, never during this call. */
+  add(follower: Follower, from: number): void {
+    const { feed, auth } = this.#context.member;
+    if (this.#unsubscribe === null) {
+      this.#revision = feed.revision;
+      this.#checked = auth;
+      this.#unsubscribe = feed.onApplied(() => {
+        if (this.#rest === null && feed.revision > this.#revision) this.#schedule();
+      });
+    }
+    const cursor: Cursor = { follower, range: follower.range, state: 'live', next: from };
+    this.#cursors.set(follower, cursor);
+    this.#index.add(cursor);
+    if (follower.prevKv) this.#prevKvs++;
+    this.#moveTo(cursor, from);
+    if (from <= feed.revision) this.#schedule();
   }
 
+  /** Safe to call twice. */
   remove(follower: Follower): void {
-    this.#followers.delete(follower);
-    this.#turns = null;
-    if (this.#followers.size > 0) return;
+    const cursor = this.#cursors.get(follower);
+    if (cursor === undefined) return;
+    this.#cursors.delete(follower);
+    this.#index.remove(cursor);
+    if (follower.prevKv) this.#prevKvs--;
+    this.#become(cursor, 'removed');
+    if (this.#cursors.size > 0) return;
     this.#later?.cancel();
     this.#later = null;
+    this.#rest?.cancel();
+    this.#rest = null;
     this.#unsubscribe?.();
     this.#unsubscribe = null;
   }
 
+  /** True if the follower has got all its changes up to the newest revision. */
+  isSynced(follower: Follower): boolean {
+    const cursor = this.#cursors.get(follower);
+    return cursor !== undefined && this.#nextOf(cursor) > this.#context.member.feed.revision;
+  }
+
   count(): WatcherCounts {
     const { revision } = this.#context.member.feed;
-    const places = [...this.#followers].flatMap((follower) => follower.places);
+    const places = Array.from(this.#cursors.values(), (cursor) => this.#nextOf(cursor));
     const slow = places.filter((next) => next <= revision);
     const pending = slow.reduce((sum, next) => sum + revision - next + 1, 0);
     return { watchers: places.length, slow: slow.length, pending };
   }
 
-  /** Schedules a turn because a follower can advance. */
-  schedule(): void {
+  /** Retries the blocked followers. */
+  resume(): void {
+    this.#mayResume = true;
+    this.#schedule();
+  }
+
+  /** The same after a delay. */
+  resumeLater(): void {
+    this.#later ??= this.#context.clock.setTimer(LATER_MS, () => {
+      this.#later = null;
+      this.resume();
+    });
+  }
+
+  /** Calls the listener once, after followers have next had a chance to advance. */
+  afterTurn(listener: () => void): void {
+    this.#afterTurn.add(listener);
+  }
+
+  #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
     this.#context.clock.defer(() => {
@@ -103,78 +167,164 @@ export class WatchHub {
     });
   }
 
-  /** Schedules a delayed turn for blocked followers. */
-  scheduleLater(): void {
-    this.#later ??= this.#context.clock.setTimer(LATER_MS, () => {
-      this.#later = null;
-      this.schedule();
+  #run(): void {
+    const { member } = this.#context;
+    if (member.auth !== this.#checked) {
+      this.#checked = member.auth;
+      for (const follower of this.#cursors.keys()) follower.onRightsChanged?.();
+    }
+    if (this.#mayResume) this.#unblock();
+    this.#servePages();
+    if (this.#afterTurn.size === 0) return;
+    const listeners = this.#afterTurn;
+    this.#afterTurn = new Set();
+    for (const listener of listeners) listener();
+  }
+
+  /** A backlog gets as much time as all other work, so that neither starves the other. */
+  #servePages(): void {
+    const { clock, limits } = this.#context;
+    const startMs = clock.nowMs();
+    const endMs = startMs + (startMs - (this.#pausedMs ?? startMs));
+    this.#pausedMs = null;
+    for (let pages = 0; pages < limits.watchPagesPerTurnMax; pages++) {
+      if (this.#hasNews()) this.#serveLive();
+      this.#serveLagging();
+      if (!this.#hasNews() && this.#lagging.size === 0) return;
+      if (clock.nowMs() > endMs) break;
+    }
+    this.#pausedMs = clock.nowMs();
+    this.#schedule();
+  }
+
+  #hasNews(): boolean {
+    return this.#cursors.size > 0 && this.#context.member.feed.revision > this.#revision;
+  }
+
+  #unblock(): void {
+    this.#mayResume = false;
+    for (const cursor of this.#blocked) {
+      if (!cursor.follower.isBlocked()) this.#moveTo(cursor, cursor.next);
+    }
+  }
+
+  #serveLive(): void {
+    const from = this.#revision + 1;
+    const page = this.#read({ from, range: EVERYTHING, prevKv: this.#prevKvs > 0 });
+    if (page === null) {
+      this.#revision = this.#context.member.feed.revision;
+      for (const cursor of this.#cursors.values()) {
+        if (cursor.state === 'live') this.#moveTo(cursor, Math.max(cursor.next, from));
+      }
+      return;
+    }
+    // Set this first, so that a follower added meanwhile is live only if it starts after the page.
+    this.#revision = page.next - 1;
+    const messages = this.#deliver(page, (cursor) => cursor.state === 'live');
+    this.#restAfter(messages - page.events.length);
+  }
+
+  #restAfter(copies: number): void {
+    if (copies < COPIES_PER_REST_MS || this.#cursors.size === 0) return;
+    const restMs = Math.min(REST_MS_MAX, Math.floor(copies / COPIES_PER_REST_MS));
+    this.#rest ??= this.#context.clock.setTimer(restMs, () => {
+      this.#rest = null;
+      if (this.#hasNews()) this.#schedule();
     });
   }
 
-  #run(): void {
-    const { member, limits } = this.#context;
-    const pages = new TurnPages(member.feed, { liveFrom: this.#revision + 1, limits });
-    const followers = this.#turns ?? [...this.#followers];
-    this.#turns = followers;
-    let again = false;
-    for (let i = 0; i < followers.length; i++) {
-      const at = (this.#first + i) % followers.length;
-      if (followers[at]?.follow(pages) === true) again = true;
-      if (pages.isSpent) {
-        this.#first = at;
-        return this.schedule();
+  /** Reads one page at or shortly before the first lagging follower, for all that it helps. */
+  #serveLagging(): void {
+    const [first] = this.#lagging;
+    if (first === undefined) return;
+    const reach = this.#context.limits.watchPageChangesMax;
+    const near = [...this.#lagging].filter(({ next }) => Math.abs(next - first.next) < reach);
+    const page = this.#read({
+      from: near.reduce((lowest, { next }) => Math.min(lowest, next), first.next),
+      range: near.length === 1 ? first.range : EVERYTHING,
+      prevKv: near.some(({ follower }) => follower.prevKv),
+    });
+    if (page === null) return this.#removeCompacted();
+    const served = new Set(near.filter(({ next }) => next < page.next));
+    this.#deliver(page, (cursor) => served.has(cursor));
+    for (const cursor of served) if (cursor.state === 'lagging') this.#moveTo(cursor, page.next);
+  }
+
+  #removeCompacted(): void {
+    const { compactRevision } = this.#context.member.feed;
+    for (const { follower, next } of this.#lagging) {
+      if (next >= compactRevision) continue;
+      this.remove(follower);
+      follower.onCompacted(compactRevision);
+    }
+  }
+
+  /** Returns the number of followers that got events. */
+  #deliver(page: ChangesPage, isServed: (cursor: Cursor) => boolean): number {
+    let served = 0;
+    for (const [{ items }, events] of this.#byGroup(page.events)) {
+      for (const cursor of items) {
+        if (!isServed(cursor)) continue;
+        const wanted = eventsFrom(events, cursor.next);
+        const [first] = wanted;
+        if (first === undefined) continue;
+        if (cursor.follower.isBlocked()) {
+          cursor.next = first.kv.modRevision;
+          this.#become(cursor, 'blocked');
+          continue;
+        }
+        cursor.follower.onEvents(wanted, page.next - 1);
+        served++;
       }
     }
-    this.#revision = pages.reached;
-    if (again) this.schedule();
-  }
-}
-
-class TurnPages implements Pages {
-  readonly revision: number;
-  readonly #feed: StateFeed;
-  readonly #limits: EtcdLimits;
-  readonly #liveFrom: number;
-  /** All changes since the last turn, with and without previous values. */
-  readonly #live: { with: ChangesPage | null; without: ChangesPage | null } = {
-    with: null,
-    without: null,
-  };
-  #read = 0;
-
-  constructor(feed: StateFeed, options: { liveFrom: number; limits: EtcdLimits }) {
-    this.#feed = feed;
-    this.#limits = options.limits;
-    this.#liveFrom = options.liveFrom;
-    this.revision = feed.revision;
+    return served;
   }
 
-  /** True if this turn's read budget is spent. */
-  get isSpent(): boolean {
-    return this.#read > this.#limits.watchPagesPerTurnMax;
-  }
-
-  /** The revision that the shared pages reach. */
-  get reached(): number {
-    const { with: some, without: others } = this.#live;
-    const end = this.revision + 1;
-    return Math.min(some?.next ?? end, others?.next ?? end) - 1;
-  }
-
-  next(wanted: WantedPage): ChangesPage | null {
-    if (wanted.from === this.#liveFrom) {
-      const kind = wanted.prevKv ? 'with' : 'without';
-      this.#live[kind] ??= this.#page({ ...wanted, range: EVERYTHING });
-      return this.#live[kind];
+  #byGroup(events: readonly ChangeEvent[]): Map<RangeGroup<Cursor>, ChangeEvent[]> {
+    const byGroup = new Map<RangeGroup<Cursor>, ChangeEvent[]>();
+    for (const event of events) {
+      for (const group of this.#index.groupsOf(event.kv.key)) {
+        const known = byGroup.get(group);
+        if (known === undefined) byGroup.set(group, [event]);
+        else known.push(event);
+      }
     }
-    this.#read++;
-    return this.isSpent ? null : this.#page(wanted);
+    return byGroup;
   }
 
-  #page(wanted: WantedPage): ChangesPage {
-    const { watchPageChangesMax: changesMax, watchPageBytesMax: bytesMax } = this.#limits;
-    return this.#feed.changes({ ...wanted, changesMax, bytesMax });
+  /** Null if `from` is compacted. */
+  #read(wanted: { from: number; range: KeyRange; prevKv: boolean }): ChangesPage | null {
+    const { member, limits } = this.#context;
+    const { watchPageChangesMax: changesMax, watchPageBytesMax: bytesMax } = limits;
+    try {
+      return member.feed.changes({ ...wanted, changesMax, bytesMax });
+    } catch (cause) {
+      if (cause instanceof KvError && cause.code === 'COMPACTED') return null;
+      throw cause;
+    }
+  }
+
+  #nextOf({ state, next }: Cursor): number {
+    return state === 'live' ? Math.max(next, this.#revision + 1) : next;
+  }
+
+  #moveTo(cursor: Cursor, next: number): void {
+    cursor.next = next;
+    this.#become(cursor, next > this.#revision ? 'live' : 'lagging');
+  }
+
+  #become(cursor: Cursor, state: Cursor['state']): void {
+    if (cursor.state === 'lagging') this.#lagging.delete(cursor);
+    if (cursor.state === 'blocked') this.#blocked.delete(cursor);
+    cursor.state = state;
+    if (state === 'lagging') this.#lagging.add(cursor);
+    if (state === 'blocked') this.#blocked.add(cursor);
   }
 }
 
-const EVERYTHING: KeyRange = { from: new Uint8Array(0), to: null };
+/** Usually returns the same array, so that the followers of one range can share its encoding. */
+function eventsFrom(events: readonly ChangeEvent[], revision: number): readonly ChangeEvent[] {
+  const at = events.findIndex(({ kv }) => kv.modRevision >= revision);
+  if (at === 0) return events;
+  return at < 0 ? [] : events.slice(at);
+}

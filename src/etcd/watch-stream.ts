@@ -1,20 +1,11 @@
-import {
-  type AuthState,
-  type ChangeEvent,
-  isInside,
-  type KeyRange,
-  KvError,
-  keyRange,
-} from '../api/index.ts';
+import { type ChangeEvent, type KeyRange, keyRange } from '../api/index.ts';
 import type { GrpcStream, GrpcStreamHandlers } from '../grpc/index.ts';
 import type { Timer } from '../io/index.ts';
 import type { Draft } from '../lib/index.ts';
 import { compareBytes } from '../lib/index.ts';
 import { decoded, type EtcdContext, headerOf, NO_LEADER } from './context.ts';
 import { etcdError } from './errors.ts';
-import { keyValueOf } from './kv-translate.ts';
 import { watchLeader } from './leader-watch.ts';
-import { EVENT_TYPE, type EventMessage } from './messages/common.ts';
 import {
   FILTER,
   WATCH_REQUEST,
@@ -22,19 +13,16 @@ import {
   type WatchCreateRequest,
   type WatchResponse,
 } from './messages/watch.ts';
-import type { Follower, Pages, WatchHub } from './watch-hub.ts';
+import { eventsResponse } from './watch-events.ts';
+import type { Follower, WatchHub } from './watch-hub.ts';
 import { denialOf, NO_WATCH_ID, refusedWatcher } from './watch-refusal.ts';
 
-interface Watcher {
+interface Watcher extends Follower {
   readonly id: number;
-  readonly range: KeyRange;
-  readonly prevKv: boolean;
-  /** Change types to skip. */
-  readonly filters: ReadonlySet<ChangeEvent['type']>;
+  readonly skipsPuts: boolean;
+  readonly skipsDeletes: boolean;
   readonly fragment: boolean;
   readonly progressNotify: boolean;
-  /** Every wanted change below this revision was sent. */
-  next: number;
   /** Nothing was sent since the last round of progress notifications. */
   isQuiet: boolean;
 }
@@ -43,17 +31,11 @@ interface Watcher {
  * One Watch stream and its watchers. A watcher is a cursor that advances as its client reads. It
  * sees every change once and in order, or learns that its revision is compacted.
  */
-export class WatchStream implements Follower, GrpcStreamHandlers {
+export class WatchStream implements GrpcStreamHandlers {
   readonly #context: EtcdContext;
   readonly #hub: WatchHub;
   readonly #stream: GrpcStream;
   readonly #watchers = new Map<number, Watcher>();
-  /** The auth state that all watchers were last checked against. */
-  #checked: AuthState;
-  /** The watchers in round-robin order. Null if the list must be rebuilt. */
-  #turns: readonly Watcher[] | null = null;
-  /** The watcher that goes first, because the last turn stopped there. */
-  #first = 0;
   #nextId = 0;
   /** Progress requests that wait until all watchers have caught up. */
   #progressWanted = 0;
@@ -67,9 +49,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
     this.#context = context;
     this.#hub = hub;
     this.#stream = stream;
-    this.#checked = context.member.auth;
     this.#leaderTimer = wantsLeader ? watchLeader(context, () => stream.end(NO_LEADER)) : null;
-    hub.add(this);
   }
 
   // ── what happens on the stream ───────────────────────────────────────────────────────────────
@@ -85,7 +65,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
   onEnd(): void {}
 
   onDrain(): void {
-    this.#hub.schedule();
+    this.#hub.resume();
   }
 
   onStopping(): void {
@@ -93,7 +73,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
   }
 
   onClosed(): void {
-    this.#hub.remove(this);
+    this.#progressWanted = 0;
     for (const id of [...this.#watchers.keys()]) this.#remove(id);
     this.#progressTimer?.cancel();
     this.#leaderTimer?.cancel();
@@ -108,12 +88,11 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
     const refusal =
       this.#denial(request) ?? this.#refusal(request) ?? watches?.open()?.message ?? null;
     if (refusal !== null) return this.#send(refusedWatcher(refusal), revision);
-    const watcher = this.#watcher(request, revision);
+    const watcher = this.#watcher(request);
     this.#watchers.set(watcher.id, watcher);
-    this.#turns = null;
+    this.#hub.add(watcher, request.start_revision === 0 ? revision + 1 : request.start_revision);
     this.#send({ watch_id: watcher.id, created: true }, revision);
     if (watcher.progressNotify) this.#armProgress();
-    if (watcher.next <= revision) this.#hub.schedule();
   }
 
   /** The permission error in etcd's wording, or null if the watch is allowed. */
@@ -129,24 +108,28 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
       return 'mvcc: duplicate watch ID provided on the WatchStream';
     }
     const { watchersPerStreamMax } = this.#context.limits;
-    return this.#watchers.size < watchersPerStreamMax ? null : 'too many watchers on one stream';
+    return this.#watchers.size < watchersPerStreamMax
+      ? null
+      : `too many watchers on one stream: at most ${watchersPerStreamMax}; open another stream`;
   }
 
-  #watcher(request: WatchCreateRequest, revision: number): Watcher {
-    const { key, range_end, filters, start_revision } = request;
-    const passed = new Set<ChangeEvent['type']>();
-    if (filters.includes(FILTER.NOPUT)) passed.add('put');
-    if (filters.includes(FILTER.NODELETE)) passed.add('delete');
-    return {
+  #watcher(request: WatchCreateRequest): Watcher {
+    const { key, range_end, filters } = request;
+    const watcher: Watcher = {
       id: request.watch_id === 0 ? this.#freeId() : request.watch_id,
       range: rangeOf(key.slice(), range_end.slice()),
       prevKv: request.prev_kv,
-      filters: passed,
+      skipsPuts: filters.includes(FILTER.NOPUT),
+      skipsDeletes: filters.includes(FILTER.NODELETE),
       fragment: request.fragment,
       progressNotify: request.progress_notify,
-      next: start_revision === 0 ? revision + 1 : start_revision,
       isQuiet: true,
+      isBlocked: this.#isBlocked,
+      onEvents: (events, revision) => this.#sendEvents(watcher, events, revision),
+      onCompacted: (compactRevision) => this.#cancelCompacted(watcher, compactRevision),
+      onRightsChanged: () => this.#checkRights(watcher),
     };
+    return watcher;
   }
 
   #freeId(): number {
@@ -162,98 +145,65 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
   }
 
   #remove(id: number): boolean {
-    this.#turns = null;
-    const wasThere = this.#watchers.delete(id);
-    if (wasThere) this.#context.member.watches?.close();
-    return wasThere;
-  }
-
-  get places(): readonly number[] {
-    return [...this.#watchers.values()].map(({ next }) => next);
+    const watcher = this.#watchers.get(id);
+    if (watcher === undefined) return false;
+    this.#watchers.delete(id);
+    this.#hub.remove(watcher);
+    this.#context.member.watches?.close();
+    return true;
   }
 
   // ── following ────────────────────────────────────────────────────────────────────────────────
 
-  follow(pages: Pages): boolean {
-    this.#checkRights();
-    const turns = this.#turns ?? [...this.#watchers.values()];
-    this.#turns = turns;
-    let again = false;
-    for (let i = 0; i < turns.length; i++) {
-      const at = (this.#first + i) % turns.length;
-      const watcher = turns[at];
-      if (watcher === undefined || watcher.next > pages.revision) continue;
-      const isBlocked = this.#isBlocked();
-      if (isBlocked || !this.#advance(watcher, pages)) {
-        this.#first = at;
-        return !isBlocked;
-      }
-      if (watcher.next <= pages.revision) again = true;
-    }
-    this.#answerProgress();
-    return again;
-  }
-
-  /** Cancels watchers that lost their rights after a change to users, roles or permissions. */
-  #checkRights(): void {
-    const { auth, refusalOf } = this.#context.member;
-    if (auth === this.#checked) return;
-    this.#checked = auth;
-    for (const { id, range } of [...this.#watchers.values()]) {
-      const denial = denialOf(refusalOf({ read: range }));
-      if (denial === null) continue;
-      this.#remove(id);
-      const ended = { watch_id: id, canceled: true, cancel_reason: denial };
-      this.#send(ended, this.#context.member.feed.revision);
-    }
+  /** Cancels the watcher if it has lost its rights. */
+  #checkRights({ id, range }: Watcher): void {
+    const { feed, refusalOf } = this.#context.member;
+    const denial = denialOf(refusalOf({ read: range }));
+    if (denial === null) return;
+    this.#remove(id);
+    this.#send({ watch_id: id, canceled: true, cancel_reason: denial }, feed.revision);
   }
 
   /** The client has to read first. */
-  #isBlocked(): boolean {
+  readonly #isBlocked = (): boolean => {
     if (this.#stream.bufferedBytes >= this.#context.limits.watchUnreadBytesMax) return true;
     if (!this.#stream.isCrowded) return false;
     // Reads on other streams are not reported here.
-    this.#hub.scheduleLater();
+    this.#hub.resumeLater();
     return true;
-  }
+  };
 
-  /** Sends the watcher's next page; false when there is none in this turn. */
-  #advance(watcher: Watcher, pages: Pages): boolean {
-    try {
-      const { range, prevKv, next: from } = watcher;
-      const page = pages.next({ from, range, prevKv });
-      if (page === null) return false;
-      this.#sendEvents(watcher, page.events, page.next - 1);
-      watcher.next = page.next;
-    } catch (cause) {
-      if (!(cause instanceof KvError && cause.code === 'COMPACTED')) throw cause;
-      this.#remove(watcher.id);
-      const compact_revision = cause.compactRevision ?? 0;
-      // As in etcd, this answer carries no revision.
-      this.#send({ watch_id: watcher.id, canceled: true, compact_revision }, 0);
-    }
-    return true;
+  #cancelCompacted({ id }: Watcher, compactRevision: number): void {
+    this.#remove(id);
+    // As in etcd, this answer carries no revision.
+    this.#send({ watch_id: id, canceled: true, compact_revision: compactRevision }, 0);
   }
 
   #sendEvents(watcher: Watcher, changes: readonly ChangeEvent[], revision: number): void {
-    const { range, filters, id } = watcher;
-    const wanted = changes.filter(({ type, kv }) => !filters.has(type) && isInside(kv.key, range));
+    const { id, prevKv, skipsPuts, skipsDeletes } = watcher;
+    const isWanted = ({ type }: ChangeEvent): boolean =>
+      !(type === 'put' ? skipsPuts : skipsDeletes);
+    const wanted = skipsPuts || skipsDeletes ? changes.filter(isWanted) : changes;
     if (wanted.length === 0) return;
     watcher.isQuiet = false;
-    const parts = watcher.fragment ? this.#fragments(wanted) : [wanted];
+    const parts = watcher.fragment ? this.#fragments(wanted, prevKv) : [wanted];
+    const header = headerOf(this.#context, revision);
     for (const [i, part] of parts.entries()) {
       const fragment = i < parts.length - 1;
-      this.#send({ watch_id: id, fragment, events: part.map(eventOf) }, revision);
+      this.#stream.send(eventsResponse(part, { header, id, fragment, prevKv }));
     }
   }
 
   /** Splits the changes into as few fragments as the limit allows. One event always fits. */
-  #fragments(changes: readonly ChangeEvent[]): readonly (readonly ChangeEvent[])[] {
+  #fragments(
+    changes: readonly ChangeEvent[],
+    prevKv: boolean,
+  ): readonly (readonly ChangeEvent[])[] {
     const parts: ChangeEvent[][] = [];
     let part: ChangeEvent[] = [];
     let bytes = 0;
     for (const change of changes) {
-      const size = sizeOf(change);
+      const size = sizeOf(prevKv ? change : { ...change, prevKv: null });
       if (part.length > 0 && bytes + size > this.#context.limits.watchFragmentBytesMax) {
         parts.push(part);
         part = [];
@@ -273,16 +223,17 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
   }
 
   /** Answers progress requests once all watchers are at the same revision. */
-  #answerProgress(): void {
+  readonly #answerProgress = (): void => {
+    if (this.#progressWanted === 0) return;
+    if (!this.#isSynced()) return this.#hub.afterTurn(this.#answerProgress);
     const { revision } = this.#context.member.feed;
-    if (this.#progressWanted === 0 || !this.#isSynced(revision)) return;
     for (; this.#progressWanted > 0; this.#progressWanted--) {
       this.#send({ watch_id: NO_WATCH_ID }, revision);
     }
-  }
+  };
 
-  #isSynced(revision: number): boolean {
-    for (const watcher of this.#watchers.values()) if (watcher.next <= revision) return false;
+  #isSynced(): boolean {
+    for (const watcher of this.#watchers.values()) if (!this.#hub.isSynced(watcher)) return false;
     return true;
   }
 
@@ -303,7 +254,7 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
     for (const watcher of this.#watchers.values()) {
       if (!watcher.progressNotify) continue;
       isWanted = true;
-      if (watcher.isQuiet && watcher.next > revision)
+      if (watcher.isQuiet && this.#hub.isSynced(watcher))
         this.#send({ watch_id: watcher.id }, revision);
       watcher.isQuiet = true;
     }
@@ -319,14 +270,6 @@ export class WatchStream implements Follower, GrpcStreamHandlers {
 /** Keys cannot be empty, so the smallest key is one zero byte. */
 function rangeOf(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   return keyRange(key.length === 0 ? new Uint8Array(1) : key, rangeEnd);
-}
-
-function eventOf({ type, kv, prevKv }: ChangeEvent): Draft<EventMessage> {
-  return {
-    type: type === 'put' ? EVENT_TYPE.PUT : EVENT_TYPE.DELETE,
-    kv: keyValueOf(kv),
-    prev_kv: prevKv === null ? null : keyValueOf(prevKv),
-  };
 }
 
 /** Upper bound on the size of an event's numbers and tags. */

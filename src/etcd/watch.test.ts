@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { keyRange, type Operation, prefixRange } from '../api/index.ts';
 import type { Draft } from '../lib/index.ts';
 import { Prng, utf8Bytes } from '../lib/index.ts';
@@ -10,9 +10,8 @@ import { WatchStream } from './watch-stream.ts';
 const ZERO = new Uint8Array(1);
 const ALL = { key: new Uint8Array(0), range_end: ZERO };
 
-function open(world: WatchWorld, { wantsLeader = false } = {}) {
+function open(world: WatchWorld, { wantsLeader = false, hub = new WatchHub(world.context) } = {}) {
   const stream = new TestStream();
-  const hub = new WatchHub(world.context);
   const watch = new WatchStream(world.context, { hub, stream, wantsLeader });
   const send = (request: Parameters<typeof WATCH_REQUEST.encode>[0]): void =>
     watch.onMessage(WATCH_REQUEST.encode(request));
@@ -204,7 +203,8 @@ test.each(Array.from({ length: 40 }, (_, i) => i + 1))(
       watchPageChangesMax: 1 + random.below(5),
       watchPagesPerTurnMax: 1 + random.below(3),
     });
-    const streams = [open(world), open(world)];
+    const hub = new WatchHub(world.context);
+    const streams = [open(world, { hub }), open(world, { hub })];
     const key = (): string => KEYS[random.below(KEYS.length)] as string;
     const log: { event: string; key: string; revision: number }[] = [];
     const watchers: { stream: number; id: number; from: number; range: [string, string] }[] = [];
@@ -280,4 +280,61 @@ test('a client with too much to read on other streams gets the rest later', () =
   stream.isCrowded = false;
   world.clock.pass(200);
   expect(eventsIn(stream.take())).toEqual(['PUT a@2']);
+});
+
+test('watchers that resume together share their reads of the history', () => {
+  const world = new WatchWorld();
+  const { stream, create } = open(world);
+  const keys = Array.from({ length: 200 }, (_, n) => `k${n}`);
+  world.apply(...keys.map((key) => put(key)));
+  const changes = vi.spyOn(world.context.member.feed, 'changes');
+  for (const [n, key] of [...keys.entries()].reverse()) {
+    create({ key: utf8Bytes(key), start_revision: n + 1 });
+  }
+  world.clock.pass(0);
+  expect(stream.take().flatMap(({ events }) => events)).toHaveLength(200);
+  expect(changes).toHaveBeenCalledTimes(1);
+});
+
+test('of two watchers of a key, only the one that asked gets the previous value', () => {
+  const world = new WatchWorld();
+  world.apply(put('a'));
+  const { stream, create } = open(world);
+  for (const prev_kv of [true, false]) create({ ...ALL, prev_kv });
+  world.apply(put('a'));
+  world.clock.pass(0);
+  const events = stream.take().flatMap((response) => response.events);
+  expect(events.map(({ prev_kv }) => prev_kv?.mod_revision)).toEqual([2, undefined]);
+});
+
+test('a compaction that overtakes the hub cancels only the watchers that it overtook', () => {
+  const world = new WatchWorld();
+  const { stream, create } = open(world);
+  create(ALL);
+  create({ ...ALL, start_revision: 3 });
+  stream.take();
+  world.apply(put('a'), put('b'), { type: 'compact', revision: 3 });
+  world.clock.pass(0);
+  const responses = stream.take();
+  expect(responses[0]).toMatchObject({ watch_id: 0, canceled: true, compact_revision: 3 });
+  expect(eventsIn(responses, 1)).toEqual(['PUT b@3']);
+});
+
+test.each([
+  { watchers: 5, sizes: [1, 1, 1] },
+  { watchers: 200, sizes: [1, 2] },
+])('$watchers watchers of one key get quick changes in messages of $sizes', (example) => {
+  const world = new WatchWorld();
+  const { stream, create } = open(world);
+  for (let at = 0; at < example.watchers; at++) create(ALL);
+  stream.take();
+  for (const ms of [1, 1, 10]) {
+    world.apply(put('a'));
+    world.clock.pass(0);
+    world.clock.pass(ms);
+  }
+  world.clock.pass(0);
+  const responses = stream.take().filter(({ watch_id }) => watch_id === 0);
+  expect(responses.map(({ events }) => events.length)).toEqual(example.sizes);
+  expect(eventsIn(responses)).toEqual(['PUT a@2', 'PUT a@3', 'PUT a@4']);
 });

@@ -97,6 +97,10 @@ export class GatewayCall implements GrpcCall, GrpcStream, HttpHandlers {
     return this.#parts.exchange.commonName;
   }
 
+  get isOver(): boolean {
+    return this.signal.aborted;
+  }
+
   get signal(): AbortSignal {
     return this.#controller.signal;
   }

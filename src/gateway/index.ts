@@ -16,6 +16,6 @@
 export { type HttpExchange, type HttpHandlers, nodeExchange } from './exchange.ts';
 export { createGateway, type Gateway } from './gateway.ts';
 export { http2Exchange } from './http2-exchange.ts';
-
+export { httpStatusOf } from './refusal.ts';
 export { PREFIXES as GATEWAY_PREFIXES } from './routes.ts';
 export { serveWebSocket, type UpgradeRequest } from './websocket-exchange.ts';

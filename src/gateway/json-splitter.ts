@@ -57,7 +57,8 @@ export class JsonSplitter {
   #keep(bytes: Uint8Array): void {
     if (bytes.length === 0) return;
     this.#bytes += bytes.length;
-    if (this.#bytes > this.#bytesMax) throw new JsonError('the request is too large');
+    if (this.#bytes > this.#bytesMax)
+      throw new JsonError(`the request is too large: at most ${this.#bytesMax} bytes fit`);
     this.#parts.push(bytes);
   }
 

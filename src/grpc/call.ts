@@ -66,8 +66,6 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
   #handlers: GrpcStreamHandlers = NO_HANDLERS;
   /** The method's counter. Null until the method is found. */
   #counter: CallCounter | null = null;
-  /** Time at which the method received the call. */
-  #startedMs = 0;
   /** The application wants no messages now. */
   #isPaused = false;
   /** A compressed message is being inflated, and later messages wait. */
@@ -117,7 +115,6 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
       this.#startDeadline();
       this.#counter = counted.counter;
       this.#counter.started++;
-      this.#startedMs = this.#context.clock.nowMs();
       this.#handlers = this.#open(counted.method);
     } catch (error) {
       this.fail(error);
@@ -140,6 +137,10 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
 
   setHeader(name: string, value: string): void {
     this.#headers = { ...this.#headers, [name]: value };
+  }
+
+  get isOver(): boolean {
+    return this.#isClosed || this.#response === 'ended';
   }
 
   get signal(): AbortSignal {
@@ -291,7 +292,7 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
     this.#response = 'ended';
     this.#deadline?.cancel();
     if (this.#counter === null) return;
-    this.#counter.end(code, (this.#context.clock.nowMs() - this.#startedMs) / 1000);
+    this.#counter.end(code, (this.#context.clock.nowMs() - this.#stream.openedAtMs) / 1000);
   }
 
   #startDeadline(): void {

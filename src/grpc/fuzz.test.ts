@@ -17,7 +17,7 @@ import { settled } from './testing/memory-wire.ts';
 const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const ONLY = process.env['QUORATE_FUZZ_SEED'];
 /** Inputs per parser. A full run has more than a million in total. */
-const INPUTS = FULL ? 400_000 : 7_000;
+const INPUTS = FULL ? Number(process.env['INPUTS'] ?? 400_000) : 7_000;
 const FULL_MS = 600_000;
 /** CPU time of one input; most take a thousandth of it. */
 const INPUT_CPU_MS_MAX = 500;

@@ -34,6 +34,7 @@ export function parseTimeoutMs(header: string | null): number | null {
 
 /** `application/grpc`, also with `+proto` or parameters; but not grpc-web. */
 export function isGrpcContentType(contentType: string | null): boolean {
+  if (contentType === 'application/grpc') return true;
   if (contentType === null || !contentType.startsWith('application/grpc')) return false;
   const next = contentType.charAt('application/grpc'.length);
   return next === '' || next === '+' || next === ';';

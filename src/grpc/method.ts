@@ -32,6 +32,8 @@ export interface GrpcCall {
    * case and the value printable ASCII.
    */
   setHeader(name: string, value: string): void;
+  /** True once no answer can reach the client. Cheaper than `signal`. */
+  readonly isOver: boolean;
   /** Aborted when the call is over: the client left, or the deadline passed. */
   readonly signal: AbortSignal;
   /** Aborted when the server is being closed: a call that waits for something should end. */

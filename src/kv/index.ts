@@ -45,6 +45,7 @@ export {
   MEMBERS_LEVEL,
   type Members,
 } from './members.ts';
+export type { Rights } from './permissions.ts';
 export {
   configurationRow,
   type KvPosition,
@@ -54,6 +55,7 @@ export {
   StateFormatError,
   type StateRow,
 } from './position.ts';
+export type { Change } from './rows.ts';
 export { KvStateMachine } from './state-machine.ts';
 export { StateView } from './state-view.ts';
 export { PACKED_TABLES } from './tables.ts';

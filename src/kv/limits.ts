@@ -89,3 +89,13 @@ export const KV_LIMITS: KvLimits = {
   compactionRowsPerBatch: 256,
   compactionRowsPerBatchMax: 8192,
 };
+
+/** Bounds of the cached key counts. They affect only speed, so members may differ in them. */
+export const COUNT_LIMITS = {
+  /** Cached spans. Each creation or deletion of a key looks at all current ones. */
+  spansMax: 64,
+  /** A span with fewer keys is counted again each time. */
+  keysMin: 64,
+  /** Rows that one read may visit to derive a past count, before it scans its range instead. */
+  stepsMax: 2_048,
+} as const;

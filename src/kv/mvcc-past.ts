@@ -5,6 +5,7 @@ import {
   type Change,
   type ChangeId,
   changeKey,
+  type KeyRow,
   type KeyState,
   readChange,
   readChangeId,
@@ -18,7 +19,14 @@ type Rows = Pick<Tables, 'get' | 'range'>;
 
 /** The keys of a range as they were at a revision that is not compacted, in order; views. */
 export function* keysAt(tables: Tables, range: KeyRange, revision: number): Generator<FoundKey> {
-  for (const { key, by } of lastChangesAt(tables, range, revision)) {
+  for (const { key, state, row } of keysEver(tables, range)) {
+    if (row !== null && row.modRevision <= revision) {
+      yield { key, row };
+      continue;
+    }
+    const then = stateAt(tables, state, revision);
+    if (then.type !== 'live') continue;
+    const { by } = then;
     const { after } = changeAt(tables, by);
     assert(after !== null, 'a live key was deleted by its own change', { ...by });
     const { createRevision, version, lease } = after;
@@ -44,7 +52,10 @@ export function* lastChangesAt(
 }
 
 /** All keys of a range that are live, or deleted but not yet compacted. */
-function* keysEver(tables: Rows, range: KeyRange): Generator<{ key: Uint8Array; state: KeyState }> {
+export function* keysEver(
+  tables: Rows,
+  range: KeyRange,
+): Generator<{ key: Uint8Array; state: KeyState; row: KeyRow | null }> {
   const live = tables.range('keys', range)[Symbol.iterator]();
   const gone = tables.range('deleted', range)[Symbol.iterator]();
   let nextLive = live.next();
@@ -56,11 +67,17 @@ function* keysEver(tables: Rows, range: KeyRange): Generator<{ key: Uint8Array; 
       const key = smaller(liveKey, goneKey);
       if (key === null) return;
       if (nextLive.done !== true && liveKey !== null && equalBytes(liveKey, key)) {
-        yield { key, state: { type: 'live', by: lastChange(nextLive.value.value) } };
+        const row = readKeyRow(nextLive.value.value);
+        const by = { revision: row.modRevision, sub: row.modSub };
+        yield { key, state: { type: 'live', by }, row };
         nextLive = live.next();
       } else {
         assert(nextGone.done !== true, 'a key came from nowhere');
-        yield { key, state: { type: 'deleted', by: readChangeId(nextGone.value.value) } };
+        yield {
+          key,
+          state: { type: 'deleted', by: readChangeId(nextGone.value.value) },
+          row: null,
+        };
         nextGone = gone.next();
       }
     }
@@ -72,7 +89,7 @@ function* keysEver(tables: Rows, range: KeyRange): Generator<{ key: Uint8Array; 
 }
 
 /** Follows a key's changes back to what it was at `revision`. */
-function stateAt(tables: Rows, now: KeyState, revision: number): KeyState {
+export function stateAt(tables: Rows, now: KeyState, revision: number): KeyState {
   let state = now;
   while (state.type !== 'absent' && state.by.revision > revision) {
     state = changeAt(tables, state.by).before;
@@ -99,11 +116,6 @@ function rowAt(tables: HistoryRows, id: ChangeId): Uint8Array {
   const row = tables.get('history', changeKey(id));
   assert(row !== null, 'change is not in the history', { id });
   return row;
-}
-
-function lastChange(keyRow: Uint8Array): ChangeId {
-  const { modRevision, modSub } = readKeyRow(keyRow);
-  return { revision: modRevision, sub: modSub };
 }
 
 function smaller(a: Uint8Array | null, b: Uint8Array | null): Uint8Array | null {

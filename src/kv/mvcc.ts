@@ -15,11 +15,12 @@ import {
   type Range,
   type RangeResult,
 } from '../api/index.ts';
-import { assert, ByteWriter, EMPTY_BYTES } from '../lib/index.ts';
+import { assert, ByteWriter, EMPTY_BYTES, type RangeSpan } from '../lib/index.ts';
 import { changesFrom } from './changes.ts';
 import type { Leases } from './leases.ts';
-import type { KvLimits } from './limits.ts';
+import { COUNT_LIMITS, type KvLimits } from './limits.ts';
 import { keysAt, valueAt } from './mvcc-past.ts';
+import { PastCounts } from './past-counts.ts';
 import { Quotas } from './quotas.ts';
 import { type FoundKey, select } from './range.ts';
 import {
@@ -63,6 +64,7 @@ const LOOK_BYTES = 64;
  */
 export class Mvcc {
   readonly quotas: Quotas;
+  readonly pastCounts: PastCounts;
   readonly #tables: Tables;
   readonly #limits: KvLimits;
   readonly #leases: Leases;
@@ -88,6 +90,7 @@ export class Mvcc {
     this.#tables = options.tables;
     this.#limits = options.limits;
     this.quotas = new Quotas(options);
+    this.pastCounts = new PastCounts(options.tables, () => this.#revision);
     this.#leases = options.leases;
     this.#revision = options.revision;
     this.#compactRevision = options.compactRevision;
@@ -155,7 +158,7 @@ export class Mvcc {
   }
 
   /** The keys of a range as they are now, in order; views, see `OrderedStore`. */
-  *keys(range: KeyRange): Generator<FoundKey> {
+  *keys(range: RangeSpan): Generator<FoundKey> {
     for (const { key, value } of this.#tables.range('keys', range)) {
       yield { key, row: readKeyRow(value) };
     }
@@ -173,11 +176,14 @@ export class Mvcc {
   range(range: Range): RangeResult {
     this.tally.ranges++;
     const past = this.#pastKeys(range);
-    if (past !== null) return this.#rangeOf(range, past);
-    if (range.order !== undefined || range.bounds !== undefined) {
-      return this.#rangeOf(range, this.keys(range.range));
+    const { order, bounds, revision } = range;
+    if (bounds !== undefined || (order !== undefined && order.target !== 'key')) {
+      return this.#rangeOf(range, past ?? this.keys(range.range));
     }
-    return isSingleKey(range.range) ? this.#rangeOfOne(range) : this.#rangeOfFirst(range);
+    if (past !== null && revision !== null) return this.#rangeOfPast(range, revision, past);
+    if (isSingleKey(range.range)) return this.#rangeOfOne(range);
+    const keys = this.keys({ ...range.range, reverse: order?.descending === true });
+    return this.#rangeOfFirst(range, keys, null);
   }
 
   /** The first keys of a range, without scanning the rest. See `Query.page`. */
@@ -238,18 +244,30 @@ export class Mvcc {
     return { type: 'range', revision: this.visibleRevision, kvs, more: false, count };
   }
 
-  /** Reads the first current keys, and only counts the rest. */
-  #rangeOfFirst(range: Range): RangeResult {
-    const count = this.#tables.count('keys', range.range);
-    const kvs: KeyValue[] = [];
-    const wanted = range.countOnly ? 0 : Math.min(range.limit ?? count, count);
-    if (wanted > 0) {
-      for (const { key, row } of this.keys(range.range)) {
-        kvs.push(this.#answerWith(key, row, range.keysOnly));
-        if (kvs.length === wanted) break;
-      }
+  /** Scans the whole range only if its count is not known. */
+  #rangeOfPast(range: Range, revision: number, keys: Iterable<FoundKey>): RangeResult {
+    const isWhole = (range.limit === null && !range.countOnly) || isSingleKey(range.range);
+    if (isWhole || range.order?.descending === true || this.#changes > 0) {
+      return this.#rangeOf(range, keys);
     }
-    const more = !range.countOnly && kvs.length < count;
+    const count = this.pastCounts.count(range.range, { revision, stepsMax: COUNT_LIMITS.stepsMax });
+    if (count !== null) return this.#rangeOfFirst(range, keys, count);
+    const result = this.#rangeOf(range, keys);
+    this.pastCounts.remember(range.range, { revision, count: result.count });
+    return result;
+  }
+
+  /** Reads only the keys of the answer. `known` is the range's count; null for current keys. */
+  #rangeOfFirst(range: Range, keys: Iterable<FoundKey>, known: number | null): RangeResult {
+    const kvs: KeyValue[] = [];
+    let hasRest = false;
+    for (const { key, row } of keys) {
+      hasRest = range.countOnly || kvs.length === range.limit;
+      if (hasRest) break;
+      kvs.push(this.#answerWith(key, row, range.keysOnly));
+    }
+    const count = hasRest ? (known ?? this.#tables.countKeys(range.range)) : kvs.length;
+    const more = hasRest && !range.countOnly;
     return { type: 'range', revision: this.visibleRevision, kvs, more, count };
   }
 

@@ -54,8 +54,8 @@ export class RowSetHash {
   /** The sum as 16 bytes, little-endian lanes. */
   save(): Uint8Array {
     const bytes = new Uint8Array(ROW_SET_HASH_BYTES);
-    const view = new DataView(bytes.buffer);
-    for (let i = 0; i < 4; i++) view.setInt32(4 * i, this.#sum[i] as number, true);
+    for (let i = 0; i < bytes.length; i++)
+      bytes[i] = (this.#sum[i >> 2] as number) >> (8 * (i & 3));
     return bytes;
   }
 
@@ -186,8 +186,9 @@ function word(bytes: Uint8Array, at: number): number {
 
 /** Like `word`, but pads with zeros past the end. */
 function tailWord(bytes: Uint8Array, at: number): number {
+  if (at + 4 <= bytes.length) return word(bytes, at);
   let value = 0;
-  for (let i = Math.min(at + 4, bytes.length) - 1; i >= at; i--) {
+  for (let i = bytes.length - 1; i >= at; i--) {
     value = (value << 8) | (bytes[i] as number);
   }
   return value;

@@ -119,7 +119,7 @@ export function readChange(bytes: Uint8Array): Change {
 /** Reads only an update's value, without intermediate objects. Most reads need nothing else. */
 export function readValue(bytes: Uint8Array): Uint8Array {
   const reader = new ByteReader(bytes);
-  reader.raw(reader.varint());
+  reader.skip(reader.varint());
   const flags = reader.u8();
   if ((flags & DELETES) !== 0) throw new DecodeError('a deletion has no value', reader.offset);
   if ((flags & (WAS_LIVE | WAS_DELETED)) !== 0) {

@@ -125,12 +125,13 @@ export class Sessions {
     if (known === null) return this.#describe(this.#create(nameKey, command, user));
     const { session, nonces } = known;
     checkOwner(session, user);
-    session.owner ??= user;
     if (!isAnonymous(nameKey)) {
       const position = positionOf(nonces, command.nonce);
       if (position > 0) throw fenced(session);
       if (position < 0) this.#replaceIncarnation(session, nonces, command);
     }
+    // Only after the last refusal, or the cache would differ from the row.
+    session.owner ??= user;
     this.#touch(session);
     return this.#describe(session);
   }

@@ -177,10 +177,7 @@ export class KvStateMachine {
     return this.#mvcc.compactRevision;
   }
 
-  /**
-   * True while rows below the compact revision await removal. Every batch removes some, so
-   * proposing empty batches frees the space sooner.
-   */
+  /** True while compacted rows await removal. Every batch removes some, even an empty one. */
   get compacting(): boolean {
     return this.#compaction.next !== null;
   }
@@ -198,6 +195,11 @@ export class KvStateMachine {
   /** Number of keys. */
   get keys(): number {
     return this.#tables.keys;
+  }
+
+  /** Counts keys at past revisions, for reads that span several turns. */
+  get pastCounts(): Mvcc['pastCounts'] {
+    return this.#mvcc.pastCounts;
   }
 
   /** Number of leases. */
@@ -223,10 +225,7 @@ export class KvStateMachine {
     return this.#time.logTimeMs;
   }
 
-  /**
-   * Hash of the whole replicated state, 32 hexadecimal digits. Equal states have equal hashes. The
-   * call is cheap, because the hash is maintained incrementally.
-   */
+  /** Hash of the whole replicated state, 32 hexadecimal digits. It is maintained incrementally. */
   stateHash(): string {
     return this.#tables.hash;
   }

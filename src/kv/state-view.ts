@@ -18,19 +18,32 @@ import {
 } from './auth-rows.ts';
 import { readLease } from './leases.ts';
 import { changeAt, lastChangesAt } from './mvcc-past.ts';
+import { type Rights, rightsOf } from './permissions.ts';
 import { readCounters } from './position.ts';
+import type { FoundKey } from './range.ts';
 import {
+  attachedKeyOf,
+  attachmentKey,
   type Change,
   type ChangeId,
   changeIdOf,
   changeKey,
   type KeyState,
+  leaseKey,
   leaseOf,
   readChange,
   readChangeId,
   readKeyRow,
+  sessionKey,
 } from './rows.ts';
+import { isAnonymous, readSession, type Session } from './session-rows.ts';
 import { ALARMS_KEY, AUTH_KEY, COUNTERS_KEY, ROLE_PREFIX, USER_PREFIX } from './tables.ts';
+
+/** A key and its lease. */
+interface Attachment {
+  readonly lease: bigint;
+  readonly key: Uint8Array;
+}
 
 /**
  * Reads a state's contents from the rows of a store or a view, for conversion to other formats.
@@ -124,6 +137,57 @@ export class StateView {
 
   #names(prefix: NamePrefix): readonly string[] {
     return Array.from(this.#rows.range('counters', namesSpan(prefix)), ({ key }) => nameOf(key));
+  }
+
+  /** Null if the user does not exist. */
+  rights(name: string): Rights | null {
+    const names = this.user(name)?.roles;
+    if (names === undefined) return null;
+    const roles = names.flatMap((role) => this.role(role) ?? []);
+    return rightsOf(names, roles);
+  }
+
+  /** Copies of the first `count` keys of a range. */
+  keys(range: KeyRange, count: number): FoundKey[] {
+    return this.#first('keys', range, count, (key, row) => ({ key, row: readKeyRow(row) }));
+  }
+
+  /** Copies of `count` keys that have a lease, ordered by lease and then by key. */
+  attachments(from: Attachment, count: number): Attachment[] {
+    const range = { from: attachmentKey(from.lease, from.key), to: null };
+    return this.#first('leaseKeys', range, count, (key) => ({
+      lease: leaseOf(key),
+      key: attachedKeyOf(key),
+    }));
+  }
+
+  /** Up to `count` lease ids, ascending. */
+  leaseIds(from: bigint, count: number): bigint[] {
+    if (from >= 2n ** 64n) return [];
+    return this.#first('leases', { from: leaseKey(from), to: null }, count, leaseOf);
+  }
+
+  /** Up to `count` sessions, ascending by id. An anonymous one has the name null. */
+  sessions(fromId: number, count: number): (Session & { readonly name: Uint8Array | null })[] {
+    return this.#first('sessions', { from: sessionKey(fromId), to: null }, count, (key, row) => {
+      const id = key.reduce((high, byte) => high * 0x100 + byte, 0);
+      const session = readSession(id, row);
+      const { nameKey: found } = session;
+      return Object.assign(session, { name: isAnonymous(found) ? null : found.subarray(1) });
+    });
+  }
+
+  #first<T>(
+    table: string,
+    range: KeyRange,
+    count: number,
+    read: (key: Uint8Array, row: Uint8Array) => T,
+  ): T[] {
+    const found: T[] = [];
+    for (const { key, value } of this.#rows.range(table, range)) {
+      if (found.push(read(new Uint8Array(key), value)) === count) break;
+    }
+    return found;
   }
 
   /** Ascending; milliseconds of log time. */

@@ -1,5 +1,12 @@
-import { assert, type OrderedStore, type RangeSpan, type StoreEntry } from '../lib/index.ts';
+import {
+  assert,
+  type KeySpan,
+  type OrderedStore,
+  type RangeSpan,
+  type StoreEntry,
+} from '../lib/index.ts';
 import { RowSetHash } from './row-hash.ts';
+import { SpanCounts } from './span-counts.ts';
 import { newTally, type OperationTally } from './tally.ts';
 
 /** Tables of the replicated state and their numbers in the hash; never reused. docs/STATE.md. */
@@ -67,6 +74,7 @@ export class Tables {
   readonly #hash = new RowSetHash();
   /** Number of keys; null until first needed. */
   #keys: number | null = null;
+  readonly #spanCounts = new SpanCounts((range) => this.count('keys', range));
   /** Changes since `startJournal`, oldest first; null when not journaling. */
   #journal: JournalEntry[] | null = null;
 
@@ -88,15 +96,15 @@ export class Tables {
   /** `was`: the old row; null for an insert. */
   put(table: TableName, key: Uint8Array, row: Uint8Array, was: Uint8Array | null): void {
     this.#journal?.push({ table, key: key.slice(), was: was?.slice() ?? null });
-    if (was === null && this.#keys !== null && table === 'keys') this.#keys++;
+    if (was === null && table === 'keys') this.#countChange(key, 1);
     if (was === null) this.#hash.add(HASHED_TABLES[table], key, row);
     else this.#hash.replace(HASHED_TABLES[table], key, { was, value: row });
-    this.#store.put(table, key, row);
+    this.#store.put(table, key, row, was === null);
   }
 
   remove(table: TableName, key: Uint8Array, was: Uint8Array): void {
     this.#journal?.push({ table, key: key.slice(), was: was.slice() });
-    if (this.#keys !== null && table === 'keys') this.#keys--;
+    if (table === 'keys') this.#countChange(key, -1);
     this.#hash.remove(HASHED_TABLES[table], key, was);
     this.#store.remove(table, key);
   }
@@ -107,6 +115,16 @@ export class Tables {
 
   count(table: TableName, span: { from: Uint8Array; to: Uint8Array | null }): number {
     return this.#store.count(table, span);
+  }
+
+  /** The same for `keys`. It is cheap for a recently counted span, and for the rest of one. */
+  countKeys(span: KeySpan): number {
+    return span.from.length === 0 && span.to === null ? this.keys : this.#spanCounts.count(span);
+  }
+
+  #countChange(key: Uint8Array, by: 1 | -1): void {
+    if (this.#keys !== null) this.#keys += by;
+    this.#spanCounts.change(key, by);
   }
 
   // ── all or nothing ───────────────────────────────────────────────────────────────────────────

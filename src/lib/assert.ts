@@ -17,9 +17,9 @@ export class InvariantViolation extends Error {
 export function assert(
   condition: boolean,
   message: string,
-  details: Readonly<Record<string, unknown>> = {},
+  details?: Readonly<Record<string, unknown>>,
 ): asserts condition {
-  if (!condition) throw new InvariantViolation(message, details);
+  if (!condition) throw new InvariantViolation(message, details ?? {});
 }
 
 /** Closes an exhaustive `switch`: the compiler refuses it while a case is missing. */

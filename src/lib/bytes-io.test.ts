@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { ByteReader, ByteWriter, copyBytes, DecodeError } from './index.ts';
+import { ByteReader, ByteWriter, briefCopy, copyBytes, DecodeError } from './index.ts';
 
 const CHECK = { seed: 20_261_123, numRuns: 500 };
 const U32_MAX = 2 ** 32 - 1;
@@ -84,4 +84,15 @@ test('copyBytes copies short and long pieces to their place, and nothing beside 
     copyBytes(target, 2, source);
     expect([...target]).toEqual([0xff, 0xff, ...source, 0xff, 0xff]);
   }
+});
+
+test('brief copies change neither with their source nor with each other', () => {
+  const property = fc.property(fc.array(fc.nat(3_000), { maxLength: 40 }), (lengths) => {
+    const sources = lengths.map((length, at) => new Uint8Array(length).fill(at + 1));
+    const copies = sources.map(briefCopy);
+    for (const source of sources) source.fill(0);
+    expect(copies.map(({ length }) => length)).toEqual(lengths);
+    expect(copies.every((copy, at) => copy.every((byte) => byte === at + 1))).toBe(true);
+  });
+  fc.assert(property, { ...CHECK, numRuns: 50 });
 });

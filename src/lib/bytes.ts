@@ -3,7 +3,7 @@ export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
 /** Whether a value is a Uint8Array, also one of another realm, as every Buffer is in jest. */
 export function isBytes(value: unknown): value is Uint8Array {
-  // `instanceof` knows this realm's class only.
+  if (value instanceof Uint8Array) return true;
   return ArrayBuffer.isView(value) && Reflect.get(value, Symbol.toStringTag) === 'Uint8Array';
 }
 
@@ -30,6 +30,28 @@ export function copyBytes(target: Uint8Array, at: number, source: Uint8Array): v
   const { length } = source;
   if (length > LOOP_COPY_BYTES_MAX) target.set(source, at);
   else for (let i = 0; i < length; i++) target[at + i] = source[i] as number;
+}
+
+const POOL_BYTES = 32 * 1024;
+const POOLED_BYTES_MAX = 4 * 1024;
+let pool = new ArrayBuffer(0);
+let poolUsedBytes = POOL_BYTES;
+
+/**
+ * A copy for short-lived use. Small copies share one allocation, which is much cheaper. Keeping one
+ * retains all of POOL_BYTES.
+ */
+export function briefCopy(source: Uint8Array): Uint8Array {
+  const { length } = source;
+  if (length === 0 || length > POOLED_BYTES_MAX) return new Uint8Array(source);
+  if (poolUsedBytes + length > POOL_BYTES) {
+    pool = new ArrayBuffer(POOL_BYTES);
+    poolUsedBytes = 0;
+  }
+  const copy = new Uint8Array(pool, poolUsedBytes, length);
+  poolUsedBytes += length;
+  copy.set(source);
+  return copy;
 }
 
 /** One new array with all parts in order. */

@@ -5,6 +5,7 @@
  */
 export { assert, InvariantViolation, unreachable } from './assert.ts';
 export {
+  briefCopy,
   bytesKey,
   compareBytes,
   concatBytes,
@@ -16,6 +17,7 @@ export {
 } from './bytes.ts';
 export { type Deferred, deferred } from './deferred.ts';
 export { IntMap } from './int-map.ts';
+export { oneLine } from './one-line.ts';
 export type { KeySpan, OrderedStore, RangeSpan, StoreEntry } from './ordered-store.ts';
 export { Prng } from './prng.ts';
 export { ProtoReader, ProtoWriter } from './proto.ts';

@@ -8,8 +8,8 @@
 export interface OrderedStore {
   /** The value, or null when there is none. A view, see above. */
   get(table: string, key: Uint8Array): Uint8Array | null;
-  /** Stores; an earlier value of the key is replaced. */
-  put(table: string, key: Uint8Array, value: Uint8Array): void;
+  /** Stores; an earlier value of the key is replaced. `isNew` promises that there is none. */
+  put(table: string, key: Uint8Array, value: Uint8Array, isNew?: boolean): void;
   /** Removes; nothing happens when there is none. */
   remove(table: string, key: Uint8Array): void;
   /**

@@ -42,7 +42,8 @@ export class ProtoWriter {
   #large: Uint8Array<ArrayBuffer> | null = null;
   /** The buffer being written: `#slab` or `#large`. */
   #bytes = this.#slab;
-  #view = new DataView(this.#bytes.buffer);
+  #buffer = this.#bytes.buffer;
+  #view = new DataView(this.#buffer);
   /** The start and current end of the message in that buffer. */
   #start = 0;
   #length = 0;
@@ -53,7 +54,8 @@ export class ProtoWriter {
   }
 
   uintAlways(field: number, value: number): void {
-    assert(Number.isSafeInteger(value) && value >= 0, 'uint out of range', { field, value });
+    const isInRange = Number.isSafeInteger(value) && value >= 0;
+    if (!isInRange) assert(false, 'uint out of range', { field, value });
     this.#reserve(2 * VARINT_BYTES_MAX);
     this.#varint((field << 3) | VARINT);
     this.#varint(value);
@@ -110,6 +112,13 @@ export class ProtoWriter {
     this.#length += length;
   }
 
+  /** Fields that are already encoded. */
+  fields(encoded: Uint8Array): void {
+    this.#reserve(encoded.length);
+    copyBytes(this.#bytes, this.#length, encoded);
+    this.#length += encoded.length;
+  }
+
   /** Text as UTF-8; the empty string is left out. */
   string(field: number, value: string): void {
     if (value !== '') this.bytesAlways(field, utf8Bytes(value));
@@ -152,7 +161,7 @@ export class ProtoWriter {
     if (this.#bytes === this.#slab && length <= SHARED_BYTES_MAX) {
       this.#slabAt = this.#length;
       this.#start = this.#length;
-      return new Uint8Array(this.#slab.buffer, this.#slabAt - length, length);
+      return new Uint8Array(this.#buffer, this.#slabAt - length, length);
     }
     const out = this.#bytes.slice(this.#start, this.#length);
     this.clear();
@@ -202,7 +211,8 @@ export class ProtoWriter {
 
   #writeTo(bytes: Uint8Array<ArrayBuffer>): void {
     this.#bytes = bytes;
-    this.#view = new DataView(bytes.buffer);
+    this.#buffer = bytes.buffer;
+    this.#view = new DataView(this.#buffer);
   }
 }
 
@@ -231,6 +241,8 @@ function varintBytes(value: number): number {
  */
 export class ProtoReader {
   readonly #bytes: Uint8Array;
+  /** Kept, because asking the array for it costs as much as making a view. */
+  #buffer: ArrayBufferLike | null = null;
   readonly #depthMax: number;
   #at = 0;
   /** Where the message being read ends. */
@@ -307,7 +319,8 @@ export class ProtoReader {
   bytes(): Uint8Array {
     const length = this.#length();
     const start = this.#advance(length);
-    return new Uint8Array(this.#bytes.buffer, this.#bytes.byteOffset + start, length);
+    this.#buffer ??= this.#bytes.buffer;
+    return new Uint8Array(this.#buffer, this.#bytes.byteOffset + start, length);
   }
 
   /** Text; refuses what is not UTF-8. */

@@ -10,6 +10,9 @@ export class DecodeError extends Error {
   }
 }
 
+/** Joins two words without arithmetic, because every bigint operation allocates. */
+const WORDS = new DataView(new ArrayBuffer(8));
+
 /** Reads what `ByteWriter` wrote. Every read is bounds-checked; bad input throws `DecodeError`. */
 export class ByteReader {
   readonly #bytes: Uint8Array;
@@ -39,7 +42,9 @@ export class ByteReader {
 
   u64(): bigint {
     const start = this.#advance(8);
-    return (BigInt(this.#u32At(start + 4)) << 32n) | BigInt(this.#u32At(start));
+    WORDS.setUint32(0, this.#u32At(start), true);
+    WORDS.setUint32(4, this.#u32At(start + 4), true);
+    return WORDS.getBigUint64(0, true);
   }
 
   /** An integer in 0 … 2^53 − 1. */
@@ -73,6 +78,10 @@ export class ByteReader {
   raw(length: number): Uint8Array {
     const start = this.#advance(length);
     return this.#bytes.subarray(start, start + length);
+  }
+
+  skip(length: number): void {
+    this.#advance(length);
   }
 
   /** Bytes prefixed by their varint length, as a view of the input. */

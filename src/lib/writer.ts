@@ -12,11 +12,14 @@ const UINT31_MAX = 0x7fff_ffff;
 export class ByteWriter {
   #bytes: Uint8Array;
   #view: DataView;
+  /** The buffer of `#bytes`. Asking the array for it costs as much as making a view. */
+  #buffer: ArrayBuffer;
   #length = 0;
 
   constructor(capacityBytes = CAPACITY_MIN_BYTES) {
-    this.#bytes = new Uint8Array(Math.max(capacityBytes, CAPACITY_MIN_BYTES));
-    this.#view = new DataView(this.#bytes.buffer);
+    this.#buffer = new ArrayBuffer(Math.max(capacityBytes, CAPACITY_MIN_BYTES));
+    this.#bytes = new Uint8Array(this.#buffer);
+    this.#view = new DataView(this.#buffer);
   }
 
   /** Bytes written so far. */
@@ -44,7 +47,7 @@ export class ByteWriter {
 
   /** A count, index, term or length: an integer in 0 … 2^53 − 1. */
   varint(value: number): void {
-    assert(Number.isSafeInteger(value) && value >= 0, 'varint out of range', { value });
+    if (!Number.isSafeInteger(value) || value < 0) assert(false, 'varint out of range', { value });
     this.#reserve(8);
     let rest = value;
     for (; rest > UINT31_MAX; rest = Math.floor(rest / 0x80)) {
@@ -79,7 +82,7 @@ export class ByteWriter {
 
   /** The written bytes as a view of the writer's buffer, valid until the next write. */
   view(): Uint8Array {
-    return this.#bytes.subarray(0, this.#length);
+    return new Uint8Array(this.#buffer, 0, this.#length);
   }
 
   /** The written bytes as a copy that the caller owns. */
@@ -98,6 +101,7 @@ export class ByteWriter {
     const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
     grown.set(this.view());
     this.#bytes = grown;
-    this.#view = new DataView(grown.buffer);
+    this.#buffer = grown.buffer;
+    this.#view = new DataView(this.#buffer);
   }
 }

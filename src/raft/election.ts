@@ -7,6 +7,7 @@ import {
   becomeFollower,
   becomeLeader,
   becomePreCandidate,
+  maybeRetryEarly,
   voteFor,
 } from './roles.ts';
 import {
@@ -113,6 +114,7 @@ export function hearsLeader(state: State): boolean {
 /** A grant carries the requested term, so grants from a campaign for another term are ignored. */
 export function handlePreVoteReply(state: State, message: PreVoteReply): void {
   if (message.granted && message.term !== state.term + 1) return;
+  if (!message.granted) maybeRetryEarly(state);
   countPreVote(state, message.from, message.granted);
 }
 
@@ -128,6 +130,7 @@ function countPreVote(state: State, voter: MemberId, granted: boolean): void {
 }
 
 export function handleRequestVoteReply(state: State, message: RequestVoteReply): void {
+  if (!message.granted) maybeRetryEarly(state);
   countVote(state, message.from, message.granted);
 }
 

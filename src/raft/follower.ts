@@ -31,7 +31,7 @@ export function stepFollower(state: State, role: FollowerRole, message: Message)
     case 'appendEntriesReply':
     case 'heartbeatReply':
     case 'installSnapshotReply':
-      return; // the first two: see step.ts; the others answer what an earlier role asked
+      return; // step.ts handles the first two; the others are meant for another role
     default:
       unreachable(message);
   }
@@ -61,8 +61,9 @@ function handleAppendEntries(state: State, message: AppendEntries): void {
   // Entries after the message may differ from the leader's, so they do not count.
   const matchIndex = Math.max(prevLogIndex + entries.length, log.commitIndex);
   log.commitTo(Math.min(leaderCommit, matchIndex));
-  const reply = { ...envelope(state, from), accepted: true, matchIndex } as const;
-  state.outbox.send({ type: 'appendEntriesReply', ...reply });
+  const type = 'appendEntriesReply';
+  const { id, term } = state;
+  state.outbox.send({ type, from: id, to: from, term, accepted: true, matchIndex });
 }
 
 function rejectAppend(
@@ -93,7 +94,7 @@ function replyInstallSnapshot(state: State, to: MemberId): void {
 }
 
 function replyHeartbeat(state: State, to: MemberId, readAttempt: number | null): void {
-  state.outbox.send({ type: 'heartbeatReply', ...envelope(state, to), readAttempt });
+  state.outbox.send({ type: 'heartbeatReply', from: state.id, to, term: state.term, readAttempt });
 }
 
 /**

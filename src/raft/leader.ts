@@ -18,7 +18,7 @@ import {
   noteMatch,
 } from './replication.ts';
 import { becomeFollower } from './roles.ts';
-import { envelope, type LeaderRole, type State } from './state.ts';
+import type { LeaderRole, State } from './state.ts';
 import { maybeTimeoutNow, sendTimeoutNow, tickTransfer } from './transfer.ts';
 
 /** A new leader appends an empty entry, which commits the entries of earlier terms. Raft §8. */
@@ -52,7 +52,7 @@ export function stepLeader(state: State, role: LeaderRole, message: Message): vo
     case 'preVoteReply':
     case 'readIndexReply':
     case 'timeoutNow':
-      return; // the first two: see step.ts; the others answer what an earlier role asked
+      return; // step.ts handles the first two; the others are meant for another role
     default:
       unreachable(message);
   }
@@ -107,11 +107,24 @@ export function tickLeader(state: State, role: LeaderRole): void {
 }
 
 /** CheckQuorum: true when no quorum answered within an election timeout. Thesis §6.2. */
-function lostQuorum({ id, log, tick, settings }: State, role: LeaderRole): boolean {
+function lostQuorum(state: State, role: LeaderRole): boolean {
+  return unheardTicks(state, role) >= state.settings.electionTimeoutTicks;
+}
+
+/** Ticks since a quorum last answered. */
+function unheardTicks({ id, log, tick }: State, role: LeaderRole): number {
   const heardTick = quorumValue(log.conf, (voter) =>
     voter === id ? tick : (role.peers.get(voter)?.heardTick ?? 0),
   );
-  return heardTick !== null && tick - heardTick >= settings.electionTimeoutTicks;
+  return tick - (heardTick ?? tick);
+}
+
+/** Ticks from now on in which `tickLeader` has nothing to do. */
+export function quietTicksOfLeader(state: State, role: LeaderRole): number {
+  if (role.transfer !== null || role.peersLeaveTick !== null || role.reads.size > 0) return 0;
+  const { heartbeatTicks, electionTimeoutTicks } = state.settings;
+  const toHeartbeat = role.heartbeatTick + heartbeatTicks - state.tick;
+  return Math.max(0, Math.min(toHeartbeat, electionTimeoutTicks - unheardTicks(state, role)) - 1);
 }
 
 /** Repeats the latest read round, because its first heartbeat may have been lost. */
@@ -120,7 +133,9 @@ function sendHeartbeats(state: State, role: LeaderRole): void {
   for (const [to, { matchIndex }] of role.peers) {
     state.outbox.send({
       type: 'heartbeat',
-      ...envelope(state, to),
+      from: state.id,
+      to,
+      term: state.term,
       commitIndex: Math.min(matchIndex, state.log.commitIndex),
       readAttempt: role.reads.latestRound,
     });

@@ -98,7 +98,7 @@ export class Progress {
 
   /** Records a sent AppendEntries that ends at `lastIndex` (nextIndex − 1 if it was empty). */
   sentAppend(append: { lastIndex: number; bytes: number; commitIndex: number }): void {
-    assert(this.#state !== 'snapshot', 'append sent during a snapshot', { ...append });
+    assert(this.#state !== 'snapshot', 'append sent during a snapshot', append);
     this.#owesAppend = false;
     this.#sentCommitIndex = Math.max(
       this.#sentCommitIndex,

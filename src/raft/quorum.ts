@@ -33,6 +33,7 @@ function majorityValue(
   voters: readonly MemberId[],
   reachedBy: (voter: MemberId) => number,
 ): number | null {
+  if (voters.length === 0) return null;
   const values = voters.map(reachedBy).sort((a, b) => b - a);
   return values[majorityOf(voters.length) - 1] ?? null;
 }

@@ -1,6 +1,6 @@
 import { assert } from '../lib/index.ts';
 import { campaign, countOwnVote, noteVoteHandedOut, tickElection } from './election.ts';
-import { settle, tickLeader } from './leader.ts';
+import { quietTicksOfLeader, settle, tickLeader } from './leader.ts';
 import { RaftLog } from './log.ts';
 import { proposeConfChange } from './membership.ts';
 import type { Message } from './message.ts';
@@ -54,6 +54,7 @@ export class Raft {
       tick: 0,
       timerTick: 0,
       timeoutTicks: drawTimeoutTicks({ random, electionTimeoutTicks }),
+      haste: null,
       readRound: random.uint32() * READ_ROUNDS_PER_INCARNATION,
     };
     const { term, log } = this.#state;
@@ -116,6 +117,22 @@ export class Raft {
     if (state.role.name === 'leader') return tickLeader(state, state.role);
     if (state.role.name === 'follower') expireReads(state, state.role.reads);
     tickElection(state);
+  }
+
+  /**
+   * Ticks from now on in which nothing is due. New deadlines are an election timeout away, unless
+   * the role or the leader changes, or a peer is reported unreachable.
+   */
+  get quietTicks(): number {
+    const { role, tick, timerTick, timeoutTicks } = this.#state;
+    if (role.name === 'leader') return quietTicksOfLeader(this.#state, role);
+    if (role.name !== 'follower' || role.leader === null || role.reads.size > 0) return 0;
+    return Math.max(0, timerTick + timeoutTicks - tick - 1);
+  }
+
+  /** Lets quiet ticks pass at no cost. Anything that became due happens at the next `tick`. */
+  skipTicks(ticks: number): void {
+    this.#state.tick += ticks;
   }
 
   /** Appends a command to the leader's log, for the next Ready. `data` must not change after. */
@@ -187,6 +204,7 @@ export class Raft {
     const promised = hardState !== null && !equalPromises(hardState, this.#hardState);
     this.#softState = softState ?? this.#softState;
     this.#hardState = hardState ?? this.#hardState;
+    const { messages, messagesAfterAppend, readStates } = state.outbox.take();
     return {
       sequence,
       softState,
@@ -195,7 +213,9 @@ export class Raft {
       entries,
       snapshot,
       committedEntries: log.takeApplicable(settings.limits.applyBytesMax),
-      ...state.outbox.take(),
+      messages,
+      messagesAfterAppend,
+      readStates,
     };
   }
 
@@ -251,7 +271,7 @@ export class Raft {
    * the leader, this member campaigns early. PreVote makes a false alarm harmless.
    */
   reportUnreachable(memberId: MemberId): void {
-    if (this.role === 'follower' && this.leader === memberId) hastenElection(this.#state);
+    if (this.role === 'follower' && this.leader === memberId) hastenElection(this.#state, memberId);
     const peer = this.#peer(memberId);
     if (peer?.state === 'replicate') peer.becomeProbe({ owesAppend: false });
   }

@@ -66,7 +66,9 @@ export function startReadRound(state: Writable<State>): void {
       if (!isVoter(state.log.conf, peer)) continue;
       state.outbox.send({
         type: 'heartbeat',
-        ...envelope(state, peer),
+        from: state.id,
+        to: peer,
+        term: state.term,
         commitIndex: Math.min(matchIndex, commitIndex),
         readAttempt: id,
       });
@@ -125,6 +127,7 @@ export function handleReadIndexReply(
 
 /** Fails reads after an election timeout, because the request or its reply may be lost. */
 export function expireReads(state: State, reads: ReadQueue): void {
+  if (reads.size === 0) return;
   failReads(state, reads.takeOlderThan(state.tick - state.settings.electionTimeoutTicks));
 }
 

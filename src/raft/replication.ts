@@ -76,8 +76,9 @@ function sendAppend(state: State, to: MemberId, peer: Progress): void {
     bytesMax: settings.limits.appendBytesMax,
   });
   const leaderCommit = commitIndex;
-  const body = { prevLogIndex, prevLogTerm, entries, leaderCommit };
-  outbox.send({ type: 'appendEntries', ...envelope(state, to), ...body });
+  const { id: from, term } = state;
+  const type = 'appendEntries';
+  outbox.send({ type, from, to, term, prevLogIndex, prevLogTerm, entries, leaderCommit });
   peer.sentAppend({ lastIndex: prevLogIndex + entries.length, bytes, commitIndex });
 }
 

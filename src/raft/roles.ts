@@ -1,4 +1,5 @@
 import { assert } from '../lib/index.ts';
+import { votersOf } from './conf.ts';
 import { failReads } from './read-index.ts';
 import { ReadQueue } from './read-queue.ts';
 import type { LeaderRole, RoleState, State, Writable } from './state.ts';
@@ -83,12 +84,31 @@ export function restartElectionTimer(state: Writable<State>): void {
   state.timerTick = state.tick;
 }
 
-/** Forgets a leader that seems dead, and schedules a campaign within half an election timeout. */
-export function hastenElection(state: Writable<State>): void {
-  const { random, electionTimeoutTicks } = state.settings;
-  const waitTicks = 1 + Math.floor((random.uint32() / 2 ** 32) * (electionTimeoutTicks / 2));
+/** Time between the early campaigns of two members, as a share of the election timeout. */
+const TURN_SHARE = 1 / 10;
+
+/**
+ * Forgets a leader that seems dead, and campaigns early. All survivors notice a dead process at the
+ * same moment, so they take turns by id instead of splitting the vote.
+ */
+export function hastenElection(state: Writable<State>, leader: MemberId): void {
+  const { electionTimeoutTicks } = state.settings;
+  const turnTicks = Math.ceil(electionTimeoutTicks * TURN_SHARE);
+  const before = votersOf(state.log.conf).filter((id) => id !== leader && id < state.id).length;
   becomeFollower(state, { term: state.term, leader: null });
-  state.timerTick = Math.min(state.timerTick, state.tick - state.timeoutTicks + waitTicks);
+  const endTick = state.tick + electionTimeoutTicks;
+  state.haste = { endTick, retryTicks: (before + 1) * turnTicks };
+  campaignWithin(state, 1 + before * turnTicks);
+}
+
+/** Call after a refusal. The voter may not have noticed the leader's death yet, or be a rival. */
+export function maybeRetryEarly(state: Writable<State>): void {
+  const { haste, tick } = state;
+  if (haste !== null && tick < haste.endTick) campaignWithin(state, haste.retryTicks);
+}
+
+function campaignWithin(state: Writable<State>, ticks: number): void {
+  state.timerTick = Math.min(state.timerTick, state.tick - state.timeoutTicks + ticks);
 }
 
 function redrawTimeout(state: Writable<State>): void {

@@ -84,6 +84,8 @@ export interface State {
   readonly timerTick: number;
   /** Ticks from `timerTick` to the election; in [T, 2T), redrawn for each campaign. */
   readonly timeoutTicks: number;
+  /** Set when the leader seems dead: until `endTick`, a refused campaign is retried early. */
+  readonly haste: { readonly endTick: number; readonly retryTicks: number } | null;
   /** Id of the last read round. Counts up from a random start, so incarnations do not collide. */
   readonly readRound: number;
 }
@@ -103,7 +105,7 @@ export function leaderOf(state: State): MemberId | null {
   }
 }
 
-/** The common fields of a message in this member's term. */
+/** The common fields of a message in this member's term. Frequent messages avoid the spread. */
 export function envelope(
   state: State,
   to: MemberId,

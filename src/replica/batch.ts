@@ -15,7 +15,7 @@ export interface Batch {
   /** Log time, whole milliseconds. */
   readonly timeMs: number;
   readonly commands: readonly Uint8Array[];
-  /** The first builds would misread a command. Default false. */
+  /** True if the first builds would misread one of the commands. Default false. */
   readonly needsNewerBuild?: boolean;
 }
 
@@ -45,7 +45,8 @@ export function decodeBatch(data: Uint8Array): Batch {
     throw new DecodeError(`batch version ${version} is not known here: start a newer build`, 0);
   }
   const timeMs = reader.varint();
-  const commands = Array.from({ length: reader.count(1) }, () => reader.bytes());
+  const commands: Uint8Array[] = [];
+  for (let left = reader.count(1); left > 0; left--) commands.push(reader.bytes());
   reader.end();
   return { timeMs, commands };
 }

@@ -64,9 +64,9 @@ export function cutIndex(
   { flushedIndex, neededIndex }: { flushedIndex: number; neededIndex: number | null },
   limits: CompactionLimits,
 ): number | null {
-  const { firstIndex, lastIndex, logBytes } = log;
+  const { firstIndex, lastIndex } = log;
   const entries = lastIndex + 1 - firstIndex;
-  const share = Math.max(logBytes / limits.bytesMax, entries / limits.entriesMax);
+  const share = shareOfBound(log, limits);
   if (share <= 1) return null;
   const mustGo = share > SPARED_UP_TO;
   const spared = mustGo ? null : neededIndex;
@@ -79,6 +79,11 @@ export function cutIndex(
   );
   const index = Math.min(wanted, highest);
   return index < firstIndex ? null : index;
+}
+
+/** The log's size as a multiple of its bound, by bytes or entries, whichever is more. */
+export function shareOfBound(log: LiveLog, { bytesMax, entriesMax }: CompactionLimits): number {
+  return Math.max(log.logBytes / bytesMax, (log.lastIndex + 1 - log.firstIndex) / entriesMax);
 }
 
 /** True if adding `more` bytes would take the log above twice its bound. */

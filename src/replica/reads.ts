@@ -47,10 +47,11 @@ export class PendingReads {
   /** Raft's answer to one round. */
   confirm(state: ReadState, refusal: Refusal): void {
     const round = this.#rounds.get(state.requestId);
-    assert(round !== undefined, 'a read round was answered twice', { ...state });
+    assert(round !== undefined, 'a read round was answered twice', { state });
     this.#rounds.delete(state.requestId);
     if (state.readIndex === null) return this.#end(round.waiters, refusal);
-    this.#confirmed.push({ ...round, readIndex: state.readIndex });
+    const { startedMs, waiters } = round;
+    this.#confirmed.push({ startedMs, waiters, readIndex: state.readIndex });
   }
 
   /** Serves the reads whose read index has been applied. */

@@ -14,7 +14,7 @@ import {
   type SnapshotMeta,
 } from '../raft/index.ts';
 import type { SnapshotMessage } from '../transport/index.ts';
-import { batchBytes, decodeBatch, encodeBatch } from './batch.ts';
+import { decodeBatch, encodeBatch } from './batch.ts';
 import { type DiskPipeline, openDiskPipeline } from './disk-pipeline.ts';
 import { DiskWatch } from './disk-watch.ts';
 import {
@@ -28,6 +28,7 @@ import { CommitNotices } from './notices.ts';
 import type { ReplicaOptions } from './options.ts';
 import type { Refusal } from './outcome.ts';
 import { ParkedCommands, type ProposeDone } from './parked.ts';
+import { type Proposal, Proposals } from './proposals.ts';
 import { PendingReads, type ReadDone } from './reads.ts';
 import { raftStart } from './recovery.ts';
 import { StateKeeper } from './state-keeper.ts';
@@ -54,10 +55,7 @@ export class Replica {
   readonly #notices: CommitNotices;
   readonly #parked = new ParkedCommands();
   readonly #reads = new PendingReads();
-  #queue: { command: Uint8Array; done: ProposeDone }[] = [];
-  #queuedBytes = 0;
-  /** A queued command is unknown to the first builds. */
-  #needsNewerBuild = false;
+  readonly #proposals: Proposals;
   #applied: number;
   /** The configuration in force at the last Ready. */
   #confState: ConfState;
@@ -71,6 +69,7 @@ export class Replica {
   constructor(options: ReplicaOptions) {
     this.#options = options;
     this.#limits = { ...REPLICA_LIMITS, ...options.limits };
+    this.#proposals = new Proposals(this.#limits.entryBytesMax);
     const { timing, wal, clock, stateMachine } = options;
     const electionTimeoutTicks = Math.max(2, Math.round(timing.electionTimeoutMs / timing.tickMs));
     this.#applied = stateMachine.durable.index;
@@ -103,8 +102,10 @@ export class Replica {
       clock,
       tickMs: timing.tickMs,
       catchUpTicksMax,
-      run: (ticks, wasAsleep) => {
-        if (wasAsleep) this.#diskWatch.awoke();
+      quietTicks: () => (this.#isWaiting() ? 0 : this.#raft.quietTicks),
+      skip: (ticks) => this.#raft.skipTicks(ticks),
+      run: (ticks, wasStalled) => {
+        if (wasStalled) this.#diskWatch.awoke();
         this.#guard(() => this.#tick(ticks));
       },
     });
@@ -131,6 +132,10 @@ export class Replica {
     });
   }
 
+  get term(): number {
+    return this.#raft.term;
+  }
+
   status(): ReplicaStatus {
     const raft = this.#raft;
     return {
@@ -146,7 +151,7 @@ export class Replica {
       snapshotsSending: this.#keeper.sending,
       snapshotReceiving: this.#keeper.receiving,
       lateHeartbeats: this.#lateHeartbeats,
-      parked: this.#parked.count + this.#queue.length,
+      parked: this.#parked.count + this.#proposals.count,
     };
   }
 
@@ -154,24 +159,21 @@ export class Replica {
    * Replicates a command; `done` is called exactly once, and never later than the request timeout
    * allows.
    */
-  propose(command: Uint8Array, done: ProposeDone): void {
+  propose(command: Uint8Array, done: ProposeDone, needsNewerBuild = false): void {
     if (this.#stopped) return done({ type: 'stopped' });
     if (this.#raft.role !== 'leader') return done(this.#notLeader());
     const full =
-      this.#parked.count + this.#queue.length >= this.#limits.commandsMax ||
-      this.#queuedBytes + command.length > this.#limits.queuedBytesMax ||
-      this.#keeper.isFull(batchBytes(this.#queuedBytes + command.length, this.#queue.length + 1));
+      this.#parked.count + this.#proposals.count >= this.#limits.commandsMax ||
+      this.#proposals.bytes + command.length > this.#limits.queuedBytesMax ||
+      this.#keeper.isFull(this.#proposals.logBytesWith(command));
     if (full) return done({ type: 'overloaded' });
-    this.#queue.push({ command, done });
-    this.#queuedBytes += command.length;
+    this.#proposals.add(command, done, needsNewerBuild);
     this.#schedule();
   }
 
   /** The same for a command at which the first builds have to stop. */
   proposeToNewerBuilds(command: Uint8Array, done: ProposeDone): void {
-    this.propose(command, done);
-    // Unless it was refused.
-    if (this.#queue.at(-1)?.command === command) this.#needsNewerBuild = true;
+    this.propose(command, done, true);
   }
 
   /**
@@ -180,6 +182,7 @@ export class Replica {
    */
   changeMembers(change: ConfChange, done: ProposeDone): ProposeRefusal | null {
     if (this.#stopped) return 'notLeader';
+    this.#ticker.wake();
     const result = this.#raft.proposeConfChange(change);
     if (!result.accepted) return result.reason;
     const { index, term } = result;
@@ -213,6 +216,7 @@ export class Replica {
   step(message: Message): void {
     if (this.#stopped) return;
     this.#guard(() => {
+      this.#ticker.catchUp();
       const admitted = this.#keeper.admit(message);
       if (admitted !== null) this.#raft.step(admitted);
     });
@@ -232,6 +236,7 @@ export class Replica {
   /** Takes a message of a snapshot's transfer that the transport received. */
   stepBulk(message: SnapshotMessage): void {
     if (this.#stopped) return;
+    this.#ticker.wake();
     this.#guard(() => this.#keeper.stepBulk(message));
     this.#schedule();
   }
@@ -239,6 +244,7 @@ export class Replica {
   /** The transport could not deliver to this member. */
   reportUnreachable(memberId: MemberId): void {
     if (this.#stopped) return;
+    this.#ticker.wake();
     this.#guard(() => this.#raft.reportUnreachable(memberId));
     this.#schedule();
   }
@@ -251,6 +257,7 @@ export class Replica {
   /** Starts handing leadership to another voter; false when that is impossible from here. */
   transferLeadership(to: MemberId): boolean {
     if (this.#stopped) return false;
+    this.#ticker.wake();
     const started = this.#raft.transferLeadership(to);
     this.#schedule();
     return started;
@@ -286,7 +293,8 @@ export class Replica {
   }
 
   #turn(): void {
-    this.#proposeQueued();
+    this.#ticker.catchUp();
+    for (const proposal of this.#proposals.take()) this.#proposeEntry(proposal);
     const requestId = this.#reads.startRound(this.#awake.nowMs());
     if (requestId !== null) this.#raft.readIndex(requestId);
     this.#handleReadies();
@@ -313,6 +321,7 @@ export class Replica {
 
   /** Raft's InstallSnapshot starts the transfer of the state, on the bulk lane. */
   #send(messages: readonly Message[]): void {
+    if (messages.length === 0) return;
     const snapshots = messages.filter((message) => message.type === 'installSnapshot');
     if (this.#raft.role === 'leader') for (const order of snapshots) this.#keeper.send(order);
     const others =
@@ -330,8 +339,8 @@ export class Replica {
       this.#send(ready.messagesAfterAppend);
       this.#raft.appended(ready);
       if (ready.snapshot !== null) this.#installed(ready.snapshot);
+      if (ready.mustSync || this.#raft.hasReady()) this.#schedule();
     });
-    this.#schedule();
   }
 
   /** A received snapshot has replaced the local state. */
@@ -345,49 +354,17 @@ export class Replica {
 
   // ── commands ─────────────────────────────────────────────────────────────────────────────────
 
-  /**
-   * Makes one entry of all commands that arrived in this turn (more only beyond `entryBytesMax`).
-   */
-  #proposeQueued(): void {
-    const queue = this.#queue;
-    const needsNewerBuild = this.#needsNewerBuild;
-    this.#needsNewerBuild = false;
-    if (queue.length === 0) return;
-    this.#queue = [];
-    this.#queuedBytes = 0;
-    let start = 0;
-    let bytes = 0;
-    for (let end = 0; end < queue.length; end++) {
-      const size = queue[end]?.command.length ?? 0;
-      if (end > start && bytes + size > this.#limits.entryBytesMax) {
-        this.#proposeEntry(queue.slice(start, end), needsNewerBuild);
-        start = end;
-        bytes = 0;
-      }
-      bytes += size;
-    }
-    this.#proposeEntry(start === 0 ? queue : queue.slice(start), needsNewerBuild);
-  }
-
-  #proposeEntry(
-    items: readonly { command: Uint8Array; done: ProposeDone }[],
-    needsNewerBuild: boolean,
-  ): void {
-    const commands = items.map((item) => item.command);
+  #proposeEntry({ commands, waiters, needsNewerBuild }: Proposal): void {
     const data = encodeBatch({ timeMs: this.#logTime.stampMs(), commands, needsNewerBuild });
     const result = this.#raft.propose(data);
     if (!result.accepted) {
       const refusal: Refusal =
         result.reason === 'overloaded' ? { type: 'overloaded' } : this.#notLeader();
-      for (const item of items) item.done(refusal);
+      for (const done of waiters) done(refusal);
       return;
     }
-    this.#parked.park({
-      index: result.index,
-      term: result.term,
-      proposedMs: this.#awake.nowMs(),
-      waiters: items.map((item) => item.done),
-    });
+    const { index, term } = result;
+    this.#parked.park({ index, term, proposedMs: this.#awake.nowMs(), waiters });
   }
 
   #apply(entry: Entry): void {
@@ -425,6 +402,7 @@ export class Replica {
   // ── leadership and time ──────────────────────────────────────────────────────────────────────
 
   #leadershipChanged(leads: boolean): void {
+    this.#ticker.wake();
     if (this.#leads && !leads) {
       this.#keeper.leadershipLost();
       this.#notices.drop();
@@ -436,14 +414,20 @@ export class Replica {
 
   #tick(ticks: number): void {
     const { tickMs, heartbeatMs } = this.#options.timing;
-    if (this.#leads && ticks * tickMs >= 2 * heartbeatMs) this.#lateHeartbeats++;
+    if (this.#leads && ticks * tickMs > heartbeatMs) this.#lateHeartbeats++;
     for (let i = 0; i < ticks; i++) this.#raft.tick();
     const deadlineMs = this.#awake.nowMs() - this.#options.timing.requestTimeoutMs;
     this.#parked.refuseOlderThan(deadlineMs);
     this.#reads.refuseOlderThan(deadlineMs);
     this.#watchDisk();
     this.#keeper.tick();
-    this.#schedule();
+    this.#turn();
+  }
+
+  /** True if anything outside the core may time out. */
+  #isWaiting(): boolean {
+    const hasCallers = this.#parked.count + this.#reads.count > 0;
+    return hasCallers || this.#keeper.isTransferring || this.#options.wal.waitingMs() !== null;
   }
 
   /** A leader with a stalled disk must step down. A dead disk ends the process. */
@@ -483,9 +467,8 @@ export class Replica {
     this.#ticker.stop();
     this.#keeper.stop();
     this.#notices.drop();
-    const queue = this.#queue;
-    this.#queue = [];
-    for (const item of queue) item.done({ type: 'stopped' });
+    const waiters = this.#proposals.take().flatMap((proposal) => proposal.waiters);
+    for (const done of waiters) done({ type: 'stopped' });
     this.#parked.refuseAll({ type: 'leadershipLost', leader: null });
     this.#reads.refuseAll({ type: 'stopped' });
   }

@@ -143,6 +143,7 @@ export class SnapshotSender {
 
   /** End of a turn: every transfer sends at most one chunk, so that nothing else waits for long. */
   run(): void {
+    if (this.#isIdle) return;
     this.#startWaiting();
     const nowMs = this.#options.clock.nowMs();
     let more = false;
@@ -159,6 +160,7 @@ export class SnapshotSender {
 
   /** Checks for missing answers and removed members. */
   tick(isMember: (id: MemberId) => boolean): void {
+    if (this.#isIdle) return;
     const nowMs = this.#options.clock.nowMs();
     const { resendMs, resendsMax } = this.#options.limits;
     this.#waiting = this.#waiting.filter(({ to }) => isMember(to));
@@ -173,7 +175,11 @@ export class SnapshotSender {
         transfer.resendAtMs = nowMs + resendMs;
       }
     }
-    if (this.#transfers.size > 0 || this.#waiting.length > 0) this.#options.schedule();
+    if (!this.#isIdle) this.#options.schedule();
+  }
+
+  get #isIdle(): boolean {
+    return this.#transfers.size === 0 && this.#waiting.length === 0;
   }
 
   /** Ends all transfers without reporting them, when the leadership or the replica ends. */

@@ -12,7 +12,7 @@ import {
 } from '../raft/index.ts';
 import type { SnapshotMessage } from '../transport/index.ts';
 import type { Wal } from '../wal/index.ts';
-import { cutIndex, isFull, type LiveLog, wantsFlush } from './compaction.ts';
+import { cutIndex, isFull, type LiveLog, shareOfBound, wantsFlush } from './compaction.ts';
 import type { CompactionLimits, SnapshotLimits } from './limits.ts';
 import { type ReceivedSnapshot, SnapshotReceiver } from './snapshot-receiver.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
@@ -89,6 +89,11 @@ export class StateKeeper {
   /** True while a snapshot is on its way into this member. */
   get receiving(): boolean {
     return this.#receiver.active;
+  }
+
+  /** True while a snapshot is sent or received. */
+  get isTransferring(): boolean {
+    return this.sending > 0 || this.receiving;
   }
 
   /** True when the log can't take `bytes` more before a flush has made room. */
@@ -206,20 +211,20 @@ export class StateKeeper {
 
   #maybeFlush(): void {
     const { machine, limits } = this.#options;
-    if (!this.#mayFlush()) return;
-    const unflushed = { ...this.#unflushed, stateBytes: machine.unflushedBytes };
+    const { entries, logBytes } = this.#unflushed;
+    if (entries === 0 || !this.#mayFlush()) return;
+    const unflushed = { entries, logBytes, stateBytes: machine.unflushedBytes };
     if (wantsFlush(unflushed, limits) || this.#holdsSegments()) this.#flush();
   }
 
   #mayFlush(): boolean {
-    const isResting = (this.#fullUntilMs ?? 0) > this.#options.clock.nowMs();
+    const isResting = this.#fullUntilMs !== null && this.#fullUntilMs > this.#options.clock.nowMs();
     return this.#tasks.idle && !isResting;
   }
 
   /** True if the log files are too large and only a flush can release the oldest ones. */
   #holdsSegments(): boolean {
     const { wal, machine, limits } = this.#options;
-    if (this.#unflushed.entries === 0) return false;
     if (this.#lacksRoom()) return wal.tailAfter(0) > machine.durable.index;
     if (wal.surplusBytes <= limits.bytesMax) return false;
     return wal.tailAfter(limits.bytesMax) > machine.durable.index;
@@ -264,8 +269,6 @@ export class StateKeeper {
 
   #maybeCut(): void {
     const { raft, wal, machine, limits } = this.#options;
-    const needs = [raft.neededIndex, this.#sender.neededIndex].filter((index) => index !== null);
-    const neededIndex = needs.length === 0 ? null : Math.min(...needs);
     const flushedIndex = machine.durable.index;
     // Each deleted segment makes room for the next one.
     if (this.#lacksRoom()) return this.#cut(Math.min(flushedIndex, raft.commitIndex));
@@ -276,6 +279,9 @@ export class StateKeeper {
       logBytes: Math.max(raft.logBytes, wal.surplusBytes),
       tailAfter: (bytesMax) => Math.max(raft.tailAfter(bytesMax), wal.tailAfter(bytesMax)),
     };
+    if (shareOfBound(live, limits) <= 1) return;
+    const needs = [raft.neededIndex, this.#sender.neededIndex].filter((index) => index !== null);
+    const neededIndex = needs.length === 0 ? null : Math.min(...needs);
     const index = cutIndex(live, { flushedIndex, neededIndex }, limits);
     if (index !== null) this.#cut(index);
   }

@@ -85,13 +85,15 @@ class Storm {
       expect(life.failure, `member ${id}`).toBeNull();
       expect(logBytesMax, `live log of member ${id}`).toBeLessThanOrEqual(LIVE_BYTES_MAX + 100);
     }
-    const applied = new Set(group.leader().machine.applied);
+    // `commit` retries after an unknown outcome, so its command may be there twice.
+    const proposed = group.leader().machine.applied.filter((text) => text !== 'calm');
+    const applied = new Set(proposed);
     for (const [text, { outcome }] of this.#calls) {
       if (outcome?.type === 'applied') expect(applied, 'an acknowledged write').toContain(text);
       if (outcome?.type === 'notLeader') expect(applied).not.toContain(text);
       if (outcome?.type === 'overloaded') expect(applied).not.toContain(text);
     }
-    expect(applied.size).toBe(group.leader().machine.applied.length);
+    expect(applied.size).toBe(proposed.length);
     this.reached.installed = group.bulk.filter(
       (message) => 'status' in message && message.status === 'installed',
     ).length;

@@ -112,12 +112,12 @@ describe('resolveConfig', () => {
     [
       'two members of one name',
       { name: 'a', initialCluster: [...CLUSTER, { name: 'a', peerUrls: ['http://h:9'] }] },
-      /name 'a' stands twice/,
+      /name 'a' is listed twice/,
     ],
     [
       'two members of one URL',
       { name: 'a', initialCluster: [...CLUSTER, { name: 'd', peerUrls: ['http://127.0.0.1:1'] }] },
-      /URL 'http:\/\/127.0.0.1:1' stands twice/,
+      /URL 'http:\/\/127.0.0.1:1' is listed twice/,
     ],
     [
       'another advertised URL than in the cluster',

@@ -1,9 +1,10 @@
-import { type Disk, realPath } from '../io/index.ts';
+import { dirname, join } from 'node:path';
+import { type Disk, DiskError, realPath, systemDisk } from '../io/index.ts';
 import type { ConfState, MemberId } from '../raft/index.ts';
 import type { CompactionLimits, ReplicaTiming } from '../replica/index.ts';
 import type { Peer } from '../transport/index.ts';
+import { readWalOwner, type WalIdentity } from '../wal/index.ts';
 import { type AccessConfig, accessWarnings, resolveAccess } from './access/token-settings.ts';
-import { DEFAULT_ENDING, directoryOfFormerName } from './former-name.ts';
 import { readMembership } from './membership/members-file.ts';
 import {
   type ConfiguredMember,
@@ -173,7 +174,7 @@ export async function readConfig(
   if (former === null) return config;
   const warning =
     `--name: '${config.name}' begins without data in '${named}', and this member has data in ` +
-    `'${former}': stop it and add --data-dir ${former} to go on with them`;
+    `'${former}': stop it and add --data-dir ${former} to use that data`;
   return { ...config, warnings: [...config.warnings, warning] };
 }
 
@@ -300,4 +301,43 @@ function checkMs(option: string, value: number): void {
 
 function compareIds(a: bigint, b: bigint): number {
   return a < b ? -1 : a > b ? 1 : 0;
+}
+
+/** Suffix of the default data directories: `NAME.quorate`. */
+const DEFAULT_ENDING = '.quorate';
+/** Directories to examine. The warning is best effort. */
+const LOOKS_MAX = 32;
+
+/**
+ * The default data directory contains the member's name, so a renamed member gets an empty one.
+ * @returns the sibling directory that holds this member's data; null if there is none.
+ */
+async function directoryOfFormerName(
+  disk: Disk,
+  directory: string,
+  { clusterId, memberId }: WalIdentity,
+): Promise<string | null> {
+  const parent = dirname(directory);
+  try {
+    const names = (await disk.list(parent)).filter((name) => name.endsWith(DEFAULT_ENDING));
+    for (const name of names.slice(0, LOOKS_MAX)) {
+      const { identity } = (await readWalOwner(disk, join(parent, name))) ?? {};
+      if (identity?.clusterId === clusterId && identity.memberId === memberId) return name;
+    }
+    return null;
+  } catch (error) {
+    // An unreadable directory gives no hint.
+    if (error instanceof DiskError) return null;
+    throw error;
+  }
+}
+
+/**
+ * Whether a member with these options already has data. If so, the data defines the members, and
+ * the options for the first start are ignored.
+ */
+export async function hasData(options: ServerOptions): Promise<boolean> {
+  const directory = resolveDataDir(options, options.name ?? SERVER_DEFAULTS.name);
+  if (directory === null) return false;
+  return (await readMembership(systemDisk, await realPath(directory))) !== null;
 }

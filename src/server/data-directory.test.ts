@@ -87,5 +87,5 @@ test('a new name that leads to an empty default directory is warned of', async (
   const warn = (line: string): void => void lines.push(line);
   const log = { debug() {}, info() {}, warn, error: warn };
   await withMember(undefined, async () => {}, { ...urls, name: 'n', log });
-  expect(lines[0]).toMatch(/^--name: 'n' begins .* add --data-dir default\.quorate to go on/);
+  expect(lines[0]).toMatch(/^--name: 'n' begins .* add --data-dir default\.quorate to use/);
 });

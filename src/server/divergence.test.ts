@@ -62,7 +62,9 @@ describe('members that compare their states', () => {
     for (const member of world.members) member.applied(16);
     world.clock.advance(2_000);
     expect(world.stopped).toHaveLength(1);
-    expect(world.stopped[0]).toMatch(/^1: this member's state at entry 16 is not that of 2 others/);
+    expect(world.stopped[0]).toMatch(
+      /^1: this member's state at entry 16 differs from that of 2 others/,
+    );
     expect(world.members[0]?.disagreeing).toEqual([2n]);
     expect(world.alarms.filter((alarm) => alarm.startsWith('2:'))).toHaveLength(1);
   });

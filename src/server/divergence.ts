@@ -119,7 +119,7 @@ export class Divergence {
     if (isNews) this.#findings.set(from, { index, foundMs: clock.nowMs() });
     if (before === undefined) {
       const member = from.toString(16);
-      log.error('alarm: a member holds another state than this one', { member, index });
+      log.error('alarm: another member has a different state', { member, index });
     }
     this.#dispute(from, { index, hash }, own);
   }
@@ -140,8 +140,8 @@ export class Divergence {
     this.#parts.onDiverged(
       new StoreError(
         'CORRUPT',
-        `this member's state at entry ${index} is not that of ${same} others: it stops. ` +
-          'Start it again: it does not use this state any more, and fetches theirs',
+        `this member's state at entry ${index} differs from that of ${same} others, so it stops. ` +
+          'Start it again: it will discard this state and fetch theirs',
       ),
     );
   }

@@ -10,6 +10,7 @@
  *   snapshots/    backups, restores and etcd's files
  *   upkeep/       quota, disk space, automatic compaction, scrubbing
  *   metrics/      Prometheus metrics
+ *   dashboard/    the records and answers behind the page at `/`
  *   divergence.ts compares this member's state with the others'
  */
 
@@ -17,8 +18,8 @@ export { type AuditEntry, lineOf as auditLine } from './access/audit.ts';
 export { serviceOf } from './access/caller-service.ts';
 export { newRootPassword } from './access/root-password.ts';
 export { checkOptions } from './check-options.ts';
+export { hasData } from './config.ts';
 export { ExecuteSession } from './doors/execute-session.ts';
-export { hasData } from './has-data.ts';
 export { Member } from './member/member.ts';
 export type { MemberOptions } from './member/member-options.ts';
 export { MemberRemovedError } from './membership/removed.ts';

@@ -15,6 +15,7 @@ const SERVER: OptionNames<ServerOptions> = {
   listenMetricsUrls: true,
   corsOrigins: true,
   hostWhitelist: true,
+  dashboard: true,
   listenPeerUrls: true,
   initialAdvertisePeerUrls: true,
   initialCluster: true,

@@ -111,6 +111,8 @@ export interface ServerOptions {
   readonly corsOrigins?: readonly string[];
   /** Host names for which plain HTTP/1.1 is answered [--host-whitelist, `*`: all]. */
   readonly hostWhitelist?: readonly string[];
+  /** Serves the dashboard at `/` of the client ports, and records for it [--dashboard, true]. */
+  readonly dashboard?: boolean;
   /** Where other members are served [--listen-peer-urls, http://localhost:2380]. */
   readonly listenPeerUrls?: readonly string[];
   /** How other members reach this one [--initial-advertise-peer-urls, the listen URLs]. */

@@ -27,11 +27,12 @@ import { type Engines, lmdbEngines, memoryEngines } from '../store/index.ts';
 import type { PeerTransport } from '../transport/index.ts';
 import { type Audit, openAudit } from './access/audit.ts';
 import { readRootHash } from './access/first-root.ts';
-import { openLogin } from './access/open-login.ts';
 import { openServices } from './access/services.ts';
-import { type Access, startAccess } from './access/start.ts';
+import { type Access, openLogin, startAccess } from './access/start.ts';
 import { Closers } from './closers.ts';
 import { readConfig, type ServerConfig } from './config.ts';
+import { type Dashboard, type Guard, openDashboard } from './dashboard/open.ts';
+import { Timeline } from './dashboard/timeline.ts';
 import { allowOrigins, forHost } from './doors/browsers.ts';
 import { connectionsMaxOf, readDescriptors } from './doors/descriptors.ts';
 import { type Door, type DoorOptions, openDoor } from './doors/door.ts';
@@ -118,7 +119,8 @@ export async function startServer(options: ServerOptions = {}): Promise<Server> 
     times.recentWrites.add(seconds);
     times.walBytes.inc(bytes);
   });
-  const io: Io = { ...given, disk };
+  const timeline = new Timeline(given);
+  const io: Io = { ...given, disk, log: timeline.log };
   const closers = new Closers();
   try {
     const { truncateDamagedLog = false, signal } = options;
@@ -136,7 +138,7 @@ export async function startServer(options: ServerOptions = {}): Promise<Server> 
     const audit = await openAudit(options.auditLog, options.auditLogLevel, io);
     closers.add(() => audit.close());
     const parts = { audit, config: decided, secured, io, closers, choices, limits, rootHash };
-    return await openServer({ ...parts, diskTimes: times });
+    return await openServer({ ...parts, options, timeline, diskTimes: times });
   } catch (error) {
     await closers.close();
     throw error;
@@ -144,6 +146,8 @@ export async function startServer(options: ServerOptions = {}): Promise<Server> 
 }
 
 interface Parts {
+  readonly options: ServerOptions;
+  readonly timeline: Timeline;
   readonly config: ServerConfig;
   readonly secured: SecuredPorts;
   readonly io: Io;
@@ -204,14 +208,12 @@ async function openServer(parts: Parts): Promise<Server> {
   const clientUrls = (): readonly string[] => toldUrls;
   const engines: Engines = config.dataDir === null ? memoryEngines() : lmdbEngines();
   const openLink = askLinks({ config, secured, io });
-  const { truncateDamagedLog, signal } = choices;
   const timers = stateTimers(parts.diskTimes);
   const walLimits = { segmentBytes: segmentBytesOf(config.compaction.bytesMax) };
   const note = new MembersNote({ ...config, ...io });
   const { onMembers, memberUrls } = membersTold(note, parts);
-  const choicesOfStart = { truncateDamagedLog, signal, onMembers };
   const member = await openMember(
-    { config, io, engines, clientUrls, openLink, timers, walLimits, ...choicesOfStart },
+    { config, io, engines, clientUrls, openLink, timers, walLimits, ...choices, onMembers },
     fail,
   );
   closers.add(() => note.close());
@@ -220,7 +222,8 @@ async function openServer(parts: Parts): Promise<Server> {
   const access = startAccess({ ...parts, member });
   let transport: PeerTransport | null = null;
   const links = (): PeerTransport | null => transport;
-  const watched = watchPeers(member.handlers, {
+  const dashboard = openDashboard({ ...parts, member, links });
+  const watched = watchPeers(dashboard.peerHandlers(member.handlers), {
     memberId: config.memberId,
     peers: () => otherMembers(member),
     clock: io.clock,
@@ -228,7 +231,8 @@ async function openServer(parts: Parts): Promise<Server> {
     send: (message) => transport?.sendBulk(message) ?? false,
   });
   closers.add(async () => watched.close());
-  const doors = await openDoors({ ...parts, access, member, memberUrls, links, watched, fail });
+  const served = { access, member, memberUrls, links, watched, dashboard };
+  const doors = await openDoors({ ...parts, ...served, fail });
   toldUrls = await dialableUrls(config.advertiseClientUrls ?? doors.urls);
   const reach = { config, secured, io, clientUrls: clientUrls(), lineage: member.lineage };
   const members = (): Uint8Array => encodeMembers(member.members);
@@ -311,6 +315,7 @@ interface DoorParts extends Pick<Parts, 'config' | 'io' | 'closers' | 'diskTimes
   readonly secured: SecuredPorts;
   readonly member: Member;
   readonly access: Access;
+  readonly dashboard: Dashboard;
   /** Client URLs of all members. Returns a new array after a change. */
   readonly memberUrls: () => readonly string[];
   /** Null while there is none. */
@@ -334,6 +339,7 @@ async function openDoors(parts: DoorParts): Promise<Doors> {
     etcdLimits: parts.limits.etcd,
     callers: parts.access.callers,
     login,
+    sampled: parts.dashboard.sampled,
     onDamage: parts.fail,
   });
   const health: HealthTally = { successes: 0, failures: 0 };
@@ -347,6 +353,7 @@ async function openDoors(parts: DoorParts): Promise<Doors> {
       health,
       watchers: services.watchers,
       refusedByLimit: services.refusedByLimit,
+      deferredByLimit: services.deferredByLimit,
       calls: () => grpc.tallies,
     }),
     onDefect: (error) => io.log.error(`a page failed: ${error.message}`, { stack: error.stack }),
@@ -354,12 +361,15 @@ async function openDoors(parts: DoorParts): Promise<Doors> {
   const methods = parts.access.around(services.methods);
   const gateway = createGateway({ methods, clock: io.clock, onDefect: parts.fail });
   const handle = allowOrigins(config.corsOrigins, createHttpHandler({ ...pages, gateway }));
+  const guard: Guard = (methodsOf) => parts.access.around(services.gated(methodsOf));
+  // The dashboard comes first, so that `--cors` does not open it to other sites.
+  const withPage = parts.dashboard.door(guard, handle);
   const grpc = createGrpcServer({
     methods,
     limits: parts.limits.grpc,
     log: io.log,
     clock: io.clock,
-    onOther: (stream) => handle(http2Exchange(stream)),
+    onOther: (stream) => withPage(http2Exchange(stream)),
     onDefect: parts.fail,
   });
   closers.add(() => grpc.close());
@@ -367,7 +377,7 @@ async function openDoors(parts: DoorParts): Promise<Doors> {
   setMaxListeners(0, stopping.signal);
   const { hostWhitelist } = config;
   const http: RequestListener = (request, response) =>
-    forHost(hostWhitelist, request, handle)(nodeExchange(request, response, stopping.signal));
+    forHost(hostWhitelist, request, withPage)(nodeExchange(request, response, stopping.signal));
   const webSocket = (upgrade: UpgradeRequest): void =>
     serveWebSocket(upgrade, forHost(hostWhitelist, upgrade.request, handle), stopping.signal);
   const limits = { connectionsMax: await connectionsMax(config, io) };
@@ -393,7 +403,7 @@ function metricSources({
   links,
   watched,
   diskTimes,
-}: DoorParts): Omit<MetricSources, 'health' | 'watchers' | 'calls' | 'refusedByLimit'> {
+}: DoorParts): Omit<MetricSources, 'health' | 'watchers' | 'calls' | `${string}ByLimit`> {
   return {
     diskTimes,
     status: () => member.status(),
@@ -442,7 +452,7 @@ async function connectionsMax(
   const descriptors = await readDescriptors();
   const max = connectionsMaxOf(descriptors, listenClients.length + listenMore.length);
   if (max < DOOR_LIMITS.connectionsMax) {
-    log.info('the limit of open files bounds the clients: raise it for more (ulimit -n)', {
+    log.info('the open file limit restricts the number of clients: raise it (ulimit -n)', {
       openFilesMax: descriptors.max,
       connectionsMax: max,
     });

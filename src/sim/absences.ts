@@ -96,7 +96,7 @@ export function freeze(stage: Stage, scheduler: Scheduler, stream: Stream): Harm
     process.pause();
     scheduler.later(lastsMs, () => process.resume(order));
   });
-  return { what: `${process.name} stands still for ${seconds(lastsMs)}`, lastsMs };
+  return { what: `${process.name} pauses for ${seconds(lastsMs)}`, lastsMs };
 }
 
 function seconds(ms: number): string {

@@ -29,7 +29,7 @@ export function behead(
   // Strike the current leader too, or there would be no election.
   const leader = members.find((member) => member.isLeader);
   if (leader !== undefined) fell(stage, scheduler, { leader, stream });
-  return { what: `whoever begins to lead falls, for ${Math.round(lastsMs)} ms`, lastsMs };
+  return { what: `every new leader fails, for ${Math.round(lastsMs)} ms`, lastsMs };
 }
 
 /** Strikes the next leader that logs a membership change, before all others have the change. */
@@ -41,7 +41,7 @@ export function beheadChange(stage: Stage, scheduler: Scheduler, stream: Stream)
     const leader = members.find((member) => member.id === id);
     if (leader === undefined) return;
     scheduler.later(stream.between(0, roundTripMsOf(stage)), () => {
-      counters.add('sometimes: leader fell while it changed the members');
+      counters.add('sometimes: leader failed during a membership change');
       fell(stage, scheduler, { leader, stream });
     });
   };

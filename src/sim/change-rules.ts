@@ -28,7 +28,7 @@ export function checkChange(log: Log, index: number, { applied, shadowOf }: Stan
   }
   const isCommitted = lastChange(log, index - 1) <= (applied?.entry.index ?? 0);
   if (!isCommitted) {
-    const what = `${log.name} has entry ${index} behind a change that is not committed`;
+    const what = `${log.name} has entry ${index} after an uncommitted change`;
     throw new Violation('one change of the members at a time', what);
   }
   const { voters, outgoing } = log.configurationAt(index);
@@ -37,7 +37,7 @@ export function checkChange(log: Log, index: number, { applied, shadowOf }: Stan
     const added = addedAt(log, index, id);
     if (added === null || shadowOf(id)?.hasHeld(added.entry.index, added.chain) === true) continue;
     const what = `member ${id.toString(16)} gets its vote, and lacks the entry that added it`;
-    throw new Violation('who gets a vote has caught up', what);
+    throw new Violation('a new voter has caught up', what);
   }
 }
 
@@ -57,8 +57,8 @@ export function checkCandidacy(
   if (log.at(lastLogIndex)?.entry.term !== lastLogTerm) return;
   const { voters, outgoing } = log.configurationAt(lastLogIndex);
   if (voters.includes(asked) || outgoing.includes(asked)) return;
-  const what = `${log.name} asks member ${asked.toString(16)}, which has none`;
-  throw new Violation('votes are those of voters', what);
+  const what = `${log.name} asks member ${asked.toString(16)}, which is not a voter`;
+  throw new Violation('only voters are asked for votes', what);
 }
 
 /** The last change up to `index`; 0: there is none. */

@@ -257,7 +257,7 @@ export class ClerkActor {
       throw error;
     }
     const what = `revision ${revision - 1} could be read after compaction to ${revision}`;
-    throw new Violation('the forgotten stays so', what);
+    throw new Violation('compacted history stays unreadable', what);
   }
 
   /** Resolves an acknowledged command, whose outcome must be known. */
@@ -417,7 +417,7 @@ export class ClerkActor {
     if (session === null) return;
     this.#parts.oracle.acknowledged(session.id, seq);
     if (this.#bereft.delete(clerk)) {
-      this.#parts.network.counters.add('sometimes: session ended, and another one went on');
+      this.#parts.network.counters.add('sometimes: session ended and was replaced');
     }
     this.#ackedSeqs.set(session.id, Math.max(this.#ackedSeqs.get(session.id) ?? 0, seq));
   }

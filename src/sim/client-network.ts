@@ -315,7 +315,7 @@ export class Link implements ClerkChannel {
     const { limits, counters } = this.#network;
     const inFlight = this.#session?.inFlight ?? 0;
     if (limits === null || inFlight < limits.inFlightRequestsMax) return;
-    counters.add('sometimes: as many requests on a stream as it takes');
+    counters.add('sometimes: stream at its request limit');
     if (inFlight === limits.inFlightRequestsMax) return;
     throw new Violation('queues keep their bounds', `${inFlight} requests wait on one stream`);
   }
@@ -345,7 +345,7 @@ export class Link implements ClerkChannel {
       this.#handlers.onHello(reply);
     } else {
       if (reply.replies.some(isPart)) {
-        this.#network.counters.add('sometimes: revision told in several answers');
+        this.#network.counters.add('sometimes: revision split over several answers');
       }
       this.#handlers.onReplies(reply.replies);
     }

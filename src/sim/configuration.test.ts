@@ -75,7 +75,7 @@ test('changes of the members come one after the other, behind an entry of the te
 });
 
 test('who gets its vote holds the entry that added it, unless somebody promotes a learner', () => {
-  expect(() => check([ADDED, PROMOTED], 2, false)).toThrow('who gets a vote has caught up');
+  expect(() => check([ADDED, PROMOTED], 2, false)).toThrow('a new voter has caught up');
   check([simple({ action: 'addLearner', memberId: 4n }, 'learner'), PROMOTED], 2, false);
 });
 
@@ -83,9 +83,13 @@ test('a candidate asks voters only', () => {
   const asked = (lastLogIndex: number) => ({ to: 4n, lastLogIndex, lastLogTerm: 2 });
   const log = logOf(ADDED);
   const longer = logOf(ADDED, PROMOTED);
-  expect(() => checkCandidacy(log, asked(log.lastIndex))).toThrow('votes are those of voters');
+  expect(() => checkCandidacy(log, asked(log.lastIndex))).toThrow(
+    'only voters are asked for votes',
+  );
   checkCandidacy(longer, asked(longer.lastIndex));
   // The request is older than the end of the log, or newer than what is on the disk.
-  expect(() => checkCandidacy(longer, asked(log.lastIndex))).toThrow('votes are those of voters');
+  expect(() => checkCandidacy(longer, asked(log.lastIndex))).toThrow(
+    'only voters are asked for votes',
+  );
   checkCandidacy(log, asked(longer.lastIndex));
 });

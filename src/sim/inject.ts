@@ -334,7 +334,7 @@ class Injector {
       for (const [from, to] of incoming) peers.slow(from.id, to.id, 0);
       for (const [from, to] of outgoing) peers.restore(from.id, to.id);
     });
-    const what = `${leader.name} hears up to ${ms(steps * stepMs)} late, and is then heard no more`;
+    const what = `${leader.name} hears up to ${ms(steps * stepMs)} late, and is then muted`;
     return { what, lastsMs };
   }
 
@@ -363,7 +363,7 @@ class Injector {
     if (process === null) return null;
     const jumpMs = Math.round(stream.between(-40 * DAY_MS, 40 * DAY_MS));
     process.jumpWall(jumpMs);
-    return { what: `the calendar of ${process.name} jumps by ${ms(jumpMs)}`, lastsMs: 0 };
+    return { what: `the wall clock of ${process.name} jumps by ${ms(jumpMs)}`, lastsMs: 0 };
   }
 
   #link(kind: LinkFault, fault: FaultPlan, stream: Stream): Harm | null {
@@ -408,7 +408,7 @@ class Injector {
     if (kind === 'stallDisk') {
       const lastsMs = stream.exponential(fault.durationMs * 3);
       device.stall(lastsMs);
-      return { what: `the disk of ${name} stands still for ${ms(lastsMs)}`, lastsMs };
+      return { what: `the disk of ${name} stalls for ${ms(lastsMs)}`, lastsMs };
     }
     if (kind === 'commitError' || kind === 'crashAtCommit') {
       const faults = { commitError: ['EIO', 'ENOSPC'], crashAtCommit: CRASHES } as const;

@@ -37,7 +37,7 @@ export function delayVotes(stage: Stage, scheduler: Scheduler, stream: Stream): 
   stage.world.after(lastsMs, '', () => peers.keepers.has(keeps) && stopKeeping());
   // Nobody votes while there is a leader.
   silence(stage, leader.id, (restore) => scheduler.later(silenceMs, restore));
-  return { what: `${leader.name} is heard no more, votes come an election late`, lastsMs };
+  return { what: `${leader.name} is muted, and votes come an election late`, lastsMs };
 }
 
 /** Drops a member's outgoing messages until it is restored. */

@@ -1,6 +1,5 @@
 import { type Clerk, createClerk } from '../client/index.ts';
 import { isLastingQuorum } from './quorums.ts';
-import { proveClosing, proveRest } from './rest.ts';
 import type { SimMember } from './sim-member.ts';
 import type { Stage } from './stage.ts';
 import type { Stream } from './streams.ts';
@@ -10,6 +9,7 @@ import { Violation } from './violation.ts';
 const LEADER_WITHIN = 10;
 const ENDS_WITHIN = 20;
 const LEADER_CHANGES_MAX = 2;
+const DAMAGE_FOUND = 'sometimes: damaged state discarded';
 /** Sequential commits needed to install a snapshot: its pieces, then its metadata. */
 const TRANSFER_COMMITS = 20;
 /** Extra time after a clerk's timeout for the outcome to become certain. */
@@ -36,6 +36,7 @@ export async function proveLiveness(stage: Stage): Promise<ReadonlyMap<string, s
   }
   const leadersBefore = stage.oracle.leaders.size;
   const leftBefore = stage.fleet.former.length;
+  const damagedBefore = stage.counters.get(DAMAGE_FOUND);
   await world.run(3_000);
   const callers = callersOf(stage);
   for (const caller of callers) caller.stop();
@@ -43,7 +44,7 @@ export async function proveLiveness(stage: Stage): Promise<ReadonlyMap<string, s
   const longestMs = Math.max(...callers.map(({ plan }) => plan.timeoutMs));
   const endsMs = ENDS_WITHIN * electionMs + longestMs / (1 - plan.skewMax) + GRACE_MS;
   if (!(await world.run(endsMs, () => pendingOfLiving(stage) === 0))) {
-    const what = `${stage.history.pending} calls have no end after ${Math.round(endsMs)} ms`;
+    const what = `${stage.history.pending} calls are still pending after ${Math.round(endsMs)} ms`;
     throw new Violation('every call ends', what);
   }
   await endLeases(stage, ENDS_WITHIN * electionMs);
@@ -59,7 +60,9 @@ export async function proveLiveness(stage: Stage): Promise<ReadonlyMap<string, s
   const changes = stage.oracle.leaders.size - leadersBefore;
   // A leader that is being removed transfers leadership first.
   const left = stage.fleet.former.length - leftBefore;
-  if (changes > LEADER_CHANGES_MAX + 2 * left) {
+  // A leader rightly stops when it reads a row that an earlier fault damaged.
+  const damaged = stage.counters.get(DAMAGE_FOUND) - damagedBefore;
+  if (changes > LEADER_CHANGES_MAX + 2 * left + damaged) {
     throw new Violation('leadership is stable', `${changes} leaders after the first`);
   }
   await proveClosing(stage, core);
@@ -171,7 +174,10 @@ async function replaceLost({ world, members }: Stage): Promise<void> {
   const lost = (): SimMember[] => members.filter(({ isGone }) => isGone);
   if (await world.run(REPLACED_WITHIN_MS, () => lost().length === 0)) return;
   const names = lost().map(({ name }) => name);
-  throw new Violation('who lost its disk is replaced', `${names.join(' ')} are members still`);
+  throw new Violation(
+    'members without a disk are replaced',
+    `${names.join(' ')} are still members`,
+  );
 }
 
 /** Every key with its value, as a clerk without faults reads them. @throws Violation */
@@ -205,10 +211,10 @@ export async function readEverything(stage: Stage, limitMs: number): Promise<Map
     .then(read)
     .catch((error: unknown) => {
       const reason = error instanceof Error ? error.message : String(error);
-      world.stop(new Violation('the end can be read', reason));
+      world.stop(new Violation('the final state is readable', reason));
     });
   if (!(await world.run(limitMs, () => finished))) {
-    throw new Violation('the end can be read', 'no answer');
+    throw new Violation('the final state is readable', 'no answer');
   }
   process.kill();
   return values;
@@ -237,4 +243,55 @@ function describe(core: readonly SimMember[]): string {
         : `${member.name} ${status.stateHash} at ${status.appliedIndex}`;
     })
     .join(', ');
+}
+
+/** How long members are left alone while their messages are counted. */
+const QUIET_MS = 5_000;
+/**
+ * Messages allowed per link besides heartbeats and their replies. These are state hashes, expiry
+ * entries of sessions and leases, and replies and snapshots for a cut-off candidate.
+ */
+const BESIDES_PER_SECOND_MAX = 20;
+/** Timeout of a shutdown: leadership transferred, state flushed, log closed. */
+const CLOSES_WITHIN_MS = 60_000;
+
+/**
+ * Checks that idle members send few messages and leak nothing.
+ * @throws Violation
+ */
+async function proveRest(stage: Stage, core: readonly SimMember[]): Promise<void> {
+  const { world, peers, plan } = stage;
+  peers.countAnew();
+  await world.run(QUIET_MS);
+  const heartbeatsMax = 1_000 / plan.timing.heartbeatMs / (1 - plan.skewMax);
+  const perSecondMax = Math.ceil(heartbeatsMax) + BESIDES_PER_SECOND_MAX;
+  for (const { id, name, member } of core) {
+    for (const { id: to, name: other } of stage.members) {
+      // Each earlier request that a clogged link held back may still get an answer.
+      const answers = peers.countsOf(to, id).stragglers;
+      const perSecond = (peers.countsOf(id, to).sent - answers) / (QUIET_MS / 1000);
+      if (perSecond <= perSecondMax) continue;
+      const what = `${name} sends ${other} ${perSecond} messages a second, not ${perSecondMax}`;
+      throw new Violation('idle members send few messages', what);
+    }
+    const parked = member?.parked ?? 0;
+    if (parked === 0) continue;
+    throw new Violation('idle members hold no commands', `${name} holds ${parked} commands`);
+  }
+}
+
+/**
+ * Stops every member gracefully.
+ * @throws Violation
+ */
+async function proveClosing({ world }: Stage, core: readonly SimMember[]): Promise<void> {
+  const closing = core.filter(({ state }) => state === 'up');
+  for (const member of closing) {
+    member.stayDown();
+    member.stop(0);
+  }
+  const isOver = (): boolean => closing.every(({ state }) => state === 'down');
+  if (await world.run(CLOSES_WITHIN_MS, isOver)) return;
+  const left = closing.filter(({ state }) => state !== 'down').map(({ name }) => name);
+  throw new Violation('stopped members exit', `${left.join(' ')} did not`);
 }

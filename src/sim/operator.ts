@@ -70,7 +70,7 @@ export class Operator {
     if (what === null || !stream.chance(0.3)) return what;
     const second = this.#begin(stream.pick(this.#possible()), stream);
     if (second === null) return what;
-    this.#stage.counters.add('sometimes: second change of the members during one');
+    this.#stage.counters.add('sometimes: overlapping membership changes');
     return `${what}, ${second}`;
   }
 
@@ -141,7 +141,7 @@ export class Operator {
       this.#ask({ type: 'add', name, peerUrls, isLearner, replaces }, stream, (reply) => {
         if (reply?.type === 'changed') return begin(reply.memberId);
         if (reply?.type === 'refused' && reply.reason === 'tooManyMembers' && replaces !== null) {
-          // It never had a vote, so there is none for a successor.
+          // The old member never had a vote, so a successor cannot inherit one.
           this.#ask({ type: 'remove', memberId: replaces }, stream, () => {});
           return done(null);
         }
@@ -155,7 +155,7 @@ export class Operator {
     return name;
   }
 
-  /** Null: it was removed before it began. */
+  /** Returns null if the member was removed before it could start. */
   #start(id: MemberId, name: string): SimMember | null {
     const { fleet, oracle, world } = this.#stage;
     if (!membersIn(oracle.configuration).includes(id)) return null;
@@ -249,12 +249,12 @@ export class Operator {
       const how = reply?.type === 'refused' ? `refused: ${reply.reason}` : reply?.type;
       world.trace('world', `operator: ${request.type} ${how ?? 'in doubt'}`);
       counters.add(`members: ${request.type} ${how ?? 'in doubt'}`);
-      if (reply === null) counters.add('sometimes: change of the members in doubt');
+      if (reply === null) counters.add('sometimes: membership change in doubt');
       done(reply);
     };
     world.after(PATIENCE_MS, '', () => end(null));
     if (asked === null) return;
-    if (!asked.isLeader) counters.add('sometimes: change of the members asked of a follower');
+    if (!asked.isLeader) counters.add('sometimes: membership change sent to a follower');
     callOnce(
       clients,
       { client: this.#process, place: 'operator', host: asked.name },

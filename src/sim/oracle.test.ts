@@ -111,10 +111,10 @@ describe('a promise that is broken is found', () => {
 
   test('a granted vote that is not on disk, and not one that is', async () => {
     const reply = { type: 'requestVoteReply', from: 1n, to: 2n, term: 3, granted: true } as const;
-    expect(() => oracle.sending(1n, reply)).toThrow('after the disk');
+    expect(() => oracle.sending(1n, reply)).toThrow('promises are durable');
     await write(await logOf(1n), [], { term: 3, vote: 2n, commitIndex: 0 });
     oracle.sending(1n, reply);
-    expect(() => oracle.sending(1n, { ...reply, to: 3n })).toThrow('after the disk');
+    expect(() => oracle.sending(1n, { ...reply, to: 3n })).toThrow('promises are durable');
   });
 
   test('an accepted append that is not on disk', async () => {
@@ -127,7 +127,7 @@ describe('a promise that is broken is found', () => {
       accepted: true,
     } as const;
     oracle.sending(1n, { ...reply, matchIndex: 1 });
-    expect(() => oracle.sending(1n, { ...reply, matchIndex: 2 })).toThrow('after the disk');
+    expect(() => oracle.sending(1n, { ...reply, matchIndex: 2 })).toThrow('promises are durable');
   });
 
   test('an entry applied that only a minority has', async () => {
@@ -209,8 +209,8 @@ describe('a member whose disk was lost', () => {
 
   test('may begin its log anew, if it knows how much it has forgotten', async () => {
     oracle.lost(1n);
-    await expect(begin(null)).rejects.toThrow('who has forgotten knows how much');
-    await expect(begin(4)).rejects.toThrow('who has forgotten knows how much');
+    await expect(begin(null)).rejects.toThrow('the rejoin floor covers all lost entries');
+    await expect(begin(4)).rejects.toThrow('the rejoin floor covers all lost entries');
     await begin(5);
     expect(oracle.termOf(1n)).toBe(6);
     expect(oracle.isWhole(1n, 0)).toBe(false);
@@ -226,7 +226,7 @@ describe('a member whose disk was lost', () => {
   test('does not vote before it has an entry of a later term', async () => {
     oracle.lost(1n);
     await begin(5);
-    expect(() => oracle.sending(1n, vote)).toThrow('who has forgotten does not vote');
+    expect(() => oracle.sending(1n, vote)).toThrow('a member that lost data does not vote');
     await write(await logOf(1n), [entry(1, 5), entry(2, 6)], { term: 7, vote: 2n, commitIndex: 0 });
     oracle.sending(1n, vote);
     expect(oracle.isWhole(1n, 0)).toBe(true);

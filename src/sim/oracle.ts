@@ -303,12 +303,12 @@ export class Oracle {
     const isVote = type === 'requestVote' || (type === 'requestVoteReply' && message.granted);
     if (!isVote || !shadow.isForgetful) return;
     const what = `${shadow.name} sent ${type} of term ${message.term}`;
-    throw new Violation('who has forgotten does not vote', what);
+    throw new Violation('a member that lost data does not vote', what);
   }
 
   #early(shadow: ShadowLog, message: Message): never {
     const what = `${shadow.name} sent ${message.type} of term ${message.term} to ${message.to}`;
-    throw new Violation('promises leave after the disk', what);
+    throw new Violation('promises are durable before they are sent', what);
   }
 
   #leads(id: MemberId, term: number): void {
@@ -343,7 +343,7 @@ export class Oracle {
     if (isQuorum(configuration, hasVoted)) return;
     const voters = [...this.#members.keys()].filter(hasVoted);
     const what = `${shadow.name} leads in term ${term} by the votes of ${voters}`;
-    throw new Violation('who leads was elected by a quorum', what);
+    throw new Violation('a leader was elected by a quorum', what);
   }
 
   #applied(

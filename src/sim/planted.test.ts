@@ -74,9 +74,9 @@ test.each(NAMES)('found: %s', async (name) => {
 });
 
 test('found in a process of its own: who waits hears nothing of lost leadership', async () => {
-  const bugs = BUGS.filter(({ name }) => name.startsWith('who waits is told nothing'));
+  const bugs = BUGS.filter(({ name }) => name.startsWith('waiting callers get no answer'));
   const [caught] = await caughtBy(bugs, 100);
-  expect(caught?.violation?.promise).toBe('who waits is answered');
+  expect(caught?.violation?.promise).toBe('every request is answered');
 });
 
 test('without a bug the same seeds break nothing', async () => {

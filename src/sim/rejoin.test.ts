@@ -40,5 +40,5 @@ test('a member with a damaged log asks, and comes back', async () => {
 });
 
 test('clients of etcd have their commands passed on', async () => {
-  await happens('sometimes: command passed on', { ...SHORT, faults: ['transfer', 'kill'] }, [1, 5]);
+  await happens('sometimes: command forwarded', { ...SHORT, faults: ['transfer', 'kill'] }, [1, 5]);
 });

@@ -204,12 +204,12 @@ class Succession {
     );
     if (wrong !== undefined) {
       const what = `${wrong.key} was ${wrong.ending} by the new cluster, which says otherwise`;
-      throw new Violation('clerks know that their cluster is another one', what);
+      throw new Violation('clerks notice a replaced cluster', what);
     }
     for (const { told, watchEnded } of this.#tenants) {
       const missed = watchEnded ? undefined : acknowledged.find(({ key }) => !told.has(key));
       if (missed === undefined) continue;
-      const what = `nobody was told of ${missed.key}, nor that the cluster is another one`;
+      const what = `nobody was told of ${missed.key}, nor that the cluster was replaced`;
       throw new Violation('watches end with their cluster', what);
     }
   }

@@ -13,7 +13,7 @@ import {
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
-import { bytesKey, unreachable } from '../lib/index.ts';
+import { bytesKey } from '../lib/index.ts';
 import type { Entry } from '../raft/index.ts';
 import { decodeBatch } from '../replica/index.ts';
 import { needsOf } from './access/needs.ts';
@@ -240,11 +240,8 @@ export class Replay {
       case 'skip':
       case 'range':
         return;
-      case 'increment':
-      case 'move':
-        throw new Error(`the replay knows no ${operation.type}`);
       default:
-        unreachable(operation);
+        throw new Error(`the replay knows no ${operation.type}`);
     }
   }
 

@@ -147,12 +147,12 @@ export class ShadowLog {
     const { name } = this;
     const before = this.#entries;
     if (before.length > 0 && !this.#isExcused) {
-      throw new Violation('durable data stays', `${name} began its log anew`);
+      throw new Violation('durable data stays', `${name} recreated its log`);
     }
     const lostTerm = before.at(-1)?.entry.term ?? 0;
     if (before.length > 0 && (floorTerm ?? 0) < lostTerm) {
       const what = `${name} forgot an entry of term ${lostTerm}, and says ${floorTerm}`;
-      throw new Violation('who has forgotten knows how much', what);
+      throw new Violation('the rejoin floor covers all lost entries', what);
     }
     if (before.length > 0) this.#lost.push(before);
     this.#entries = [];
@@ -229,7 +229,7 @@ export class ShadowLog {
     const last = committed(baseIndex);
     if (last === null || last.entry.term !== term) {
       const what = `${this.name} installed entry ${baseIndex} of term ${term}`;
-      throw new Violation('a snapshot is of committed entries', what);
+      throw new Violation('a snapshot holds only committed entries', what);
     }
     this.#entries.length = 0;
     for (let index = 1; index <= baseIndex; index++) {

@@ -264,7 +264,7 @@ export class SimMember {
     const { left } = this.#holdings;
     if (left.length === 0) return;
     const what = `${this.name} still holds ${left.join(', ')}`;
-    this.#parts.world.stop(new Violation('who closes leaves nothing behind', what));
+    this.#parts.world.stop(new Violation('a closed member leaks nothing', what));
   }
 
   /** Damages what is on the disk of a member that is down; null: nothing to damage. */
@@ -399,7 +399,9 @@ export class SimMember {
       process,
       timeoutMs: config.timing.requestTimeoutMs,
       onSilence: () => {
-        world.stop(new Violation('who waits is answered', `${this.name} has forgotten a request`));
+        world.stop(
+          new Violation('every request is answered', `${this.name} has forgotten a request`),
+        );
       },
     };
     this.#door = {
@@ -453,14 +455,14 @@ export class SimMember {
     this.stayDown();
     counters.add('sometimes: removed member stopped by itself');
     if (this.#isRemoved) return;
-    world.stop(new Violation('only who was removed leaves', `${this.name} is a member`));
+    world.stop(new Violation('only removed members leave', `${this.name} is a member`));
   }
 
   /** Whether the operator follows the error's advice and restarts it with an empty disk. */
   #isDiskGivenUp(reason: Error): boolean {
     const { counters } = this.#parts;
     if (this.stateDevice.isDamaged && isOfDamage(reason)) {
-      counters.add('sometimes: damaged state given up');
+      counters.add('sometimes: damaged state discarded');
       return true;
     }
     if (!this.#memory.isRolledBack || !isOfLostEntries(reason)) return false;

@@ -92,7 +92,7 @@ export class SnapshotWatch {
 
   #arriving(transfer: string): void {
     const isOther = this.#transfer !== null && this.#transfer !== transfer;
-    if (isOther && this.#receiving) this.#counters.add('sometimes: second snapshot during one');
+    if (isOther && this.#receiving) this.#counters.add('sometimes: overlapping snapshots');
     if (isOther && this.#installing) this.#counters.add('sometimes: second snapshot mid-install');
     if (!this.#receiving) this.#transfer = transfer;
   }

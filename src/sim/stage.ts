@@ -1,6 +1,6 @@
-import type { MemberId } from '../raft/index.ts';
+import { decodeMemberCommand, type MemberRole } from '../api/index.ts';
+import type { Entry, MemberId } from '../raft/index.ts';
 import { type AccessCast, accessCast, seenFrom } from './access/cast.ts';
-import { countChanges } from './change-counters.ts';
 import { ClerkActor } from './clerk-actor.ts';
 import { ClientNetwork } from './client-network.ts';
 import { Counters } from './counters.ts';
@@ -135,7 +135,7 @@ function listen(
   };
   peers.onSendBulk = (message) => {
     matrix.add(message.type);
-    if (message.type === 'forward') counters.add('sometimes: command passed on');
+    if (message.type === 'forward') counters.add('sometimes: command forwarded');
   };
 }
 
@@ -194,4 +194,44 @@ function configOf(plan: Plan, voters: readonly MemberId[]): MemberParts['config'
       bytesMax: plan.logBytesMax,
     },
   };
+}
+
+/** Counts committed membership changes and the conditions under which they commit. */
+function countChanges({
+  oracle,
+  counters,
+  peers,
+  members,
+}: Pick<Stage, 'oracle' | 'counters' | 'peers' | 'members'>): void {
+  const roles = new Map<MemberId, MemberRole>();
+  const circumstances: readonly [string, (member: SimMember) => boolean][] = [
+    ['one was down', ({ state }) => state === 'down'],
+    ['one was cut off', ({ id }) => peers.isCutOff(id)],
+    ['one had lost its disk', ({ isHealthy }) => !isHealthy],
+    ['one received a snapshot', ({ isReceiving }) => isReceiving],
+  ];
+  oracle.commitWatchers.add((entry) => {
+    const change = changeIn(entry, roles);
+    if (change === null) return;
+    counters.add(`sometimes: ${change}`);
+    for (const [words, holds] of circumstances) {
+      if (members.some(holds)) counters.add(`sometimes: members changed while ${words}`);
+    }
+  });
+}
+
+/** Describes an entry's membership change, or null if there is none worth counting. */
+function changeIn(entry: Entry, roles: Map<MemberId, MemberRole>): string | null {
+  if (entry.kind !== 'confChange' || entry.change.type === 'leaveJoint') return null;
+  const { change } = entry;
+  const command = change.context.length === 0 ? null : decodeMemberCommand(change.context);
+  const member = command?.type === 'put' ? command.member : null;
+  const before = member === null ? undefined : roles.get(member.memberId);
+  if (member !== null) roles.set(member.memberId, member.role);
+  if (change.type === 'enterJoint') return 'member replaced';
+  if (change.change.action === 'remove') return 'member removed';
+  if (change.change.action === 'addLearner') {
+    return member?.role === 'learner' ? 'learner added' : 'member added';
+  }
+  return before === 'learner' ? 'learner promoted' : 'new member got its vote';
 }

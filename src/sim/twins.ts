@@ -78,7 +78,7 @@ export class Twins {
     if (differs >= 0 || this.#running.stateHash() !== this.#reopened.stateHash()) {
       const what = differs >= 0 ? `answer ${differs}` : 'state';
       throw new Violation(
-        'a reopened state goes on as one that kept running',
+        'a reopened state equals one that kept running',
         `after entry ${index} their ${what} differs`,
       );
     }

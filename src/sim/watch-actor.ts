@@ -66,7 +66,7 @@ interface Running {
   readonly terms: number;
   /** The member that it started on. */
   readonly host: string | null;
-  /** Its member got a snapshot on this connection, when this revision was the newest. */
+  /** The connection and the newest revision at the time when its member installed a snapshot. */
   installed: { readonly connection: number; readonly revision: number } | null;
 }
 
@@ -178,7 +178,7 @@ export class WatchActor {
       while (judge.nextRevision <= to) {
         judge.asked();
         const { value: batch } = await watch.next();
-        if (batch === undefined) throw new Error('a watch ended that nobody left');
+        if (batch === undefined) throw new Error('a watch ended without being cancelled');
         judge.batch(batch);
       }
     } catch (error) {
@@ -297,7 +297,7 @@ export class WatchActor {
     for (let rest = this.#stream.pick(BATCHES_MAX); rest > 0; rest--) {
       judge.asked();
       const { value: batch } = await watch.next();
-      if (batch === undefined) return counters.add('sometimes: watch left while it waited');
+      if (batch === undefined) return counters.add('sometimes: watch cancelled while it waited');
       judge.batch(batch);
       if (batch.events.length > 0) this.#countCrossings(running, batch.revision);
       if (!this.#stream.chance(SLEEPS)) continue;
@@ -316,7 +316,7 @@ export class WatchActor {
       [
         // Only the installed state and later changes reach this revision.
         installed?.connection === this.#connection && revision >= installed.revision,
-        'a snapshot installed where it asks',
+        'a snapshot install at its member',
       ],
     ] as const;
     for (const [isCrossed, what] of crossings) {
@@ -346,7 +346,7 @@ export class WatchActor {
       const place = places.splice(stream.below(places.length || 1), 1)[0];
       if (place !== undefined) {
         const isOther = place.by !== this.#process?.name;
-        if (isOther) network.counters.add('sometimes: watch gone on with by another clerk');
+        if (isOther) network.counters.add('sometimes: watch resumed by another clerk');
         return place.wish;
       }
     }

@@ -179,7 +179,7 @@ describe('a watch is right', () => {
     const before = FIRST.type === 'put' ? FIRST.entry : null;
     const wish = { watched: { key: 'a' }, prevKv: true, from: 4 };
     judging(log, wish).batch(told(4, { ...SECOND, prev: before }));
-    expect(() => judging(log, wish).batch(told(4, SECOND))).toThrow('tells nothing instead of');
+    expect(() => judging(log, wish).batch(told(4, SECOND))).toThrow('nothing, not put of');
     log.write({ type: 'compact', revision: 4 });
     judging(log, wish).batch(told(4, SECOND));
   });
@@ -193,15 +193,15 @@ describe('a watch is right', () => {
 
 describe('a watch is wrong', () => {
   const wrong: [what: string, batch: WatchBatch<'bytes'>, promise: string][] = [
-    ['a change is missing', told(5, FIRST, SECOND, GONE), 'watches tell every change once'],
-    ['the last one is missing', told(5, FIRST, OTHER, SECOND), 'watches tell every change once'],
-    ['a change comes twice', told(3, FIRST, FIRST, OTHER), 'watches tell every change once'],
-    ['the order is another', told(3, OTHER, FIRST), 'watches tell every change once'],
-    ['a change comes too early', told(2, FIRST, OTHER), 'watches tell every change once'],
-    ['a value is another', told(2, put('a', '2', [2, 1])), 'watches tell every change once'],
-    ['it is ahead of the log', told(6, FIRST, OTHER, SECOND, GONE), 'only what is committed'],
-    ['it misses what was committed', told(1), 'no news is confirmed'],
-    ['it says what was before, unasked', told(2, { ...FIRST, prev: entryOf(OTHER) }), 'before'],
+    ['a change is missing', told(5, FIRST, SECOND, GONE), 'watches report every change once'],
+    ['the last one is missing', told(5, FIRST, OTHER, SECOND), 'watches report every change once'],
+    ['a change comes twice', told(3, FIRST, FIRST, OTHER), 'watches report every change once'],
+    ['the order is another', told(3, OTHER, FIRST), 'watches report every change once'],
+    ['a change comes too early', told(2, FIRST, OTHER), 'watches report every change once'],
+    ['a value is another', told(2, put('a', '2', [2, 1])), 'watches report every change once'],
+    ['it is ahead of the log', told(6, FIRST, OTHER, SECOND, GONE), 'only committed changes'],
+    ['it misses what was committed', told(1), 'progress reports are current'],
+    ['it says what was before, unasked', told(2, { ...FIRST, prev: entryOf(OTHER) }), 'previous'],
   ];
   test.each(wrong)('%s', (_, batch, promise) => {
     expect(() => judging(fourChanges()).batch(batch)).toThrow(promise);
@@ -227,9 +227,11 @@ describe('a watch is wrong', () => {
 
   test('it hears of a compaction that there was not, or that does not concern it', () => {
     const log = fourChanges();
-    expect(() => judging(log).compacted(4)).toThrow('compaction is told as it is');
+    expect(() => judging(log).compacted(4)).toThrow('watches report the true compact revision');
     log.write({ type: 'compact', revision: 4 });
-    expect(() => judging(log, { from: 4 }).compacted(4)).toThrow('compaction is told as it is');
+    expect(() => judging(log, { from: 4 }).compacted(4)).toThrow(
+      'watches report the true compact revision',
+    );
   });
 });
 

@@ -79,15 +79,15 @@ export class WatchJudge {
     const { revision: newest } = this.#replay;
     const isWaiting = revision === this.#from - 1 && events.length === 0;
     if (revision > newest && !isWaiting) {
-      const what = `it speaks of revision ${revision}, ${newest} is the newest committed`;
-      this.#fail('watches tell only what is committed', what);
+      const what = `it reports revision ${revision}, ${newest} is the newest committed`;
+      this.#fail('watches report only committed changes', what);
     }
     if (revision < this.#next - 1) {
       this.#fail('watches do not go back', `to revision ${revision} from ${this.#next - 1}`);
     }
     if (events.length === 0 && revision < this.#newestAtNext) {
       const what = `nothing up to ${revision}, ${this.#newestAtNext} was committed when it asked`;
-      this.#fail('no news is confirmed', what);
+      this.#fail('progress reports are current', what);
     }
     this.#compare(events, { to: revision });
     this.#count(events, newest);
@@ -99,11 +99,11 @@ export class WatchJudge {
     const { replay, next } = { replay: this.#replay, next: this.#next };
     if (compactRevision <= next || !replay.wasCompactedTo(compactRevision)) {
       const what = `at ${next} it heard of ${compactRevision}, ${replay.compactRevision} is true`;
-      this.#fail('compaction is told as it is', what);
+      this.#fail('watches report the true compact revision', what);
     }
     const wasCompactedAtCall = this.#wish.from !== null && this.#wish.from < compactRevision;
     const kind = wasCompactedAtCall && next === this.#from ? 'begun in' : 'overtaken by';
-    this.#counters.add(`sometimes: watch ${kind} what was compacted`);
+    this.#counters.add(`sometimes: watch ${kind} compacted history`);
   }
 
   #compare(events: readonly Event[], { to }: { to: number }): void {
@@ -114,7 +114,7 @@ export class WatchJudge {
         const event = events[position++];
         if (event === undefined || !isOf(event, change)) {
           const told = event === undefined ? 'nothing' : describe(event);
-          this.#fail('watches tell every change once', `${told} for ${wordsOf(change)}`);
+          this.#fail('watches report every change once', `${told} for ${wordsOf(change)}`);
         }
         this.#compareBefore(event, change);
       }
@@ -122,7 +122,7 @@ export class WatchJudge {
     const more = events[position];
     if (more === undefined) return;
     const what = `${describe(more)}, which is not in ${this.#next} to ${to}`;
-    this.#fail('watches tell every change once', what);
+    this.#fail('watches report every change once', what);
   }
 
   #compareBefore({ prev }: Event, change: ReplayChange): void {
@@ -134,13 +134,13 @@ export class WatchJudge {
       return;
     }
     const told = prev === null ? 'nothing' : `version ${prev.version} of ${prev.modRevision}`;
-    const what = `before ${wordsOf(change)} it tells ${told} instead of ${wordsOf(before)}`;
-    this.#fail('watches tell what was before', what);
+    const what = `previous value of ${wordsOf(change)}: ${told}, not ${wordsOf(before)}`;
+    this.#fail('watches report the previous value', what);
   }
 
   #count(events: readonly Event[], newest: number): void {
     if (events.length === 0) {
-      this.#counters.add('sometimes: watch told that there is no news');
+      this.#counters.add('sometimes: watch got a progress report');
       return;
     }
     this.#counters.add('watch: events', events.length);

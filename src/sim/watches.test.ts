@@ -16,9 +16,9 @@ test('watches meet faults, compactions and slow readers, and none is wrong', asy
   for (const what of [
     'across a change of leader',
     'begun in the future',
-    'begun in what was compacted',
-    'gone on with by another clerk',
-    'left while it waited',
+    'begun in compacted history',
+    'resumed by another clerk',
+    'cancelled while it waited',
     'read slowly',
   ]) {
     expect(seen, 'seeds 1 to 3').toContain(`sometimes: watch ${what}`);
@@ -33,9 +33,9 @@ test('a run without watchers has no watches', async () => {
 
 /** The others need more seeds, or a process of their own: `npm run sim -- --planted watch`. */
 const NAMES = [
-  'a watch of what is compacted goes on with what is left',
-  'what a key was before is what it was made',
-  'deletions are not told',
+  'a watch silently skips compacted history',
+  'the new value of a key is reported as its previous value',
+  'deletions are not reported',
   'a watch begins where its member is, and not where the cluster is',
 ];
 

@@ -14,7 +14,7 @@ import { fragileStore, rowsOf, tempDirectory, testOrderedStore } from './testing
 
 const everything = { from: new Uint8Array(0), to: null };
 
-/** A store in which flushes begin, and commits happen, at random changes; `seed` decides where. */
+/** A store that flushes and commits at random moments, chosen by `seed`. */
 function flushingStore(engine: Engine, runCommits: () => void, seed: number): OrderedStore {
   const store = durableStore(engine);
   const prng = new Prng(seed);
@@ -37,7 +37,7 @@ function flushingStore(engine: Engine, runCommits: () => void, seed: number): Or
     range: (table, span) => store.range(table, span),
     count: (table, span) => store.count(table, span),
     put(table, key, value) {
-      store.put(table, key, value);
+      store.put(table, key, value, prng.chance(0.5) && store.get(table, key) === null);
       turn();
     },
     remove(table, key) {

@@ -1,7 +1,7 @@
 import { assert, compareBytes } from '../lib/index.ts';
-import { Gaps } from './gaps.ts';
+import { Gaps, RemovedRun } from './gaps.ts';
 import { Layer, type LayerEntry } from './layer.ts';
-import { GAP_ROWS_MIN, KEY_BYTES_MAX } from './limits.ts';
+import { KEY_BYTES_MAX } from './limits.ts';
 import type {
   Done,
   DurableStore,
@@ -13,6 +13,8 @@ import type {
   RangeSpan,
   StoreEntry,
 } from './types.ts';
+
+const AFTER_ALL_KEYS = new Uint8Array(KEY_BYTES_MAX + 1).fill(255);
 
 /** Creates a `DurableStore`. It must be the engine's only writer. */
 export function durableStore(engine: Engine): DurableStore {
@@ -35,7 +37,9 @@ class OverlaidEngine implements DurableStore {
   #flushing: Layer | null = null;
   /** Change count per table, so that an iteration can detect changes. */
   readonly #changes = new Map<string, { count: number }>();
-  readonly #gaps = new Gaps();
+  readonly #gaps = new Gaps(
+    (table, gap) => this.#active.count(table, gap) + (this.#flushing?.count(table, gap) ?? 0),
+  );
   #isClosed = false;
 
   constructor(engine: Engine) {
@@ -52,11 +56,11 @@ class OverlaidEngine implements DurableStore {
     return unflushed === undefined ? this.#getBelow(table, key) : unflushed;
   }
 
-  put(table: string, key: Uint8Array, value: Uint8Array): void {
+  put(table: string, key: Uint8Array, value: Uint8Array, isNew = false): void {
     assert(key.length <= KEY_BYTES_MAX, 'key is too long', { bytes: key.length, KEY_BYTES_MAX });
     this.#willChange(table);
     this.#gaps.fill(table, key);
-    this.#active.put(table, key, value);
+    this.#active.put(table, key, value, isNew);
   }
 
   remove(table: string, key: Uint8Array): void {
@@ -68,34 +72,30 @@ class OverlaidEngine implements DurableStore {
   *range(table: string, asked: RangeSpan): Generator<StoreEntry, void, undefined> {
     assert(!this.#isClosed, 'store is closed');
     const changes = this.#changes.get(table)?.count;
-    const from = this.#gaps.skip(table, asked.from);
-    const span = from === asked.from ? asked : { ...asked, from };
-    let entries: Iterable<LayerEntry> = this.#engine.range(table, span);
-    for (const layer of [this.#flushing, this.#active]) {
-      if (layer === null || layer.isEmpty(table, span)) continue;
-      entries = merged(layer.range(table, span), entries, span.reverse === true);
-    }
-    let isInGap = span.reverse !== true;
-    let passed = 0;
-    for (const { key, value } of entries) {
-      if (value === null) {
-        passed++;
-        continue;
+    const run = new RemovedRun(this.#gaps, table, asked);
+    let rest: RangeSpan | null = this.#afterGap(table, asked);
+    while (rest !== null) {
+      const entries = this.#entries(table, rest);
+      rest = null;
+      for (const { key, value } of entries) {
+        if (value === null) {
+          rest = run.pass(key);
+          if (rest === null) continue;
+          break;
+        }
+        run.endAt(key);
+        yield { key, value };
+        assert(this.#changes.get(table)?.count === changes, 'table changed while iterating', {
+          table,
+        });
       }
-      if (isInGap && passed >= GAP_ROWS_MIN) this.#gaps.add(table, asked.from, key);
-      isInGap = false;
-      yield { key, value };
-      assert(this.#changes.get(table)?.count === changes, 'table changed while iterating', {
-        table,
-      });
     }
-    if (isInGap && passed >= GAP_ROWS_MIN && span.to !== null) {
-      this.#gaps.add(table, asked.from, span.to);
-    }
+    run.endAt(asked.to ?? AFTER_ALL_KEYS);
   }
 
-  count(table: string, span: KeySpan): number {
+  count(table: string, asked: KeySpan): number {
     assert(!this.#isClosed, 'store is closed');
+    const span = this.#afterGap(table, asked);
     let count = this.#engine.count(table, span);
     const isInEngine = (key: Uint8Array): boolean => this.#engine.get(table, key) !== null;
     if (this.#flushing !== null) count += this.#flushing.countOnTop(table, span, isInEngine);
@@ -136,6 +136,21 @@ class OverlaidEngine implements DurableStore {
   close(): void {
     this.#isClosed = true;
     this.#active = new Layer();
+  }
+
+  /** The rows of all layers, including removed ones. */
+  #entries(table: string, span: RangeSpan): Iterable<LayerEntry> {
+    let entries: Iterable<LayerEntry> = this.#engine.range(table, span);
+    for (const layer of [this.#flushing, this.#active]) {
+      if (layer === null || layer.count(table, span) === 0) continue;
+      entries = merged(layer.range(table, span), entries, span.reverse === true);
+    }
+    return entries;
+  }
+
+  #afterGap(table: string, span: RangeSpan): RangeSpan {
+    const from = this.#gaps.skip(table, span.from);
+    return from === span.from ? span : { ...span, from };
   }
 
   #getBelow(table: string, key: Uint8Array): Uint8Array | null {

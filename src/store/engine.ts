@@ -1,17 +1,11 @@
 import { assert, type Deferred, deferred, utf8Bytes, utf8String } from '../lib/index.ts';
 import { corruptState, StoreError, storeError, versionError } from './error.ts';
 import { TABLE_NAME_BYTES_MAX, TABLES_MAX } from './limits.ts';
-import {
-  groupOf,
-  groupStart,
-  Packer,
-  type Packing,
-  rowInBlock,
-  type Stored,
-  unpacked,
-} from './packing.ts';
-import type { RawChange, RawImage, RawStore, RawView } from './raw-store.ts';
-import { checkedValue, RowPacker, rawKey, rawSpan, uncheckedValue } from './row.ts';
+import { MovableStore } from './movable-store.ts';
+import { Packer, type Packing } from './packing.ts';
+import type { RawChange, RawStore, RawView } from './raw-store.ts';
+import { RowPacker, rawSpan } from './row.ts';
+import { type Life, StoredImage, StoredView, type Table } from './stored-view.ts';
 import type {
   Change,
   Done,
@@ -21,9 +15,9 @@ import type {
   EngineUsage,
   EngineView,
   KeySpan,
-  PageTree,
+  Moved,
+  MoveOptions,
   RangeSpan,
-  Row,
   StoreEntry,
 } from './types.ts';
 
@@ -57,23 +51,16 @@ export async function openEngine(raw: RawStore, options: EngineOptions): Promise
   }
 }
 
-/** How a table is stored. */
-export interface Table {
-  readonly number: number;
-  /** Null: row by row. */
-  readonly packing: Packing | null;
-}
-
 /** Adds tables, checksums and commit handling to a raw store. */
 class StoredEngine implements Engine {
-  readonly #raw: RawStore;
+  readonly #raw: MovableStore;
   /** Tables that have a number; only grows, and only by finished commits. */
   readonly #tables = new Map<string, Table>();
   /** How new tables are packed. */
   #packed: ReadonlyMap<string, Packing>;
   readonly #views = new Set<StoredView>();
   /** Shared with views and iterations, which may not touch a closed file. */
-  readonly #life: Life & { isOver: boolean };
+  readonly #life: Life;
   /** The state that reads see. It changes only when a commit's `done` is called. */
   #current: StoredView;
   /** A commit under way, settled when its `done` has been called. */
@@ -86,7 +73,7 @@ class StoredEngine implements Engine {
     raw: RawStore,
     { packed, onDamage, skipChecksums }: Required<Omit<EngineOptions, 'create'>>,
   ) {
-    this.#raw = raw;
+    this.#raw = new MovableStore(raw);
     this.#packed = packed;
     this.#life = { isOver: false, onDamage, skipChecksums };
     this.#current = this.#openView();
@@ -140,12 +127,11 @@ class StoredEngine implements Engine {
     assert(this.#closing === null, 'engine is closed');
     assert(this.#busy === null, 'a commit is under way');
     const added = new Map<string, Table>();
-    let rows: RawChange[] = [];
+    let rows: Iterable<RawChange> = this.#rowsOf(changes, added);
     try {
-      rows = this.#rowsOf(changes, added);
+      if (Array.isArray(changes)) rows = [...rows];
     } catch (damage) {
       if (!(damage instanceof StoreError)) throw damage;
-      // The damage is in a block that this commit would change.
       this.#failure = damage;
     }
     this.#commit(rows, (error) => {
@@ -154,14 +140,28 @@ class StoredEngine implements Engine {
     });
   }
 
-  /** The changes as they are stored, those of the catalog included. */
-  #rowsOf(changes: Iterable<Change>, added: Map<string, Table>): RawChange[] {
+  async moveTo(target: Engine, options: MoveOptions): Promise<Moved> {
+    assert(this.#closing === null, 'engine is closed');
+    assert(target instanceof StoredEngine, 'the target is another kind of engine');
+    // An open view would keep the target from reusing pages.
+    target.#current.close();
+    return await this.#raw.moveTo(target.#raw, options, () => {
+      this.#life.onDamage = target.#life.onDamage;
+      this.#renewView();
+    });
+  }
+
+  /**
+   * The changes as they are stored, those of the catalog included.
+   * @throws StoreError if a block that they change is damaged.
+   */
+  *#rowsOf(changes: Iterable<Change>, added: Map<string, Table>): Generator<RawChange> {
     const rowPacker = new RowPacker();
     const packers = new Map<number, Packer>();
     const rows: RawChange[] = [];
     for (const { table, key, value } of changes) {
       const { number, packing } = this.#tableOf(table, added);
-      if (packing === null) rows.push(rowPacker.pack(number, key, value));
+      if (packing === null) yield rowPacker.pack(number, key, value);
       else {
         let packer = packers.get(number);
         if (packer === undefined) {
@@ -171,13 +171,14 @@ class StoredEngine implements Engine {
           packers.set(number, packer);
         }
         packer.change(key, value);
+        if (rows.length > 0) yield* rows.splice(0);
       }
     }
     for (const packer of packers.values()) packer.finish();
     for (const [name, table] of added) {
       rows.push(rowPacker.pack(CATALOG, utf8Bytes(name), encodeTable(table)));
     }
-    return rows;
+    yield* rows;
   }
 
   close(): Promise<void> {
@@ -210,16 +211,13 @@ class StoredEngine implements Engine {
     }
   }
 
-  #commit(rows: readonly RawChange[], done: Done): void {
+  #commit(rows: Iterable<RawChange>, done: Done): void {
     const busy = deferred<void>();
     this.#busy = busy;
     const finish = (error: StoreError | null): void => {
       if (error !== null && error.code !== 'FULL') this.#failure = error;
       this.#busy = null;
-      if (error === null) {
-        this.#current.close();
-        this.#current = this.#openView();
-      }
+      if (error === null) this.#renewView();
       try {
         done(error);
       } finally {
@@ -233,6 +231,11 @@ class StoredEngine implements Engine {
         finish(error === null ? null : storeError(error, this.#raw.path)),
       );
     }
+  }
+
+  #renewView(): void {
+    this.#current.close();
+    this.#current = this.#openView();
   }
 
   #openView(raw: RawView = this.#raw.view(), closed = () => {}): StoredView {
@@ -267,184 +270,6 @@ class StoredEngine implements Engine {
   }
 }
 
-/** A view with its file. Closing the view releases the file. */
-class StoredImage implements EngineImage {
-  readonly path: string;
-  readonly view: StoredView;
-  readonly bytes: number;
-  readonly tree: PageTree;
-  readonly #raw: RawImage;
-
-  constructor(raw: RawImage, view: StoredView, path: string) {
-    this.path = path;
-    this.view = view;
-    this.bytes = raw.bytes;
-    this.tree = raw.tree;
-    this.#raw = raw;
-  }
-
-  /** The bytes are valid only if the transaction is still open after the read. */
-  async read(offset: number, into: Uint8Array): Promise<void> {
-    this.view.expectOpen();
-    await this.#raw.read(offset, into);
-    this.view.expectOpen();
-  }
-
-  close(): void {
-    this.view.close();
-  }
-}
-
-/** Shared by an engine with its views and iterations. */
-interface Life {
-  /** True once the file is closed and must not be accessed. */
-  readonly isOver: boolean;
-  readonly onDamage: (error: StoreError) => void;
-  readonly skipChecksums: boolean;
-}
-
-/** The engine's data that a view needs. */
-interface ViewContext {
-  readonly path: string;
-  readonly tables: ReadonlyMap<string, Table>;
-  readonly life: Life;
-  readonly onClose: () => void;
-}
-
-class StoredView implements EngineView {
-  readonly #raw: RawView;
-  readonly #path: string;
-  readonly #tables: ReadonlyMap<string, Table>;
-  readonly #life: ViewContext['life'];
-  readonly #onClose: () => void;
-  #isClosed = false;
-
-  constructor(raw: RawView, { path, tables, life, onClose }: ViewContext) {
-    this.#raw = raw;
-    this.#path = path;
-    this.#tables = tables;
-    this.#life = life;
-    this.#onClose = onClose;
-  }
-
-  get(table: string, key: Uint8Array): Uint8Array | null {
-    this.expectOpen();
-    const known = this.#tables.get(table);
-    if (known === undefined) return null;
-    const { number, packing } = known;
-    if (packing === null) return this.rawGet(number, key);
-    if (key.length <= packing.prefixBytes) return null;
-    const block = this.rawGet(number, groupOf(packing, key));
-    const row = block === null ? null : rowInBlock(packing, block, key);
-    return row ?? this.rawGet(number, key);
-  }
-
-  range(table: string, span: RangeSpan): Iterable<StoreEntry> {
-    this.expectOpen();
-    const known = this.#tables.get(table);
-    if (known === undefined) return [];
-    const { number, packing } = known;
-    if (packing === null) return this.rawRange(rawSpan(number, span));
-    const from = groupStart(packing, span.from);
-    return unpacked(packing, this.rawRange(rawSpan(number, { ...span, from })), span);
-  }
-
-  /** A packed table is counted row by row. */
-  count(table: string, span: KeySpan): number {
-    this.expectOpen();
-    const known = this.#tables.get(table);
-    if (known === undefined) return 0;
-    if (known.packing !== null) return [...this.range(table, span)].length;
-    return this.#guard(() => this.#raw.count(rawSpan(known.number, span)));
-  }
-
-  /** The stored blocks and rows of a packed table. */
-  stored(table: number): Stored {
-    return {
-      get: (key) => this.rawGet(table, key),
-      last: () => {
-        const everything = { from: FORMAT_KEY, to: null, reverse: true };
-        for (const { key } of this.rawRange(rawSpan(table, everything))) return key;
-        return null;
-      },
-    };
-  }
-
-  *rows(behind?: Pick<Row, 'table' | 'key'>): Generator<Row, void, undefined> {
-    this.expectOpen();
-    for (const table of [...this.#tables.keys()].sort()) {
-      if (behind !== undefined && table < behind.table) continue;
-      const from = table === behind?.table ? successorOf(behind.key) : FORMAT_KEY;
-      for (const { key, value } of this.range(table, { from, to: null })) {
-        yield { table, key, value };
-      }
-    }
-  }
-
-  close(): void {
-    if (this.#isClosed) return;
-    this.#isClosed = true;
-    this.#raw.release();
-    this.#onClose();
-  }
-
-  rawGet(table: number, key: Uint8Array): Uint8Array | null {
-    this.expectOpen();
-    const raw = rawKey(table, key);
-    const stored = this.#guard(() => this.#raw.get(raw));
-    return stored === null ? null : this.#checked(raw, stored);
-  }
-
-  *rawRange(span: Parameters<RawView['range']>[0]): Generator<StoreEntry, void, undefined> {
-    this.expectOpen();
-    const entries = this.#raw.range(span)[Symbol.iterator]();
-    try {
-      while (true) {
-        const next = this.#guard(() => entries.next());
-        if (next.done === true) return;
-        const { key, value } = next.value;
-        yield { key: key.subarray(1), value: this.#checked(key, value) };
-        if (this.#life.isOver) throw this.#closedError();
-      }
-    } finally {
-      entries.return?.();
-    }
-  }
-
-  #checked(key: Uint8Array, stored: Uint8Array): Uint8Array {
-    const { skipChecksums } = this.#life;
-    const value = skipChecksums ? uncheckedValue(stored) : checkedValue(key, stored);
-    if (value !== null) return value;
-    const name = [...this.#tables].find(([, { number }]) => number === key[0])?.[0] ?? 'catalog';
-    const row = Buffer.from(key.subarray(1, 33)).toString('hex');
-    throw this.#reported(corruptState(`checksum of the row ${row} in table ${name}`, this.#path));
-  }
-
-  #reported(error: StoreError): StoreError {
-    if (error.code === 'CORRUPT') this.#life.onDamage(error);
-    return error;
-  }
-
-  /** @throws StoreError `CLOSED`. */
-  expectOpen(): void {
-    if (this.#isClosed) throw this.#closedError();
-  }
-
-  #closedError(): StoreError {
-    const message = `${this.#path}: this view was closed. Open another`;
-    return new StoreError('CLOSED', message, { file: this.#path });
-  }
-
-  /** Converts errors of the raw store to `StoreError`. */
-  #guard<T>(read: () => T): T {
-    try {
-      return read();
-    } catch (cause) {
-      throw this.#reported(storeError(cause, this.#path));
-    }
-  }
-}
-
 function encodeTable({ number, packing }: Table): Uint8Array {
   if (packing === null) return Uint8Array.of(number);
   return Uint8Array.of(number, packing.prefixBytes, packing.freeBits);
@@ -457,11 +282,4 @@ export function decodeTable(value: Uint8Array): Table | null {
   if (number === undefined || prefixBytes === undefined || freeBits === undefined) return null;
   if (value.length !== 3 || prefixBytes === 0 || freeBits > 8) return null;
   return { number, packing: { prefixBytes, freeBits } };
-}
-
-/** The smallest key after this one. */
-function successorOf(key: Uint8Array): Uint8Array {
-  const next = new Uint8Array(key.length + 1);
-  next.set(key);
-  return next;
 }

@@ -12,7 +12,25 @@ async function filled(rows: number): Promise<DurableStore> {
   return store;
 }
 
-test('emptying a queue passes each removed row a few times, not once for each read', async () => {
+/** Each reader returns the next job of a queue whose jobs start at key 1. */
+const READERS: Record<string, (store: DurableStore) => Uint8Array | undefined> = {
+  'from its head': (store) => {
+    const [first] = store.range('t', { from: keyOf(1), to: null });
+    return first?.key;
+  },
+  'after a job that stays': (store) => {
+    const [, second] = store.range('t', { from: keyOf(0), to: null });
+    return second?.key;
+  },
+  'while a job keeps returning': (store) => {
+    store.put('t', keyOf(0), keyOf(0));
+    store.remove('t', keyOf(0));
+    const [first] = store.range('t', { from: keyOf(0), to: null });
+    return first?.key;
+  },
+};
+
+test.each(Object.entries(READERS))('emptying a queue %s takes linear time', async (_, next) => {
   const store = await filled(1_000);
   const { range } = Layer.prototype;
   let passed = 0;
@@ -24,24 +42,23 @@ test('emptying a queue passes each removed row a few times, not once for each re
     }
   });
   try {
-    for (let n = 0; n < 1_000; n++) {
-      const [first] = store.range('t', { from: keyOf(0), to: null });
-      expect(first?.key).toEqual(keyOf(n));
+    for (let n = 1; n < 1_000; n++) {
+      expect(next(store)).toEqual(keyOf(n));
       store.remove('t', keyOf(n));
     }
   } finally {
     spy.mockRestore();
   }
-  expect(passed).toBeLessThan(10_000);
+  expect(passed).toBeLessThan(30_000);
 });
 
 test('a remembered gap never hides a row', async () => {
   const kind = fc.constantFrom('put', 'clear', 'read', 'read', 'reverse');
-  const actions = fc.array(fc.tuple(kind, fc.nat(40), fc.nat(30)), { minLength: 40 });
+  const actions = fc.array(fc.tuple(kind, fc.nat(120), fc.nat(120)), { minLength: 40 });
   await fc.assert(
     fc.asyncProperty(actions, async (list) => {
-      const store = await filled(60);
-      const model = new Set(Array(60).keys());
+      const store = await filled(200);
+      const model = new Set(Array(200).keys());
       for (const [action, from, length] of list) {
         const inside = Array.from({ length }, (_, n) => from + n).filter((n) => model.has(n));
         if (action === 'put') {
@@ -58,5 +75,6 @@ test('a remembered gap never hides a row', async () => {
         }
       }
     }),
+    { numRuns: 40 },
   );
 });

@@ -1,5 +1,5 @@
-import { compareBytes } from '../lib/index.ts';
-import { GAPS_MAX } from './limits.ts';
+import { compareBytes, concatBytes, type KeySpan, type RangeSpan } from '../lib/index.ts';
+import { GAP_ROWS_MIN, GAPS_MAX, INNER_GAP_ROWS_MIN } from './limits.ts';
 
 /** No row has a key with `from` ≤ key < `to`. */
 interface Gap {
@@ -13,7 +13,13 @@ interface Gap {
  * this cache, each read of a queue's first key would walk over all keys that were taken before it.
  */
 export class Gaps {
+  readonly #removedRows: (table: string, gap: KeySpan) => number;
   #gaps: Gap[] = [];
+
+  /** `removedRows` counts the rows that a gap lets readers skip. */
+  constructor(removedRows: (table: string, gap: KeySpan) => number) {
+    this.#removedRows = removedRows;
+  }
 
   /** The key at which a search for the first row from `from` on may start. */
   skip(table: string, from: Uint8Array): Uint8Array {
@@ -27,15 +33,54 @@ export class Gaps {
     this.#gaps = [...others, gap].slice(-GAPS_MAX);
   }
 
-  /** Call after a put. Shortens each gap that contains the key, so that it ends there. */
+  /** Call for each put. Splits each gap that contains the key. */
   fill(table: string, key: Uint8Array): void {
     for (const gap of this.#gaps) {
-      if (contains(gap, table, key)) gap.to = new Uint8Array(key);
+      if (!contains(gap, table, key)) continue;
+      const rest = { from: concatBytes([key, Uint8Array.of(0)]), to: gap.to };
+      gap.to = new Uint8Array(key);
+      // A job that returns to the head of its queue must not make readers walk the rest again.
+      if (this.#removedRows(table, rest) >= INNER_GAP_ROWS_MIN) this.add(table, rest.from, rest.to);
     }
   }
 
   clear(): void {
     this.#gaps = [];
+  }
+}
+
+/** Follows the consecutive removed rows of one ascending iteration, to use and record gaps. */
+export class RemovedRun {
+  readonly #gaps: Gaps;
+  readonly #table: string;
+  readonly #span: RangeSpan;
+  /** The start of the run; null directly after a row. */
+  #from: Uint8Array | null;
+  #rows = 0;
+
+  constructor(gaps: Gaps, table: string, span: RangeSpan) {
+    this.#gaps = gaps;
+    this.#table = table;
+    this.#span = span;
+    this.#from = span.from;
+  }
+
+  /** Call for a removed row. Returns the span after a known gap, or null to keep walking. */
+  pass(key: Uint8Array): KeySpan | null {
+    if (this.#span.reverse === true) return null;
+    this.#from ??= key;
+    if (++this.#rows % GAP_ROWS_MIN !== 0) return null;
+    const from = this.#gaps.skip(this.#table, key);
+    return from === key ? null : { from, to: this.#span.to };
+  }
+
+  /** Call for an existing row, and for the end of the span. */
+  endAt(key: Uint8Array): void {
+    if (this.#from === null) return;
+    const rowsMin = this.#from === this.#span.from ? GAP_ROWS_MIN : INNER_GAP_ROWS_MIN;
+    if (this.#rows >= rowsMin) this.#gaps.add(this.#table, this.#from, key);
+    this.#from = null;
+    this.#rows = 0;
   }
 }
 

@@ -35,9 +35,10 @@ export class Layer {
     return place === null ? undefined : contentOf(place);
   }
 
-  put(table: string, key: Uint8Array, value: Uint8Array): void {
+  put(table: string, key: Uint8Array, value: Uint8Array, isNew = false): void {
     this.#bytes += key.length + value.length + ROW_OVERHEAD_BYTES;
-    this.#treeOf(table).put(key, value, PUT | BELOW_UNKNOWN);
+    // A key that was removed in this layer keeps what its entry knows about the rows below.
+    this.#treeOf(table).put(key, value, PUT | (isNew ? BELOW_ABSENT : BELOW_UNKNOWN));
   }
 
   remove(table: string, key: Uint8Array): void {
@@ -45,10 +46,9 @@ export class Layer {
     this.#treeOf(table).put(key, EMPTY_BYTES, REMOVED | BELOW_UNKNOWN);
   }
 
-  /** True when no key of the span was put or removed here. */
-  isEmpty(table: string, { from, to }: KeySpan): boolean {
-    const tree = this.#tables.get(table);
-    return tree === undefined || tree.count(from, to) === 0;
+  /** The number of keys in the span that were put or removed here. */
+  count(table: string, { from, to }: KeySpan): number {
+    return this.#tables.get(table)?.count(from, to) ?? 0;
   }
 
   *range(table: string, span: RangeSpan): Generator<LayerEntry, void, undefined> {
@@ -83,6 +83,8 @@ export class Layer {
   *changes(): Generator<Change, void, undefined> {
     for (const [table, tree] of this.#tables) {
       for (const place of tree.places({ from: EMPTY_BYTES, to: null })) {
+        // Most answers of sessions come and go between two flushes.
+        if (place.page.mark(place.at) === (REMOVED | BELOW_ABSENT)) continue;
         yield { table, key: keyOf(place), value: contentOf(place) };
       }
     }
@@ -91,7 +93,7 @@ export class Layer {
   #treeOf(table: string): Tree {
     const known = this.#tables.get(table);
     if (known !== undefined) return known;
-    const tree = new Tree();
+    const tree = new Tree(BELOW_MASK);
     this.#tables.set(table, tree);
     return tree;
   }

@@ -2,7 +2,7 @@ import { readdir, rm, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { getSystemErrorName } from 'node:util';
 import { open } from 'lmdb';
-import { compareBytes, EMPTY_BYTES } from '../lib/index.ts';
+import { briefCopy, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { openEngine } from './engine.ts';
 import { corruptState, storeError } from './error.ts';
 import {
@@ -12,6 +12,7 @@ import {
   MAP_BYTES_MIN,
   META_PAGES,
   makeDataFile,
+  removeGradually,
 } from './lmdb-files.ts';
 import { lacksOnlyFreePages } from './lmdb-free-pages.ts';
 import { lmdbImage, lmdbTarget } from './lmdb-image.ts';
@@ -43,6 +44,10 @@ const FREE_BYTES_MIN = 16 * 1024 * 1024;
 /** Space that a commit may need beyond twice its rows, for branch pages and page lists. */
 const COMMIT_BYTES_MIN = 1024 * 1024;
 const EIO = 5;
+
+/** Time that encoding a commit may take in one turn of an otherwise idle member. */
+const SLICE_MS = 2;
+const ROWS_PER_CLOCK_READ = 32;
 
 /** A file is not sent as an image if it exceeds twice its used size by more than this. */
 const IMAGE_WASTE_BYTES_MAX = 16 * 1024 * 1024;
@@ -212,11 +217,12 @@ class LmdbFile implements RawStore {
    * On a full disk, LMDB drops the whole commit (`FULL`). Later commits may still fit into the
    * file's free pages. Any other error is final.
    */
-  commit(changes: readonly RawChange[], done: (error: unknown) => void): void {
+  commit(changes: Iterable<RawChange>, done: (error: unknown) => void): void {
     this.#commit(changes).then(() => done(null), done);
   }
 
-  async #commit(changes: readonly RawChange[]): Promise<void> {
+  async #commit(source: Iterable<RawChange>): Promise<void> {
+    const changes = await collectInSlices(source);
     if (changes.length === 0) return;
     if (this.#failed !== null) throw this.#failed.reason;
     // Check for space first, because LMDB's report of a failed write may crash the process. The
@@ -263,9 +269,22 @@ class LmdbFile implements RawStore {
   }
 
   async close(): Promise<void> {
+    this.#closeCursors();
+    await this.#lmdb.close();
+  }
+
+  async discard(remove: () => Promise<void>): Promise<void> {
+    this.#closeCursors();
+    try {
+      await removeGradually(this.path, remove);
+    } finally {
+      await this.#lmdb.close();
+    }
+  }
+
+  #closeCursors(): void {
     for (const cursor of this.#cursors) cursor.return?.();
     this.#cursors.clear();
-    await this.#lmdb.close();
   }
 
   /** True if the key is above all others. It then becomes the new highest key. */
@@ -295,9 +314,7 @@ class LmdbView implements RawView {
     const found = this.#lmdb.getBinaryFast(key, this.#transaction);
     if (found === undefined) return null;
     // Copy, because the next read overwrites this buffer, which is longer than it reports.
-    const copy = new Uint8Array(this.#lmdb.lastSize);
-    copy.set(new Uint8Array(found.buffer, found.byteOffset, copy.length));
-    return copy;
+    return briefCopy(new Uint8Array(found.buffer, found.byteOffset, this.#lmdb.lastSize));
   }
 
   *range(span: RawSpan): Generator<StoreEntry, void, undefined> {
@@ -329,6 +346,23 @@ class LmdbView implements RawView {
     const bounds = { start: to, exclusiveStart: true, end: from, inclusiveEnd: true };
     return { ...bounds, reverse: true, transaction };
   }
+}
+
+/**
+ * Reads the changes over several turns, because encoding them is most of a commit's work on this
+ * thread. A slice may last as long as the other work before it, so that flushes keep up under load.
+ */
+async function collectInSlices(source: Iterable<RawChange>): Promise<RawChange[]> {
+  const changes: RawChange[] = [];
+  let endMs = performance.now() + SLICE_MS;
+  for (const change of source) {
+    if (changes.push(change) % ROWS_PER_CLOCK_READ !== 0 || performance.now() < endMs) continue;
+    const pausedMs = performance.now();
+    await new Promise((resolve) => setImmediate(resolve));
+    const nowMs = performance.now();
+    endMs = nowMs + Math.max(SLICE_MS, nowMs - pausedMs);
+  }
+  return changes;
 }
 
 /** A plain `Uint8Array` over the same bytes, because `Buffer.slice` does not copy. */

@@ -266,7 +266,7 @@ class PageTreeStore implements RawStore {
     return null;
   }
 
-  commit(_changes: readonly RawChange[], done: (error: unknown) => void): void {
+  commit(_changes: Iterable<RawChange>, done: (error: unknown) => void): void {
     queueMicrotask(() => done(new Error('these pages are read-only')));
   }
 
@@ -280,4 +280,8 @@ class PageTreeStore implements RawStore {
   }
 
   async close(): Promise<void> {}
+
+  discard(remove: () => Promise<void>): Promise<void> {
+    return remove();
+  }
 }

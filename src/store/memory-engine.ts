@@ -1,10 +1,11 @@
 import { assert, compareBytes, EMPTY_BYTES, utf8String } from '../lib/index.ts';
-import { decodeTable, openEngine, type Table } from './engine.ts';
+import { decodeTable, openEngine } from './engine.ts';
 import { corruptState, StoreError, storeError } from './error.ts';
 import { ROW_OVERHEAD_BYTES } from './limits.ts';
 import { groupOf, rowInBlock, unpacked } from './packing.ts';
 import type { RawChange, RawSpan, RawStore, RawView } from './raw-store.ts';
 import { CHECKSUM_BYTES, checkedValue, rawKey } from './row.ts';
+import type { Table } from './stored-view.ts';
 import type { Engine, EngineOptions, Engines, EngineUsage, Row, StoreEntry } from './types.ts';
 
 export interface MemoryEnginesOptions {
@@ -156,8 +157,13 @@ class MemoryRawStore implements RawStore {
     return null;
   }
 
-  commit(changes: readonly RawChange[], done: (error: unknown) => void): void {
-    this.#defer(() => done(this.#apply(changes)));
+  commit(changes: Iterable<RawChange>, done: (error: unknown) => void): void {
+    try {
+      const rows = [...changes];
+      this.#defer(() => done(this.#apply(rows)));
+    } catch (error) {
+      queueMicrotask(() => done(error));
+    }
   }
 
   usage(): EngineUsage {
@@ -173,6 +179,10 @@ class MemoryRawStore implements RawStore {
   }
 
   async close(): Promise<void> {}
+
+  discard(remove: () => Promise<void>): Promise<void> {
+    return remove();
+  }
 }
 
 /** Returns copies, as LMDB does, so callers cannot change stored rows and damage shows. */

@@ -189,7 +189,8 @@ export class Packer {
       if (wasPacked) next++;
       const isPacked = value !== null && this.#pack({ key, value });
       if (value !== null && !isPacked) this.#beside.push({ key, value });
-      else if (!isNew && !wasPacked && this.#stored.get(key) !== null) {
+      else if (!isNew && !wasPacked && (value === null || this.#stored.get(key) !== null)) {
+        // A removal needs no lookup, because removing a missing row does nothing.
         this.#beside.push({ key, value: null });
       }
     }
@@ -206,7 +207,7 @@ export class Packer {
     this.#block.u8(suffixBytes);
     this.#block.u8(value.length & 0xff);
     this.#block.u8(value.length >> 8);
-    this.#block.raw(key.subarray(skipped));
+    for (let i = skipped; i < key.length; i++) this.#block.u8(key[i] as number);
     this.#block.raw(value);
     return true;
   }

@@ -6,6 +6,8 @@ export const PAGE_ENTRIES_MAX = 64;
 export const PAGE_BYTES_MAX = 8 * 1024;
 
 const CAPACITY_BYTES_MIN = 256;
+const MARKS = PAGE_ENTRIES_MAX + 1;
+const BOUNDS = 2 * MARKS + 1;
 
 /**
  * A sorted run of entries packed into one buffer: a leaf of the tree.
@@ -22,12 +24,15 @@ const CAPACITY_BYTES_MIN = 256;
  */
 export class Page {
   #bytes: Uint8Array;
-  readonly #bounds = new Uint32Array(2 * (PAGE_ENTRIES_MAX + 1) + 1);
-  readonly #marks = new Uint8Array(PAGE_ENTRIES_MAX + 1);
+  /** The buffer of `#bytes`. A view made from it is cheaper than `subarray`. */
+  #buffer: ArrayBufferLike;
+  readonly #bounds = new Uint32Array(new ArrayBuffer(4 * BOUNDS + MARKS), 0, BOUNDS);
+  readonly #marks = new Uint8Array(this.#bounds.buffer, 4 * BOUNDS, MARKS);
   #size = 0;
 
   constructor(capacityBytes = CAPACITY_BYTES_MIN) {
     this.#bytes = new Uint8Array(capacityBytes);
+    this.#buffer = this.#bytes.buffer;
   }
 
   /** Entries in the page. May exceed PAGE_ENTRIES_MAX by one until the page is split. */
@@ -76,6 +81,16 @@ export class Page {
     return ~low;
   }
 
+  /** True if this position exists and has the key. Starts at the end, where neighbours differ. */
+  hasAt(at: number, key: Uint8Array): boolean {
+    if (at >= this.#size) return false;
+    const bytes = this.#bytes;
+    const start = this.#bound(2 * at);
+    if (this.#bound(2 * at + 1) - start !== key.length) return false;
+    for (let i = key.length - 1; i >= 0; i--) if (bytes[start + i] !== key[i]) return false;
+    return true;
+  }
+
   /** Position of the first entry whose key is at or above `key`. */
   lowerBound(key: Uint8Array): number {
     const at = this.find(key);
@@ -83,11 +98,11 @@ export class Page {
   }
 
   key(at: number): Uint8Array {
-    return this.#bytes.subarray(this.#bound(2 * at), this.#bound(2 * at + 1));
+    return this.#viewFrom(2 * at);
   }
 
   value(at: number): Uint8Array {
-    return this.#bytes.subarray(this.#bound(2 * at + 1), this.#bound(2 * at + 2));
+    return this.#viewFrom(2 * at + 1);
   }
 
   /** A byte per entry, whose meaning the caller defines. */
@@ -171,7 +186,7 @@ export class Page {
   /** Frees unused capacity, for a page that is unlikely to grow. */
   trim(): void {
     const used = this.usedBytes;
-    if (used < this.#bytes.length - (used >> 3)) this.#bytes = this.#bytes.slice(0, used);
+    if (used < this.#bytes.length - (used >> 3)) this.#moveTo(this.#bytes.slice(0, used));
   }
 
   /** Takes over the entries of the page to the right of this one. */
@@ -207,7 +222,18 @@ export class Page {
     const resized = new Uint8Array(capacityFor(needed));
     resized.set(this.#bytes.subarray(0, from));
     resized.set(this.#bytes.subarray(to, used), from + length);
-    this.#bytes = resized;
+    this.#moveTo(resized);
+  }
+
+  #moveTo(bytes: Uint8Array): void {
+    this.#bytes = bytes;
+    this.#buffer = bytes.buffer;
+  }
+
+  /** The bytes between a bound and the next one. */
+  #viewFrom(bound: number): Uint8Array {
+    const start = this.#bound(bound);
+    return new Uint8Array(this.#buffer, start, this.#bound(bound + 1) - start);
   }
 
   #bound(i: number): number {

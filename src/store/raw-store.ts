@@ -47,13 +47,15 @@ export interface RawStore {
   /** The same as a file; null when there is none. Called while no commit is under way. */
   image(): RawImage | null;
   /**
-   * One at a time. `done` is called later, with null when the changes are durable. The arrays must
-   * not change until then.
+   * One at a time. `done` is called later, with null when the changes are durable. Until then,
+   * `changes` may be read. If reading throws, nothing is written and `done` gets the error.
    */
-  commit(changes: readonly RawChange[], done: (error: unknown) => void): void;
+  commit(changes: Iterable<RawChange>, done: (error: unknown) => void): void;
   usage(): EngineUsage;
   /** See `Engine.freeBytes`. */
   freeBytes(): Promise<number | null>;
   /** Call with no commit in progress and all views released. Ends any open iterations. */
   close(): Promise<void>;
+  /** As `close`, for a store that is no longer needed. Calls `remove` to unlink its file. */
+  discard(remove: () => Promise<void>): Promise<void>;
 }

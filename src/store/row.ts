@@ -25,7 +25,7 @@ export function rawKey(table: number, key: Uint8Array): Uint8Array {
   const cut = key.length > KEY_BYTES_MAX;
   const raw = new Uint8Array(1 + length + (cut ? 1 : 0));
   raw[0] = table;
-  raw.set(cut ? key.subarray(0, length) : key, 1);
+  copyBytes(raw, 1, cut ? key.subarray(0, length) : key);
   return raw;
 }
 

@@ -5,8 +5,10 @@ import { refuseDamaged, removeDamage, writeDamage } from './damage-file.ts';
 import { durableStore } from './durable-store.ts';
 import { corruptState, StoreError, storeError } from './error.ts';
 import { commitTraces, generationPath, listGenerations, removeGeneration } from './generations.ts';
+import { DEFRAGMENT_GAIN_BYTES_MIN } from './limits.ts';
+import { expectRoomToMove } from './movable-store.ts';
 import type { Packing } from './packing.ts';
-import type { DurableStore, Engine, Engines, ImageTarget } from './types.ts';
+import type { DurableStore, Engine, Engines, ImageTarget, Moved } from './types.ts';
 
 export interface StateHomeOptions {
   readonly disk: Disk;
@@ -27,6 +29,14 @@ export interface StateHome {
   readonly current: DurableStore;
   /** Creates an empty next state. Removes an earlier one that was not adopted. */
   create(): Promise<FreshState>;
+  /**
+   * Returns free pages to the file system, by moving the rows to the next generation. `current`
+   * stays the same and keeps working. Does nothing if few pages are free. A call during a move
+   * joins it. After `switched`, it waits until the views of the old file are closed.
+   * @throws (rejects) StoreError `FULL` without room for the copy; an error if the disk fails, a
+   *   snapshot arrives or the home closes.
+   */
+  defragment(switched?: () => void): Promise<void>;
   /**
    * Marks the current state as damaged, so that the next start refuses it. Damage found while
    * reading rows is reported automatically.
@@ -105,6 +115,9 @@ export async function resetState(options: Omit<StateHomeOptions, 'log' | 'packed
     throw storeError(cause, directory);
   }
 }
+
+const RECEIVING = 'this member is receiving a snapshot. Try again when it has caught up';
+const STOPPING = 'this member is stopping. Try again after its restart';
 
 const NOTHING_PACKED: ReadonlyMap<string, Packing> = new Map();
 
@@ -225,6 +238,8 @@ class GenerationHome implements StateHome {
   #current: DurableStore;
   /** The state being built. */
   #fresh: FreshGeneration | null = null;
+  /** A defragmentation, until it has switched files or cleaned up. */
+  #move: { readonly stop: AbortController; readonly ended: Promise<Moved> } | null = null;
   /** Never used twice while this process runs. */
   #lastNumber: number;
   #closing: Promise<void> | null = null;
@@ -248,6 +263,7 @@ class GenerationHome implements StateHome {
 
   async create(): Promise<FreshState> {
     assert(this.#closing === null, 'state home is closed');
+    this.#move?.stop.abort(new Error(RECEIVING));
     if (this.#fresh !== null) await this.#discard(this.#fresh);
     const number = ++this.#lastNumber;
     const { engines, directory, packed = NOTHING_PACKED } = this.#options;
@@ -268,6 +284,23 @@ class GenerationHome implements StateHome {
     };
   }
 
+  async defragment(switched = (): void => {}): Promise<void> {
+    if (this.#closing !== null) throw new Error(STOPPING);
+    const { usedBytes, fileBytes } = this.#current.usage();
+    if (this.#move === null) {
+      if (fileBytes - usedBytes < DEFRAGMENT_GAIN_BYTES_MIN) return;
+      if (this.#fresh !== null) throw new Error(RECEIVING);
+      const stop = new AbortController();
+      const ended = this.#moveRows(stop.signal).finally(() => {
+        this.#move = null;
+      });
+      this.#move = { stop, ended };
+    }
+    const { removed } = await this.#move.ended;
+    switched();
+    await removed;
+  }
+
   reportDamage(finding: StoreError): void {
     this.#findings.add(this.#generation.number, finding);
   }
@@ -275,6 +308,43 @@ class GenerationHome implements StateHome {
   close(): Promise<void> {
     this.#closing ??= this.#close();
     return this.#closing;
+  }
+
+  async #moveRows(signal: AbortSignal): Promise<Moved> {
+    const options = this.#options;
+    const { disk, engines, directory, log } = options;
+    const { engine, ...old } = this.#generation;
+    await expectRoomToMove(engine, { bytes: engine.usage().usedBytes, path: old.path });
+    log.info('defragmenting the state', { ...engine.usage() });
+    const number = ++this.#lastNumber;
+    const path = generationPath(directory, number);
+    const onDamage = (finding: StoreError): void => this.#findings.add(number, finding);
+    let target: Engine | null = null;
+    let mayBeCurrent = false;
+    const activate = async (): Promise<void> => {
+      mayBeCurrent = true;
+      await writeCurrent(options, number);
+      this.#generation = { number, path, engine };
+    };
+    try {
+      target = await engines.open(path, { create: true, onDamage });
+      await disk.syncDirectory(directory);
+      const removeOld = (): Promise<void> => removeGeneration(options, old.number);
+      const moved = await engine.moveTo(target, { signal, activate, removeOld });
+      log.info('the state is defragmented', { path });
+      return moved;
+    } catch (error) {
+      log.warn('the state was not defragmented', { error });
+      await target?.close();
+      if (!mayBeCurrent) await removeGeneration(options, number);
+      throw error;
+    }
+  }
+
+  /** The caller of `defragment` gets the error. */
+  async #stopMove(reason: string): Promise<void> {
+    this.#move?.stop.abort(new Error(reason));
+    await Promise.allSettled([this.#move?.ended]);
   }
 
   async #receive(fresh: FreshGeneration, bytes: number): Promise<ImageTarget> {
@@ -301,6 +371,7 @@ class GenerationHome implements StateHome {
   ): Promise<DurableStore> {
     assert(this.#fresh === fresh, 'this state was adopted or discarded');
     const { disk, directory, log } = this.#options;
+    if (this.#move !== null) await this.#stopMove(RECEIVING);
     const old = this.#generation;
     try {
       await disk.syncDirectory(directory);
@@ -335,6 +406,7 @@ class GenerationHome implements StateHome {
 
   async #close(): Promise<void> {
     this.#current.close();
+    if (this.#move !== null) await this.#stopMove(STOPPING);
     if (this.#fresh !== null) await letGo(this.#fresh);
     await this.#generation.engine.close();
     await this.#findings.noted;

@@ -23,6 +23,7 @@ type Node = Page | Inner;
 /** An entry with its mark; see `Page.mark`. */
 interface Entry extends StoreEntry {
   readonly mark: number;
+  readonly keptMarks: number;
 }
 
 /** An entry's position, valid until the tree changes. */
@@ -52,6 +53,14 @@ export class Tree {
   #root: Node = new Page();
   /** Change count, so that an iteration can detect changes. */
   #changes = 0;
+  /** The place last found. It saves the search of a write that follows a read of its key. */
+  #recent: Place | null = null;
+  readonly #keptMarks: number;
+
+  /** `keptMarks`: the bits of an entry's mark that stay when its value is replaced. */
+  constructor(keptMarks = 0) {
+    this.#keptMarks = keptMarks;
+  }
 
   get size(): number {
     return this.#root.size;
@@ -63,6 +72,15 @@ export class Tree {
   }
 
   find(key: Uint8Array): Place | null {
+    const recent = this.#recent;
+    // Stored answers and the history are read in order.
+    const next = (recent?.at ?? 0) + 1;
+    const isNext = recent?.page.hasAt(next, key) === true;
+    this.#recent = isNext ? { page: recent.page, at: next } : this.#search(key);
+    return this.#recent;
+  }
+
+  #search(key: Uint8Array): Place | null {
     let node = this.#root;
     while (!(node instanceof Page)) node = childAt(node, childIndex(node, key));
     const at = node.find(key);
@@ -71,8 +89,8 @@ export class Tree {
 
   put(key: Uint8Array, value: Uint8Array, mark = 0): void {
     this.#changes++;
-    const entry = { key, value, mark };
-    if (this.#maybeAppend(entry)) return;
+    const entry = { key, value, mark, keptMarks: this.#keptMarks };
+    if (this.#maybeReplace(entry) || this.#maybeAppend(entry)) return;
     const sibling = put(this.#root, entry);
     if (sibling === null) return;
     const separators = new Page();
@@ -82,6 +100,16 @@ export class Tree {
       children: [this.#root, sibling.node],
       size: this.#root.size + sibling.node.size,
     };
+  }
+
+  /** Fast path: replaces the entry that was last found, if the page needs no split. */
+  #maybeReplace(entry: Entry): boolean {
+    if (this.#recent === null) return false;
+    const { page, at } = this.#recent;
+    const fits = page.usedBytes + entry.value.length <= PAGE_BYTES_MAX;
+    if (!fits || !page.hasAt(at, entry.key)) return false;
+    replace(page, at, entry);
+    return true;
   }
 
   /** Fast path: appends the entry without a search if its key is above all others. */
@@ -96,6 +124,8 @@ export class Tree {
 
   remove(key: Uint8Array): void {
     this.#changes++;
+    // Its page may leave the tree.
+    this.#recent = null;
     remove(this.#root, key);
     if (!(this.#root instanceof Page) && this.#root.children.length === 1) {
       this.#root = childAt(this.#root, 0);
@@ -200,10 +230,15 @@ function put(node: Node, entry: Entry): NewSibling | null {
   return node.children.length > CHILDREN_MAX ? splitInner(node, at) : null;
 }
 
-function putIntoPage(page: Page, { key, value, mark }: Entry): NewSibling | null {
+function replace(page: Page, at: number, { value, mark, keptMarks }: Entry): void {
+  page.replace(at, value, (mark & ~keptMarks) | (page.mark(at) & keptMarks));
+}
+
+function putIntoPage(page: Page, entry: Entry): NewSibling | null {
+  const { key, value, mark } = entry;
   const found = page.find(key);
   const at = found < 0 ? ~found : found;
-  if (found >= 0) page.replace(at, value, mark);
+  if (found >= 0) replace(page, at, entry);
   else if (at < page.size || page.hasRoom(key.length + value.length)) {
     page.insert(at, key, value, mark);
   } else {

@@ -40,13 +40,20 @@ export interface Engine {
   range(table: string, span: RangeSpan): Iterable<StoreEntry>;
   count(table: string, span: KeySpan): number;
   /**
-   * Makes all changes durable, or none. `changes` is read synchronously, at about 2 µs per row.
+   * Makes all changes durable, or none. An array is read at once, at about 2 µs per row. Any other
+   * iterable may be read over several turns, so it must not change before `done`.
    * Another thread waits for the disk. Run one commit at a time, with at most one change per row.
    *
    * `FULL` changes nothing, and the next commit may succeed. Any other error also fails all later
    * commits, because a sync is never retried.
    */
   commit(changes: Iterable<Change>, done: Done): void;
+  /**
+   * Copies all rows into the file of `target`, a new and empty engine, and continues on that file.
+   * Reads and commits go on meanwhile. Do not close this engine before the promise settles. Close
+   * `target` only after a failure.
+   */
+  moveTo(target: Engine, options: MoveOptions): Promise<Moved>;
   /** A snapshot of the current rows. Later commits do not affect it. */
   view(): EngineView;
   /**
@@ -65,6 +72,23 @@ export interface Engine {
    * twice.
    */
   close(): Promise<void>;
+}
+
+export interface MoveOptions {
+  /** Ends the move, unless `activate` was called. */
+  readonly signal: AbortSignal;
+  /**
+   * Durably selects the new file for the next start. Both files have the same rows during the call.
+   * If it fails, all later commits fail.
+   */
+  readonly activate: () => Promise<void>;
+  /** Unlinks the old file. */
+  readonly removeOld: () => Promise<void>;
+}
+
+export interface Moved {
+  /** Settles when the old file is gone. Its open views stay valid, and delay this. */
+  readonly removed: Promise<void>;
 }
 
 /** An immutable state of the engine. While it is open, replaced rows keep their space. */

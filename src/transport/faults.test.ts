@@ -83,6 +83,19 @@ describe('a lost peer', () => {
     expect(reports.at(-1)).toBeGreaterThan(endMs - 200);
     await world.close(one);
   });
+
+  test('is not reported late, when it is connected again', async () => {
+    const world = new World();
+    const one = await world.start(1n, [2n]);
+    for (let i = 0; i < 3; i++) {
+      one.transport.send([heartbeat(1n, 2n)]);
+      world.clock.advance(100);
+    }
+    const two = await world.start(2n, [1n]);
+    world.clock.advance(3000);
+    expect(one.unreachable).toEqual([2n]);
+    await world.close(one, two);
+  });
 });
 
 describe('a dead link', () => {

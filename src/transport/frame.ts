@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import { ByteReader, ByteWriter, DecodeError, EMPTY_BYTES } from '../lib/index.ts';
+import { ByteReader, ByteWriter, briefCopy, DecodeError, EMPTY_BYTES } from '../lib/index.ts';
 import {
   BULK_KIND_MIN,
   bulkMessageBytes,
@@ -79,7 +79,7 @@ export class FrameWriter {
     }
     this.#shared.clear();
     for (const message of messages) appendMessageFrame(this.#shared, message);
-    return this.#shared.finish();
+    return briefCopy(this.#shared.view());
   }
 
   /** A chunk's frame without its data, which is sent next without being copied. */

@@ -79,6 +79,8 @@ export class Member {
         onWelcome: (welcome) => {
           this.#meet(welcome);
           if (lane === 'control') outbound.tellLineage();
+          // A late report of a mended link would start an election against a healthy leader.
+          if (this.connected && this.#outbound.get('append')?.open) this.lossUnreported = false;
         },
         onUnfit: (welcome) => this.refuse(welcome.lineage),
         onMessage: this.#events.onMessage,

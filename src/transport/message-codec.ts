@@ -119,56 +119,62 @@ function encodeBody(writer: ByteWriter, message: Message): void {
  */
 export function decodeMessage(reader: ByteReader): Message {
   const kind = reader.u8();
-  const envelope = { from: reader.u64(), to: reader.u64(), term: reader.varint() };
+  const from = reader.u64();
+  const to = reader.u64();
+  const term = reader.varint();
   switch (kind) {
     case KIND.requestVote: {
       const lastLog = { lastLogIndex: reader.varint(), lastLogTerm: reader.varint() };
       const leadershipTransfer = reader.bool();
-      return { type: 'requestVote', ...envelope, ...lastLog, leadershipTransfer };
+      return { type: 'requestVote', from, to, term, ...lastLog, leadershipTransfer };
     }
     case KIND.requestVoteReply:
-      return { type: 'requestVoteReply', ...envelope, granted: reader.bool() };
+      return { type: 'requestVoteReply', from, to, term, granted: reader.bool() };
     case KIND.preVote: {
       const lastLog = { lastLogIndex: reader.varint(), lastLogTerm: reader.varint() };
-      return { type: 'preVote', ...envelope, ...lastLog };
+      return { type: 'preVote', from, to, term, ...lastLog };
     }
     case KIND.preVoteReply:
-      return { type: 'preVoteReply', ...envelope, granted: reader.bool() };
+      return { type: 'preVoteReply', from, to, term, granted: reader.bool() };
     case KIND.appendEntries: {
-      const prevLog = { prevLogIndex: reader.varint(), prevLogTerm: reader.varint() };
+      const prevLogIndex = reader.varint();
+      const prevLogTerm = reader.varint();
       const leaderCommit = reader.varint();
-      const entries = decodeEntries(reader, { ...prevLog, term: envelope.term });
-      return { type: 'appendEntries', ...envelope, ...prevLog, leaderCommit, entries };
+      const entries = decodeEntries(reader, { prevLogIndex, prevLogTerm, term });
+      const type = 'appendEntries';
+      return { type, from, to, term, prevLogIndex, prevLogTerm, leaderCommit, entries };
     }
     case KIND.appendAccepted: {
       const matchIndex = reader.varint();
-      return { type: 'appendEntriesReply', ...envelope, accepted: true, matchIndex };
+      return { type: 'appendEntriesReply', from, to, term, accepted: true, matchIndex };
     }
     case KIND.appendRejected: {
       const prevLogIndex = reader.varint();
       const hint = { hintIndex: reader.varint(), hintTerm: reader.varint() };
-      return { type: 'appendEntriesReply', ...envelope, accepted: false, prevLogIndex, ...hint };
+      return { type: 'appendEntriesReply', from, to, term, accepted: false, prevLogIndex, ...hint };
     }
     case KIND.heartbeat: {
       const commitIndex = reader.varint();
-      return { type: 'heartbeat', ...envelope, commitIndex, readAttempt: decodeOptional(reader) };
+      const readAttempt = decodeOptional(reader);
+      return { type: 'heartbeat', from, to, term, commitIndex, readAttempt };
     }
     case KIND.heartbeatReply:
-      return { type: 'heartbeatReply', ...envelope, readAttempt: decodeOptional(reader) };
+      return { type: 'heartbeatReply', from, to, term, readAttempt: decodeOptional(reader) };
     case KIND.installSnapshot: {
       const position = { index: reader.varint(), term: reader.varint() };
       const snapshot = { ...position, confState: decodeConfState(reader) };
-      return { type: 'installSnapshot', ...envelope, snapshot };
+      return { type: 'installSnapshot', from, to, term, snapshot };
     }
     case KIND.installSnapshotReply:
-      return { type: 'installSnapshotReply', ...envelope, matchIndex: reader.varint() };
+      return { type: 'installSnapshotReply', from, to, term, matchIndex: reader.varint() };
     case KIND.timeoutNow:
-      return { type: 'timeoutNow', ...envelope };
+      return { type: 'timeoutNow', from, to, term };
     case KIND.readIndex:
-      return { type: 'readIndex', ...envelope, requestId: reader.varint() };
+      return { type: 'readIndex', from, to, term, requestId: reader.varint() };
     case KIND.readIndexReply: {
       const requestId = reader.varint();
-      return { type: 'readIndexReply', ...envelope, requestId, readIndex: decodeOptional(reader) };
+      const readIndex = decodeOptional(reader);
+      return { type: 'readIndexReply', from, to, term, requestId, readIndex };
     }
     default:
       throw new DecodeError(`unknown message kind ${kind}`, reader.offset);

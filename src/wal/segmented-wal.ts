@@ -414,7 +414,7 @@ export class SegmentedWal implements Wal {
     this.#markTimer = clock.setTimer(Math.max(0, restMs), () => {
       this.#markTimer = null;
       if (this.#writing !== null || this.#failure !== null) return;
-      if (clock.nowMs() - this.#lastWriteMs < limits.idleMarkMs) return this.#armMark();
+      if (clock.nowMs() < this.#lastWriteMs + limits.idleMarkMs) return this.#armMark();
       this.#newGroup('mark');
       this.#kick();
     });

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { Etcd3 } from 'etcd3';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { quorate, Running } from '../../src/cli/testing/process.ts';
 import { Clerk } from '../../src/client/index.ts';
 import { Caller } from '../../src/etcd/testing/caller.ts';
@@ -185,7 +185,8 @@ async function useCommands(endpoints: string): Promise<void> {
     return ['--endpoints', endpoints, '--user', user, '--password-file', path];
   };
   const watch = new Running(['watch', 'a', ...as('ann', file.ann)]);
-  tell(processList());
+  // A new process has no command line for a moment.
+  tell(await vi.waitFor(processList, { timeout: 10_000 }));
   const passwd = ['user', 'passwd', 'ann', '--interactive=false'];
   const variables = { QUORATE_ENDPOINTS: endpoints, QUORATE_USER: `ann:${PASSWORDS.wrong}` };
   const runs = await Promise.all([

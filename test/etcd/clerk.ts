@@ -122,7 +122,7 @@ describe('only on etcd', () => {
     expect((await Promise.all(calls.map(failureOf))).map(({ message }) => message)).toEqual([
       `store: expected 'quorate' or 'etcd', got "redis"`,
       ...['put', 'get', 'delete', 'watch'].map((what) => `${what}: ${isReserved}`),
-      'watch: etcd watches no empty span; "to" must be above "from"',
+      'watch: etcd cannot watch an empty span; "to" must be above "from"',
       ...['txn', 'move', 'atomically'].map((what) => `${what}: ${tooMany}`),
       "put: it is larger than etcd's --max-request-bytes allows (default: 1572864); write less, or raise that flag",
     ]);

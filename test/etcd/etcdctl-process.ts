@@ -116,7 +116,7 @@ export function plain(text: string): string {
     .replace(/"(cluster_id|member_id|raft_term|leader|raftIndex|raftTerm)":\d+/g, '"$1":#')
     .replace(/"(ClusterID|MemberID|RaftTerm)" : \d+/g, '"$1" : #')
     .replace(/https?:\/\/127\.0\.0\.1:\d+|127\.0\.0\.1:\d+/g, '<place>')
-    .replace(/\b[0-9a-f]{15,16}\b/g, '<id>')
+    .replace(/\b[0-9a-f]{11,16}\b/g, '<id>')
     .replace(/took = \S+/g, 'took = <time>')
     .replace(/remaining\(\d+s\)/g, 'remaining(<time>)')
     .replace(/\b[\d.]+ [kM]?B\b/g, '<size>');

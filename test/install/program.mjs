@@ -18,6 +18,10 @@ function start(dataDir) {
 }
 
 const member = await start('first');
+assert.equal(
+  (await fetch(`${member.clientUrls[0]}/dashboard/page.js`, { method: 'HEAD' })).status,
+  200,
+);
 const clerk = await Clerk.connect({ endpoints: member.clientUrls, session: 'application' });
 await clerk.put('greeting', 'hello');
 await clerk.append('greeting', ', world');

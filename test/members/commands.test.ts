@@ -207,7 +207,7 @@ test('the last voter can neither leave nor let another one lead', async () => {
   });
   expect(await run('move-leader', at)).toMatchObject({
     code: EXIT.failed,
-    stderr: 'error: m1 leads on: there is no other voter (nothing was changed)\n',
+    stderr: 'error: m1 is still the leader: there is no other voter (nothing was changed)\n',
   });
   await alone.close();
 });

@@ -51,7 +51,7 @@ test('a member that was added starts with the list of all, under whatever names'
   expect(await start('b', list)).toBe('serves');
   await expect.poll(() => cluster.roles(), within).toEqual(['a voter', 'b voter']);
 
-  // Its disk is lost, and with it what it promised.
+  // The member loses its disk, including its votes.
   await cluster.place('b').process.kill();
   rmSync(cluster.directory('b'), { recursive: true });
   expect(await start('b', list)).toMatch(
@@ -59,6 +59,6 @@ test('a member that was added starts with the list of all, under whatever names'
   );
   await cluster.place('a').process.kill();
   expect(await start('b', list)).toMatch(
-    /^error: --initial-cluster-state existing: no other member says who the members are: http/,
+    /^error: --initial-cluster-state existing: no other member returned the member list: http/,
   );
 }, 60_000);

@@ -28,12 +28,12 @@ test('a new member joins, gets the state and then its vote; another one leaves',
   members = await Members.start(3, { strictReconfigCheck: false });
   const clerk = await members.clerk();
   for (let i = 0; i < 50; i++) await clerk.put(`key ${i}`, 'x'.repeat(1000));
-  const server = await join('d');
+  await join('d');
   await expect.poll(roles, within).toEqual(['d voter', 'm1 voter', 'm2 voter', 'm3 voter']);
   await clerk.put('last', 'word');
-  await expect
-    .poll(() => server.status().stateHash, within)
-    .toBe(members.server('m1').status().stateHash);
+  // Any member may still lag, so each poll reads all of them.
+  const hashes = () => new Set([...members.servers.values()].map((one) => one.status().stateHash));
+  await expect.poll(() => hashes().size, within).toBe(1);
   const { memberId } = members.server('m2');
   await changeMembers({ endpoints: endpoints() }, { type: 'remove', memberId });
   expect(await members.server('m2').stopped).toMatchObject({ name: 'MemberRemovedError' });

@@ -20,6 +20,8 @@ export interface LoadReport {
   readonly unknown: readonly string[];
   /** The longest time that an acknowledged write took, milliseconds. */
   readonly pauseMs: number;
+  /** Key and end of that write. */
+  readonly slowest: string;
   /** The longest delay of this process due to CPU contention. */
   readonly lateMs: number;
 }
@@ -31,6 +33,7 @@ export class Load {
   /** The keys whose writes succeeded. */
   readonly written: string[] = [];
   #pauseMs = 0;
+  #slowest = '';
   #lateMs = 0;
   #isOver = false;
   readonly #callers: Caller[];
@@ -63,7 +66,8 @@ export class Load {
     for (const caller of this.#callers) caller.close();
     const { length: writes } = this.written;
     const [pauseMs, lateMs] = [this.#pauseMs, this.#lateMs].map(Math.round) as [number, number];
-    return { writes, failures: this.#failures, unknown: this.#unknown, pauseMs, lateMs };
+    const slowest = this.#slowest;
+    return { writes, failures: this.#failures, unknown: this.#unknown, pauseMs, slowest, lateMs };
   }
 
   async #runClerk(name: string, endpoints: readonly string[]): Promise<void> {
@@ -79,7 +83,12 @@ export class Load {
       try {
         await put(utf8Bytes(key));
         this.written.push(key);
-        this.#pauseMs = Math.max(this.#pauseMs, performance.now() - startMs);
+        const tookMs = performance.now() - startMs;
+        // The first write also connects and opens the session, before any member changes.
+        if (count > 0 && tookMs > this.#pauseMs) {
+          this.#pauseMs = tookMs;
+          this.#slowest = `${key}, answered at ${new Date().toISOString()}`;
+        }
       } catch (error) {
         const list = UNKNOWN.test(String(error)) ? this.#unknown : this.#failures;
         list.push(`${new Date().toISOString()} ${key}: ${error}`);

@@ -44,14 +44,14 @@ test('a cluster moves to other machines under load: no write is lost, and none w
   await remove('b');
   await remove('c');
   expect(await voters()).toEqual(['d voter', 'e voter', 'f voter']);
-  const { writes, failures, unknown, pauseMs, lateMs } = await load.end();
+  const { writes, failures, unknown, pauseMs, slowest, lateMs } = await load.end();
   process.stderr.write(
     `moved under load: ${writes} writes, longest pause ${pauseMs} ms, ${unknown.length} unknown, ${lateMs} ms late\n`,
   );
   expect(failures).toEqual([]);
   expect(unknown).toEqual([]);
   expect(writes).toBeGreaterThan(100);
-  expect(pauseMs - lateMs).toBeLessThan(PAUSE_MAX_MS);
+  expect(pauseMs - lateMs, `${slowest}\n${cluster.timeline()}\n`).toBeLessThan(PAUSE_MAX_MS);
   const clerk = await Clerk.connect({ endpoints: cluster.endpoints });
   const { entries } = await clerk.range({ prefix: '' });
   await clerk.close();

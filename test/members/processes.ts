@@ -125,6 +125,18 @@ export class Processes {
     });
   }
 
+  /** The logs of all members, merged by time. */
+  timeline(): string {
+    const lines = [...this.#places.keys()].flatMap((name) => {
+      const text = readFileSync(join(this.root, `${name}.log`), 'utf8');
+      return (text.match(/^\{.*\}$/gm) ?? []).map((line) => {
+        const { time, msg } = JSON.parse(line) as { time: string; msg: string };
+        return `${time} ${name} ${msg}`;
+      });
+    });
+    return lines.sort().join('\n');
+  }
+
   async close(): Promise<void> {
     await Promise.all([...this.#places.values()].map((place) => place.process.close()));
     rmSync(this.root, { recursive: true, force: true });

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, expect, test } from 'vitest';
 import { parse } from 'yaml';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
-import { Metrics } from '../../src/cli/doctor/metrics.ts';
+import { Metrics } from '../../src/doctor/index.ts';
 import { type Server, startServer } from '../../src/server/index.ts';
 import { HEADINGS } from './page.ts';
 

@@ -1,7 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, inject, onTestFinished, test } from 'vitest';
+import { ProcessCluster } from '../../src/cli/cluster/index.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { runCampaign } from '../kill/campaign.ts';
 import { SEED } from '../kill/scale.ts';
@@ -101,6 +102,27 @@ describe('a cluster of the released build and this one', () => {
     },
   );
 });
+
+test('the dashboard shows released members, and names the mix of versions', async () => {
+  const folder = join(directory, 'dashboard');
+  const mixed = new MixedBuild(folder, builds);
+  for (const member of MEMBERS) mixed.use(member, member === 'm1' ? 'present' : 'released');
+  const command = [process.execPath, mixed.main, 'serve'];
+  const cluster = await ProcessCluster.start({ command, directory: folder });
+  onTestFinished(() => cluster.close());
+  const { body } = await fetch(`${cluster.endpoints[0]}/dashboard/api/Follow`, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: '{"type":"cluster"}',
+  });
+  const wanted = /(first release"[^}]*"memoryBytes":\d.*){2}Members run different versions/;
+  let lines = '';
+  for await (const part of body ?? []) {
+    lines += Buffer.from(part).toString();
+    if (wanted.test(lines)) break;
+  }
+  expect(lines).toMatch(wanted);
+}, 120_000);
 
 /** Runs while leases and sessions expire and all states are compared. */
 async function underLoad(world: World, run: (load: ExpiringLoad) => Promise<void>): Promise<void> {

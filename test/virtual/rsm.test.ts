@@ -141,7 +141,7 @@ describe('lab 4A, rsm', () => {
     lab.expectCounters(101);
   });
 
-  onSeeds('Shutdown: everybody who waits is answered when all servers stop', SEEDS, (seed) => {
+  onSeeds('Shutdown: every request is answered when all servers stop', SEEDS, (seed) => {
     const lab = new CounterLab(seed);
     const leader = lab.leader();
     lab.disconnect(...others(lab.all, leader));

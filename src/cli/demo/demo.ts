@@ -10,7 +10,7 @@ import type { Host } from '../host.ts';
 import { numberFlag, withoutSettings } from '../local.ts';
 import { liveDisplay, plainDisplay } from './display.ts';
 import { verdictLines } from './report.ts';
-import { type Outcome, show, untilAborted } from './show.ts';
+import { show, untilAborted } from './show.ts';
 
 const SEED_MAX = 999_999;
 
@@ -29,6 +29,7 @@ interface DemoFlags {
   readonly members?: string;
   readonly seed?: string;
   readonly dataDir?: string;
+  readonly page?: boolean;
 }
 
 /** `quorate demo`: faults on a real cluster for half a minute, then a verdict. */
@@ -40,6 +41,8 @@ export function demoCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .option('--members <N>', 'number of members, 3 to 9 (default: 3)')
     .option('--seed <N>', 'choose the same faults and commands as an earlier run')
     .option('--data-dir <DIR>', 'new directory that is kept (default: a temporary one)')
+    .option('--page', 'serve the dashboard with buttons for faults (default: in a terminal)')
+    .option('--no-page', 'only print')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: DemoFlags) => finish(await demo(flags, host)));
 }
@@ -51,16 +54,15 @@ async function demo(flags: DemoFlags, host: Host): Promise<ExitCode> {
   const directory = prepareDirectory(flags.dataDir ?? null);
   let keep = flags.dataDir !== undefined;
   try {
-    const outcome = await perform(host, { seconds, members, seed, directory });
-    const { judgement, evidence, pausesMs } = outcome;
-    const passed = judgement.failures.length === 0;
+    const hasPage = flags.page ?? (host.isTerminal && host.environment['CI'] === undefined);
+    const passed = await perform(host, { seconds, members, seed, directory, hasPage });
     if (!passed) keep = true;
-    const lines = verdictLines(evidence, judgement, pausesMs);
-    if (keep) lines.push(`data and logs stay in ${directory}`);
-    if (!passed)
-      lines.push(`again: quorate demo --seed ${seed} --seconds ${seconds} --members ${members}`);
-    await host.out(`${lines.join('\n')}\n`);
-    return passed ? EXIT.ok : EXIT.failed;
+    if (keep) await host.out(`data and logs stay in ${directory}\n`);
+    if (passed) return EXIT.ok;
+    await host.out(
+      `again: quorate demo --seed ${seed} --seconds ${seconds} --members ${members}\n`,
+    );
+    return EXIT.failed;
   } catch (error) {
     if (host.signal.aborted) {
       host.err('interrupted: no verdict');
@@ -74,11 +76,12 @@ async function demo(flags: DemoFlags, host: Host): Promise<ExitCode> {
   }
 }
 
-/** One run on a cluster of its own, which is gone afterwards. */
+/** One run on a cluster of its own, which is gone afterwards. True if it passed. */
 async function perform(
   host: Host,
-  run: { seconds: number; members: number; seed: number; directory: string },
-): Promise<Outcome> {
+  run: { seconds: number; members: number; seed: number; directory: string; hasPage: boolean },
+): Promise<boolean> {
+  const { DemoPage, openBrowser } = await import('./page.ts');
   const { signal } = host;
   const display = process.stdout.isTTY
     ? liveDisplay(process.stdout)
@@ -90,14 +93,30 @@ async function perform(
     proxied: true,
     environment: withoutSettings(host.environment),
   });
+  const page = new DemoPage(cluster);
   try {
     display.event(`starting ${run.members} members in ${run.directory}; seed ${run.seed}`);
     await untilAborted(cluster.startAll(), signal);
     const pids = [...cluster.members].map(([name, { pid }]) => `${name} is pid ${pid}`);
     display.event(`they serve: ${pids.join(', ')}`);
     const loadMs = run.seconds * 1_000;
-    return await show(cluster, { seed: run.seed, loadMs, display, signal });
+    if (run.hasPage) {
+      const url = await page.listen();
+      display.event(`watch it, and cause faults yourself: ${url}`);
+      if (host.isTerminal) openBrowser(url, () => display.event('open that address in a browser'));
+    }
+    const shown = { display: page.beside(display), wishes: page.wishes };
+    const outcome = await show(cluster, { seed: run.seed, loadMs, signal, ...shown });
+    display.close();
+    const passed = outcome.judgement.failures.length === 0;
+    const lines = verdictLines(outcome.evidence, outcome.judgement, outcome.pausesMs);
+    await host.out(`${lines.join('\n')}\n`);
+    if (page.isVisited)
+      await host.out('the cluster runs until you close the page or press Ctrl-C\n');
+    await page.showVerdict(passed, lines, signal);
+    return passed;
   } finally {
+    page.close();
     display.close();
     await cluster.close();
   }

@@ -3,6 +3,7 @@ import { type Fault, KILLS, type PlannedFault } from './plan.ts';
 import type { Stage } from './stage.ts';
 import { replaceClerk } from './takeover.ts';
 import type { FaultCounts, Takeover } from './verify.ts';
+import type { Wishes } from './wishes.ts';
 
 /** How long replies are lost before the leader dies, milliseconds. */
 const DROP_BEFORE_KILL_MS = 150;
@@ -12,6 +13,8 @@ const DOWN_MS = 1_000;
 const FROZEN_MS = 2_000;
 /** How long a cluster that ought to work may be without a leader, milliseconds. */
 const LEADER_MS_MAX = 15_000;
+/** A visitor's fault lasts long enough for the page to show it. */
+const WISHED_MS = 5_000;
 const POLL_MS = 50;
 
 /** Carries a plan out, one fault after the other, and keeps count. */
@@ -21,6 +24,7 @@ export class Faults {
   readonly #signal: AbortSignal;
   #kills = 0;
   #freezes = 0;
+  #byVisitor: { isolations: number } | null = null;
   readonly takeovers: Takeover[] = [];
   /** How long no command was acknowledged around each kill, milliseconds. */
   readonly pausesMs: number[] = [];
@@ -33,7 +37,8 @@ export class Faults {
 
   get counts(): FaultCounts {
     const { droppedReplyBytes } = this.#stage;
-    return { kills: this.#kills, freezes: this.#freezes, droppedReplyBytes };
+    const byVisitor = this.#byVisitor && { byVisitor: this.#byVisitor };
+    return { kills: this.#kills, freezes: this.#freezes, droppedReplyBytes, ...byVisitor };
   }
 
   /** So far, in words. */
@@ -44,13 +49,60 @@ export class Faults {
     return `${processes}, ${clerks}, replies lost ${droppedReplyBytes} B`;
   }
 
-  /** Runs the plan; a fault whose time has passed already comes at once. */
-  async run(plan: readonly PlannedFault[]): Promise<void> {
+  /**
+   * Runs the plan for at least `loadMs`, or until a visitor takes over and finishes. A fault whose
+   * time has passed already comes at once.
+   */
+  async run(plan: readonly PlannedFault[], loadMs: number, wishes: Wishes): Promise<void> {
     const startMs = performance.now();
-    for (const { atMs, fault } of plan) {
-      await this.#sleep(Math.max(0, startMs + atMs - performance.now()));
-      await this.#cause(fault);
+    for (const { atMs, fault } of [...plan, { atMs: loadMs, fault: null }]) {
+      while (!wishes.hasTakenOver && performance.now() < startMs + atMs) await this.#sleep(POLL_MS);
+      if (wishes.hasTakenOver) return await this.#obey(wishes);
+      if (fault !== null) await this.#cause(fault);
     }
+    wishes.add({ type: 'finish' });
+  }
+
+  async #obey(wishes: Wishes): Promise<void> {
+    this.#byVisitor = { isolations: 0 };
+    this.#say('a visitor takes over');
+    for (let wish = wishes.pending; wish?.type !== 'finish'; wish = wishes.pending) {
+      if (wish?.type === 'isolate') this.#byVisitor.isolations++;
+      if (wish !== null && 'member' in wish) await this.#causeWished(wish.type, wish.member);
+      wishes.done();
+      await this.#sleep(POLL_MS);
+    }
+  }
+
+  async #causeWished(type: 'kill' | 'freeze' | 'isolate', name: string): Promise<void> {
+    const { cluster, watch, meter } = this.#stage;
+    const member = cluster.member(name);
+    const wasLeader = name === (await this.#leader());
+    this.#say(`${type} ${name}, ${wasLeader ? 'the leader' : 'a follower'}`);
+    meter.restart();
+    if (type === 'kill') {
+      watch.set(name, 'killed');
+      await member.kill();
+      this.#kills++;
+      await this.#sleep(WISHED_MS);
+      await member.start();
+      await member.ready();
+    } else if (type === 'freeze') {
+      watch.set(name, 'frozen');
+      member.pause();
+      this.#freezes++;
+      await this.#sleep(WISHED_MS);
+      member.resume();
+    } else {
+      watch.set(name, 'isolated');
+      for (const link of cluster.links.around(name)) link.cut('silent');
+      await this.#sleep(WISHED_MS);
+      cluster.links.heal();
+    }
+    watch.set(name, 'serving');
+    const pauseMs = Math.round(meter.longestPauseMs(performance.now()));
+    if (type === 'kill' && wasLeader) this.pausesMs.push(pauseMs);
+    this.#say(`${name} is back; writes stood still for ${pauseMs} ms`);
   }
 
   async #cause(fault: Fault): Promise<void> {

@@ -10,13 +10,14 @@ export function verdictLines(
   pausesMs: readonly number[],
 ): string[] {
   const { acknowledged, missing, repeated, outOfOrder, failures } = judgement;
-  const { kills, freezes, droppedReplyBytes } = evidence.faults;
+  const { kills, freezes, droppedReplyBytes, byVisitor } = evidence.faults;
+  const killed = byVisitor ? `killed, ${byVisitor.isolations} isolated` : 'leaders killed';
   const lost = `${(droppedReplyBytes / 1024).toFixed(1)} KiB of replies dropped`;
   const found = `missing ${missing}, repeated ${repeated}, out of order ${outOfOrder}`;
   const rows: [string, string][] = [
     ['commands', `acknowledged ${acknowledged}, ${found}`],
     ['in doubt', doubts(evidence)],
-    ['faults', `${kills} leaders killed, ${freezes} frozen, ${lost}`],
+    ['faults', `${kills} ${killed}, ${freezes} frozen, ${lost}`],
     ['replicas', replicas(evidence)],
     ['pauses', pauses(pausesMs)],
   ];

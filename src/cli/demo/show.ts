@@ -1,4 +1,3 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { ProcessCluster } from '../cluster/index.ts';
 import { reasonOf } from '../exit.ts';
 import { readAll, readReplicas } from './collect.ts';
@@ -7,6 +6,7 @@ import { Faults } from './faults.ts';
 import { planFaults } from './plan.ts';
 import { Stage } from './stage.ts';
 import { type Evidence, type Held, type Judgement, judge, type ReplicaState } from './verify.ts';
+import type { Wishes } from './wishes.ts';
 
 const UPDATE_MS = 200;
 
@@ -23,6 +23,7 @@ export interface ShowOptions {
   /** How long the clerks load the cluster at least. */
   readonly loadMs: number;
   readonly display: Display;
+  readonly wishes: Wishes;
   readonly signal: AbortSignal;
 }
 
@@ -53,8 +54,7 @@ export async function show(cluster: ProcessCluster, options: ShowOptions): Promi
     for (const load of stage.loads) load.start();
     await attempt('faults', undefined, async () => {
       const plan = planFaults({ seed, loadMs, clerks: stage.loads.length });
-      await faults.run(plan);
-      await sleep(Math.max(0, startMs + loadMs - performance.now()), undefined, { signal });
+      await faults.run(plan, loadMs, options.wishes);
     });
     for (const load of stage.loads) load.pause();
     cluster.links.heal();

@@ -48,6 +48,8 @@ export interface FaultCounts {
   readonly kills: number;
   readonly freezes: number;
   readonly droppedReplyBytes: number;
+  /** Present if a visitor chose the faults. The script's faults are then not required. */
+  readonly byVisitor?: { readonly isolations: number };
 }
 
 /** Everything the verdict rests on. */
@@ -195,12 +197,14 @@ function judgeReplicas({ members, replicas }: Evidence, findings: Findings): voi
 
 /** A run without its faults proves nothing. */
 function judgeFaults({ faults, takeovers, commands }: Evidence, findings: Findings): void {
-  if (faults.kills < KILLS) {
-    findings.add('other', `faults: ${faults.kills} of ${KILLS} leaders were killed`);
+  if (faults.byVisitor === undefined) {
+    if (faults.kills < KILLS) {
+      findings.add('other', `faults: ${faults.kills} of ${KILLS} leaders were killed`);
+    }
+    if (faults.freezes < 1) findings.add('other', 'faults: no member was frozen');
+    if (faults.droppedReplyBytes === 0) findings.add('other', 'faults: no reply was dropped');
+    if (takeovers.length === 0) findings.add('other', 'faults: no clerk was replaced');
   }
-  if (faults.freezes < 1) findings.add('other', 'faults: no member was frozen');
-  if (faults.droppedReplyBytes === 0) findings.add('other', 'faults: no reply was dropped');
-  if (takeovers.length === 0) findings.add('other', 'faults: no clerk was replaced');
   for (const { clerk, inDoubt, refusal } of takeovers) {
     if (inDoubt === 0) findings.add('other', `faults: ${clerk} was dropped with nothing in doubt`);
     if (refusal === null) findings.add('other', `fence: the dropped ${clerk} was not refused`);

@@ -7,7 +7,7 @@ const ASK_MS = 200;
 const ANSWER_MS_MAX = 1_000;
 
 /** A member's condition in the demo. */
-export type Condition = 'starting' | 'serving' | 'killed' | 'frozen';
+export type Condition = 'starting' | 'serving' | 'killed' | 'frozen' | 'isolated';
 
 /** One member as the table shows it. */
 export interface MemberView {

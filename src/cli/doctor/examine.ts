@@ -5,8 +5,6 @@ import {
   type MemberStatus,
   parseEndpoint,
 } from '../../client/index.ts';
-import { oneLine, reasonOf } from '../exit.ts';
-import { id } from '../output.ts';
 import type {
   Alarm,
   ClockReading,
@@ -15,10 +13,11 @@ import type {
   Missing,
   Present,
   Stray,
-} from './examination.ts';
+} from '../../doctor/index.ts';
+import { fetchPage, Metrics, type PageOptions } from '../../doctor/index.ts';
+import { oneLine, reasonOf } from '../exit.ts';
+import { id } from '../output.ts';
 import { type ListedMember, listedOf, listMembers } from './member-list.ts';
-import { Metrics } from './metrics.ts';
-import { fetchPage, type PageOptions } from './page.ts';
 
 export interface ExamineOptions extends PageOptions {
   readonly endpoints: readonly string[];
@@ -149,7 +148,7 @@ async function alarmsAt(place: Endpoint, options: ExamineOptions): Promise<reado
       kind: oneLine(alarm),
     }));
   } catch {
-    // The rules about the leader and about pages that cannot be read say why.
+    // Other rules report the cause: a missing leader or an unreadable page.
     options.signal.throwIfAborted();
     return [];
   }

@@ -1,8 +1,8 @@
 import { type ClusterMembers, fetchMembers, KvError, parseEndpoint } from '../../client/index.ts';
+import type { Listed } from '../../doctor/index.ts';
+import { fetchPage, type PageOptions } from '../../doctor/index.ts';
 import { oneLine, reasonOf } from '../exit.ts';
 import { id } from '../output.ts';
-import type { Listed } from './examination.ts';
-import { fetchPage, type PageOptions } from './page.ts';
 
 /** A member of the list, and where it says that it serves clients. */
 export interface ListedMember extends Listed {

@@ -3,6 +3,7 @@ import {
   decodeCommand,
   type ExecuteRequest,
   encodeAnswer,
+  type Hello,
   KvError,
   type MemberStatus,
 } from '../../api/index.ts';
@@ -14,11 +15,12 @@ import { denialBy } from '../credentials.ts';
 import { type Endpoint, endpointText } from '../endpoint.ts';
 import type { MemberIo } from '../member-call.ts';
 import { Connection } from './connection.ts';
+import { nullOn } from './errors.ts';
 import { Executor } from './executor.ts';
-import { introduce } from './member.ts';
+import { METHODS } from './methods.ts';
 import { hasSafeProgress, Watches } from './watches.ts';
 
-/** The outside world of a channel to etcd. */
+/** The I/O that a channel to etcd needs. */
 export interface EtcdIo extends MemberIo {
   readonly random: Random;
 }
@@ -122,4 +124,39 @@ export class EtcdChannel implements ClerkChannel {
     this.close();
     this.#handlers.onClose(error);
   }
+}
+
+interface Introduction {
+  readonly hello: Hello;
+  /** Null if the member tells it only to other users. */
+  readonly status: MemberStatus | null;
+}
+
+/** Asks a member who it is. This needs no leader. */
+async function introduce(etcd: Connection): Promise<Introduction> {
+  const [{ header, members }, told] = await Promise.all([
+    etcd.call(METHODS.members, {}),
+    nullOn('PERMISSION_DENIED', etcd.call(METHODS.status, {})),
+  ]);
+  const ids = { clusterId: header.cluster_id, memberId: header.member_id };
+  const memberUrls = members.flatMap((member) => (member.isLearner ? [] : member.clientURLs));
+  const hello = { ...ids, memberUrls };
+  if (told === null) return { hello, status: null };
+  const leader = members.find(({ ID }) => ID === told.leader);
+  const leads = told.leader === ids.memberId;
+  const status: MemberStatus = {
+    ...ids,
+    name: members.find(({ ID }) => ID === ids.memberId)?.name ?? '',
+    version: told.version,
+    role: leads ? 'leader' : 'follower',
+    leader: leader === undefined ? null : { memberId: leader.ID, clientUrls: leader.clientURLs },
+    term: told.raftTerm,
+    commitIndex: told.raftIndex,
+    appliedIndex: told.raftAppliedIndex,
+    revision: told.header.revision,
+    stateHash: '',
+    sessions: 0,
+    logBytes: 0,
+  };
+  return { hello: { ...hello, ...(leader && { part: leads ? 'leads' : 'follows' }) }, status };
 }

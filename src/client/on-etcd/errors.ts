@@ -38,7 +38,8 @@ export function errorOfStatus(status: GrpcStatus): KvError {
   const accessCode = accessCodeOf(status);
   if (accessCode !== null) return new KvError(accessCode, said);
   if (status.code === INVALID_ARGUMENT) return new KvError('INVALID_ARGUMENT', said);
-  if (status.code === UNIMPLEMENTED) return new KvError('BAD_PEER', `is no etcd v3: ${said}`);
+  if (status.code === UNIMPLEMENTED)
+    return new KvError('BAD_PEER', `does not serve etcd v3: ${said}`);
   return new KvError('CONNECTION_LOST', said);
 }
 

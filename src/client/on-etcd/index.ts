@@ -3,7 +3,7 @@
  * API, so retries, locks and everything else above the channel stay the same. Only
  * `store: 'etcd'` loads this folder. docs/CLERK-ON-ETCD.md lists what differs.
  *
- *   channel.ts  member.ts  executor.ts   login, hello, and the dispatch of requests
+ *   channel.ts  executor.ts              login, hello, and the dispatch of requests
  *   sessions.ts  session-*.ts  keys.ts   exactly once: session keys change with each command
  *   plan.ts  conditions.ts  view.ts      an operation becomes one flat, guarded transaction
  *   answers.ts                           its answer, from the response or from the history
@@ -35,7 +35,7 @@ function askStatus(
     new EtcdChannel(endpoint, io, {
       onHello() {
         channel.close();
-        const said = `${endpointText(endpoint)}: etcd does not tell its status to this user`;
+        const said = `${endpointText(endpoint)}: this user may not read the status`;
         done(channel.status ?? new KvError('PERMISSION_DENIED', said));
       },
       onReplies() {},

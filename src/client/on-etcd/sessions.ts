@@ -163,11 +163,16 @@ export class Sessions {
           false,
         );
       }
-      default: {
+      case 'put':
+      case 'append':
+      case 'delete':
+      case 'txn': {
         const plan = await planOf(this.#etcd, operation);
         const committed = await nullOn('COMPACTED', this.#record(turn, receiptOf(plan), plan));
         return committed && answerOf(plan, committed);
       }
+      default:
+        throw new KvError('INVALID_ARGUMENT', 'etcd has no such command');
     }
   }
 

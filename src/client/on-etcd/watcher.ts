@@ -164,5 +164,5 @@ export async function compactRevisionOf(etcd: Connection, range: KeyRange): Prom
     if (hasCode(error, 'COMPACTED') && error.compactRevision !== null) return error.compactRevision;
     throw error;
   }
-  throw new KvError('REQUEST_TIMEOUT', 'did not tell the revision of its last compaction');
+  throw new KvError('REQUEST_TIMEOUT', 'did not report the revision of its last compaction');
 }

@@ -47,7 +47,7 @@ export class Watches {
     if (range.to !== null && compareBytes(range.from, range.to) >= 0) {
       throw new KvError(
         'INVALID_ARGUMENT',
-        'etcd watches no empty span; "to" must be above "from"',
+        'etcd cannot watch an empty span; "to" must be above "from"',
       );
     }
     const idle = this.#takeIdle(placeOf({ range, from, prevKv }));

@@ -118,13 +118,14 @@ export class FakeStore {
         return { type: 'skip' };
       case 'compact':
         return { type: 'compact', revision: this.#revision };
-      case 'leaseGrant':
-      case 'leaseKeepAlive':
-      case 'leaseRevoke':
-        throw new Error('a clerk has no leases');
+      case 'put':
+      case 'append':
+      case 'delete':
+      case 'txn':
+        return this.#applyOne(operation, ++this.#revision);
+      default:
+        throw new Error(`the fake store has no ${operation.type}`);
     }
-    const revision = ++this.#revision;
-    return this.#applyOne(operation, revision);
   }
 
   #applyOne(operation: TxnOperation, revision: number): TxnOperationResult {

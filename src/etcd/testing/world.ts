@@ -52,6 +52,7 @@ export class WatchWorld {
       auth: machine.auth.state,
       refusalOf: () => null,
       rows: () => world.rows,
+      pastCounts: () => machine.pastCounts,
     } as Partial<EtcdMember> as EtcdMember;
     const random = { uint32: () => 0, bytes: (length: number) => new Uint8Array(length) };
     this.context = { member, clock: this.clock, random, limits: { ...ETCD_LIMITS, ...limits } };

@@ -2,9 +2,9 @@ import { copyBytes } from '../../lib/index.ts';
 import { FLAG, FRAME, FRAME_BYTES_MAX, FRAME_HEAD_BYTES } from './protocol.ts';
 
 /** Bytes of a pooled buffer: what a busy connection writes in one turn. */
-const BUFFER_BYTES = 64 * 1024;
+const BUFFER_BYTES = 16 * 1024;
 /** Buffers kept for later; connections that write in the same turn need one each. */
-const BUFFERS_KEPT_MAX = 32;
+const BUFFERS_KEPT_MAX = 256;
 
 /** Buffers return here between turns, so idle connections hold none. */
 const pool: Uint8Array[] = [];

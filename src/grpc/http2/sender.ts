@@ -136,7 +136,7 @@ export class Sender {
   /** Discards the buffered bytes of a closed stream. */
   forget(stream: SendingStream): void {
     this.buffered.release(stream.bufferedBytes);
-    this.#waiting.delete(stream);
+    if (this.#waiting.size > 0) this.#waiting.delete(stream);
   }
 
   /** Grows the connection window. @throws Http2Error on overflow. */

@@ -38,7 +38,10 @@ export function socketWire(socket: Socket): Wire {
       return socket.writableLength;
     },
     start(handlers: ConnectionHandlers) {
-      socket.on('data', (chunk: Uint8Array) => handlers.onData(chunk));
+      socket.on('data', (chunk: Buffer) => {
+        // Views of a plain array are cheaper to make than those of a Buffer.
+        handlers.onData(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
+      });
       socket.on('drain', () => handlers.onDrain?.());
       socket.on('close', () => handlers.onClose(failure));
       // HTTP/2 does not use half-closed connections, so this client expects no more answers.

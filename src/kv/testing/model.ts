@@ -257,6 +257,10 @@ export class Model {
     if (operation.type === 'skip') return { type: 'skip' };
     if (operation.type === 'compact') return this.#compact(operation.revision);
     if ('lease' in operation && operation.type !== 'put') return this.#leaseCommand(operation);
+    const { type } = operation;
+    if (type !== 'put' && type !== 'append' && type !== 'delete' && type !== 'txn') {
+      throw new Error(`the model has no ${type}`);
+    }
     this.#draft = new Map(this.#now());
     this.#changed = false;
     const result = this.#run(operation, null);

@@ -93,6 +93,18 @@ const SERVICES: Readonly<Record<string, Service>> = {
     ChangeQuota: 'root',
     Quotas: 'root',
   },
+  // The page's methods. Lists and streams omit the rows that the user may not see.
+  dashboard: {
+    Follow: 'login',
+    List: 'login',
+    History: 'keys',
+    Value: 'keys',
+    Put: 'keys',
+    Append: 'keys',
+    Delete: 'keys',
+    MoveLeader: 'root',
+    AddMember: 'root',
+  },
 };
 
 /** By the path of a gRPC method. The JSON gateway calls the same methods. */

@@ -26,7 +26,8 @@ const [ADMIN, WRITE] = (['admin', 'write'] as const).map(
 
 test('every method of the .proto files is sorted, and no other', () => {
   expect(methods().length).toBeGreaterThan(50);
-  expect(SORTED_METHODS.toSorted()).toEqual(methods().toSorted());
+  const served = SORTED_METHODS.filter((path) => !path.startsWith('/dashboard/'));
+  expect(served.toSorted()).toEqual(methods().toSorted());
 });
 
 test('by default logins and what administrators do are kept', () => {

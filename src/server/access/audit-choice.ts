@@ -86,6 +86,17 @@ const METHODS: Readonly<Record<string, Readonly<Record<string, AuditLevel | null
     Quotas: 'all',
     MoveLeader: 'admin',
   },
+  dashboard: {
+    Follow: 'all',
+    List: 'all',
+    History: 'all',
+    Value: 'all',
+    Put: 'write',
+    Append: 'write',
+    Delete: 'write',
+    MoveLeader: 'admin',
+    AddMember: 'admin',
+  },
 };
 
 /**

@@ -20,6 +20,7 @@ type Message = Readonly<Record<string, unknown>>;
  */
 export function targetOf(path: string, request: Uint8Array): string | undefined {
   try {
+    if (path.startsWith('/dashboard/')) return pageTarget(request);
     if (path === '/quorate.v1.Maintenance/ChangeMembers') return memberTarget(request);
     if (path === '/quorate.v1.Maintenance/LimitUser') return textOf(decodeLimitUser(request).user);
     if (path === '/quorate.v1.Maintenance/ChangeQuota') {
@@ -28,7 +29,7 @@ export function targetOf(path: string, request: Uint8Array): string | undefined 
     return joined(partsOf(decode(path, request), 0)) || undefined;
   } catch (error) {
     // The method itself refuses it.
-    if (error instanceof DecodeError) return undefined;
+    if (error instanceof DecodeError || error instanceof SyntaxError) return undefined;
     throw error;
   }
 }
@@ -77,6 +78,15 @@ function partsOf(message: Message, depth: number): string[] {
 
 function isFilled(value: unknown): value is string | Uint8Array {
   return (typeof value === 'string' || value instanceof Uint8Array) && value.length > 0;
+}
+
+/** The dashboard's requests are JSON. @throws SyntaxError */
+function pageTarget(request: Uint8Array): string | undefined {
+  const fields = Object(JSON.parse(Buffer.from(request).toString())) as Message;
+  const { type, key, member, name, peerUrl, replaces } = fields;
+  const bytes = typeof key === 'string' ? Buffer.from(key, 'base64') : null;
+  const parts = [type, bytes, member, name, peerUrl, replaces];
+  return joined(parts.filter(isFilled).map(textOf)) || undefined;
 }
 
 function memberTarget(request: Uint8Array): string {

@@ -86,7 +86,7 @@ function guarded(take: (entry: AuditEntry) => void, log: Log): (entry: AuditEntr
       take(entry);
     } catch (error) {
       const fields: LogFields = { error };
-      if (!hasFailed) log.error('the function that takes audit records has thrown', fields);
+      if (!hasFailed) log.error('the audit callback threw an error', fields);
       hasFailed = true;
     }
   };

@@ -16,7 +16,7 @@ export interface GateParts {
   readonly methodsOf: (caller: Caller | undefined) => Methods;
   /** Throws or rejects with a GrpcError when a call does not prove who sent it. */
   readonly callerOf: (proof: Proof) => Caller | Promise<Caller>;
-  /** Refuses calls beyond the limits of their user. Default: no limits. */
+  /** Delays or refuses calls beyond the limits of their user. Default: no limits. */
   readonly usage?: Pick<UserUsage, 'admit'>;
   /** Is told the caller of each call, before anything is decided. */
   readonly callers?: Pick<Callers, 'saw' | 'refused'>;
@@ -102,10 +102,9 @@ class Gate {
       this.#parts.callers?.saw(call, caller);
       const refusal = need === 'root' ? this.#parts.access.refusalOf(caller, 'root') : null;
       if (refusal !== null) throw errorOf(refusal);
-      const refused = this.#isExempt(need, caller)
-        ? null
-        : this.#parts.usage?.admit(caller.user, call, open.type !== 'unary');
-      return refused ?? (this.#methodsOf(caller).get(path) as GrpcMethod);
+      const method = this.#methodsOf(caller).get(path) as GrpcMethod;
+      if (this.#isExempt(need, caller)) return method;
+      return this.#parts.usage?.admit(caller.user, call, method) ?? method;
     };
     const refuse = (error: unknown): GrpcMethod => {
       this.#parts.callers?.refused(call, error);

@@ -48,7 +48,7 @@ function readBytes(file: string): Buffer {
     bytes = readFileSync(file);
   } catch (cause) {
     const code = cause instanceof Error && 'code' in cause ? cause.code : cause;
-    throw new Error(`${file} cannot be read (${code}): name a file that is there`, { cause });
+    throw new Error(`${file} cannot be read (${code}): name a readable file`, { cause });
   }
   if (bytes.length <= FILE_BYTES_MAX) return bytes;
   throw new Error(`${file} is larger than ${FILE_BYTES_MAX} bytes: name a key`);

@@ -1,30 +1,62 @@
-import { encodeAnswer, type KvError, type KvService, type Query } from '../../api/index.ts';
+import {
+  encodeAnswer,
+  type KvError,
+  type KvService,
+  type Query,
+  type Reply,
+  type Withdraw,
+} from '../../api/index.ts';
+import type { GrpcCall } from '../../grpc/index.ts';
 import type { UserUsage } from './user-usage.ts';
 
+interface StreamOfUser {
+  readonly usage: UserUsage;
+  readonly user: string;
+  readonly call: Pick<GrpcCall, 'isOver' | 'stopping'>;
+  /** Called if a deferred request throws. */
+  readonly onDefect: (error: Error) => void;
+}
+
 /**
- * A member's service for the `Execute` streams of a user. Each request on a stream counts towards
- * the user's limits. Requests beyond a limit are refused one by one, and clerks retry them.
+ * A member's service for one `Execute` stream. Each request counts towards the user's limits.
+ * Refusals concern single requests, and clerks retry them.
  */
-export function limitedService(service: KvService, usage: UserUsage, user: string): KvService {
+export function limitedService(service: KvService, parts: StreamOfUser): KvService {
+  const { usage, user, call, onDefect } = parts;
+  const fail = (error: unknown): void =>
+    onDefect(error instanceof Error ? error : new Error(String(error)));
+  const defer = (bytes: number, reply: Reply, run: () => void): boolean => {
+    const refuse = (): void => reply(errorAnswer(usage.refuseRequest(user)));
+    return usage.defer(user, { sender: call, isClerk: true, call, bytes, run, refuse, fail });
+  };
+  const read = (query: Query, reply: Reply): Withdraw | undefined => {
+    if (!waitsForChanges(query)) return service.read(query, reply);
+    const refusal = usage.openWatch(user);
+    if (refusal !== null) return void reply(errorAnswer(refusal));
+    return service.read(query, (answer) => {
+      usage.closeWatch(user);
+      reply(answer);
+    });
+  };
+  const readLater = (query: Query, reply: Reply): Withdraw | undefined => {
+    let withdraw: Withdraw | undefined;
+    let isWithdrawn = false;
+    const waits = defer(0, reply, () => {
+      withdraw = read(query, reply);
+      if (isWithdrawn) withdraw?.();
+    });
+    if (!waits) return undefined;
+    return () => {
+      isWithdrawn = true;
+      withdraw?.();
+    };
+  };
   return {
     execute(command, reply) {
-      const refusal = usage.takeRequest(user);
-      if (refusal === null) service.execute(command, reply);
-      else usage.answerLate(user, () => reply(errorAnswer(refusal)));
+      if (usage.takeRequest(user)) service.execute(command, reply);
+      else defer(command.length, reply, () => service.execute(command, reply));
     },
-    read(query, reply) {
-      const isWatch = waitsForChanges(query);
-      const refusal = usage.takeRequest(user) ?? (isWatch ? usage.openWatch(user) : null);
-      if (refusal !== null) {
-        usage.answerLate(user, () => reply(errorAnswer(refusal)));
-        return undefined;
-      }
-      if (!isWatch) return service.read(query, reply);
-      return service.read(query, (answer) => {
-        usage.closeWatch(user);
-        reply(answer);
-      });
-    },
+    read: (query, reply) => (usage.takeRequest(user) ? read : readLater)(query, reply),
     status: () => service.status(),
   };
 }

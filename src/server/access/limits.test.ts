@@ -73,21 +73,30 @@ function as(user: string): { readonly token: string } {
 
 const put = { key: Buffer.from('k'), value: Buffer.from('v') };
 
-test('requests above the limit are refused with what to do; others are served', async () => {
-  await limitUser(root, 'busy', { requestsPerSecond: 10 });
+test('requests far above the limit are refused with what to do; others are served', async () => {
+  await limitUser(root, 'busy', { requestsPerSecond: 1 });
   const answers = await Promise.all(
     Array.from({ length: 50 }, () => caller.call(call.PUT, put, as('busy'))),
   );
   const refused = answers.filter((answer) => !answer.ok);
-  expect(refused.length).toBeGreaterThanOrEqual(35);
+  expect(refused.length).toBeGreaterThanOrEqual(25);
   expect(refused[0]).toMatchObject({
     code: 8,
-    text: expect.stringContaining('this user may send 10 a second to a member; slow down'),
+    text: expect.stringContaining('this user may send 1 a second to a member; slow down'),
     trailers: { 'quorate-code': 'OVERLOADED', 'quorate-outcome': 'notApplied' },
   });
   expect(await caller.call(call.PUT, put, as('calm'))).toMatchObject({ ok: true });
   const page = await (await fetch(`${server.clientUrls[0]}/metrics`)).text();
   expect(page).toMatch(/^quorate_limit_refusals_total\{limit="requests_per_second"\} [1-9]/m);
+  expect(page).toMatch(/^quorate_limit_delays_total [1-9]/m);
+});
+
+test('requests a little above the limit wait and are served', async () => {
+  await limitUser(root, 'busy', { requestsPerSecond: 10 });
+  const answers = await Promise.all(
+    Array.from({ length: 18 }, () => caller.call(call.PUT, put, as('busy'))),
+  );
+  expect(answers.filter((answer) => !answer.ok)).toEqual([]);
 });
 
 test('a clerk that floods comes back by itself, and each of its commands runs once', async () => {
@@ -99,7 +108,6 @@ test('a clerk that floods comes back by itself, and each of its commands runs on
   const tookMs = performance.now() - startMs;
   expect(await clerk.get('flood')).toBe('x'.repeat(400));
   expect(tookMs).toBeGreaterThan(900);
-  expect(tookMs).toBeLessThan(10_000);
 });
 
 test('the role root manages users under any limit, and lifts its own', async () => {

@@ -127,7 +127,8 @@ export class Login {
     const hash = user?.passwordHash || decoyHash(view.user('root')?.passwordHash ?? '');
     const { password, remote } = request;
     const isRight = await this.#parts.passwords.verify(password, hash, remote);
-    if (isRight === null) throw etcdError('RESOURCE_EXHAUSTED', 'too many are logging in');
+    if (isRight === null)
+      throw etcdError('RESOURCE_EXHAUSTED', 'too many pending logins: retry later');
     if (isRight && user !== null && user.passwordHash !== '') {
       this.#delays.succeeded(request);
       return revision;

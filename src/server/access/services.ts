@@ -6,6 +6,7 @@ import {
   type WatchCount,
   type WatcherCounts,
 } from '../../etcd/index.ts';
+import type { GrpcCall } from '../../grpc/index.ts';
 import type { Io } from '../../io/index.ts';
 import { clerkMethods } from '../doors/clerk-service.ts';
 import type { Member } from '../member/member.ts';
@@ -29,17 +30,23 @@ export interface ServicesParts {
   };
   /** Is told the caller of each call. */
   readonly callers: NonNullable<GateParts['callers']>;
-  /** Called for a damaged row. The member has to stop. */
+  /** Wraps each service that clients call. */
+  readonly sampled: (service: KvService) => KvService;
+  /** Called for a damaged row or a bug. The member has to stop. */
   readonly onDamage: (error: Error) => void;
 }
 
 export interface Services {
   /** Behind the gate, by path. */
   readonly methods: Methods;
+  /** Puts more methods behind the gate. `seen` acts as the calling user. */
+  readonly gated: (methodsOf: (seen: EtcdMember) => Methods) => Methods;
   /** Watchers and queued waiters at this member. */
   readonly watchers: () => WatcherCounts;
   /** Requests refused because of a limit of their user, by limit. */
   readonly refusedByLimit: Readonly<Record<LimitName, number>>;
+  /** Requests that came above their user's rate. */
+  readonly deferredByLimit: () => number;
 }
 
 /** The methods of all services that a member offers, behind the gate. */
@@ -55,13 +62,15 @@ export function openServices(parts: ServicesParts): Services {
   // These methods do not depend on the caller, and all callers share their limits.
   const snapshots = snapshotMethods({ ...io, source: member, onDamage: parts.onDamage });
   const usage = new UserUsage(member.access, clock);
-  const streamedFor = (service: KvService, caller: Caller | undefined) =>
-    caller === undefined ? {} : { streamed: limitedService(service, usage, caller.user) };
   const methodsOf = (caller: Caller | undefined): Methods => {
-    const seen = memberOf(member, caller, usage);
-    const service = serviceOf(member.service, caller);
+    const seen = memberOf(parts, caller, usage);
+    const service = parts.sampled(serviceOf(member.service, caller));
+    const streamed = (call: GrpcCall): KvService =>
+      caller === undefined
+        ? service
+        : limitedService(service, { usage, user: caller.user, call, onDefect: parts.onDamage });
     return new Map([
-      ...clerkMethods({ service, clock, memberUrls, ...streamedFor(service, caller) }),
+      ...clerkMethods({ service, clock, memberUrls, streamed }),
       ...membersMethods({ member: servedOf(member, seen), clock }),
       ...limitMethods({ member: seen, access: member.access }),
       ...snapshots,
@@ -74,17 +83,26 @@ export function openServices(parts: ServicesParts): Services {
   const { refusedMethod, watchers } = etcd;
   const { access } = member;
   const { callers } = parts;
-  const methods = gatedMethods({ access, methodsOf, callerOf, usage, callers, refusedMethod });
-  return { methods, watchers, refusedByLimit: usage.refusals };
+  const gate = { access, callerOf, usage, callers, refusedMethod };
+  const methods = gatedMethods({ ...gate, methodsOf });
+  const gated: Services['gated'] = (more) =>
+    gatedMethods({ ...gate, methodsOf: (caller) => more(memberOf(parts, caller, usage)) });
+  return {
+    methods,
+    gated,
+    watchers,
+    refusedByLimit: usage.refusals,
+    deferredByLimit: () => usage.deferrals,
+  };
 }
 
 /** A view of the member that makes every request as one user. */
 function memberOf(
-  { etcd, access }: Pick<Member, 'etcd' | 'access'>,
+  { member: { etcd, access }, sampled }: ServicesParts,
   caller: Caller | undefined,
   usage: UserUsage,
 ): EtcdMember {
-  const service = serviceOf(etcd.service, caller);
+  const service = sampled(serviceOf(etcd.service, caller));
   if (caller === undefined) return withChanges(etcd, { service });
   const refusalOf: EtcdMember['refusalOf'] = (need) => access.refusalOf(caller, need);
   const { user } = caller;

@@ -57,7 +57,7 @@ export class SimpleTokens implements Tokens {
       case 'notEnabled':
         throw notEnabled();
       case 'tooManyTokens': {
-        const advice = 'too many are logged in: use one login for many calls';
+        const advice = 'too many active logins: reuse one token for many calls';
         throw etcdError('RESOURCE_EXHAUSTED', advice);
       }
       default:

@@ -1,46 +1,31 @@
 /** The smallest burst, however low the rate is. */
 const BURST_MIN = 10;
-/**
- * Pause after a refusal, milliseconds. No request passes, and the refusal is sent only afterwards.
- * Otherwise a client that retries at once would cost more than one that is served. The pause also
- * keeps a clerk's command from overtaking a refused one.
- */
-const PAUSE_MS = 500;
+/** A burst holds the requests of this many seconds. Other users wait while it runs. */
+const BURST_SECONDS = 0.1;
+/** Borrowed tokens are paid back within this many seconds, except at the lowest rates. */
+const DEBT_SECONDS = 2;
 
-/**
- * Limits the request rate. Unused tokens allow a burst of up to one second's requests. Times are
- * milliseconds of one clock.
- */
+/** Limits the request rate. Unused tokens allow a burst. Times are milliseconds of one clock. */
 export class TokenBucket {
   readonly #perSecond: number;
   readonly #sizeMax: number;
   /** Below 0: requests that came too early and run later. */
   #tokens: number;
   #filledMs: number;
-  #notBeforeMs = 0;
 
   constructor(perSecond: number, nowMs: number) {
     this.#perSecond = perSecond;
-    this.#sizeMax = Math.max(perSecond, BURST_MIN);
+    this.#sizeMax = Math.max(perSecond * BURST_SECONDS, BURST_MIN);
     this.#tokens = this.#sizeMax;
     this.#filledMs = nowMs;
   }
 
-  /** False: the request has to be refused. */
+  /** False if the request comes too early. */
   take(nowMs: number): boolean {
-    if (nowMs < this.#notBeforeMs) return false;
     this.#fill(nowMs);
-    if (this.#tokens >= 1) {
-      this.#tokens--;
-      return true;
-    }
-    this.#notBeforeMs = nowMs + PAUSE_MS;
-    return false;
-  }
-
-  /** How long to delay the answer after `take` has refused, milliseconds. */
-  pauseMs(nowMs: number): number {
-    return Math.max(0, this.#notBeforeMs - nowMs);
+    if (this.#tokens < 1) return false;
+    this.#tokens--;
+    return true;
   }
 
   /**
@@ -49,7 +34,7 @@ export class TokenBucket {
    */
   borrow(nowMs: number): number | null {
     this.#fill(nowMs);
-    if (this.#tokens <= -this.#sizeMax) return null;
+    if (this.#tokens <= -Math.max(this.#perSecond * DEBT_SECONDS, BURST_MIN)) return null;
     this.#tokens--;
     return Math.max(0, (-this.#tokens / this.#perSecond) * 1000);
   }

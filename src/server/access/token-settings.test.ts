@@ -8,7 +8,7 @@ import { readJws, signJws } from './jws.ts';
 import { accessWarnings, resolveAccess } from './token-settings.ts';
 
 let directory: string;
-/** Texts of keys, by what they are. */
+/** PEM texts, by kind of key. */
 const pem: Record<string, string> = {};
 
 beforeAll(() => {
@@ -103,7 +103,7 @@ describe('keys', () => {
     ['holds no public key or certificate', 'RS256', null, 'empty'],
     ['is encrypted', 'RS256', 'encrypted', null],
     ['does not belong to priv-key', 'RS256', 'PKCS#8 private', 'other'],
-    ['has 1024 bits; 2048 is the least', 'RS256', 'short', null],
+    ['has 1024 bits; at least 2048 are needed', 'RS256', 'short', null],
     ['is a key of type ec secp384r1; ES256 needs ec prime256v1', 'ES256', 'curve', null],
     ['is a key of type rsa; EdDSA needs ed25519', 'EdDSA', null, 'SPKI public'],
   ])('that cannot work end the start: %s', (reason, signMethod, priv, pub) => {

@@ -113,7 +113,7 @@ function fitting(method: SignMethod, file: string, key: KeyObject): KeyObject {
     throw new Error(`${file} is a key of type ${kind}; ${method} needs ${right.join(' or ')}`);
   }
   if (modulusLength !== undefined && modulusLength < RSA_BITS_MIN) {
-    throw new Error(`${file} has ${modulusLength} bits; ${RSA_BITS_MIN} is the least`);
+    throw new Error(`${file} has ${modulusLength} bits; at least ${RSA_BITS_MIN} are needed`);
   }
   return key;
 }

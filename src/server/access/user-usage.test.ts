@@ -1,8 +1,10 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { LimitsChange } from '../../api/index.ts';
-import type { GrpcConnection } from '../../grpc/index.ts';
+import type { GrpcConnection, GrpcMethod } from '../../grpc/index.ts';
 import { Users } from './testing/users.ts';
 import { UserUsage } from './user-usage.ts';
+
+const METHOD: GrpcMethod = { type: 'unary', handle() {} };
 
 let nowMs: number;
 const clock = { nowMs: () => nowMs, setTimer: () => ({ cancel() {} }) };
@@ -30,7 +32,7 @@ function limit(name: string, limits: LimitsChange): void {
 function passed(user: string, requests: number, everyMs: number): number {
   let count = 0;
   for (let i = 0; i < requests; i++) {
-    if (usage.takeRequest(user) === null) count++;
+    if (usage.takeRequest(user)) count++;
     nowMs += everyMs;
   }
   return count;
@@ -41,13 +43,13 @@ test('a user without a limit is never refused', () => {
   expect(usage.openWatch('ann')).toBeNull();
 });
 
-test('a burst of one second passes, and a flood at the rate of the limit', () => {
+test('a short burst passes, and a flood at the rate of the limit', () => {
   limit('ann', { requestsPerSecond: 100 });
-  expect(passed('ann', 150, 0)).toBe(100);
+  expect(passed('ann', 150, 0)).toBe(10);
   nowMs += 1_000;
-  expect(passed('ann', 10_000, 1)).toBeGreaterThan(1_050);
+  expect(passed('ann', 10_000, 1)).toBeGreaterThan(1_000);
   nowMs += 1_000;
-  expect(passed('ann', 10_000, 1)).toBeLessThan(1_105);
+  expect(passed('ann', 10_000, 1)).toBeLessThan(1_015);
   expect(passed('bob', 1_000, 0)).toBe(1_000);
 });
 
@@ -59,34 +61,26 @@ test('a low rate leaves room for a command line, which needs several requests', 
 test('a refusal names the limit and what to do, and says nothing of the user', () => {
   limit('ann', { requestsPerSecond: 10 });
   passed('ann', 10, 0);
-  const refusal = usage.takeRequest('ann');
-  expect(refusal?.code).toBe('OVERLOADED');
-  expect(refusal?.message).toBe(
+  const refusal = usage.refuseRequest('ann');
+  expect(refusal.code).toBe('OVERLOADED');
+  expect(refusal.message).toBe(
     'too many requests: this user may send 10 a second to a member; ' +
       'slow down, or have the limit raised (quorate user limit)',
   );
   expect(usage.refusals.requestsPerSecond).toBe(1);
 });
 
-test('after a refusal nothing passes for a moment, so that commands stay in order', () => {
-  limit('ann', { requestsPerSecond: 1_000 });
-  expect(passed('ann', 1_001, 0)).toBe(1_000);
-  expect(passed('ann', 10, 40)).toBe(0);
-  nowMs += 100;
-  expect(passed('ann', 400, 0)).toBe(400);
-});
-
 test('streams are not refused but wait, until too many of them do', () => {
   limit('ann', { requestsPerSecond: 10 });
   const delays = Array.from({ length: 12 }, () => usage.delayMs('ann'));
   expect(delays.slice(9)).toEqual([0, 100, 200]);
-  expect(() => Array.from({ length: 10 }, () => usage.delayMs('ann'))).toThrow('too many requests');
+  expect(() => Array.from({ length: 20 }, () => usage.delayMs('ann'))).toThrow('too many requests');
 });
 
 test('another limit counts at once, and none lets everything pass', () => {
   limit('ann', { requestsPerSecond: 10 });
   passed('ann', 20, 0);
-  limit('ann', { requestsPerSecond: 20 });
+  limit('ann', { requestsPerSecond: 200 });
   expect(passed('ann', 30, 0)).toBe(20);
   limit('ann', { requestsPerSecond: null });
   expect(passed('ann', 30, 0)).toBe(30);
@@ -107,10 +101,10 @@ interface Open {
 test('calls over further connections are refused until one is closed', () => {
   limit('ann', { connections: 2 });
   const [first, second, third] = [0, 1, 2].map(() => ({ destroyed: false })) as [Open, Open, Open];
-  const admit = (connection: GrpcConnection) => usage.admit('ann', { connection }, false);
+  const admit = (connection: GrpcConnection) => usage.admit('ann', { connection }, METHOD);
   for (const each of [first, second, first]) admit(each);
   expect(() => admit(third)).toThrow('this user may have 2 to a member');
-  usage.admit('bob', { connection: third }, false);
+  usage.admit('bob', { connection: third }, METHOD);
   first.destroyed = true;
   admit(third);
 });

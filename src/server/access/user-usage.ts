@@ -7,16 +7,19 @@ import {
   type UserLimits,
 } from '../../api/index.ts';
 import { etcdError } from '../../etcd/index.ts';
-import type { GrpcCall, GrpcError, GrpcUnaryMethod } from '../../grpc/index.ts';
+import type {
+  GrpcCall,
+  GrpcError,
+  GrpcMethod,
+  GrpcReply,
+  GrpcUnaryMethod,
+} from '../../grpc/index.ts';
 import type { Clock } from '../../io/index.ts';
 import { OpenConnections } from './open-connections.ts';
-import { TokenBucket } from './token-bucket.ts';
+import { type Deferred, RateQueue } from './rate-queue.ts';
 
 /** Above this count, users with nothing open are evicted. The state has at most half as many. */
 const USERS_MAX = 20_000;
-
-/** Refused requests of one user that wait for their answer; further ones get it at once. */
-const LATE_MAX = 10_000;
 
 /** Open watches, connections and recent requests of one user. */
 interface Usage {
@@ -25,21 +28,19 @@ interface Usage {
   limits: UserLimits;
   /** Refusals that were made, by limit. */
   errors: Partial<Record<LimitName, KvError>>;
-  /** Null without a rate limit. */
-  bucket: TokenBucket | null;
+  readonly queue: RateQueue;
   /** Counted even without a limit, because one may be set later. */
   watches: number;
-  /** Answers that wait until the pause after a refusal is over; null: none do. */
-  late: (() => void)[] | null;
   /** Null without a limit. Once one is set, open connections are counted at their next call. */
   connections: OpenConnections | null;
 }
 
-/** Counts the use of this member by user, and refuses calls above a limit. */
+/** Counts the use of this member by user, and delays or refuses calls above a limit. */
 export class UserUsage {
   readonly #access: Pick<AccessView, 'state' | 'user'>;
   readonly #clock: Pick<Clock, 'nowMs' | 'setTimer'>;
   readonly #users = new Map<string, Usage>();
+  #deferrals = 0;
   /** Since the start, of all users together. */
   readonly refusals: Record<LimitName, number> = {
     requestsPerSecond: 0,
@@ -55,22 +56,27 @@ export class UserUsage {
     this.#clock = clock;
   }
 
+  /** Requests above their user's rate since the start. */
+  get deferrals(): number {
+    return this.#deferrals;
+  }
+
   /** Number of users in memory. */
   get users(): number {
     return this.#users.size;
   }
 
   /**
-   * Returns null if a new call may proceed, otherwise a method that refuses it. The rate limit
-   * refuses streams only in a flood, because etcd's clients would treat that as the end of their
-   * watches.
+   * Returns the method for a new call: the given one, or one that waits for its turn. The rate
+   * limit refuses streams only in a flood, because etcd's clients would treat that as the end of
+   * their watches.
    * @throws GrpcError RESOURCE_EXHAUSTED
    */
   admit(
     user: string,
     { connection }: Pick<GrpcCall, 'connection'>,
-    isStream: boolean,
-  ): GrpcUnaryMethod | null {
+    method: GrpcMethod,
+  ): GrpcMethod {
     const usage = this.#of(user);
     const { connections, limits } = usage;
     if (connections !== null && connection !== undefined && limits.connections !== null) {
@@ -78,38 +84,39 @@ export class UserUsage {
         throw limitReached(this.#refuse('connections', usage));
       }
     }
-    if (isStream) {
-      this.delayMs(user);
-      return null;
-    }
-    const refusal = this.takeRequest(user);
-    if (refusal === null) return null;
-    const status = limitReached(refusal);
+    if (method.type === 'unary') return usage.queue.take() ? method : this.#deferred(user, method);
+    this.delayMs(user);
+    return method;
+  }
+
+  #deferred(user: string, method: GrpcUnaryMethod): GrpcUnaryMethod {
+    const defer = (call: GrpcCall, reply: GrpcReply, bytes: number, run: () => void): void => {
+      const fail = (error: unknown): void => reply.fail(error);
+      const refuse = (): void => fail(limitReached(this.refuseRequest(user)));
+      const sender = call.connection ?? call;
+      this.defer(user, { sender, isClerk: false, call, bytes, run, refuse, fail });
+    };
     return {
       type: 'unary',
-      handle: (_request, _call, reply) => this.answerLate(user, () => reply.fail(status)),
+      handle: (request, call, reply) =>
+        defer(call, reply, request.length, () => method.handle(request, call, reply)),
     };
   }
 
-  /** Runs `answer` after the pause that follows a refused request. */
-  answerLate(user: string, answer: () => void): void {
-    const usage = this.#of(user);
-    if (usage.bucket === null || (usage.late?.length ?? 0) >= LATE_MAX) return answer();
-    if (usage.late !== null) return void usage.late.push(answer);
-    usage.late = [answer];
-    this.#clock.setTimer(usage.bucket.pauseMs(this.#clock.nowMs()), () => {
-      const answers = usage.late ?? [];
-      usage.late = null;
-      for (const each of answers) each();
-    });
+  /** True if a request may run now. Otherwise it has to be deferred. */
+  takeRequest(user: string): boolean {
+    return this.#of(user).queue.take();
   }
 
-  /** Null: the request may go on. */
-  takeRequest(user: string): KvError | null {
-    const usage = this.#of(user);
-    const { bucket } = usage;
-    if (bucket === null || bucket.take(this.#clock.nowMs())) return null;
-    return this.#refuse('requestsPerSecond', usage);
+  /** See `RateQueue.defer`. */
+  defer(user: string, request: Deferred): boolean {
+    this.#deferrals++;
+    return this.#of(user).queue.defer(request);
+  }
+
+  /** Counts the refusal of a deferred request, and returns its error. */
+  refuseRequest(user: string): KvError {
+    return this.#refuse('requestsPerSecond', this.#of(user));
   }
 
   /**
@@ -118,9 +125,7 @@ export class UserUsage {
    */
   delayMs(user: string): number {
     const usage = this.#of(user);
-    const { bucket } = usage;
-    if (bucket === null) return 0;
-    const delayMs = bucket.borrow(this.#clock.nowMs());
+    const delayMs = usage.queue.borrow();
     if (delayMs === null) throw limitReached(this.#refuse('requestsPerSecond', usage));
     return delayMs;
   }
@@ -155,9 +160,7 @@ export class UserUsage {
     const usage = known ?? this.#add(user);
     const limits = this.#access.user(user)?.limits ?? NO_LIMITS;
     const { requestsPerSecond: perSecond, connections } = limits;
-    if (perSecond !== usage.limits.requestsPerSecond) {
-      usage.bucket = perSecond === null ? null : new TokenBucket(perSecond, this.#clock.nowMs());
-    }
+    if (perSecond !== usage.limits.requestsPerSecond) usage.queue.setRate(perSecond);
     usage.connections = connections === null ? null : (usage.connections ?? new OpenConnections());
     usage.limits = limits;
     usage.errors = {};
@@ -167,17 +170,20 @@ export class UserUsage {
 
   #add(user: string): Usage {
     if (this.#users.size >= USERS_MAX) this.#forgetIdle();
-    const nothing = { errors: {}, bucket: null, watches: 0, late: null, connections: null };
+    const nothing = {
+      errors: {},
+      queue: new RateQueue(this.#clock),
+      watches: 0,
+      connections: null,
+    };
     const usage: Usage = { state: null, limits: NO_LIMITS, ...nothing };
     this.#users.set(user, usage);
     return usage;
   }
 
   #forgetIdle(): void {
-    const nowMs = this.#clock.nowMs();
-    for (const [user, { watches, bucket, connections }] of this.#users) {
-      const isBusy =
-        watches > 0 || bucket?.isFull(nowMs) === false || connections?.isEmpty === false;
+    for (const [user, { watches, queue, connections }] of this.#users) {
+      const isBusy = watches > 0 || !queue.isIdle || connections?.isEmpty === false;
       if (!isBusy) this.#users.delete(user);
     }
   }

@@ -16,6 +16,7 @@ import {
 } from '../../api/index.ts';
 import {
   type GrpcBidiMethod,
+  type GrpcCall,
   GrpcError,
   type GrpcMethod,
   type GrpcUnaryMethod,
@@ -28,8 +29,8 @@ import { ExecuteSession } from './execute-session.ts';
 
 export interface ClerkMethodsOptions {
   readonly service: KvService;
-  /** Serves the requests of `Execute` streams. Default: `service`. */
-  readonly streamed?: KvService;
+  /** Serves the requests of one `Execute` stream. Default: `service`. */
+  readonly streamed?: (call: GrpcCall) => KvService;
   readonly clock: Clock;
   /** Client URLs of all members. Returns a new array after a change. Default: none are sent. */
   readonly memberUrls?: () => readonly string[];
@@ -66,17 +67,17 @@ export function clerkMethods(options: ClerkMethodsOptions): ReadonlyMap<string, 
 
 function executeMethod({
   service,
-  streamed = service,
+  streamed = () => service,
   clock,
   memberUrls,
   limits,
 }: ClerkMethodsOptions): GrpcBidiMethod {
   return {
     type: 'bidi',
-    open(_call, stream) {
+    open(call, stream) {
       let clientEnded = false;
       const session = new ExecuteSession({
-        service: streamed,
+        service: streamed(call),
         clock,
         send: (message) => stream.send(message),
         bufferedBytes: () => stream.bufferedBytes,

@@ -149,7 +149,7 @@ export class ExecuteSession {
     return (answer) => {
       this.#inFlight--;
       this.#inFlightBytes -= bytes;
-      this.#waiting.delete(id);
+      if (this.#waiting.size > 0) this.#waiting.delete(id);
       const left = { inFlight: this.#inFlight, bytes: this.#inFlightBytes };
       assert(left.inFlight > 0 || left.bytes === 0, 'requests were answered twice', left);
       this.#answer(id, answer);

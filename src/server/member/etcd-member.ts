@@ -1,7 +1,8 @@
 import type { ClusterMember, MemberRecord } from '../../api/index.ts';
 import type { EtcdMember, OpenState } from '../../etcd/index.ts';
+import { GrpcError } from '../../grpc/index.ts';
 import { StateView } from '../../kv/index.ts';
-import type { EngineUsage } from '../../store/index.ts';
+import { type EngineUsage, StoreError } from '../../store/index.ts';
 import type { MemberInfo, Transport } from '../../transport/index.ts';
 import type { ServerConfig } from '../config.ts';
 import type { MemberFeed } from './feed.ts';
@@ -53,7 +54,7 @@ export function etcdMember(parts: EtcdMemberParts): EtcdMember {
       return state.machine.life?.isProvisional === true;
     },
     get term() {
-      return service.replica.status().term;
+      return service.replica.term;
     },
     get hasLeader() {
       return service.replica.status().leader !== null;
@@ -73,6 +74,8 @@ export function etcdMember(parts: EtcdMemberParts): EtcdMember {
     caller: null,
     refusalOf: (need) => state.machine.refusalOf(undefined, need),
     rows: () => (service.isOpen() ? new StateView(state.store) : null),
+    pastCounts: () => state.machine.pastCounts,
+    defragment: () => defragment(state),
     members,
     openDatabase: parts.openDatabase,
     hashHistory: (span) => parts.threads.keys.hash(span),
@@ -102,6 +105,17 @@ function usageOf({ store, unflushedBytes }: MemberState): EngineUsage {
   const stored = store.usage();
   const usedBytes = stored.usedBytes + unflushedBytes;
   return { usedBytes, fileBytes: Math.max(stored.fileBytes, usedBytes) };
+}
+
+async function defragment(state: MemberState): Promise<void> {
+  try {
+    await state.defragment();
+  } catch (cause) {
+    if (!(cause instanceof Error)) throw cause;
+    const isFull = cause instanceof StoreError && cause.code === 'FULL';
+    const message = `the state was not defragmented: ${cause.message}`;
+    throw new GrpcError(isFull ? 'RESOURCE_EXHAUSTED' : 'FAILED_PRECONDITION', message, { cause });
+  }
 }
 
 async function openState(

@@ -285,3 +285,25 @@ test('closing answers everything: sent ones as unknown, others as not applied', 
   ]);
   expect(world.clock.timers).toBe(0);
 });
+
+test('a waiting command goes to a new leader at once', () => {
+  const world = new World();
+  world.leader = null;
+  const answers = world.ask(2n, 'a');
+  world.clock.pass(1);
+  world.leader = 1n;
+  world.members.get(2n)?.leaderChanged();
+  world.clock.pass(1);
+  expect(answers).toEqual(['done a']);
+});
+
+test('a command that is forwarded a second time still ends at its deadline', () => {
+  const world = new World();
+  world.loses = true;
+  const answers = world.ask(2n, 'a');
+  world.clock.pass(1);
+  const refused = { answers: [{ id: 7 * 2 ** 20, answer: null }], appliedIndex: null };
+  world.members.get(2n)?.receive({ type: 'forwardReply', from: 1n, to: 2n, ...refused });
+  world.clock.pass(1_100);
+  expect(answers).toEqual(['timeout']);
+});

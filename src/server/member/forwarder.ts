@@ -121,17 +121,17 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
 
   /** @returns undefined: nothing waits for changes here. */
   read(query: Query, reply: Reply): undefined {
-    const { clock, requestTimeoutMs, refusals } = this.#parts;
-    const deadlineMs = clock.nowMs() + requestTimeoutMs;
-    const attempt = (): void => {
-      if (this.#isClosed) return reply(refusals.stopped);
-      this.#parts.read(query, (answer) => {
-        if (answer !== null) reply(answer);
-        else if (clock.nowMs() >= deadlineMs) reply(refusals.noLeader);
-        else this.#wait(attempt);
-      });
-    };
-    attempt();
+    const { clock, requestTimeoutMs } = this.#parts;
+    this.#tryRead(query, reply, clock.nowMs() + requestTimeoutMs);
+  }
+
+  #tryRead(query: Query, reply: Reply, deadlineMs: number): void {
+    if (this.#isClosed) return reply(this.#parts.refusals.stopped);
+    this.#parts.read(query, (answer) => {
+      if (answer !== null) reply(answer);
+      else if (this.#parts.clock.nowMs() >= deadlineMs) reply(this.#parts.refusals.noLeader);
+      else this.#wait(() => this.#tryRead(query, reply, deadlineMs));
+    });
   }
 
   /**
@@ -151,6 +151,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
       if (!isConnected(pending.leader)) this.#end(id, refusal);
       else this.#pending.set(id, { ...pending, refusal, deadlineMs: Math.min(deadlineMs, endMs) });
     }
+    for (const attempt of this.#waiting.splice(0)) attempt();
   }
 
   /** Answers a command whose outcome this member knows, and whose answer may not come any more. */
@@ -299,10 +300,11 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
         for (const request of part) this.#tryAgain(request);
         continue;
       }
-      for (const [i, request] of part.entries()) {
+      for (const [i, { command, reply, deadlineMs }] of part.entries()) {
         const id = firstId + i;
         const refusal = refusals.timeout;
-        this.#pending.set(id, { ...request, id, leader, term, refusal, answer: null });
+        const pending = { command, reply, deadlineMs, id, leader, term, refusal, answer: null };
+        this.#pending.set(id, pending);
       }
       this.#arm();
     }

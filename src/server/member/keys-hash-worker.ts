@@ -1,13 +1,17 @@
 import { parentPort, workerData } from 'node:worker_threads';
+import { crc32c } from '@node-rs/crc32';
 import { hashHistory } from '../../etcd/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { openPageTree } from '../../store/index.ts';
 import type { KeysHashTask } from './keys-hash.ts';
 
-/* The thread that `KeysHasher` starts: it hashes one state and ends. */
+/*
+ * The thread that `KeysHasher` starts: it hashes one state and ends. Only this thread loads the
+ * native CRC, so a member does not pay for it at its start.
+ */
 
 const { tree, span } = workerData as KeysHashTask;
 const engine = await openPageTree(tree);
-const hash = hashHistory(new StateView(engine), span);
+const hash = hashHistory(new StateView(engine), span, crc32c);
 await engine.close();
 parentPort?.postMessage(hash);

@@ -47,7 +47,7 @@ test('another thread gives the same hash, with what was not flushed yet', async 
   const said: string[] = [];
   const log = { ...silentLog, warn: (message: string) => void said.push(message) };
   const hasher = new KeysHasher(state, log, pathToFileURL(program));
-  for (let i = 0; i < 300; i++) apply(put(`k${i % 40}`, `${i}`.repeat(i)));
+  for (let i = 0; i < 300; i++) apply(put(`k${i % 140}`, `${i}`.repeat(i % 2 === 0 ? i : 100 * i)));
   apply({ type: 'compact', revision: 200 });
   while (state.machine.compacting) apply({ type: 'skip' });
   apply(put('k', 'last'));

@@ -46,7 +46,8 @@ export class KeysHasher {
     const hash = this.#last
       .then(() => this.#hash(span))
       .catch((cause: Error) => {
-        if (!this.#isClosed) this.#log.warn(`no thread hashes the keys: ${cause.message}`);
+        if (!this.#isClosed)
+          this.#log.warn(`the thread that hashes the keys failed: ${cause.message}`);
         return null;
       });
     this.#last = hash;

@@ -41,6 +41,7 @@ export class MemberSnapshots {
     await this.#caughtUp().catch((cause: Error) => io.log.warn(`snapshot: ${cause.message}`));
     await this.#flushed();
     signal.throwIfAborted();
+    io.log.info('snapshot: streaming', { format: 'etcd', index: state.durable.index });
     const onClosed = options.timers?.snapshot();
     const view = state.store.view();
     const members = this.#parts.members();

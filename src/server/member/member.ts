@@ -48,9 +48,6 @@ import {
 import { MemberState } from './state.ts';
 import { MemberThreads } from './threads.ts';
 
-/** Time between checks for a leader's background work, milliseconds. */
-const LOOK_MS = 50;
-
 /**
  * One member without its doors: log, replica, state machine and service. `startServer` puts sockets
  * around it, a simulator puts something else there.
@@ -157,7 +154,7 @@ export class Member implements SnapshotSource {
 
   /** Schedules a leader's background work. */
   #lookAgain(): void {
-    this.#look = this.#options.io.clock.setTimer(LOOK_MS, () => {
+    this.#look = this.#options.io.clock.setTimer(this.#changes.lookAfterMs, () => {
       this.#founding.look();
       this.#changes.look();
       this.#lookAgain();

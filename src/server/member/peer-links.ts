@@ -46,7 +46,7 @@ export function askLinks(parts: PeerParts): OpenAskLink {
       lineageOf: (memberId) => transport.lineageOf(memberId),
       lookUp(silent, at) {
         lookUp(silent, at).catch((error: unknown) => {
-          io.log.debug('address lookup failed; the next one follows', { error: String(error) });
+          io.log.debug('address lookup failed; retrying', { error: String(error) });
         });
       },
       close: () => transport.close(),

@@ -99,7 +99,7 @@ export class MemberState implements StateMachine {
   onApplied: ((index: number) => void) | null = null;
   /** Called whenever more has become durable. */
   onFlushed: (() => void) | null = null;
-  /** Called after a snapshot is installed. */
+  /** Called after a snapshot or a defragmented copy has replaced the state's file. */
   onReplaced: (() => void) | null = null;
 
   private constructor(options: MemberStateOptions, home: StateHome) {
@@ -238,6 +238,17 @@ export class MemberState implements StateMachine {
       (fresh) => done(null, this.#writer(fresh)),
       (error: Error) => done(error, null),
     );
+  }
+
+  /** See `StateHome.defragment`. Flushes first, because removed rows free their pages only then. */
+  async defragment(): Promise<void> {
+    const failure = await new Promise<Error | null>((resolve) => this.flush(resolve));
+    if (failure !== null) throw failure;
+    await this.#home.defragment(() => {
+      if (this.#closing !== null) return;
+      this.onReplaced?.();
+      this.onFlushed?.();
+    });
   }
 
   /** Marks the stored state as damaged, so that the next start refuses it. */

@@ -96,5 +96,5 @@ async function askPeers({ peers, ask }: ExistingParts): Promise<KnownMembers> {
       }
     }
   }
-  throw new JoinError(`${STATE}: no other member says who the members are: ${failures.join('; ')}`);
+  throw new JoinError(`${STATE}: no other member returned the member list: ${failures.join('; ')}`);
 }

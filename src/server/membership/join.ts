@@ -155,7 +155,7 @@ async function calledAt(
     }
     if (elsewhere === undefined || !isLoopback(host)) continue;
     throw new ConfigError(
-      `${option}: '${url}' leads nowhere from other machines, and a member is at ${elsewhere}: ` +
+      `${option}: '${url}' is unreachable from other machines, and a member is at ${elsewhere}: ` +
         'name an address of this machine',
     );
   }
@@ -163,7 +163,7 @@ async function calledAt(
 }
 
 /** Uses the client port's certificates, which the other members trust. */
-async function tlsOf({ clientTls }: ServerOptions): Promise<ClerkTls | undefined> {
+export async function tlsOf({ clientTls }: ServerOptions): Promise<ClerkTls | undefined> {
   if (clientTls === undefined) return undefined;
   const { trustedCaFile, certFile, keyFile, auto = false } = clientTls;
   const [ca, cert, key] = await Promise.all(

@@ -1,14 +1,14 @@
 import { expect, test } from 'vitest';
 import { decodeMemberReply, encodeMemberRequest, type MemberRecord } from '../../api/index.ts';
 import { silentLog } from '../../io/index.ts';
-import type { MemberId } from '../../raft/index.ts';
+import type { MemberId, MemberProgress } from '../../raft/index.ts';
 import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
-import { MemberChanges } from './member-changes.ts';
+import { MemberChanges, type MemberChangesParts } from './member-changes.ts';
 
 const LEADER = 1n;
 
 /** Three voters, of which the first leads; `connected` is who can be reached now. */
-function changesOf(clock: VirtualClock, connected: ReadonlySet<MemberId>): MemberChanges {
+function partsOf(clock: VirtualClock, connected: ReadonlySet<MemberId>): MemberChangesParts {
   const members = [LEADER, 2n, 3n].map((memberId): MemberRecord => {
     const peerUrls = [`http://m${memberId}:2380`];
     return {
@@ -23,7 +23,7 @@ function changesOf(clock: VirtualClock, connected: ReadonlySet<MemberId>): Membe
   const unexpected = (): never => {
     throw new Error('nothing may be changed');
   };
-  return new MemberChanges({
+  return {
     memberId: LEADER,
     clock,
     log: silentLog,
@@ -43,13 +43,13 @@ function changesOf(clock: VirtualClock, connected: ReadonlySet<MemberId>): Membe
     change: unexpected,
     handOver: unexpected,
     encodeOutcome: unexpected,
-  });
+  };
 }
 
 test('a member that has just gone does not count for the quorum that a removal needs', () => {
   const clock = new VirtualClock();
   const connected = new Set([2n, 3n]);
-  const changes = changesOf(clock, connected);
+  const changes = new MemberChanges(partsOf(clock, connected));
   changes.look();
   clock.advance(60_000);
   changes.look();
@@ -59,4 +59,38 @@ test('a member that has just gone does not count for the quorum that a removal n
     reply = bytes;
   });
   expect(reply && decodeMemberReply(reply)).toMatchObject({ type: 'refused', reason: 'unhealthy' });
+});
+
+test.each([
+  { when: 'in an idle cluster', commits: [9, 9, 9], matches: [0, 9, 9] },
+  { when: 'under load', commits: [10, 20, 30], matches: [0, 18, 28] },
+  {
+    when: 'after it has applied its backlog',
+    commits: [10, 20, 30, 40, 50, 60, 70],
+    matches: [0, 20, 20, 20, 48, 58, 68],
+  },
+  { when: 'although it is far away', commits: [10, 20, 30, 40, 50], matches: [0, 0, 10, 20, 30] },
+])('a new member gets its vote $when', ({ commits, matches }) => {
+  const clock = new VirtualClock();
+  const parts = partsOf(clock, new Set([2n, 3n]));
+  const members = parts
+    .first()
+    .map((one): MemberRecord => (one.memberId === 3n ? { ...one, role: 'joining' } : one));
+  let check = 0;
+  const promotedAt: number[] = [];
+  const changes = new MemberChanges({
+    ...parts,
+    known: () => ({ firstVoters: [LEADER, 2n], members, removed: [] }),
+    commitIndex: () => commits[check] ?? 0,
+    progressOf: () => ({ isActive: true, matchIndex: matches[check] }) as MemberProgress,
+    change: () => {
+      promotedAt.push(check);
+      return null;
+    },
+  });
+  for (; check < commits.length; check++) {
+    changes.look();
+    clock.advance(200);
+  }
+  expect(promotedAt).toEqual([commits.length - 1]);
 });

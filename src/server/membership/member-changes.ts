@@ -18,6 +18,7 @@ import type { ConfChange, MemberId, MemberProgress, ProposeRefusal } from '../..
 import type { ProposeDone, ProposeOutcome } from '../../replica/index.ts';
 import type { MemberInfo } from '../../transport/index.ts';
 import type { AttemptDone } from '../member/forwarder.ts';
+import { CatchUp } from './catch-up.ts';
 import { newMemberId } from './ids.ts';
 import { refusalOfChange, type Standing } from './member-checks.ts';
 
@@ -32,6 +33,9 @@ import { refusalOfChange, type Standing } from './member-checks.ts';
 
 /** A peer counts as connected after this long; etcd's rule. */
 const CONNECTED_MS = 5_000;
+/** Time between two checks for work, with and without a change in progress. */
+const LOOK_MS = 50;
+const REST_MS = 250;
 /** Requests that wait for their turn. */
 const WAITING_MAX = 64;
 /** The part of the log that a learner must have before somebody promotes it by hand. */
@@ -80,11 +84,11 @@ export class MemberChanges {
   #isBusy = false;
   /** Since when a member is connected without a break. */
   readonly #connectedMs = new Map<MemberId, number>();
-  /** The commit index at the last check. A member that has reached it has caught up. */
-  #lastCommit = Number.POSITIVE_INFINITY;
+  readonly #catchUp: CatchUp;
 
   constructor(parts: MemberChangesParts) {
     this.#parts = parts;
+    this.#catchUp = new CatchUp(parts);
   }
 
   /**
@@ -106,16 +110,26 @@ export class MemberChanges {
     this.#next();
   }
 
+  /** Milliseconds until the next `look`. A complete cluster with nothing to change rests longer. */
+  get lookAfterMs(): number {
+    const { known, memberId: self } = this.#parts;
+    const isAtRest = known()?.members.every(
+      ({ memberId, role }) =>
+        role !== 'joining' && (memberId === self || this.#connectedMs.has(memberId)),
+    );
+    return isAtRest === true && !this.#isBusy && this.#waiting.length === 0 ? REST_MS : LOOK_MS;
+  }
+
   /** Called periodically on every member. */
   look(): void {
     this.#noteConnections();
     if (!this.#parts.leads()) {
-      // An old commit index cannot tell which members have caught up in a later term.
-      this.#lastCommit = Number.POSITIVE_INFINITY;
+      this.#catchUp.check([]);
       return this.#dismiss();
     }
+    const members = this.#parts.known()?.members ?? [];
+    this.#catchUp.check(members.filter(({ role }) => role === 'joining'));
     this.#next();
-    this.#lastCommit = this.#parts.commitIndex();
   }
 
   close(): void {
@@ -199,10 +213,9 @@ export class MemberChanges {
   // ── a vote for who has caught up ─────────────────────────────────────────────────────────────
 
   #promoteReady({ members }: Members): void {
-    const ready = members.find(({ role, memberId }) => {
-      const progress = role === 'joining' ? this.#parts.progressOf(memberId) : null;
-      return progress?.isActive === true && progress.matchIndex >= this.#lastCommit;
-    });
+    const ready = members.find(
+      ({ role, memberId }) => role === 'joining' && this.#catchUp.isDone(memberId),
+    );
     if (ready === undefined) return;
     const { memberId } = ready;
     const self = this.#parts.memberId;
@@ -295,9 +308,7 @@ export class MemberChanges {
     const { done, deadlineMs } = waiting;
     if (problem === 'notLeader' || problem === 'transferring') return done(null);
     if (problem === 'confChangeInvalid') {
-      return done(
-        refusal('changing', 'the members have just changed: look at them, and ask again'),
-      );
+      return done(refusal('changing', 'the members have just changed: list them, then retry'));
     }
     if (this.#parts.clock.nowMs() < deadlineMs) this.#waiting.unshift(waiting);
     else done(refusal('changing', 'the previous change is not finished: ask again later'));

@@ -71,7 +71,10 @@ async function moveLeader(
     if (to === 0n && leader === memberId) break;
     await new Promise<void>((resolve) => clock.setTimer(LOOK_MS, resolve));
   }
-  return { type: 'refused', text: `${nameOf(member, memberId)} leads on: ${whyNot(member)}` };
+  return {
+    type: 'refused',
+    text: `${nameOf(member, memberId)} is still the leader: ${whyNot(member)}`,
+  };
 }
 
 /** Starts handing over to that member, or returns the reason why it cannot. */

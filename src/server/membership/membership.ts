@@ -203,13 +203,13 @@ function checkMembers(option: string, members: readonly InitialMember[]): void {
   for (const member of members) {
     checkName(option, member.name);
     if (names.has(member.name))
-      throw new ConfigError(`${option}: name '${member.name}' stands twice`);
+      throw new ConfigError(`${option}: name '${member.name}' is listed twice`);
     names.add(member.name);
     if (member.peerUrls.length === 0)
       throw new ConfigError(`${option}: '${member.name}' has no URL`);
     for (const url of member.peerUrls) {
       parseUrl(option, url);
-      if (urls.has(url)) throw new ConfigError(`${option}: URL '${url}' stands twice`);
+      if (urls.has(url)) throw new ConfigError(`${option}: URL '${url}' is listed twice`);
       urls.add(url);
     }
   }

@@ -49,7 +49,7 @@ export function diskTimes(): DiskTimes {
     }),
     snapshot: new Histogram({
       name: 'etcd_disk_backend_snapshot_duration_seconds',
-      help: 'Snapshots to other members and to operators, until they are through.',
+      help: 'Snapshots to other members and to operators, from start to end.',
       buckets: doubling(0.01, 17),
       registers: [],
     }),

@@ -55,7 +55,7 @@ export function grpcMetrics(tallies: readonly MethodTally[]): () => string {
       perMethod('grpc_server_started_total', ({ started }) => started),
     ],
     [
-      counterHead('grpc_server_handled_total', 'Calls that are over, by their status.'),
+      counterHead('grpc_server_handled_total', 'Finished calls, by status.'),
       tallies.flatMap(handledOf),
     ],
     [

@@ -1,5 +1,5 @@
-import { Counter, collectDefaultMetrics, Gauge, Registry } from 'prom-client';
-import type { LimitName, MemberStatus } from '../../api/index.ts';
+import { Counter, Gauge, Registry } from 'prom-client';
+import { LIMIT_NAMES, type LimitName, type MemberStatus } from '../../api/index.ts';
 import {
   ETCD_CLUSTER_VERSION,
   ETCD_VERSION,
@@ -11,8 +11,8 @@ import type { HealthTally } from '../doors/http.ts';
 import type { Member } from '../member/member.ts';
 import { type DiskTimes, registerDisk } from './disk.ts';
 import { grpcMetrics } from './grpc.ts';
-import { registerLimits } from './limits.ts';
 import { type PeerSources, registerPeers } from './peers.ts';
+import { registerProcess } from './process.ts';
 
 /** The sources that a scrape reads, besides the member's status. */
 export interface MetricSources {
@@ -31,6 +31,8 @@ export interface MetricSources {
   readonly watchers: () => WatcherCounts;
   /** Requests refused because of a limit of their user, since the start. */
   readonly refusedByLimit: Readonly<Record<LimitName, number>>;
+  /** Requests that came above their user's rate, since the start. */
+  readonly deferredByLimit: () => number;
   /** Members whose state is not this one's: etcd's CORRUPT alarm. */
   readonly disagreeingMembers: () => number;
   /** Leader changes seen. */
@@ -63,7 +65,7 @@ type Readings = readonly [name: string, help: string, read: (status: MemberStatu
 /** Prometheus metrics of one member, read at scrape time; the text of `GET /metrics`. */
 export function createMetrics(sources: MetricSources): () => Promise<string> {
   const registry = new Registry();
-  collectDefaultMetrics({ register: registry });
+  const readProcess = registerProcess(registry);
   for (const [name, help, read] of [...ownGauges(sources), ...etcdGauges(sources)]) {
     new Gauge({
       name,
@@ -78,7 +80,7 @@ export function createMetrics(sources: MetricSources): () => Promise<string> {
     const gauge = new Gauge({ name, help, labelNames: Object.keys(labels), registers: [registry] });
     gauge.set(labels, 1);
   };
-  for (const [name, help, read] of etcdCounters(sources)) {
+  for (const [name, help, read] of [...ownCounters(sources), ...etcdCounters(sources)]) {
     new Counter({
       name,
       help,
@@ -113,6 +115,7 @@ export function createMetrics(sources: MetricSources): () => Promise<string> {
   });
   let calls: (() => string) | null = null;
   return async () => {
+    readProcess();
     calls ??= grpcMetrics(sources.calls());
     return `${await registry.metrics()}\n${calls()}`;
   };
@@ -131,12 +134,12 @@ function ownGauges(sources: MetricSources): Readings {
     ['quorate_wal_bytes', 'Bytes of the log on disk.', (s) => s.logBytes],
     ['quorate_proposals_pending', 'Commands waiting for their answer.', parked],
     ['quorate_peers_connected', 'Established links to peers.', () => peers.connected().length],
-    ['quorate_members_disagreeing', 'Members with another state: an alarm.', disagreeingMembers],
+    ['quorate_members_disagreeing', 'Members whose state differs.', disagreeingMembers],
     ['quorate_state_scrubs', 'Times that all stored rows were verified since the start.', scrubs],
     ['quorate_clock_seconds', "The machine's clock, since 1970.", () => wallMs() / 1000],
     [
       'quorate_disk_room_bytes',
-      'Bytes that the disk takes before writes are refused; +Inf: it does not say.',
+      'Bytes that the disk takes before writes are refused; +Inf if unknown.',
       () => roomBytes() ?? Number.POSITIVE_INFINITY,
     ],
   ];
@@ -170,18 +173,18 @@ function etcdGauges(sources: MetricSources): Readings {
     ['etcd_mvcc_db_total_size_in_use_in_bytes', 'Bytes in use.', () => etcd.usage().usedBytes],
     ['etcd_debugging_mvcc_keys_total', 'Number of keys.', () => keys().count],
     ['etcd_debugging_mvcc_watcher_total', 'Number of watchers.', () => watchers().watchers],
-    [
-      'etcd_debugging_mvcc_slow_watcher_total',
-      'Watchers that have not got everything yet.',
-      () => watchers().slow,
-    ],
+    ['etcd_debugging_mvcc_slow_watcher_total', 'Watchers that lag behind.', () => watchers().slow],
     [
       'etcd_debugging_mvcc_pending_events_total',
       'Total revisions pending for slow watchers.',
       () => watchers().pending,
     ],
     ['etcd_debugging_mvcc_current_revision', 'Newest revision.', () => feed.revision],
-    ['etcd_debugging_mvcc_compact_revision', 'Oldest readable one.', () => feed.compactRevision],
+    [
+      'etcd_debugging_mvcc_compact_revision',
+      'Oldest readable revision.',
+      () => feed.compactRevision,
+    ],
   ];
 }
 
@@ -255,4 +258,29 @@ function hasLeader({ leader }: MemberStatus): number {
 
 function isLeader({ role }: MemberStatus): number {
   return role === 'leader' ? 1 : 0;
+}
+
+/** Named like the flags of `quorate user limit`. */
+const LABELS: Readonly<Record<LimitName, string>> = {
+  requestsPerSecond: 'requests_per_second',
+  watches: 'watches',
+  connections: 'connections',
+};
+
+function ownCounters({ deferredByLimit }: MetricSources): Readings {
+  return [['quorate_limit_delays_total', "Requests above their user's rate.", deferredByLimit]];
+}
+
+/** Refusals by limit; not by user, because there may be thousands. */
+function registerLimits(registry: Registry, refused: Readonly<Record<LimitName, number>>): void {
+  new Counter({
+    name: 'quorate_limit_refusals_total',
+    help: 'Requests refused because their user was at this limit.',
+    labelNames: ['limit'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const name of LIMIT_NAMES) this.inc({ limit: LABELS[name] }, refused[name]);
+    },
+  });
 }

@@ -26,8 +26,10 @@ function timedFile(file: DiskFile, onDurable: OnDurable): DiskFile {
       const startMs = performance.now();
       const { length } = bytes;
       file.writeDurably(offset, bytes, (error) => {
-        onDurable((performance.now() - startMs) / 1000, length);
+        const seconds = (performance.now() - startMs) / 1000;
+        // The acknowledgement leaves first.
         done(error);
+        onDurable(seconds, length);
       });
     },
     size: () => file.size(),

@@ -7,6 +7,7 @@ import { type ConfState, confAfter, type MemberId, membersOf } from '../../raft/
 import { decodeBatch } from '../../replica/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import { openWal, type Wal } from '../../wal/index.ts';
+import { TIMELINE_FILE } from '../dashboard/timeline.ts';
 import { MemberState } from '../member/state.ts';
 import { keepMembership, readMembership } from '../membership/members-file.ts';
 import type { Membership } from '../membership/membership.ts';
@@ -140,7 +141,8 @@ export async function recoverAtStart(options: SurvivorOptions): Promise<boolean>
 
 /** When the log or the state was last written. Call it before they are opened. */
 async function lastWrite(dataDir: string): Promise<Date> {
-  const names = await readdir(dataDir, { recursive: true });
+  const all = await readdir(dataDir, { recursive: true });
+  const names = all.filter((name) => name !== TIMELINE_FILE);
   const files = await Promise.all(names.map((name) => stat(`${dataDir}/${name}`)));
   const written = files.filter((file) => file.isFile()).map(({ mtimeMs }) => mtimeMs);
   return new Date(Math.max(0, ...written));

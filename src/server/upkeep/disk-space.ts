@@ -90,7 +90,7 @@ export class DiskSpace {
       if (usableBytes < CLOSE * reserveBytes) delayMs = CLOSE_LOOK_MS;
     } catch (error) {
       if (this.#closed) return;
-      log.debug('the disk does not say how much is free', { error });
+      log.debug('the free disk space is unknown', { error });
     }
     this.#timer = clock.setTimer(delayMs, () => void this.#look());
   }

@@ -4,6 +4,7 @@ import type { StoreError } from '../../store/index.ts';
 import type { MemberState } from '../member/state.ts';
 import { AutoCompaction, type AutoCompactionPolicy } from './auto-compaction.ts';
 import { DiskSpace } from './disk-space.ts';
+import { EarlyFlush } from './early-flush.ts';
 import { Quota } from './quota.ts';
 import { Scrub } from './scrub.ts';
 
@@ -53,6 +54,7 @@ export class Housekeeping {
   readonly #parts: HousekeepingParts;
   readonly #autoCompaction: AutoCompaction;
   readonly #space: DiskSpace;
+  readonly #earlyFlush: EarlyFlush;
   /** The last compaction whose removals are all flushed. */
   #flushedCompaction: number;
   #stepTimer: Timer | null = null;
@@ -65,6 +67,7 @@ export class Housekeeping {
   constructor(parts: HousekeepingParts) {
     const { clock, log, state, quotaBytes, reserveBytes } = parts;
     this.#parts = parts;
+    this.#earlyFlush = new EarlyFlush(clock, state);
     this.#flushedBytes = state.store.usage().usedBytes;
     const usedBytes = (): number => this.#flushedBytes + state.unflushedBytes;
     this.#flushedCompaction = state.machine.compactRevision;
@@ -98,7 +101,6 @@ export class Housekeeping {
     state.onReplaced = () => this.#scrub.restart();
     this.#lookAtQuota();
     this.afterApply();
-    this.#watchLeases();
   }
 
   #createAutoCompaction(): AutoCompaction {
@@ -133,6 +135,7 @@ export class Housekeeping {
     this.#closed = true;
     this.#autoCompaction.close();
     this.#space.close();
+    this.#earlyFlush.close();
     this.#scrub.close();
     this.#flushTimer?.cancel();
     this.#stepTimer?.cancel();
@@ -143,6 +146,8 @@ export class Housekeeping {
   afterApply(): void {
     const { clock, state, leads } = this.#parts;
     this.#lookAtQuota();
+    this.#watchLeases();
+    this.#earlyFlush.afterApply();
     if (!state.machine.hasSteps || this.#stepTimer !== null || this.#closed) return;
     this.#stepTimer = clock.setTimer(COMPACTION_STEP_MS, () => {
       this.#stepTimer = null;
@@ -179,8 +184,9 @@ export class Housekeeping {
   /** Leases end by log time, and log time passes with entries. */
   #watchLeases(): void {
     const { clock, state, leads, logTimeMs } = this.#parts;
+    if (this.#leaseTimer !== null || state.machine.leases === 0 || this.#closed) return;
     this.#leaseTimer = clock.setTimer(LEASE_LOOK_MS, () => {
-      if (this.#closed) return;
+      this.#leaseTimer = null;
       const deadlineMs = state.machine.nextLeaseDeadlineMs;
       if (deadlineMs !== null && deadlineMs <= logTimeMs() && leads()) this.#run({ type: 'skip' });
       this.#watchLeases();

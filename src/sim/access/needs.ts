@@ -35,11 +35,8 @@ export function needsOf(operation: Operation | TxnOperation, keysOf: KeysOfLease
     case 'leaseGrant':
     case 'skip':
       return [];
-    case 'increment':
-    case 'move':
-      throw new Error(`simulated users send no ${operation.type}`);
     default:
-      return operation satisfies never;
+      throw new Error(`simulated users send no ${operation.type}`);
   }
 }
 

@@ -6,7 +6,7 @@ const LEADER_CHANGED = 'pending.refusal === refusal)\n                continue;'
 /** Bugs in forwarding commands to the leader, planted as patches (see inside.ts). */
 export const FORWARDING_BUGS: readonly Bug[] = [
   {
-    name: 'a command that was passed on is sent again when the leader changes',
+    name: 'a forwarded command is sent again when the leader changes',
     patches: [
       {
         file: 'server/member/forwarder.js',
@@ -16,7 +16,7 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     ],
   },
   {
-    name: 'who passed a command on says that it did not happen when the leader changes',
+    name: 'a forwarded command is reported as not applied when the leader changes',
     patches: [
       {
         file: 'server/member/forwarder.js',
@@ -26,7 +26,7 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     ],
   },
   {
-    name: 'a command that was passed on is never answered when its answer is lost',
+    name: 'a forwarded command is never answered when its answer is lost',
     patches: [
       {
         file: 'server/member/forwarder.js',
@@ -41,7 +41,7 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     ],
   },
   {
-    name: 'answers to commands that were passed on belong to the next one',
+    name: 'the answer to a forwarded command goes to the next command',
     patches: [
       {
         file: 'server/member/forwarder.js',

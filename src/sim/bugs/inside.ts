@@ -44,7 +44,7 @@ export const INSIDE_BUGS: readonly Bug[] = [
     run: { members: 3, faults: ['isolate', 'oneWay', 'partial', 'behead'] },
   },
   {
-    name: 'who waits is told nothing when leadership is lost',
+    name: 'waiting callers get no answer when leadership is lost',
     patches: [
       {
         file: 'replica/replica.js',
@@ -107,7 +107,7 @@ export const INSIDE_BUGS: readonly Bug[] = [
     patches: [{ file: 'raft/read-index.js', find: 'state.readRound++;', put: '' }],
   },
   {
-    name: 'whoever is asked for a read index answers with its own',
+    name: 'any member answers a read index request with its own index',
     patches: [
       {
         file: 'raft/read-index.js',

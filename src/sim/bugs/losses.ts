@@ -55,7 +55,7 @@ export const LOSS_BUGS: readonly Bug[] = [
     ],
   },
   {
-    name: 'who lost its disk goes by the lowest term that it hears',
+    name: 'a rejoining member uses the lowest term that it hears',
     patches: [
       {
         file: 'server/recovery/floor.js',
@@ -65,7 +65,7 @@ export const LOSS_BUGS: readonly Bug[] = [
     ],
   },
   {
-    name: 'one answer is enough for who lost its disk',
+    name: 'one answer is enough for a rejoining member',
     patches: [
       {
         file: 'server/recovery/floor.js',

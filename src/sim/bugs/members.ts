@@ -46,7 +46,7 @@ export const MEMBER_BUGS: readonly Bug[] = [
     run: SLOW,
   },
   {
-    name: 'what a learner has counts as if a voter had it',
+    name: 'a learner counts towards the commit quorum',
     patches: [
       {
         file: 'raft/replication.js',
@@ -90,14 +90,14 @@ export const MEMBER_BUGS: readonly Bug[] = [
     patches: [
       {
         file: 'server/membership/member-changes.js',
-        find: 'return progress?.isActive === true && progress.matchIndex >= this.#lastCommit;',
-        put: 'return progress !== null;',
+        find: 'this.#catchUp.isDone(memberId)',
+        put: 'this.#parts.progressOf(memberId) !== null',
       },
     ],
     run: RUN,
   },
   {
-    name: 'who lost its disk comes back under its id although others vote now',
+    name: 'a wiped member rejoins under its id although the voters have changed',
     patches: [
       { file: 'server/recovery/ask-terms.js', find: 'if (theirs === undefined)', put: 'if (true)' },
     ],

@@ -45,7 +45,7 @@ export const RAFT_BUGS: readonly Bug[] = [
     run: { members: 3, faults: ['isolate', 'partial', 'kill', 'pause'] },
   },
   {
-    name: 'an append commits what lies behind it',
+    name: 'an append commits entries beyond its end',
     planted: { substitute: committingBehindAppend },
     run: { members: 3, faults: ['isolate', 'partial', 'slowLink', 'pause'] },
   },

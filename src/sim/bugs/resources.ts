@@ -27,7 +27,7 @@ export const RESOURCE_BUGS: readonly Bug[] = [
     ],
   },
   {
-    name: 'bytes of commands that were passed on stay counted when they are answered',
+    name: 'bytes of forwarded commands stay counted when they are answered',
     patches: [
       {
         file: 'server/member/forwarder.js',

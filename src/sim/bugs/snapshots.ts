@@ -18,7 +18,7 @@ export const SNAPSHOT_BUGS: readonly Bug[] = [
     ],
   },
   {
-    name: 'the log does not begin anew behind an installed snapshot',
+    name: 'the log is not reset after an installed snapshot',
     patches: [
       {
         file: 'replica/disk-pipeline.js',

@@ -21,19 +21,19 @@ export const WATCH_BUGS: readonly Bug[] = [
     ],
   },
   {
-    name: 'a watch of what is compacted goes on with what is left',
+    name: 'a watch silently skips compacted history',
     planted: { substitute: () => changingPages(beginningWithTheRest) },
   },
   {
-    name: 'what a key was before is what it was made',
+    name: 'the new value of a key is reported as its previous value',
     planted: { substitute: () => changingPages(tellingNoDifference) },
   },
   {
-    name: 'deletions are not told',
+    name: 'deletions are not reported',
     planted: { substitute: () => changingPages(withoutDeletions) },
   },
   {
-    name: 'who waits for news is told of one revision too many',
+    name: 'a waiting reader is told of one revision too many',
     planted: { service: countingOn },
   },
   {
@@ -41,7 +41,7 @@ export const WATCH_BUGS: readonly Bug[] = [
     planted: { service: beginningLocally },
   },
   {
-    name: 'that there is no news is not confirmed',
+    name: 'progress reports are not confirmed',
     patches: [
       {
         file: 'server/member/followers.js',
@@ -51,7 +51,7 @@ export const WATCH_BUGS: readonly Bug[] = [
     ],
   },
   {
-    name: 'who watches is told what was before a snapshot was installed',
+    name: 'watches read the old state after a snapshot was installed',
     patches: [
       {
         file: 'server/member/member.js',

@@ -1,0 +1,32 @@
+import type { DemoWish } from '../../dashboard/index.ts';
+
+/** The demo keeps every command in memory, so a visitor's run has an end too. */
+const VISIT_MS_MAX = 600_000;
+
+/** The buttons that a visitor pressed. The first one stops the script. */
+export class Wishes {
+  /** The wish that waits or is being carried out. */
+  #pending: DemoWish | null = null;
+  #endMs: number | null = null;
+
+  get hasTakenOver(): boolean {
+    return this.#endMs !== null;
+  }
+
+  get pending(): DemoWish | null {
+    const isOver = this.#endMs !== null && performance.now() > this.#endMs;
+    return isOver ? { type: 'finish' } : this.#pending;
+  }
+
+  /** False while another wish is pending. One fault at a time leaves the cluster a majority. */
+  add(wish: DemoWish): boolean {
+    if (this.#pending !== null) return false;
+    this.#endMs ??= performance.now() + VISIT_MS_MAX;
+    this.#pending = wish;
+    return true;
+  }
+
+  done(): void {
+    this.#pending = null;
+  }
+}

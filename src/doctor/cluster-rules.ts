@@ -1,0 +1,267 @@
+import { oneLine } from '../lib/index.ts';
+import {
+  counted,
+  type Examination,
+  ended,
+  listed,
+  type Missing,
+  type Present,
+  type Problem,
+  type Rule,
+} from './examination.ts';
+import { CLOCK_DRIFT_MS_MAX, ENTRIES_BEHIND_MAX } from './thresholds.ts';
+
+/** Rules about the whole cluster, the most serious first. */
+export const CLUSTER_RULES: readonly Rule[] = [
+  wrongEndpoints,
+  missingMembers,
+  leadership,
+  links,
+  lag,
+  states,
+  versions,
+  clocks,
+];
+
+function wrongEndpoints({ strays, present, missing }: Examination): readonly Problem[] {
+  const isKnown = present.length + missing.length > 0;
+  return strays.map(({ endpoint, reason }) => ({
+    kind: isKnown ? 'wrong-endpoint' : 'no-answer',
+    members: [],
+    text: isKnown
+      ? `The endpoint ${endpoint} leads to no member of this cluster: ${ended(reason)}`
+      : `The endpoint ${endpoint} does not answer: ${ended(reason)}`,
+    next: isKnown
+      ? 'Take it out of --endpoints, or correct it.'
+      : reason.startsWith('TLS: ')
+        ? 'Name the authority of its certificate with --cacert, or renew that certificate.'
+        : 'Check --endpoints, and whether the member runs there; its log says why it stopped.',
+  }));
+}
+
+/** A member that the others are in touch with runs, but cannot be reached from here. */
+function missingMembers({ present, missing }: Examination): readonly Problem[] {
+  const isLinked = ({ id, isLinked }: Missing): boolean =>
+    isLinked ?? present.some((member) => linkOf(member, id) === true);
+  const unreachable = missing.filter(isLinked);
+  const lost = missing.filter((member) => !isLinked(member));
+  const voters = [...present, ...missing].filter(({ role }) => role === 'voter').length;
+  if (voters === 0) return [];
+  const running = voters - lost.filter(({ role }) => role === 'voter').length;
+  const majority = Math.floor(voters / 2) + 1;
+  const problems: readonly Problem[] = unreachable.map((member) => ({
+    kind: 'member-unreachable',
+    members: [member.name],
+    text: `Member ${member.name} runs, but does not answer${silenceOf(member)}`,
+    next: 'Check its --advertise-client-urls, and the firewall between here and its client port.',
+  }));
+  if (running < majority) return [majorityLost(lost, { running, voters, majority }), ...problems];
+  const spare = running - majority;
+  return [...lost.map((member) => lostMember(member, spare)), ...problems];
+}
+
+function majorityLost(
+  lost: readonly Missing[],
+  { running, voters, majority }: Readonly<Record<'running' | 'voters' | 'majority', number>>,
+): Problem {
+  const reasons = lost.map(({ name, reason }) => `${name}: ${reason}`).join('; ');
+  return {
+    kind: 'majority-lost',
+    members: lost.map(({ name }) => name),
+    text:
+      `Only ${running} of ${voters} voting members ${running === 1 ? 'runs' : 'run'}. ` +
+      `The cluster takes no writes until ${majority} do (${reasons}).`,
+    next:
+      'Start the missing members with the data that they have. Only if their disks are lost, run ' +
+      '`quorate recover --data-dir DIR` on one that is left.',
+  };
+}
+
+function lostMember(member: Missing, spare: number): Problem {
+  if (member.role === 'joining') return neverStarted(member);
+  const { name, role } = member;
+  const effect =
+    role !== 'voter'
+      ? 'It does not vote, so writes go on'
+      : spare === 0
+        ? 'Writes go on, but stop if one more member fails'
+        : `Writes go on, also if ${spare} more ${spare === 1 ? 'fails' : 'fail'}`;
+  return {
+    kind: 'member-missing',
+    members: [name],
+    text: `Member ${name} does not answer${silenceOf(member)} ${effect}.`,
+    next:
+      'Start it again with its data. If its machine or disk is lost, start a new member: ' +
+      `\`quorate serve --name NEW --data-dir DIR --join URL --replace ${name}\`.`,
+  };
+}
+
+function neverStarted({ name, peerUrls }: Missing): Problem {
+  return {
+    kind: 'member-missing',
+    members: [name],
+    text: `Member ${name} was added, and gets its vote when it runs. It does not answer yet.`,
+    next:
+      `Start it at ${listed(peerUrls.map(oneLine))} with \`quorate serve --join URL\`, ` +
+      `or take it out again: \`quorate member remove ${name}\`.`,
+  };
+}
+
+function silenceOf({ endpoints, reason }: Missing): string {
+  return `${endpoints.length === 0 ? '' : ` at ${listed(endpoints)}`}: ${ended(reason)}`;
+}
+
+function leadership({ present, missing }: Examination): readonly Problem[] {
+  const voters = present.filter(({ role }) => role === 'voter');
+  const all = voters.length + missing.filter(({ role }) => role === 'voter').length;
+  // A missing majority is already reported, and explains the missing leader.
+  if (voters.length * 2 <= all) return [];
+  const leaderless = present.filter(({ status }) => status.leader === null);
+  if (leaderless.length === 0) return [];
+  const members = leaderless.map(({ name }) => name);
+  const isGeneral = leaderless.length === present.length;
+  return [
+    {
+      kind: 'no-leader',
+      members,
+      text: isGeneral
+        ? 'A majority answers, but no member leads, so nothing can be read or written.'
+        : `${listed(members)} ${members.length === 1 ? 'knows' : 'know'} no leader, others do.`,
+      next:
+        'An election takes a second: ask again. If it stays so, check that the members reach ' +
+        `each other at their peer URLs (${listed(peerUrlsOf(present))}).`,
+    },
+  ];
+}
+
+/** Both directions are one problem. */
+function links({ present }: Examination): readonly Problem[] {
+  return present.flatMap((one, at) =>
+    present
+      .slice(at + 1)
+      .filter((other) => linkOf(one, other.id) === false || linkOf(other, one.id) === false)
+      .map((other) => ({
+        kind: 'no-link' as const,
+        members: [one.name, other.name],
+        text: `Members ${one.name} and ${other.name} run, but do not reach each other.`,
+        next: `Check the network and the firewall between ${listed(peerUrlsOf([one, other]))}.`,
+      })),
+  );
+}
+
+function lag({ present }: Examination): readonly Problem[] {
+  const committed = Math.max(0, ...present.map(({ status }) => status.commitIndex));
+  return present.flatMap(({ name, status: { appliedIndex } }) => {
+    const entries = committed - appliedIndex;
+    if (entries <= ENTRIES_BEHIND_MAX) return [];
+    return {
+      kind: 'member-behind' as const,
+      members: [name],
+      text: `Member ${name} is ${entries} log entries behind the others.`,
+      next:
+        'It catches up by itself: ask again in a minute. If the number grows, its disk, ' +
+        'processor or network is too slow for the load.',
+    };
+  });
+}
+
+/** Equal entries give equal states; members compare them all the time, and so does this rule. */
+export function states({ present }: Examination): readonly Problem[] {
+  const differs = present.filter(
+    (one) =>
+      (one.metrics?.value('quorate_members_disagreeing') ?? 0) > 0 ||
+      present.some(
+        ({ status }) =>
+          status.appliedIndex === one.status.appliedIndex &&
+          status.stateHash !== one.status.stateHash,
+      ),
+  );
+  if (differs.length === 0) return [];
+  return [
+    {
+      kind: 'states-differ',
+      members: differs.map(({ name }) => name),
+      text: `The data of the members differ, as ${listed(differs.map(({ name }) => name))} found.`,
+      next: 'Save each state (`quorate snapshot save --local`), then follow docs/DAMAGE.md.',
+    },
+  ];
+}
+
+/** Different builds, and what the leader waits for before it raises the feature level. */
+function versions({ present }: Examination): readonly Problem[] {
+  const names = new Set(present.map(({ status }) => buildOf(status)));
+  // Only the leader knows what it waits for.
+  const leader = present.find(({ status }) => (status.awaited ?? []).length > 0);
+  const { awaited = [], level = 1 } = leader?.status ?? {};
+  if (names.size < 2 && awaited.length === 0) return [];
+  const builds = [...names].map((version) => {
+    const members = present.filter(({ status }) => buildOf(status) === version);
+    return `${version} (${listed(members.map(({ name }) => name))})`;
+  });
+  const texts = [
+    ...(names.size < 2 ? [] : [`Members run different versions: ${listed(builds)}.`]),
+    ...(awaited.length === 0
+      ? []
+      : [
+          `The cluster stays at feature level ${level}, because of ${oneLine(awaited.join('; '))}.`,
+        ]),
+  ];
+  return [
+    {
+      kind: 'versions',
+      members: [],
+      text: texts.join(' '),
+      next:
+        'Upgrade these members one by one, or start them. The level then rises by itself; until ' +
+        'then each member can go back to the build before.',
+    },
+  ];
+}
+
+/** The first release reports no feature level, and shares its version with later builds. */
+function buildOf({ version, level }: Present['status']): string {
+  return level === undefined ? `the first release, ${oneLine(version)}` : oneLine(version);
+}
+
+function clocks({ present }: Examination): readonly Problem[] {
+  const read = present.flatMap(({ name, clock }) => (clock === null ? [] : [{ name, ...clock }]));
+  const sorted = read.toSorted((a, b) => a.offsetMs - b.offsetMs);
+  const [late, early] = [sorted[0], sorted.at(-1)];
+  if (late === undefined || early === undefined) return [];
+  const driftMs = early.offsetMs - late.offsetMs;
+  if (driftMs - early.uncertaintyMs - late.uncertaintyMs <= CLOCK_DRIFT_MS_MAX) return [];
+  const seconds = (driftMs / 1000).toFixed(1);
+  return [
+    {
+      kind: 'clock-drift',
+      members: [late.name, early.name],
+      text: `The clock of ${early.name} is ${seconds} s ahead of that of ${late.name}.`,
+      next:
+        'Let a time service (chrony, systemd-timesyncd) run on each machine; `timedatectl` shows ' +
+        'whether one does. Data are safe: only certificates and log lines go by these clocks.',
+    },
+  ];
+}
+
+/** Whether a member has a link to another; null when it does not tell. */
+function linkOf({ metrics }: Present, id: string): boolean | null {
+  const remote = id.replace(/^0+/, '');
+  const value = metrics?.value('etcd_network_active_peers', { Remote: remote }) ?? null;
+  return value === null ? null : value === 1;
+}
+
+function peerUrlsOf(members: readonly Present[]): readonly string[] {
+  return members.flatMap(({ peerUrls }) => peerUrls.map(oneLine));
+}
+
+/** `All is well` in one line. */
+export function summary({ present }: Examination): string {
+  const leader = present.find(({ status }) => status.role === 'leader');
+  const level = leader?.status.level ?? 1;
+  const words = [
+    `${counted(present.length, 'member')} ${present.length === 1 ? 'answers' : 'answer'}`,
+    ...(leader === undefined ? [] : [`${leader.name} leads`]),
+    `feature level ${level}`,
+  ];
+  return `All is well: ${words.join(', ')}.`;
+}

@@ -1,0 +1,114 @@
+import type { MemberStatus } from '../client/index.ts';
+import type { Metrics } from './metrics.ts';
+
+/** A member as the cluster's list has it. */
+export interface Listed {
+  /** 16 hexadecimal digits. */
+  readonly id: string;
+  /** Its id when it has no name yet. */
+  readonly name: string;
+  /** `joining`: it gets its vote as soon as it has the data. */
+  readonly role: 'voter' | 'learner' | 'joining';
+  readonly peerUrls: readonly string[];
+}
+
+/** A member that answered. */
+export interface Present extends Listed {
+  readonly endpoint: string;
+  readonly status: MemberStatus;
+  /** Null when its page could not be read, which `unread` explains. */
+  readonly metrics: Metrics | null;
+  readonly unread: string | null;
+  /** Null when the member does not serve its clock. */
+  readonly clock: ClockReading | null;
+  readonly alarms: readonly Alarm[];
+}
+
+/** A member that did not answer. */
+export interface Missing extends Listed {
+  /** Where it was asked. */
+  readonly endpoints: readonly string[];
+  /** True if the examiner has a peer link to it. Default: the others' metrics decide. */
+  readonly isLinked?: true;
+  readonly reason: string;
+}
+
+/** A member's clock, against the one of this machine. */
+export interface ClockReading {
+  readonly offsetMs: number;
+  /** The offset's margin of error. */
+  readonly uncertaintyMs: number;
+}
+
+export interface Alarm {
+  /** The member that the alarm is about. */
+  readonly memberId: string;
+  readonly kind: string;
+}
+
+/** An endpoint that was given and leads to no member of the cluster. */
+export interface Stray {
+  readonly endpoint: string;
+  readonly reason: string;
+}
+
+/** All that the rules judge. */
+export interface Examination {
+  readonly present: readonly Present[];
+  readonly missing: readonly Missing[];
+  readonly strays: readonly Stray[];
+  /** Why the member list could not be read. Only the given endpoints are known then. */
+  readonly unlisted: string | null;
+  /** Milliseconds since 1970 on this machine. */
+  readonly nowMs: number;
+}
+
+/** A problem, described for a person. */
+export interface Problem {
+  /** For programs; always the same for the same kind of problem. */
+  readonly kind: ProblemKind;
+  /** Names of the members that it is about. */
+  readonly members: readonly string[];
+  readonly text: string;
+  /** The next step. */
+  readonly next: string;
+}
+
+export type ProblemKind =
+  | 'no-answer'
+  | 'wrong-endpoint'
+  | 'majority-lost'
+  | 'member-missing'
+  | 'member-unreachable'
+  | 'no-leader'
+  | 'no-link'
+  | 'member-behind'
+  | 'states-differ'
+  | 'versions'
+  | 'clock-drift'
+  | 'disk-slow'
+  | 'disk-full'
+  | 'disk-filling'
+  | 'quota'
+  | 'certificate'
+  | 'alarm'
+  | 'not-examined';
+
+/** One rule: pure, and silent when all is well. */
+export type Rule = (examination: Examination) => readonly Problem[];
+
+/** `a`, `a and b`, `a, b and c`. */
+export function listed(words: readonly string[]): string {
+  const last = words.at(-1) ?? '';
+  return words.length < 2 ? last : `${words.slice(0, -1).join(', ')} and ${last}`;
+}
+
+/** `1 member`, `2 members`. */
+export function counted(count: number, word: string): string {
+  return `${count} ${word}${count === 1 ? '' : 's'}`;
+}
+
+/** Ends a sentence with a reason quoted from elsewhere. */
+export function ended(reason: string): string {
+  return /[.?!]$/.test(reason) ? reason : `${reason}.`;
+}

@@ -1,0 +1,23 @@
+/**
+ * Finds a cluster's problems and names the next step. `quorate doctor` and the dashboard collect
+ * the facts in their own ways, and share these rules.
+ *
+ *   examination.ts     the facts, and the form of a problem
+ *   cluster-rules.ts   rules about the whole cluster
+ *   machine-rules.ts   rules about single members
+ *   thresholds.ts      where a problem begins
+ *   page.ts            fetches a page of a member; metrics.ts parses `/metrics`
+ */
+import { CLUSTER_RULES } from './cluster-rules.ts';
+import type { Examination, Problem } from './examination.ts';
+import { MACHINE_RULES } from './machine-rules.ts';
+
+export { summary } from './cluster-rules.ts';
+export type * from './examination.ts';
+export { Metrics } from './metrics.ts';
+export { fetchPage, type PageOptions } from './page.ts';
+
+/** All problems, the most serious first. */
+export function problemsOf(examination: Examination): readonly Problem[] {
+  return [...CLUSTER_RULES, ...MACHINE_RULES].flatMap((rule) => rule(examination));
+}

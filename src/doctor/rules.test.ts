@@ -1,0 +1,300 @@
+import { describe, expect, test } from 'vitest';
+import type { MemberStatus } from '../client/index.ts';
+import { CLUSTER_RULES, summary } from './cluster-rules.ts';
+import type { Examination, Missing, Present, Problem } from './examination.ts';
+import { MACHINE_RULES } from './machine-rules.ts';
+import { Metrics } from './metrics.ts';
+
+const NOW_MS = Date.UTC(2030, 0, 1);
+const LEADER = { memberId: 0xan, clientUrls: [] };
+const GIB = 1024 ** 3;
+const WELL = `
+quorate_members_disagreeing 0
+quorate_disk_room_bytes ${100 * GIB}
+quorate_wal_write_recent_seconds{quantile="0.5"} 0.001
+quorate_wal_write_recent_seconds{quantile="1"} 0.05
+quorate_tls_certificate_expires_seconds{port="client"} ${NOW_MS / 1000 + 90 * 86_400}
+etcd_mvcc_db_total_size_in_use_in_bytes 1000
+etcd_server_quota_backend_bytes ${2 * GIB}
+`;
+
+interface Changes {
+  readonly status?: Partial<MemberStatus>;
+  /** Lines that precede a healthy member's lines, and so override them. */
+  readonly metrics?: string;
+  readonly offsetMs?: number;
+  readonly alarms?: Present['alarms'];
+}
+
+function identity(name: string): Pick<Present, 'id' | 'name' | 'role' | 'peerUrls'> {
+  return {
+    id: name.padStart(16, '0'),
+    name,
+    role: 'voter',
+    peerUrls: [`http://${name}.example:2380`],
+  };
+}
+
+/** A healthy member but for the changes; `a` leads. */
+function present(name: string, changes: Changes = {}): Present {
+  const status: MemberStatus = {
+    clusterId: 1n,
+    memberId: BigInt(`0x${name}`),
+    name,
+    version: '1.0.0',
+    role: name === 'a' ? 'leader' : 'follower',
+    leader: LEADER,
+    term: 2,
+    commitIndex: 50_000,
+    appliedIndex: 50_000,
+    revision: 9,
+    stateHash: 'aa',
+    sessions: 0,
+    logBytes: 4096,
+    level: 2,
+    life: 'f00d',
+    awaited: [],
+    ...changes.status,
+  };
+  return {
+    ...identity(name),
+    endpoint: `http://${name}.example:2379`,
+    status,
+    metrics: new Metrics((changes.metrics ?? '') + WELL),
+    unread: null,
+    clock: { offsetMs: changes.offsetMs ?? 0, uncertaintyMs: 5 },
+    alarms: changes.alarms ?? [],
+  };
+}
+
+function missing(name: string, more: Partial<Missing> = {}): Missing {
+  const endpoints = [`http://${name}.example:2379`];
+  return { ...identity(name), endpoints, reason: 'connection refused', ...more };
+}
+
+function examination(members: readonly (Present | Missing)[]): Examination {
+  return {
+    present: members.filter((member) => 'status' in member),
+    missing: members.filter((member) => 'reason' in member),
+    strays: [],
+    unlisted: null,
+    nowMs: NOW_MS,
+  };
+}
+
+function judge(facts: Examination): readonly Problem[] {
+  return [...CLUSTER_RULES, ...MACHINE_RULES].flatMap((rule) => rule(facts));
+}
+
+/** The only problem of these members. */
+function problem(...members: readonly (Present | Missing)[]): Problem {
+  const problems = judge(examination(members));
+  expect(problems).toHaveLength(1);
+  return problems[0] as Problem;
+}
+
+const b = present('b');
+const c = present('c');
+
+describe('a healthy cluster', () => {
+  test('has no problem, and is summed up in one line', () => {
+    const facts = examination([present('a'), b, c]);
+    expect(judge(facts)).toEqual([]);
+    expect(summary(facts)).toBe('All is well: 3 members answer, a leads, feature level 2.');
+  });
+
+  test('may be of a build that serves less', () => {
+    const { level, life, awaited, ...status } = present('a').status;
+    const old = { ...present('a'), status, metrics: new Metrics(''), clock: null };
+    expect(judge(examination([old]))).toEqual([]);
+  });
+});
+
+describe('a missing member', () => {
+  test('is named with the reason, and with how many more may fail', () => {
+    const three = problem(present('a'), b, missing('c'));
+    expect(three).toMatchObject({ kind: 'member-missing', members: ['c'] });
+    expect(three.text).toBe(
+      'Member c does not answer at http://c.example:2379: connection refused. ' +
+        'Writes go on, but stop if one more member fails.',
+    );
+    expect(three.next).toContain('--replace c');
+    const five = problem(present('a'), b, c, present('d'), missing('e'));
+    expect(five.text).toMatch(/Writes go on, also if 1 more fails\.$/);
+  });
+
+  test('costs nothing if it only listens', () => {
+    const learner = missing('c', { role: 'learner' });
+    expect(problem(present('a'), b, learner).text).toMatch(/It does not vote, so writes go on\.$/);
+  });
+
+  test('that was added and never started counts for nothing yet', () => {
+    const added = problem(present('a'), b, c, missing('d', { role: 'joining' }));
+    expect(added.text).toBe(
+      'Member d was added, and gets its vote when it runs. It does not answer yet.',
+    );
+    expect(added.next).toContain('quorate member remove d');
+  });
+
+  test('and another one of three are the majority: recovery is the last resort', () => {
+    const lost = problem(present('a', { status: { leader: null } }), missing('b'), missing('c'));
+    expect(lost).toMatchObject({ kind: 'majority-lost', members: ['b', 'c'] });
+    expect(lost.text).toContain('Only 1 of 3 voting members runs. The cluster takes no writes');
+    expect(lost.next).toMatch(/^Start the missing members.*Only if their disks are lost/);
+  });
+
+  test('to which another one has a link runs, and only its client port is out of reach', () => {
+    const a = present('a', { metrics: 'etcd_network_active_peers{Local="a",Remote="c"} 1\n' });
+    expect(problem(a, b, missing('c'))).toMatchObject({ kind: 'member-unreachable' });
+  });
+});
+
+describe('an endpoint', () => {
+  const strays = [{ endpoint: 'x:1', reason: 'is it an http:// endpoint?' }];
+
+  test('that leads to no member is reported beside them', () => {
+    const [one, ...more] = judge({ ...examination([present('a')]), strays });
+    expect(more).toEqual([]);
+    expect(one).toMatchObject({
+      kind: 'wrong-endpoint',
+      text: 'The endpoint x:1 leads to no member of this cluster: is it an http:// endpoint?',
+    });
+  });
+
+  test('that is silent like all others is all that there is to say', () => {
+    expect(judge({ ...examination([]), strays })).toMatchObject([{ kind: 'no-answer' }]);
+  });
+});
+
+describe('members that answer', () => {
+  test('may have no leader, all of them or one', () => {
+    const follower = { status: { leader: null, role: 'follower' } } as const;
+    const none = problem(present('a', follower), present('b', follower), present('c', follower));
+    expect(none).toMatchObject({ kind: 'no-leader', members: ['a', 'b', 'c'] });
+    expect(none.text).toContain('no member leads');
+    const one = problem(present('a'), b, present('c', follower));
+    expect(one.text).toBe('c knows no leader, others do.');
+  });
+
+  test('may not reach each other: one problem for both directions', () => {
+    const from = (name: string, to: string): Present =>
+      present(name, { metrics: `etcd_network_active_peers{Local="${name}",Remote="${to}"} 0\n` });
+    expect(problem(present('a'), from('b', 'c'), from('c', 'b'))).toMatchObject({
+      kind: 'no-link',
+      members: ['b', 'c'],
+    });
+  });
+
+  test('may be far behind, and a little is no problem', () => {
+    const at = (appliedIndex: number): Present =>
+      present('c', { status: { appliedIndex, stateHash: 'old' } });
+    expect(judge(examination([present('a'), b, at(40_000)]))).toEqual([]);
+    const late = problem(present('a'), b, at(39_999));
+    expect(late).toMatchObject({ kind: 'member-behind', members: ['c'] });
+    expect(late.text).toContain('10001 log entries');
+  });
+
+  test('may hold different states at the same entry, or have found that themselves', () => {
+    const odd = present('c', { status: { stateHash: 'bb' } });
+    expect(problem(present('a'), b, odd).kind).toBe('states-differ');
+    const witness = present('c', {
+      metrics: 'quorate_members_disagreeing 1\n',
+      alarms: [{ memberId: b.id, kind: 'CORRUPT' }],
+    });
+    expect(problem(present('a'), b, witness)).toMatchObject({
+      kind: 'states-differ',
+      members: ['c'],
+    });
+  });
+
+  test('may run different builds: the one that holds the feature level back is named', () => {
+    const awaited = ['c: its build knows level 1 only: upgrade it'];
+    const a = present('a', { status: { level: 1, awaited } });
+    const old = present('c', { status: { version: '0.9.0' } });
+    const { kind, text } = problem(a, b, old);
+    expect(kind).toBe('versions');
+    expect(text).toBe(
+      'Members run different versions: 1.0.0 (a and b) and 0.9.0 (c). ' +
+        'The cluster stays at feature level 1, because of ' +
+        'c: its build knows level 1 only: upgrade it.',
+    );
+  });
+
+  test('may be of the first release, whose leader does not say that it is old', () => {
+    const { level, awaited, life, ...status } = present('a').status;
+    const old = { ...present('a'), status };
+    expect(problem(old, b, c).text).toBe(
+      'Members run different versions: the first release, 1.0.0 (a) and 1.0.0 (b and c).',
+    );
+  });
+
+  test('may have clocks that differ by more than the measurement is wrong', () => {
+    expect(judge(examination([present('a'), present('b', { offsetMs: 1_009 }), c]))).toEqual([]);
+    const drift = problem(
+      present('a'),
+      present('b', { offsetMs: 900 }),
+      present('c', { offsetMs: -700 }),
+    );
+    expect(drift).toMatchObject({ kind: 'clock-drift', members: ['c', 'b'] });
+    expect(drift.text).toBe('The clock of b is 1.6 s ahead of that of c.');
+  });
+});
+
+describe('a machine', () => {
+  const of = (metrics: string): Problem => problem(present('a'), b, present('c', { metrics }));
+
+  test('may have a slow disk: always, or once for long', () => {
+    const slow = of('quorate_wal_write_recent_seconds{quantile="0.5"} 0.04\n');
+    expect(slow).toMatchObject({ kind: 'disk-slow', members: ['c'] });
+    expect(slow.text).toContain('took more than 40 ms, and the longest 50 ms');
+    expect(of('quorate_wal_write_recent_seconds{quantile="1"} 2\n').text).toContain(
+      'longest 2.0 s',
+    );
+  });
+
+  test('may have a filling disk, unless the quota ends the growth before', () => {
+    const room = `quorate_disk_room_bytes ${GIB / 2}\n`;
+    expect(of(room)).toMatchObject({ kind: 'disk-filling', members: ['c'] });
+    expect(of(room).text).toContain('only 512 MiB more');
+    expect(of('quorate_disk_room_bytes 0\n').kind).toBe('disk-full');
+    const small = present('c', { metrics: `${room}etcd_server_quota_backend_bytes ${GIB / 4}\n` });
+    expect(judge(examination([present('a'), b, small]))).toEqual([]);
+  });
+
+  test('may have a certificate that ends soon, or has ended', () => {
+    const end = (days: number): string =>
+      `quorate_tls_certificate_expires_seconds{port="peer"} ${NOW_MS / 1000 + days * 86_400}\n`;
+    expect(of(end(3)).text).toBe("The certificate of c's peer port ends on 2030-01-04, in 3 days.");
+    expect(of(end(-1)).text).toContain('ended on 2029-12-31');
+    expect(of(end(-1)).next).toContain('--peer-cert-file');
+  });
+});
+
+describe('the quota', () => {
+  const used = (bytes: number): Changes => ({
+    metrics: `etcd_mvcc_db_total_size_in_use_in_bytes ${bytes}\n`,
+    alarms: bytes >= 2 * GIB ? [{ memberId: c.id, kind: 'NOSPACE' }] : [],
+  });
+
+  test('is one problem of all members, from 80 % on', () => {
+    const near = problem(present('a', used(1.7 * GIB)), present('b', used(1.6 * GIB)), c);
+    expect(near).toMatchObject({ kind: 'quota', members: ['a', 'b'] });
+    expect(near.text).toBe(
+      'The data take 1.7 GiB, 85 % of the quota of 2.0 GiB (a and b). ' +
+        'At 100 %, writes are refused.',
+    );
+  });
+
+  test('explains the alarm that it raises; one raised by hand is reported', () => {
+    expect(problem(present('a', used(2 * GIB)), b, c).text).toMatch(/Writes are refused\.$/);
+    const raised = present('a', { alarms: [{ memberId: b.id, kind: 'NOSPACE' }] });
+    expect(problem(raised, b, c)).toMatchObject({ kind: 'alarm', members: ['b'] });
+  });
+});
+
+test('what could not be read is said', () => {
+  const unread = { ...present('a'), metrics: null, clock: null, unread: 'status 421' };
+  expect(problem(unread, b, c)).toMatchObject({ kind: 'not-examined', members: ['a'] });
+  const facts = { ...examination([present('a'), b, c]), unlisted: 'status 421' };
+  expect(judge(facts)).toMatchObject([{ kind: 'not-examined', members: [] }]);
+});

@@ -1,0 +1,37 @@
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import { encodePutResponse, encodeRangeResponse } from './kv-responses.ts';
+import { putResponse, rangeResponse } from './kv-translate.ts';
+import { PUT_RESPONSE, RANGE_RESPONSE } from './messages/kv.ts';
+
+const number = fc.maxSafeNat();
+const id = fc.oneof(fc.constant(7n), fc.bigInt(0n, 2n ** 64n - 1n));
+const bytes = fc.uint8Array({ maxLength: 200, size: 'max' });
+const headers = fc.record(
+  { cluster_id: id, member_id: id, revision: number, raft_term: number },
+  { requiredKeys: [] },
+);
+const keyValues = fc.record(
+  {
+    key: bytes,
+    value: bytes,
+    createRevision: number,
+    modRevision: number,
+    version: number,
+    lease: id,
+  },
+  { requiredKeys: ['key', 'value', 'createRevision', 'modRevision', 'version'] },
+);
+
+test('responses to Put and Range have the bytes that their tables give', () => {
+  const lists = fc.array(keyValues, { maxLength: 3 });
+  fc.assert(
+    fc.property(headers, lists, fc.boolean(), number, (header, kvs, more, count) => {
+      const put = { type: 'put', revision: 1, prevKv: kvs[0] ?? null } as const;
+      expect(encodePutResponse(put, header)).toEqual(PUT_RESPONSE.encode(putResponse(put, header)));
+      const range = { type: 'range', revision: 1, kvs, more, count } as const;
+      const wanted = RANGE_RESPONSE.encode(rangeResponse(range, header));
+      expect(encodeRangeResponse(range, header)).toEqual(wanted);
+    }),
+  );
+});

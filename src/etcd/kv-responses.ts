@@ -1,0 +1,61 @@
+import type { KeyValue, PutResult, RangeResult } from '../api/index.ts';
+import { ProtoWriter } from '../lib/index.ts';
+import type { ResponseHeader } from './messages/common.ts';
+
+/*
+ * The responses to Put and Range, written without their tables because they are the most frequent.
+ * A property test compares the bytes with those of the tables.
+ */
+
+/** Shared by all responses, because encoding is synchronous. */
+const WRITER = new ProtoWriter();
+
+/** The encoded ids of the last header. They are the same for all responses of a member. */
+let ids = { clusterId: 0n, memberId: 0n, bytes: new Uint8Array(0) };
+
+export function encodePutResponse(
+  { prevKv }: PutResult,
+  header: Partial<ResponseHeader>,
+): Uint8Array {
+  beginWith(header);
+  if (prevKv !== null) writeKeyValue(prevKv);
+  return WRITER.finish();
+}
+
+export function encodeRangeResponse(
+  { kvs, more, count }: RangeResult,
+  header: Partial<ResponseHeader>,
+): Uint8Array {
+  beginWith(header);
+  for (const kv of kvs) writeKeyValue(kv);
+  WRITER.bool(3, more);
+  WRITER.uint(4, count);
+  return WRITER.finish();
+}
+
+function beginWith(header: Partial<ResponseHeader>): void {
+  const { cluster_id: clusterId = 0n, member_id: memberId = 0n } = header;
+  WRITER.clear();
+  if (clusterId !== ids.clusterId || memberId !== ids.memberId) {
+    WRITER.uint64(1, clusterId);
+    WRITER.uint64(2, memberId);
+    ids = { clusterId, memberId, bytes: WRITER.finish().slice() };
+  }
+  const start = WRITER.begin(1);
+  WRITER.fields(ids.bytes);
+  WRITER.uint(3, header.revision ?? 0);
+  WRITER.uint(4, header.raft_term ?? 0);
+  WRITER.end(start);
+}
+
+/** Field 2 of both responses. */
+function writeKeyValue(kv: KeyValue): void {
+  const start = WRITER.begin(2);
+  WRITER.bytes(1, kv.key);
+  WRITER.uint(2, kv.createRevision);
+  WRITER.uint(3, kv.modRevision);
+  WRITER.uint(4, kv.version);
+  WRITER.bytes(5, kv.value);
+  if (kv.lease !== undefined) WRITER.uint64(6, kv.lease);
+  WRITER.end(start);
+}

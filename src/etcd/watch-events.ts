@@ -1,0 +1,54 @@
+import type { ChangeEvent } from '../api/index.ts';
+import { bool, bytes, int, list, MessageType, message } from '../lib/index.ts';
+import { keyValueOf } from './kv-translate.ts';
+import { EVENT, EVENT_TYPE, RESPONSE_HEADER, type ResponseHeader } from './messages/common.ts';
+
+/* Encodes events once for all watchers of a range. The hub gives them the same array. */
+
+/** A WatchResponse whose events are already encoded. */
+const EVENTS_RESPONSE = new MessageType('WatchResponse', {
+  header: message(1, () => RESPONSE_HEADER),
+  watch_id: int(2),
+  fragment: bool(7),
+  events: list(bytes(11)),
+});
+
+/** The other fields of a response. One array of changes always has the same header. */
+interface Envelope {
+  readonly header: ResponseHeader;
+  readonly id: number;
+  readonly fragment: boolean;
+  readonly prevKv: boolean;
+}
+
+/** The last response for an array of changes. */
+interface Encoded {
+  readonly events: Uint8Array[];
+  readonly id: number;
+  readonly response: Uint8Array;
+}
+
+const PLAIN = new WeakMap<readonly ChangeEvent[], Encoded>();
+const WITH_PREVIOUS = new WeakMap<readonly ChangeEvent[], Encoded>();
+
+/** Instances of one program use the same watch ids, so they even share the whole response. */
+export function eventsResponse(
+  changes: readonly ChangeEvent[],
+  { header, id, fragment, prevKv }: Envelope,
+): Uint8Array {
+  const cache = prevKv ? WITH_PREVIOUS : PLAIN;
+  const known = cache.get(changes);
+  if (known?.id === id) return known.response;
+  const events = known?.events ?? changes.map((change) => encodeEvent(change, prevKv));
+  const response = EVENTS_RESPONSE.encode({ header, watch_id: id, fragment, events });
+  cache.set(changes, { events, id, response });
+  return response;
+}
+
+function encodeEvent({ type, kv, prevKv }: ChangeEvent, withPrevious: boolean): Uint8Array {
+  return EVENT.encode({
+    type: type === 'put' ? EVENT_TYPE.PUT : EVENT_TYPE.DELETE,
+    kv: keyValueOf(kv),
+    prev_kv: withPrevious && prevKv !== null ? keyValueOf(prevKv) : null,
+  });
+}

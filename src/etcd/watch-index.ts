@@ -1,0 +1,70 @@
+import { isInside, type KeyRange } from '../api/index.ts';
+import { bytesKey } from '../lib/index.ts';
+
+/** The items that have the same range. */
+export interface RangeGroup<Item> {
+  readonly range: KeyRange;
+  readonly items: Set<Item>;
+}
+
+/**
+ * Finds the items whose range contains a key. All keys of a range start with the common prefix of
+ * its bounds, its stem. So a search takes one lookup for each length of stem.
+ */
+export class RangeIndex<Item extends { readonly range: KeyRange }> {
+  readonly #byStem = new Map<string, RangeGroup<Item>[]>();
+  readonly #byRange = new Map<string, RangeGroup<Item>>();
+  /** The number of groups for each length of stem. */
+  readonly #lengths = new Map<number, number>();
+
+  add(item: Item): void {
+    const { range } = item;
+    const { id, stem } = namesOf(range);
+    const known = this.#byRange.get(id);
+    if (known !== undefined) return void known.items.add(item);
+    const group = { range, items: new Set([item]) };
+    this.#byRange.set(id, group);
+    const siblings = this.#byStem.get(stem);
+    if (siblings === undefined) this.#byStem.set(stem, [group]);
+    else siblings.push(group);
+    this.#countLength(stem.length, 1);
+  }
+
+  remove(item: Item): void {
+    const { id, stem } = namesOf(item.range);
+    const group = this.#byRange.get(id);
+    if (group === undefined || !group.items.delete(item) || group.items.size > 0) return;
+    this.#byRange.delete(id);
+    const siblings = this.#byStem.get(stem) ?? [];
+    siblings.splice(siblings.indexOf(group), 1);
+    if (siblings.length === 0) this.#byStem.delete(stem);
+    this.#countLength(stem.length, -1);
+  }
+
+  groupsOf(key: Uint8Array): RangeGroup<Item>[] {
+    const text = bytesKey(key);
+    const groups: RangeGroup<Item>[] = [];
+    for (const length of this.#lengths.keys()) {
+      if (length > text.length) continue;
+      for (const group of this.#byStem.get(text.slice(0, length)) ?? []) {
+        if (isInside(key, group.range)) groups.push(group);
+      }
+    }
+    return groups;
+  }
+
+  #countLength(length: number, by: 1 | -1): void {
+    const count = (this.#lengths.get(length) ?? 0) + by;
+    if (count === 0) this.#lengths.delete(length);
+    else this.#lengths.set(length, count);
+  }
+}
+
+function namesOf(range: KeyRange): { readonly id: string; readonly stem: string } {
+  const from = bytesKey(range.from);
+  const to = range.to === null ? '' : bytesKey(range.to);
+  let length = 0;
+  while (length < from.length && from[length] === to[length]) length++;
+  const id = [from.length, range.to === null, from, to].join();
+  return { id, stem: from.slice(0, length) };
+}

@@ -1,0 +1,111 @@
+import { isInside, type KeyRange } from '../api/index.ts';
+import { COUNT_LIMITS } from './limits.ts';
+import { keysEver, stateAt } from './mvcc-past.ts';
+import { changeKey, readChange } from './rows.ts';
+import { nearestSpan, ownedRange } from './span-counts.ts';
+import type { Tables } from './tables.ts';
+
+/** A history row costs one more step for this many bytes. */
+const STEP_BYTES = 1024;
+
+interface PastSpan extends KeyRange {
+  from: Uint8Array;
+  readonly revision: number;
+  count: number;
+  /** History rows after `revision` that `count` still includes; null if it is exact. */
+  later: KeyRange | null;
+}
+
+/**
+ * Counts keys at past revisions, for clients that read a long list in pages. The first count is the
+ * current count without the later changes. Each further page subtracts the keys before it. This
+ * cache is local to a member, and never changes an answer.
+ *
+ * Use it only for uncompacted revisions, and never while a command has uncommitted changes.
+ */
+export class PastCounts {
+  readonly #tables: Tables;
+  readonly #newestRevision: () => number;
+  /** The least recently used comes first. */
+  #spans: PastSpan[] = [];
+
+  constructor(tables: Tables, newestRevision: () => number) {
+    this.#tables = tables;
+    this.#newestRevision = newestRevision;
+  }
+
+  /**
+   * Null if the range is short enough to scan, or if the count needs more than `stepsMax` rows of
+   * the history or of the keys. The next call then continues the work.
+   */
+  count(
+    range: KeyRange,
+    { revision, stepsMax }: { revision: number; stepsMax: number },
+  ): number | null {
+    const span = this.#nearest(range, revision) ?? this.#fromPresent(range, revision);
+    if (span === null) return null;
+    this.#replace(span, span);
+    const isExact = this.#undoLater(span, stepsMax) && this.#advance(span, range.from, stepsMax);
+    return isExact ? span.count : null;
+  }
+
+  /** Records the result of a scan, so that the next page needs none. */
+  remember(range: KeyRange, { revision, count }: { revision: number; count: number }): void {
+    if (count < COUNT_LIMITS.keysMin) return;
+    const span = { ...ownedRange(range), revision, count, later: null };
+    this.#replace(this.#nearest(range, revision), span);
+  }
+
+  #nearest(range: KeyRange, revision: number): PastSpan | null {
+    const spans = this.#spans.filter((span) => span.revision === revision);
+    return nearestSpan(spans, range);
+  }
+
+  #replace(old: PastSpan | null, span: PastSpan): void {
+    const others = this.#spans.filter((each) => each !== old);
+    this.#spans = [...others, span].slice(-COUNT_LIMITS.spansMax);
+  }
+
+  #fromPresent(range: KeyRange, revision: number): PastSpan | null {
+    const count = this.#tables.countKeys(range);
+    if (count < COUNT_LIMITS.keysMin) return null;
+    const later = {
+      from: changeKey({ revision: revision + 1, sub: 0 }),
+      to: changeKey({ revision: this.#newestRevision() + 1, sub: 0 }),
+    };
+    return { ...ownedRange(range), revision, count, later };
+  }
+
+  /** Takes later creations and deletions out of the count. False if some remain. */
+  #undoLater(span: PastSpan, stepsMax: number): boolean {
+    const { later } = span;
+    if (later === null) return true;
+    let steps = 0;
+    for (const { key: id, value } of this.#tables.range('history', later)) {
+      if (steps >= stepsMax) {
+        span.later = { from: id.slice(), to: later.to };
+        return false;
+      }
+      steps += 1 + value.length / STEP_BYTES;
+      const { key, before, after } = readChange(value);
+      if (!isInside(key, span)) continue;
+      span.count += Number(before.type === 'live') - Number(after !== null);
+    }
+    span.later = null;
+    return true;
+  }
+
+  /** Moves the start of the span towards `from`. False if it is not there yet. */
+  #advance(span: PastSpan, from: Uint8Array, stepsMax: number): boolean {
+    let steps = 0;
+    for (const { key, state } of keysEver(this.#tables, { from: span.from, to: from })) {
+      if (steps++ >= stepsMax) {
+        span.from = key.slice();
+        return false;
+      }
+      if (stateAt(this.#tables, state, span.revision).type === 'live') span.count--;
+    }
+    span.from = new Uint8Array(from);
+    return true;
+  }
+}

@@ -1,0 +1,82 @@
+import { isInside, type KeyRange } from '../api/index.ts';
+import { compareBytes, equalBytes } from '../lib/index.ts';
+import { COUNT_LIMITS } from './limits.ts';
+
+interface CountedSpan extends KeyRange {
+  count: number;
+  /** Keys created or deleted anywhere since the count was last read. */
+  idleChanges: number;
+  /** True for the rest of another span. The next page of a list replaces it. */
+  readonly isRest: boolean;
+}
+
+/**
+ * The current number of keys in recently counted spans. An answer with a limit still reports the
+ * count of its whole range, and the store counts key by key. This cache is local to a member, and
+ * never changes an answer.
+ */
+export class SpanCounts {
+  readonly #countStored: (range: KeyRange) => number;
+  /** The least recently used comes first. */
+  #spans: CountedSpan[] = [];
+
+  constructor(countStored: (range: KeyRange) => number) {
+    this.#countStored = countStored;
+  }
+
+  count(range: KeyRange): number {
+    const known = nearestSpan(this.#spans, range);
+    if (known === null) {
+      const count = this.#countStored(range);
+      if (count >= COUNT_LIMITS.keysMin) this.#add(range, { count, isRest: false });
+      return count;
+    }
+    const isSame = equalBytes(known.from, range.from);
+    const passed = isSame ? 0 : this.#countStored({ from: known.from, to: range.from });
+    const count = known.count - passed;
+    if (isSame || known.isRest) this.#spans.splice(this.#spans.indexOf(known), 1);
+    this.#add(range, { count, isRest: known.isRest || !isSame });
+    return count;
+  }
+
+  /** Call when a key is created (1) or deleted (−1). */
+  change(key: Uint8Array, by: 1 | -1): void {
+    let hasStale = false;
+    for (const span of this.#spans) {
+      if (isInside(key, span)) span.count += by;
+      span.idleChanges++;
+      hasStale ||= isStale(span);
+    }
+    if (hasStale) this.#spans = this.#spans.filter((span) => !isStale(span));
+  }
+
+  #add(range: KeyRange, { count, isRest }: Pick<CountedSpan, 'count' | 'isRest'>): void {
+    const { from, to } = ownedRange(range);
+    this.#spans.push({ from, to, count, idleChanges: 0, isRest });
+    if (this.#spans.length > COUNT_LIMITS.spansMax) this.#spans.shift();
+  }
+}
+
+/** True once updating the span has cost about as much as counting it again. */
+function isStale({ idleChanges, count }: CountedSpan): boolean {
+  return idleChanges > count + COUNT_LIMITS.keysMin;
+}
+
+/** The shortest span that contains the range and has the same end; null if there is none. */
+export function nearestSpan<Span extends KeyRange>(
+  spans: readonly Span[],
+  { from, to }: KeyRange,
+): Span | null {
+  let nearest: Span | null = null;
+  for (const span of spans) {
+    const isSameEnd = span.to === null || to === null ? span.to === to : equalBytes(span.to, to);
+    if (!isSameEnd || !isInside(from, span)) continue;
+    if (nearest === null || compareBytes(span.from, nearest.from) > 0) nearest = span;
+  }
+  return nearest;
+}
+
+/** Copies the bounds, which may be views of a request. */
+export function ownedRange({ from, to }: KeyRange): KeyRange {
+  return { from: new Uint8Array(from), to: to === null ? null : new Uint8Array(to) };
+}

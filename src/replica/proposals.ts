@@ -1,0 +1,63 @@
+import { batchBytes } from './batch.ts';
+import type { ProposeDone } from './parked.ts';
+
+/** The commands of one future log entry. */
+export interface Proposal {
+  readonly commands: Uint8Array[];
+  /** One per command. */
+  readonly waiters: ProposeDone[];
+  bytes: number;
+  /** A command is unknown to the first builds. */
+  needsNewerBuild: boolean;
+}
+
+/** Gathers the commands of one turn into as few entries as their size allows. */
+export class Proposals {
+  readonly #entryBytesMax: number;
+  #entries: Proposal[] = [];
+  #count = 0;
+  #bytes = 0;
+
+  constructor(entryBytesMax: number) {
+    this.#entryBytesMax = entryBytesMax;
+  }
+
+  /** Commands that wait. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** Their size. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Upper bound of their size in the log, with one more command. */
+  logBytesWith(command: Uint8Array): number {
+    return batchBytes(this.#bytes + command.length, this.#count + 1);
+  }
+
+  add(command: Uint8Array, done: ProposeDone, needsNewerBuild: boolean): void {
+    const bytes = command.length;
+    this.#count++;
+    this.#bytes += bytes;
+    const last = this.#entries.at(-1);
+    if (last === undefined || last.bytes + bytes > this.#entryBytesMax) {
+      this.#entries.push({ commands: [command], waiters: [done], bytes, needsNewerBuild });
+      return;
+    }
+    last.commands.push(command);
+    last.waiters.push(done);
+    last.bytes += bytes;
+    last.needsNewerBuild ||= needsNewerBuild;
+  }
+
+  /** Removes and returns all entries, in order. */
+  take(): readonly Proposal[] {
+    const entries = this.#entries;
+    this.#entries = [];
+    this.#count = 0;
+    this.#bytes = 0;
+    return entries;
+  }
+}

@@ -1,0 +1,160 @@
+import type { GrpcCall } from '../../grpc/index.ts';
+import type { Clock } from '../../io/index.ts';
+import { TokenBucket } from './token-bucket.ts';
+
+export const RATE_QUEUE_LIMITS = {
+  /** Time between turns, milliseconds. The writes of one turn share a sync of the log. */
+  turnMs: 10,
+  /** Longest wait of a request, milliseconds. Most clients give up after 5 s. */
+  waitMsMax: 3_000,
+  /** Longest time in which a clerk's stream gets no turn, milliseconds. It reconnects after 1 s. */
+  silenceMsMax: 500,
+  /** Waiting requests of one user. Further ones are refused at once. */
+  requestsMax: 10_000,
+  /** Their bytes. Further requests are dropped, and only their refusal waits. */
+  bytesMax: 32 * 1024 * 1024,
+} as const;
+
+/** A request above its user's rate. The queue calls either `run` or `refuse`. */
+export interface Deferred {
+  /** A connection or a stream. Its requests keep their order. */
+  readonly sender: object;
+  readonly isClerk: boolean;
+  readonly call: Pick<GrpcCall, 'isOver' | 'stopping'>;
+  readonly bytes: number;
+  readonly run: () => void;
+  /** Must not refer to the request's bytes, so that they can be dropped. */
+  readonly refuse: () => void;
+  /** Receives an error that `run` has thrown. */
+  readonly fail: (error: unknown) => void;
+}
+
+interface Waiting extends Pick<Deferred, 'call' | 'bytes' | 'refuse' | 'fail'> {
+  /** Null if the request was dropped. */
+  readonly run: (() => void) | null;
+  readonly sinceMs: number;
+}
+
+interface Lane {
+  /** Never empty. */
+  readonly requests: Waiting[];
+  readonly isClerk: boolean;
+  servedMs: number;
+}
+
+/**
+ * Keeps one user's requests to a rate. Requests above it wait and then run evenly. Refusing them
+ * would cost more, because clients retry at once, and in bursts that delay other users.
+ * Senders take turns, so a flood on one connection does not block the user's other ones.
+ */
+export class RateQueue {
+  readonly #clock: Pick<Clock, 'nowMs' | 'setTimer'>;
+  /** By sender. The first one has the next turn. */
+  readonly #lanes = new Map<object, Lane>();
+  /** Null without a limit. */
+  #bucket: TokenBucket | null = null;
+  #count = 0;
+  #bytes = 0;
+  #isScheduled = false;
+
+  constructor(clock: Pick<Clock, 'nowMs' | 'setTimer'>) {
+    this.#clock = clock;
+  }
+
+  /** True if a new queue would behave the same. */
+  get isIdle(): boolean {
+    return this.#count === 0 && this.#bucket?.isFull(this.#clock.nowMs()) !== false;
+  }
+
+  /** Null lifts the limit. Waiting requests keep their place. */
+  setRate(perSecond: number | null): void {
+    this.#bucket = perSecond === null ? null : new TokenBucket(perSecond, this.#clock.nowMs());
+  }
+
+  /** True if a new request may run now. Otherwise it has to be deferred. */
+  take(): boolean {
+    return this.#count === 0 && this.#bucket?.take(this.#clock.nowMs()) !== false;
+  }
+
+  /** See `TokenBucket.borrow`. */
+  borrow(): number | null {
+    return this.#bucket === null ? 0 : this.#bucket.borrow(this.#clock.nowMs());
+  }
+
+  /** Returns false if the request was refused at once. */
+  defer({ sender, isClerk, call, bytes, run, refuse, fail }: Deferred): boolean {
+    if (this.#count >= RATE_QUEUE_LIMITS.requestsMax) {
+      refuse();
+      return false;
+    }
+    const sinceMs = this.#clock.nowMs();
+    const fits = this.#bytes < RATE_QUEUE_LIMITS.bytesMax;
+    const request = {
+      call,
+      refuse,
+      fail,
+      sinceMs,
+      bytes: fits ? bytes : 0,
+      run: fits ? run : null,
+    };
+    const lane: Lane = this.#lanes.get(sender) ?? { requests: [], isClerk, servedMs: sinceMs };
+    lane.requests.push(request);
+    this.#lanes.set(sender, lane);
+    this.#count++;
+    this.#bytes += request.bytes;
+    this.#schedule();
+    return true;
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled || this.#count === 0) return;
+    this.#isScheduled = true;
+    this.#clock.setTimer(RATE_QUEUE_LIMITS.turnMs, () => {
+      const nowMs = this.#clock.nowMs();
+      this.#serve(nowMs);
+      this.#refuseOverdue(nowMs);
+      this.#isScheduled = false;
+      this.#schedule();
+    });
+  }
+
+  #serve(nowMs: number): void {
+    // A served lane moves to the end of the map, where this loop meets it again.
+    for (const [sender, lane] of this.#lanes) {
+      const request = lane.requests[0] as Waiting;
+      const run = request.call.isOver ? null : request.run;
+      if (run !== null && this.#bucket?.take(nowMs) === false) return;
+      lane.requests.shift();
+      lane.servedMs = nowMs;
+      this.#lanes.delete(sender);
+      if (lane.requests.length > 0) this.#lanes.set(sender, lane);
+      this.#release(request);
+      try {
+        (run ?? request.refuse)();
+      } catch (error) {
+        request.fail(error);
+      }
+    }
+  }
+
+  /** Refuses whole lanes, because a clerk's later commands cannot run without the earlier ones. */
+  #refuseOverdue(nowMs: number): void {
+    const { waitMsMax, silenceMsMax } = RATE_QUEUE_LIMITS;
+    for (const [sender, { requests, isClerk, servedMs }] of this.#lanes) {
+      const { sinceMs, call } = requests[0] as Waiting;
+      const isOverdue =
+        nowMs - sinceMs >= waitMsMax || (isClerk && nowMs - servedMs >= silenceMsMax);
+      if (!isOverdue && !call.stopping.aborted) continue;
+      this.#lanes.delete(sender);
+      for (const request of requests) {
+        this.#release(request);
+        request.refuse();
+      }
+    }
+  }
+
+  #release({ bytes }: Waiting): void {
+    this.#count--;
+    this.#bytes -= bytes;
+  }
+}

@@ -1,0 +1,97 @@
+import { crc32 } from 'node:zlib';
+import type { Cluster, MemberRow } from '../../dashboard/index.ts';
+import {
+  type Examination,
+  type Missing,
+  type Present,
+  type Problem,
+  type ProblemKind,
+  problemsOf,
+  summary,
+} from '../../doctor/index.ts';
+import type { Member } from '../member/member.ts';
+import type { Survey } from './survey.ts';
+
+/** Problems that stop writes or endanger data. */
+const CRITICAL: readonly ProblemKind[] = [
+  'majority-lost',
+  'no-leader',
+  'states-differ',
+  'disk-full',
+  'alarm',
+];
+
+/** The cluster as this member sees it. It names no key, so every user may see it. */
+export function clusterOf(member: Member, survey: Survey, atMs: number): Cluster {
+  const { name, memberId, term, revision, sessions } = member.status();
+  const examination = examinationOf(member, survey, atMs);
+  const isCritical = ({ kind }: Problem): boolean => CRITICAL.includes(kind);
+  const problems = problemsOf(examination).toSorted((a, b) => +isCritical(b) - +isCritical(a));
+  const caution = `Look at another member's page first, because ${name} itself may be cut off.`;
+  const findings = problems.map(({ kind, text, next }) => ({
+    text,
+    next: kind === 'majority-lost' ? `${caution} ${next}` : next,
+  }));
+  return {
+    ...{ atMs, self: memberId.toString(16), term, revision, sessions },
+    keys: member.keys.count,
+    stateBytes: member.etcd.usage().usedBytes,
+    membersHash: membersHashOf(member),
+    members: rowsOf(member, survey, examination),
+    health: problems.some(isCritical) ? 'critical' : problems.length > 0 ? 'warning' : 'well',
+    findings: findings.length > 0 ? findings : [{ text: summary(examination), next: null }],
+  };
+}
+
+/** Changes when a member joins, leaves, moves or gets its vote. */
+export function membersHashOf({ members: { members } }: Member): string {
+  const lines = members.map(({ memberId, role, peerUrls }) => `${memberId} ${role} ${peerUrls}`);
+  return crc32(lines.join('\n')).toString(16);
+}
+
+function examinationOf(member: Member, survey: Survey, nowMs: number): Examination {
+  const present: Present[] = [];
+  const missing: Missing[] = [];
+  const alarms = (member.etcd.rows()?.alarms() ?? []).map(({ memberId, kind }) => ({
+    memberId: memberId.toString(16),
+    kind: kind.toUpperCase(),
+  }));
+  for (const { memberId, name, peerUrls, clientUrls } of member.etcd.members()) {
+    const id = memberId.toString(16);
+    const role = member.members.members.find((each) => each.memberId === memberId)?.role ?? 'voter';
+    const listed = { id, name: name || id, role, peerUrls };
+    const { latest, reason = 'not asked yet', firstRelease } = survey.members.get(memberId) ?? {};
+    if (latest) present.push({ ...listed, ...latest, endpoint: '', unread: null, alarms });
+    else if (!firstRelease) missing.push({ ...listed, reason, endpoints: [] });
+    else missing.push({ ...listed, reason, endpoints: clientUrls, isLinked: true });
+  }
+  return { present, missing, strays: [], unlisted: null, nowMs };
+}
+
+function rowsOf(member: Member, survey: Survey, { present, missing }: Examination): MemberRow[] {
+  const committed = Math.max(...present.map(({ status }) => status.commitIndex));
+  const rows = member.etcd.members().map(({ memberId, name, clientUrls }): MemberRow => {
+    const id = memberId.toString(16);
+    const row = { id, name: name || id, clientUrls };
+    const found = present.find((each) => each.id === id);
+    if (found === undefined) {
+      const isJoining = missing.some((each) => each.id === id && each.role === 'joining');
+      return { ...row, role: isJoining ? 'joining' : 'no answer', figures: null };
+    }
+    const { role, version, level, term, commitIndex, appliedIndex } = found.status;
+    const tripsMs = survey.members.get(memberId)?.tripsMs.toSorted((a, b) => a - b) ?? [];
+    const seconds = found.metrics?.value('quorate_wal_write_recent_seconds', { quantile: '0.5' });
+    return {
+      ...row,
+      role: found.role !== 'voter' ? found.role : role === 'preCandidate' ? 'candidate' : role,
+      figures: {
+        version: level === undefined ? `${version}, first release` : version,
+        ...{ term, commitIndex, appliedIndex, lag: committed - appliedIndex },
+        diskMs: seconds ? seconds * 1000 : null,
+        networkMs: tripsMs[0] ?? null,
+        memoryBytes: found.metrics?.value('process_resident_memory_bytes') ?? null,
+      },
+    };
+  });
+  return rows.sort((a, b) => (a.name < b.name ? -1 : 1));
+}

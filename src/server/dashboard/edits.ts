@@ -1,0 +1,125 @@
+import {
+  API_LIMITS,
+  decodeAnswer,
+  decodeMemberReply,
+  ERRORS,
+  encodeCommand,
+  encodeMemberRequest,
+  singleKey,
+  type Txn,
+  type TxnOperation,
+  validateOperation,
+} from '../../api/index.ts';
+import type { Done } from '../../dashboard/index.ts';
+import { type EtcdMember, errorOf } from '../../etcd/index.ts';
+import { GrpcError } from '../../grpc/index.ts';
+import { askBarrier } from '../access/barrier.ts';
+import { membersHashOf } from './cluster.ts';
+import type { Sources } from './open.ts';
+import { answerPeer } from './report.ts';
+import type { Request } from './request.ts';
+
+const MOVES_WITHIN_MS = 5_000;
+const LOOK_MS = 20;
+
+export interface Edit {
+  readonly sources: Sources;
+  readonly seen: EtcdMember;
+  readonly request: Request;
+}
+
+/** Changes a key if it still has the revision of the preview. A put keeps the key's lease. */
+export async function changeKey(type: 'put' | 'append' | 'delete', edit: Edit): Promise<Done> {
+  const { sources, seen, request } = edit;
+  const [key, revision] = [request.key(), request.count('revision')];
+  const range = singleKey(key);
+  let step: TxnOperation = { type: 'delete', range, prevKv: false };
+  if (type !== 'delete') {
+    const value = request.bytes('value');
+    const max = (sources.options.maxRequestBytes ?? API_LIMITS.requestBytesMax) - key.length;
+    if (value.length > max) {
+      const text = `value is ${value.length} bytes; at most ${max} fit with its key`;
+      throw new GrpcError('INVALID_ARGUMENT', text);
+    }
+    const lease = revision === 0 ? {} : ({ ignoreLease: true } as const);
+    step = type === 'put' ? { type, key, value, prevKv: false, ...lease } : { type, key, value };
+  }
+  const operation: Txn = {
+    type: 'txn',
+    compares: [{ range, relation: 'equal', operand: { target: 'modRevision', value: revision } }],
+    success: [step],
+    failure: [],
+  };
+  const refusal = validateOperation(operation);
+  if (refusal !== null) throw errorOf(refusal);
+  const bytes = await execute(seen, encodeCommand({ type: 'operation', session: null, operation }));
+  const answer = decodeAnswer(bytes);
+  if (answer.type !== 'txn') throw failureOf(bytes);
+  if (!answer.succeeded) {
+    throw outdated(
+      revision === 0 ? 'the key exists' : `the key changed after revision ${revision}`,
+    );
+  }
+  return { text: `${type === 'delete' ? 'Deleted' : 'Saved'} in revision ${answer.revision}.` };
+}
+
+/** Works at any member, because the page can call only its own. */
+export async function moveLeader({ sources, request }: Edit): Promise<Done> {
+  const { member, peers, io } = sources;
+  const [to, term] = [request.id('member'), request.count('term')];
+  await catchUp(sources);
+  const { leader, memberId, term: present } = member.status();
+  if (leader === null || term !== present) throw outdated(`an election followed term ${term}`);
+  const heir = member.members.members.find((each) => each.memberId === to);
+  if (heir?.role !== 'voter') throw refused('only a member with a vote can lead: choose another');
+  const question = { type: 'moveLeader', to: to.toString(16), term } as const;
+  if (leader.memberId === memberId) answerPeer(sources, question);
+  else if (peers.understands(leader.memberId)) await peers.ask(leader.memberId, question);
+  else throw refused('the leader runs the first release: use `etcdctl move-leader`');
+  const endMs = io.clock.nowMs() + MOVES_WITHIN_MS;
+  while (io.clock.nowMs() < endMs && member.etcd.rows() !== null) {
+    if (member.status().leader?.memberId === to) return { text: `${heir.name} leads now.` };
+    await new Promise<void>((resolve) => io.clock.setTimer(LOOK_MS, resolve));
+  }
+  throw refused(`${heir.name} did not take over in time: check that it runs and has caught up`);
+}
+
+export async function addMember({ sources, seen, request }: Edit): Promise<Done> {
+  const [name, peerUrls] = [request.text('name'), [request.text('peerUrl')]];
+  const replaces = request.has('replaces') ? request.id('replaces') : null;
+  const shown = request.text('membersHash');
+  await catchUp(sources);
+  if (shown !== membersHashOf(sources.member)) throw outdated('the members have changed');
+  const command = encodeMemberRequest({ type: 'add', name, peerUrls, isLearner: false, replaces });
+  const bytes = await execute(seen, command);
+  const reply = decodeMemberReply(bytes);
+  if (reply === null) throw failureOf(bytes);
+  if (reply.type === 'refused') throw refused(reply.text);
+  return { text: `${name} is added. It gets its vote when it runs and has the data.` };
+}
+
+/** Another member may know of a change that outdates the preview. */
+async function catchUp({ member }: Sources): Promise<void> {
+  if (await new Promise<boolean>((resolve) => askBarrier(member.etcd, resolve))) return;
+  throw new GrpcError('UNAVAILABLE', 'no leader answers, so nothing was changed: try again');
+}
+
+function execute({ service }: EtcdMember, command: Uint8Array): Promise<Uint8Array> {
+  return new Promise((resolve) => service.execute(command, resolve));
+}
+
+function failureOf(bytes: Uint8Array): Error {
+  const answer = decodeAnswer(bytes);
+  if (answer.type !== 'error') return new Error(`the store answered ${answer.type} to an edit`);
+  if (ERRORS[answer.code].outcome !== 'unknown') return errorOf(answer);
+  return new GrpcError('UNAVAILABLE', `${answer.message}: the change may have happened, so reload`);
+}
+
+function outdated(reason: string): GrpcError {
+  const text = `the preview is outdated, because ${reason}. Nothing was changed: look again`;
+  return new GrpcError('ABORTED', text);
+}
+
+function refused(text: string): GrpcError {
+  return new GrpcError('FAILED_PRECONDITION', text);
+}

@@ -1,0 +1,74 @@
+import { encodeStatus } from '../../api/index.ts';
+import type { Base64, TimelineEvent } from '../../dashboard/index.ts';
+import { certificateEnds } from '../doors/secured-ports.ts';
+import { type MemberActivity, residentBytes } from './activity.ts';
+import type { Sources } from './open.ts';
+
+/* Members of different builds exchange these, so fields may only be added. */
+
+export type Question =
+  | ({ readonly type: 'report' } & AlreadyKnown)
+  /** The asking member has checked the user's rights. The answer is true if the move began. */
+  | { readonly type: 'moveLeader'; readonly to: string; readonly term: number };
+
+/** The newest event and the newest point that the asking member has. */
+export interface AlreadyKnown {
+  readonly event: TimelineEvent | null;
+  readonly pointMs: number;
+}
+
+export interface Report {
+  /** An encoded `MemberStatus`. */
+  readonly status: Base64;
+  /** The lines of `/metrics` that are judged or shown. A whole scrape would delay calls. */
+  readonly metrics: string;
+  /** Null if there is nothing new. */
+  readonly events: readonly TimelineEvent[] | null;
+  readonly activity: MemberActivity | null;
+}
+
+/** Null if this member is closed or does not know the question. */
+export function answerPeer(sources: Sources, question: Question): Report | boolean | null {
+  const { etcd } = sources.member;
+  if (etcd.rows() === null) return null;
+  if (question.type === 'report') return reportOf(sources, question);
+  if (question.type !== 'moveLeader') return null;
+  return etcd.term === question.term && etcd.transferLeadership(BigInt(`0x${question.to}`));
+}
+
+export function reportOf(sources: Sources, known: AlreadyKnown): Report {
+  const { events } = sources.timeline;
+  const isKnown = JSON.stringify(events.at(-1) ?? null) === JSON.stringify(known.event);
+  return {
+    status: Buffer.from(encodeStatus(sources.member.status())).toString('base64'),
+    metrics: metricsOf(sources),
+    events: isKnown ? null : events,
+    activity: sources.activity?.after(known.pointMs) ?? null,
+  };
+}
+
+function metricsOf({ member, diskTimes, secured, links, io }: Sources): string {
+  const { usedBytes, quotaBytes } = member.etcd.usage();
+  const { median, longest } = diskTimes.recentWrites.read();
+  const values: Record<string, number | null> = {
+    process_resident_memory_bytes: residentBytes(),
+    quorate_clock_seconds: io.clock.wallMs() / 1000,
+    quorate_disk_room_bytes: member.roomBytes,
+    quorate_members_disagreeing: member.disagreeing.length,
+    'quorate_wal_write_recent_seconds{quantile="0.5"}': median,
+    'quorate_wal_write_recent_seconds{quantile="1"}': longest,
+    etcd_mvcc_db_total_size_in_use_in_bytes: usedBytes,
+    etcd_server_quota_backend_bytes: quotaBytes || null,
+  };
+  for (const { port, expiresMs } of certificateEnds(secured)) {
+    values[`quorate_tls_certificate_expires_seconds{port="${port}"}`] = expiresMs / 1000;
+  }
+  // Only broken links are listed, because a link to a frozen member stays open for a while.
+  const linked = [member.etcd.memberId, ...(links()?.connectedPeers() ?? [])];
+  for (const { memberId } of member.members.members) {
+    if (linked.includes(memberId)) continue;
+    values[`etcd_network_active_peers{Remote="${memberId.toString(16)}"}`] = 0;
+  }
+  const lines = Object.entries(values).filter(([, value]) => value !== null);
+  return lines.map((line) => line.join(' ')).join('\n');
+}

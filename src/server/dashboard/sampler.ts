@@ -1,0 +1,146 @@
+import {
+  API_LIMITS,
+  decodeCommand,
+  type KvService,
+  type Operation,
+  type Query,
+  type Reply,
+  type TxnOperation,
+} from '../../api/index.ts';
+import type { BusyPrefix, SlowCall } from '../../dashboard/index.ts';
+import type { Clock } from '../../io/index.ts';
+import { DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
+import { DASHBOARD_LIMITS } from './limits.ts';
+
+const { samplesPerPoint, slowMs, slowCallsMax, prefixesMax } = DASHBOARD_LIMITS;
+const SLASH = 0x2f;
+/** One stall delays many calls. They must not displace all earlier slow calls. */
+const SLOW_PER_POINT_MAX = 3;
+
+type Asked = Operation | TxnOperation | Query['query'];
+
+/** Times some calls and counts their prefixes. Each of the other calls costs one decrement. */
+export class Sampler {
+  /** Oldest first. */
+  slow: readonly SlowCall[] = [];
+  /** Busiest first. Each interval counts as much as all earlier ones together. */
+  busy: readonly BusyPrefix[] = [];
+  readonly #clock: Pick<Clock, 'nowMs' | 'wallMs'>;
+  /** Mean number of calls for one sample. */
+  #stride = 1;
+  /** Calls that the next sample stands for, and those still to come. */
+  #weight = 1;
+  #countdown = 1;
+  #interval = newInterval();
+
+  constructor(clock: Pick<Clock, 'nowMs' | 'wallMs'>) {
+    this.#clock = clock;
+  }
+
+  around(service: KvService): KvService {
+    return {
+      execute: (command, reply) =>
+        service.execute(
+          command,
+          --this.#countdown > 0 ? reply : this.#timed(operationOf(command), reply),
+        ),
+      read: (query, reply) =>
+        service.read(query, --this.#countdown > 0 ? reply : this.#timed(query.query, reply)),
+      status: () => service.status(),
+    };
+  }
+
+  /** Ends an interval, and returns its latencies in ascending order. */
+  endInterval(seconds: number): readonly number[] {
+    const { calls, durationsMs, prefixes, slow } = this.#interval;
+    this.#interval = newInterval();
+    this.#stride = Math.max(1, calls / samplesPerPoint);
+    this.#drawNext();
+    const rates = new Map(this.busy.map(({ prefix, perSecond }) => [prefix, perSecond / 2]));
+    for (const [prefix, count] of prefixes) {
+      rates.set(prefix, (rates.get(prefix) ?? 0) + count / seconds / 2);
+    }
+    this.busy = busiest(rates);
+    const slowest = slow.sort((a, b) => b.ms - a.ms).slice(0, SLOW_PER_POINT_MAX);
+    this.slow = [...this.slow, ...slowest].slice(-slowCallsMax);
+    return durationsMs.sort((a, b) => a - b);
+  }
+
+  /** The distance is random, because a fixed one could follow a pattern in the calls. */
+  #drawNext(): void {
+    this.#weight = 1 + Math.round(Math.random() * 2 * (this.#stride - 1));
+    this.#countdown = this.#weight;
+  }
+
+  #timed(asked: Asked | null, reply: Reply): Reply {
+    const [interval, weight] = [this.#interval, this.#weight];
+    interval.calls += weight;
+    // A sudden load gets only a few more samples.
+    if (++interval.samples % (2 * samplesPerPoint) === 0) this.#stride *= 8;
+    this.#drawNext();
+    // A watch waits on purpose.
+    if (asked === null || asked.type === 'changes') return reply;
+    const { type } = asked;
+    const key = Buffer.from(keyOf(asked).subarray(0, API_LIMITS.keyBytesMax));
+    for (const prefix of prefixesOf(key)) {
+      interval.prefixes.set(prefix, (interval.prefixes.get(prefix) ?? 0) + weight);
+    }
+    const startMs = this.#clock.nowMs();
+    return (answer) => {
+      const ms = this.#clock.nowMs() - startMs;
+      const { durationsMs, slow } = this.#interval;
+      durationsMs.push(ms);
+      if (ms >= slowMs) {
+        slow.push({ atMs: this.#clock.wallMs(), ms, type, key: key.toString('base64') });
+      }
+      reply(answer);
+    };
+  }
+}
+
+interface Interval {
+  calls: number;
+  samples: number;
+  readonly durationsMs: number[];
+  readonly slow: SlowCall[];
+  readonly prefixes: Map<string, number>;
+}
+
+function newInterval(): Interval {
+  return { calls: 0, samples: 0, durationsMs: [], slow: [], prefixes: new Map() };
+}
+
+/** The prefixes with the most calls per second, in descending order. */
+export function busiest(rates: ReadonlyMap<string, number>): BusyPrefix[] {
+  return Array.from(rates, ([prefix, perSecond]) => ({ prefix, perSecond }))
+    .filter(({ perSecond }) => perSecond >= 0.01)
+    .sort((a, b) => b.perSecond - a.perSecond)
+    .slice(0, prefixesMax);
+}
+
+/** Null for commands about sessions, users, alarms or members. */
+function operationOf(bytes: Uint8Array): Operation | null {
+  try {
+    const command = decodeCommand(bytes);
+    return command.type === 'operation' ? command.operation : null;
+  } catch (error) {
+    if (error instanceof DecodeError) return null;
+    throw error;
+  }
+}
+
+function keyOf(asked: Asked): Uint8Array {
+  if ('key' in asked) return asked.key;
+  if ('range' in asked) return asked.range.from;
+  if (asked.type !== 'txn') return EMPTY_BYTES;
+  const first = asked.success[0] ?? asked.failure[0];
+  return first === undefined ? EMPTY_BYTES : keyOf(first);
+}
+
+/** The key's first two folders, in base64. */
+function prefixesOf(key: Buffer): readonly string[] {
+  if (key.length === 0) return [];
+  const first = key.indexOf(SLASH, 1) + 1;
+  const second = first === 0 ? 0 : key.indexOf(SLASH, first) + 1;
+  return (second === 0 ? [first] : [first, second]).map((end) => key.toString('base64', 0, end));
+}

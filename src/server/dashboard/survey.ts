@@ -1,0 +1,150 @@
+import { type ClusterMember, decodeStatus, type MemberStatus } from '../../api/index.ts';
+import type { TimelineEvent } from '../../dashboard/index.ts';
+import { type ClockReading, Metrics } from '../../doctor/index.ts';
+import type { MemberActivity } from './activity.ts';
+import { FirstRelease } from './first-release.ts';
+import { DASHBOARD_LIMITS } from './limits.ts';
+import type { Sources } from './open.ts';
+import { type Report, reportOf } from './report.ts';
+
+const TRIPS_KEPT = 5;
+/** A shorter time without a leader is part of an election, and not an event of its own. */
+const ELECTION_MS = 3_000;
+
+/** Everything that one member has reported. */
+export interface Surveyed {
+  /** Null if the member does not answer, which `reason` explains. */
+  latest: {
+    readonly status: MemberStatus;
+    readonly metrics: Metrics;
+    readonly clock: ClockReading | null;
+  } | null;
+  reason: string;
+  /** The last round trips over the peer link. */
+  tripsMs: readonly number[];
+  events: readonly TimelineEvent[];
+  activity: MemberActivity;
+  isAsked: boolean;
+  /** Set while a member of the first release is linked. */
+  firstRelease: FirstRelease | null;
+}
+
+/** Collects the members' reports. A member has at most one open question. */
+export class Survey {
+  /** By member id. */
+  readonly members = new Map<bigint, Surveyed>();
+  /** All members' events, oldest first. Each change makes a new array. */
+  timeline: readonly TimelineEvent[] = [];
+  readonly #sources: Sources;
+
+  constructor(sources: Sources) {
+    this.#sources = sources;
+  }
+
+  /** Call it after a time without questions. */
+  forgetStatuses(): void {
+    for (const known of this.members.values()) known.latest = null;
+  }
+
+  /** Asks every member once. Answers that come after `waitMs` count for the next round. */
+  async ask(waitMs: number): Promise<void> {
+    const { member, io, onDefect } = this.#sources;
+    const listed = member.etcd.members();
+    for (const id of this.members.keys()) {
+      if (!listed.some(({ memberId }) => memberId === id)) this.members.delete(id);
+    }
+    await new Promise<void>((resolve) => {
+      const timer = io.clock.setTimer(waitMs, resolve);
+      void Promise.all(listed.map((each) => this.#update(each).catch(onDefect))).then(() => {
+        timer.cancel();
+        resolve();
+      });
+    });
+    for (const [id, known] of this.members) {
+      if (known.latest === null || id === member.etcd.memberId) continue;
+      const { status } = known.latest;
+      // The last report of a frozen leader would show a second leader.
+      const isDeposed = known.isAsked && status.role === 'leader' && status.term < member.etcd.term;
+      if (isDeposed) known.latest = null;
+    }
+  }
+
+  async #update(member: ClusterMember): Promise<void> {
+    const { clock } = this.#sources.io;
+    const known = this.members.get(member.memberId) ?? unknown();
+    this.members.set(member.memberId, known);
+    if (known.isAsked) return;
+    known.isAsked = true;
+    const startMs = clock.wallMs();
+    const report = await this.#fetch(member, known).finally(() => {
+      known.isAsked = false;
+    });
+    if (report === null) {
+      known.latest = null;
+      return;
+    }
+    const uncertaintyMs = (clock.wallMs() - startMs) / 2;
+    const metrics = new Metrics(report.metrics);
+    const seconds = metrics.value('quorate_clock_seconds');
+    const offsetMs = (seconds ?? 0) * 1000 - startMs - uncertaintyMs;
+    known.latest = {
+      status: decodeStatus(Buffer.from(report.status, 'base64')),
+      metrics,
+      clock: seconds === null ? null : { offsetMs, uncertaintyMs },
+    };
+    if (report.activity !== null) {
+      const points = [...known.activity.points, ...report.activity.points];
+      known.activity = { ...report.activity, points: points.slice(-DASHBOARD_LIMITS.pointsMax) };
+    }
+    if (report.events === null) return;
+    known.events = report.events;
+    this.timeline = mergedEvents(Array.from(this.members.values(), ({ events }) => events));
+  }
+
+  async #fetch({ memberId, clientUrls }: ClusterMember, known: Surveyed): Promise<Report | null> {
+    const { config, peers, links, io, options } = this.#sources;
+    const event = known.events.at(-1) ?? null;
+    const pointMs = known.activity.points.at(-1)?.[0] ?? 0;
+    if (memberId === config.memberId) return reportOf(this.#sources, { event, pointMs });
+    if (!links()?.connectedPeers().includes(memberId)) {
+      known.reason = `${config.name} has no link to it`;
+      known.firstRelease = null;
+      return null;
+    }
+    if (!peers.understands(memberId)) {
+      known.firstRelease ??= new FirstRelease();
+      return await known.firstRelease.ask(clientUrls[0] ?? '', options).catch((error: Error) => {
+        known.reason = error.message;
+        return null;
+      });
+    }
+    known.firstRelease = null;
+    known.reason = `${config.name} gets no reply`;
+    const startMs = io.clock.nowMs();
+    const report = await peers.ask<Report>(memberId, { type: 'report', event, pointMs });
+    const tripMs = io.clock.nowMs() - startMs;
+    if (report !== null) known.tripsMs = [...known.tripsMs, tripMs].slice(-TRIPS_KEPT);
+    return report;
+  }
+}
+
+function unknown(): Surveyed {
+  return {
+    ...{ latest: null, reason: 'no reply yet', tripsMs: [], events: [] },
+    ...{ activity: { points: [], slow: [], busy: [] }, isAsked: false, firstRelease: null },
+  };
+}
+
+/** Every member reports an election when it learns of it. The earliest report counts. */
+function mergedEvents(lists: readonly (readonly TimelineEvent[])[]): TimelineEvent[] {
+  const lasting = lists.flatMap((events) =>
+    events.filter(({ kind, atMs }, at) => {
+      const next = events[at + 1];
+      return kind !== 'leaderless' || next === undefined || next.atMs - atMs > ELECTION_MS;
+    }),
+  );
+  const terms = new Set<number>();
+  return lasting
+    .sort((a, b) => a.atMs - b.atMs)
+    .filter(({ term }) => term === undefined || (!terms.has(term) && terms.add(term)));
+}

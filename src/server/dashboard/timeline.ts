@@ -1,0 +1,127 @@
+import { appendFile, readFile, writeFile } from 'node:fs/promises';
+import type { TimelineEvent } from '../../dashboard/index.ts';
+import type { Io, Log, LogFields } from '../../io/index.ts';
+import { DASHBOARD_LIMITS } from './limits.ts';
+
+/*
+ * The file TIMELINE has one event a line: `MILLISECONDS KIND MEMBER [TERM];`. No decision depends
+ * on it, so it is not synced, and damaged lines are skipped.
+ */
+export const TIMELINE_FILE = 'TIMELINE';
+
+type Kind = TimelineEvent['kind'];
+
+/** Log messages that are events. */
+const LOGGED: ReadonlyMap<string, Kind> = new Map([
+  ['leader', 'elected'],
+  ['no leader', 'leaderless'],
+  ['snapshot: sending', 'snapshotSent'],
+  ['snapshot: installed', 'snapshotInstalled'],
+  ['snapshot: streaming', 'backup'],
+]);
+const KINDS: readonly Kind[] = [...LOGGED.values(), 'started', 'recovered', 'stopped'];
+const LINE = new RegExp(`^(\\d{1,15}) (${KINDS.join('|')}) ([0-9a-f]{1,16})(?: (\\d+))?;$`, 'gm');
+const { eventsMax } = DASHBOARD_LIMITS;
+
+/** The elections, starts and snapshots that this member saw, also before its last start. */
+export class Timeline {
+  /** Oldest first. Each change makes a new array. */
+  events: readonly TimelineEvent[] = [];
+  /** The member's log. Events are taken from its lines, at every log level. */
+  readonly log: Log;
+  readonly #io: Pick<Io, 'clock' | 'log'>;
+  /** Null before `begin` and after `close`. */
+  #member: string | null = null;
+  /** An election from before `begin`. A sole member elects itself while it opens. */
+  #early: LogFields | null = null;
+  #path: string | null = null;
+  #linesInFile = 0;
+  #hasWarned = false;
+  #work: Promise<void> = Promise.resolve();
+
+  constructor(io: Pick<Io, 'clock' | 'log'>) {
+    this.#io = io;
+    const tapped =
+      (level: keyof Log): Log['info'] =>
+      (...line) => {
+        const kind = LOGGED.get(line[0]);
+        if (kind !== undefined) this.#record(kind, line[1]);
+        io.log[level](...line);
+      };
+    const [debug, info] = [tapped('debug'), tapped('info')];
+    this.log = { debug, info, warn: tapped('warn'), error: tapped('error') };
+  }
+
+  /** Starts recording. The member must hold the directory's lock. Null keeps no file. */
+  begin(memberId: bigint, directory: string | null): void {
+    this.#member = memberId.toString(16);
+    this.#path = directory === null ? null : `${directory}/${TIMELINE_FILE}`;
+    this.#queue(() => this.#load());
+    this.#record('started');
+    if (this.#early !== null) this.#record('elected', this.#early);
+  }
+
+  async close(): Promise<void> {
+    this.#record('stopped');
+    this.#member = null;
+    await this.#work;
+  }
+
+  #record(kind: Kind, fields: LogFields = {}): void {
+    if (this.#member === null) {
+      if (kind === 'elected') this.#early = fields;
+      return;
+    }
+    const atMs = Math.round(this.#io.clock.wallMs());
+    const event: TimelineEvent =
+      kind === 'elected'
+        ? { atMs, kind, member: String(fields['leader']), term: Number(fields['term']) }
+        : { atMs, kind, member: this.#member };
+    this.#queue(() => {
+      const hadCrashed =
+        kind === 'started' && (this.events.at(-1)?.kind ?? 'stopped') !== 'stopped';
+      return this.#keep(hadCrashed ? { ...event, kind: 'recovered' } : event);
+    });
+  }
+
+  async #load(): Promise<void> {
+    if (this.#path === null) return;
+    await appendFile(this.#path, '', { mode: 0o600 });
+    const lines = [...(await readFile(this.#path, 'latin1')).matchAll(LINE)];
+    this.#linesInFile = lines.length;
+    this.events = lines.slice(-eventsMax).map(([, atMs, kind, member = '', term]) => ({
+      ...{ atMs: Number(atMs), kind: kind as Kind, member },
+      ...(term === undefined ? {} : { term: Number(term) }),
+    }));
+  }
+
+  async #keep(event: TimelineEvent): Promise<void> {
+    const events = [...this.events, event].slice(-eventsMax);
+    try {
+      await this.#save(event, events);
+    } finally {
+      this.events = events;
+    }
+  }
+
+  async #save(event: TimelineEvent, events: readonly TimelineEvent[]): Promise<void> {
+    if (this.#path === null) return;
+    if (++this.#linesInFile <= 2 * eventsMax) {
+      return await appendFile(this.#path, lineOf(event), { mode: 0o600 });
+    }
+    await writeFile(this.#path, events.map(lineOf).join(''), { mode: 0o600 });
+    this.#linesInFile = events.length;
+  }
+
+  #queue(step: () => Promise<void>): void {
+    this.#work = this.#work.then(step).catch(({ message }: Error) => {
+      if (!this.#hasWarned) this.#io.log.warn(`the dashboard's timeline is not saved: ${message}`);
+      this.#hasWarned = true;
+    });
+  }
+}
+
+/** The line break comes first, so that a torn line cannot damage the next one. */
+function lineOf({ atMs, kind, member, term }: TimelineEvent): string {
+  return `\n${atMs} ${kind} ${member}${term === undefined ? '' : ` ${term}`};`;
+}

@@ -1,0 +1,39 @@
+import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
+import { collectDefaultMetrics, Gauge, type Registry } from 'prom-client';
+
+/** Time between two probes of the event loop. Each one wakes an idle member. */
+const PROBE_MS = 100;
+/** prom-client's own probe cannot be turned off, and it reports its interval as lag. */
+const NEVER_MS = 2 ** 31 - 1;
+
+type Reading = (delays: IntervalHistogram) => number;
+
+const lagNs = (delayNs: number): number => Math.max(0, delayNs - PROBE_MS * 1e6);
+
+const LAGS_NS: Readonly<Record<string, Reading>> = {
+  min: ({ min }) => lagNs(min),
+  max: ({ max }) => lagNs(max),
+  mean: ({ mean }) => lagNs(mean),
+  stddev: ({ stddev }) => stddev,
+  p50: (delays) => lagNs(delays.percentile(50)),
+  p90: (delays) => lagNs(delays.percentile(90)),
+  p99: (delays) => lagNs(delays.percentile(99)),
+};
+
+/** Registers Node's usual metrics. Call the result before each scrape. */
+export function registerProcess(registry: Registry): () => void {
+  collectDefaultMetrics({ register: registry, eventLoopMonitoringPrecision: NEVER_MS });
+  const delays = monitorEventLoopDelay({ resolution: PROBE_MS });
+  delays.enable();
+  const gauges = Object.entries(LAGS_NS).map(([kind, read]) => {
+    const name = `nodejs_eventloop_lag_${kind}_seconds`;
+    const help = `Lag of the event loop since the last scrape: ${kind}.`;
+    registry.removeSingleMetric(name);
+    return { gauge: new Gauge({ name, help, registers: [registry] }), read };
+  });
+  return () => {
+    if (delays.count === 0) return;
+    for (const { gauge, read } of gauges) gauge.set(read(delays) / 1e9);
+    delays.reset();
+  };
+}

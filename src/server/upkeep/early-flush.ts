@@ -1,0 +1,60 @@
+import type { Clock, Timer } from '../../io/index.ts';
+
+/** Fewer unflushed bytes are not worth a commit. */
+const BYTES_MIN = 256 * 1024;
+/** More unflushed bytes mean a heavy load. The replica's large flushes are cheaper then. */
+const BYTES_MAX = 4 * 1024 * 1024;
+const DELAY_MS = 500;
+/** A compaction removes rows much faster than clients write them. */
+const COMPACTING_DELAY_MS = 10;
+
+interface FlushedState {
+  readonly unflushedBytes: number;
+  readonly durable: { readonly index: number };
+  readonly machine: { readonly compacting: boolean };
+  flush(done: (error: Error | null) => void): void;
+}
+
+/**
+ * Keeps flushes small under a moderate load. LMDB takes all rows of a commit in one turn, so a
+ * flush of full size delays every request by tens of milliseconds.
+ */
+export class EarlyFlush {
+  readonly #clock: Clock;
+  readonly #state: FlushedState;
+  /** Set from the start of the delay until the flush has ended. */
+  #timer: Timer | null = null;
+  /** The durable index at which a flush failed. The replica retries or stops. */
+  #failedIndex: number | null = null;
+  #isClosed = false;
+
+  constructor(clock: Clock, state: FlushedState) {
+    this.#clock = clock;
+    this.#state = state;
+  }
+
+  afterApply(): void {
+    if (this.#timer !== null || this.#isClosed) return;
+    const { unflushedBytes, durable, machine } = this.#state;
+    if (unflushedBytes < BYTES_MIN || durable.index === this.#failedIndex) return;
+    const delayMs = machine.compacting ? COMPACTING_DELAY_MS : DELAY_MS;
+    this.#timer = this.#clock.setTimer(delayMs, () => this.#maybeFlush(durable.index));
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#timer?.cancel();
+  }
+
+  #maybeFlush(durableIndex: number): void {
+    const state = this.#state;
+    if (state.durable.index !== durableIndex || state.unflushedBytes > BYTES_MAX) {
+      this.#timer = null;
+      return;
+    }
+    state.flush((error) => {
+      if (error !== null) this.#failedIndex = state.durable.index;
+      this.#timer = null;
+    });
+  }
+}

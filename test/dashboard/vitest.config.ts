@@ -1,0 +1,14 @@
+import { defineConfig } from 'vitest/config';
+
+/** `npm run test:dashboard`: needs Chromium, so only CI runs it. */
+// biome-ignore lint/style/noDefaultExport: vitest reads it
+export default defineConfig({
+  test: {
+    globalSetup: ['test/global-setup.ts', 'test/dashboard/setup.ts'],
+    include: ['test/dashboard/{cluster,access,demo}.ts'],
+    testTimeout: 120_000,
+    hookTimeout: 120_000,
+    expect: { poll: { timeout: 30_000, interval: 100 } },
+    maxWorkers: 2,
+  },
+});

@@ -1,0 +1,101 @@
+/* Keys and values are bytes. These functions show them without loss, and read typed ones. */
+
+/** Text, or the `\xNN` escapes of bytes that are invisible or not UTF-8. */
+export interface Piece {
+  readonly text: string;
+  readonly isEscape: boolean;
+}
+
+export type Format = 'Text' | 'JSON' | 'Bytes';
+
+const DECODER = new TextDecoder('utf-8', { ignoreBOM: true });
+const INVISIBLE = /[\p{C}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}\ufffd]/u;
+const INDENT_MAX = 20;
+
+export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
+  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+}
+
+export function toBase64(bytes: Uint8Array): string {
+  return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+}
+
+/** `hasLines` keeps line breaks and tabs. */
+export function piecesOf(bytes: Uint8Array, hasLines: boolean): Piece[] {
+  const pieces: { text: string; isEscape: boolean }[] = [];
+  for (let at = 0; at < bytes.length; ) {
+    const byte = bytes[at] ?? 0;
+    const length = byte < 0xc0 ? 1 : byte < 0xe0 ? 2 : byte < 0xf0 ? 3 : 4;
+    const character =
+      byte < 0x80 ? String.fromCharCode(byte) : DECODER.decode(bytes.subarray(at, at + length));
+    const isEscape = INVISIBLE.test(character) && !(hasLines && '\n\t'.includes(character));
+    const text = isEscape ? `\\x${hex(byte)}` : character;
+    const last = pieces.at(-1);
+    if (last?.isEscape === isEscape) last.text += text;
+    else pieces.push({ text, isEscape });
+    at += isEscape ? 1 : length;
+  }
+  return pieces;
+}
+
+/** The text that `parseEscaped` turns into these bytes. */
+export function escaped(bytes: Uint8Array, hasLines: boolean): string {
+  return piecesOf(bytes, hasLines)
+    .map(({ text, isEscape }) => (isEscape ? text : text.replace(/\\(?=x[\da-fA-F]{2})/g, '\\x5c')))
+    .join('');
+}
+
+/** `\xNN` is one byte. All other text is literal. @throws Error for a lone surrogate. */
+export function parseEscaped(text: string): Uint8Array {
+  if (/\p{Cs}/u.test(text)) throw new Error('a lone surrogate is not UTF-8: type bytes as \\xNN');
+  const parts = text.split(/\\x([\da-fA-F]{2})/);
+  return Uint8Array.from(
+    parts.flatMap((part, at) => (at % 2 === 1 ? Number.parseInt(part, 16) : [...utf8(part)])),
+  );
+}
+
+/** The bytes to display. Null if the value is not JSON. */
+export function formatted(bytes: Uint8Array, format: Format): Uint8Array | null {
+  if (format === 'Text') return bytes;
+  if (format === 'Bytes') return utf8(hexLines(bytes));
+  try {
+    const text = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(bytes);
+    JSON.parse(text);
+    return utf8(indented(text));
+  } catch (error) {
+    if (error instanceof SyntaxError || error instanceof TypeError) return null;
+    throw error;
+  }
+}
+
+/** Changes only white space. `JSON.stringify` would round large numbers and drop repeated names. */
+function indented(json: string): string {
+  let depth = 0;
+  const line = (): string => `\n${'  '.repeat(Math.min(depth, INDENT_MAX))}`;
+  return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|\[\]|[{}[\],:]|\s+/g, (token) => {
+    if (token === '{' || token === '[') depth++;
+    if (token === '}' || token === ']') {
+      depth--;
+      return line() + token;
+    }
+    if (token === '{' || token === '[' || token === ',') return token + line();
+    return token === ':' ? ': ' : token.trim();
+  });
+}
+
+function hexLines(bytes: Uint8Array): string {
+  const lines: string[] = [];
+  for (let at = 0; at < bytes.length; at += 16) {
+    const row = Array.from(bytes.subarray(at, at + 16), hex).join(' ');
+    lines.push(`${at.toString(16).padStart(6, '0')}  ${row}`);
+  }
+  return lines.join('\n');
+}
+
+function hex(byte: number): string {
+  return byte.toString(16).padStart(2, '0');
+}
+
+function utf8(text: string): Uint8Array {
+  return new TextEncoder().encode(text);
+}

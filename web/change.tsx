@@ -1,0 +1,78 @@
+import type { ComponentChildren, VNode } from 'preact';
+import { useLayoutEffect, useRef, useState } from 'preact/hooks';
+import type { Done } from '../src/dashboard/protocol.ts';
+import { Alert, Button, fieldsOf, useAction } from './parts.tsx';
+
+export interface Preview {
+  readonly shown: ComponentChildren;
+  /** Sends exactly the change that is shown. */
+  readonly apply: () => Promise<Done>;
+}
+
+/** A change that the visitor has begun. It keeps the revision or term of that moment. */
+export interface Change {
+  readonly title: string;
+  /** Without fields, the dialog starts at the preview. */
+  readonly fields?: VNode;
+  readonly preview: (field: (name: string) => string) => Preview;
+}
+
+/** Every change passes this dialog: fields, preview, result. */
+export function ChangeDialog(props: {
+  change: Change;
+  onClose: (wasSent: boolean) => void;
+}): VNode {
+  const { title, fields, preview: previewOf } = props.change;
+  const dialog = useRef<HTMLDialogElement>(null);
+  const wasSent = useRef(false);
+  const [preview, setPreview] = useState(() => (fields ? null : previewOf(() => '')));
+  const [done, setDone] = useState<Done | null>(null);
+  const { run, error, isBusy } = useAction();
+  useLayoutEffect(() => dialog.current?.showModal(), []);
+  // The focus moves to the text, so that a second Enter does not apply an unread preview.
+  useLayoutEffect(() => {
+    dialog.current?.querySelector<HTMLElement>(preview ? '.preview' : 'input, textarea')?.focus();
+  }, [preview, done]);
+  const submit = (event: Event): void => {
+    const field = fieldsOf(event);
+    run(async () => {
+      if (preview === null) return setPreview(previewOf(field));
+      wasSent.current = true;
+      setDone(await preview.apply());
+    });
+  };
+  return (
+    <dialog ref={dialog} aria-label={title} onClose={() => props.onClose(wasSent.current)}>
+      <form onSubmit={submit}>
+        <h2>{title}</h2>
+        <div class="stack" hidden={preview !== null}>
+          {fields}
+        </div>
+        {preview && (
+          <section class="stack preview" aria-label="Preview" tabIndex={-1}>
+            {preview.shown}
+          </section>
+        )}
+        <Alert text={error} />
+        {done && (
+          <p class="alert well" role="alert">
+            {done.text}
+          </p>
+        )}
+        <div class="tools">
+          <Button onClick={() => dialog.current?.close()}>
+            {wasSent.current ? 'Close' : 'Cancel'}
+          </Button>
+          {fields && preview && !done && (
+            <Button onClick={() => run(async () => setPreview(null))}>Back</Button>
+          )}
+          {!done && (
+            <button type="submit" aria-disabled={isBusy}>
+              {preview ? 'Apply' : 'Preview'}
+            </button>
+          )}
+        </div>
+      </form>
+    </dialog>
+  );
+}

@@ -1,0 +1,105 @@
+import type { VNode } from 'preact';
+import type { ShownKey, Version } from '../src/dashboard/protocol.ts';
+import { call } from './api.ts';
+import { escaped, parseEscaped, toBase64 } from './bytes.ts';
+import type { Change, Preview } from './change.tsx';
+import { Name } from './parts.tsx';
+import { Difference, fetchValue } from './value.tsx';
+import { size } from './words.ts';
+
+/* The changes of a key. `newest` is the version on the page, which the member checks. */
+
+export function createKey(): Change {
+  return {
+    title: 'New key',
+    fields: (
+      <>
+        <label>
+          Key <input name="key" spellcheck={false} autocapitalize="off" required />
+        </label>
+        <ValueField text="" />
+      </>
+    ),
+    preview(field) {
+      const key = toBase64(parseEscaped(field('key')));
+      return putPreview({ key, revision: 0 }, new Uint8Array(0), parseEscaped(field('value')));
+    },
+  };
+}
+
+export async function editKey(newest: Version): Promise<Change> {
+  const before = await fetchValue(newest);
+  return {
+    title: 'Edit the value',
+    fields: <ValueField text={escaped(before, true)} />,
+    preview: (field) => putPreview(shownOf(newest), before, parseEscaped(field('value'))),
+  };
+}
+
+export async function appendToKey(newest: Version): Promise<Change> {
+  const before = await fetchValue(newest);
+  return {
+    title: 'Append to the value',
+    fields: <ValueField text="" />,
+    preview(field) {
+      const added = parseEscaped(field('value'));
+      return {
+        shown: putPreview(shownOf(newest), before, Uint8Array.from([...before, ...added])).shown,
+        apply: () => call('Append', { ...shownOf(newest), value: toBase64(added) }),
+      };
+    },
+  };
+}
+
+export async function restoreKey(newest: Version, old: Version): Promise<Change> {
+  const [before, after] = await Promise.all([fetchValue(newest), fetchValue(old)]);
+  return {
+    title: `Restore revision ${old.id.revision}`,
+    preview: () => putPreview(shownOf(newest), before, after),
+  };
+}
+
+export async function deleteKey(newest: Version): Promise<Change> {
+  const shown = (
+    <p>
+      This deletes <Name of={newest.key} /> ({size(newest.bytes)}), if it is still at revision{' '}
+      {newest.id.revision}. You can restore it until its history is compacted.
+    </p>
+  );
+  return {
+    title: 'Delete the key',
+    preview: () => ({ shown, apply: () => call('Delete', shownOf(newest)) }),
+  };
+}
+
+function putPreview({ key, revision }: ShownKey, before: Uint8Array, after: Uint8Array): Preview {
+  const condition = revision === 0 ? 'does not exist' : `is still at revision ${revision}`;
+  return {
+    shown: (
+      <>
+        <p>
+          This writes <Name of={key} /> ({size(after.length)}), if it {condition}.
+        </p>
+        <Difference before={before} after={after} format="Text" />
+      </>
+    ),
+    apply: () => call('Put', { key, revision, value: toBase64(after) }),
+  };
+}
+
+function shownOf({ key, id, bytes }: Version): ShownKey {
+  return { key, revision: bytes === null ? 0 : id.revision };
+}
+
+function ValueField({ text }: { text: string }): VNode {
+  return (
+    <>
+      <label>
+        Value <textarea name="value" rows={10} spellcheck={false} defaultValue={text} />
+      </label>
+      <p class="note">
+        Type any byte as <code>\xNN</code>. All other text is stored as it is.
+      </p>
+    </>
+  );
+}

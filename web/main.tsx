@@ -1,0 +1,145 @@
+/*
+ * The dashboard's page. It builds DOM nodes only, and never parses HTML. `npm run build` bundles it
+ * with scripts/build-page.js.
+ */
+import { render, type VNode } from 'preact';
+import { useEffect, useState } from 'preact/hooks';
+import type { View } from '../src/dashboard/protocol.ts';
+import { Activity } from './activity.tsx';
+import { hasToken, logIn, logOut } from './api.ts';
+import { Demo } from './demo.tsx';
+import { Health } from './health.tsx';
+import { Keys } from './keys.tsx';
+import { type Filter, Live } from './live.tsx';
+import { Members } from './members.tsx';
+import { Alert, Button, Card, fieldsOf, nameOf, Switches, useAction } from './parts.tsx';
+import { useStream } from './stream.ts';
+
+const TABS = {
+  members: 'Members',
+  keys: 'Keys',
+  watch: 'Watch',
+  leases: 'Leases',
+  locks: 'Locks',
+  sessions: 'Sessions',
+  activity: 'Activity',
+} as const;
+
+type Tab = keyof typeof TABS;
+
+interface Place extends Filter {
+  readonly tab: Tab;
+  /** The key that is open. */
+  readonly chosen: string | null;
+}
+
+/** The address is `#TAB` or `#keys:BASE64`. */
+function placeInAddress(): Place {
+  const [tab = '', key = ''] = location.hash.slice(1).split(':');
+  const isKey = /^[A-Za-z\d+/]+={0,2}$/.test(key) && key.length % 4 === 0;
+  const known = Object.hasOwn(TABS, tab) ? (tab as Tab) : 'members';
+  return { tab: known, chosen: isKey ? key : null, key: '', pages: [] };
+}
+
+function viewOf({ tab: type, key, pages }: Place): View {
+  if (type === 'members' || type === 'keys') return { type: 'cluster' };
+  if (type === 'activity') return { type, afterMs: {} };
+  if (type === 'watch') return { type, key, from: null };
+  return type === 'locks' ? { type, key } : { type, key, from: pages.at(-1) ?? '0' };
+}
+
+function App(): VNode {
+  const [place, setPlace] = useState(placeInAddress);
+  const [switches, setSwitches] = useState({ showsValues: false, isEditing: false });
+  const known = useStream(viewOf(place));
+  const { cluster, viewer } = known;
+  const { tab } = place;
+  const self = cluster && nameOf(cluster, cluster.self);
+  useEffect(() => addEventListener('hashchange', () => setPlace(placeInAddress())), []);
+  useEffect(() => {
+    document.title = [TABS[tab], self, 'Quorate'].filter(Boolean).join(' · ');
+  }, [tab, self]);
+  if (known.link === 'login') return <Login />;
+  const toggle = (name: keyof typeof switches, label: string): VNode => (
+    <label class="switch">
+      <input
+        type="checkbox"
+        checked={switches[name]}
+        onChange={() => setSwitches({ ...switches, [name]: !switches[name] })}
+      />
+      {label}
+    </label>
+  );
+  const content = (): VNode | null => {
+    if (cluster === undefined) return null;
+    if (tab === 'members') return <Members cluster={cluster} known={known} />;
+    if (tab === 'keys') return <Keys chosen={place.chosen} />;
+    if (tab === 'activity') return <Activity cluster={cluster} activity={known.activity} />;
+    const onFilter = (filter: Filter): void => setPlace({ ...place, ...filter });
+    return <Live key={tab} tab={tab} known={known} filter={place} onFilter={onFilter} />;
+  };
+  return (
+    <Switches.Provider value={switches}>
+      <header class={switches.isEditing ? 'editing' : undefined}>
+        <Brand member={self} />
+        <nav aria-label="Views">
+          {Object.entries(TABS).map(([id, title]) => (
+            <a key={id} href={`#${id}`} aria-current={id === tab ? 'page' : undefined}>
+              {title}
+            </a>
+          ))}
+        </nav>
+        <div class="tools">
+          {toggle('showsValues', 'Show values')}
+          {toggle('isEditing', 'Enable editing')}
+          {viewer?.user && <span class="badge">{viewer.user}</span>}
+          {hasToken() && <Button onClick={logOut}>Log out</Button>}
+        </div>
+      </header>
+      <main class={known.link} data-demo={known.isDemo}>
+        <Health known={known} />
+        {known.isDemo && cluster && <Demo cluster={cluster} />}
+        {content()}
+      </main>
+      <footer>
+        <a href="dashboard/licenses.txt">Licenses</a>
+      </footer>
+    </Switches.Provider>
+  );
+}
+
+function Brand({ member }: { member?: string | undefined }): VNode {
+  return (
+    <h1>
+      <img src="dashboard/icon.svg" alt="" width="22" height="22" /> Quorate <small>{member}</small>
+    </h1>
+  );
+}
+
+function Login(): VNode {
+  const { run, error } = useAction();
+  const submit = (event: Event): void => {
+    const field = fieldsOf(event);
+    run(() => logIn(field('user'), field('password')));
+  };
+  return (
+    <main class="login">
+      <Brand />
+      <Card title="Log in">
+        <form onSubmit={submit}>
+          <label>
+            User <input name="user" autocomplete="username" autocapitalize="off" required />
+          </label>
+          <label>
+            Password <input name="password" type="password" autocomplete="current-password" />
+          </label>
+          {!isSecureContext && <p class="note">Without TLS, the network can read your password.</p>}
+          <Alert text={error} />
+          <button type="submit">Log in</button>
+        </form>
+      </Card>
+    </main>
+  );
+}
+
+render(<App />, document.body.appendChild(document.createElement('div')));

@@ -1,0 +1,45 @@
+/* Figures for people. A dash stands for an unknown one. */
+
+export function count(value: number | null): string {
+  return value?.toLocaleString('en', { maximumFractionDigits: value < 10 ? 1 : 0 }) ?? '–';
+}
+
+export function size(bytes: number | null): string {
+  if (bytes === null) return '–';
+  const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));
+  return `${count(bytes / 1024 ** power)} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][power]}`;
+}
+
+export function duration(ms: number | null): string {
+  if (ms === null) return '–';
+  if (ms < 1_000) return `${count(ms)} ms`;
+  if (ms < 120_000) return `${count(ms / 1_000)} s`;
+  if (ms < 7_200_000) return `${Math.round(ms / 60_000)} min`;
+  return ms < 172_800_000 ? `${count(ms / 3_600_000)} h` : `${count(ms / 86_400_000)} days`;
+}
+
+/** `1:05:09` or `5:09`. */
+export function countdown(ms: number): string {
+  const seconds = Math.ceil(ms / 1_000);
+  const parts = [Math.floor(seconds / 3_600), Math.floor(seconds / 60) % 60, seconds % 60];
+  const text = parts.map((part) => String(part).padStart(2, '0')).join(':');
+  return text.replace(/^(00:)?0?/, '');
+}
+
+/** Local time, with the date unless it is today's. */
+export function time(atMs: number): string {
+  const date = new Date(atMs);
+  const clock = date.toTimeString().slice(0, 8);
+  if (date.toDateString() === new Date().toDateString()) return clock;
+  return `${date.toLocaleDateString('en', { month: 'short', day: 'numeric' })}, ${clock}`;
+}
+
+/** A member's error as a sentence. */
+export function sentence(error: unknown): string {
+  const text = (error instanceof Error ? error.message : String(error)).replace('etcdserver: ', '');
+  return `${text.charAt(0).toUpperCase()}${text.slice(1)}${text.endsWith('.') ? '' : '.'}`;
+}
+
+export function ago(ms: number): string {
+  return `${duration(Math.max(1, Math.round(ms / 1_000)) * 1_000)} ago`;
+}
