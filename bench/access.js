@@ -16,7 +16,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { processorUs } from './builds.js';
-import { CALLS, h2load, isInstalled, LOADS, leaderOf, revisionOf, startQuorate } from './wire.js';
+import { isInstalled, leaderOf, revisionOf, startQuorate } from './clusters.js';
+import { CALLS, h2load, LOADS } from './wire.js';
 
 /** Calls with login divided by calls without, for equal CPU time. */
 const GOAL = 0.9;

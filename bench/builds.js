@@ -15,7 +15,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { CALLS, h2load, isInstalled, LOADS, leaderOf, startQuorate } from './wire.js';
+import { isInstalled, leaderOf, startQuorate } from './clusters.js';
+import { CALLS, h2load, LOADS } from './wire.js';
 
 /** The time unit of /proc/PID/stat: USER_HZ (proc(5)). */
 const TICK_US = 10_000;

@@ -1,6 +1,6 @@
 /*
- * How long the checkers take for the histories that matter: 10^6 mixed calls over many keys, with
- * and without a key that everybody uses, the same with revisions, and 10^7 appends.
+ * Times the checkers on 10^6 mixed calls and on 10^7 appends. The mixed calls run with and without
+ * a shared key, and with and without revisions.
  * Run: npm run build && node --max-old-space-size=12000 bench/checker.js [scale, 1 by default]
  */
 import { checkTimedAppends } from '../dist/checker/appends.js';

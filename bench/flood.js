@@ -1,27 +1,29 @@
 /*
  * Measures how a flooding user affects another user's puts, with and without a limit on the first.
  *
- *   npm run bench -- flood                  about two minutes
+ *   npm run bench -- flood                  about three minutes
  *   npm run bench -- flood --short          a smoke run without a goal
  *
- * The calm user sends a put every few milliseconds. The busy user keeps 1,000 puts outstanding. It
- * runs at the lowest priority, as if on another machine. It uses either a clerk, which respects
- * refusals, or etcd's API, ignoring them. Rounds alternate, so background load affects all equally.
+ * The calm user sends a put every few milliseconds. The busy user keeps 1,000 puts outstanding,
+ * through a clerk or through etcd's API at all members. Rounds alternate, so background load affects
+ * all equally. Floods without a limit run last, because the members clean up after them.
  * The result is the ratio of the 99th percentiles.
  * QUORATE_BENCH_DIR: where the data goes (default: the directory for temporary files).
  */
-import { fork } from 'node:child_process';
+import { execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { constants, setPriority, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { parseArgs } from 'node:util';
-import { Client, credentials, Metadata } from '@grpc/grpc-js';
+import { parseArgs, promisify } from 'node:util';
+import { Client, credentials } from '@grpc/grpc-js';
 import { build as buildHistogram } from 'hdr-histogram-js';
 import { ProcessCluster } from '../dist/cli/cluster/index.js';
 import { Clerk, changeAccess, Login, limitUser } from '../dist/client/index.js';
+import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from '../dist/etcd/messages/auth.js';
+import { PUT_REQUEST } from '../dist/etcd/messages/kv.js';
 
 const GOAL = 2;
 const LIMIT_PER_SECOND = 500;
@@ -32,12 +34,14 @@ const VALUE = new Uint8Array(128).fill(118);
 /** The others begin when the busy user is at full speed. */
 const WARM_UP_MS = 1_000;
 
-const PHASES = [
-  { name: 'alone', busy: null, isLimited: false },
-  { name: 'beside a clerk with a limit', busy: 'clerk', isLimited: true },
-  { name: 'beside a clerk without one', busy: 'clerk', isLimited: false },
-  { name: "beside etcd's API with a limit", busy: 'etcd', isLimited: true },
-  { name: "beside etcd's API without one", busy: 'etcd', isLimited: false },
+const LIMITED = [
+  { name: 'alone', flood: null },
+  { name: 'beside a clerk with a limit', flood: clerkFlood },
+  { name: "beside etcd's API with a limit", flood: etcdFlood },
+];
+const UNLIMITED = [
+  { name: 'beside a clerk without one', flood: clerkFlood },
+  { name: "beside etcd's API without one", flood: etcdFlood },
 ];
 
 /** Resolves with an exit code: 0 if the goal was met. */
@@ -46,7 +50,7 @@ export async function benchFlood(argv) {
     args: argv,
     options: { short: { type: 'boolean', default: false } },
   });
-  const [rounds, seconds] = values.short ? [1, 1] : [4, 5];
+  const [rounds, seconds] = values.short ? [1, 1] : [6, 5];
   const directory = mkdtempSync(join(process.env.QUORATE_BENCH_DIR ?? tmpdir(), 'quorate-flood-'));
   const main = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url));
   const cluster = await ProcessCluster.start({
@@ -58,18 +62,13 @@ export async function benchFlood(argv) {
     const root = await addUsers(endpoints);
     const calm = await Clerk.connect({ endpoints, auth: { user: 'calm', password: PASSWORD } });
     await measure(calm, 2 * seconds, histogram());
-    const latencies = PHASES.map(histogram);
-    for (let round = 0; round < rounds; round++) {
-      for (const [at, { busy, isLimited }] of PHASES.entries()) {
-        const requestsPerSecond = isLimited ? LIMIT_PER_SECOND : null;
-        await limitUser(root, 'busy', { requestsPerSecond });
-        const flooder = busy === null ? null : await startFlood(busy, endpoints);
-        await measure(calm, seconds, latencies[at]);
-        await endFlood(flooder);
-      }
-    }
+    const bench = { calm, endpoints, seconds };
+    await limitUser(root, 'busy', { requestsPerSecond: LIMIT_PER_SECOND });
+    const limited = await runPhases(LIMITED, rounds, bench);
+    await limitUser(root, 'busy', { requestsPerSecond: null });
+    const unlimited = await runPhases(UNLIMITED, 1, bench);
     await calm.close();
-    return report(latencies) || values.short ? 0 : 1;
+    return report(limited, unlimited) || values.short ? 0 : 1;
   } finally {
     await cluster.close();
     rmSync(directory, { recursive: true, force: true });
@@ -99,6 +98,19 @@ async function addUsers(endpoints) {
   return { endpoints, auth: new Login({ user: 'root', password: PASSWORD }) };
 }
 
+async function runPhases(phases, rounds, { calm, endpoints, seconds }) {
+  const results = phases.map((phase) => ({ ...phase, latencies: histogram(), perSecond: 0 }));
+  for (let round = 0; round < rounds; round++) {
+    for (const result of results) {
+      const running = await result.flood?.(endpoints, seconds);
+      await sleep(WARM_UP_MS);
+      await measure(calm, seconds, result.latencies);
+      result.perSecond += ((await running?.perSecond) ?? 0) / rounds;
+    }
+  }
+  return results;
+}
+
 /** Sends a put every few milliseconds, even while earlier ones are pending. */
 async function measure(clerk, seconds, latencies) {
   const puts = [];
@@ -112,19 +124,16 @@ async function measure(clerk, seconds, latencies) {
   await Promise.all(puts);
 }
 
-function report(latencies) {
-  const p99 = latencies.map((each) => each.getValueAtPercentile(99) / 1000);
-  let isMet = true;
-  for (const [at, { name, busy, isLimited }] of PHASES.entries()) {
-    const median = latencies[at].getValueAtPercentile(50) / 1000;
-    const ratio = p99[at] / p99[0];
-    const goal = isLimited ? ` (goal: ≤ ${GOAL})` : '';
-    if (isLimited && ratio > GOAL) isMet = false;
-    const beside = busy === null ? '' : `   ${ratio.toFixed(2)} × alone${goal}`;
-    const figures = `median ${median.toFixed(2)} ms   p99 ${p99[at].toFixed(2)} ms`;
-    console.log(`flood  ${name.padEnd(32)} ${figures}${beside}`);
+function report(limited, unlimited) {
+  const ms = ({ latencies }, percentile) => latencies.getValueAtPercentile(percentile) / 1000;
+  const ratioOf = (result) => ms(result, 99) / ms(limited[0], 99);
+  for (const result of [...limited, ...unlimited]) {
+    const figures = `median ${ms(result, 50).toFixed(2)} ms   p99 ${ms(result, 99).toFixed(2)} ms`;
+    const goal = limited.includes(result) ? ` (goal: ≤ ${GOAL})` : '';
+    const beside = `   ${ratioOf(result).toFixed(2)} × alone${goal}   ${Math.round(result.perSecond)} busy puts/s`;
+    console.log(`flood  ${result.name.padEnd(32)} ${figures}${result.flood ? beside : ''}`);
   }
-  return isMet;
+  return limited.every((result) => ratioOf(result) <= GOAL);
 }
 
 /** Latencies in microseconds, up to a minute. */
@@ -138,67 +147,75 @@ function histogram() {
 
 // ── the busy user, in a process of its own ──────────────────────────────────────────────────────
 
-async function startFlood(kind, endpoints) {
-  const flooder = fork(fileURLToPath(import.meta.url), [kind, ...endpoints]);
-  await once(flooder, 'message');
-  await sleep(WARM_UP_MS);
-  return flooder;
+/** @typedef {{ perSecond: Promise<number> }} Flood It ends `seconds` after its warm-up. */
+
+/** @param {string[]} endpoints @param {number} seconds @returns {Promise<Flood>} */
+async function clerkFlood(endpoints, seconds) {
+  const child = fork(fileURLToPath(import.meta.url), [String(seconds), ...endpoints]);
+  await once(child, 'message');
+  const ended = Promise.all([once(child, 'message'), once(child, 'exit')]);
+  return { perSecond: ended.then(([[perSecond]]) => perSecond) };
 }
 
-async function endFlood(flooder) {
-  if (flooder === null) return;
-  const ended = once(flooder, 'exit');
-  flooder.kill('SIGKILL');
-  await ended;
-}
-
-async function flood(kind, endpoints) {
-  setPriority(constants.priority.PRIORITY_LOW);
+/** @param {string[]} endpoints @param {number} seconds */
+async function runClerk(endpoints, seconds) {
   const auth = { user: 'busy', password: PASSWORD };
   const clerk = await Clerk.connect({ endpoints, auth, requestTimeoutMs: 60_000 });
-  const put =
-    kind === 'clerk' ? (i) => clerk.put(`busy ${i % 1000}`, VALUE) : await etcdPuts(endpoints);
   process.send('ready');
-  const worker = async (id) => {
-    for (let i = id; ; i += OUTSTANDING) await put(i);
+  let done = 0;
+  let isOver = false;
+  const workers = Array.from({ length: OUTSTANDING }, async (_, id) => {
+    for (; !isOver; done++) await clerk.put(`busy ${id}`, VALUE);
+  });
+  await sleep(WARM_UP_MS);
+  const before = done;
+  await sleep(seconds * 1000);
+  isOver = true;
+  process.send((done - before) / seconds);
+  await Promise.all(workers);
+  await clerk.close();
+}
+
+/**
+ * Uses raw-load.js, which ignores refusals. With grpc-js, the client itself would fill a core.
+ * @param {string[]} endpoints @param {number} seconds @returns {Promise<Flood>}
+ */
+async function etcdFlood(endpoints, seconds) {
+  const put = PUT_REQUEST.encode({ key: Buffer.from('busy ..'), value: VALUE });
+  const message = Buffer.from(put);
+  const load = {
+    path: '/etcdserverpb.KV/Put',
+    token: await logIn(endpoints[0]),
+    message: message.toString('hex'),
+    keys: { at: message.indexOf('..'), count: OUTSTANDING },
+    connections: 1,
+    streams: Math.ceil(OUTSTANDING / endpoints.length),
+    warmUpSeconds: WARM_UP_MS / 1000,
+    seconds,
   };
-  await Promise.all(Array.from({ length: OUTSTANDING }, (_, id) => worker(id)));
+  const program = fileURLToPath(new URL('raw-load.js', import.meta.url));
+  const rates = endpoints.map(async (url) => {
+    const args = [program, JSON.stringify({ ...load, port: Number(new URL(url).port) })];
+    return JSON.parse((await promisify(execFile)(process.execPath, args)).stdout).perSecond;
+  });
+  return { perSecond: Promise.all(rates).then((all) => all.reduce((sum, rate) => sum + rate)) };
 }
 
-/** Sends gRPC puts to all members in turn and ignores refusals. */
-async function etcdPuts(endpoints) {
-  const clients = endpoints.map(
-    (url) => new Client(new URL(url).host, credentials.createInsecure()),
-  );
-  const ask = (client, path, fields, metadata) =>
-    new Promise((resolve) => {
-      const same = (bytes) => bytes;
-      client.makeUnaryRequest(path, same, same, messageOf(fields), metadata, (_error, answer) =>
-        resolve(answer),
-      );
-    });
-  const login = ['busy', PASSWORD];
-  const answer = await ask(clients[0], '/etcdserverpb.Auth/Authenticate', login, new Metadata());
-  const metadata = new Metadata();
-  // The token is the last field of the answer: 22 characters.
-  metadata.set('token', answer.subarray(-22).toString());
-  return (i) =>
-    ask(clients[i % clients.length], '/etcdserverpb.KV/Put', [`busy ${i % 1000}`, VALUE], metadata);
-}
-
-/** A message of short byte strings in fields 1, 2, … */
-function messageOf(fields) {
-  return Buffer.concat(
-    fields.flatMap((field, at) => {
-      const bytes = Buffer.from(field);
-      const length =
-        bytes.length < 128 ? [bytes.length] : [128 | (bytes.length & 127), bytes.length >> 7];
-      return [Buffer.from([((at + 1) << 3) | 2, ...length]), bytes];
-    }),
-  );
+/** @param {string} endpoint @returns {Promise<string>} the busy user's token */
+function logIn(endpoint) {
+  const client = new Client(new URL(endpoint).host, credentials.createInsecure());
+  return new Promise((resolve, reject) => {
+    client.makeUnaryRequest(
+      '/etcdserverpb.Auth/Authenticate',
+      (request) => Buffer.from(AUTHENTICATE_REQUEST.encode(request)),
+      (bytes) => AUTHENTICATE_RESPONSE.decode(bytes),
+      { name: 'busy', password: PASSWORD },
+      (error, answer) => (error ? reject(error) : resolve(answer.token)),
+    );
+  }).finally(() => client.close());
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const [, , kind, ...endpoints] = process.argv;
-  await flood(kind, endpoints);
+  const [, , seconds, ...endpoints] = process.argv;
+  await runClerk(endpoints, Number(seconds));
 }

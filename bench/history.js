@@ -5,9 +5,8 @@
  *   npm run bench -- history [--calls 1000000] [--keep FILE] [--seed 1]
  *
  * Twenty clerks get, put, append and compare-and-set over 5,000 keys, 1,000 calls outstanding in
- * all. Calls are written to the file as they end; when the file cannot keep up, no new call begins,
- * so memory is bounded by what is outstanding. Every answer carries a revision. The goal: a million
- * calls judged within 60 s.
+ * all. Each finished call goes to the file. New calls wait if the file is slow, which bounds the
+ * memory. Every answer carries a revision. The goal is to check a million calls within 60 s.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -181,7 +180,7 @@ async function killLeaders(cluster, file, progress) {
   }
 }
 
-/** Judges the file in a process of its own, as anybody would; returns its exit code. */
+/** Runs `quorate check` on the file and returns its exit code. */
 async function judge() {
   const startMs = performance.now();
   const child = spawn(process.execPath, [main, 'check', path], { stdio: 'inherit' });

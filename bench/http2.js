@@ -4,28 +4,28 @@
  *
  *   npm run bench -- http2
  */
-import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer as createHttp2Server } from 'node:http2';
 import { createServer } from 'node:net';
-import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 import { createGrpcServer } from '../dist/grpc/index.js';
 import { silentLog } from '../dist/io/index.js';
+import { rawLoad } from './measure.js';
 
 const SECONDS = 5;
 const OUTSTANDING = [1, 10, 100];
 const MESSAGE_BYTES = 128;
-const LOAD = fileURLToPath(new URL('./raw-load.js', import.meta.url));
 
-async function rate(port, outstanding) {
-  const args = [LOAD, port, outstanding, SECONDS, MESSAGE_BYTES].map(String);
-  const { stdout } = await promisify(execFile)(process.execPath, args);
-  return Math.round(Number(stdout));
+/** @param {number} port @param {number} streams */
+async function rate(port, streams) {
+  const call = { port, path: '/t/Echo', message: '07'.repeat(MESSAGE_BYTES) };
+  const load = { ...call, connections: 1, streams, warmUpSeconds: 1, seconds: SECONDS };
+  return Math.round((await rawLoad(load)).perSecond);
 }
 
 const grpc = createGrpcServer({
-  methods: new Map([['/t/Echo', { type: 'unary', handle: async (bytes) => bytes }]]),
+  methods: new Map([
+    ['/t/Echo', { type: 'unary', handle: (bytes, _call, reply) => reply.answer(bytes) }],
+  ]),
   log: silentLog,
 });
 const ours = createServer((socket) => grpc.handleSocket(socket)).listen(0, '127.0.0.1');

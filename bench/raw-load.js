@@ -1,120 +1,209 @@
 /*
- * Loads a gRPC server with unary calls of /t/Echo on one connection. The frames are prebuilt, so
- * the client costs almost nothing.
+ * Loads a gRPC server on loopback with unary calls. It takes a Load and prints a Result, as JSON.
  *
- * Run: node raw-load.js PORT OUTSTANDING SECONDS MESSAGE-BYTES; prints calls per second.
+ * It shares the cores with the server, so it allocates nothing per call. It patches prebuilt frames
+ * and reads only the frame headers of answers.
  */
 import { connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 
-const [port, outstanding, seconds, messageBytes] = process.argv.slice(2).map(Number);
-const WARM_UP_SECONDS = 1;
-const HEADERS = 1;
-const SETTINGS = 4;
-const PING = 6;
-const END_STREAM = 1;
+/**
+ * @typedef {object} Load
+ * @property {number} port
+ * @property {string} path
+ * @property {string} message The request in hex, at most 16,000 bytes.
+ * @property {{ at: number, count: number }} [keys] Two bytes of the message cycle through `count`.
+ * @property {string} [token] From a login.
+ * @property {number} connections
+ * @property {number} streams Calls outstanding on each connection.
+ * @property {number} [everyMs] Paces the calls and records their latencies. Needs `streams: 1`.
+ * @property {number} warmUpSeconds
+ * @property {number} seconds
+ * @property {number} [callsMin] The load continues after `seconds` until it has this many answers.
+ *
+ * @typedef {object} Result
+ * @property {number} done Successful calls, including the warm-up.
+ * @property {number} refused Failed calls. No other figure includes them.
+ * @property {number} perSecond
+ * @property {number} cpuUs This process's CPU time per call.
+ * @property {number[]} latenciesMs
+ */
 
-function frame(type, flags, stream, payload) {
-  const head = Buffer.alloc(9);
-  head.writeUIntBE(payload.length, 0, 3);
-  head[3] = type;
-  head[4] = flags;
-  head.writeUInt32BE(stream, 5);
-  return Buffer.concat([head, payload]);
-}
+// Frame types, flags and sizes of RFC 9113.
+const [DATA, HEADERS, RST_STREAM, SETTINGS, PING, GOAWAY, WINDOW_UPDATE] = [0, 1, 3, 4, 6, 7, 8];
+const [END_STREAM, ACK, END_HEADERS] = [1, 1, 4];
+const HEAD_BYTES = 9;
+const INITIAL_WINDOW_BYTES = 65_535;
+const CREDIT_BYTES = 2 ** 28;
+const PREFIX_BYTES = 5;
+/** An election fails the pending calls. The load stops only if failures far exceed successes. */
+const REFUSED_EXCESS_MAX = 10_000;
+const EMPTY = Buffer.alloc(0);
 
-/** Literals that go into the dynamic table: the first block is long, the others are indexes. */
+/** @type {Load} */
+const load = JSON.parse(process.argv[2]);
+const message = Buffer.from(load.message, 'hex');
+const body = Buffer.concat([Buffer.of(0), uint32(message.length), message]);
+
+/** The first request adds these to HPACK's table. Later requests send only their indexes. */
 const FIELDS = [
   [':authority', '127.0.0.1'],
-  [':path', '/t/Echo'],
+  [':path', load.path],
   ['content-type', 'application/grpc'],
   ['te', 'trailers'],
-  ['user-agent', 'raw-load'],
+  ...(load.token === undefined ? [] : [['token', load.token]]),
 ];
-const literal = (text) => Buffer.concat([Buffer.from([text.length]), Buffer.from(text)]);
-const firstBlock = Buffer.concat([
-  Buffer.from([0x83, 0x86]), // :method POST, :scheme http
-  ...FIELDS.map(([name, value]) =>
-    Buffer.concat([Buffer.from([0x40]), literal(name), literal(value)]),
-  ),
-]);
-const nextBlock = Buffer.from([0x83, 0x86, ...FIELDS.map((_, i) => 0x80 | (62 + 4 - i))]);
-const body = Buffer.concat([Buffer.from([0, 0, 0, 0, 0]), Buffer.alloc(messageBytes, 7)]);
-body.writeUInt32BE(messageBytes, 1);
-const requestOf = (stream, block) =>
-  Buffer.concat([frame(HEADERS, 4, stream, block), frame(0, END_STREAM, stream, body)]);
-const template = requestOf(0, nextBlock);
-const dataAt = 9 + nextBlock.length;
-
-const socket = connect(port, '127.0.0.1').setNoDelay(true);
-let stream = 1;
+const POST_HTTP = [0x83, 0x86];
+const literal = (text) => [text.length, ...Buffer.from(text)];
+const first = requestOf(FIELDS.flatMap((field) => [0x40, ...field.flatMap(literal)]));
+const template = requestOf(FIELDS.map((_, i) => 0x80 | (61 + FIELDS.length - i)));
+const dataAt = template.length - body.length - HEAD_BYTES;
+const messageAt = dataAt + HEAD_BYTES + PREFIX_BYTES;
+const input = Buffer.alloc(256 * 1024);
+const newBatch = () => Buffer.alloc(template.length * load.streams, template);
+const latenciesMs = [];
+let batch = newBatch();
+let sent = 0;
 let done = 0;
-let rest = Buffer.alloc(0);
-let owedBytes = 0;
-let answers = 0;
+let refused = 0;
+let isLoading = false;
 
-/** The next calls in one write. */
-function send(count) {
-  const bytes = Buffer.allocUnsafe(template.length * count);
-  for (let i = 0; i < count; i++) {
-    const at = i * template.length;
-    template.copy(bytes, at);
-    bytes.writeUInt32BE(stream, at + 5);
-    bytes.writeUInt32BE(stream, at + dataAt + 5);
-    stream += 2;
+class Connection {
+  #socket;
+  #stream = 3;
+  /** Calls to send as soon as the server's window has room. */
+  #due = load.streams - 1;
+  #windowBytes = INITIAL_WINDOW_BYTES - body.length;
+  #owedBytes = 0;
+  /** Messages whose trailers have not arrived. A failed call has trailers but no message. */
+  #messages = 0;
+  #rest = EMPTY;
+  #sentMs = performance.now();
+
+  constructor() {
+    const onread = { buffer: input, callback: (length) => this.#read(length) };
+    this.#socket = connect({ port: load.port, host: '127.0.0.1', noDelay: true, onread });
+    this.#socket.on('end', () => this.#socket.destroy(new Error('the server has disconnected')));
+    const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
+    const credit = frame(WINDOW_UPDATE, uint32(2 * CREDIT_BYTES));
+    this.#socket.write(Buffer.concat([preface, frame(SETTINGS, EMPTY), credit, first]));
+    sent++;
   }
-  socket.write(bytes);
+
+  send() {
+    const count = Math.min(this.#due, Math.floor(this.#windowBytes / body.length));
+    if (count === 0 || !isLoading) return;
+    const end = count * template.length;
+    const { keys } = load;
+    for (let at = 0; at < end; at += template.length) {
+      batch.writeInt32BE(this.#stream, at + 5);
+      batch.writeInt32BE(this.#stream, at + dataAt + 5);
+      if (keys !== undefined) batch.writeUInt16BE(sent % keys.count, at + messageAt + keys.at);
+      this.#stream += 2;
+      sent++;
+    }
+    this.#due -= count;
+    this.#windowBytes -= count * body.length;
+    if (load.everyMs !== undefined) this.#sentMs = performance.now();
+    this.#socket.write(end === batch.length ? batch : batch.subarray(0, end));
+    // The socket keeps the buffer if the kernel did not take all of it.
+    if (this.#socket.writableLength > 0) batch = newBatch();
+  }
+
+  /** @param {number} length of the new bytes in `input` */
+  #read(length) {
+    const end = this.#rest.length + length;
+    const bytes = end === length ? input : Buffer.concat([this.#rest, input], end);
+    let at = 0;
+    while (at + HEAD_BYTES <= end) {
+      const size = (bytes[at] << 16) | (bytes[at + 1] << 8) | bytes[at + 2];
+      const next = at + HEAD_BYTES + size;
+      if (next > end) break;
+      if (bytes[at + 3] === DATA) {
+        this.#owedBytes += size;
+        this.#messages++;
+      } else if (bytes[at + 3] !== HEADERS) this.#handleControl(bytes.subarray(at, next));
+      else if ((bytes[at + 4] & END_STREAM) !== 0) this.#handleTrailers();
+      at = next;
+    }
+    this.#rest = at === end ? EMPTY : Buffer.from(bytes.subarray(at, end));
+    if (this.#owedBytes >= CREDIT_BYTES) {
+      this.#socket.write(frame(WINDOW_UPDATE, uint32(this.#owedBytes)));
+      this.#owedBytes = 0;
+    }
+    this.send();
+  }
+
+  #handleTrailers() {
+    if (this.#messages === 0) {
+      if (++refused > done + REFUSED_EXCESS_MAX) throw new Error(`most calls of ${load.path} fail`);
+      this.#due++;
+      return;
+    }
+    this.#messages--;
+    done++;
+    if (load.everyMs === undefined) this.#due++;
+    else this.#pace();
+  }
+
+  #pace() {
+    const latencyMs = performance.now() - this.#sentMs;
+    latenciesMs.push(latencyMs);
+    const sendNext = () => {
+      this.#due++;
+      this.send();
+    };
+    setTimeout(sendNext, Math.max(0, load.everyMs - latencyMs));
+  }
+
+  /** @param {Buffer} bytes one frame */
+  #handleControl(bytes) {
+    const type = bytes[3];
+    if (type === WINDOW_UPDATE && bytes.readUInt32BE(5) === 0) {
+      this.#windowBytes += bytes.readUInt32BE(HEAD_BYTES);
+    } else if ((type === SETTINGS || type === PING) && bytes[4] !== ACK) {
+      const payload = type === PING ? bytes.subarray(HEAD_BYTES) : EMPTY;
+      this.#socket.write(frame(type, payload, { flags: ACK }));
+    } else if (type === GOAWAY || (type === RST_STREAM && bytes.readUInt32BE(HEAD_BYTES) !== 0)) {
+      throw new Error(`the server sent GOAWAY or RST_STREAM: ${bytes.toString('hex')}`);
+    }
+  }
 }
 
-socket.on('data', (chunk) => {
-  const bytes = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
-  let at = 0;
-  let ended = 0;
-  while (at + 9 <= bytes.length) {
-    const length = (bytes[at] << 16) | (bytes[at + 1] << 8) | bytes[at + 2];
-    if (at + 9 + length > bytes.length) break;
-    const type = bytes[at + 3];
-    const flags = bytes[at + 4];
-    if (type === HEADERS && (flags & END_STREAM) !== 0) ended++;
-    else if (type === 0) {
-      owedBytes += length;
-      answers++;
-    } else if (type === SETTINGS && flags === 0)
-      socket.write(frame(SETTINGS, 1, 0, Buffer.alloc(0)));
-    else if (type === PING && flags === 0) {
-      socket.write(frame(PING, 1, 0, bytes.subarray(at + 9, at + 17)));
-    } else if (type === 3 || type === 7) throw new Error(`server sent frame ${type}`);
-    at += 9 + length;
-  }
-  rest = bytes.subarray(at);
-  if (owedBytes > 20_000_000) {
-    const update = Buffer.alloc(4);
-    update.writeUInt32BE(owedBytes);
-    socket.write(frame(8, 0, 0, update));
-    owedBytes = 0;
-  }
-  done += ended;
-  if (ended > 0) send(ended);
-});
+const connections = Array.from({ length: load.connections }, () => new Connection());
+// A busy server accepts connections slowly, so the load starts after each has its first answer.
+while (done + refused < sent) await sleep(5);
+isLoading = true;
+for (const connection of connections) connection.send();
+await sleep(load.warmUpSeconds * 1_000);
+latenciesMs.length = 0;
+const before = { done, ms: performance.now(), cpu: process.cpuUsage() };
+await sleep(load.seconds * 1_000);
+while (done - before.done < (load.callsMin ?? 1)) await sleep(10);
+const calls = done - before.done;
+const perSecond = (1_000 * calls) / (performance.now() - before.ms);
+const { user, system } = process.cpuUsage(before.cpu);
+// Pending calls would disturb the next measurement.
+isLoading = false;
+while (done + refused < sent) await sleep(5);
+const result = { done, refused, perSecond, cpuUs: (user + system) / calls, latenciesMs };
+process.stdout.write(JSON.stringify(result), () => process.exit(0));
 
-socket.on('connect', () => {
-  const window = Buffer.from([0x40, 0, 0, 0]);
-  socket.write(
-    Buffer.concat([
-      Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'),
-      frame(SETTINGS, 0, 0, Buffer.alloc(0)),
-      frame(8, 0, 0, window),
-      requestOf(1, firstBlock),
-    ]),
-  );
-  stream = 3;
-  if (outstanding > 1) send(outstanding - 1);
-  setTimeout(() => {
-    const before = done;
-    const beganMs = performance.now();
-    setTimeout(() => {
-      if (answers < done) throw new Error(`${done} calls ended, ${answers} with an answer`);
-      console.log((done - before) / ((performance.now() - beganMs) / 1000));
-      process.exit(0);
-    }, seconds * 1000);
-  }, WARM_UP_SECONDS * 1000);
-});
+/** @param {number[]} fields in HPACK */
+function requestOf(fields) {
+  return Buffer.concat([
+    frame(HEADERS, Buffer.from([...POST_HTTP, ...fields]), { flags: END_HEADERS, stream: 1 }),
+    frame(DATA, body, { flags: END_STREAM, stream: 1 }),
+  ]);
+}
+
+/** @param {number} type @param {Buffer} payload */
+function frame(type, payload, { flags = 0, stream = 0 } = {}) {
+  const length = uint32(payload.length).subarray(1);
+  return Buffer.concat([length, Buffer.of(type, flags), uint32(stream), payload]);
+}
+
+/** @param {number} value */
+function uint32(value) {
+  return Buffer.of(value >>> 24, value >>> 16, value >>> 8, value);
+}

@@ -13,13 +13,16 @@
  * so read the ratios.
  * QUORATE_BENCH_DIR: where the data goes (default: the directory for temporary files).
  */
-import { spawn, spawnSync } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
-import { fileURLToPath, pathToFileURL } from 'node:url';
+import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { isInstalled, leaderOf, revisionOf, startEtcd, startQuorate } from './clusters.js';
+import { distOf } from './usage.js';
+
+export { isInstalled, leaderOf, startQuorate };
 
 const KEY = Buffer.from('wire-bench-key-1');
 const VALUE = Buffer.alloc(128, 'v');
@@ -45,10 +48,11 @@ export async function benchWire(argv) {
     options: {
       short: { type: 'boolean', default: false },
       seconds: { type: 'string' },
-      dist: { type: 'string', default: fileURLToPath(new URL('../dist', import.meta.url)) },
+      dist: { type: 'string' },
     },
   });
   const seconds = Number(values.seconds ?? (values.short ? 1 : 5));
+  const dist = distOf(values.dist);
   const missing = ['h2load', 'etcd'].filter((program) => !isInstalled(program));
   if (missing.length > 0) {
     console.error(
@@ -60,8 +64,8 @@ export async function benchWire(argv) {
   const directory = mkdtempSync(join(process.env.QUORATE_BENCH_DIR ?? tmpdir(), 'quorate-wire-'));
   const systems = [];
   try {
-    systems.push({ name: 'quorate', ...(await startQuorate(directory, resolve(values.dist))) });
-    systems.push({ name: 'etcd', ...(await startEtcd(directory, resolve(values.dist))) });
+    systems.push({ name: 'quorate', ...(await startQuorate(directory, dist)) });
+    systems.push({ name: 'etcd', ...(await startEtcd(directory, dist)) });
     for (const { name, body } of CALLS) writeFileSync(join(directory, `${name}.bin`), body);
     if (!values.short) await warmUp(systems, directory);
     return (await measureAll(systems, { directory, seconds })) || values.short ? 0 : 1;
@@ -69,10 +73,6 @@ export async function benchWire(argv) {
     for (const { close } of systems) await close();
     rmSync(directory, { recursive: true, force: true });
   }
-}
-
-export function isInstalled(program) {
-  return spawnSync(program, ['--version'], { stdio: 'ignore' }).error === undefined;
 }
 
 async function warmUp(systems, directory) {
@@ -146,98 +146,7 @@ export async function h2load(url, { bodyPath, path, load, seconds, calls, token 
   };
 }
 
-// ── the two systems ─────────────────────────────────────────────────────────────────────────────
-
-function tools(dist) {
-  return import(pathToFileURL(join(dist, 'cli/cluster/index.js')).href);
-}
-
-/** @param flags for node. */
-export async function startQuorate(directory, dist, flags = []) {
-  const { ProcessCluster } = await tools(dist);
-  const cluster = await ProcessCluster.start({
-    command: [process.execPath, ...flags, join(dist, 'cli/main.js'), 'serve'],
-    directory: join(directory, 'quorate'),
-  });
-  const pids = [...cluster.members.values()].map(({ pid }) => pid);
-  return { urls: cluster.endpoints, pids, close: () => cluster.close() };
-}
-
-async function startEtcd(directory, dist) {
-  const { findFreePorts } = await tools(dist);
-  const ports = await findFreePorts(6);
-  const members = [0, 1, 2].map((i) => ({
-    name: `e${i + 1}`,
-    client: `http://127.0.0.1:${ports[2 * i]}`,
-    peer: `http://127.0.0.1:${ports[2 * i + 1]}`,
-  }));
-  const cluster = members.map(({ name, peer }) => `${name}=${peer}`).join(',');
-  const processes = members.map(({ name, client, peer }) => {
-    const flags = {
-      name,
-      'data-dir': join(directory, name),
-      'listen-client-urls': client,
-      'advertise-client-urls': client,
-      'listen-peer-urls': peer,
-      'initial-advertise-peer-urls': peer,
-      'initial-cluster': cluster,
-      'quota-backend-bytes': String(8 * 1024 ** 3),
-      'log-level': 'error',
-    };
-    const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
-    return spawn('etcd', args, { stdio: 'ignore' });
-  });
-  const urls = members.map(({ client }) => client);
-  const close = async () => {
-    const exits = processes.filter(({ exitCode }) => exitCode === null).map((p) => once(p, 'exit'));
-    for (const each of processes) each.kill('SIGKILL');
-    await Promise.all(exits);
-  };
-  try {
-    await untilServed(urls);
-  } catch (error) {
-    await close();
-    throw error;
-  }
-  return { urls, close };
-}
-
-/** Resolves when all of them know a leader; rejects after 30 seconds. */
-async function untilServed(urls) {
-  const endMs = Date.now() + 30_000;
-  for (;;) {
-    const answers = await Promise.allSettled(urls.map((url) => fetch(`${url}/health`)));
-    if (answers.every(({ value }) => value?.ok)) return;
-    if (Date.now() > endMs) throw new Error('etcd did not start within 30 seconds');
-    await new Promise((resolve) => setTimeout(resolve, 100));
-  }
-}
-
-/** Reads the leader and revision through the JSON gateway, which both systems have. */
-async function statusOf(url, token) {
-  const headers = token === undefined ? {} : { authorization: token };
-  const answer = await fetch(`${url}/v3/maintenance/status`, {
-    method: 'POST',
-    body: '{}',
-    headers,
-  });
-  return answer.json();
-}
-
-export async function leaderOf({ name, urls, token }) {
-  for (const url of urls) {
-    const { header, leader } = await statusOf(url, token);
-    if (header === undefined) throw new Error(`${name} has no JSON gateway: npm run build first`);
-    if (header.member_id === leader) return url;
-  }
-  throw new Error(`no member of ${name} leads`);
-}
-
-export async function revisionOf(url, token) {
-  return Number((await statusOf(url, token)).header.revision);
-}
-
-/** A gRPC message of fields that are bytes, each below 128 bytes of header. */
+/** Encodes a gRPC message whose fields are byte strings, each shorter than 16 KiB. */
 function grpc(...fields) {
   const message = Buffer.concat(fields.flatMap(([number, bytes]) => field(number, bytes)));
   const prefix = Buffer.alloc(5);
