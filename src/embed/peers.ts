@@ -11,7 +11,7 @@ import {
   TlsError,
   tlsNetwork,
 } from '../io/index.ts';
-import { askTerms, type Closers, floorOf, hasHistory, isNewCluster } from '../server/shared.ts';
+import { askTerms, type Closers, emptyStartOf, hasHistory } from '../server/shared.ts';
 import {
   type Lineage,
   openTransport,
@@ -91,7 +91,7 @@ export async function askFloorTerm(
   if (membersMax === 1) return null;
   const others = members.filter((member) => member.memberId !== memberId);
   let isReported = false;
-  const answers = await askTerms(
+  const { floorTerm } = await askTerms(
     {
       ...{ name, memberId, directory, clock, log, signal },
       voters: confState.voters,
@@ -109,11 +109,8 @@ export async function askFloorTerm(
         const needed = isOld ? 'all other members, with their data' : 'a majority of the members';
         log.warn(`${directory} is empty, so the start waits for ${needed}`, { silent });
       }
-      if (isOld) return floorOf(heard, { membersMax, needsAll: true }) !== null;
-      return isNewCluster(heard, { membersMax, isLate: elapsedMs >= timing.electionTimeoutMs / 2 });
+      return emptyStartOf(heard, { membersMax, isLate: elapsedMs >= timing.electionTimeoutMs / 2 });
     },
   );
-  if (!hasHistory(answers)) return null;
-  // Answers that came after the decision for a new cluster may be too few for a floor.
-  return floorOf(answers, { membersMax, needsAll: true }) ?? (await askFloorTerm(peers, signal));
+  return floorTerm;
 }

@@ -8,5 +8,5 @@ export { handOver } from './member/hand-over.ts';
 export { ConfigError } from './options.ts';
 export { localhostAddress } from './own-address.ts';
 export { askTerms } from './recovery/ask-terms.ts';
-export { floorOf, hasHistory, isNewCluster } from './recovery/floor.ts';
+export { emptyStartOf, hasHistory } from './recovery/floor.ts';
 export { bindAddress, parseUrl } from './url.ts';

@@ -1,4 +1,4 @@
-import type { Clock, Log } from '../../io/index.ts';
+import type { Clock, Log, Timer } from '../../io/index.ts';
 import { deferred } from '../../lib/index.ts';
 import type { MemberId, Message, PreVote } from '../../raft/index.ts';
 import type { Lineage } from '../../transport/index.ts';
@@ -94,77 +94,79 @@ export interface AskOptions {
   readonly signal: AbortSignal | undefined;
 }
 
+/** Draws a conclusion from the answers so far. Null if they are not enough. */
+export type Decide<T> = (answers: Answers, elapsedMs: number) => T | null;
+
 /**
- * Asks every other member until `isEnough`, which is called after each answer and periodically. The
- * highest term that a member ever reported counts.
- * @returns all answers that came
+ * Asks every other member until `decide` has a verdict. It is called after each answer and
+ * periodically. The highest term that a member ever reported counts.
+ * @returns the verdict on all answers, including those that arrived while the links lingered
  */
-export async function askTerms(
-  options: AskOptions,
-  isEnough: (answers: Answers, elapsedMs: number) => boolean,
-): Promise<Answers> {
-  const { openLink, clock, signal } = options;
+export async function askTerms<T>(options: AskOptions, decide: Decide<T>): Promise<T> {
+  const { openLink, signal } = options;
   signal?.throwIfAborted();
-  const asking = new Asking(options, isEnough);
+  const asking = new Asking(options, decide);
   const link = await openLink(
     (message) => asking.receive(message),
     options.lineage,
     () => asking.removed(),
   );
   try {
-    await asking.run(link);
-    asking.askAll();
-    await new Promise<void>((resolve) => clock.setTimer(LINGER_MS, resolve));
+    return await asking.run(link);
   } finally {
     await link.close();
   }
-  return asking.answers;
 }
 
-class Asking {
-  readonly answers = new Map<MemberId, Answer>();
+class Asking<T> {
+  readonly #answers = new Map<MemberId, Answer>();
   readonly #options: AskOptions;
-  readonly #isEnough: (answers: Answers, elapsedMs: number) => boolean;
-  readonly #enough = deferred<void>();
+  readonly #decide: Decide<T>;
+  readonly #verdict = deferred<T>();
   readonly #startMs: number;
   #reportedMs: number;
   #rounds = 0;
   #link: AskLink | null = null;
+  /** Runs from a first verdict until its confirmation. */
+  #linger: Timer | null = null;
+  #isOver = false;
 
-  constructor(options: AskOptions, isEnough: (answers: Answers, elapsedMs: number) => boolean) {
+  constructor(options: AskOptions, decide: Decide<T>) {
     this.#options = options;
-    this.#isEnough = isEnough;
+    this.#decide = decide;
     this.#startMs = options.clock.nowMs();
     this.#reportedMs = this.#startMs;
   }
 
   /** Resolves when the answers are enough; rejects with the signal's reason. */
-  async run(link: AskLink): Promise<void> {
+  async run(link: AskLink): Promise<T> {
     const { clock, signal } = this.#options;
     this.#link = link;
-    const abort = (): void => this.#enough.reject(signal?.reason);
+    const abort = (): void => this.#verdict.reject(signal?.reason);
     signal?.addEventListener('abort', abort);
     if (signal?.aborted === true) abort();
     const round = (): void => {
       timer = clock.setTimer(ASK_EVERY_MS, round);
-      this.askAll();
+      this.#askAll();
       this.#lookUp();
       this.#report();
       this.#check();
     };
     let timer = clock.setTimer(ASK_EVERY_MS, round);
-    this.askAll();
+    this.#askAll();
     try {
-      await this.#enough.promise;
+      return await this.#verdict.promise;
     } finally {
+      this.#isOver = true;
       timer.cancel();
+      this.#linger?.cancel();
       signal?.removeEventListener('abort', abort);
     }
   }
 
   receive(message: Message): void {
     const { from } = message;
-    const before = this.answers.get(from);
+    const before = this.#answers.get(from);
     if (!this.#options.others.includes(from)) return this.#hearStranger(message);
     if (message.type === 'preVoteReply') {
       const ran = before?.type === 'runs' ? before : null;
@@ -172,12 +174,16 @@ class Asking {
       const wasNew = ran?.wasNew ?? (before?.type === 'asks' && before.isNew);
       const voters = this.#link?.lineageOf?.(from)?.voters;
       const hasNoVote = voters?.includes(this.#options.memberId) === false;
-      this.answers.set(from, { type: 'runs', term, wasNew, ...(hasNoVote && { hasNoVote }) });
+      this.#answers.set(from, { type: 'runs', term, wasNew, ...(hasNoVote && { hasNoVote }) });
     } else if (message.type === 'preVote' && message.term === 0) {
       // An answer from a running member stays valid.
       if (before?.type === 'runs') return;
       const { lastLogIndex, lastLogTerm } = message;
-      this.answers.set(from, { type: 'asks', isNew: lastLogTerm === 0, hearsUs: lastLogIndex > 0 });
+      this.#answers.set(from, {
+        type: 'asks',
+        isNew: lastLogTerm === 0,
+        hearsUs: lastLogIndex > 0,
+      });
       // The peer may have just started, and should not have to wait for the next round.
       if (before === undefined) this.#link?.send([this.#questionTo(from)]);
     } else return;
@@ -187,16 +193,16 @@ class Asking {
   /** The others go on without this member, and will never answer it. */
   removed(): void {
     const { name, directory } = this.#options;
-    this.#enough.reject(new MemberRemovedError(name, directory));
+    this.#verdict.reject(new MemberRemovedError(name, directory));
   }
 
-  askAll(): void {
+  #askAll(): void {
     this.#link?.send(this.#options.others.map((id) => this.#questionTo(id)));
   }
 
   #questionTo(to: MemberId): PreVote {
     const { memberId: from, isNew } = this.#options;
-    const lastLogIndex = this.answers.get(to)?.type === 'asks' ? 1 : 0;
+    const lastLogIndex = this.#answers.get(to)?.type === 'asks' ? 1 : 0;
     return { type: 'preVote', from, to, term: 0, lastLogIndex, lastLogTerm: isNew ? 0 : 1 };
   }
 
@@ -207,15 +213,25 @@ class Asking {
    */
   #hearStranger({ type }: Message): void {
     const leads = type === 'heartbeat' || type === 'appendEntries' || type === 'installSnapshot';
-    if (leads || this.#options.isNew) this.#enough.reject(new ConfigError(OTHER_VOTERS));
+    if (leads || this.#options.isNew) this.#verdict.reject(new ConfigError(OTHER_VOTERS));
   }
 
   #check(): void {
-    if ([...this.answers.keys()].some((id) => this.#knowsOtherVoters(id))) {
-      return this.#enough.reject(new ConfigError(OTHER_VOTERS));
+    if ([...this.#answers.keys()].some((id) => this.#knowsOtherVoters(id))) {
+      return this.#verdict.reject(new ConfigError(OTHER_VOTERS));
     }
-    const elapsedMs = this.#options.clock.nowMs() - this.#startMs;
-    if (this.#isEnough(this.answers, elapsedMs)) this.#enough.resolve();
+    if (this.#isOver || this.#linger !== null || this.#decideNow() === null) return;
+    this.#askAll();
+    this.#linger = this.#options.clock.setTimer(LINGER_MS, () => {
+      this.#linger = null;
+      // An answer may have shown meanwhile that the cluster is not new. The asking then continues.
+      const verdict = this.#decideNow();
+      if (verdict !== null) this.#verdict.resolve(verdict);
+    });
+  }
+
+  #decideNow(): T | null {
+    return this.#decide(this.#answers, this.#options.clock.nowMs() - this.#startMs);
   }
 
   /** Voters unknown to this member may remember its promises. */
@@ -231,8 +247,8 @@ class Asking {
     const lookups = (++this.#rounds * ASK_EVERY_MS) / LOOK_UP_EVERY_MS;
     if (!Number.isInteger(lookups)) return;
     const { others } = this.#options;
-    const silent = others.filter((id) => !this.answers.has(id));
-    const running = others.filter((id) => this.answers.get(id)?.type === 'runs');
+    const silent = others.filter((id) => !this.#answers.has(id));
+    const running = others.filter((id) => this.#answers.get(id)?.type === 'runs');
     const at = running[lookups % running.length];
     if (at !== undefined && silent.length > 0) this.#link?.lookUp?.(silent, at);
   }
@@ -243,9 +259,9 @@ class Asking {
     if (nowMs - this.#reportedMs < REPORT_EVERY_MS) return;
     this.#reportedMs = nowMs;
     log.warn('still waiting for the terms of the other members', {
-      running: idsOf(others.filter((id) => this.answers.get(id)?.type === 'runs')),
-      waitingToo: idsOf(others.filter((id) => this.answers.get(id)?.type === 'asks')),
-      silent: idsOf(others.filter((id) => !this.answers.has(id))),
+      running: idsOf(others.filter((id) => this.#answers.get(id)?.type === 'runs')),
+      waitingToo: idsOf(others.filter((id) => this.#answers.get(id)?.type === 'asks')),
+      silent: idsOf(others.filter((id) => !this.#answers.has(id))),
     });
   }
 }

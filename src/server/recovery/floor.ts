@@ -51,6 +51,24 @@ export function floorOf(
   return Math.max(...terms);
 }
 
+/** How a member with an empty directory starts. */
+export interface EmptyStart {
+  /** Null if the cluster is new. */
+  readonly floorTerm: number | null;
+}
+
+/** The verdict for an empty directory, which may have lost a vote. Null if too few have answered. */
+export function emptyStartOf(
+  answers: Answers,
+  { membersMax, isLate }: { membersMax: number; isLate: boolean },
+): EmptyStart | null {
+  if (!hasHistory(answers)) {
+    return isNewCluster(answers, { membersMax, isLate }) ? { floorTerm: null } : null;
+  }
+  const floorTerm = floorOf(answers, { membersMax, needsAll: true });
+  return floorTerm === null ? null : { floorTerm };
+}
+
 export function majorityOf(membersMax: number): number {
   return Math.floor(membersMax / 2) + 1;
 }

@@ -17,8 +17,8 @@ import { Member } from '../member/member.ts';
 import type { MemberOptions } from '../member/member-options.ts';
 import { MemberState, type MemberStateOptions } from '../member/state.ts';
 import { ConfigError } from '../options.ts';
-import { type Answers, askTerms, type OpenAskLink } from './ask-terms.ts';
-import { floorOf, hasHistory, isNewCluster, majorityOf } from './floor.ts';
+import { type Answers, askTerms, type Decide, type OpenAskLink } from './ask-terms.ts';
+import { emptyStartOf, floorOf, hasHistory, majorityOf } from './floor.ts';
 
 /*
  * A member that may have lost what it promised: docs/decisions/0007 has the rule and its proof.
@@ -83,15 +83,14 @@ async function beginLog(options: OpenMemberOptions): Promise<void> {
   if (isAdded || membersMax < REJOIN_MEMBERS_MIN) return;
   const graceMs = config.timing.electionTimeoutMs / 2;
   let isReported = false;
-  const answers = await ask(options, { isNew: true, state }, (heard, elapsedMs) => {
-    if (!hasHistory(heard))
-      return isNewCluster(heard, { membersMax, isLate: elapsedMs >= graceMs });
-    if (!isReported) reportHistory(options, heard);
-    isReported = true;
-    return floorOf(heard, { membersMax, needsAll: true }) !== null;
+  const { floorTerm } = await ask(options, { isNew: true, state }, (answers, elapsedMs) => {
+    if (!isReported && hasHistory(answers)) {
+      isReported = true;
+      reportHistory(options, answers);
+    }
+    return emptyStartOf(answers, { membersMax, isLate: elapsedMs >= graceMs });
   });
-  if (!hasHistory(answers)) return;
-  const floorTerm = floorOf(answers, { membersMax, needsAll: true }) ?? 0;
+  if (floorTerm === null) return;
   await replaceLog(options, freshLog(options, { floorTerm, state: state.position }));
   io.log.warn('coming back with an empty directory; no vote until caught up in a later term', {
     floorTerm,
@@ -108,11 +107,11 @@ function reportHistory({ config, io }: OpenMemberOptions, answers: Answers): voi
   );
 }
 
-function ask(
+function ask<T>(
   options: OpenMemberOptions,
   { isNew, state }: { isNew: boolean; state: KeptState | null },
-  isEnough: (answers: Answers, elapsedMs: number) => boolean,
-): Promise<Answers> {
+  decide: Decide<T>,
+): Promise<T> {
   const { config, io, openLink, signal } = options;
   const { memberId } = config;
   const voters = votersOf(config);
@@ -123,7 +122,7 @@ function ask(
   const self = { memberId, name: config.name, directory: config.dataDir };
   return askTerms(
     { ...self, openLink, clock, log, others, voters, isNew, lineage, signal },
-    isEnough,
+    decide,
   );
 }
 
@@ -157,12 +156,9 @@ async function rejoin(options: OpenMemberOptions, kept: KeptState | null): Promi
     'asking the other members for their terms, because this one may have lost what it promised',
     { answersNeeded: needsAll ? membersMax - 1 : majorityOf(membersMax) },
   );
-  const answers = await ask(
-    options,
-    { isNew: false, state: kept },
-    (heard) => floorOf(heard, { membersMax, needsAll }) !== null,
+  const heard = await ask(options, { isNew: false, state: kept }, (answers) =>
+    floorOf(answers, { membersMax, needsAll }),
   );
-  const heard = floorOf(answers, { membersMax, needsAll }) ?? 0;
   const floorTerm = Math.max(heard, salvage.hardState?.term ?? 0);
   // A crash after this point leaves damage or nothing, so the next start repeats the rejoin.
   if (state === null) await resetState(stateHome(options));

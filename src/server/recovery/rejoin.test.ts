@@ -1,0 +1,89 @@
+import { setImmediate } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { memoryDisk, silentLog } from '../../io/index.ts';
+import type { Message } from '../../raft/index.ts';
+import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
+import { memoryEngines } from '../../store/index.ts';
+import { seededRandom } from '../../transport/testing/index.ts';
+import { openMember } from './rejoin.ts';
+
+/** Member 1 of three starts with an empty directory. The test speaks for the other two. */
+function startEmpty() {
+  const clock = new VirtualClock();
+  const floors: unknown[] = [];
+  const seen = { floors, isOpen: false, isAsking: false };
+  let receive: (message: Message) => void = () => {};
+  const opened = openMember(
+    {
+      config: {
+        ...{ name: 'a', clusterId: 1n, memberId: 1n, dataDir: 'a', mayCreateLog: true },
+        confState: {
+          ...{ voters: [1n, 2n, 3n], outgoingVoters: [], learners: [], learnersNext: [] },
+          autoLeave: false,
+        },
+        timing: { tickMs: 10, heartbeatMs: 50, electionTimeoutMs: 400, requestTimeoutMs: 1_000 },
+      },
+      io: {
+        clock,
+        disk: memoryDisk(),
+        random: seededRandom(1),
+        log: { ...silentLog, warn: (_, fields) => void floors.push(fields?.['floorTerm']) },
+      },
+      engines: memoryEngines(),
+      clientUrls: () => [],
+      openLink: async (onMessage) => {
+        receive = onMessage;
+        seen.isAsking = true;
+        return { send: () => {}, close: async () => {} };
+      },
+    },
+    (error) => expect.unreachable(error.message),
+  ).then((member) => {
+    seen.isOpen = true;
+    return member;
+  });
+  const pass = async (durationMs: number): Promise<void> => {
+    for (let passedMs = 0; passedMs < durationMs; passedMs++) {
+      await setImmediate();
+      clock.advance(1);
+    }
+  };
+  return {
+    seen,
+    pass,
+    asks: (from: bigint) =>
+      receive({ type: 'preVote', from, to: 1n, term: 0, lastLogIndex: 1, lastLogTerm: 0 }),
+    runs: (from: bigint, term: number) =>
+      receive({ type: 'preVoteReply', from, to: 1n, term, granted: false }),
+    close: async () => {
+      const closed = (await opened).close();
+      await pass(50);
+      await closed;
+    },
+  };
+}
+
+test('a term heard just after "the cluster is new" makes the member wait for a floor', async () => {
+  const { seen, pass, asks, runs, close } = startEmpty();
+  await pass(300);
+  expect(seen.isAsking).toBe(true);
+  asks(2n);
+  await pass(10);
+  runs(3n, 7);
+  await pass(500);
+  expect(seen.isOpen).toBe(false);
+  runs(2n, 9);
+  await pass(200);
+  expect(seen.isOpen).toBe(true);
+  expect(seen.floors.filter((floor) => floor !== undefined)).toEqual([9]);
+  await close();
+});
+
+test('a majority that starts together begins a new cluster without a floor', async () => {
+  const { seen, pass, asks, close } = startEmpty();
+  await pass(300);
+  asks(2n);
+  await pass(200);
+  expect(seen).toMatchObject({ isOpen: true, floors: [] });
+  await close();
+});
