@@ -1,5 +1,5 @@
-import { fileURLToPath } from 'node:url';
 import { configDefaults, defineConfig } from 'vitest/config';
+import { SEEDED } from './test/seeded.ts';
 
 const DATA = 'src/{kv,wal,store,checker}/*.test.ts';
 const LONG = ['src/sim/*.test.ts', 'test/**/*.test.ts'] as const;
@@ -27,14 +27,7 @@ const isNamed = process.argv.slice(2).some((word) => /^(\.\/)?(src|test)\b/.test
 const isWide = process.env['QUORATE_TEST_SCALE'] !== undefined || isNamed;
 
 export default defineConfig({
-  resolve: {
-    alias: [
-      {
-        find: /^fast-check$/,
-        replacement: fileURLToPath(new URL('test/fast-check.ts', import.meta.url)),
-      },
-    ],
-  },
+  resolve: SEEDED,
   test: {
     // Compiles src once: whole-process tests start the compiled command.
     globalSetup: ['test/global-setup.ts'],

@@ -1,8 +1,10 @@
 import { defineConfig } from 'vitest/config';
+import { SEEDED } from '../seeded.ts';
 
 /** `npm run test:dashboard`: needs Chromium, so only CI runs it. */
 // biome-ignore lint/style/noDefaultExport: vitest reads it
 export default defineConfig({
+  resolve: SEEDED,
   test: {
     globalSetup: ['test/global-setup.ts', 'test/dashboard/setup.ts'],
     include: ['test/dashboard/{cluster,access,demo}.ts'],

@@ -56,7 +56,8 @@ test('random transactions get the answers of Quorate, also when they are repeate
   });
   // Each run starts from the keys of the last one, so a failure cannot be shrunk.
   await fc.assert(property, { numRuns: 400, endOnFailure: true });
-  expect(executed).toBeGreaterThan(200);
+  // About half are invalid on purpose. This bound only rejects a test that compares no answers.
+  expect(executed).toBeGreaterThan(100);
   await quorate.delete('~padding');
   expect(await contentOf(etcd)).toEqual(await contentOf(quorate));
 });

@@ -1,8 +1,10 @@
 import { defineConfig } from 'vitest/config';
+import { SEEDED } from '../seeded.ts';
 
 /** `npm run test:etcd` needs `etcd`, `etcdctl` and `go` in the PATH, so `npm test` omits it. */
 // biome-ignore lint/style/noDefaultExport: vitest reads it
 export default defineConfig({
+  resolve: SEEDED,
   test: {
     // Compiles src once: some tests start the compiled command.
     globalSetup: ['test/global-setup.ts'],

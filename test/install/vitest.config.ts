@@ -1,8 +1,10 @@
 import { defineConfig } from 'vitest/config';
+import { SEEDED } from '../seeded.ts';
 
 /** Installs from the registry and needs several shells and versions of Node: only CI runs it. */
 // biome-ignore lint/style/noDefaultExport: vitest reads it
 export default defineConfig({
+  resolve: SEEDED,
   test: {
     include: ['test/install/{install,completion}.ts'],
     // An installation compiles the package, in one of the cases.
