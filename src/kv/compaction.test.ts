@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { Answer } from '../api/index.ts';
+import { encodeClusterCommand } from './cluster.ts';
 import {
   del,
   Harness,
@@ -169,5 +170,53 @@ describe('removal', () => {
       expect(kv.machine.recomputeStateHash()).toBe(kv.machine.stateHash());
     }
     expect(other.machine.compacting).toBe(false);
+  });
+});
+
+describe('steps over large values', () => {
+  const VALUE = 'v'.repeat(1_000);
+
+  function atLevel(level: number): Harness {
+    const kv = new Harness({ compactionBytesPerBatch: 3_000 });
+    kv.applyBytes(encodeClusterCommand({ level, life: null, isProvisional: false }));
+    return kv;
+  }
+
+  /** The number of history rows that each step of a full compaction removes. */
+  function steps(kv: Harness): number[] {
+    const sizes = [changes(kv).length];
+    for (compact(kv, kv.machine.revision); ; kv.apply()) {
+      sizes.push(changes(kv).length);
+      if (!kv.machine.compacting) break;
+    }
+    return sizes.slice(1).map((size, at) => (sizes[at] as number) - size);
+  }
+
+  test.each([
+    { level: 1, expected: [9] },
+    { level: 2, expected: [2, 3, 3, 1] },
+  ])('at level $level they remove $expected rows', ({ level, expected }) => {
+    const kv = atLevel(level);
+    for (let i = 0; i < 10; i++) kv.put('k', VALUE);
+    expect(steps(kv)).toEqual(expected);
+    expect(kv.value('k')).toBe(VALUE);
+  });
+
+  test('small rows that replace large ones are bounded by what they remove', () => {
+    const kv = atLevel(2);
+    for (let i = 0; i < 10; i++) kv.put(`k${i}`, VALUE);
+    steps(kv);
+    for (let i = 0; i < 10; i++) kv.put(`k${i}`, '');
+    expect(steps(kv).filter((rows) => rows > 0)).toEqual([3, 3, 3, 1]);
+  });
+
+  test('compaction outruns batches that each write more than the fixed share', () => {
+    const kv = atLevel(2);
+    const large = VALUE.repeat(10);
+    for (let i = 0; i < 20; i++) kv.put('k', large);
+    compact(kv, kv.machine.revision);
+    let batches = 0;
+    for (; kv.machine.compacting; batches++) kv.put('k', large);
+    expect(batches).toBeLessThan(10);
   });
 });

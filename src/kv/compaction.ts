@@ -9,6 +9,9 @@ import {
 } from './rows.ts';
 import type { Tables } from './tables.ts';
 
+/** First feature level that bounds a step in bytes. */
+const BYTES_LEVEL = 2;
+
 /** A copy of a scanned `history` row. */
 interface Seen {
   readonly change: ChangeId;
@@ -25,8 +28,8 @@ interface Seen {
  * that is live at C keeps exactly its last change, and the work per row is constant. Deletions at C
  * stay until the next compaction, because a watch may begin at C.
  *
- * Progress is part of the state, and each batch handles a bounded number of rows. Every member
- * therefore removes the same rows at the same index.
+ * Progress is part of the state, and each batch handles a bounded number of rows and bytes. Every
+ * member therefore removes the same rows at the same index.
  */
 export class Compaction {
   readonly #tables: Tables;
@@ -51,39 +54,58 @@ export class Compaction {
   }
 
   /**
-   * Call once per batch, with the number of changes that the batch made. It scans a fixed share
-   * plus twice that number, so compaction finishes at any write rate.
+   * Call once per batch, with the number of changes that the batch made. It handles a fixed share
+   * plus twice the batch's rows and bytes, so compaction finishes at any write rate.
    */
-  advance(compactRevision: number, changes: number): void {
+  advance(compactRevision: number, { changes, level }: { changes: number; level: number }): void {
+    const writtenBytes = this.#tables.takeHistoryBytes();
     if (this.#next === null) return;
-    const { compactionRowsPerBatch, compactionRowsPerBatchMax } = this.#limits;
+    const { compactionRowsPerBatch, compactionRowsPerBatchMax, compactionBytesPerBatch } =
+      this.#limits;
     const rows = Math.min(compactionRowsPerBatch + 2 * changes, compactionRowsPerBatchMax);
-    const seen = this.#look(this.#next, compactRevision, rows);
-    for (const each of seen) this.#removeSuperfluous(each, compactRevision);
-    const last = seen.at(-1);
-    const isDone = last === undefined || seen.length < rows;
-    this.#next = isDone ? null : { revision: last.change.revision, sub: last.change.sub + 1 };
+    const bytes =
+      level < BYTES_LEVEL ? Number.POSITIVE_INFINITY : compactionBytesPerBatch + 2 * writtenBytes;
+    const { seen, isAll } = this.#look(this.#next, compactRevision, { rows, bytes });
+    let removedBytes = 0;
+    for (const each of seen) {
+      if (removedBytes >= bytes) return;
+      removedBytes += this.#removeSuperfluous(each, compactRevision);
+      this.#next = { revision: each.change.revision, sub: each.change.sub + 1 };
+    }
+    if (isAll) this.#next = null;
   }
 
-  #look(from: ChangeId, compactRevision: number, rows: number): Seen[] {
+  /** Scans until either bound is reached. `isAll`: the history up to C ended first. */
+  #look(
+    from: ChangeId,
+    compactRevision: number,
+    { rows, bytes }: { rows: number; bytes: number },
+  ): { readonly seen: readonly Seen[]; readonly isAll: boolean } {
     const span = {
       from: changeKey(from),
       to: changeKey({ revision: compactRevision + 1, sub: 0 }),
     };
     const seen: Seen[] = [];
+    let seenBytes = 0;
     for (const { key: id, value } of this.#tables.range('history', span)) {
       const { key, before, after } = readChange(value);
       const isDeletion = after === null;
       seen.push({ change: changeIdOf(id), key: key.slice(), before, isDeletion });
-      if (seen.length === rows) break;
+      seenBytes += value.length;
+      if (seen.length === rows || seenBytes >= bytes) return { seen, isAll: false };
     }
-    return seen;
+    return { seen, isAll: true };
   }
 
-  #removeSuperfluous(seen: Seen, compactRevision: number): void {
-    const { change, key, before, isDeletion } = seen;
-    if (before.type === 'live') this.#removeChange(before.by);
-    if (!isDeletion || change.revision === compactRevision) return;
+  /** Returns the size of the removed version, in bytes. */
+  #removeSuperfluous(seen: Seen, compactRevision: number): number {
+    const { change, before, isDeletion } = seen;
+    const bytes = before.type === 'live' ? this.#removeChange(before.by) : 0;
+    if (isDeletion && change.revision !== compactRevision) this.#removeDeletion(seen);
+    return bytes;
+  }
+
+  #removeDeletion({ change, key }: Seen): void {
     this.#removeChange(change);
     const deletion = this.#tables.get('deleted', key);
     if (deletion === null) return;
@@ -92,10 +114,16 @@ export class Compaction {
     this.#tables.remove('deleted', key, deletion);
   }
 
-  /** The row may be gone, because deletions at an earlier compact revision are scanned twice. */
-  #removeChange(id: ChangeId): void {
+  /**
+   * Returns the row's size in bytes. The row may be gone, because deletions at an earlier compact
+   * revision are scanned twice.
+   */
+  #removeChange(id: ChangeId): number {
     const key = changeKey(id);
     const row = this.#tables.get('history', key);
-    if (row !== null) this.#tables.remove('history', key, row);
+    if (row === null) return 0;
+    const bytes = row.length;
+    this.#tables.remove('history', key, row);
+    return bytes;
   }
 }

@@ -59,6 +59,8 @@ export interface KvLimits {
   readonly compactionRowsPerBatch: number;
   /** Upper limit on those rows, however many changes the batch makes. */
   readonly compactionRowsPerBatchMax: number;
+  /** Bytes that compaction scans per batch, plus twice the bytes written. The same for removals. */
+  readonly compactionBytesPerBatch: number;
 }
 
 const DAY_MS = 24 * 60 * 60 * 1000;
@@ -88,6 +90,7 @@ export const KV_LIMITS: KvLimits = {
   tokenTtlMsMax: 31 * DAY_MS,
   compactionRowsPerBatch: 256,
   compactionRowsPerBatchMax: 8192,
+  compactionBytesPerBatch: 1024 * 1024,
 };
 
 /** Bounds of the cached key counts. They affect only speed, so members may differ in them. */

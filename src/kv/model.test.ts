@@ -26,6 +26,7 @@ const LIMITS = {
   leasesMax: 2,
   leaseTtlMsMin: 10,
   compactionRowsPerBatch: 2,
+  compactionBytesPerBatch: 8,
 };
 
 /** A session command, relative to the session's state when the command runs. */

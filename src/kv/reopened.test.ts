@@ -57,7 +57,7 @@ describe('from level 2 on, a machine made from the rows does what the one that r
   test.each([1, 2, 3, 4, 5])('after random commands, seed %i', (seed) => {
     const prng = new Prng(seed);
     const workload = new Workload(seed);
-    const pair = new Pair(SMALL_LIMITS);
+    const pair = new Pair({ ...SMALL_LIMITS, compactionBytesPerBatch: 20 * seed });
     const raisedAt = 100 * (seed - 1);
     for (let i = 0; i < 1_200; i++) {
       if (i === raisedAt) pair.apply(workload.raise());

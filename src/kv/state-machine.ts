@@ -256,7 +256,8 @@ export class KvStateMachine {
     if (batch.change != null) this.#members.follow(batch.change);
     this.#sessions.flush();
     this.#mvcc.endBatch();
-    this.#compaction.advance(this.#mvcc.compactRevision, this.#changes);
+    const { level } = this;
+    this.#compaction.advance(this.#mvcc.compactRevision, { changes: this.#changes, level });
     this.#saveCounters();
     this.#index = index;
     this.#savePosition(batch);

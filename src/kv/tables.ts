@@ -75,6 +75,7 @@ export class Tables {
   /** Number of keys; null until first needed. */
   #keys: number | null = null;
   readonly #spanCounts = new SpanCounts((range) => this.count('keys', range));
+  #historyBytes = 0;
   /** Changes since `startJournal`, oldest first; null when not journaling. */
   #journal: JournalEntry[] | null = null;
 
@@ -96,6 +97,7 @@ export class Tables {
   /** `was`: the old row; null for an insert. */
   put(table: TableName, key: Uint8Array, row: Uint8Array, was: Uint8Array | null): void {
     this.#journal?.push({ table, key: key.slice(), was: was?.slice() ?? null });
+    if (table === 'history') this.#historyBytes += row.length;
     if (was === null && table === 'keys') this.#countChange(key, 1);
     if (was === null) this.#hash.add(HASHED_TABLES[table], key, row);
     else this.#hash.replace(HASHED_TABLES[table], key, { was, value: row });
@@ -107,6 +109,13 @@ export class Tables {
     if (table === 'keys') this.#countChange(key, -1);
     this.#hash.remove(HASHED_TABLES[table], key, was);
     this.#store.remove(table, key);
+  }
+
+  /** Bytes put into `history` since the last call, including rows that were rolled back. */
+  takeHistoryBytes(): number {
+    const bytes = this.#historyBytes;
+    this.#historyBytes = 0;
+    return bytes;
   }
 
   range(table: TableName, span: RangeSpan): Iterable<StoreEntry> {
