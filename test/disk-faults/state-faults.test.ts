@@ -17,9 +17,12 @@ import { isLmdbDeath } from './faulty-run.ts';
 const SHORT_CALLS = 3;
 
 const KEY = Uint8Array.of(7);
+/** Rows that no step changes. A defragmentation copies them in several slices. */
+const KEPT_ROWS = 4;
+const KEPT_BYTES = 600_000;
 
-/** Flushes three times, switches to another state and flushes again. Prints each durable step. */
-const SCRIPT = `
+/** Opens a state and runs `steps`, which print each step that is durable. */
+const scriptOf = (steps: string): string => `
   const { openStateHome, lmdbEngines } = await import(process.argv[1] + '/store/index.js');
   const { silentLog, systemDisk } = await import(process.argv[1] + '/io/index.js');
   const key = Uint8Array.of(${KEY[0]});
@@ -36,16 +39,41 @@ const SCRIPT = `
   };
   console.log(0);
   try {
+    ${steps}
+  } finally {
+    await home.close();
+  }`;
+
+const REPLACING = scriptOf(`
     for (const step of [1, 2, 3]) await flush(step);
     const fresh = await home.create();
     const rows = [{ table: 't', key, value: valueOf(4) }];
     await settled((done) => fresh.engine.commit(rows, done));
     await fresh.adopt();
     console.log(4);
-    await flush(5);
-  } finally {
-    await home.close();
-  }`;
+    await flush(5);`);
+
+const DEFRAGMENTING = scriptOf(`
+    const keep = (n) => new Uint8Array(${KEPT_BYTES}).fill(n);
+    for (let n = 0; n < ${KEPT_ROWS}; n++) home.current.put('v', Uint8Array.of(n), keep(n));
+    home.current.put('u', key, new Uint8Array(17 * 1024 * 1024));
+    await flush(1);
+    home.current.put('u', key, key);
+    await flush(2);
+    let isSwitched = false;
+    const ends = await Promise.allSettled([
+      home.defragment(() => { isSwitched = true; }),
+      flush(3).then(() => flush(4)),
+    ]);
+    const failures = ends.flatMap(({ reason }) => reason ?? []);
+    if (failures.length > 0) throw new AggregateError(failures);
+    if (!isSwitched) throw new Error('nothing was defragmented');
+    await flush(5);`);
+
+const WORKLOADS = [
+  { title: 'flushed and replaced', script: REPLACING, keptRows: 0 },
+  { title: 'flushed while it is defragmented', script: DEFRAGMENTING, keptRows: KEPT_ROWS },
+];
 const LAST_STEP = 5;
 
 /** How a run of the script ended. */
@@ -59,9 +87,9 @@ interface Run {
   readonly calls: number;
 }
 
-describe.runIf(runsLossy())(
-  'one call goes wrong under a state that is flushed and replaced',
-  () => {
+describe.runIf(runsLossy()).each(WORKLOADS)(
+  'one call goes wrong under a state that is $title',
+  ({ script, keptRows }) => {
     let root: string;
     let directory: string;
     let side: string;
@@ -84,7 +112,7 @@ describe.runIf(runsLossy())(
       const fault = fail === null ? {} : { fail };
       const world = lossyEnvironment({ library, directories: [directory], side, ...fault });
       const modules = pathToFileURL(dirname(dirname(inject('quorateMain')))).href;
-      const args = ['--input-type=module', '-e', SCRIPT, modules, directory];
+      const args = ['--input-type=module', '-e', script, modules, directory];
       const child = spawnSync(process.execPath, args, { env: { ...process.env, ...world } });
       const { status: code, signal, stdout, stderr } = child;
       const steps = String(stdout).trim().split('\n').filter(Boolean).map(Number);
@@ -107,6 +135,11 @@ describe.runIf(runsLossy())(
       const value = home.current.get('t', KEY);
       const [step = 0] = value ?? [];
       expect(value ?? new Uint8Array(0)).toEqual(new Uint8Array(step === 0 ? 0 : 9_000).fill(step));
+      const kept = [...home.current.range('v', { from: new Uint8Array(0), to: null })];
+      expect(kept).toHaveLength(step > 0 ? keptRows : 0);
+      for (const [n, row] of kept.entries()) {
+        expect(Buffer.alloc(KEPT_BYTES, n).equals(row.value)).toBe(true);
+      }
       await home.close();
       return step;
     }
@@ -115,9 +148,11 @@ describe.runIf(runsLossy())(
       reset();
       const replay = `SEED=${SEED} npx vitest run test/disk-faults/state-faults.test.ts, ${call}`;
       const { code, signal, told, error, isHit } = run(`${call}:${fault}`);
-      if (fault === 'kill') expect(signal, replay).toBe('SIGKILL');
+      // The number of calls varies if two tasks run at once, so a run may end before its fault.
+      if (fault === 'kill') expect(signal ?? code, replay).toBeOneOf(['SIGKILL', 0]);
       else if (!isLmdbDeath(signal, error)) expect(signal, `${replay}\n${error}`).toBeNull();
-      if (isHit && code === 1) expect(error, replay).toContain(fault === '5' ? 'EIO' : 'ENOSPC');
+      if (isHit && code === 1)
+        expect(error, replay).toMatch(fault === '5' ? /EIO/ : /ENOSPC|Make room/);
       // Only the removal of an obsolete state may fail. The next start removes it.
       if (code === 0) expect(told, replay).toBe(LAST_STEP);
       const found = await stepAfterCut(call);
