@@ -1,5 +1,7 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { cutIndex, isFull, type LiveLog, wantsFlush } from './compaction.ts';
+import { load } from './testing/catch-up.ts';
+import { Group } from './testing/group.ts';
 
 const LIMITS = { bytesMax: 1_000, entriesMax: 100, unflushedBytesMax: 500 };
 
@@ -63,4 +65,19 @@ describe('wantsFlush', () => {
 test('a log is full at twice its bound', () => {
   expect(isFull({ log: 1_900, more: 100 }, LIMITS)).toBe(false);
   expect(isFull({ log: 1_900, more: 101 }, LIMITS)).toBe(true);
+});
+
+test('entries that the owner of the state has flushed cause no further flush', () => {
+  const group = new Group({ size: 1, seed: 14, compaction: { entriesMax: 40 } });
+  onTestFinished(() => group.close());
+  const leader = group.leader();
+  for (let round = 0; round < 5; round++) {
+    load(group, 6 * round, 6, 1);
+    leader.state.flush((error) => expect(error).toBeNull());
+    group.clock.advance(10);
+  }
+  expect(leader.storage.writes).toBe(5);
+  load(group, 30, 12, 1);
+  group.clock.advance(10);
+  expect(leader.storage.writes).toBe(6);
 });

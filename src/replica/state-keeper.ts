@@ -54,6 +54,7 @@ export class StateKeeper {
   readonly #tasks = new SerialTasks();
   /** Entries applied since the last flush began, and their size. */
   #unflushed = { entries: 0, logBytes: 0 };
+  #appliedIndex = 0;
   #flushBeganMs: number | null = null;
   /** Earliest time of the next flush if the last one found the disk full; otherwise null. */
   #fullUntilMs: number | null = null;
@@ -123,6 +124,7 @@ export class StateKeeper {
 
   /** The state machine has applied this entry. */
   applied(entry: Entry): void {
+    this.#appliedIndex = entry.index;
     this.#unflushed.entries++;
     this.#unflushed.logBytes += entryBytes(entry);
   }
@@ -213,7 +215,9 @@ export class StateKeeper {
     const { machine, limits } = this.#options;
     const { entries, logBytes } = this.#unflushed;
     if (entries === 0 || !this.#mayFlush()) return;
-    const unflushed = { entries, logBytes, stateBytes: machine.unflushedBytes };
+    // The state's owner may have flushed some of these entries.
+    const left = Math.min(entries, this.#appliedIndex - machine.durable.index);
+    const unflushed = { entries: left, logBytes, stateBytes: machine.unflushedBytes };
     if (wantsFlush(unflushed, limits) || this.#holdsSegments()) this.#flush();
   }
 

@@ -180,8 +180,7 @@ export class Member implements SnapshotSource {
   #openHousekeeping(): Housekeeping {
     const { config, io } = this.#options;
     return new Housekeeping({
-      clock: io.clock,
-      log: io.log,
+      ...io,
       state: this.#state,
       ...boundsOf(config),
       onDamage: (finding) => this.#stopDamaged(finding),

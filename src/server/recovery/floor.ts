@@ -57,7 +57,7 @@ export interface EmptyStart {
   readonly floorTerm: number | null;
 }
 
-/** The verdict for an empty directory, which may have lost a vote. Null if too few have answered. */
+/** The verdict for an empty directory, which may have lost a vote. Null while too few answer. */
 export function emptyStartOf(
   answers: Answers,
   { membersMax, isLate }: { membersMax: number; isLate: boolean },

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { seededRandom } from '../../transport/testing/index.ts';
 import { EarlyFlush } from './early-flush.ts';
 
 test.each([
@@ -10,15 +11,18 @@ test.each([
 ])('%s', (_title, unflushedBytes, error, expected) => {
   const clock = new ManualClock();
   let flushes = 0;
-  const early = new EarlyFlush(clock, {
-    unflushedBytes,
-    durable: { index: 1 },
-    machine: { compacting: false },
-    flush(done) {
-      flushes++;
-      done(error);
+  const early = new EarlyFlush(
+    { clock, random: seededRandom(1) },
+    {
+      unflushedBytes,
+      durable: { index: 1 },
+      machine: { compacting: false },
+      flush(done) {
+        flushes++;
+        done(error);
+      },
     },
-  });
+  );
   for (let round = 0; round < 2; round++) {
     early.afterApply();
     clock.pass(1_000);
@@ -26,4 +30,29 @@ test.each([
   early.afterApply();
   early.close();
   expect([flushes, clock.timers]).toEqual([expected, 0]);
+});
+
+test('members that apply the same entries seldom flush at the same time', () => {
+  const clock = new ManualClock();
+  const members = [1, 2].map((seed) => {
+    const timesMs: number[] = [];
+    const state = {
+      unflushedBytes: 1_000_000,
+      durable: { index: 1 },
+      machine: { compacting: false },
+      flush(done: (error: null) => void) {
+        timesMs.push(clock.nowMs());
+        done(null);
+      },
+    };
+    return { timesMs, early: new EarlyFlush({ clock, random: seededRandom(seed) }, state) };
+  });
+  for (let ms = 0; ms < 60_000; ms += 5) {
+    for (const { early } of members) early.afterApply();
+    clock.pass(5);
+  }
+  const [a = [], b = []] = members.map(({ timesMs }) => timesMs);
+  const together = a.filter((ms) => b.some((other) => Math.abs(other - ms) < 20));
+  expect(a.length).toBeGreaterThan(100);
+  expect(together.length).toBeLessThan(a.length / 5);
 });

@@ -1,10 +1,15 @@
-import type { Clock, Timer } from '../../io/index.ts';
+import type { Clock, Random, Timer } from '../../io/index.ts';
 
 /** Fewer unflushed bytes are not worth a commit. */
 const BYTES_MIN = 256 * 1024;
 /** More unflushed bytes mean a heavy load. The replica's large flushes are cheaper then. */
 const BYTES_MAX = 4 * 1024 * 1024;
-const DELAY_MS = 500;
+/**
+ * The delay is random, because members apply the same entries at the same time. If a majority
+ * flushed together, every commit would wait for it.
+ */
+const DELAY_MS_MIN = 250;
+const DELAY_SPREAD_MS = 500;
 /** A compaction removes rows much faster than clients write them. */
 const COMPACTING_DELAY_MS = 10;
 
@@ -21,6 +26,7 @@ interface FlushedState {
  */
 export class EarlyFlush {
   readonly #clock: Clock;
+  readonly #random: Random;
   readonly #state: FlushedState;
   /** Set from the start of the delay until the flush has ended. */
   #timer: Timer | null = null;
@@ -28,8 +34,9 @@ export class EarlyFlush {
   #failedIndex: number | null = null;
   #isClosed = false;
 
-  constructor(clock: Clock, state: FlushedState) {
+  constructor({ clock, random }: { clock: Clock; random: Random }, state: FlushedState) {
     this.#clock = clock;
+    this.#random = random;
     this.#state = state;
   }
 
@@ -37,7 +44,9 @@ export class EarlyFlush {
     if (this.#timer !== null || this.#isClosed) return;
     const { unflushedBytes, durable, machine } = this.#state;
     if (unflushedBytes < BYTES_MIN || durable.index === this.#failedIndex) return;
-    const delayMs = machine.compacting ? COMPACTING_DELAY_MS : DELAY_MS;
+    const delayMs = machine.compacting
+      ? COMPACTING_DELAY_MS
+      : DELAY_MS_MIN + (this.#random.uint32() % DELAY_SPREAD_MS);
     this.#timer = this.#clock.setTimer(delayMs, () => this.#maybeFlush(durable.index));
   }
 

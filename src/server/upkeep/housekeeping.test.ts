@@ -4,6 +4,7 @@ import { memoryDisk, silentLog } from '../../io/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
 import { memoryEngines } from '../../store/index.ts';
+import { seededRandom } from '../../transport/testing/index.ts';
 import { MemberState } from '../member/state.ts';
 import type { AutoCompactionPolicy } from './auto-compaction.ts';
 import { Housekeeping } from './housekeeping.ts';
@@ -43,6 +44,7 @@ function keepHouse(autoCompaction: AutoCompactionPolicy | null): void {
   housekeeping = new Housekeeping({
     clock,
     log: { ...silentLog, warn: (message) => void warnings.push(message) },
+    random: seededRandom(1),
     state,
     quotaBytes: QUOTA_BYTES,
     reserveBytes: 1,

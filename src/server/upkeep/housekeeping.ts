@@ -1,5 +1,5 @@
 import { decodeAnswer, encodeCall, encodeCommand, type Operation } from '../../api/index.ts';
-import type { Clock, Log, Timer } from '../../io/index.ts';
+import type { Clock, Log, Random, Timer } from '../../io/index.ts';
 import type { StoreError } from '../../store/index.ts';
 import type { MemberState } from '../member/state.ts';
 import { AutoCompaction, type AutoCompactionPolicy } from './auto-compaction.ts';
@@ -23,6 +23,7 @@ const SCARCE_REASON = 'there is little room left, so history older than an hour 
 export interface HousekeepingParts {
   readonly clock: Clock;
   readonly log: Log;
+  readonly random: Random;
   readonly state: MemberState;
   /** 0: no bound. */
   readonly quotaBytes: number;
@@ -67,7 +68,7 @@ export class Housekeeping {
   constructor(parts: HousekeepingParts) {
     const { clock, log, state, quotaBytes, reserveBytes } = parts;
     this.#parts = parts;
-    this.#earlyFlush = new EarlyFlush(clock, state);
+    this.#earlyFlush = new EarlyFlush(parts, state);
     this.#flushedBytes = state.store.usage().usedBytes;
     const usedBytes = (): number => this.#flushedBytes + state.unflushedBytes;
     this.#flushedCompaction = state.machine.compactRevision;
