@@ -80,7 +80,7 @@ describe('startServer embeds a member in this process', () => {
     expect(rest.every((status) => status.term === term + 1)).toBe(true);
   });
 
-  test('what was written is there after a restart on the same directory', async () => {
+  test('writes survive a restart on the same directory', async () => {
     const dataDir = mkdtempSync(join(tmpdir(), 'quorate-embed-'));
     cleanups.push(() => rmSync(dataDir, { recursive: true, force: true }));
     const [peer] = await findFreePorts(1);

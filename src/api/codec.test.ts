@@ -147,7 +147,7 @@ describe('our codec and protobufjs on the .proto file', () => {
   });
 });
 
-describe('what the wire cannot say', () => {
+describe('values that the wire format cannot carry', () => {
   const overTheWire = (range: KeyRange): KeyRange => {
     const operation = { type: 'delete', range, prevKv: false } as const;
     const command = decodeCommand(encodeCommand({ type: 'operation', session: null, operation }));

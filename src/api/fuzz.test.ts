@@ -166,7 +166,7 @@ describe('bytes of an enemy', () => {
     }
   });
 
-  test('what decodes has a canonical form, which decodes and encodes to itself', () => {
+  test('every decoded message has a canonical form, which decodes and encodes to itself', () => {
     const prng = new Prng(SEED + 2);
     let decoded = 0;
     for (const sample of corpus()) {

@@ -48,7 +48,7 @@ const MEMBER: MemberRecord = {
 };
 
 describe('between members, and in the log', () => {
-  test('what is written is read again', () => {
+  test('an encoded value decodes to itself', () => {
     const check = fc.property(
       arbMemberCommand,
       arbMemberRequest,

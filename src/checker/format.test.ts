@@ -21,7 +21,7 @@ function read(lines: Iterable<string>): History {
   return reader.end();
 }
 
-test('what is written is read back the same', () => {
+test('a written history is read back unchanged', () => {
   const kinds: Operation['type'][] = ['get', 'put', 'append', 'delete', 'range', 'txn'];
   const calls = goodHistory(new Prng(1), {
     calls: 300,

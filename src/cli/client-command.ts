@@ -221,7 +221,7 @@ export function callerOptions(flags: ClientFlags, host: Host): CallerOptions {
 export function seqFlag(flags: WriteFlags): number | null {
   if (flags.seq === undefined) return null;
   if (flags.session === undefined)
-    throw usageError('--seq: needs --session NAME, whose command it numbers');
+    throw usageError('--seq: needs --session NAME, because it numbers the commands of a session');
   return positiveFlag('--seq', flags.seq);
 }
 

@@ -70,7 +70,7 @@ test('every flag of etcd 3.4 to 3.6 has a verdict, under each of its names', () 
   expect(ALL.filter((name) => !known.includes(name))).toEqual([]);
 });
 
-test('what is taken is a flag of `quorate serve`, and nothing else is', () => {
+test('exactly the flags with the verdict "take" are flags of `quorate serve`', () => {
   for (const { name, flag } of SETTINGS) {
     expect([name, flagOf(name) !== undefined]).toEqual([name, flag.verdict === 'taken']);
   }

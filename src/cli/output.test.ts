@@ -80,7 +80,7 @@ describe('a result', () => {
   });
 });
 
-test('what became of a command is its state, and its answer as first printed', () => {
+test('a resolved command prints its state, and its answer as first printed', () => {
   const simple = (resolution: Parameters<typeof formatResolution>[0]): string =>
     Buffer.from(formatResolution(resolution, 'simple')).toString();
   expect(simple({ state: 'executed', result: APPEND })).toBe('executed\n14\n');
@@ -133,7 +133,7 @@ test('a status has its ids in hexadecimal, and a name cannot break its line', ()
   expect(statusJson({ ...status, level: 2, life })).toMatchObject({ level: 2, life, awaited: [] });
 });
 
-describe('what a watch has seen', () => {
+describe('the output of a watch', () => {
   const batch = {
     revision: 9,
     events: [

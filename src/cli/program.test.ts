@@ -97,7 +97,7 @@ describe('a wrong command line ends with one line and exit code 2', () => {
     ],
     [
       ['put', 'k', 'v', '--seq', '1'],
-      'error: --seq: needs --session NAME, whose command it numbers',
+      'error: --seq: needs --session NAME, because it numbers the commands of a session',
     ],
     [
       ['put', 'k', 'v', '--session', 's', '--seq', '0'],
@@ -118,8 +118,11 @@ describe('a wrong command line ends with one line and exit code 2', () => {
       ['put', 'k', '\uFFFD'],
       'error: the value is not valid UTF-8; pass such a value through standard input: put KEY -',
     ],
-    [['resolve', '--seq', '1'], 'error: --session: is needed: whose command is it?'],
-    [['resolve', '--session', 's'], 'error: --seq: is needed: which command is it?'],
+    [
+      ['resolve', '--seq', '1'],
+      'error: --session is missing: name the session that sent the command',
+    ],
+    [['resolve', '--session', 's'], 'error: --seq is missing: give the number of the command'],
     [
       ['txn', '--file', '/nonexistent/script'],
       "error: --file: ENOENT: no such file or directory, open '/nonexistent/script'",

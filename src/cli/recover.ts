@@ -106,7 +106,7 @@ function done({ dataDir }: Survivor): string {
 async function isConfirmed({ name }: Survivor, host: Host): Promise<boolean> {
   const { stdin, signal } = host;
   if (!('isTTY' in stdin) || stdin.isTTY !== true) {
-    throw usageError('--yes: is needed where there is no terminal to ask on; nothing was changed');
+    throw usageError('--yes: is needed without a terminal; nothing was changed');
   }
   const reader = createInterface({ input: stdin, output: process.stderr });
   try {

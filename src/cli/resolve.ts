@@ -20,9 +20,10 @@ export function resolveCommand(host: Host, finish: (code: ExitCode) => void): Co
 }
 
 async function resolve(flags: WriteFlags, host: Host): Promise<ExitCode> {
-  if (flags.session === undefined) throw usageError('--session: is needed: whose command is it?');
+  if (flags.session === undefined)
+    throw usageError('--session is missing: name the session that sent the command');
   const seq = seqFlag(flags);
-  if (seq === null) throw usageError('--seq: is needed: which command is it?');
+  if (seq === null) throw usageError('--seq is missing: give the number of the command');
   const clerk = await connect(flags, host, flags.session);
   try {
     const resolution = await clerk.resolve(seq, callOptions(flags, host));

@@ -190,7 +190,7 @@ test('a member whose log pipe is full and never read starts, serves and stops (P
   closeSync(keeper);
 });
 
-describe('what cannot work ends with one line: what, where, what to do', () => {
+describe('an impossible start ends with one line: what, where, what to do', () => {
   test('an unknown flag: exit code 2', async () => {
     const result = await refused(['--nmae', 'x']);
     expect(result.code).toBe(EXIT.usage);

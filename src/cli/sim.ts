@@ -104,7 +104,8 @@ async function sim(flags: SimFlags, host: Host): Promise<ExitCode> {
   const jobs =
     numberFlag('--jobs', flags.jobs, { min: 1, max: JOBS_MAX }) ?? availableParallelism();
   const changes = changesOf(flags);
-  if (seed === null && flags.html !== undefined) throw usageError('--html: draws one run: --seed');
+  if (seed === null && flags.html !== undefined)
+    throw usageError('--html: draws only one run; add --seed N');
   if (seed !== null && (flags.trace === true || flags.html !== undefined)) {
     return await shown(seed, { changes, flags, host });
   }

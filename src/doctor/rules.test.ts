@@ -292,7 +292,7 @@ describe('the quota', () => {
   });
 });
 
-test('what could not be read is said', () => {
+test('data that could not be read are reported', () => {
   const unread = { ...present('a'), metrics: null, clock: null, unread: 'status 421' };
   expect(problem(unread, b, c)).toMatchObject({ kind: 'not-examined', members: ['a'] });
   const facts = { ...examination([present('a'), b, c]), unlisted: 'status 421' };

@@ -148,7 +148,7 @@ describe('an election', () => {
   });
 });
 
-test('who waits at a member that is closed is told, or loses the connection', async () => {
+test('a waiter at a closing member gets an error, or loses the connection', async () => {
   const name = utf8Bytes('closing');
   await lock('closing', await lease());
   const [server, at] = [servers[2] as Server, callers[2] as Caller];

@@ -165,7 +165,7 @@ test('a lease keeps its keys until it is revoked, and then they are gone', async
   expect((await ok(caller().call(call.TIME_TO_LIVE, { ID }))).TTL).toBe(-1);
 });
 
-test('what a lease has left is counted down, also while nothing else happens', async () => {
+test('the remaining time of a lease falls, even while nothing else happens', async () => {
   const { ID } = await ok(caller().call(call.GRANT, { TTL: 100 }));
   const left = async () => (await ok(caller().call(call.TIME_TO_LIVE, { ID }))).TTL;
   const first = await left();

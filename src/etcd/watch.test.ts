@@ -66,7 +66,7 @@ test('a start in the future is waited for', () => {
   expect(eventsIn(stream.take())).toEqual(['PUT z@4']);
 });
 
-test('who begins in compacted history is created, cancelled and told where it begins', () => {
+test('a watch in compacted history is created, then cancelled with the compact revision', () => {
   const world = new WatchWorld();
   for (const key of ['x', 'y', 'z']) world.apply(put(key));
   world.apply({ type: 'compact', revision: 3 });

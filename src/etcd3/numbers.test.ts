@@ -6,7 +6,7 @@ test('numbers go on where the session was left', () => {
   expect([numbers.take(), numbers.take()]).toEqual([18, 19]);
 });
 
-test('what is acknowledged ends below the first number whose answer is not here', () => {
+test('the acknowledged numbers end below the first one without an answer', () => {
   const numbers = new Numbers({ token: '1/1', lastSeq: 0 });
   for (let seq = 1; seq <= 5; seq++) numbers.take();
   numbers.end(2);

@@ -20,7 +20,7 @@ test('slots go to who came first', async () => {
   expect(order).toEqual(['a', 'b', 'c']);
 });
 
-test('who waits for too long gets none, and takes none from others', async () => {
+test('a call that waits too long gets no slot, and takes none from others', async () => {
   const slots = new Slots(1);
   expect(await slots.take(1_000)).toBe(true);
   const [impatient, patient] = [slots.take(1_000), slots.take(5_000)];

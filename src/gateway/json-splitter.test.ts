@@ -20,7 +20,7 @@ test('objects come out as they went in, wherever the bytes are cut', () => {
   );
 });
 
-test('what is not complete at the end is the rest', () => {
+test('incomplete input at the end is returned as the rest', () => {
   const splitter = new JsonSplitter(100);
   expect(splitter.push(Buffer.from('{"a":"}"} {"b":'))).toEqual(['{"a":"}"}']);
   expect(splitter.rest()).toBe('{"b":');

@@ -96,7 +96,7 @@ describe('MessageReader', () => {
     expect(held.bytes).toBeGreaterThanOrEqual(100_000);
   });
 
-  test('what may be held is held, one byte more is RESOURCE_EXHAUSTED', () => {
+  test('bytes up to the limit are held, and one more is RESOURCE_EXHAUSTED', () => {
     const part = framed([new Uint8Array(600)]).subarray(0, 500);
     expect(read(newReader(new Held(600)), part)).toEqual([]);
     expect(codeOf(() => read(newReader(new Held(599)), part))).toBe(GRPC_STATUS.RESOURCE_EXHAUSTED);

@@ -149,7 +149,7 @@ test('a role that is deleted is taken from every user; nothing stays of what was
   expectSoundHash(kv);
 });
 
-test('what cannot be is refused, each for its own reason, and changes nothing', () => {
+test('each invalid change is refused with its own reason, and changes nothing', () => {
   const kv = state();
   expectSuccess(kv, addUser('u'), addRole('r'));
   const before = kv.machine.stateHash();

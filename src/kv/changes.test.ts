@@ -100,7 +100,7 @@ describe('changes', () => {
     expect(events.map(({ prevKv }) => prevKv)).toEqual([null, null, null]);
   });
 
-  test('what a key was before its compaction is known while that can still be read', () => {
+  test('the previous value of a key is reported as long as it can be read', () => {
     const kv = new Harness();
     kv.put('a', '1'); // 2
     kv.put('b', '1'); // 3

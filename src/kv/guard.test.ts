@@ -85,7 +85,7 @@ function ask(kv: Harness, caller: Caller | undefined, query: Query['query']): st
 const DENIED = 'PERMISSION_DENIED';
 const LEASE = 7n;
 
-describe('who may do what', () => {
+describe('permissions', () => {
   test('keys need the right to read or write them, and old values both', () => {
     const kv = state();
     expect(run(kv, EVE, put('e1', 'x', true))).toBe('put');

@@ -209,7 +209,7 @@ describe('expiry', () => {
     expect(keepAlive(kv, 1n)).toMatchObject(NOT_FOUND);
   });
 
-  test('what is left is counted down between entries, and nothing less than one ends it', () => {
+  test('the remaining time falls between entries, but only an entry ends a lease', () => {
     const kv = new Harness();
     grant(kv, 1n);
     expect(leftAfter(kv, 1n, 4_000)).toMatchObject({ remainingMs: 6_000 });

@@ -34,7 +34,7 @@ test('the first members are told once, and survive a restart', () => {
   expect(kv.machine.stateHash()).toBe(kv.machine.recomputeStateHash());
 });
 
-test('who comes with a change of the configuration gets a record, and who leaves loses it', () => {
+test('a configuration change adds the records of new members, and drops removed ones', () => {
   const kv = state();
   const joining = record(4n, { role: 'joining', replaces: 2n });
   change(kv, [1n, 2n, 3n, 4n], joining);
@@ -47,7 +47,7 @@ test('who comes with a change of the configuration gets a record, and who leaves
   expect(kv.machine.stateHash()).toBe(kv.machine.recomputeStateHash());
 });
 
-test('what is known of a member changes; nobody becomes one that way', () => {
+test('an update changes a record, and never adds a member', () => {
   const kv = state();
   const moved = record(2n, { peerUrls: ['http://elsewhere:1'] });
   kv.applyBytes(encodeMemberCommand({ type: 'put', member: moved }));

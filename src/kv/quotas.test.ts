@@ -51,7 +51,7 @@ test('a write beyond a quota is refused, and says which one, its limit and what 
   expect(used(kv)).toEqual({ 'a/': 10 });
 });
 
-test('what frees bytes always passes, also when a new limit is below what is used', () => {
+test('a write that frees bytes always passes, even if usage is above a new limit', () => {
   const kv = state();
   for (const key of ['a1', 'a2', 'a3']) kv.put(key, '12345678');
   limit(kv, 'a', 15);

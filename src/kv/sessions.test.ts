@@ -128,7 +128,7 @@ describe('commands', () => {
     expect(kv.machine.revision).toBe(3);
   });
 
-  test('what is said again counts by its seq, whatever operation it now carries', () => {
+  test('a repeated command is identified by its seq, whatever operation it carries', () => {
     const kv = new Harness();
     const id = kv.open();
     const first = kv.oneBytes(inSession(append('a', 'x'), id, 1));

@@ -64,7 +64,7 @@ const confState: fc.Arbitrary<ConfState> = fc.record({
   autoLeave: fc.boolean(),
 });
 
-describe('what is encoded comes back equal', () => {
+describe('encoded values decode to themselves', () => {
   test('entries, within the size that entryBytes foretells', () => {
     fc.assert(
       fc.property(entry, (value) => {

@@ -21,7 +21,7 @@ function removalOf(memberId: bigint): Entry {
   return { kind: 'confChange', index: 1, term: 1, change: simple('remove', memberId) };
 }
 
-describe('who campaigns', () => {
+describe('the right to campaign', () => {
   test('a member removed by a change not known to be committed still does (thesis §4.2.2)', () => {
     const solo = new Solo();
     solo.receive(appendEntries({ entries: [removalOf(1n)] }));

@@ -162,7 +162,7 @@ describe('commit and apply', () => {
     expect(() => log.appliedTo(4)).toThrow('never handed out');
   });
 
-  test('what was applied before a restart was committed, even if the disk says less', () => {
+  test('entries applied before a restart count as committed, even if the disk says less', () => {
     const log = new RaftLog({
       snapshot: snapshotAt(0, 0),
       entries: entries([1, 1, 1]),

@@ -158,7 +158,7 @@ describe('durability', () => {
   });
 });
 
-describe('what is refused', () => {
+describe('refusals', () => {
   test.each([
     ['a message for somebody else', { to: 9n }],
     ['a message from itself', { from: 1n }],

@@ -27,7 +27,7 @@ test('all that waits when a round starts shares it', () => {
   expect([queue.size, queue.latestRound, queue.hasWaiting]).toEqual([2, 20, true]);
 });
 
-test('who confirms a round confirms those before it', () => {
+test('confirming a round also confirms the earlier ones', () => {
   const queue = filled();
   expect(queue.takeRoundsUpTo(9)).toEqual([]);
   expect(queue.takeRoundsUpTo(25).map(({ id }) => id)).toEqual([10, 20]);

@@ -27,13 +27,13 @@ describe('cutIndex', () => {
     expect(cutIndex(logOf(111, 1), free, LIMITS)).toBe(36);
   });
 
-  test('what the state has not durably stays, whatever the size', () => {
+  test('unflushed entries stay, whatever the size', () => {
     expect(cutIndex(logOf(31, 100), { ...free, flushedIndex: 12 }, LIMITS)).toBe(12);
     expect(cutIndex(logOf(31, 100), { ...free, flushedIndex: 10 }, LIMITS)).toBeNull();
     expect(cutIndex(logOf(31, 100), { ...free, flushedIndex: 3 }, LIMITS)).toBeNull();
   });
 
-  test('what a follower needs stays up to one and a half of the bound, not beyond', () => {
+  test('entries that a follower needs stay up to 1.5 times the bound', () => {
     expect(cutIndex(logOf(25, 100), { ...free, neededIndex: 10 }, LIMITS)).toBeNull();
     expect(cutIndex(logOf(25, 100), { ...free, neededIndex: 13 }, LIMITS)).toBe(13);
     expect(cutIndex(logOf(26, 100), { ...free, neededIndex: 10 }, LIMITS)).toBe(19);

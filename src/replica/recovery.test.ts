@@ -31,7 +31,7 @@ function recovered(all: readonly Entry[], state = 0): WalRecovery {
   return { ...rest, confState: CONF, hardState, entries, earlierEntries, tail };
 }
 
-describe('what a start finds', () => {
+describe('recovery at the start', () => {
   test('nothing in the state: the whole log is applied, under its first configuration', () => {
     const start = raftStart({ index: 0, term: 0, confState: null }, recovered(empties(1, 3)));
     expect(start).toMatchObject({ snapshot: null, applied: 0, confState: CONF });

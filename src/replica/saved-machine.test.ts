@@ -76,7 +76,7 @@ function send(from: StateMachine, to: StateMachine, spoil: (chunk: Uint8Array) =
 }
 
 describe('a machine of three functions', () => {
-  test('what was flushed survives a restart, with its position and time; the rest does not', () => {
+  test('only flushed commands survive a restart, with their position and time', () => {
     const first = open();
     apply(first.machine, 1, 'a');
     apply(first.machine, 2, 'b');

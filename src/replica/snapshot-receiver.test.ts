@@ -185,7 +185,7 @@ describe('the end of a transfer', () => {
     expect(answers()).toEqual(['1:0 installed']);
   });
 
-  test('what the core ignores is discarded', () => {
+  test('a snapshot that the core ignores is discarded', () => {
     receiveAll();
     end('finish');
     receiver.release('ignored');
@@ -254,7 +254,7 @@ describe('a second transfer', () => {
   });
 });
 
-test('what nobody goes on sending is given up', () => {
+test('a stalled transfer is abandoned', () => {
   chunk(0);
   end('open');
   end('write');

@@ -111,7 +111,7 @@ test('one chunk a turn, and no more under way than the window', () => {
   expect([ended, open]).toEqual([['2 true'], 0]);
 });
 
-test('what stays without an answer is sent again, from the first unacknowledged chunk on', () => {
+test('unanswered chunks are sent again, from the first unacknowledged one', () => {
   start();
   run();
   reply(1);
@@ -247,7 +247,7 @@ test('while the disk is awaited nothing is sent, and nothing is lost', () => {
   expect(run()).toEqual(['2/1.0', '2/1.1', '2/1.2']);
 });
 
-test('who refused a state gets the next one in the plain form, until one has arrived', () => {
+test('a member that refused a state gets the plain form, until one has arrived', () => {
   start();
   run();
   reply(0, { status: 'refused' });

@@ -32,7 +32,7 @@ function replayed(): Replay {
   return replay;
 }
 
-describe('who wrote', () => {
+describe('the author of a write', () => {
   test.each([
     ['a put', { key: 'a', value: '1', revision: 2, valueBytes: null }],
     ['an append', { key: 'a', value: '2', revision: 3, valueBytes: 2 }],

@@ -32,7 +32,7 @@ async function reportsOf(runners: readonly Runner[]): Promise<Report[]> {
   return reports.map((report) => ({ ...report, cpuMs: 0 }));
 }
 
-test('what never happened is named, and every class of faults must happen', () => {
+test('situations that never occurred are named, and every class of faults must occur', () => {
   const counters = new Counters();
   expect(neverHappened(counters)).toEqual(MUST_HAPPEN);
   const missing = `fault: ${FAULT_KINDS[0]}`;

@@ -74,7 +74,7 @@ test('changes of the members come one after the other, behind an entry of the te
   check([ADDED, PROMOTED], 2);
 });
 
-test('who gets its vote holds the entry that added it, unless somebody promotes a learner', () => {
+test('a new voter holds the entry that added it, unless a learner is promoted by hand', () => {
   expect(() => check([ADDED, PROMOTED], 2, false)).toThrow('a new voter has caught up');
   check([simple({ action: 'addLearner', memberId: 4n }, 'learner'), PROMOTED], 2, false);
 });

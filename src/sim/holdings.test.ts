@@ -20,7 +20,7 @@ test('a timer is held until it has run or was cancelled', async () => {
   expect([runs, holdings.left]).toEqual([2, []]);
 });
 
-test('what is given back twice is given back once', () => {
+test('a resource that is released twice counts once', () => {
   const holdings = new Holdings();
   const first = holdings.hold('a file');
   holdings.hold('a file');

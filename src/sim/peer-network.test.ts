@@ -8,7 +8,7 @@ const MEMBERS = new Map([
   [2n, 'm2'],
 ]);
 
-test('what a clogged link held back counts as sent before', async () => {
+test('messages held back by a clogged link count as sent earlier', async () => {
   const world = new World(1, null);
   const quality = {
     ...{ latencyMs: 1, jitterMs: 0, loss: 0, duplicate: 0, late: 0, lateMs: 0 },

@@ -61,7 +61,7 @@ test('damage that nobody has met is not known: the walk over all rows finds it',
   await expect(open(start)).rejects.toMatchObject({ code: 'CORRUPT' });
 });
 
-test('what somebody else found counts as well', async () => {
+test('damage reported from outside counts too', async () => {
   const start = machine();
   const home = await open(start);
   home.reportDamage(new StoreError('CORRUPT', 'rows are missing'));

@@ -17,7 +17,7 @@ test('a member at its own host is taken', async () => {
   await world.close(one, two);
 });
 
-test('who claims to be a member of another host is rejected, and that is logged', async () => {
+test('a peer with the certificate of another host is rejected, and that is logged', async () => {
   const world = provingWorld();
   const one = await world.start(1n, [2n]);
   const impostor = world.call(1n, host(9n));

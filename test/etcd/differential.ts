@@ -53,7 +53,7 @@ test(
   STEPS * 50 + 60_000,
 );
 
-test('what is wrong with a request is said in the same words', async () => {
+test('invalid requests get the same error texts', async () => {
   const key = utf8Bytes('k');
   const none = new Uint8Array(0);
   const steps: Step[] = [

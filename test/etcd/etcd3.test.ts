@@ -266,7 +266,7 @@ describe.each([1, 3])('on a cluster of %i', (size) => {
     expect(await root.getRoles()).toEqual([]);
   });
 
-  test('what one member was given is read, and watched, at every other', async () => {
+  test('a write at one member is read and watched at every other', async () => {
     fresh();
     const prefix = `${namespaces}/`;
     for (const given of servers) {

@@ -181,7 +181,7 @@ test('the member', () =>
     ['maintenance/defragment', {}],
   ]));
 
-test('what is no request', async () => {
+test('bodies that are not requests', async () => {
   for (const path of ['/v3/kv/nope', '/v3/']) {
     const [theirs, ours] = await both(path, {});
     expect(ours.status, path).toBe(theirs.status);

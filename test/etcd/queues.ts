@@ -108,7 +108,7 @@ test('a lock is taken, waited for, taken again, released and refused as in etcd'
   });
 });
 
-test('who stops waiting for a lock is out of the queue', async () => {
+test('a client that stops waiting for a lock leaves the queue', async () => {
   await compare(async (side) => {
     for (const ID of [21n, 22n, 23n]) await side.call(call.GRANT, { ID, TTL: 1_000 });
     await side.call(call.LOCK, { name: name('c'), lease: 21n });

@@ -176,7 +176,7 @@ describe.runIf(runsLossy())('a disk that forgets what was not synced', () => {
     expect(found).toContain('file folder');
   });
 
-  test('what survived a kill is still unsynced when the next process runs', () => {
+  test('data that survived a kill are still unsynced when the next process runs', () => {
     run(`fs.writeSync(fd, sector('b'), 0, 512, 0);`);
     const environment = lossyEnvironment({ library, directories: [directory], side });
     const env = { ...process.env, ...environment };

@@ -81,7 +81,7 @@ test('a learner joins, and does not vote', async () => {
   expect(await cluster.roles()).toEqual(['a voter', 'b learner']);
 });
 
-test('whoever cannot be added gets one line, and nothing has changed', async () => {
+test('a member that cannot be added gets one line, and nothing changes', async () => {
   await cluster.found('a');
   const a = cluster.place('a');
   const spare = await cluster.make('spare', []);

@@ -44,7 +44,7 @@ async function write(value: string): Promise<void> {
   await clerk.close();
 }
 
-describe('what the released build stored is there, whole, at the first start and the second', () => {
+describe('data of the released build are complete at the first start and the second', () => {
   test.each([
     ['a member on its own', 'solo', startSolo],
     ['three members', 'three', startThree],

@@ -3,7 +3,7 @@ import { flag, uint } from './tables.ts';
 
 /** Asks a member for its whole state. */
 export interface SnapshotRequest {
-  /** True: its local state, without a quorum. False: all writes acknowledged so far. */
+  /** If true, the member asks no quorum, so its state may lack acknowledged writes. */
   readonly local: boolean;
 }
 

@@ -59,7 +59,8 @@ function hostIn(written: string, text: string): string {
     return new URL(`http://[${bare}]`).hostname.slice(1, -1);
   }
   if (isIP(bare) === 4) {
-    if (bare === '0.0.0.0') throw usageError(`${said} cannot be dialled: name an address of it`);
+    if (bare === '0.0.0.0')
+      throw usageError(`${said} cannot be dialled: name an address of the machine`);
     return bare;
   }
   if (/^[^:]+:\d+$/.test(bare)) {

@@ -20,7 +20,7 @@ function windowUpdates(frames: readonly PlainFrame[]): [stream: number, bytes: n
 
 const bodyOf = async (wire: MemoryWire): Promise<[number, number][]> => dataOf(await wire.frames());
 
-describe('what we send', () => {
+describe('outgoing data', () => {
   test('stays within the stream’s window and goes on as it opens, trailers last', async () => {
     const { wire } = fixture();
     const client = wire();
@@ -121,7 +121,7 @@ describe('what we send', () => {
   });
 });
 
-describe('what we take', () => {
+describe('incoming data', () => {
   test('opens the windows again when half of them is used', async () => {
     const { wire } = fixture({ streamWindowBytes: 100_000, connectionWindowBytes: 200_000 });
     const client = wire();

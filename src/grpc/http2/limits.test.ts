@@ -418,7 +418,7 @@ describe('bounds on what is kept', () => {
     expect(await client.resets()).toHaveLength(1);
   });
 
-  test('who makes us answer and does not read is cut off at wireBytesMax', async () => {
+  test('a client that causes answers and does not read is cut off at wireBytesMax', async () => {
     const { wire, warnings } = fixture({ wireBytesMax: 20_000 });
     const client = wire();
     client.isStuck = true;

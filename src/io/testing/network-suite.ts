@@ -130,7 +130,7 @@ function ends(
     expect(near.connection.write(Uint8Array.of(1))).toBe(false);
   });
 
-  test('what was written before destroy arrives', async () => {
+  test('bytes written before destroy arrive', async () => {
     const { near, far } = await pair();
     near.connection.write(Uint8Array.of(9));
     near.connection.destroy();

@@ -19,7 +19,7 @@ export interface TlsFiles {
   readonly crlFile: string | null;
 }
 
-/** Keys or certificates that can't be used: one line that names the file and what is wrong. */
+/** Error for an unusable key or certificate. The message names the file and the problem. */
 export class TlsError extends Error {
   readonly file: string;
 

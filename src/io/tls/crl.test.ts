@@ -41,7 +41,7 @@ test('all lists of a file count', async () => {
   expect((await revokedSerials(both)).size).toBe(3);
 });
 
-describe('what is no list is refused:', () => {
+describe('a file without a list is refused:', () => {
   test.each([
     ['nothing', Buffer.alloc(0)],
     ['text', Buffer.from('hello')],

@@ -79,7 +79,7 @@ async function refused(caller: Side, { address }: Listener): Promise<Error | nul
   return watch(caller.network.connect(address)).closed;
 }
 
-test('what travels cannot be read on the way', async () => {
+test('traffic cannot be read on the way', async () => {
   const { network } = await side();
   const accepted = deferred<Connection>();
   const listener = await network.listen(LOCAL, accepted.resolve);
@@ -363,7 +363,7 @@ test('new certificates are in force for new connections; open ones stay', async 
   old.near.connection.destroy();
 });
 
-test('what is shown when dialling may be another certificate', async () => {
+test('a member may dial with another certificate than it serves with', async () => {
   const server = await side();
   const dialling = authority.issue({ commonName: 'dials', usage: 'clientAuth' });
   const own = { clientCertFile: dialling.certFile, clientKeyFile: dialling.keyFile };

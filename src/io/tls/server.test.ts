@@ -102,7 +102,7 @@ test('certificates are not asked for where only public authorities are known', a
   expect(mutual).toThrow('without a trusted CA');
 });
 
-describe('what is spoken inside is negotiated:', () => {
+describe('the inner protocol is negotiated:', () => {
   const protocols = ['h2', 'http/1.1'];
   test.each([
     [['h2', 'http/1.1'], 'h2'],
@@ -115,7 +115,7 @@ describe('what is spoken inside is negotiated:', () => {
     expect((await caller).socket.alpnProtocol).toBe(chosen);
   });
 
-  test('who offers nothing that is spoken here is refused', async () => {
+  test('a client that offers no supported protocol is refused', async () => {
     const { call, log } = await open({ protocols });
     const near = call({ ALPNProtocols: ['spdy/1'] });
     const error = await new Promise((resolve) => near.once('error', resolve));

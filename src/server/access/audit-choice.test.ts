@@ -56,7 +56,7 @@ test('a higher level adds writes, and then reads; health checks are never kept',
   ]);
 });
 
-test('whoever is refused is kept at every level', () => {
+test('a refused call is recorded at every level', () => {
   for (const method of methods().filter((each) => !each.includes('Health'))) {
     for (const outcome of ['PERMISSION_DENIED', 'UNAUTHENTICATED', 'INVALID_ARGUMENT']) {
       expect(isRecorded(method, outcome, 'admin'), method).toBe(true);

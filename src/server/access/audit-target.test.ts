@@ -41,7 +41,7 @@ test('a transaction is about the keys of all its operations, without their value
   expect(target('KV/Txn', { success: many })).toMatch(/^k0, .*, k15, …$/);
 });
 
-test('what the command line asks for in its own way is named too', () => {
+test('the calls of the command line get a target too', () => {
   const limit = encodeLimitUser({ user: 'ann', limits: { watches: 3 } });
   expect(targetOf('/quorate.v1.Maintenance/LimitUser', limit)).toBe('ann');
   const path = '/quorate.v1.Maintenance/ChangeMembers';

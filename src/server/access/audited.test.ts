@@ -169,7 +169,7 @@ test('each command of a clerk is recorded, refused ones at every level', async (
     { ...entry, outcome: 'OK', target: 'compact revision 5' },
   ];
   expect(await entriesOf(path, run, { method })).toEqual(always);
-  // Its answer never came, and it may have been done.
+  // The append got no answer, so it may have run.
   const unknown = { ...entry, outcome: 'UNKNOWN', target: 'append a' };
   expect(await entriesOf(path, run, { method, level: 'write' })).toEqual([...always, unknown]);
 });

@@ -211,7 +211,7 @@ describe('the metrics that dashboards of etcd read', () => {
   );
 });
 
-describe('what only the machine knows', () => {
+describe('metrics of the machine', () => {
   test('is served: its clock, room on its disk, and how long the last writes took', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'quorate-metrics-'));
     running.push({ close: async () => rmSync(directory, { recursive: true }) });

@@ -29,7 +29,7 @@ describe('a cluster is new (of three members, this one included)', () => {
   });
 });
 
-test('who runs in a term, or has lost its disk, knows that there is a history', () => {
+test('a member with a term or a lost disk proves that there is a history', () => {
   expect(hasHistory(answersOf(NEW, runs(0)))).toBe(false);
   expect(hasHistory(answersOf(NEW, runs(1)))).toBe(true);
   expect(hasHistory(answersOf(NEW, LOST))).toBe(true);

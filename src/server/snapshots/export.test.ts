@@ -96,7 +96,7 @@ test('members are told as etcd does it, with the whole of their ids', async () =
   ]);
 });
 
-test('what is written meanwhile is not in the file, and no turn takes long', async () => {
+test('later writes are not in the file, and no turn takes long', async () => {
   const world = await MachineWorld.make();
   for (let i = 0; i < 40; i++) world.apply(...Array.from({ length: 50 }, () => put(`k${i}`, 9)));
   await world.flush();

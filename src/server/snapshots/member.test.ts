@@ -57,7 +57,7 @@ async function keysIn(file: DatabaseFile): Promise<number | undefined> {
   return tablesIn(new BoltReader(bytesSource(bytes)))['key']?.length;
 }
 
-test('what was acknowledged before is in the file, flushed or not', async () => {
+test('earlier acknowledged writes are in the file, flushed or not', async () => {
   const { member, ask } = await alone(1);
   for (const key of ['a', 'b', 'c']) expect(await put(member, key)).toBe('put');
   expect(await keysIn(await ask())).toBe(3);

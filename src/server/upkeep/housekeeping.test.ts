@@ -91,7 +91,7 @@ test('an operator who has said how long history stays is obeyed', async () => {
   expect(state.machine.compactRevision).toBe(0);
 });
 
-test('what a compaction has removed counts as free soon, also when nobody writes', async () => {
+test('compacted rows soon count as free, even without writes', async () => {
   keepHouse(null);
   await live(50);
   const { revision } = state.machine;

@@ -32,7 +32,7 @@ function may(replayed: ReplayAccess, type: 'read' | 'write', from: string, to: s
   return mayDo(replayed.now, 'eve', [{ access: type, from, to }]);
 }
 
-describe('what the judge takes for allowed', () => {
+describe('calls that the judge allows', () => {
   test('ranges that touch are one, and a write right lets nobody read', () => {
     const replayed = access(grant('k', 'l', 'read'), grant('l', 'm', 'readWrite'));
     expect(may(replayed, 'read', 'k', 'm')).toBe(true);
@@ -79,7 +79,7 @@ test('a proof is void for another user of that name, after a new password or a p
   }
 });
 
-test('what was in force is known by entry: before, between and after the changes', () => {
+test('the rights are known at every entry: before, between and after the changes', () => {
   const replayed = access(grant('k', '', 'read'));
   replayed.endEntry(5);
   const { now: before } = replayed;

@@ -49,7 +49,7 @@ function testCommits(enter: () => Promise<EnginePlace>): void {
       await engine.close();
     }));
 
-  test('what is committed may be changed by its owner as soon as commit has returned', () =>
+  test('the caller may change committed bytes as soon as commit has returned', () =>
     within(enter, async ({ engines, path }) => {
       const engine = await engines.open(path, { create: true });
       const key = text('key');
@@ -171,7 +171,7 @@ function testLifetimes(enter: () => Promise<EnginePlace>): void {
       await again.close();
     }));
 
-  test('what was never made can not be opened, and what is there is not made again', () =>
+  test('a missing file cannot be opened, and an existing one is not created again', () =>
     within(enter, async ({ engines, directory, path }) => {
       await expect(engines.open(path)).rejects.toMatchObject({ code: 'CORRUPT' });
       expect(await engines.list(directory)).toEqual([]);

@@ -284,7 +284,7 @@ async function look(clerk: Clerk, endpoints: readonly string[], call: CallOption
   ok(bytes > 0);
 }
 
-/** What a program of its own network or clock uses. */
+/** Exports for a program with its own network or clock. */
 async function lowLevel(endpoints: readonly string[]): Promise<void> {
   const endpoint: Endpoint = parseEndpoint(endpoints[0] ?? '');
   equal(endpointText(endpoint), `${endpoint.host}:${endpoint.port}`);

@@ -179,7 +179,7 @@ async function verify(file: string, databaseFile: string): Promise<void> {
   equal(database.sha256?.length, 64);
 }
 
-/** What a program that puts a member together itself names; its parts need more than this package. */
+/** Exports for assembling a member by hand. The parts need more than this package. */
 function parts(): void {
   const open: (options: MemberOptions, fail: (error: Error) => void) => Promise<Member> =
     Member.open;
