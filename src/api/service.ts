@@ -79,7 +79,7 @@ export interface MemberStatus {
   /** Feature level of the cluster. Builds without levels omit this and the following fields. */
   readonly level?: number;
   /**
-   * Id of the cluster's life, 32 hexadecimal digits; null until assigned. Undefined on a new leader
+   * Id of the cluster's life, 32 hexadecimal digits; null until assigned. Undefined on a leader
    * that may not yet have applied the entry that assigned it.
    */
   readonly life?: string | null | undefined;

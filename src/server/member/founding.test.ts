@@ -123,18 +123,14 @@ test('followers propose nothing', () => {
   expect(scene.next()).toEqual([]);
 });
 
-test('a new leader says that there is no life only when it knows all that was before', () => {
-  const told = (
-    life: ClusterState['life'],
-    role: 'leader' | 'follower',
-    appliedTerm: number,
-  ): string | null | undefined => {
-    return knownLife(life, { role, term: 3, appliedTerm });
-  };
-  expect(told(null, 'leader', 2)).toBe(undefined);
-  expect(told(null, 'leader', 3)).toBe(null);
-  expect(told(null, 'follower', 2)).toBe(null);
-  expect(told(LIFE, 'leader', 2)).toBe(LIFE.id);
-  expect(told({ ...LIFE, isProvisional: true }, 'leader', 2)).toBe(undefined);
-  expect(told({ ...LIFE, isProvisional: true }, 'leader', 3)).toBe(null);
+test('a leader says that there is no life only if no other member can have one', () => {
+  const told = (cluster: ClusterState, role: 'leader' | 'follower', appliedTerm: number) =>
+    knownLife(cluster, { role, term: 3, appliedTerm });
+  expect(told(BLANK, 'leader', 2)).toBe(undefined);
+  expect(told(BLANK, 'leader', 3)).toBe(null);
+  expect(told(BLANK, 'follower', 2)).toBe(null);
+  expect(told({ level: 2, life: LIFE }, 'leader', 2)).toBe(LIFE.id);
+  // A follower with a faster disk applies the life before its leader does.
+  expect(told({ level: 2, life: null }, 'leader', 3)).toBe(undefined);
+  expect(told({ level: 2, life: { ...LIFE, isProvisional: true } }, 'leader', 3)).toBe(undefined);
 });

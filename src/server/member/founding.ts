@@ -213,16 +213,17 @@ export function mayJoinAnyLife(
 }
 
 /**
- * The life that a member reports to clerks. A new leader without a life reports nothing until it
- * has applied an entry of its own term. An earlier entry may still assign the life.
+ * The life that a member reports to clerks. A leader reports "none" only if no member can have one:
+ * it has applied an entry of its own term, and is still at level 1. At level 2, a follower or a
+ * later leader may have applied the life first.
  */
 export function knownLife(
-  life: ClusterState['life'],
+  { level, life }: ClusterState,
   of: Pick<MemberStatus, 'role' | 'term'> & { readonly appliedTerm: number },
 ): string | null | undefined {
   // A provisional one is about to be replaced.
   if (life !== null && !life.isProvisional) return life.id;
-  return of.role === 'leader' && of.appliedTerm < of.term ? undefined : null;
+  return of.role === 'leader' && (level > 1 || of.appliedTerm < of.term) ? undefined : null;
 }
 
 /** The lineage that a member with this state reports to its peers. */

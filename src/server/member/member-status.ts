@@ -38,7 +38,7 @@ export function memberStatus(parts: MemberStatusParts): MemberStatus {
     sessions: machine.sessions,
     logBytes,
     level: machine.level,
-    life: knownLife(machine.life, { role, term, appliedTerm }),
+    life: knownLife(machine, { role, term, appliedTerm }),
     awaited: awaited.map((each) => `${nameOf(each.memberId)}: ${each.reason}`),
   };
 }
