@@ -197,6 +197,17 @@ describe('time and disk', () => {
     expect(call.outcome?.type).toBe('applied');
   });
 
+  test('a sole voter keeps leading while its disk is slow, so its commands succeed', () => {
+    group = new Group({ size: 1, seed: 13 });
+    const alone = group.leader();
+    alone.wal.stalled = true;
+    const call = group.propose(alone, 'x');
+    group.clock.advance(1_000);
+    alone.wal.resume();
+    group.clock.advance(50);
+    expect(call.outcome?.type).toBe('applied');
+  });
+
   test('a disk that stays stalled ends the replica', () => {
     group = new Group({ size: 3, seed: 14 });
     const old = group.leader();

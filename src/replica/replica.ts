@@ -430,11 +430,13 @@ export class Replica {
     return hasCallers || this.#keeper.isTransferring || this.#options.wal.waitingMs() !== null;
   }
 
-  /** A leader with a stalled disk must step down. A dead disk ends the process. */
+  /** A leader with a stalled disk makes way for another voter. A dead disk ends the process. */
   #watchDisk(): void {
     const waitingMs = this.#diskWatch.waitingMs();
     const isSlow = waitingMs >= this.#options.timing.electionTimeoutMs;
     if (!isSlow || this.#raft.role !== 'leader') return;
+    const { voters, outgoingVoters } = this.#raft.confState;
+    if ([...voters, ...outgoingVoters].every((id) => id === this.#options.id)) return;
     this.#options.log.warn('the disk is stalled: stepping down', { waitingMs });
     this.#raft.stepDown();
   }
