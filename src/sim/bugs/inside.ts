@@ -162,19 +162,15 @@ export const INSIDE_BUGS: readonly Bug[] = [
     ],
   },
   {
-    name: "the log's time is the leader's own clock",
+    name: "log time follows the leader's wall clock",
     patches: [
       {
-        file: 'replica/log-time.js',
-        find: 'return Math.floor(this.#baseMs + Math.max(0, this.#nowMs() - this.#baseAtMs));',
-        put: 'return Math.floor(this.#nowMs());',
-      },
-      {
-        file: 'replica/log-time.js',
-        find: 'this.#appliedMs = Math.max(this.#appliedMs, stampMs);',
-        put: 'this.#appliedMs = stampMs;',
+        file: 'replica/replica.js',
+        find: 'new LogTime(() => this.#awake.nowMs(),',
+        put: 'new LogTime(() => this.#awake.wallMs(),',
       },
     ],
+    run: { members: 3, faults: ['wallJump'], holders: 2 },
   },
   {
     name: 'sessions end by the clock of each member',

@@ -36,6 +36,22 @@ export const LIFE_BUGS: readonly Bug[] = [
     ],
     run: { members: 3, faults: ['transfer'], holders: 2 },
   },
+  {
+    name: 'a paused process takes its healthy disk for a dead one',
+    patches: [
+      {
+        file: 'io/awake-clock.js',
+        find: 'Math.min(nowMs - lastMs, gapMaxMs)',
+        put: 'nowMs - lastMs',
+      },
+      {
+        file: 'replica/disk-watch.js',
+        find: 'Math.min(sinceMs, this.#clock.nowMs() - this.#awokeMs)',
+        put: 'sinceMs',
+      },
+    ],
+    run: { members: 3, safetyMs: 60_000, faults: ['freeze'] },
+  },
   ...(['disksLost', 'restored'] as const).map((replacement) => ({
     name: `members of different lives form one cluster (${replacement})`,
     patches: [
