@@ -45,7 +45,7 @@ export class Life {
   /** Waits until the cluster has its life, so later sessions always get the same ids. */
   async #founded(): Promise<void> {
     for (let looks = 0; looks < 10 && !this.isDead; looks++) {
-      if (this.member.status().life !== null) return;
+      if (typeof this.member.status().life === 'string') return;
       this.#clock.advance(LOOK_MS);
       await this.settle();
     }
