@@ -225,7 +225,7 @@ class LmdbFile implements RawStore {
     const changes = await collectInSlices(source);
     if (changes.length === 0) return;
     if (this.#failed !== null) throw this.#failed.reason;
-    // Check for space first, because LMDB's report of a failed write may crash the process. The
+    // Check for space first, because a failed write takes the disk's last bytes from the log. The
     // commit's size is an estimate. Free pages count half, because readers still use some.
     const { usedBytes, fileBytes } = this.usage();
     const bytes = changes.reduce(

@@ -48,18 +48,6 @@ const GOES_ON = /^\{"level":"warn".*the members could not be saved in the data d
 /** The output of an unhandled error. */
 const STACK = /^\s+at |uncaught|unhandled/im;
 
-/**
- * LMDB (package lmdb 3.5.6) reports a failed data write. `mdb_page_flush` may then overflow a
- * 100-byte message buffer and crash the process. No data is lost and a line was printed, so this
- * one death by signal is tolerated.
- */
-const LMDB_DEATH = /^Write error: (?:Input\/output error|No space left on device) position \d+/m;
-
-/** True if a process crashed while LMDB reported a failed write. */
-export function isLmdbDeath(signal: string | null, output: string): boolean {
-  return (signal === 'SIGABRT' || signal === 'SIGSEGV') && LMDB_DEATH.test(output);
-}
-
 /** The lmdb package's output for a failed commit, printed before the member sees the error. */
 const LMDB_WORDS = /^(?:Write error: .*?)?Error: .*\n\s+at .*lmdb.*\n(?:\s+at .*\n)*/gm;
 
@@ -215,7 +203,6 @@ function problemsOfEnd(
 ): string[] {
   if (!isHit) return code === 0 ? [] : [`it ended with ${code ?? signal} without a fault`];
   if (fault === 'kill') return signal === 'SIGKILL' ? [] : [`it ended with ${code}, not killed`];
-  if (isLmdbDeath(signal, log)) return [];
   const problems: string[] = [];
   const goesOn = log.match(GOES_ON) ?? [];
   if (code !== 1 && !(code === 0 && (fault === 'ENOSPC' || goesOn.length > 0)))

@@ -11,7 +11,6 @@ import { compileLossy, lossyEnvironment, runsLossy } from '../kill/lossy.ts';
 import { cutPower } from '../kill/power-cut.ts';
 import { FULL, SEED } from '../kill/scale.ts';
 import { readUndoLogs } from '../kill/undo-log.ts';
-import { isLmdbDeath } from './faulty-run.ts';
 
 /** Calls per fault in a short run. A full run tries every call. */
 const SHORT_CALLS = 3;
@@ -150,7 +149,7 @@ describe.runIf(runsLossy()).each(WORKLOADS)(
       const { code, signal, told, error, isHit } = run(`${call}:${fault}`);
       // The number of calls varies if two tasks run at once, so a run may end before its fault.
       if (fault === 'kill') expect(signal ?? code, replay).toBeOneOf(['SIGKILL', 0]);
-      else if (!isLmdbDeath(signal, error)) expect(signal, `${replay}\n${error}`).toBeNull();
+      else expect(signal, `${replay}\n${error}`).toBeNull();
       if (isHit && code === 1)
         expect(error, replay).toMatch(fault === '5' ? /EIO/ : /ENOSPC|Make room/);
       // Only the removal of an obsolete state may fail. The next start removes it.

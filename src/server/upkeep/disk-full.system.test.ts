@@ -1,18 +1,18 @@
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, onTestFailed, test } from 'vitest';
 import { findFreePorts } from '../../cli/cluster/index.ts';
 import { eventually, quorateCommand } from '../../cli/testing/process.ts';
 import { Clerk } from '../../client/index.ts';
+import { canMount, OWN_MOUNTS } from '../../store/testing/index.ts';
 
 /*
  * Runs a member on a private volume, in namespaces that end with it. The test signals each step
  * through files. Between the member's two runs, another process fills the remaining space.
  */
-const NAMESPACES = ['--map-root-user', '--mount', '--pid', '--fork', '--kill-child'];
 const SCRIPT = `
   told() { while ! [ -e "$DIR/$1" ]; do sleep 0.05; done; }
   mount -t tmpfs -o size=64m none "$DIR/volume" || exit 9
@@ -22,9 +22,6 @@ const SCRIPT = `
   "$@" & member=$!
   told room; rm "$DIR/volume/ballast"
   told stop; kill $member; wait $member`;
-
-const canMount =
-  spawnSync('unshare', [...NAMESPACES, 'mount', '-t', 'tmpfs', 'none', tmpdir()]).status === 0;
 
 let directory: string;
 let shell: ChildProcess;
@@ -51,14 +48,17 @@ async function started(): Promise<Clerk> {
     ...['--listen-client-urls', `http://127.0.0.1:${port}`],
     ...['--listen-peer-urls', 'http://127.0.0.1:0'],
   ];
-  shell = spawn('unshare', [...NAMESPACES, 'sh', '-c', SCRIPT, 'sh', ...member], {
-    stdio: 'ignore',
+  shell = spawn('unshare', [...OWN_MOUNTS, 'sh', '-c', SCRIPT, 'sh', ...member], {
+    stdio: ['ignore', 'ignore', 'pipe'],
     env: { PATH: process.env['PATH'], DIR: directory },
   });
+  const log: Buffer[] = [];
+  shell.stderr?.on('data', (part: Buffer) => log.push(part));
+  onTestFailed(() => void process.stderr.write(Buffer.concat(log)));
   return await Clerk.connect({ endpoints: `127.0.0.1:${port}`, requestTimeoutMs: 20_000 });
 }
 
-test.skipIf(!canMount)(
+test.skipIf(!canMount())(
   'a member on a full volume starts, reads, deletes and compacts, and then writes again',
   { timeout: 60_000 },
   async () => {
