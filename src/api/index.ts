@@ -54,6 +54,7 @@ export {
   type ErrorCode,
   KvError,
   type Outcome,
+  type Retry,
 } from './errors.ts';
 export {
   isInside,

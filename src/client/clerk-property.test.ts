@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import type { ErrorCode, KvError } from '../api/index.ts';
 import { Prng } from '../lib/index.ts';
 import type { Clerk } from './clerk.ts';
-import type { Fate } from './testing/fake-cluster.ts';
+import type { Arrival, Fate } from './testing/fake-cluster.ts';
 import { World } from './testing/world.ts';
 
 const SEEDS = 120;
@@ -21,9 +21,15 @@ interface Ending {
   readonly error: KvError | null;
 }
 
+function isAppend(arrival: Arrival): boolean {
+  const command = arrival.type === 'command' ? arrival.command : null;
+  return command?.type === 'operation' && command.operation.type === 'append';
+}
+
 /** Injects faults of every kind into a tenth of all requests. */
-function lossy(world: World, prng: Prng): () => Fate {
-  return () => {
+function lossy(world: World, prng: Prng): (arrival: Arrival) => Fate {
+  return (arrival) => {
+    if (prng.chance(0.05) && isAppend(arrival)) return { code: 'NO_SPACE' };
     if (!prng.chance(0.1)) return 'serve';
     const fates: readonly Fate[] = ['drop', 'mute', 'cut', 'cutAfter'];
     const kind = prng.below(3);

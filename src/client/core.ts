@@ -272,7 +272,7 @@ export class ClerkCore {
     if (opened === null || !this.#session.hasAnswered(seq)) {
       return await this.#enqueue({ what, operation, wantedSeq: seq }, patience);
     }
-    const command = this.#session.encodeRepetition(seq, operation);
+    const command = this.#session.encodeRepetition(seq);
     const question = {
       what,
       body: { type: 'command', command } as const,

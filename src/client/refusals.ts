@@ -1,10 +1,18 @@
-import { type ErrorResult, KvError } from '../api/index.ts';
+import { ERRORS, type ErrorCode, type ErrorResult, KvError, type Retry } from '../api/index.ts';
 import type { Call, GiveUpReason } from './call.ts';
 
 /** A command's place in a session, for messages. */
 export interface CommandPlace {
   readonly sessionId: number;
   readonly seq: number;
+}
+
+/**
+ * Whether a retry under the same seq can help. The session stores `LEASES_FULL` as the seq's
+ * answer, so only a new command can succeed later.
+ */
+export function retryOfSeq(code: ErrorCode): Retry {
+  return code === 'LEASES_FULL' ? 'never' : ERRORS[code].retry;
 }
 
 /** Error for a call that was given up. The outcome depends on what was sent. */

@@ -13,7 +13,7 @@ import { Call, type GiveUpReason, type Patience } from './call.ts';
 import { Endings } from './endings.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { type OpenedSession, Opening, type SessionOptions } from './opening.ts';
-import { deniedError, givenUpError, sessionLoss } from './refusals.ts';
+import { deniedError, givenUpError, retryOfSeq, sessionLoss } from './refusals.ts';
 import { type Resolution, resolutionOf } from './result.ts';
 import type { Outgoing, Source, Urgency, Verdict } from './source.ts';
 import { SeqWindow, type Slot } from './window.ts';
@@ -115,10 +115,10 @@ export class ClientSession implements Source {
     return this.#state.type === 'open' && seq <= this.#state.live.window.answeredSeq;
   }
 
-  /** Encodes a command that only fetches the stored answer of an executed seq. */
-  encodeRepetition(seq: number, operation: Operation): Uint8Array {
+  /** Fetches the stored answer of an executed seq. It is a skip, which even a full member takes. */
+  encodeRepetition(seq: number): Uint8Array {
     assert(this.#state.type === 'open' && this.hasAnswered(seq), 'not executed yet', { seq });
-    return encodeInSession(this.#state.live, seq, ackedSeqFor(seq, true, seq - 1), operation);
+    return encodeInSession(this.#state.live, seq, ackedSeqFor(seq, true, seq - 1), SKIP);
   }
 
   /** Waits for the outcome of a command in this session. Null if the cluster must be asked. */
@@ -275,6 +275,7 @@ export class ClientSession implements Source {
 
   #send(live: Live, slot: Slot<Write>): Outgoing {
     const { window } = live;
+    const isSkip = slot.item === null;
     const wanted = slot.item !== null && slot.item.wantedSeq !== null;
     const ackedSeq = ackedSeqFor(slot.seq, wanted, window.answeredSeq);
     const command = encodeInSession(live, slot.seq, ackedSeq, slot.item?.operation ?? SKIP);
@@ -285,7 +286,7 @@ export class ClientSession implements Source {
       answered: (answer) => {
         const verdict =
           answer.type === 'error'
-            ? this.#answeredError(live, slot, answer)
+            ? this.#answeredError(live, slot, answer, isSkip)
             : this.#answeredForGood(live, slot, answer);
         this.#maybeFinishLoss();
         return verdict;
@@ -308,9 +309,11 @@ export class ClientSession implements Source {
     return 'done';
   }
 
-  #answeredError(live: Live, slot: Slot<Write>, answer: ErrorResult): Verdict {
+  /** `isSkip` describes the attempt. Its write may have been given up since it was sent. */
+  #answeredError(live: Live, slot: Slot<Write>, answer: ErrorResult, isSkip: boolean): Verdict {
     const { window } = live;
-    const { retry, outcome } = ERRORS[answer.code];
+    const { outcome } = ERRORS[answer.code];
+    const retry = retryOfSeq(answer.code);
     switch (answer.code) {
       case 'SESSION_EXPIRED':
       case 'SESSION_UNKNOWN':
@@ -329,7 +332,7 @@ export class ClientSession implements Source {
         return 'later';
       }
     }
-    if (slot.item === null && (retry === 'never' || answer.code === 'BAD_PEER')) {
+    if (isSkip && (retry === 'never' || answer.code === 'BAD_PEER')) {
       // The given-up command or its skip used up the seq. These two codes may leave it unused.
       const isOpen = answer.code === 'BAD_PEER' || answer.code === 'PERMISSION_DENIED';
       if (isOpen) live.unreadableSeq = slot.seq;

@@ -8,7 +8,7 @@ import {
   type Withdraw,
 } from '../../api/index.ts';
 import type { Clock } from '../../io/index.ts';
-import { KvStateMachine } from '../../kv/index.ts';
+import { KV_LIMITS, type KvLimits, KvStateMachine } from '../../kv/index.ts';
 import { Followers } from '../../server/member/followers.ts';
 import { memoryStore } from '../../store/index.ts';
 
@@ -20,7 +20,7 @@ const TICK_MS = 100;
 
 /** The real state machine and the server's followers. Commands apply directly, without a log. */
 export class MachineBackend implements Backend {
-  readonly machine = new KvStateMachine({ store: memoryStore() });
+  readonly machine: KvStateMachine;
   /** The refusal for reads that need confirmation. If null, a quorum confirms them. */
   refusal: Uint8Array | null = null;
   /** How often confirmation was asked for. */
@@ -32,7 +32,11 @@ export class MachineBackend implements Backend {
   readonly #listeners = new Set<() => void>();
   #index = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, limits: Partial<KvLimits> = {}) {
+    this.machine = new KvStateMachine({
+      store: memoryStore(),
+      limits: { ...KV_LIMITS, ...limits },
+    });
     this.#clock = clock;
     this.followers = new Followers({
       feed: this.#feed(),

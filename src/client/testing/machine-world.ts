@@ -1,4 +1,5 @@
 import type { Operation } from '../../api/index.ts';
+import type { KvLimits } from '../../kv/index.ts';
 import type { OnLease } from '../request.ts';
 import { type Bytes, bytesOf } from '../text.ts';
 import type { Watch, WatchBatch } from '../watch.ts';
@@ -9,12 +10,12 @@ import { World } from './world.ts';
 export class MachineWorld extends World {
   readonly backend: MachineBackend;
 
-  constructor(seed = 1) {
+  constructor(seed = 1, limits: Partial<KvLimits> = {}) {
     let backend: MachineBackend | null = null;
     super({
       seed,
       backend: (clock) => {
-        backend = new MachineBackend(clock);
+        backend = new MachineBackend(clock, limits);
         return backend;
       },
     });
