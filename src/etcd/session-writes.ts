@@ -5,6 +5,7 @@ import {
   type ErrorCode,
   type ErrorResult,
   encodeCommand,
+  isQuotaRefusal,
   type Operation,
   type SessionRef,
 } from '../api/index.ts';
@@ -151,6 +152,11 @@ const BEFORE_THE_LOG: ReadonlySet<ErrorCode> = new Set([
   'CORRUPT',
 ]);
 
+/** The quota of a prefix also gives `NO_SPACE`, but as the stored answer of the seq. */
+function leavesSeqUnused(error: ErrorResult): boolean {
+  return BEFORE_THE_LOG.has(error.code) && !isQuotaRefusal(error);
+}
+
 class SessionWrite implements Write {
   readonly isNumbered = true;
   isSent = false;
@@ -173,7 +179,7 @@ class SessionWrite implements Write {
   ): Promise<AnswerTo<T>> {
     this.isSent = true;
     const answer = await this.#decide(operation);
-    if (answer.type === 'error' && answer.code === 'NO_SPACE') {
+    if (answer.type === 'error' && answer.code === 'NO_SPACE' && leavesSeqUnused(answer)) {
       // An earlier attempt may still have run. Skipping the seq returns its answer.
       const kept = await this.skip();
       if (kept.type === 'skip') throw errorOf(answer);
@@ -187,7 +193,7 @@ class SessionWrite implements Write {
    */
   async skip(): Promise<Answer> {
     const answer = await this.#decide({ type: 'skip' });
-    if (answer.type === 'error' && BEFORE_THE_LOG.has(answer.code)) throw errorOf(answer);
+    if (answer.type === 'error' && leavesSeqUnused(answer)) throw errorOf(answer);
     return answer;
   }
 
@@ -217,7 +223,7 @@ class SessionWrite implements Write {
         if (kept === null) return answer;
         answer = kept;
       }
-      if (answer.type !== 'error' || !BEFORE_THE_LOG.has(answer.code)) {
+      if (answer.type !== 'error' || !leavesSeqUnused(answer)) {
         this.#call.setHeader(SESSION_METADATA.seq, `${this.#ref.seq}`);
         return answer;
       }

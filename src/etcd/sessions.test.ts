@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { encodeAuthCommand } from '../api/index.ts';
 import type { Draft } from '../lib/index.ts';
 import { hex, utf8Bytes } from '../lib/index.ts';
 import { PUT_RESPONSE, RANGE_RESPONSE, TXN_RESPONSE } from './messages/kv.ts';
@@ -324,6 +325,16 @@ describe('a write of a session', () => {
     const again = await client.write(member, exchange.PUT, { seq: 1, key, value });
     expect([codeOf(again), seqOf(again)]).toEqual(['CANCELLED_NOT_APPLIED', '1']);
     expect(await versionOf(member)).toBe(0);
+  });
+
+  test('refused by the quota of a prefix, it confirms that its number is used up', async () => {
+    const world = new SessionWorld();
+    world.apply(encodeAuthCommand({ type: 'quota', name: '', prefix: key, limitBytes: 1 }));
+    const member = world.member(1n);
+    const client = await Client.open(member);
+    const full = await client.write(member, exchange.PUT, { seq: 1, key, value });
+    const settled = await client.write(member, exchange.TXN, { seq: 1 });
+    expect([codeOf(full), seqOf(full), seqOf(settled)]).toEqual(['NO_SPACE', '1', '1']);
   });
 
   test('repeated when there is no space any more, it gets the answer that it had', async () => {

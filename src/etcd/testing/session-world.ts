@@ -36,6 +36,11 @@ export class SessionWorld {
     this.#timeMs += ms;
   }
 
+  /** Applies a command that comes from elsewhere. */
+  apply(command: Uint8Array): void {
+    this.#execute(command, () => {});
+  }
+
   /** The services of one member. */
   member(memberId: bigint, limits: Partial<EtcdLimits> = {}): SessionMember {
     const { machine, lives, isLifeProvisional } = this;
