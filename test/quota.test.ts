@@ -66,6 +66,14 @@ describe('a state at its quota', () => {
     expect(await fill()).toBeGreaterThan(PUTS_MAX / 4);
   });
 
+  test('lets a new clerk delete and compact', async () => {
+    await fill();
+    await using operator = await members.clerk();
+    const { revision } = await operator.delete({ prefix: 'key-' });
+    await operator.compact(revision);
+    await takesAgain();
+  });
+
   test('is still at its quota after all members were started again', async () => {
     await fill();
     await clerk.close();

@@ -36,11 +36,8 @@ describe('a state at its quota', () => {
     expect(full.refuses(encoded(PUT))).toBe(false);
     use(1000);
     const open: Command = { type: 'openSession', name: KEY, nonce: new Uint8Array(16), ttlMs: 1 };
-    for (const command of [
-      encoded(PUT),
-      encoded({ ...PUT, type: 'append' }),
-      encodeCommand(open),
-    ]) {
+    expect(full.refuses(encodeCommand(open))).toBe(false);
+    for (const command of [encoded(PUT), encoded({ ...PUT, type: 'append' })]) {
       expect(full.refuses(command)).toBe(true);
     }
     for (const operation of [DELETE, { type: 'compact', revision: 5 }, { type: 'skip' }] as const) {

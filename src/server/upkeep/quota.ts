@@ -66,10 +66,13 @@ export class Quota {
   }
 }
 
-/** Whether the encoded command may add something to the state. */
+/**
+ * Whether the encoded command may add keys, values or leases. Opening a session does not count,
+ * because a new clerk needs one to delete or compact. Sessions have their own limit, and expire.
+ */
 export function mayAddData(bytes: Uint8Array): boolean {
   const command = decoded(bytes);
-  if (command?.type !== 'operation') return command?.type === 'openSession';
+  if (command?.type !== 'operation') return false;
   const { operation } = command;
   if (operation.type === 'txn') return txnMayAdd(operation);
   return ADDS[operation.type] ?? false;
