@@ -56,3 +56,20 @@ test('a grant beyond the limit of leases is refused at once, and the session goe
   await world.run(clerk.leases.revoke(id));
   expect(await world.run(clerk.leases.grant({ ttlMs: 60_000 }))).toMatchObject({ ttlMs: 60_000 });
 });
+
+test.each([0, 100])(
+  'resolve asks the cluster if a write in doubt and its skip were denied (%i ms later)',
+  async (laterMs) => {
+    const world = new MachineWorld();
+    const clerk = await world.clerk();
+    await world.run(clerk.append('k', 'a'));
+    world.cluster.fate = () => {
+      world.cluster.fate = ({ type }) =>
+        type === 'command' ? { code: 'PERMISSION_DENIED' } : 'serve';
+      return 'cutAfter';
+    };
+    expect((await world.refusal(clerk.append('k', 'b'))).outcome).toBe('unknown');
+    if (laterMs > 0) await world.clock.advance(laterMs);
+    expect(await world.run(clerk.resolve(2))).toMatchObject({ state: 'executed' });
+  },
+);

@@ -8,7 +8,7 @@ import type { Resolution } from './result.ts';
 export class Endings {
   /** The most recent outcomes. */
   readonly #known = new Map<number, Resolution>();
-  readonly #followers = new Map<number, Set<Call<Resolution>>>();
+  readonly #followers = new Map<number, Set<Call<Resolution | null>>>();
 
   /** True while a caller waits for an outcome. */
   get hasFollowers(): boolean {
@@ -20,9 +20,9 @@ export class Endings {
     return this.#known.get(seq) ?? null;
   }
 
-  /** Waits for the outcome of a pending command. */
-  follow(place: CommandPlace, patience: Patience): Promise<Resolution> {
-    const call: Call<Resolution> = new Call<Resolution>(patience, (reason) => {
+  /** Waits for the outcome of a pending command; null if only the cluster knows it. */
+  follow(place: CommandPlace, patience: Patience): Promise<Resolution | null> {
+    const call: Call<Resolution | null> = new Call<Resolution | null>(patience, (reason) => {
       this.#unfollow(place.seq, call);
       return givenUpError({
         what: `resolve(${place.seq})`,
@@ -39,8 +39,8 @@ export class Endings {
   }
 
   /** Reports a seq's outcome. With `remember`, keeps it for later lookups. */
-  ended(seq: number, ending: Resolution, remember: boolean): void {
-    if (remember) {
+  ended(seq: number, ending: Resolution | null, remember: boolean): void {
+    if (remember && ending !== null) {
       this.#known.set(seq, ending);
       const oldest = this.#known.keys().next();
       if (this.#known.size > CLERK_LIMITS.endingsKept && !oldest.done) {
@@ -65,7 +65,7 @@ export class Endings {
     for (const call of calls) call.giveUp(reason);
   }
 
-  #unfollow(seq: number, call: Call<Resolution>): void {
+  #unfollow(seq: number, call: Call<Resolution | null>): void {
     const calls = this.#followers.get(seq);
     calls?.delete(call);
     if (calls?.size === 0) this.#followers.delete(seq);

@@ -122,7 +122,7 @@ export class ClientSession implements Source {
   }
 
   /** Waits for the outcome of a command in this session. Null if the cluster must be asked. */
-  ending(seq: number, patience: Patience): Promise<Resolution> | null {
+  ending(seq: number, patience: Patience): Promise<Resolution | null> | null {
     const state = this.#state;
     if (state.type !== 'open' && state.type !== 'losing') return null;
     const { endings, info, window } = state.live;
@@ -303,7 +303,8 @@ export class ClientSession implements Source {
     this.#detach(slot);
     live.window.answer(slot);
     if (write === null || live.endings.hasFollowers) {
-      live.endings.ended(slot.seq, resolutionOf(answer), write === null);
+      const ending = hidesOutcome(slot, answer) ? null : resolutionOf(answer);
+      live.endings.ended(slot.seq, ending, write === null);
     }
     write?.call.resolve({ seq: slot.seq, answer });
     return 'done';
@@ -346,8 +347,7 @@ export class ClientSession implements Source {
     // A final refusal may or may not use up the seq. A skip makes sure that it is used.
     const { item, seq } = slot;
     this.#detach(slot);
-    // The member refuses a user without rights before it looks for an earlier attempt.
-    const inDoubt = answer.code === 'PERMISSION_DENIED' && slot.doubt;
+    const inDoubt = hidesOutcome(slot, answer);
     const error = new KvError(answer.code, answer.message);
     const place = { sessionId: live.info.id, seq };
     item?.call.reject(deniedError({ what: item.what, error, inDoubt, place }));
@@ -430,6 +430,11 @@ export class ClientSession implements Source {
       lost: state.done,
     };
   }
+}
+
+/** The member refuses a user without rights before it looks for an earlier attempt. */
+function hidesOutcome(slot: Slot<Write>, answer: Answer): boolean {
+  return slot.doubt && answer.type === 'error' && answer.code === 'PERMISSION_DENIED';
 }
 
 function encodeInSession(
