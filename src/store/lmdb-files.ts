@@ -4,8 +4,7 @@ import { TRUNCATE_STEP_BYTES } from './limits.ts';
 
 /*
  * Creates both files of an LMDB environment, so that LMDB has nothing to write when it opens them.
- * If LMDB fails to create them (no space, EIO), the lmdb package uses freed memory and the process
- * dies silently.
+ * A full disk or EIO then gives an ordinary error, and never kills the process.
  *
  *   data   two pages, each: `MDB_page` (24 bytes), `MDB_meta` (144 bytes), zeros    (mdb.c)
  *   lock   zeros. LMDB maps it and rebuilds its reader table there. It is fully allocated,

@@ -11,16 +11,19 @@ import { canMount, OWN_MOUNTS } from '../../store/testing/index.ts';
 
 /*
  * Runs a member on a private volume, in namespaces that end with it. The test signals each step
- * through files. Between the member's two runs, another process fills the remaining space.
+ * through files. Before the member's second run, another process fills the remaining space. It also
+ * takes the space of log segments that the member removes.
  */
 const SCRIPT = `
   told() { while ! [ -e "$DIR/$1" ]; do sleep 0.05; done; }
+  fill() { cat /dev/zero >> "$DIR/volume/ballast" 2> /dev/null; }
   mount -t tmpfs -o size=64m none "$DIR/volume" || exit 9
   "$@" & member=$!
   told kill; kill -9 $member; wait $member
-  cat /dev/zero > "$DIR/volume/ballast"
+  fill
   "$@" & member=$!
-  told room; rm "$DIR/volume/ballast"
+  while ! [ -e "$DIR/room" ]; do fill; sleep 0.05; done
+  rm "$DIR/volume/ballast"
   told stop; kill $member; wait $member`;
 
 let directory: string;
