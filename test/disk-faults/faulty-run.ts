@@ -43,7 +43,8 @@ export interface FaultyRun {
 const OWN_ERROR = /^(?:error: |\{"level":"(?:error|fatal)").*$/gm;
 
 /** A warning about a failed write that the member can survive. */
-const GOES_ON = /^\{"level":"warn".*the members could not be saved in the data directory: E.*$/gm;
+const GOES_ON =
+  /^\{"level":"warn".*(?:members could not be saved [a-z ]+|timeline is not saved): E.*$/gm;
 
 /** The output of an unhandled error. */
 const STACK = /^\s+at |uncaught|unhandled/im;
