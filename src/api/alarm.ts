@@ -41,7 +41,7 @@ export function isAlarmCommand(bytes: Uint8Array): boolean {
 export function decodeAlarmCommand(bytes: Uint8Array): AlarmCommand {
   const reader = new ByteReader(bytes);
   const first = reader.u8();
-  if (first !== ALARM_COMMAND) throw new DecodeError(`command ${first}`, 0);
+  if (first !== ALARM_COMMAND) throw new DecodeError(`unknown command ${first}`, 0);
   const isRaised = reader.bool();
   const alarm = readAlarm(reader);
   reader.end();
@@ -71,6 +71,6 @@ function writeAlarm(writer: ByteWriter, { memberId, kind }: Alarm): void {
 function readAlarm(reader: ByteReader): Alarm {
   const number = reader.u8();
   const kind = KINDS[number];
-  if (kind === undefined) throw new DecodeError(`alarm ${number}`, reader.offset - 1);
+  if (kind === undefined) throw new DecodeError(`unknown alarm ${number}`, reader.offset - 1);
   return { memberId: reader.u64(), kind };
 }

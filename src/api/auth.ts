@@ -269,7 +269,7 @@ export function writePermission(writer: ByteWriter, permission: Permission): voi
 export function readPermission(reader: ByteReader): Permission {
   const number = reader.u8();
   const type = PERMISSION_TYPES[number];
-  if (type === undefined) throw new DecodeError(`permission ${number}`, reader.offset - 1);
+  if (type === undefined) throw new DecodeError(`unknown permission ${number}`, reader.offset - 1);
   return { type, key: reader.bytes(), rangeEnd: reader.bytes() };
 }
 
@@ -287,6 +287,6 @@ export function decodeAuthReply(bytes: Uint8Array): { refusal: AuthRefusal | nul
   reader.end();
   if (number === 0) return { refusal: null };
   const refusal = AUTH_REFUSALS[number - 1];
-  if (refusal === undefined) throw new DecodeError(`refusal ${number}`, 1);
+  if (refusal === undefined) throw new DecodeError(`unknown refusal ${number}`, 1);
   return { refusal };
 }

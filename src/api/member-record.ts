@@ -53,7 +53,7 @@ export function isMemberCommand(bytes: Uint8Array): boolean {
 export function decodeMemberCommand(bytes: Uint8Array): MemberCommand {
   const reader = new ByteReader(bytes);
   const first = reader.u8();
-  if (first !== MEMBER_COMMAND) throw new DecodeError(`command ${first}`, 0);
+  if (first !== MEMBER_COMMAND) throw new DecodeError(`unknown command ${first}`, 0);
   const type = TYPES[reader.u8()];
   const members: MemberRecord[] = [];
   while (reader.remaining > 0) members.push(readMemberRecord(reader));
@@ -79,7 +79,7 @@ export function readMemberRecord(reader: ByteReader): MemberRecord {
   const memberId = reader.u64();
   const number = reader.u8();
   const role = ROLES[number];
-  if (role === undefined) throw new DecodeError(`role ${number}`, reader.offset - 1);
+  if (role === undefined) throw new DecodeError(`unknown role ${number}`, reader.offset - 1);
   const replaces = reader.u64();
   const name = readText(reader);
   const peerUrls = readTexts(reader);

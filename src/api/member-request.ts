@@ -141,6 +141,6 @@ export function decodeMemberReply(bytes: Uint8Array): MemberReply | null {
   if (number === 0) return { type: 'changed', memberId: reader.u64() };
   const reason = MEMBER_REFUSALS[number - 1];
   const text = utf8String(reader.raw(reader.remaining));
-  if (reason === undefined || text === null) throw new DecodeError(`refusal ${number}`, 1);
+  if (reason === undefined || text === null) throw new DecodeError(`unknown refusal ${number}`, 1);
   return { type: 'refused', reason, text };
 }

@@ -29,7 +29,7 @@ export function parseGates(text: string): ReadonlyMap<string, boolean> {
   );
 }
 
-/** Names those that are on and change nothing here. */
+/** A warning that names the enabled gates that Quorate ignores, or null if there are none. */
 export function gatesWithoutMeaning(gates: ReadonlyMap<string, boolean>): string | null {
   const without = [...gates].filter(([name, isOn]) => isOn && GATES.get(name) === 'ignored');
   if (without.length === 0) return null;

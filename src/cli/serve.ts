@@ -112,7 +112,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   );
   const failure = (await closed) ?? (await server.stopped);
   if (failure === null) log.info('closed');
-  else if (typeof reason === 'string') log.error(`closed badly: ${reasonOf(failure)}`);
+  else if (typeof reason === 'string') log.error(`shutdown failed: ${reasonOf(failure)}`);
   await log.flush(FLUSH_MS);
   return failure === null || isRemoved ? EXIT.ok : EXIT.failed;
 }

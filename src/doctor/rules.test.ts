@@ -35,7 +35,7 @@ function identity(name: string): Pick<Present, 'id' | 'name' | 'role' | 'peerUrl
   };
 }
 
-/** A healthy member but for the changes; `a` leads. */
+/** A healthy member, with `changes` applied. Member `a` is the leader. */
 function present(name: string, changes: Changes = {}): Present {
   const status: MemberStatus = {
     clusterId: 1n,

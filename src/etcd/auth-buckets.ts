@@ -118,7 +118,7 @@ export function readRole({ key, value }: DatabaseRow): Role {
   checkName(name, key);
   const permissions = keyPermission.map((each): Permission => {
     const permission = permissionOf(each);
-    if (permission === null) throw new DecodeError(`permission ${each.permType}`, 0);
+    if (permission === null) throw new DecodeError(`unknown permission ${each.permType}`, 0);
     return permission;
   });
   return { name, permissions };

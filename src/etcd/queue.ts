@@ -22,7 +22,7 @@ const LEASE_TTL_MS = 60_000;
 export interface Place {
   readonly key: Uint8Array;
   readonly lease: bigint;
-  /** Places reach the head in this order. */
+  /** The place with the lowest create revision is the head of the queue. */
   readonly createRevision: number;
 }
 
@@ -51,7 +51,7 @@ export interface Entry {
 export class Queue {
   readonly #context: EtcdContext;
   readonly #hub: WatchHub;
-  /** Every place's key begins with it. */
+  /** The common prefix of all keys in the queue. */
   readonly #prefix: Uint8Array;
 
   constructor(context: EtcdContext, hub: WatchHub, name: Uint8Array) {
@@ -60,7 +60,7 @@ export class Queue {
     this.#prefix = concatBytes([name, utf8Bytes('/')]);
   }
 
-  /** All places. */
+  /** The key range that holds all places. */
   get range(): KeyRange {
     return prefixRange(this.#prefix);
   }

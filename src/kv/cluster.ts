@@ -159,7 +159,7 @@ export function clusterOf(
 function readLevel(reader: ByteReader): number {
   const level = reader.varint();
   if (level > LEVEL_MAX) throw new ClusterLevelError(level);
-  if (level < FIRST_LEVEL) throw new DecodeError(`level ${level}`, reader.offset);
+  if (level < FIRST_LEVEL) throw new DecodeError(`invalid level ${level}`, reader.offset);
   return level;
 }
 

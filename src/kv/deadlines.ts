@@ -32,7 +32,7 @@ export class Deadlines<Id extends number | bigint, Life> {
     return this.#lives.size;
   }
 
-  /** Milliseconds; null when there are none. No deadline is earlier. */
+  /** Lower bound of all deadlines, in milliseconds. Null if the heap is empty. */
   get nextMs(): number | null {
     return this.#heap.nextDeadlineMs;
   }
@@ -46,7 +46,7 @@ export class Deadlines<Id extends number | bigint, Life> {
     this.#heap.push(this.#deadlineOf(life), id);
   }
 
-  /** Call after a use. If the deadline moved earlier, also call `hasten`. */
+  /** Records a use, without touching the heap. If the deadline moved earlier, call `hasten`. */
   update(id: Id, life: Life): void {
     this.#lives.set(id, life);
   }
@@ -80,7 +80,7 @@ export class Deadlines<Id extends number | bigint, Life> {
     }
   }
 
-  /** Once in each batch. */
+  /** Rebuilds the heap if most of it is stale. Call it once per batch. */
   sweep(): void {
     if (this.#heap.size > 2 * this.count + HEAP_SLACK) this.#rebuild();
   }

@@ -60,7 +60,7 @@ export class StateTime {
     return this.#term !== this.#termStart.term;
   }
 
-  /** Before the commands of each entry. `level`: the cluster's feature level. */
+  /** Moves time to an entry, before its commands run. `level` is the cluster's feature level. */
   advance({ term, timeMs }: TermStart, level: number): void {
     assert(Number.isSafeInteger(timeMs) && timeMs >= 0, 'log time out of range', { timeMs });
     const passedMs = Math.max(timeMs - this.#logTimeMs, 0);

@@ -3,16 +3,16 @@ import type { RaftOptions } from '../raft/index.ts';
 import type { WalRecovery } from '../wal/index.ts';
 import type { StatePosition } from './state-machine.ts';
 
-/** The part of the core's options that a restart brings. */
+/** The options of the Raft core that are read from disk at a start. */
 export type RaftStart = Pick<
   RaftOptions,
   'confState' | 'hardState' | 'snapshot' | 'entries' | 'applied' | 'rejoinFloorTerm'
 >;
 
 /**
- * The core's starting point: the state as its snapshot, and the log after it. Applied entries are
- * kept too, for slow followers, as far back as the state's configuration is known to hold.
- * @throws InvariantViolation when log and state are of different histories.
+ * The Raft core starts with the state as its snapshot, and the log after it. It also gets applied
+ * entries, for slow followers, but only those known to have the state's configuration.
+ * @throws InvariantViolation if the log and the state have different histories.
  */
 export function raftStart(durable: StatePosition, recovery: WalRecovery): RaftStart {
   const { hardState, entries, earlierEntries: held, rejoinFloorTerm } = recovery;

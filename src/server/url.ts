@@ -54,7 +54,7 @@ export function formatUrl({ host, port, tls }: Place): string {
   return `${tls ? 'https' : 'http'}://${bracketed}:${port}`;
 }
 
-/** The address to bind or dial for a URL; `localhost` becomes that of `localhostAddress`. */
+/** The address to bind or dial. The host name localhost is replaced by the given address. */
 export function bindAddress(place: Place, localhost: string): Place {
   return place.host.toLowerCase() === 'localhost' ? { ...place, host: localhost } : place;
 }

@@ -61,7 +61,7 @@ export function checkCandidacy(
   throw new Violation('only voters are asked for votes', what);
 }
 
-/** The last change up to `index`; 0: there is none. */
+/** Index of the last membership change up to `index`, or 0 if there is none. */
 function lastChange(log: Log, index: number): number {
   let at = index;
   while (at > 0 && log.at(at)?.entry.kind !== 'confChange') at--;

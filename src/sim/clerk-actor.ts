@@ -85,7 +85,7 @@ export class ClerkActor {
     return count;
   }
 
-  /** Starts an incarnation; the one before goes on unless it was killed. */
+  /** Starts an incarnation. The previous one keeps running unless it was killed. */
   start(): void {
     const { world, network, planted, endpoints, skewMax } = this.#parts;
     const { plan } = this;
@@ -139,7 +139,7 @@ export class ClerkActor {
     for (const process of this.#pending.keys()) process.resume('ioFirst');
   }
 
-  /** Issues nothing more. */
+  /** Starts no more calls. */
   stop(): void {
     this.#stopped = true;
   }
@@ -423,7 +423,7 @@ export class ClerkActor {
   }
 }
 
-/** The steps of large change number `step`. They accompany a register write. */
+/** The puts, or the one delete, that large change number `step` adds to a register write. */
 function largeChanges(step: number): Step[] {
   const place = step % (LARGE_STEPS + 1);
   if (place === LARGE_STEPS) return [{ delete: { prefix: 'z' } }];

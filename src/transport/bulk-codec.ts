@@ -137,7 +137,7 @@ export function decodeBulkMessage(reader: ByteReader): BulkMessage {
       const nextSequence = reader.varint();
       const code = reader.u8();
       const status = STATUSES[code];
-      if (status === undefined) throw new DecodeError(`status ${code}`, reader.offset - 1);
+      if (status === undefined) throw new DecodeError(`unknown status ${code}`, reader.offset - 1);
       return { type: 'snapshotChunkReply', ...head, transferId, nextSequence, status };
     }
     case KIND.stateHash: {

@@ -102,7 +102,7 @@ export function encodeLineage(writer: ByteWriter, lineage: Lineage): void {
 export function decodeLineage(reader: ByteReader): Lineage {
   const levelMax = reader.varint();
   const level = reader.varint();
-  if (level < 1 || level > levelMax) throw new DecodeError(`level ${level}`, reader.offset);
+  if (level < 1 || level > levelMax) throw new DecodeError(`invalid level ${level}`, reader.offset);
   const flags = reader.u8();
   const isEmpty = (flags & IS_EMPTY) !== 0;
   const life = (flags & HAS_LIFE) === 0 ? null : readLife(reader, flags);

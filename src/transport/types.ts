@@ -34,7 +34,7 @@ export interface SnapshotChunk {
   readonly type: 'snapshotChunk';
   readonly from: MemberId;
   readonly to: MemberId;
-  /** Tells one transfer of the sender from its others; chosen by the sender. */
+  /** Chosen by the sender, and different for each of its transfers. */
   readonly transferId: number;
   /** The sender's term; never below the snapshot's. */
   readonly term: number;
@@ -55,7 +55,7 @@ export interface SnapshotChunkReply {
   readonly to: MemberId;
   /** The transfer that is answered. */
   readonly transferId: number;
-  /** The chunk it waits for: all before it were taken. */
+  /** The next chunk that the receiver needs. It has accepted all earlier ones. */
   readonly nextSequence: number;
   /** `installed` and `refused` end the transfer. */
   readonly status: 'more' | 'installed' | 'refused';
@@ -94,15 +94,15 @@ export interface ForwardReply {
   /** At most `WIRE_LIMITS.forwardsMax`. */
   readonly answers: readonly ForwardAnswer[];
   /**
-   * The sender's applied index when it answered, which covers all these commands. Null from and to
-   * the first builds.
+   * The sender's applied index when it answered, which covers all these commands. Null if either
+   * member runs an older build without this field.
    */
   readonly appliedIndex: number | null;
 }
 
 export interface ForwardAnswer {
   readonly id: number;
-  /** Encoded; null if the asked member does not lead, and nothing happened. */
+  /** The encoded answer. Null if the member is not the leader, so the command did not run. */
   readonly answer: Uint8Array | null;
 }
 
@@ -117,9 +117,9 @@ export type PeerMessage = Message | BulkMessage;
  * blocking the sender.
  */
 export interface Transport {
-  /** Where it really listens; the first place when there are several. */
+  /** The address that it listens on; the first one if there are several. */
   readonly address: Address;
-  /** Sends or drops; a full queue, a dead link or an unknown receiver drops (Raft sends again). */
+  /** Drops a message on a full queue, a dead link or an unknown receiver. Raft sends again. */
   send(messages: readonly Message[]): void;
   /**
    * Sends a message of a snapshot transfer. Chunks have their own connection, opened on demand.
@@ -147,7 +147,7 @@ export interface Transport {
    * After that, any removed member that calls is told of its removal.
    */
   setPeers(peers: readonly Peer[], removed?: readonly MemberId[]): void;
-  /** Cuts everything and stops listening. Safe to call twice. */
+  /** Closes all connections and stops listening. Safe to call twice. */
   close(): Promise<void>;
 }
 

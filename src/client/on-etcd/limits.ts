@@ -6,7 +6,7 @@ export const ON_ETCD_LIMITS = {
   connectionMegabytesMax: 256,
   /** Longest pause before a command is planned again after a conflict. */
   conflictPauseMsMax: 250,
-  /** How long a refused read waits to learn the oldest revision. */
+  /** How long a read of a compacted revision waits to learn the oldest readable one. */
   compactRevisionWaitMs: 5_000,
   /** How much longer a poll waits for changes that are known to exist. */
   catchUpWaitMs: 500,

@@ -76,7 +76,7 @@ export class Model {
   level = 1;
   #term = 0;
   #termStartMs = 0;
-  /** The newest term has entries, and none that starts it. */
+  /** True while the newest term has entries, but none of them has started it. */
   #awaitsTerm = false;
   /** Time that passed between terms: no session grows older then. */
   #pausedMs = 0;
@@ -121,7 +121,7 @@ export class Model {
     return Math.max(renewedMs, this.#termStartMs) + ttlMs;
   }
 
-  /** Deletes its keys in a revision of its own; returns how many. */
+  /** Deletes the lease's keys in one new revision, and returns their number. */
   #endLease(id: bigint): number {
     this.leases.delete(id);
     const rest = [...this.#now().values()].filter((kv) => kv.lease !== id);
@@ -278,7 +278,7 @@ export class Model {
     return { type: 'compact', revision: this.revision };
   }
 
-  /** `before`: the state in which compares are decided; null outside a transaction. */
+  /** Runs one operation. Compares look at `before`, which is null outside a transaction. */
   #run(operation: TxnOperation, before: Map<string, Kv> | null): unknown {
     switch (operation.type) {
       case 'put': {
