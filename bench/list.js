@@ -4,7 +4,8 @@
  *   npm run bench -- list
  *   npm run bench -- list --seconds 10
  *
- * Three members; the leader serves both. Needs h2load (Debian: nghttp2-client).
+ * Three members; the leader serves both. Rounds with and without lists alternate, and `--seconds` is
+ * the length of each. Needs h2load (Debian: nghttp2-client).
  * QUORATE_BENCH_DIR: where the data goes (default: the directory for temporary files).
  */
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -18,6 +19,7 @@ import { h2load, isInstalled, leaderOf, startQuorate } from './wire.js';
 const VALUE = new Uint8Array(16 * 1024).fill(118);
 const KEYS = 3_000;
 const WRITERS = 4;
+const ROUNDS = 4;
 const RATIO_GOAL = 2;
 const MEMORY_GOAL_MB = 100;
 
@@ -26,7 +28,7 @@ export async function benchList(argv) {
   const { values } = parseArgs({
     args: argv,
     options: {
-      seconds: { type: 'string', default: '8' },
+      seconds: { type: 'string', default: '4' },
       dist: { type: 'string', default: fileURLToPath(new URL('../dist', import.meta.url)) },
     },
   });
@@ -49,16 +51,21 @@ export async function benchList(argv) {
     const leader = await leaderOf(system);
     const list = { bodyPath, path: '/etcdserverpb.KV/Range', load: { connections: 1, streams: 1 } };
     await h2load(leader, { ...list, calls: 20 });
-    await putsFor(clerk, seconds);
-    const before = memoryMb(system.pids);
-    const alone = await putsFor(clerk, seconds);
-    const listing = h2load(leader, { ...list, seconds });
-    const beside = await putsFor(clerk, seconds);
-    const after = memoryMb(system.pids);
-    const { perSecond } = await listing;
+    await putsFor(clerk, 2 * seconds, []);
+    const [aloneMs, besideMs] = [[], []];
+    let perSecond = 0;
+    let grown = 0;
+    for (let round = 0; round < ROUNDS; round++) {
+      await putsFor(clerk, seconds, aloneMs);
+      const before = memoryMb(system.pids);
+      const listing = h2load(leader, { ...list, seconds });
+      await putsFor(clerk, seconds, besideMs);
+      grown = Math.max(grown, ...memoryMb(system.pids).map((mb, i) => mb - before[i]));
+      perSecond += (await listing).perSecond / ROUNDS;
+    }
     await clerk.close();
+    const [alone, beside] = [aloneMs, besideMs].map(figuresOf);
     const ratio = beside.p99 / alone.p99;
-    const grown = Math.max(...after.map((mb, i) => mb - before[i]));
     console.log(
       `puts alone           p50 ${ms(alone.p50)}   p99 ${ms(alone.p99)}   ${alone.count}`,
     );
@@ -78,9 +85,9 @@ export async function benchList(argv) {
   }
 }
 
-async function putsFor(clerk, seconds) {
+/** Adds the latency of each put to `times`. */
+async function putsFor(clerk, seconds, times) {
   const endMs = performance.now() + 1_000 * seconds;
-  const times = [];
   const write = async (writer) => {
     while (performance.now() < endMs) {
       const startMs = performance.now();
@@ -89,6 +96,9 @@ async function putsFor(clerk, seconds) {
     }
   };
   await Promise.all(Array.from({ length: WRITERS }, (_, i) => write(i)));
+}
+
+function figuresOf(times) {
   times.sort((a, b) => a - b);
   const at = (share) => times[Math.floor(share * times.length)];
   return { p50: at(0.5), p99: at(0.99), count: times.length };

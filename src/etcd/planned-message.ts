@@ -6,6 +6,7 @@ import { errorOf, etcdError } from './errors.ts';
 import type { KeyValueMessage } from './messages/common.ts';
 import { RANGE_RESPONSE } from './messages/kv.ts';
 import { fieldBytes, type RangePlan } from './range-plan.ts';
+import { ReadPace } from './read-pace.ts';
 import type { ChangeId } from './state-rows.ts';
 
 /**
@@ -35,6 +36,7 @@ export class PlannedMessage implements MessageSource {
   readonly length: number;
   readonly #context: EtcdContext;
   readonly #parts: Parts;
+  readonly #pace: ReadPace;
   #part = 0;
   /** The next change of the present part. */
   #change = 0;
@@ -42,6 +44,7 @@ export class PlannedMessage implements MessageSource {
   constructor(context: EtcdContext, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
+    this.#pace = new ReadPace(context.clock, context.member.feed);
     this.length = lengthOf(parts);
   }
 
@@ -59,6 +62,10 @@ export class PlannedMessage implements MessageSource {
       this.#change = 0;
     }
     return pieces.length === 1 ? (pieces[0] as Uint8Array) : concatBytes(pieces);
+  }
+
+  later(proceed: () => void): void {
+    this.#pace.later(proceed);
   }
 
   close(): void {}

@@ -3,6 +3,7 @@ import { compareBytes, concatBytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf } from './errors.ts';
 import { KEY_VALUE } from './messages/common.ts';
+import { ReadPace } from './read-pace.ts';
 import type { Change, ChangeId, PastCounts, StateRows } from './state-rows.ts';
 
 /*
@@ -53,13 +54,14 @@ export async function planRange(
 ): Promise<RangePlan | null> {
   const { member, clock } = context;
   const search = new Search(range, options);
+  const pace = new ReadPace(clock, member.feed);
   while (!search.isOver) {
     const rows = member.rows();
     if (rows === null) throw errorOf({ code: 'STOPPING', message: '' });
     if (member.feed.compactRevision > options.revision) return null;
     search.look(rows, context.limits.readPageBytesMax);
     search.shareCount(member.pastCounts());
-    await new Promise<void>((resolve) => clock.defer(resolve));
+    await new Promise<void>((resolve) => pace.later(resolve));
   }
   const rows = member.rows();
   if (rows === null) throw errorOf({ code: 'STOPPING', message: '' });

@@ -160,7 +160,7 @@ export class GatewayCall implements GrpcCall, GrpcStream, HttpHandlers {
 
   /** Buffers the whole message, because its JSON is built at once. */
   answerFrom(source: MessageSource): void {
-    const { clock, limits } = this.#parts;
+    const { limits } = this.#parts;
     if (source.length > limits.answerBytesMax) {
       source.close();
       const most = `at most ${limits.answerBytesMax} fit in JSON: ask for less, with limit`;
@@ -175,7 +175,7 @@ export class GatewayCall implements GrpcCall, GrpcStream, HttpHandlers {
         const piece = source.next();
         message.set(piece, length);
         length += piece.length;
-        if (length < message.length) return clock.defer(collect);
+        if (length < message.length) return source.later(collect);
         source.close();
         this.answer(message);
       });

@@ -13,6 +13,7 @@ class Pieces implements MessageSource {
   readonly length: number;
   made = 0;
   isClosed = false;
+  later: MessageSource['later'] = () => expect.unreachable('the answer has no call');
   /** The piece that can't be made. */
   readonly #brokenAt: number;
 
@@ -37,6 +38,7 @@ function called(source: Pieces, timeout: [string, string][] = []) {
     handle: (_request, _call, reply) => reply.answerFrom(source),
   };
   const world = fixture({}, { '/t/Large': method });
+  source.later = (proceed) => world.clock.defer(proceed);
   const client = world.wire();
   client.feed(
     GREETING,

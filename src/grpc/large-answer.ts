@@ -64,7 +64,7 @@ export class LargeAnswer {
   }
 
   #sendPiece(): void {
-    const { source, stream, clock, limits } = this.#parts;
+    const { source, stream, limits } = this.#parts;
     const piece = this.#unsent ?? source.next();
     const sentBytes = this.#sentBytes + piece.length;
     assert(piece.length > 0 && sentBytes <= source.length, 'a message has another length', {
@@ -79,8 +79,7 @@ export class LargeAnswer {
     this.#prefix = EMPTY_BYTES;
     this.#sentBytes = sentBytes;
     if (this.#sentBytes === source.length) return this.#end(null);
-    // Yield to other work.
-    clock.defer(() => {
+    source.later(() => {
       this.#next = null;
       this.pump();
     });
