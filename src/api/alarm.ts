@@ -33,8 +33,8 @@ export function encodeAlarmCommand({ alarm, isRaised }: AlarmCommand): Uint8Arra
 }
 
 /** Checks only the first byte; the rest may be malformed. */
-export function isAlarmCommand(bytes: Uint8Array): boolean {
-  return bytes[0] === ALARM_COMMAND;
+export function isAlarmCommand(bytes: Uint8Array, at = 0): boolean {
+  return bytes[at] === ALARM_COMMAND;
 }
 
 /** @throws DecodeError if the bytes are not an alarm command. */

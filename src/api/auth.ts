@@ -205,8 +205,8 @@ export function encodeAuthCommand(command: AuthCommand): Uint8Array {
 }
 
 /** Checks only the first byte; the rest may be malformed. */
-export function isAuthCommand(bytes: Uint8Array): boolean {
-  return bytes[0] === AUTH_COMMAND;
+export function isAuthCommand(bytes: Uint8Array, at = 0): boolean {
+  return bytes[at] === AUTH_COMMAND;
 }
 
 /** Byte strings are views of the input. @throws DecodeError if it is not an auth command. */

@@ -20,3 +20,12 @@ test('commands of different users that come in turn keep their users', () => {
     expect(() => decodeCall(whole.subarray(0, length))).toThrow();
   }
 });
+
+test('a Buffer that is used again does not give its next command the earlier user', () => {
+  const callOf = (user: string): Uint8Array =>
+    encodeCall({ caller: { user, revision: 1 }, command: Uint8Array.of(7) });
+  const buffer = Buffer.from(callOf('eve'));
+  expect(decodeCall(buffer).caller?.user).toBe('eve');
+  buffer.set(callOf('bob'));
+  expect(decodeCall(buffer).caller?.user).toBe('bob');
+});

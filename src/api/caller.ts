@@ -29,6 +29,12 @@ export interface Call {
   readonly command: Uint8Array;
 }
 
+/** The header of an encoded call. */
+export interface CallHead extends Pick<Call, 'caller'> {
+  /** Offset of the command in the call's bytes. */
+  readonly commandAt: number;
+}
+
 export function encodeCall({ caller, command }: Call): Uint8Array {
   const writer = new ByteWriter();
   writer.u8(CALL);
@@ -47,20 +53,29 @@ export function isCall(bytes: Uint8Array): boolean {
 }
 
 /** Caches the last decoded header, because most commands come from the same few users. */
-let recent: { readonly head: Uint8Array; readonly caller: Caller | null } | null = null;
+let recent: { readonly bytes: Uint8Array; readonly head: CallHead } | null = null;
 
-/** The command is a view of the input. @throws DecodeError */
-export function decodeCall(bytes: Uint8Array): Call {
+/**
+ * Decodes only the header, because a view of the command costs more than checking its rights.
+ * @throws DecodeError
+ */
+export function decodeCallHead(bytes: Uint8Array): CallHead {
   // A header encodes its own length, so it is never a prefix of another header.
-  if (recent !== null && startsWith(bytes, recent.head)) {
-    return { caller: recent.caller, command: bytes.subarray(recent.head.length) };
-  }
+  if (recent !== null && startsWith(bytes, recent.bytes)) return recent.head;
   const reader = new ByteReader(bytes);
   if (!isCall(bytes)) throw new DecodeError('no command with a caller', 0);
   reader.u8();
   const caller = reader.bool() ? { revision: reader.varint(), user: readText(reader) } : null;
-  recent = { head: bytes.slice(0, reader.offset), caller };
-  return { caller, command: reader.raw(reader.remaining) };
+  const head = { caller, commandAt: reader.offset };
+  // The `slice` of a Buffer would not copy.
+  recent = { bytes: new Uint8Array(bytes.subarray(0, reader.offset)), head };
+  return head;
+}
+
+/** The command is a view of the input. @throws DecodeError */
+export function decodeCall(bytes: Uint8Array): Call {
+  const { caller, commandAt } = decodeCallHead(bytes);
+  return { caller, command: bytes.subarray(commandAt) };
 }
 
 /** Returns the command without its caller. @throws DecodeError */

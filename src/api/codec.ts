@@ -13,6 +13,7 @@ export {
 export {
   decodeCloseSession,
   decodeCommand,
+  decodeCommandAt,
   decodeOpenSession,
   encodeCommand,
 } from './codec/command.ts';

@@ -35,8 +35,10 @@ export {
 export {
   type Call,
   type Caller,
+  type CallHead,
   commandOf,
   decodeCall,
+  decodeCallHead,
   encodeCall,
   isCall,
 } from './caller.ts';

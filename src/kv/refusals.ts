@@ -1,9 +1,9 @@
 import {
   type Answer,
-  type Call,
+  type CallHead,
   type Command,
-  decodeCall,
-  decodeCommand,
+  decodeCallHead,
+  decodeCommandAt,
   type ErrorCode,
   type ErrorResult,
   KvError,
@@ -17,15 +17,19 @@ import { DecodeError } from '../lib/index.ts';
 
 export const NOT_A_COMMAND: ErrorResult = error('INVALID_ARGUMENT', 'not a command');
 
-/** Null for bytes that are not a command at this feature level. */
-export function decodedCommand(bytes: Uint8Array, level: number): Command | null {
-  const command = decodedBy(decodeCommand, bytes);
+/** Null if the bytes from offset `at` on are not a command at this feature level. */
+export function decodedCommand(bytes: Uint8Array, at: number, level: number): Command | null {
+  const command = decodedBy(decodeCommandAt, bytes, at);
   return command !== null && level < STEPS_LEVEL && needsStepsLevel(command) ? null : command;
 }
 
-function decodedBy<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T | null {
+function decodedBy<T>(
+  decode: (bytes: Uint8Array, at: number) => T,
+  bytes: Uint8Array,
+  at = 0,
+): T | null {
   try {
-    return decode(bytes);
+    return decode(bytes, at);
   } catch (cause) {
     if (cause instanceof DecodeError) return null;
     throw cause;
@@ -33,8 +37,8 @@ function decodedBy<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T | 
 }
 
 /** Null for bytes that are not a command with its caller. */
-export function decodedCall(bytes: Uint8Array): Call | null {
-  return decodedBy(decodeCall, bytes);
+export function decodedCall(bytes: Uint8Array): CallHead | null {
+  return decodedBy(decodeCallHead, bytes);
 }
 
 /** @throws KvError for a malformed request. */

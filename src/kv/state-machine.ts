@@ -319,24 +319,24 @@ export class KvStateMachine {
     const sender = call === null ? undefined : call.caller;
     // Access errors take precedence over all other checks.
     try {
-      return this.#applyFrom(sender, call?.command ?? bytes);
+      return this.#applyFrom(sender, bytes, call?.commandAt ?? 0);
     } catch (cause) {
       return encodeAnswer(errorOf(cause));
     }
   }
 
-  /** @throws KvError if the sender is unknown or lacks permission. */
-  #applyFrom(sender: Sender, bytes: Uint8Array): Uint8Array {
+  /** The command begins at `at`. @throws KvError if the sender is unknown or lacks permission. */
+  #applyFrom(sender: Sender, bytes: Uint8Array, at: number): Uint8Array {
     const rights = this.#guard.rightsOf(sender);
-    if (isAlarmCommand(bytes)) {
+    if (isAlarmCommand(bytes, at)) {
       this.#guard.demandRoot(rights);
-      return encodeAnswer(this.#applyAlarmCommand(bytes));
+      return encodeAnswer(this.#applyAlarmCommand(bytes.subarray(at)));
     }
-    if (isAuthCommand(bytes)) {
+    if (isAuthCommand(bytes, at)) {
       this.#guard.demandRoot(rights);
-      return this.#applyAuthCommand(bytes);
+      return this.#applyAuthCommand(bytes.subarray(at));
     }
-    const command = decodedCommand(bytes, this.level);
+    const command = decodedCommand(bytes, at, this.level);
     if (command === null) return encodeAnswer(NOT_A_COMMAND);
     if (command.type !== 'operation') return encodeAnswer(this.#applyToSession(command, rights));
     const { session, operation } = command;

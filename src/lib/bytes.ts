@@ -38,18 +38,25 @@ let pool = new ArrayBuffer(0);
 let poolUsedBytes = POOL_BYTES;
 
 /**
- * A copy for short-lived use. Small copies share one allocation, which is much cheaper. Keeping one
- * retains all of POOL_BYTES.
+ * Zeroed bytes for short-lived use. Small arrays share one allocation, which is much cheaper.
+ * Keeping one retains all of POOL_BYTES.
  */
-export function briefCopy(source: Uint8Array): Uint8Array {
-  const { length } = source;
-  if (length === 0 || length > POOLED_BYTES_MAX) return new Uint8Array(source);
+export function briefBytes(length: number): Uint8Array {
+  if (length === 0 || length > POOLED_BYTES_MAX) return new Uint8Array(length);
   if (poolUsedBytes + length > POOL_BYTES) {
     pool = new ArrayBuffer(POOL_BYTES);
     poolUsedBytes = 0;
   }
-  const copy = new Uint8Array(pool, poolUsedBytes, length);
+  const bytes = new Uint8Array(pool, poolUsedBytes, length);
   poolUsedBytes += length;
+  return bytes;
+}
+
+/** A copy for short-lived use; see `briefBytes`. */
+export function briefCopy(source: Uint8Array): Uint8Array {
+  // The constructor copies a large array without zeroing it first.
+  if (source.length > POOLED_BYTES_MAX) return new Uint8Array(source);
+  const copy = briefBytes(source.length);
   copy.set(source);
   return copy;
 }

@@ -5,6 +5,7 @@
  */
 export { assert, InvariantViolation, unreachable } from './assert.ts';
 export {
+  briefBytes,
   briefCopy,
   bytesKey,
   compareBytes,

@@ -258,6 +258,12 @@ export class ProtoReader {
     this.#depthMax = depthMax;
   }
 
+  /** Ignores the first `at` bytes of the input. Call it before the first `next`. */
+  startingAt(at: number): this {
+    this.#advance(at);
+    return this;
+  }
+
   /** Steps to the next field of this message; false at its end. */
   next(): boolean {
     if (this.#at === this.#end) return false;

@@ -35,7 +35,12 @@ export function encodeCommand(command: Command): Uint8Array {
  * @throws DecodeError for a malformed Command, a missing body, or an id above 2^53 − 1.
  */
 export function decodeCommand(bytes: Uint8Array): Command {
-  return readCommand(new ProtoReader(bytes, MESSAGE_DEPTH_MAX));
+  return decodeCommandAt(bytes, 0);
+}
+
+/** The same for a command that begins at offset `at`. */
+export function decodeCommandAt(bytes: Uint8Array, at: number): Command {
+  return readCommand(new ProtoReader(bytes, MESSAGE_DEPTH_MAX).startingAt(at));
 }
 
 /** @throws DecodeError on bytes that are not an OpenSession message. */

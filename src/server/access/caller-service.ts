@@ -6,7 +6,7 @@ import {
   type KvService,
   type Query,
 } from '../../api/index.ts';
-import { copyBytes, EMPTY_BYTES } from '../../lib/index.ts';
+import { briefBytes, copyBytes, EMPTY_BYTES } from '../../lib/index.ts';
 
 const NOT_A_COMMAND = encodeAnswer({
   type: 'error',
@@ -36,9 +36,7 @@ export function serviceOf(service: KvService, caller: Caller | undefined): KvSer
 }
 
 function behind(head: Uint8Array, command: Uint8Array): Uint8Array {
-  // From Node's pool: memory of its own for each command costs more than the check of its rights.
-  const { buffer, byteOffset, length } = Buffer.allocUnsafe(head.length + command.length);
-  const bytes = new Uint8Array(buffer, byteOffset, length);
+  const bytes = briefBytes(head.length + command.length);
   copyBytes(bytes, 0, head);
   bytes.set(command, head.length);
   return bytes;

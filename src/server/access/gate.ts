@@ -149,7 +149,7 @@ const BEARER = /^Bearer +/i;
 function proofIn(call: GrpcCall): Proof {
   const token = call.metadata('token') ?? call.metadata('authorization');
   return {
-    token: token === null ? null : token.replace(BEARER, ''),
+    token: token?.includes(' ') === true ? token.replace(BEARER, '') : token,
     commonName: call.commonName,
     remote: call.remote,
   };
