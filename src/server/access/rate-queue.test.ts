@@ -53,18 +53,12 @@ class Flooded {
   }
 }
 
-test.each([
-  { perSecond: 125, turnMs: 32, each: 4 },
-  { perSecond: 1_000, turnMs: 16, each: 16 },
-  { perSecond: 10_000, turnMs: 10, each: 100 },
-])('a flood runs evenly at $perSecond a second, $each in a turn', ({ perSecond, turnMs, each }) => {
-  const user = new Flooded(perSecond);
-  user.send(20 * each);
-  for (let turns = 0; turns < 20; turns++) {
-    user.clock.pass(turnMs - 1);
-    expect(user.ran).toHaveLength(each * turns);
-    user.clock.pass(1);
-    expect(user.ran).toHaveLength(each * (turns + 1));
+test('a flood runs evenly at the rate', () => {
+  const user = new Flooded(500);
+  user.send(1_000);
+  for (let tenths = 1; tenths <= 20; tenths++) {
+    user.clock.pass(100);
+    expect(user.ran).toHaveLength(50 * tenths);
   }
   expect(user.refused).toEqual([]);
 });
@@ -73,7 +67,7 @@ test("a flood does not block the user's other connections", () => {
   const user = new Flooded(500);
   user.send(1_000);
   user.send(1, { sender: {} });
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
+  user.clock.pass(RATE_QUEUE_LIMITS.turnMs);
   expect(user.ran.map(({ id }) => id)).toContain(1_000);
 });
 
@@ -81,7 +75,7 @@ test('a clerk without a turn is refused before it would reconnect, and others wa
   const user = new Flooded(1);
   user.send(3, { isClerk: true });
   user.send(1, { sender: {} });
-  user.clock.pass(RATE_QUEUE_LIMITS.silenceMsMax + RATE_QUEUE_LIMITS.turnMsMax);
+  user.clock.pass(RATE_QUEUE_LIMITS.silenceMsMax);
   expect(user.refused).toHaveLength(3);
 });
 
@@ -89,14 +83,14 @@ test('a call that is over neither runs nor uses the rate', () => {
   const user = new Flooded(100);
   user.send(50, { call: { ...OPEN, isOver: true } });
   user.send(1);
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
+  user.clock.pass(RATE_QUEUE_LIMITS.turnMs);
   expect(user.ran.map(({ id }) => id)).toEqual([50]);
 });
 
 test('waiting requests do not delay a member that stops', () => {
   const user = new Flooded(10);
   user.send(20, { call: { ...OPEN, stopping: AbortSignal.abort() } });
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
+  user.clock.pass(RATE_QUEUE_LIMITS.turnMs);
   expect([user.refused.length, user.clock.timers]).toEqual([20, 0]);
 });
 
@@ -105,15 +99,15 @@ test('when the limit is lifted, waiting requests run before new ones', () => {
   user.send(2);
   user.queue.setRate(null);
   user.send(1);
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
+  user.clock.pass(RATE_QUEUE_LIMITS.turnMs);
   expect(user.ran.map(({ id }) => id)).toEqual([0, 1, 2]);
 });
 
 test('the number and the bytes of waiting requests are bounded', () => {
-  const user = new Flooded(70);
+  const user = new Flooded(100);
   user.send(4, { bytes: RATE_QUEUE_LIMITS.bytesMax / 2 });
   expect(user.refused).toEqual([]);
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
+  user.clock.pass(20);
   expect([user.ran.length, user.refused.length]).toEqual([2, 2]);
   user.send(RATE_QUEUE_LIMITS.requestsMax + 1);
   expect(user.refused).toHaveLength(3);
@@ -130,7 +124,7 @@ test('a request that throws fails alone', () => {
 test('every request ends once and in time, in the order of its sender and within the rate', () => {
   const senders = [{}, {}, {}];
   const step = fc.tuple(fc.constantFrom(...senders), fc.nat(200), fc.nat(800));
-  const longestMs = RATE_QUEUE_LIMITS.waitMsMax + RATE_QUEUE_LIMITS.turnMsMax;
+  const longestMs = RATE_QUEUE_LIMITS.waitMsMax + RATE_QUEUE_LIMITS.turnMs;
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 300 }), fc.array(step), (perSecond, steps) => {
       const user = new Flooded(perSecond);

@@ -3,14 +3,8 @@ import type { Clock } from '../../io/index.ts';
 import { TokenBucket } from './token-bucket.ts';
 
 export const RATE_QUEUE_LIMITS = {
-  /**
-   * A turn comes when the rate allows this many requests. Their writes share a log entry, a sync
-   * and the messages between members. Those cost other users more than the writes themselves.
-   */
-  turnRequests: 16,
-  /** Bounds of the time between turns, milliseconds. */
-  turnMsMin: 10,
-  turnMsMax: 32,
+  /** Time between turns, milliseconds. The writes of one turn share a sync of the log. */
+  turnMs: 10,
   /** Longest wait of a request, milliseconds. Most clients give up after 5 s. */
   waitMsMax: 3_000,
   /** Longest time in which a clerk's stream gets no turn, milliseconds. It reconnects after 1 s. */
@@ -59,7 +53,6 @@ export class RateQueue {
   readonly #lanes = new Map<object, Lane>();
   /** Null without a limit. */
   #bucket: TokenBucket | null = null;
-  #turnMs: number = RATE_QUEUE_LIMITS.turnMsMin;
   #count = 0;
   #bytes = 0;
   #isScheduled = false;
@@ -76,9 +69,6 @@ export class RateQueue {
   /** Null lifts the limit. Waiting requests keep their place. */
   setRate(perSecond: number | null): void {
     this.#bucket = perSecond === null ? null : new TokenBucket(perSecond, this.#clock.nowMs());
-    const { turnRequests, turnMsMin, turnMsMax } = RATE_QUEUE_LIMITS;
-    const gatherMs = perSecond === null ? 0 : (1_000 * turnRequests) / perSecond;
-    this.#turnMs = Math.min(Math.max(gatherMs, turnMsMin), turnMsMax);
   }
 
   /** True if a new request may run now. Otherwise it has to be deferred. */
@@ -119,7 +109,7 @@ export class RateQueue {
   #schedule(): void {
     if (this.#isScheduled || this.#count === 0) return;
     this.#isScheduled = true;
-    this.#clock.setTimer(this.#turnMs, () => {
+    this.#clock.setTimer(RATE_QUEUE_LIMITS.turnMs, () => {
       const nowMs = this.#clock.nowMs();
       this.#serve(nowMs);
       this.#refuseOverdue(nowMs);
