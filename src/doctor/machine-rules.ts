@@ -1,5 +1,6 @@
 import { states } from './cluster-rules.ts';
 import {
+  counted,
   type Examination,
   ended,
   listed,
@@ -102,7 +103,8 @@ function certificates({ present, nowMs }: Examination): readonly Problem[] {
           labels['port'] === 'peer' ? ['peer', '--peer-cert-file'] : ['client', '--cert-file'];
         const date = new Date(endSeconds * 1000).toISOString().slice(0, 10);
         const days = Math.floor(leftMs / DAY_MS);
-        const end = leftMs < 0 ? `ended on ${date}` : `ends on ${date}, in ${days} days`;
+        const left = days === 0 ? 'less than a day' : counted(days, 'day');
+        const end = leftMs < 0 ? `ended on ${date}` : `ends on ${date}, in ${left}`;
         return {
           kind: 'certificate' as const,
           members: [name],

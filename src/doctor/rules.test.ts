@@ -265,6 +265,8 @@ describe('a machine', () => {
     const end = (days: number): string =>
       `quorate_tls_certificate_expires_seconds{port="peer"} ${NOW_MS / 1000 + days * 86_400}\n`;
     expect(of(end(3)).text).toBe("The certificate of c's peer port ends on 2030-01-04, in 3 days.");
+    expect(of(end(1)).text).toContain('in 1 day.');
+    expect(of(end(0.5)).text).toContain('in less than a day.');
     expect(of(end(-1)).text).toContain('ended on 2029-12-31');
     expect(of(end(-1)).next).toContain('--peer-cert-file');
   });
