@@ -33,7 +33,6 @@ export {
   writePermission,
 } from './auth.ts';
 export {
-  type Call,
   type Caller,
   type CallHead,
   commandOf,

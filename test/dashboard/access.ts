@@ -33,9 +33,14 @@ function tlsOf(user: Issued | null): { ca: Buffer; cert?: Buffer; key?: Buffer }
   return user ? { ca, cert: readFileSync(user.certFile), key: readFileSync(user.keyFile) } : { ca };
 }
 
-async function open(user: Issued | null, path: string, body: object): Promise<IncomingMessage> {
+async function open(
+  user: Issued | null,
+  path: string,
+  body: object,
+  base = url,
+): Promise<IncomingMessage> {
   const headers = { 'content-type': 'application/json' };
-  const asked = request(`${url}/${path}`, { method: 'POST', headers, ...tlsOf(user) });
+  const asked = request(`${base}/${path}`, { method: 'POST', headers, ...tlsOf(user) });
   const [response] = (await once(asked.end(JSON.stringify(body)), 'response')) as [IncomingMessage];
   return response;
 }
@@ -47,6 +52,19 @@ async function post(user: Issued | null, path: string, body: object): Promise<st
 
 async function manage(path: string, body: object): Promise<void> {
   expect(await post(root, `v3/auth/${path}`, body)).toMatch(/^200/);
+}
+
+/** Clerks call the leader. If that were m3, whose dashboard is off, nobody would record them. */
+async function leadFromFirst(): Promise<void> {
+  const leader = await vi.waitUntil(
+    () => servers.find((each) => each.status().role === 'leader'),
+    60_000,
+  );
+  if (leader === servers[0]) return;
+  const body = { targetID: String(servers[0]?.memberId) };
+  const path = 'v3/maintenance/transfer-leadership';
+  const response = await open(root, path, body, leader.clientUrls[0]);
+  expect(response.statusCode, await text(response)).toBe(200);
 }
 
 beforeAll(async () => {
@@ -81,6 +99,7 @@ beforeAll(async () => {
   );
   url = servers[0]?.clientUrls[0] ?? '';
   await vi.waitUntil(() => servers.every((server) => server.status().life), 60_000);
+  await leadFromFirst();
   for (const name of ['root', 'ann']) {
     await manage('user/add', { name, password: name });
     await manage('role/add', { name });
