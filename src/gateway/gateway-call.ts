@@ -105,6 +105,10 @@ export class GatewayCall implements GrpcCall, GrpcStream, HttpHandlers {
     return this.#controller.signal;
   }
 
+  get isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
   get stopping(): AbortSignal {
     return this.#stopping.signal;
   }

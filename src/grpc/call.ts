@@ -149,6 +149,10 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
     return this.#controller.signal;
   }
 
+  get isStopping(): boolean {
+    return this.#isStopping;
+  }
+
   get stopping(): AbortSignal {
     this.#stopping ??= new AbortController();
     if (this.#isStopping) this.#stopping.abort();

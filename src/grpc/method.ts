@@ -36,6 +36,8 @@ export interface GrpcCall {
   readonly isOver: boolean;
   /** Aborted when the call is over: the client left, or the deadline passed. */
   readonly signal: AbortSignal;
+  /** True once the server is being closed. Cheaper than `stopping`. */
+  readonly isStopping: boolean;
   /** Aborted when the server is being closed: a call that waits for something should end. */
   readonly stopping: AbortSignal;
 }

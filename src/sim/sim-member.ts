@@ -2,6 +2,7 @@ import type { Clock, Disk, Log } from '../io/index.ts';
 import type { Members } from '../kv/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { type Member, MemberRemovedError, openMember } from '../server/index.ts';
+import { FLOODING_USER } from './access/plan.ts';
 import { askLinks } from './asking.ts';
 import type { ClientDoor } from './client-network.ts';
 import { Holdings, holdingClock } from './holdings.ts';
@@ -392,6 +393,7 @@ export class SimMember {
     this.stateDevice.opened();
     if (!this.stateDevice.isDamaged) oracle.inUse(this.id);
     this.#member = member;
+    member.held.isFlooding = (user) => user === FLOODING_USER;
     this.#state = 'up';
     this.#look(member);
     const watching = {

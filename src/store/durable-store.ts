@@ -3,6 +3,7 @@ import { Gaps, RemovedRun } from './gaps.ts';
 import { Layer, type LayerEntry } from './layer.ts';
 import { KEY_BYTES_MAX } from './limits.ts';
 import type {
+  CommitOptions,
   Done,
   DurableStore,
   Engine,
@@ -103,16 +104,17 @@ class OverlaidEngine implements DurableStore {
     return count + this.#active.countOnTop(table, span, isBelow);
   }
 
-  flush(done: Done): void {
+  flush(done: Done, options?: CommitOptions): void {
     assert(!this.#isClosed, 'store is closed');
     assert(this.#flushing === null, 'a flush is under way');
     const flushing = this.#active;
-    this.#engine.commit(flushing.changes(), (error) => {
+    const committed: Done = (error) => {
       this.#flushing = null;
       this.#gaps.clear();
       if (error !== null && !this.#isClosed) this.#takeBack(flushing);
       done(error);
-    });
+    };
+    this.#engine.commit(flushing.changes(), committed, options);
     this.#flushing = flushing;
     this.#active = new Layer();
   }

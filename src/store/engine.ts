@@ -8,6 +8,7 @@ import { RowPacker, rawSpan } from './row.ts';
 import { type Life, StoredImage, StoredView, type Table } from './stored-view.ts';
 import type {
   Change,
+  CommitOptions,
   Done,
   Engine,
   EngineImage,
@@ -123,7 +124,7 @@ class StoredEngine implements Engine {
     }
   }
 
-  commit(changes: Iterable<Change>, done: Done): void {
+  commit(changes: Iterable<Change>, done: Done, options?: CommitOptions): void {
     assert(this.#closing === null, 'engine is closed');
     assert(this.#busy === null, 'a commit is under way');
     const added = new Map<string, Table>();
@@ -134,10 +135,11 @@ class StoredEngine implements Engine {
       if (!(damage instanceof StoreError)) throw damage;
       this.#failure = damage;
     }
-    this.#commit(rows, (error) => {
+    const committed: Done = (error) => {
       if (error === null) for (const [name, table] of added) this.#tables.set(name, table);
       done(error);
-    });
+    };
+    this.#commit(rows, committed, options);
   }
 
   async moveTo(target: Engine, options: MoveOptions): Promise<Moved> {
@@ -211,7 +213,7 @@ class StoredEngine implements Engine {
     }
   }
 
-  #commit(rows: Iterable<RawChange>, done: Done): void {
+  #commit(rows: Iterable<RawChange>, done: Done, options?: CommitOptions): void {
     const busy = deferred<void>();
     this.#busy = busy;
     const finish = (error: StoreError | null): void => {
@@ -227,8 +229,10 @@ class StoredEngine implements Engine {
     const failure = this.#failure;
     if (failure !== null) queueMicrotask(() => finish(failure));
     else {
-      this.#raw.commit(rows, (error) =>
-        finish(error === null ? null : storeError(error, this.#raw.path)),
+      this.#raw.commit(
+        rows,
+        (error) => finish(error === null ? null : storeError(error, this.#raw.path)),
+        options,
       );
     }
   }

@@ -49,6 +49,7 @@ export {
 } from './state-home.ts';
 export type {
   Change,
+  CommitOptions,
   DurableStore,
   Engine,
   EngineImage,

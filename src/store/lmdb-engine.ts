@@ -17,7 +17,8 @@ import {
 import { lacksOnlyFreePages } from './lmdb-free-pages.ts';
 import { lmdbImage, lmdbTarget } from './lmdb-image.ts';
 import type { RawChange, RawImage, RawSpan, RawStore, RawView } from './raw-store.ts';
-import type { Engine, Engines, EngineUsage, StoreEntry } from './types.ts';
+import { collectInSlices } from './slices.ts';
+import type { CommitOptions, Engine, Engines, EngineUsage, StoreEntry } from './types.ts';
 
 /*
  * LMDB is a copy-on-write B+tree in a memory-mapped file. A commit writes and syncs new pages, then
@@ -44,10 +45,6 @@ const FREE_BYTES_MIN = 16 * 1024 * 1024;
 /** Space that a commit may need beyond twice its rows, for branch pages and page lists. */
 const COMMIT_BYTES_MIN = 1024 * 1024;
 const EIO = 5;
-
-/** Time that encoding a commit may take in one turn of an otherwise idle member. */
-const SLICE_MS = 2;
-const ROWS_PER_CLOCK_READ = 32;
 
 /** A file is not sent as an image if it exceeds twice its used size by more than this. */
 const IMAGE_WASTE_BYTES_MAX = 16 * 1024 * 1024;
@@ -217,12 +214,16 @@ class LmdbFile implements RawStore {
    * On a full disk, LMDB drops the whole commit (`FULL`). Later commits may still fit into the
    * file's free pages. Any other error is final.
    */
-  commit(changes: Iterable<RawChange>, done: (error: unknown) => void): void {
-    this.#commit(changes).then(() => done(null), done);
+  commit(
+    changes: Iterable<RawChange>,
+    done: (error: unknown) => void,
+    options?: CommitOptions,
+  ): void {
+    this.#commit(changes, options?.isGentle === true).then(() => done(null), done);
   }
 
-  async #commit(source: Iterable<RawChange>): Promise<void> {
-    const changes = await collectInSlices(source);
+  async #commit(source: Iterable<RawChange>, isGentle: boolean): Promise<void> {
+    const changes = await collectInSlices(source, isGentle);
     if (changes.length === 0) return;
     if (this.#failed !== null) throw this.#failed.reason;
     // Check for space first, because a failed write takes the disk's last bytes from the log. The
@@ -346,23 +347,6 @@ class LmdbView implements RawView {
     const bounds = { start: to, exclusiveStart: true, end: from, inclusiveEnd: true };
     return { ...bounds, reverse: true, transaction };
   }
-}
-
-/**
- * Reads the changes over several turns, because encoding them is most of a commit's work on this
- * thread. A slice may last as long as the other work before it, so that flushes keep up under load.
- */
-async function collectInSlices(source: Iterable<RawChange>): Promise<RawChange[]> {
-  const changes: RawChange[] = [];
-  let endMs = performance.now() + SLICE_MS;
-  for (const change of source) {
-    if (changes.push(change) % ROWS_PER_CLOCK_READ !== 0 || performance.now() < endMs) continue;
-    const pausedMs = performance.now();
-    await new Promise((resolve) => setImmediate(resolve));
-    const nowMs = performance.now();
-    endMs = nowMs + Math.max(SLICE_MS, nowMs - pausedMs);
-  }
-  return changes;
 }
 
 /** A plain `Uint8Array` over the same bytes, because `Buffer.slice` does not copy. */

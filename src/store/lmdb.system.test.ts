@@ -3,9 +3,9 @@ import { open, stat, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { pathToFileURL } from 'node:url';
-import { describe, expect, inject, test } from 'vitest';
+import { describe, expect, inject, onTestFinished, test, vi } from 'vitest';
 import { Prng } from '../lib/index.ts';
-import { type Engine, lmdbEngines } from './index.ts';
+import { durableStore, type Engine, lmdbEngines } from './index.ts';
 import { commit, put, rowsOf, tempDirectory } from './testing/index.ts';
 
 const everything = { from: new Uint8Array(0), to: null };
@@ -126,6 +126,19 @@ test('a commit that can not be written is refused, no later one is tried, nothin
     expect(run.lines[0]).toBe('IO true true');
     const engine = await lmdbEngines().open(path);
     expect(engine.count('t', everything)).toBe(Number(run.lines[1]));
+    await engine.close();
+  }));
+
+test('a gentle flush rests between its slices, and stores every row', () =>
+  inDirectory(async (path) => {
+    const engine = await lmdbEngines().open(path, { create: true });
+    const store = durableStore(engine);
+    for (let i = 0; i < 5_000; i++) store.put('t', Uint8Array.of(i >> 8, i), Uint8Array.of(i));
+    const timers = vi.spyOn(globalThis, 'setTimeout');
+    onTestFinished(() => timers.mockRestore());
+    expect(await new Promise((done) => store.flush(done, { isGentle: true }))).toBeNull();
+    expect(timers).toHaveBeenCalledWith(expect.any(Function), 3);
+    expect(engine.count('t', everything)).toBe(5_000);
     await engine.close();
   }));
 

@@ -2,7 +2,7 @@ import { assert, compareBytes, type Deferred, deferred } from '../lib/index.ts';
 import { StoreError } from './error.ts';
 import { MOVE_FREE_BYTES_MIN, MOVE_ROW_BYTES, MOVE_SLICE_BYTES } from './limits.ts';
 import type { RawChange, RawImage, RawStore, RawView } from './raw-store.ts';
-import type { EngineUsage, Moved, MoveOptions } from './types.ts';
+import type { CommitOptions, EngineUsage, Moved, MoveOptions } from './types.ts';
 
 /*
  * Moves the rows of a raw store into an empty one, while reads and commits continue. The new file
@@ -62,7 +62,11 @@ export class MovableStore implements Omit<RawStore, 'discard'> {
     };
   }
 
-  commit(changes: Iterable<RawChange>, done: (error: unknown) => void): void {
+  commit(
+    changes: Iterable<RawChange>,
+    done: (error: unknown) => void,
+    options?: CommitOptions,
+  ): void {
     const before = this.#idle;
     const ended = deferred<void>();
     this.#idle = ended.promise;
@@ -70,7 +74,8 @@ export class MovableStore implements Omit<RawStore, 'discard'> {
       ended.resolve();
       done(error);
     };
-    if (this.#copy === null && this.#failure === null) this.#file.raw.commit(changes, finish);
+    if (this.#copy === null && this.#failure === null)
+      this.#file.raw.commit(changes, finish, options);
     else before.then(() => this.#commitToBoth(changes)).then(() => finish(null), finish);
   }
 

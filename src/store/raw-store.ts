@@ -1,4 +1,4 @@
-import type { EngineUsage, PageTree, StoreEntry } from './types.ts';
+import type { CommitOptions, EngineUsage, PageTree, StoreEntry } from './types.ts';
 
 /** A change of one raw key; `value` null removes it. */
 export interface RawChange {
@@ -50,7 +50,11 @@ export interface RawStore {
    * One at a time. `done` is called later, with null when the changes are durable. Until then,
    * `changes` may be read. If reading throws, nothing is written and `done` gets the error.
    */
-  commit(changes: Iterable<RawChange>, done: (error: unknown) => void): void;
+  commit(
+    changes: Iterable<RawChange>,
+    done: (error: unknown) => void,
+    options?: CommitOptions,
+  ): void;
   usage(): EngineUsage;
   /** See `Engine.freeBytes`. */
   freeBytes(): Promise<number | null>;

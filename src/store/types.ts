@@ -19,6 +19,11 @@ export interface Change {
 /** Called exactly once, and never synchronously. */
 export type Done = (error: Error | null) => void;
 
+export interface CommitOptions {
+  /** Takes longer, but hardly delays other work. For a commit that nobody waits for. */
+  readonly isGentle?: boolean;
+}
+
 /** An engine's disk usage. */
 export interface EngineUsage {
   /** Bytes in pages that hold rows. Used for the quota. */
@@ -47,7 +52,7 @@ export interface Engine {
    * `FULL` changes nothing, and the next commit may succeed. Any other error also fails all later
    * commits, because a sync is never retried.
    */
-  commit(changes: Iterable<Change>, done: Done): void;
+  commit(changes: Iterable<Change>, done: Done, options?: CommitOptions): void;
   /**
    * Copies all rows into the file of `target`, a new and empty engine, and continues on that file.
    * Reads and commits go on meanwhile. Do not close this engine before the promise settles. Close
@@ -185,7 +190,7 @@ export interface DurableStore extends OrderedStore {
    * Atomically makes all changes so far durable, while new changes continue. Run one at a time. A
    * failed flush makes nothing durable and loses nothing from memory; see `Engine.commit`.
    */
-  flush(done: Done): void;
+  flush(done: Done, options?: CommitOptions): void;
   /** A view of the durable state; see `Engine.view`. */
   view(): EngineView;
   /** The same as a file; null when there is none, and during a flush. */

@@ -104,6 +104,7 @@ export class SessionMember {
       metadata: (name: string) => metadata[name] ?? null,
       setHeader: (name: string, value: string) => void headers.set(name, value),
       signal,
+      isStopping: false,
       stopping: new AbortController().signal,
     } as Partial<GrpcCall> as GrpcCall;
     return new Promise((resolve, reject) => {

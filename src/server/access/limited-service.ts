@@ -12,7 +12,7 @@ import type { UserUsage } from './user-usage.ts';
 interface StreamOfUser {
   readonly usage: UserUsage;
   readonly user: string;
-  readonly call: Pick<GrpcCall, 'isOver' | 'stopping'>;
+  readonly call: Pick<GrpcCall, 'isOver' | 'isStopping'>;
   /** Called if a deferred request throws. */
   readonly onDefect: (error: Error) => void;
 }

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
 import {
   type AccessChange,
   Clerk,
@@ -14,6 +14,7 @@ import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from '../../etcd/messages
 import { Caller } from '../../etcd/testing/caller.ts';
 import * as call from '../../etcd/testing/exchanges.ts';
 import { type Server, startServer } from '../index.ts';
+import { UserUsage } from './user-usage.ts';
 
 /* Limits of users, at a member as its clients see it. */
 
@@ -108,6 +109,18 @@ test('a clerk that floods comes back by itself, and each of its commands runs on
   const tookMs = performance.now() - startMs;
   expect(await clerk.get('flood')).toBe('x'.repeat(400));
   expect(tookMs).toBeGreaterThan(900);
+});
+
+test("a leader holds a user's commands only while that user's requests wait", async () => {
+  await limitUser(root, 'busy', { requestsPerSecond: 50 });
+  const asked = vi.spyOn(UserUsage.prototype, 'isFlooding');
+  onTestFinished(() => asked.mockRestore());
+  const sendPut = () => caller.call(call.PUT, put, as('busy'));
+  const answers = await Promise.all(Array.from({ length: 40 }, sendPut));
+  expect(answers.filter((answer) => !answer.ok)).toEqual([]);
+  expect(asked).toHaveReturnedWith(true);
+  await sendPut();
+  expect(asked).toHaveLastReturnedWith(false);
 });
 
 test('the role root manages users under any limit, and lifts its own', async () => {

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { type Deferred, RATE_QUEUE_LIMITS, RateQueue } from './rate-queue.ts';
 
-const OPEN = { isOver: false, stopping: new AbortController().signal };
+const OPEN = { isOver: false, isStopping: false };
 
 interface Ending {
   readonly id: number;
@@ -63,11 +63,22 @@ test('a flood runs evenly at the rate', () => {
   expect(user.refused).toEqual([]);
 });
 
+test.each([
+  [100, 20],
+  [800, 12.5],
+  [20_000, 10],
+])('at %d requests a second, turns come every %d ms', (perSecond, turnMs) => {
+  const user = new Flooded(perSecond);
+  user.send(1_000);
+  user.clock.pass(2 * turnMs);
+  expect([...new Set(user.ran.map(({ atMs }) => atMs))]).toEqual([turnMs, 2 * turnMs]);
+});
+
 test("a flood does not block the user's other connections", () => {
   const user = new Flooded(500);
   user.send(1_000);
   user.send(1, { sender: {} });
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMs);
+  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
   expect(user.ran.map(({ id }) => id)).toContain(1_000);
 });
 
@@ -83,14 +94,14 @@ test('a call that is over neither runs nor uses the rate', () => {
   const user = new Flooded(100);
   user.send(50, { call: { ...OPEN, isOver: true } });
   user.send(1);
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMs);
+  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
   expect(user.ran.map(({ id }) => id)).toEqual([50]);
 });
 
 test('waiting requests do not delay a member that stops', () => {
   const user = new Flooded(10);
-  user.send(20, { call: { ...OPEN, stopping: AbortSignal.abort() } });
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMs);
+  user.send(20, { call: { ...OPEN, isStopping: true } });
+  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
   expect([user.refused.length, user.clock.timers]).toEqual([20, 0]);
 });
 
@@ -99,7 +110,7 @@ test('when the limit is lifted, waiting requests run before new ones', () => {
   user.send(2);
   user.queue.setRate(null);
   user.send(1);
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMs);
+  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
   expect(user.ran.map(({ id }) => id)).toEqual([0, 1, 2]);
 });
 
@@ -124,7 +135,7 @@ test('a request that throws fails alone', () => {
 test('every request ends once and in time, in the order of its sender and within the rate', () => {
   const senders = [{}, {}, {}];
   const step = fc.tuple(fc.constantFrom(...senders), fc.nat(200), fc.nat(800));
-  const longestMs = RATE_QUEUE_LIMITS.waitMsMax + RATE_QUEUE_LIMITS.turnMs;
+  const longestMs = RATE_QUEUE_LIMITS.waitMsMax + RATE_QUEUE_LIMITS.turnMsMax;
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 300 }), fc.array(step), (perSecond, steps) => {
       const user = new Flooded(perSecond);

@@ -3,8 +3,11 @@ import type { Clock } from '../../io/index.ts';
 import { TokenBucket } from './token-bucket.ts';
 
 export const RATE_QUEUE_LIMITS = {
-  /** Time between turns, milliseconds. The writes of one turn share a sync of the log. */
-  turnMs: 10,
+  /** Requests that a turn should gather. They share messages and a sync of the log. */
+  turnRequests: 10,
+  /** Bounds of the time between turns, milliseconds. */
+  turnMsMin: 10,
+  turnMsMax: 20,
   /** Longest wait of a request, milliseconds. Most clients give up after 5 s. */
   waitMsMax: 3_000,
   /** Longest time in which a clerk's stream gets no turn, milliseconds. It reconnects after 1 s. */
@@ -20,7 +23,7 @@ export interface Deferred {
   /** A connection or a stream. Its requests keep their order. */
   readonly sender: object;
   readonly isClerk: boolean;
-  readonly call: Pick<GrpcCall, 'isOver' | 'stopping'>;
+  readonly call: Pick<GrpcCall, 'isOver' | 'isStopping'>;
   readonly bytes: number;
   readonly run: () => void;
   /** Must not refer to the request's bytes, so that they can be dropped. */
@@ -53,6 +56,7 @@ export class RateQueue {
   readonly #lanes = new Map<object, Lane>();
   /** Null without a limit. */
   #bucket: TokenBucket | null = null;
+  #turnMs: number = RATE_QUEUE_LIMITS.turnMsMin;
   #count = 0;
   #bytes = 0;
   #isScheduled = false;
@@ -66,9 +70,17 @@ export class RateQueue {
     return this.#count === 0 && this.#bucket?.isFull(this.#clock.nowMs()) !== false;
   }
 
+  /** True while requests wait. */
+  get hasBacklog(): boolean {
+    return this.#count > 0;
+  }
+
   /** Null lifts the limit. Waiting requests keep their place. */
   setRate(perSecond: number | null): void {
     this.#bucket = perSecond === null ? null : new TokenBucket(perSecond, this.#clock.nowMs());
+    const { turnRequests, turnMsMin, turnMsMax } = RATE_QUEUE_LIMITS;
+    const gatherMs = perSecond === null ? 0 : (1000 * turnRequests) / perSecond;
+    this.#turnMs = Math.min(Math.max(gatherMs, turnMsMin), turnMsMax);
   }
 
   /** True if a new request may run now. Otherwise it has to be deferred. */
@@ -109,7 +121,7 @@ export class RateQueue {
   #schedule(): void {
     if (this.#isScheduled || this.#count === 0) return;
     this.#isScheduled = true;
-    this.#clock.setTimer(RATE_QUEUE_LIMITS.turnMs, () => {
+    this.#clock.setTimer(this.#turnMs, () => {
       const nowMs = this.#clock.nowMs();
       this.#serve(nowMs);
       this.#refuseOverdue(nowMs);
@@ -144,7 +156,7 @@ export class RateQueue {
       const { sinceMs, call } = requests[0] as Waiting;
       const isOverdue =
         nowMs - sinceMs >= waitMsMax || (isClerk && nowMs - servedMs >= silenceMsMax);
-      if (!isOverdue && !call.stopping.aborted) continue;
+      if (!isOverdue && !call.isStopping) continue;
       this.#lanes.delete(sender);
       for (const request of requests) {
         this.#release(request);

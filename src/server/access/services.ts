@@ -62,6 +62,7 @@ export function openServices(parts: ServicesParts): Services {
   // These methods do not depend on the caller, and all callers share their limits.
   const snapshots = snapshotMethods({ ...io, source: member, onDamage: parts.onDamage });
   const usage = new UserUsage(member.access, clock);
+  member.held.isFlooding = (user) => usage.isFlooding(user);
   const methodsOf = (caller: Caller | undefined): Methods => {
     const seen = memberOf(parts, caller, usage);
     const service = parts.sampled(serviceOf(member.service, caller));

@@ -103,6 +103,11 @@ export class UserUsage {
     };
   }
 
+  /** True while requests of the user wait for their turn. */
+  isFlooding(user: string): boolean {
+    return this.#users.get(user)?.queue.hasBacklog === true;
+  }
+
   /** True if a request may run now. Otherwise it has to be deferred. */
   takeRequest(user: string): boolean {
     return this.#of(user).queue.take();

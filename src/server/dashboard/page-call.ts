@@ -35,6 +35,9 @@ export class PageCall implements GrpcReply, GrpcStream {
       get isOver() {
         return signal.aborted;
       },
+      get isStopping() {
+        return stopping.aborted;
+      },
       metadata: (name) => exchange.header(name),
       // The page has no repeated or binary headers, and reads none.
       metadataAll: () => [],

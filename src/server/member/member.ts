@@ -7,7 +7,7 @@ import type {
 } from '../../api/index.ts';
 import type { EtcdMember } from '../../etcd/index.ts';
 import type { Timer } from '../../io/index.ts';
-import { MEMBERS_LEVEL, type OperationTally } from '../../kv/index.ts';
+import type { OperationTally } from '../../kv/index.ts';
 import { deferred } from '../../lib/index.ts';
 import { type MemberId, membersOf, votersOf } from '../../raft/index.ts';
 import { Replica, type ReplicaStatus } from '../../replica/index.ts';
@@ -16,7 +16,7 @@ import type { Lineage, Transport, TransportHandlers } from '../../transport/inde
 import type { Wal } from '../../wal/index.ts';
 import { accessView } from '../access/view.ts';
 import { Divergence } from '../divergence.ts';
-import { MemberChanges } from '../membership/member-changes.ts';
+import type { MemberChanges } from '../membership/member-changes.ts';
 import { MemberRemovedError, removalOf } from '../membership/removed.ts';
 import { Roster } from '../membership/roster.ts';
 import type { OpenedSnapshot, SnapshotSource } from '../snapshots/service.ts';
@@ -28,6 +28,7 @@ import { MemberFeed } from './feed.ts';
 import type { Forwarder } from './forwarder.ts';
 import { Founding, mayJoinAnyLife } from './founding.ts';
 import { handOver } from './hand-over.ts';
+import { HeldCommands } from './held-commands.ts';
 import {
   boundsOf,
   directoryOf,
@@ -37,10 +38,10 @@ import {
 } from './member-options.ts';
 import { MemberSnapshots } from './member-snapshots.ts';
 import { memberStatus } from './member-status.ts';
+import { openChanges } from './open-changes.ts';
 import {
   createForwarder,
   createService,
-  encodeRefusal,
   type MemberFailures,
   type MemberService,
   type ServiceParts,
@@ -57,6 +58,8 @@ export class Member implements SnapshotSource {
   readonly etcd: EtcdMember;
   /** Users and their rights in its state. */
   readonly access: AccessView;
+  /** Clients' commands on their way into the log. */
+  readonly held: HeldCommands;
   /** For the transport to call. */
   readonly handlers: TransportHandlers;
   readonly #options: MemberOptions;
@@ -117,6 +120,7 @@ export class Member implements SnapshotSource {
       onConfiguration: () => this.#founding.votersChanged(),
       onFailure,
     });
+    this.held = new HeldCommands(this.#replica, io.clock);
     this.#divergence = this.#openDivergence();
     this.#housekeeping = this.#openHousekeeping();
     this.#roster = this.#openRoster();
@@ -124,7 +128,12 @@ export class Member implements SnapshotSource {
     this.#threads = new MemberThreads(state, io.log, config.access?.passwordCost);
     const parts = this.#serviceParts();
     const feed = new MemberFeed(parts);
-    this.#changes = this.#openChanges(parts);
+    this.#changes = openChanges({
+      ...{ options, service: parts, state, roster: this.#roster },
+      transport: () => this.#transport,
+      isConnected: (id) => this.#isConnected(id),
+      handOver: () => this.handOver(),
+    });
     this.#service = createService(parts, { feed, clock: io.clock });
     this.#forwarder = this.#createForwarder(parts);
     this.#snapshots = new MemberSnapshots({
@@ -212,37 +221,6 @@ export class Member implements SnapshotSource {
     });
   }
 
-  #openChanges(service: ServiceParts): MemberChanges {
-    const { config, io, clientUrls } = this.#options;
-    const state = this.#state;
-    const replica = this.#replica;
-    const leads = (): boolean => replica.status().role === 'leader';
-    return new MemberChanges({
-      ...{ ...io, memberId: config.memberId, leads },
-      isStrict: config.isStrictReconfig ?? true,
-      requestTimeoutMs: config.timing.requestTimeoutMs,
-      mayDecide: () => leads() && state.appliedTerm === replica.status().term,
-      isReady: () => {
-        const { level, life } = state.machine;
-        return level >= MEMBERS_LEVEL && life !== null && !life.isProvisional;
-      },
-      refusalOf: (caller) => state.machine.refusalOf(caller, 'root'),
-      known: () => state.machine.members,
-      first: () => this.#roster.members,
-      infoOf: (id) =>
-        id === config.memberId
-          ? { name: config.name, clientUrls: clientUrls() }
-          : (this.#transport?.peerInfo(id) ?? null),
-      isConnected: (id) => this.#isConnected(id),
-      progressOf: (id) => replica.progressOf(id),
-      commitIndex: () => replica.status().commitIndex,
-      propose: (command, done) => replica.propose(command, done),
-      change: (change, done) => replica.changeMembers(change, done),
-      handOver: () => this.handOver(),
-      encodeOutcome: (outcome) => encodeRefusal(outcome, 'command', service),
-    });
-  }
-
   #openFounding(): Founding {
     const { config, io } = this.#options;
     const { memberId } = config;
@@ -277,6 +255,7 @@ export class Member implements SnapshotSource {
   #serviceParts(): ServiceParts {
     return {
       replica: this.#replica,
+      held: this.held,
       machine: () => this.#state.machine,
       hintOf: (leader) => this.#hintOf(leader),
       isApart: () => this.#founding.isApart,
@@ -468,6 +447,7 @@ export class Member implements SnapshotSource {
     this.#changes.close();
     this.#divergence.close();
     this.#threads.close();
+    this.held.close();
     this.#forwarder.close();
     this.#service.close();
     await this.#replica.close();

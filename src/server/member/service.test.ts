@@ -29,6 +29,7 @@ function doors() {
   const machine = new KvStateMachine({ store: memoryStore() });
   const parts: ServiceParts = {
     replica: replica as Replica,
+    held: replica,
     machine: () => machine,
     hintOf: (memberId) => ({ memberId, clientUrls: [] }),
     isApart: () => false,

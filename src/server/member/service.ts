@@ -21,10 +21,13 @@ import type { MemberId } from '../../raft/index.ts';
 import type { Refusal, Replica } from '../../replica/index.ts';
 import { Followers, type WaitingQuery } from './followers.ts';
 import { type AttemptDone, Forwarder, type ForwarderParts } from './forwarder.ts';
+import type { HeldCommands } from './held-commands.ts';
 
 /** Dependencies of the service. */
 export interface ServiceParts {
   readonly replica: Replica;
+  /** Takes the commands for the replica. */
+  readonly held: Pick<HeldCommands, 'propose'>;
   /** The current machine. A snapshot replaces it. */
   readonly machine: () => KvStateMachine;
   /** How clients reach the leader. */
@@ -200,7 +203,7 @@ function executorOf<Refused>(
     }
     const refusal = parts.refusalOf(inner);
     if (refusal !== null) return done(refusal);
-    replica.propose(command, (outcome) => {
+    parts.held.propose(command, (outcome) => {
       if (outcome.type === 'applied') return done(outcome.answer);
       if (outcome.type !== 'notLeader') parts.failures.proposals++;
       done(refuse(outcome));

@@ -19,6 +19,7 @@ import type {
   StatePosition,
 } from '../../replica/index.ts';
 import {
+  type CommitOptions,
   type DurableStore,
   type Engines,
   type EngineView,
@@ -170,7 +171,7 @@ export class MemberState implements StateMachine {
   }
 
   /** Flushes run one at a time, whether for the replica or for an operator's snapshot. */
-  flush(done: (error: Error | null) => void): void {
+  flush(done: (error: Error | null) => void, options?: CommitOptions): void {
     this.#exclusively((finished) => {
       if (this.#closing !== null) {
         finished();
@@ -188,7 +189,7 @@ export class MemberState implements StateMachine {
         }
         finished();
         done(error);
-      });
+      }, options);
     });
   }
 

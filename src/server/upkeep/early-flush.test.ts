@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
 import { EarlyFlush } from './early-flush.ts';
@@ -30,6 +30,20 @@ test.each([
   early.afterApply();
   early.close();
   expect([flushes, clock.timers]).toEqual([expected, 0]);
+});
+
+test.each([false, true])('a flush is gentle unless it follows a compaction: %s', (compacting) => {
+  const clock = new ManualClock();
+  const flush = vi.fn();
+  const state = {
+    unflushedBytes: 1_000_000,
+    durable: { index: 1 },
+    machine: { compacting },
+    flush,
+  };
+  new EarlyFlush({ clock, random: seededRandom(1) }, state).afterApply();
+  clock.pass(1_000);
+  expect(flush.mock.calls).toEqual([[expect.any(Function), { isGentle: !compacting }]]);
 });
 
 test('members that apply the same entries seldom flush at the same time', () => {

@@ -1,4 +1,5 @@
 import type { Clock, Random, Timer } from '../../io/index.ts';
+import type { CommitOptions } from '../../store/index.ts';
 
 /** Fewer unflushed bytes are not worth a commit. */
 const BYTES_MIN = 256 * 1024;
@@ -17,7 +18,7 @@ interface FlushedState {
   readonly unflushedBytes: number;
   readonly durable: { readonly index: number };
   readonly machine: { readonly compacting: boolean };
-  flush(done: (error: Error | null) => void): void;
+  flush(done: (error: Error | null) => void, options: CommitOptions): void;
 }
 
 /**
@@ -61,9 +62,10 @@ export class EarlyFlush {
       this.#timer = null;
       return;
     }
-    state.flush((error) => {
+    const flushed = (error: Error | null): void => {
       if (error !== null) this.#failedIndex = state.durable.index;
       this.#timer = null;
-    });
+    };
+    state.flush(flushed, { isGentle: !state.machine.compacting });
   }
 }

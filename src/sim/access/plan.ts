@@ -18,6 +18,9 @@ export interface AccessWriterPlan {
   readonly timeoutMs: number;
 }
 
+/** Leaders treat this user as one who floods them, and hold its commands. */
+export const FLOODING_USER = 'u2';
+
 /** Share of the runs that have access control. */
 const SHARE = 0.25;
 

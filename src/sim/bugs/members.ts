@@ -16,7 +16,7 @@ export const MEMBER_BUGS: readonly Bug[] = [
         put: 'state.log.confIndex > state.log.commitIndex',
       },
       {
-        file: 'server/member/member.js',
+        file: 'server/member/open-changes.js',
         find: 'leads() && state.appliedTerm === replica.status().term',
         put: 'leads()',
       },

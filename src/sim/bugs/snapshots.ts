@@ -43,13 +43,13 @@ export const SNAPSHOT_BUGS: readonly Bug[] = [
     patches: [
       {
         file: 'store/durable-store.js',
-        find: 'this.#engine.commit(flushing.changes(), (error) => {',
+        find: 'this.#engine.commit(flushing.changes(), committed, options);',
         put:
           'const rows = [...flushing.changes()];' +
           " const of = (is) => rows.filter(({ table }) => (table === 'position') === is);" +
           ' const commit = (done) => this.#engine.commit(of(true), (error) =>' +
           ' error === null ? this.#engine.commit(of(false), done) : done(error));' +
-          ' commit((error) => {',
+          ' commit(committed);',
       },
     ],
   },
