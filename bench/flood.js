@@ -1,13 +1,15 @@
 /*
  * Measures how a flooding user affects another user's puts, with and without a limit on the first.
  *
- *   npm run bench -- flood                  about three minutes
+ *   npm run bench -- flood                  about five minutes
  *   npm run bench -- flood --short          a smoke run without a goal
  *
  * The calm user sends a put every few milliseconds. The busy user keeps 1,000 puts outstanding,
- * through a clerk or through etcd's API at all members. Rounds alternate, so background load affects
- * all equally. Floods without a limit run last, because the members clean up after them.
- * The result is the ratio of the 99th percentiles.
+ * through a clerk or through etcd's API at all members. The order rotates from round to round, so
+ * that periodic work affects all alike. A first round meets cold code, and has no goal. Floods
+ * without a limit run last, because the members clean up after them.
+ * The results are ratios of the 99th percentiles: of all puts together, and the median of the
+ * rounds. Both have to meet the goal, because a single stall can decide the first.
  * QUORATE_BENCH_DIR: where the data goes (default: the directory for temporary files).
  */
 import { execFile, fork } from 'node:child_process';
@@ -24,6 +26,7 @@ import { ProcessCluster } from '../dist/cli/cluster/index.js';
 import { Clerk, changeAccess, Login, limitUser } from '../dist/client/index.js';
 import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from '../dist/etcd/messages/auth.js';
 import { PUT_REQUEST } from '../dist/etcd/messages/kv.js';
+import { median } from './measure.js';
 
 const GOAL = 2;
 const LIMIT_PER_SECOND = 500;
@@ -50,26 +53,32 @@ export async function benchFlood(argv) {
     args: argv,
     options: { short: { type: 'boolean', default: false } },
   });
-  const [rounds, seconds] = values.short ? [1, 1] : [6, 5];
+  const [rounds, seconds] = values.short ? [1, 1] : [12, 5];
   const directory = mkdtempSync(join(process.env.QUORATE_BENCH_DIR ?? tmpdir(), 'quorate-flood-'));
   const main = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url));
   const cluster = await ProcessCluster.start({
     command: [process.execPath, main, 'serve'],
     directory,
   });
+  let busyClerk;
   try {
     const { endpoints } = cluster;
     const root = await addUsers(endpoints);
+    busyClerk = fork(fileURLToPath(import.meta.url), endpoints);
+    await once(busyClerk, 'message');
     const calm = await Clerk.connect({ endpoints, auth: { user: 'calm', password: PASSWORD } });
     await measure(calm, 2 * seconds, histogram());
-    const bench = { calm, endpoints, seconds };
+    const bench = { calm, busyClerk, endpoints, seconds };
     await limitUser(root, 'busy', { requestsPerSecond: LIMIT_PER_SECOND });
+    const cold = await runPhases(LIMITED, 1, bench);
     const limited = await runPhases(LIMITED, rounds, bench);
     await limitUser(root, 'busy', { requestsPerSecond: null });
     const unlimited = await runPhases(UNLIMITED, 1, bench);
     await calm.close();
+    reportCold(cold);
     return report(limited, unlimited) || values.short ? 0 : 1;
   } finally {
+    busyClerk?.kill();
     await cluster.close();
     rmSync(directory, { recursive: true, force: true });
   }
@@ -98,13 +107,17 @@ async function addUsers(endpoints) {
   return { endpoints, auth: new Login({ user: 'root', password: PASSWORD }) };
 }
 
-async function runPhases(phases, rounds, { calm, endpoints, seconds }) {
-  const results = phases.map((phase) => ({ ...phase, latencies: histogram(), perSecond: 0 }));
+async function runPhases(phases, rounds, bench) {
+  const results = phases.map((phase) => ({ ...phase, all: histogram(), p99s: [], perSecond: 0 }));
   for (let round = 0; round < rounds; round++) {
-    for (const result of results) {
-      const running = await result.flood?.(endpoints, seconds);
+    const first = round % results.length;
+    for (const result of [...results.slice(first), ...results.slice(0, first)]) {
+      const running = await result.flood?.(bench);
       await sleep(WARM_UP_MS);
-      await measure(calm, seconds, result.latencies);
+      const latencies = histogram();
+      await measure(bench.calm, bench.seconds, latencies);
+      result.all.add(latencies);
+      result.p99s.push(latencies.getValueAtPercentile(99));
       result.perSecond += ((await running?.perSecond) ?? 0) / rounds;
     }
   }
@@ -124,16 +137,30 @@ async function measure(clerk, seconds, latencies) {
   await Promise.all(puts);
 }
 
+function reportCold([alone, ...flooded]) {
+  for (const { name, p99s } of flooded) {
+    const ratio = (p99s[0] / alone.p99s[0]).toFixed(2);
+    console.log(`flood  ${name.padEnd(32)} first round, on cold code: ${ratio} × alone`);
+  }
+}
+
 function report(limited, unlimited) {
-  const ms = ({ latencies }, percentile) => latencies.getValueAtPercentile(percentile) / 1000;
-  const ratioOf = (result) => ms(result, 99) / ms(limited[0], 99);
+  const [alone] = limited;
+  const ms = ({ all }, percentile) => all.getValueAtPercentile(percentile) / 1000;
+  const ratiosOf = (result) => [
+    ms(result, 99) / ms(alone, 99),
+    median(result.p99s) / median(alone.p99s),
+  ];
   for (const result of [...limited, ...unlimited]) {
     const figures = `median ${ms(result, 50).toFixed(2)} ms   p99 ${ms(result, 99).toFixed(2)} ms`;
-    const goal = limited.includes(result) ? ` (goal: ≤ ${GOAL})` : '';
-    const beside = `   ${ratioOf(result).toFixed(2)} × alone${goal}   ${Math.round(result.perSecond)} busy puts/s`;
+    const [ofAll, ofRounds] = ratiosOf(result).map((ratio) => ratio.toFixed(2));
+    const goal = limited.includes(result) ? `, ${ofRounds} × by rounds (goal: ≤ ${GOAL})` : '';
+    const beside = `   ${ofAll} × alone${goal}   ${Math.round(result.perSecond)} busy puts/s`;
     console.log(`flood  ${result.name.padEnd(32)} ${figures}${result.flood ? beside : ''}`);
+    const rounds = result.p99s.map((us) => (us / 1000).toFixed(1).padStart(5));
+    if (rounds.length > 1) console.log(`         p99 of each round, ms: ${rounds.join(' ')}`);
   }
-  return limited.every((result) => ratioOf(result) <= GOAL);
+  return limited.flatMap(ratiosOf).every((ratio) => ratio <= GOAL);
 }
 
 /** Latencies in microseconds, up to a minute. */
@@ -149,19 +176,25 @@ function histogram() {
 
 /** @typedef {{ perSecond: Promise<number> }} Flood It ends `seconds` after its warm-up. */
 
-/** @param {string[]} endpoints @param {number} seconds @returns {Promise<Flood>} */
-async function clerkFlood(endpoints, seconds) {
-  const child = fork(fileURLToPath(import.meta.url), [String(seconds), ...endpoints]);
-  await once(child, 'message');
-  const ended = Promise.all([once(child, 'message'), once(child, 'exit')]);
-  return { perSecond: ended.then(([[perSecond]]) => perSecond) };
+/**
+ * One process serves all rounds. A new one would compile its code on the members' cores.
+ * @param {{ busyClerk: import('node:child_process').ChildProcess, seconds: number }} bench
+ * @returns {Flood}
+ */
+function clerkFlood({ busyClerk, seconds }) {
+  busyClerk.send(seconds);
+  const perSecond = new Promise((resolve, reject) => {
+    const onExit = (code) => reject(new Error(`the busy clerk has exited with ${code}`));
+    busyClerk.once('exit', onExit).once('message', (rate) => {
+      busyClerk.off('exit', onExit);
+      resolve(rate);
+    });
+  });
+  return { perSecond };
 }
 
-/** @param {string[]} endpoints @param {number} seconds */
-async function runClerk(endpoints, seconds) {
-  const auth = { user: 'busy', password: PASSWORD };
-  const clerk = await Clerk.connect({ endpoints, auth, requestTimeoutMs: 60_000 });
-  process.send('ready');
+/** @param {Clerk} clerk @param {number} seconds @returns {Promise<number>} puts per second */
+async function runClerk(clerk, seconds) {
   let done = 0;
   let isOver = false;
   const workers = Array.from({ length: OUTSTANDING }, async (_, id) => {
@@ -171,16 +204,16 @@ async function runClerk(endpoints, seconds) {
   const before = done;
   await sleep(seconds * 1000);
   isOver = true;
-  process.send((done - before) / seconds);
+  const perSecond = (done - before) / seconds;
   await Promise.all(workers);
-  await clerk.close();
+  return perSecond;
 }
 
 /**
  * Uses raw-load.js, which ignores refusals. With grpc-js, the client itself would fill a core.
- * @param {string[]} endpoints @param {number} seconds @returns {Promise<Flood>}
+ * @param {{ endpoints: string[], seconds: number }} bench @returns {Promise<Flood>}
  */
-async function etcdFlood(endpoints, seconds) {
+async function etcdFlood({ endpoints, seconds }) {
   const put = PUT_REQUEST.encode({ key: Buffer.from('busy ..'), value: VALUE });
   const message = Buffer.from(put);
   const load = {
@@ -216,6 +249,10 @@ function logIn(endpoint) {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const [, , seconds, ...endpoints] = process.argv;
-  await runClerk(endpoints, Number(seconds));
+  const auth = { user: 'busy', password: PASSWORD };
+  const endpoints = process.argv.slice(2);
+  const clerk = await Clerk.connect({ endpoints, auth, requestTimeoutMs: 60_000 });
+  process.on('message', async (seconds) => process.send(await runClerk(clerk, seconds)));
+  process.on('disconnect', () => process.exit());
+  process.send('ready');
 }
