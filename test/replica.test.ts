@@ -100,7 +100,7 @@ test('a survivor refuses a new cluster with the same names, and keeps its data',
   for (const replica of fresh) await replica.execute('new');
   const machine = listWith({});
   const survivor = await start('c', { machine });
-  await expect.poll(() => lines.join(), PATIENT).toContain('my data are of life');
+  await expect.poll(() => lines.join(), PATIENT).toContain('another life of this cluster');
   expect(survivor.status()).toMatchObject({ leader: null, connected: [] });
   expect(machine.items).toEqual(['first']);
   expect(await itemsOf(fresh[0])).toEqual(['new', 'new']);
