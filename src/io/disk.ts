@@ -19,8 +19,12 @@ export interface Disk {
   open(path: string, options: { create: boolean; writeThrough?: boolean }): Promise<DiskFile>;
   /** Renames a file within its directory, replacing any target. Durable after `syncDirectory`. */
   rename(from: string, to: string): Promise<void>;
-  /** Removes a file. Durable after `syncDirectory`. */
-  remove(path: string): Promise<void>;
+  /**
+   * Removes a file. Durable after `syncDirectory`. While `isGentle` returns true, the disk may free
+   * the file's space in small steps, so that other writes do not wait. The caller must not have
+   * such a file open.
+   */
+  remove(path: string, options?: { isGentle: () => boolean }): Promise<void>;
   /** Makes creations, renames and removals in the directory durable. */
   syncDirectory(path: string): Promise<void>;
   /** Takes the directory for this process alone until `release`, or rejects with code ELOCKED. */

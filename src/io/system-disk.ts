@@ -15,12 +15,15 @@ const OTHERS_MASK = 0o007;
 const LOCK_NAME = 'LOCK';
 /** Entries in the root of a new file system. */
 const FILE_SYSTEM_OWN = 'lost+found';
+/** Space that a gentle removal frees at a time. */
+const FREE_STEP_BYTES = 512 * 1024;
 
 /**
  * Linux makes an O_DSYNC write durable as `fdatasync` would. Elsewhere it may stop at the drive's
  * cache (macOS) or be unknown (Windows), and two calls are made instead of one.
  */
 const ONE_CALL_IS_DURABLE = process.platform === 'linux';
+const CAN_REMOVE_OPEN_FILES = process.platform !== 'win32';
 
 /** The machine's file system. */
 export const systemDisk: Disk = {
@@ -49,7 +52,10 @@ export const systemDisk: Disk = {
   },
 
   rename: (from, to) => call<void>(from, (done) => fs.rename(from, to, done)),
-  remove: (path) => call<void>(path, (done) => fs.unlink(path, done)),
+  remove: (path, options) =>
+    options?.isGentle() && CAN_REMOVE_OPEN_FILES
+      ? removeInSteps(path, options.isGentle)
+      : unlink(path),
   syncDirectory,
   lock,
 };
@@ -119,6 +125,40 @@ class SystemFile implements DiskFile {
 
   close(): Promise<void> {
     return call<void>(this.#path, (done) => fs.close(this.#fd, done));
+  }
+}
+
+function unlink(path: string): Promise<void> {
+  return call<void>(path, (done) => fs.unlink(path, done));
+}
+
+/**
+ * A file system that is mounted with `discard` trims freed blocks, and other writes wait for that.
+ * Closing the file frees whatever the steps have left.
+ */
+async function removeInSteps(path: string, isGentle: () => boolean): Promise<void> {
+  const fd = await call<number>(path, (done) => fs.open(path, O_RDWR | O_NOFOLLOW, done));
+  const file = new SystemFile(fd, path, false);
+  try {
+    await unlink(path);
+    // Otherwise a crash could bring the name back, with a shortened file.
+    await syncDirectory(dirname(path));
+    const { nlink, size } = await call<fs.Stats>(path, (done) => fs.fstat(fd, done));
+    // A backup may hold a hard link to the file.
+    if (nlink === 0) await shrink(file, size, isGentle);
+  } finally {
+    await file.close();
+  }
+}
+
+async function shrink(file: DiskFile, size: number, isGentle: () => boolean): Promise<void> {
+  try {
+    for (let rest = size - FREE_STEP_BYTES; rest > 0 && isGentle(); rest -= FREE_STEP_BYTES) {
+      await file.truncate(rest);
+    }
+  } catch (error) {
+    // A copy-on-write file system needs room to truncate, and some network ones refuse it here.
+    if (!(error instanceof DiskError) || error.code === 'EIO') throw error;
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Disk } from '../io/index.ts';
 import { segmentName } from './format.ts';
+import type { Pace } from './pace.ts';
 
 /** A segment before the active one. */
 export interface SealedSegment {
@@ -22,6 +23,7 @@ export function replaceFrom(sealed: readonly SealedSegment[], index: number): vo
 export class SealedSegments {
   readonly #disk: Disk;
   readonly #directory: string;
+  readonly #pace: Pace;
   readonly #onFailure: (error: unknown) => void;
   /** Oldest first. */
   readonly #sealed: SealedSegment[];
@@ -32,12 +34,13 @@ export class SealedSegments {
   #stopped = false;
 
   constructor(
-    { disk, directory }: { disk: Disk; directory: string },
+    { disk, directory, pace }: { disk: Disk; directory: string; pace: Pace },
     found: { sealed: readonly SealedSegment[]; firstIndex: number },
     onFailure: (error: unknown) => void,
   ) {
     this.#disk = disk;
     this.#directory = directory;
+    this.#pace = pace;
     this.#sealed = found.sealed.map((each) => ({ ...each }));
     this.#firstIndex = found.firstIndex;
     this.#onFailure = onFailure;
@@ -118,8 +121,9 @@ export class SealedSegments {
   }
 
   async #remove(): Promise<void> {
+    const isGentle = this.#pace.begin();
     for (let next = this.#removable(); next !== null; next = this.#removable()) {
-      await this.#disk.remove(`${this.#directory}/${segmentName(next.segment)}`);
+      await this.#disk.remove(`${this.#directory}/${segmentName(next.segment)}`, { isGentle });
       await this.#disk.syncDirectory(this.#directory);
       this.#sealed.shift();
       this.#firstIndex = Math.max(this.#firstIndex, next.lastIndex + 1);

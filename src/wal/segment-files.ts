@@ -16,7 +16,9 @@ import { encodePreamble, type Preamble } from './records.ts';
 import type { Position } from './scan.ts';
 import type { WalIdentity } from './types.ts';
 
+/** Zeros that are written between two syncs. A write of the log may wait for one such chunk. */
 const CHUNK_BYTES = 1024 * 1024;
+const GENTLE_CHUNK_BYTES = 256 * 1024;
 /** The file system is full, or the user's disk quota is used up. */
 const NO_ROOM: readonly string[] = ['ENOSPC', 'EDQUOT'];
 const ZEROS = new Uint8Array(CHUNK_BYTES);
@@ -29,6 +31,8 @@ export interface NewSegment {
   readonly segmentBytes: number;
   /** The file's first bytes; the rest is zeros. */
   readonly head: Uint8Array;
+  /** While this returns true, the file is filled in smaller steps. Default: never. */
+  readonly isGentle?: () => boolean;
 }
 
 /** The disk had no room for a segment. No partial file remains, so a retry is possible. */
@@ -65,15 +69,19 @@ export async function createSegment(disk: Disk, wanted: NewSegment): Promise<voi
 async function fillSegment(
   disk: Disk,
   path: string,
-  { head, segmentBytes }: NewSegment,
+  { head, segmentBytes, isGentle }: NewSegment,
 ): Promise<void> {
   const file = await disk.open(path, { create: true });
   try {
     if (head.length > 0) await file.write(0, [head]);
-    for (let offset = head.length; offset < segmentBytes; offset += CHUNK_BYTES) {
-      const bytes = Math.min(CHUNK_BYTES, segmentBytes - offset);
+    for (let offset = head.length; offset < segmentBytes; ) {
+      const bytes = Math.min(
+        isGentle?.() ? GENTLE_CHUNK_BYTES : CHUNK_BYTES,
+        segmentBytes - offset,
+      );
       await file.write(offset, [ZEROS.subarray(0, bytes)]);
       await file.sync();
+      offset += bytes;
     }
   } finally {
     await file.close();

@@ -5,6 +5,7 @@ import { ioError } from './error.ts';
 import { type BatchKind, BLOCK_BYTES, batchBytes, sealBatch } from './format.ts';
 import { Group, WriterPool } from './group.ts';
 import { payloadBytesMax, type WalLimits } from './limits.ts';
+import { Pace } from './pace.ts';
 import {
   batchProblem,
   HARD_STATE_RECORD_BYTES_MAX,
@@ -81,6 +82,7 @@ export class SegmentedWal implements Wal {
   #written: LogHead;
   #active: ActiveSegment;
   readonly #sealed: SealedSegments;
+  readonly #pace: Pace;
   #preparation: Preparation | null;
   #lastKind: BatchKind | 'header';
   #lastWriteMs: number;
@@ -105,7 +107,10 @@ export class SegmentedWal implements Wal {
     this.#head = parts.head;
     this.#written = parts.head;
     this.#active = parts.active;
-    this.#sealed = new SealedSegments(parts, parts, (error) => this.#fail(error));
+    this.#pace = new Pace(limits.segmentBytes);
+    this.#sealed = new SealedSegments({ ...others, pace: this.#pace }, parts, (error) =>
+      this.#fail(error),
+    );
     this.#preparation =
       preparedBytes === null ? null : { segmentBytes: preparedBytes, made: Promise.resolve() };
     this.#lastKind = parts.lastKind;
@@ -303,6 +308,7 @@ export class SegmentedWal implements Wal {
       this.#idle?.resolve();
       return;
     }
+    this.#pace.wrote(next.offset - this.#active.position.offset);
     this.#active.position = next;
     this.#noteReplaced(group);
     this.#written = group.head;
@@ -371,7 +377,8 @@ export class SegmentedWal implements Wal {
       const { segmentBytes } = limits;
       const segment = this.#active.segment + 1;
       const head = new Uint8Array(0);
-      const made = this.#makeSegment(disk, { directory, segment, segmentBytes, head });
+      const isGentle = this.#pace.begin();
+      const made = this.#makeSegment(disk, { directory, segment, segmentBytes, head, isGentle });
       this.#preparation = { segmentBytes, made };
     }
     return this.#preparation;
@@ -435,6 +442,7 @@ export class SegmentedWal implements Wal {
   async #close(): Promise<void> {
     this.#markTimer?.cancel();
     this.#tryAgain();
+    this.#pace.close();
     if (this.#failure === null) {
       const last = this.#queue.at(-1) ?? this.#writing;
       if ((last?.kind ?? this.#lastKind) === 'data') this.#newGroup('mark');

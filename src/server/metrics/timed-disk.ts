@@ -14,7 +14,7 @@ export function timedDisk(disk: Disk, onDurable: OnDurable): Disk {
     makeDirectory: (path) => disk.makeDirectory(path),
     list: (path) => disk.list(path),
     rename: (from, to) => disk.rename(from, to),
-    remove: (path) => disk.remove(path),
+    remove: (path, options) => disk.remove(path, options),
     syncDirectory: (path) => disk.syncDirectory(path),
     lock: (directory) => disk.lock(directory),
   };

@@ -1,0 +1,32 @@
+/** The share of a segment by which the log may grow during gentle work. */
+const GROWTH_SHARE = 1 / 8;
+
+/**
+ * Paces the creation and removal of segments. Small steps delay the log's writes less, but a busy
+ * log would outrun them. So work is gentle only until the log has grown by a part of a segment.
+ */
+export class Pace {
+  readonly #growthBytesMax: number;
+  #writtenBytes = 0;
+  #isClosing = false;
+
+  constructor(segmentBytes: number) {
+    this.#growthBytesMax = segmentBytes * GROWTH_SHARE;
+  }
+
+  /** Call when work begins. The returned function tells whether it may still take small steps. */
+  begin(): () => boolean {
+    const endBytes = this.#writtenBytes + this.#growthBytesMax;
+    return () => !this.#isClosing && this.#writtenBytes < endBytes;
+  }
+
+  /** Call after each batch. */
+  wrote(bytes: number): void {
+    this.#writtenBytes += bytes;
+  }
+
+  /** Hurries all work from now on. */
+  close(): void {
+    this.#isClosing = true;
+  }
+}
