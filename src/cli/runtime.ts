@@ -1,5 +1,6 @@
 import type { Log } from '../io/index.ts';
 import { reasonOf } from './exit.ts';
+import { isCollectionWarning } from './regular-collections.ts';
 
 /** Last day of support of each major version of Node (nodejs/Release, schedule.json). */
 const END_OF_LIFE: ReadonlyMap<number, string> = new Map([
@@ -30,5 +31,7 @@ export function guardProcess(log: Log): void {
     process.exit(1);
   });
   process.removeAllListeners('warning');
-  process.on('warning', (warning) => log.warn(`node: ${reasonOf(warning)}`));
+  process.on('warning', (warning) => {
+    if (!isCollectionWarning(warning)) log.warn(`node: ${reasonOf(warning)}`);
+  });
 }

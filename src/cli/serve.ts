@@ -59,11 +59,13 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const { openLogOutputs } = await import('./log-outputs.ts');
   const { endOfLifeWarning, guardProcess } = await import('./runtime.ts');
   const { letHeapGrow } = await import('./heap-growth.ts');
+  const { collectRegularly } = await import('./regular-collections.ts');
   const format = settings['log-format'];
   const outputs = openLogOutputs(settings['log-outputs']).map((fd) => ({ fd, format }));
   const log = processLog({ outputs, level: settings['log-level'] ?? 'info' });
   guardProcess(log);
   letHeapGrow();
+  collectRegularly();
   for (const warning of resolved.warnings) log.warn(warning);
   const endOfLife = endOfLifeWarning(process.version, Date.now());
   if (endOfLife !== null) log.warn(endOfLife);
