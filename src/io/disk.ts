@@ -21,8 +21,8 @@ export interface Disk {
   rename(from: string, to: string): Promise<void>;
   /**
    * Removes a file. Durable after `syncDirectory`. While `isGentle` returns true, the disk may free
-   * the file's space in small steps, so that other writes do not wait. The caller must not have
-   * such a file open.
+   * the file's space in small steps, so that other writes do not wait. Then a reader that still
+   * has the file open sees it shrink.
    */
   remove(path: string, options?: { isGentle: () => boolean }): Promise<void>;
   /** Makes creations, renames and removals in the directory durable. */

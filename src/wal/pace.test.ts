@@ -1,9 +1,8 @@
 import { expect, test, vi } from 'vitest';
 import type { DiskFile } from '../io/index.ts';
 import { memoryDisk } from '../io/memory-disk.ts';
-import { segmentName } from './format.ts';
 import type { Wal } from './index.ts';
-import { append, command, DATA, filler, open, quiescence } from './testing/fixture.ts';
+import { append, command, filler, open, quiescence } from './testing/fixture.ts';
 
 const KIB = 1024;
 const LIMITS = { segmentBytes: 4096 * KIB };
@@ -34,7 +33,8 @@ async function chunksKib(meanwhile: (wal: Wal) => unknown): Promise<number[]> {
   await quiescence();
   await wal.close();
   expect(failures).toEqual([]);
-  const made = disk.afterPowerCut(() => false).peek(`${DATA}/wal/${segmentName(2)}`);
+  const after = disk.afterPowerCut(() => false);
+  const made = after.peek(after.paths().at(-1) ?? '');
   expect(Buffer.alloc(LIMITS.segmentBytes).equals(made)).toBe(true);
   return chunks;
 }
@@ -49,6 +49,12 @@ test('a log that grows fast fills the rest in large chunks', async () => {
 
 test('a log that closes fills the rest in large chunks', async () => {
   expect(await chunksKib((wal) => void wal.close())).toEqual([256, 1024, 1024, 1024, 768]);
+});
+
+test('a batch that waits for the next segment has it filled in large chunks', async () => {
+  const entries = [command(3, 1, filler(3500 * KIB, 3))];
+  const chunks = await chunksKib((wal) => void append(wal, { hardState: null, entries }));
+  expect(chunks.slice(0, 5)).toEqual([256, 1024, 1024, 1024, 768]);
 });
 
 test('segments are removed gently until the log has grown by an eighth of one', async () => {

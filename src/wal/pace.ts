@@ -25,6 +25,11 @@ export class Pace {
     this.#writtenBytes += bytes;
   }
 
+  /** Hurries the work that has begun. Call when a batch waits for it. */
+  hurry(): void {
+    this.#writtenBytes += this.#growthBytesMax;
+  }
+
   /** Hurries all work from now on. */
   close(): void {
     this.#isClosing = true;

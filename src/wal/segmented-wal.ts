@@ -335,6 +335,7 @@ export class SegmentedWal implements Wal {
     const { directory, log } = this.#parts;
     const { file, segment } = this.#active;
     const { segmentBytes, made } = this.#prepare();
+    this.#pace.hurry();
     await made;
     const { offset, sequence, chain } = await writeSeal(file, this.#active);
     const { lastIndex, lastTerm } = this.#written;
