@@ -16,6 +16,7 @@ export class LifeOracle extends Oracle {
   override lost(): void {}
   override inUse(): void {}
   override sending(): void {}
+  override died(): void {}
 
   override observe(_id: MemberId, status: MemberStatus): void {
     const { life = null, appliedIndex, stateHash, name } = status;

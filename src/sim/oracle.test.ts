@@ -96,6 +96,15 @@ async function write(
   await new Promise<void>((resolve) => wal.append({ entries, hardState }, resolve));
 }
 
+test('an entry that a member applies in its last event counts, if a majority has it', async () => {
+  const last = status({ commitIndex: 1, appliedIndex: 1 });
+  await write(await logOf(1n), [entry(1, 1)]);
+  expect(() => oracle.died(1n, last)).toThrow('applied entry 1, durable on 1');
+  await write(await logOf(2n), [entry(1, 1)]);
+  oracle.died(1n, last);
+  expect(oracle.committedIndex).toBe(1);
+});
+
 describe('a promise that is broken is found', () => {
   test('two leaders in a term', () => {
     oracle.observe(1n, status({ role: 'leader' }));

@@ -268,6 +268,15 @@ export class Oracle {
     }
   }
 
+  /**
+   * A process ends, possibly within an event in which it has applied entries and answered them.
+   * Its state is not compared, because it may be damaged or half changed.
+   */
+  died(id: MemberId, { term, appliedIndex: applied }: MemberStatus, shown: Shown = {}): void {
+    const { seen, shadow } = this.#of(id);
+    if (applied > seen.applied) this.#applied(shadow, { applied, term, ...shown });
+  }
+
   /** Every member must have this state after the entry at `index`. */
   expectState(index: number, stateHash: string): void {
     this.#hashes.set(index, stateHash);

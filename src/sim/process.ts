@@ -90,6 +90,20 @@ export function wakingClock({ clock }: Process, world: World): Clock {
   };
 }
 
+/** Wraps a process's clock for timers that may settle promises while `settles` returns true. */
+export function settlingClock({ clock }: Process, world: World, settles: () => boolean): Clock {
+  return {
+    nowMs: () => clock.nowMs(),
+    wallMs: () => clock.wallMs(),
+    defer: (run) => clock.defer(run),
+    setTimer: (delayMs, run) =>
+      clock.setTimer(delayMs, () => {
+        if (settles()) world.movePromises();
+        run();
+      }),
+  };
+}
+
 class SkewedClock implements Clock {
   readonly #world: World;
   readonly #process: Process;

@@ -1,4 +1,4 @@
-import type { Clock, Disk, Log } from '../io/index.ts';
+import type { Disk, Log } from '../io/index.ts';
 import type { Members } from '../kv/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { type Member, MemberRemovedError, openMember } from '../server/index.ts';
@@ -9,10 +9,11 @@ import { Holdings, holdingClock } from './holdings.ts';
 import { keptAnswers } from './kept-answers.ts';
 import type { Death, DiskCopy, Machine, MemberParts } from './member-parts.ts';
 import { Memory } from './memory.ts';
+import type { Shown } from './oracle.ts';
 import { watched } from './patience.ts';
 import type { PeerEndpoint } from './peer-network.ts';
 import { PeerPlace } from './peer-place.ts';
-import type { Process, Skew } from './process.ts';
+import { type Process, type Skew, settlingClock } from './process.ts';
 import type { Restoration } from './restored-disk.ts';
 import { Device, openDevice } from './sim-disk.ts';
 import { type StateDamage, StateDevice } from './sim-engines.ts';
@@ -145,8 +146,10 @@ export class SimMember {
     planted.restart?.(this.device);
     oracle.started(this.id);
     const disk = this.#openDisk(process, holdings);
+    // During startup and operator commands, timers settle promises.
+    const settles = (): boolean => this.#state === 'starting' || this.#operated === process;
     const io = {
-      clock: holdingClock(this.#clockOf(process), holdings),
+      clock: holdingClock(settlingClock(process, world, settles), holdings),
       disk: planted.disk?.(disk, process.clock) ?? disk,
       random: process.random,
       log: this.#log(process),
@@ -169,22 +172,6 @@ export class SimMember {
       (member) => this.#opened(process, member),
       (error: unknown) => this.#exit(process, error),
     );
-  }
-
-  /** During startup and operator commands, timers settle promises. */
-  #clockOf(process: Process): Clock {
-    const { clock } = process;
-    return {
-      nowMs: () => clock.nowMs(),
-      wallMs: () => clock.wallMs(),
-      defer: (run) => clock.defer(run),
-      setTimer: (delayMs, run) =>
-        clock.setTimer(delayMs, () => {
-          if (this.#state === 'starting' || this.#operated === process)
-            this.#parts.world.movePromises();
-          run();
-        }),
-    };
   }
 
   #openDisk(process: Process, holdings: Holdings): Disk {
@@ -358,9 +345,7 @@ export class SimMember {
     const { member } = this;
     if (member === null) return;
     const status = member.status();
-    const installed = this.#snapshots.installing ? member.flushedIndex : 0;
-    const voters = (): readonly MemberId[] => member.lineage.voters ?? [];
-    this.#parts.oracle.observe(this.id, status, { installed, voters });
+    this.#parts.oracle.observe(this.id, status, this.#shownBy(member));
     this.#memory.look();
     this.#record(status.role, status.term);
     if (this.#behind === null || status.appliedIndex < this.#behind.index) return;
@@ -368,6 +353,11 @@ export class SimMember {
       this.#parts.counters.add('sometimes: laggard caught up by the log alone');
     }
     this.#behind = null;
+  }
+
+  #shownBy(member: Member): Shown {
+    const installed = this.#snapshots.installing ? member.flushedIndex : 0;
+    return { installed, voters: () => member.lineage.voters ?? [] };
   }
 
   /** Records the state in which an incarnation starts. */
@@ -473,9 +463,13 @@ export class SimMember {
   }
 
   #end(process: Process): void {
+    const { oracle, world } = this.#parts;
+    const member = this.#member;
+    if (member !== null) {
+      world.guard(() => oracle.died(this.id, member.status(), this.#shownBy(member)));
+    }
     process.kill();
-    const flushedIndex = this.#member?.flushedIndex ?? 0;
-    this.#snapshots.died(flushedIndex > this.#parts.oracle.lastIndexOf(this.id));
+    this.#snapshots.died((member?.flushedIndex ?? 0) > oracle.lastIndexOf(this.id));
     this.#behind = null;
     this.#state = 'down';
     this.#record('down', null);
