@@ -22,10 +22,20 @@ async function rate(port, streams) {
   return Math.round((await rawLoad(load)).perSecond);
 }
 
+function echo(reply) {
+  let request;
+  return {
+    onMessage(message) {
+      request = message;
+    },
+    onEnd: () => reply.answer(request),
+    onClosed() {},
+    onStopping() {},
+  };
+}
+
 const grpc = createGrpcServer({
-  methods: new Map([
-    ['/t/Echo', { type: 'unary', handle: (bytes, _call, reply) => reply.answer(bytes) }],
-  ]),
+  methods: new Map([['/t/Echo', { type: 'unary', open: (_call, reply) => echo(reply) }]]),
   log: silentLog,
 });
 const ours = createServer((socket) => grpc.handleSocket(socket)).listen(0, '127.0.0.1');

@@ -82,15 +82,11 @@ async function serveFile(exchange: HttpExchange): Promise<void> {
   if (exchange.method !== 'GET' && exchange.method !== 'HEAD') {
     return refuse(exchange, 405, 'method not allowed: use GET');
   }
-  let packed: Buffer;
-  try {
-    packed = await readFile(new URL(`page/${name}.gz`, import.meta.url));
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+  const takesGzip = /\bgzip\b/.test(exchange.header('accept-encoding') ?? '');
+  const body = await bodyOf(name, takesGzip);
+  if (body === null) {
     return refuse(exchange, 404, "the dashboard's page is not built: run `npm run build`");
   }
-  const takesGzip = /\bgzip\b/.test(exchange.header('accept-encoding') ?? '');
-  const body = takesGzip ? packed : await promisify(gunzip)(packed);
   exchange.respond(200, {
     ...ANSWER_HEADERS,
     'content-type': `${type}; charset=utf-8`,
@@ -99,6 +95,27 @@ async function serveFile(exchange: HttpExchange): Promise<void> {
   });
   if (exchange.method === 'GET') exchange.write(body);
   exchange.end();
+}
+
+/** Files that are being read. Concurrent requests share one copy, because they need no login. */
+const LOADING = new Map<string, Promise<Buffer | null>>();
+
+/** Null if the file does not exist. */
+function bodyOf(name: string, isPacked: boolean): Promise<Buffer | null> {
+  const key = `${name} ${isPacked}`;
+  const body = LOADING.get(key) ?? load(name, isPacked).finally(() => LOADING.delete(key));
+  LOADING.set(key, body);
+  return body;
+}
+
+async function load(name: string, isPacked: boolean): Promise<Buffer | null> {
+  try {
+    const packed = await readFile(new URL(`page/${name}.gz`, import.meta.url));
+    return isPacked ? packed : await promisify(gunzip)(packed);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;
+    return null;
+  }
 }
 
 /** Answers with a `Failure`. Status 401 makes the page ask for a login. */

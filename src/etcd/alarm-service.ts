@@ -1,6 +1,5 @@
 import { type Alarm, encodeAlarmCommand } from '../api/index.ts';
-import type { GrpcMethod } from '../grpc/index.ts';
-import { caughtUp, type EtcdContext, type EtcdMember, headerOf, unary } from './context.ts';
+import { caughtUp, type EtcdContext, type EtcdMember, headerOf } from './context.ts';
 import { etcdError, expectAnswer } from './errors.ts';
 import {
   ALARM_ACTION,
@@ -10,6 +9,7 @@ import {
   type AlarmMember,
   alarmMemberOf,
 } from './messages/cluster.ts';
+import { unary } from './unary.ts';
 
 /*
  * There are two kinds of alarms. A manual alarm is replicated state and applies on every member
@@ -17,31 +17,28 @@ import {
  * member's state differs. That alarm clears with its cause and cannot be disarmed earlier.
  */
 
-const ALARM = { request: ALARM_REQUEST, response: ALARM_RESPONSE };
-
 /** etcdserverpb.Maintenance/Alarm */
-export function alarmMethod(context: EtcdContext): GrpcMethod {
-  return unary(context, ALARM, async ({ action, memberID, alarm }) => {
-    // This member may not yet have applied a change that another member acknowledged.
-    const header = headerOf(context, await caughtUp(context));
-    if (action === ALARM_ACTION.GET) {
-      const isAsked = (each: AlarmMember): boolean =>
-        alarm === ALARM_TYPE.NONE || alarm === each.alarm;
-      return { header, alarms: alarmsOf(context.member).filter(isAsked) };
-    }
-    const isRaised = action === ALARM_ACTION.ACTIVATE;
-    const changed = alarmOf(memberID, alarm);
-    if (changed === null) {
-      if (isRaised) throw etcdError('INVALID_ARGUMENT', 'an alarm is NOSPACE or CORRUPT');
-      return { header, alarms: [] };
-    }
-    const wasRaised = raisedAlarms(context.member).some(
-      (each) => each.memberId === memberID && each.kind === changed.kind,
-    );
-    await change(context, changed, isRaised);
-    return { header, alarms: isRaised || wasRaised ? [{ memberID, alarm }] : [] };
-  });
-}
+export const ALARM = unary(ALARM_REQUEST, ALARM_RESPONSE, async (context, request) => {
+  const { action, memberID, alarm } = request;
+  // This member may not yet have applied a change that another member acknowledged.
+  const header = headerOf(context, await caughtUp(context));
+  if (action === ALARM_ACTION.GET) {
+    const isAsked = (each: AlarmMember): boolean =>
+      alarm === ALARM_TYPE.NONE || alarm === each.alarm;
+    return { header, alarms: alarmsOf(context.member).filter(isAsked) };
+  }
+  const isRaised = action === ALARM_ACTION.ACTIVATE;
+  const changed = alarmOf(memberID, alarm);
+  if (changed === null) {
+    if (isRaised) throw etcdError('INVALID_ARGUMENT', 'an alarm is NOSPACE or CORRUPT');
+    return { header, alarms: [] };
+  }
+  const wasRaised = raisedAlarms(context.member).some(
+    (each) => each.memberId === memberID && each.kind === changed.kind,
+  );
+  await change(context, changed, isRaised);
+  return { header, alarms: isRaised || wasRaised ? [{ memberID, alarm }] : [] };
+});
 
 /** This member's automatic alarms, then the manual ones. */
 export function alarmsOf(member: EtcdMember): readonly AlarmMember[] {

@@ -2,14 +2,15 @@ import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { encodeAnswer } from '../api/index.ts';
-import type { GrpcCall, GrpcReply, GrpcUnaryMethod } from '../grpc/index.ts';
+import type { GrpcCall, GrpcReply } from '../grpc/index.ts';
 import type { Log } from '../io/index.ts';
 import { utf8Bytes } from '../lib/index.ts';
 import { type Server, startServer } from '../server/index.ts';
 import { tempDirectory } from '../store/testing/index.ts';
-import { authMethods } from './auth-service.ts';
-import type { EtcdContext, EtcdMember } from './context.ts';
+import { AUTH } from './auth-service.ts';
+import type { EtcdMember } from './context.ts';
 import { ETCD_LIMITS } from './limits.ts';
+import type { EtcdScope } from './scope.ts';
 import { Caller, type Outcome } from './testing/caller.ts';
 import * as call from './testing/exchanges.ts';
 
@@ -72,11 +73,10 @@ test('while members of the first builds take part, a change says what to do', as
       reply(encodeAnswer({ type: 'error', ...notACommand })),
   };
   const member = { service } as unknown as EtcdMember;
-  const { RoleAdd } = authMethods({ member, limits: ETCD_LIMITS } as unknown as EtcdContext);
+  const scope = { member, limits: ETCD_LIMITS } as unknown as EtcdScope;
   const refusal = await new Promise((_resolve, reject) => {
-    const handle = (RoleAdd as GrpcUnaryMethod).handle;
     const grpcCall = { metadata: () => null } as unknown as GrpcCall;
-    handle(new Uint8Array(0), grpcCall, { fail: reject } as unknown as GrpcReply);
+    AUTH.RoleAdd.handle(scope, { name: '' }, grpcCall, { fail: reject } as unknown as GrpcReply);
   }).catch((error: Error) => error.message);
   expect(refusal).toMatch('upgrade them');
 });

@@ -6,99 +6,71 @@ import {
   decodeAuthReply,
   encodeAuthCommand,
 } from '../api/index.ts';
-import { GrpcError, type GrpcStatus, type GrpcUnaryMethod } from '../grpc/index.ts';
-import type { MessageType } from '../lib/index.ts';
-import {
-  caughtUp,
-  type EtcdContext,
-  type EtcdMember,
-  headerOf,
-  type Methods,
-  unary,
-} from './context.ts';
+import { GrpcError, type GrpcStatus } from '../grpc/index.ts';
+import type { MessageOf, MessageType } from '../lib/index.ts';
+import { caughtUp, type EtcdContext, type EtcdMember, headerOf } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
 import * as messages from './messages/auth.ts';
 import { EMPTY_REQUEST, HEADER_ONLY, type ResponseHeader } from './messages/common.ts';
 import type { StateRows } from './state-rows.ts';
+import { type EtcdUnary, unary } from './unary.ts';
 
-/** etcdserverpb.Auth. Rights are checked before the call, and again by the state machine. */
-export function authMethods(context: EtcdContext): Methods {
-  return { ...generalMethods(context), ...userMethods(context), ...roleMethods(context) };
-}
-
-function generalMethods(context: EtcdContext): Methods {
-  return {
-    AuthEnable: changing(context, EMPTY_REQUEST, async () => ({ type: 'enable', name: '' })),
-    AuthDisable: changing(context, EMPTY_REQUEST, async () => ({ type: 'disable', name: '' })),
-    AuthStatus: unary(
-      context,
-      { request: EMPTY_REQUEST, response: messages.AUTH_STATUS_RESPONSE },
-      async () => {
-        const { header, rows } = await look(context);
-        const { enabled, revision } = rows.auth();
-        return { header, enabled, authRevision: revision };
-      },
-    ),
-    Authenticate: unary(
-      context,
-      { request: messages.AUTHENTICATE_REQUEST, response: messages.AUTHENTICATE_RESPONSE },
-      async ({ name, password }, { remote }) => {
-        if (context.login === undefined) throw accessRefusal('notEnabled');
-        const token = await context.login({ name, password, remote });
-        return { header: headerOf(context, context.member.feed.revision), token };
-      },
-    ),
-  };
-}
+const GENERAL = {
+  AuthEnable: changing(EMPTY_REQUEST, async () => ({ type: 'enable', name: '' })),
+  AuthDisable: changing(EMPTY_REQUEST, async () => ({ type: 'disable', name: '' })),
+  AuthStatus: unary(EMPTY_REQUEST, messages.AUTH_STATUS_RESPONSE, async (context) => {
+    const { header, rows } = await look(context);
+    const { enabled, revision } = rows.auth();
+    return { header, enabled, authRevision: revision };
+  }),
+  Authenticate: unary(
+    messages.AUTHENTICATE_REQUEST,
+    messages.AUTHENTICATE_RESPONSE,
+    async (context, { name, password }, { remote }) => {
+      if (context.login === undefined) throw accessRefusal('notEnabled');
+      const token = await context.login({ name, password, remote });
+      return { header: headerOf(context, context.member.feed.revision), token };
+    },
+  ),
+};
 
 // ── users ──────────────────────────────────────────────────────────────────────────────────────
 
-function userMethods(context: EtcdContext): Methods {
-  return {
-    UserAdd: changing(context, messages.USER_ADD_REQUEST, async ({ name, password, options }) => {
-      const noPassword = options?.no_password === true;
-      const passwordHash = noPassword ? '' : await hashOf(context, password);
-      return { type: 'userAdd', name, noPassword, passwordHash };
-    }),
-    UserChangePassword: changing(
-      context,
-      messages.USER_CHANGE_PASSWORD_REQUEST,
-      async ({ name, password, hashedPassword }) => {
-        const passwordHash =
-          password === '' ? givenHash(hashedPassword) : await hashOf(context, password);
-        return { type: 'userChangePassword', name, passwordHash };
-      },
-    ),
-    UserDelete: changing(context, messages.USER_DELETE_REQUEST, async ({ name }) => {
-      return { type: 'userDelete', name };
-    }),
-    UserGrantRole: changing(context, messages.USER_GRANT_ROLE_REQUEST, async ({ user, role }) => {
-      return { type: 'userGrantRole', name: user, role };
-    }),
-    UserRevokeRole: changing(context, messages.USER_REVOKE_ROLE_REQUEST, async (request) => {
-      return { type: 'userRevokeRole', name: request.name, role: request.role };
-    }),
-    UserGet: unary(
-      context,
-      { request: messages.USER_GET_REQUEST, response: messages.USER_GET_RESPONSE },
-      async ({ name }) => {
-        const { header, rows } = await look(context);
-        if (name !== context.member.caller?.user) demandRoot(context);
-        const user = rows.user(name);
-        if (user === null) throw accessRefusal('userNotFound');
-        return { header, roles: user.roles };
-      },
-    ),
-    UserList: unary(
-      context,
-      { request: EMPTY_REQUEST, response: messages.USER_LIST_RESPONSE },
-      async () => {
-        const { header, rows } = await look(context);
-        return { header, users: rows.userNames() };
-      },
-    ),
-  };
-}
+const USERS = {
+  UserAdd: changing(messages.USER_ADD_REQUEST, async ({ name, password, options }, context) => {
+    const noPassword = options?.no_password === true;
+    const passwordHash = noPassword ? '' : await hashOf(context, password);
+    return { type: 'userAdd', name, noPassword, passwordHash };
+  }),
+  UserChangePassword: changing(
+    messages.USER_CHANGE_PASSWORD_REQUEST,
+    async ({ name, password, hashedPassword }, context) => {
+      const passwordHash =
+        password === '' ? givenHash(hashedPassword) : await hashOf(context, password);
+      return { type: 'userChangePassword', name, passwordHash };
+    },
+  ),
+  UserDelete: changing(messages.USER_DELETE_REQUEST, async ({ name }) => {
+    return { type: 'userDelete', name };
+  }),
+  UserGrantRole: changing(messages.USER_GRANT_ROLE_REQUEST, async ({ user, role }) => {
+    return { type: 'userGrantRole', name: user, role };
+  }),
+  UserRevokeRole: changing(messages.USER_REVOKE_ROLE_REQUEST, async ({ name, role }) => {
+    return { type: 'userRevokeRole', name, role };
+  }),
+  UserGet: unary(messages.USER_GET_REQUEST, messages.USER_GET_RESPONSE, async (context, asked) => {
+    const { header, rows } = await look(context);
+    if (asked.name !== context.member.caller?.user) demandRoot(context);
+    const user = rows.user(asked.name);
+    if (user === null) throw accessRefusal('userNotFound');
+    return { header, roles: user.roles };
+  }),
+  UserList: unary(EMPTY_REQUEST, messages.USER_LIST_RESPONSE, async (context) => {
+    const { header, rows } = await look(context);
+    return { header, users: rows.userNames() };
+  }),
+};
 
 const PASSWORD_BYTES_MAX = 72;
 
@@ -124,53 +96,39 @@ function givenHash(base64: string): string {
 
 // ── roles ──────────────────────────────────────────────────────────────────────────────────────
 
-function roleMethods(context: EtcdContext): Methods {
-  return {
-    RoleAdd: changing(context, messages.ROLE_ADD_REQUEST, async ({ name }) => {
-      return { type: 'roleAdd', name };
-    }),
-    RoleDelete: changing(context, messages.ROLE_DELETE_REQUEST, async ({ role }) => {
-      return { type: 'roleDelete', name: role };
-    }),
-    RoleGrantPermission: changing(
-      context,
-      messages.ROLE_GRANT_PERMISSION_REQUEST,
-      async ({ name, perm }) => {
-        if (perm === null) throw etcdError('INVALID_ARGUMENT', 'permission not given');
-        const permission = messages.permissionOf(perm);
-        if (permission === null) throw accessRefusal('permissionInvalid');
-        return { type: 'roleGrantPermission', name, permission };
-      },
-    ),
-    RoleRevokePermission: changing(
-      context,
-      messages.ROLE_REVOKE_PERMISSION_REQUEST,
-      async ({ role, key, range_end: rangeEnd }) => {
-        return { type: 'roleRevokePermission', name: role, key, rangeEnd };
-      },
-    ),
-    RoleGet: unary(
-      context,
-      { request: messages.ROLE_GET_REQUEST, response: messages.ROLE_GET_RESPONSE },
-      async ({ role: name }) => {
-        const { header, rows } = await look(context);
-        const own = rows.user(context.member.caller?.user ?? '')?.roles ?? [];
-        if (!own.includes(name)) demandRoot(context);
-        const role = rows.role(name);
-        if (role === null) throw accessRefusal('roleNotFound');
-        return { header, perm: role.permissions.map(messages.permissionMessageOf) };
-      },
-    ),
-    RoleList: unary(
-      context,
-      { request: EMPTY_REQUEST, response: messages.ROLE_LIST_RESPONSE },
-      async () => {
-        const { header, rows } = await look(context);
-        return { header, roles: rows.roleNames() };
-      },
-    ),
-  };
-}
+const ROLES = {
+  RoleAdd: changing(messages.ROLE_ADD_REQUEST, async ({ name }) => ({ type: 'roleAdd', name })),
+  RoleDelete: changing(messages.ROLE_DELETE_REQUEST, async ({ role }) => {
+    return { type: 'roleDelete', name: role };
+  }),
+  RoleGrantPermission: changing(messages.ROLE_GRANT_PERMISSION_REQUEST, async ({ name, perm }) => {
+    if (perm === null) throw etcdError('INVALID_ARGUMENT', 'permission not given');
+    const permission = messages.permissionOf(perm);
+    if (permission === null) throw accessRefusal('permissionInvalid');
+    return { type: 'roleGrantPermission', name, permission };
+  }),
+  RoleRevokePermission: changing(
+    messages.ROLE_REVOKE_PERMISSION_REQUEST,
+    async ({ role, key, range_end: rangeEnd }) => {
+      return { type: 'roleRevokePermission', name: role, key, rangeEnd };
+    },
+  ),
+  RoleGet: unary(messages.ROLE_GET_REQUEST, messages.ROLE_GET_RESPONSE, async (context, asked) => {
+    const { header, rows } = await look(context);
+    const own = rows.user(context.member.caller?.user ?? '')?.roles ?? [];
+    if (!own.includes(asked.role)) demandRoot(context);
+    const role = rows.role(asked.role);
+    if (role === null) throw accessRefusal('roleNotFound');
+    return { header, perm: role.permissions.map(messages.permissionMessageOf) };
+  }),
+  RoleList: unary(EMPTY_REQUEST, messages.ROLE_LIST_RESPONSE, async (context) => {
+    const { header, rows } = await look(context);
+    return { header, roles: rows.roleNames() };
+  }),
+};
+
+/** etcdserverpb.Auth. Rights are checked before the call, and again by the state machine. */
+export const AUTH = { ...GENERAL, ...USERS, ...ROLES };
 
 // ── both ───────────────────────────────────────────────────────────────────────────────────────
 
@@ -188,14 +146,13 @@ function demandRoot({ member }: EtcdContext): void {
   if (refusal !== null) throw errorOf(refusal);
 }
 
-/** A method that converts its request with `commandOf` and sends the command. */
+/** A handler that converts its request with `commandOf` and sends the command. */
 function changing<Request>(
-  context: EtcdContext,
   request: MessageType<Request>,
-  commandOf: (request: Request) => Promise<AuthCommand>,
-): GrpcUnaryMethod {
-  return unary(context, { request, response: HEADER_ONLY }, async (message) => {
-    await changeAccess(context.member, await commandOf(message));
+  commandOf: (request: Request, context: EtcdContext) => Promise<AuthCommand>,
+): EtcdUnary<Request, MessageOf<typeof HEADER_ONLY>> {
+  return unary(request, HEADER_ONLY, async (context, message) => {
+    await changeAccess(context.member, await commandOf(message, context));
     return { header: headerOf(context, context.member.feed.revision) };
   });
 }

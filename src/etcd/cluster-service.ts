@@ -6,55 +6,62 @@ import {
   type MemberRefusal,
   type MemberRequest,
 } from '../api/index.ts';
-import type { GrpcStatus, GrpcUnaryMethod } from '../grpc/index.ts';
-import { caughtUp, clusterHeaderOf, type EtcdContext, type Methods, unary } from './context.ts';
+import type { GrpcStatus } from '../grpc/index.ts';
+import { caughtUp, clusterHeaderOf, type EtcdContext } from './context.ts';
 import { etcdError, expectAnswer } from './errors.ts';
 import * as messages from './messages/cluster.ts';
+import { unary } from './unary.ts';
 
 /** etcdserverpb.Cluster */
-export function clusterMethods(context: EtcdContext): Methods {
-  const listed = () => context.member.members().map(memberOf);
-  const changed = () => ({ header: clusterHeaderOf(context), members: listed() });
-  return {
-    MemberList: unary(context, LIST, async ({ linearizable }) => {
+export const CLUSTER = {
+  MemberList: unary(
+    messages.MEMBER_LIST_REQUEST,
+    messages.MEMBER_LIST_RESPONSE,
+    async (context, { linearizable }) => {
       if (linearizable) await caughtUp(context);
-      return changed();
-    }),
-    MemberAdd: unary(context, ADD, async ({ peerURLs, isLearner }) => {
+      return listed(context);
+    },
+  ),
+  MemberAdd: unary(
+    messages.MEMBER_ADD_REQUEST,
+    messages.MEMBER_ADD_RESPONSE,
+    async (context, { peerURLs, isLearner }) => {
       const ofNew = { name: '', peerUrls: peerURLs, isLearner, replaces: null };
       const id = await change(context, { type: 'add', ...ofNew });
-      const member = listed().find(({ ID }) => ID === id);
-      return { ...changed(), ...(member && { member }) };
-    }),
-    MemberRemove: unary(context, REMOVE, async ({ ID }) => {
+      const all = listed(context);
+      const member = all.members.find(({ ID }) => ID === id);
+      return { ...all, ...(member && { member }) };
+    },
+  ),
+  MemberRemove: unary(
+    messages.MEMBER_REMOVE_REQUEST,
+    messages.MEMBER_REMOVE_RESPONSE,
+    async (context, { ID }) => {
       await change(context, { type: 'remove', memberId: ID });
-      return changed();
-    }),
-    MemberUpdate: unary(context, UPDATE, async ({ ID, peerURLs }) => {
+      return listed(context);
+    },
+  ),
+  MemberUpdate: unary(
+    messages.MEMBER_UPDATE_REQUEST,
+    messages.MEMBER_UPDATE_RESPONSE,
+    async (context, { ID, peerURLs }) => {
       await change(context, { type: 'update', memberId: ID, peerUrls: peerURLs });
-      return changed();
-    }),
-    MemberPromote: unary(context, PROMOTE, async ({ ID }) => {
+      return listed(context);
+    },
+  ),
+  MemberPromote: unary(
+    messages.MEMBER_PROMOTE_REQUEST,
+    messages.MEMBER_PROMOTE_RESPONSE,
+    async (context, { ID }) => {
       await change(context, { type: 'promote', memberId: ID });
-      return changed();
-    }),
-  };
-}
+      return listed(context);
+    },
+  ),
+};
 
-const LIST = { request: messages.MEMBER_LIST_REQUEST, response: messages.MEMBER_LIST_RESPONSE };
-const ADD = { request: messages.MEMBER_ADD_REQUEST, response: messages.MEMBER_ADD_RESPONSE };
-const REMOVE = {
-  request: messages.MEMBER_REMOVE_REQUEST,
-  response: messages.MEMBER_REMOVE_RESPONSE,
-};
-const UPDATE = {
-  request: messages.MEMBER_UPDATE_REQUEST,
-  response: messages.MEMBER_UPDATE_RESPONSE,
-};
-const PROMOTE = {
-  request: messages.MEMBER_PROMOTE_REQUEST,
-  response: messages.MEMBER_PROMOTE_RESPONSE,
-};
+function listed(context: EtcdContext) {
+  return { header: clusterHeaderOf(context), members: context.member.members().map(memberOf) };
+}
 
 /** Uses etcd's texts where they exist. */
 const REFUSALS: Readonly<Record<MemberRefusal, readonly [GrpcStatus, string | null]>> = {
@@ -99,14 +106,4 @@ async function change({ member }: EtcdContext, request: MemberRequest): Promise<
 
 function memberOf({ memberId, name, peerUrls, clientUrls, isLearner }: ClusterMember) {
   return { ID: memberId, name, peerURLs: peerUrls, clientURLs: clientUrls, isLearner };
-}
-
-/** Refuses an etcd method that this server does not implement. */
-export function unavailable(what: string): GrpcUnaryMethod {
-  return {
-    type: 'unary',
-    handle() {
-      throw etcdError('UNIMPLEMENTED', `${what} is not possible through this API yet`);
-    },
-  };
 }

@@ -12,23 +12,12 @@ import {
   type StateFeed,
   type Txn,
 } from '../api/index.ts';
-import {
-  GRPC_STATUS,
-  type GrpcCall,
-  GrpcError,
-  type GrpcMethod,
-  type GrpcReply,
-  type GrpcUnaryMethod,
-  replyWith,
-} from '../grpc/index.ts';
+import { GRPC_STATUS, type GrpcCall, GrpcError } from '../grpc/index.ts';
 import type { Clock, Random } from '../io/index.ts';
-import type { Draft, MessageType } from '../lib/index.ts';
-import { DecodeError } from '../lib/index.ts';
 import type { OpenState } from './database-hash.ts';
 import { etcdError, expectAnswer } from './errors.ts';
 import type { EtcdLimits } from './limits.ts';
 import type { ResponseHeader } from './messages/common.ts';
-import { closeSession, openSession, SESSION_METADATA } from './session-open.ts';
 import type { OpenDatabase } from './snapshot-file.ts';
 import type { HistorySpan, PastCounts, StateRows } from './state-rows.ts';
 
@@ -89,7 +78,7 @@ export interface WatchCount {
   close(): void;
 }
 
-/** Dependencies shared by all services. */
+/** Dependencies of all services. `member` acts as the calling user. */
 export interface EtcdContext {
   readonly member: EtcdMember;
   readonly clock: Clock;
@@ -106,9 +95,6 @@ export interface LoginRequest {
   readonly remote: string;
 }
 
-/** The methods of one service, by name. */
-export type Methods = Readonly<Record<string, GrpcMethod>>;
-
 /** The response header for a request served at `revision`. */
 export function headerOf({ member }: EtcdContext, revision: number): ResponseHeader {
   const { clusterId, memberId, term } = member;
@@ -118,69 +104,6 @@ export function headerOf({ member }: EtcdContext, revision: number): ResponseHea
 /** The response header for a request about the cluster. It has no revision. */
 export function clusterHeaderOf(context: EtcdContext): ResponseHeader {
   return headerOf(context, 0);
-}
-
-/** A method with one request and one response. */
-export function unary<Request, Response>(
-  context: EtcdContext,
-  types: { readonly request: MessageType<Request>; readonly response: MessageType<Response> },
-  handle: (request: Request, call: GrpcCall) => Promise<Draft<Response>>,
-): GrpcUnaryMethod {
-  const encode = (response: Draft<Response>): Uint8Array => types.response.encode(response);
-  return encodedUnary(context, types.request, (request, call, reply) =>
-    replyWith(handle(request, call).then(encode), reply),
-  );
-}
-
-const TOO_LARGE: GrpcError = etcdError('INVALID_ARGUMENT', 'request is too large');
-
-/**
- * Like `unary`, but the handler encodes its response. This hot path creates no promise, because
- * each one costs several hundred bytes.
- */
-export function encodedUnary<Request>(
-  context: EtcdContext,
-  type: MessageType<Request>,
-  handle: (request: Request, call: GrpcCall, reply: GrpcReply) => void,
-): GrpcUnaryMethod {
-  return {
-    type: 'unary',
-    handle(bytes, call, reply) {
-      if (bytes.length > context.limits.requestBytesMax) throw TOO_LARGE;
-      const leader = leaderWanted(context, call);
-      const before =
-        leader === null
-          ? sessionsAskedFor(context, call)
-          : leader.then(() => sessionsAskedFor(context, call) ?? undefined);
-      if (before === null) return handle(decoded(type, bytes), call, reply);
-      before
-        .then(() => handle(decoded(type, bytes), call, reply))
-        .catch((error: unknown) => reply.fail(error));
-    },
-  };
-}
-
-/** Closes and opens the sessions named in the call's metadata. Null if there are none. */
-function sessionsAskedFor(context: EtcdContext, call: GrpcCall): Promise<void> | null {
-  const ended = call.metadata(SESSION_METADATA.close);
-  const opened = call.metadata(SESSION_METADATA.open);
-  if (ended === null) return opened === null ? null : openSession(context, call, opened);
-  const closed = closeSession(context, call, ended);
-  return opened === null ? closed : closed.then(() => openSession(context, call, opened));
-}
-
-/**
- * Decodes a request. Byte fields are views of the input.
- * @throws GrpcError if the bytes are malformed.
- */
-export function decoded<T>(type: MessageType<T>, bytes: Uint8Array): T {
-  try {
-    return type.decode(bytes);
-  } catch (cause) {
-    if (!(cause instanceof DecodeError)) throw cause;
-    const text = `grpc: failed to unmarshal the received message: ${cause.message}`;
-    throw new GrpcError('INTERNAL', text, { cause });
-  }
 }
 
 /** A client may ask for a member that knows a leader: metadata `hasleader: true`. */

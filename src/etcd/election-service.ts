@@ -1,6 +1,6 @@
 import { type GrpcCall, GrpcError } from '../grpc/index.ts';
 import { equalBytes } from '../lib/index.ts';
-import { type EtcdContext, headerOf, type Methods } from './context.ts';
+import { headerOf } from './context.ts';
 import { checkKey } from './kv-check.ts';
 import { keyValueOf } from './kv-translate.ts';
 import { HEADER_ONLY } from './messages/common.ts';
@@ -13,46 +13,39 @@ import {
   PROCLAIM_REQUEST,
   RESIGN_REQUEST,
 } from './messages/queue.ts';
-import { observeMethod } from './observer.ts';
+import { OBSERVE } from './observer.ts';
 import { type Entry, type Place, Queue } from './queue.ts';
-import { queueMethod } from './queue-method.ts';
-import type { WatchHub } from './watch-hub.ts';
+import { queueUnary } from './queue-method.ts';
+import type { EtcdScope } from './scope.ts';
 
 /** v3electionpb.Election. The head of the election's queue is the leader. */
-export function electionMethods(context: EtcdContext, hub: WatchHub): Methods {
-  const queueOf = (name: Uint8Array): Queue => new Queue(context, hub, name);
-  return {
-    Campaign: queueMethod(context, CAMPAIGN, async ({ name, lease, value }, call) => {
-      const queue = queueOf(name);
-      const entry = await queue.enter({ lease, value }, call);
-      await elected(queue, { entry, value, call });
-      const { key, createRevision } = entry.place;
-      const leader = { name, key, rev: createRevision, lease: entry.place.lease };
-      return { header: headerOf(context, entry.revision), leader };
-    }),
-    Proclaim: queueMethod(context, PROCLAIM, async ({ leader, value }) => {
-      const { queue, place } = shown(leader, queueOf);
-      const revision = await queue.change(place, value);
-      if (revision === null) throw NOT_LEADER;
-      return { header: headerOf(context, revision) };
-    }),
-    Leader: queueMethod(context, LEADER, async ({ name }) => {
-      const { kv, revision } = await queueOf(name).head();
-      if (kv === null) throw NO_LEADER;
-      return { header: headerOf(context, revision), kv: keyValueOf(kv) };
-    }),
-    Observe: observeMethod(context, hub),
-    Resign: queueMethod(context, RESIGN, async ({ leader }) => {
-      const { queue, place } = shown(leader, queueOf);
-      return { header: headerOf(context, await queue.leave(place)) };
-    }),
-  };
-}
-
-const CAMPAIGN = { request: CAMPAIGN_REQUEST, response: CAMPAIGN_RESPONSE };
-const PROCLAIM = { request: PROCLAIM_REQUEST, response: HEADER_ONLY };
-const LEADER = { request: LEADER_REQUEST, response: LEADER_RESPONSE };
-const RESIGN = { request: RESIGN_REQUEST, response: HEADER_ONLY };
+export const ELECTION = {
+  Campaign: queueUnary(CAMPAIGN_REQUEST, CAMPAIGN_RESPONSE, async (scope, request, call) => {
+    const { name, lease, value } = request;
+    const queue = new Queue(scope, scope.hub, name);
+    const entry = await queue.enter({ lease, value }, call);
+    await elected(queue, { entry, value, call });
+    const { key, createRevision } = entry.place;
+    const leader = { name, key, rev: createRevision, lease: entry.place.lease };
+    return { header: headerOf(scope, entry.revision), leader };
+  }),
+  Proclaim: queueUnary(PROCLAIM_REQUEST, HEADER_ONLY, async (scope, { leader, value }) => {
+    const { queue, place } = shown(scope, leader);
+    const revision = await queue.change(place, value);
+    if (revision === null) throw NOT_LEADER;
+    return { header: headerOf(scope, revision) };
+  }),
+  Leader: queueUnary(LEADER_REQUEST, LEADER_RESPONSE, async (scope, { name }) => {
+    const { kv, revision } = await new Queue(scope, scope.hub, name).head();
+    if (kv === null) throw NO_LEADER;
+    return { header: headerOf(scope, revision), kv: keyValueOf(kv) };
+  }),
+  Observe: OBSERVE,
+  Resign: queueUnary(RESIGN_REQUEST, HEADER_ONLY, async (scope, { leader }) => {
+    const { queue, place } = shown(scope, leader);
+    return { header: headerOf(scope, await queue.leave(place)) };
+  }),
+};
 
 const NO_LEADER = new GrpcError('UNKNOWN', 'election: no leader');
 const NOT_LEADER = new GrpcError('UNKNOWN', 'election: not leader');
@@ -69,10 +62,16 @@ async function elected(
   if (!entry.isHead) await queue.reachHead(entry.place, call, NOT_LEADER);
 }
 
-/** The place that a leader key refers to. */
-function shown(leader: LeaderKey | null, queueOf: (name: Uint8Array) => Queue) {
+/** No key was created at this revision. */
+const NO_REVISION = Number.MAX_SAFE_INTEGER;
+
+/** The place that a leader key refers to. All fields of a leader key are optional. */
+function shown(scope: EtcdScope, leader: LeaderKey | null): { queue: Queue; place: Place } {
   if (leader === null) throw NO_LEADER_KEY;
   checkKey(leader);
-  const place: Place = { key: leader.key, lease: leader.lease, createRevision: leader.rev };
-  return { queue: queueOf(leader.name), place };
+  const { name, key, lease, rev } = leader;
+  // As in etcd, revision 0 matches a missing key. Without a lease, a new key would lead forever.
+  const isPossible = rev > 0 || (rev === 0 && lease !== 0n);
+  const place = { key, lease, createRevision: isPossible ? rev : NO_REVISION };
+  return { queue: new Queue(scope, scope.hub, name), place };
 }

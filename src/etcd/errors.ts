@@ -5,6 +5,7 @@ import {
   type ErrorCode,
   type ErrorResult,
   isQuotaRefusal,
+  type KvError,
 } from '../api/index.ts';
 import { GrpcError, type GrpcStatus } from '../grpc/index.ts';
 
@@ -55,6 +56,17 @@ export function errorOf(error: Pick<ErrorResult, 'code' | 'message'>): GrpcError
   const isUnprocessed = code === 'STOPPING';
   return new GrpcError(status, `etcdserver: ${text}`, { trailers, isUnprocessed });
 }
+
+/** The status for a user's limit. It carries our error code, so clerks retry after a pause. */
+export function limitReached(error: KvError): GrpcError {
+  const trailers = { 'quorate-code': 'OVERLOADED', 'quorate-outcome': 'notApplied' };
+  const status = STATUSES.get(error) ?? etcdError('RESOURCE_EXHAUSTED', error.message, trailers);
+  STATUSES.set(error, status);
+  return status;
+}
+
+/** Creating an error costs more than the rest of a refusal. */
+const STATUSES = new WeakMap<KvError, GrpcError>();
 
 /**
  * The answer of that type.

@@ -9,6 +9,8 @@ export interface FollowingOptions {
   readonly onChange: (change: ChangeEvent) => boolean;
   /** The next changes were compacted, so following has stopped. */
   readonly onCompacted: () => void;
+  /** `onChange` has thrown, so following has stopped. */
+  readonly onFailure: (error: unknown) => void;
   /** True while the consumer accepts no changes. Call `resume` afterwards. */
   readonly isBlocked?: () => boolean;
 }
@@ -39,6 +41,10 @@ export class Following implements Follower {
 
   onCompacted(): void {
     this.#options.onCompacted();
+  }
+
+  onFailure(error: unknown): void {
+    this.#options.onFailure(error);
   }
 
   /** Continues after the consumer was blocked. */

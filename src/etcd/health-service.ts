@@ -1,53 +1,56 @@
-import { GrpcError, type GrpcMethod, type GrpcStream } from '../grpc/index.ts';
+import {
+  GrpcError,
+  type GrpcStream,
+  type ServerStreamHandler,
+  type UnaryHandler,
+} from '../grpc/index.ts';
 import type { Timer } from '../io/index.ts';
-import { decoded, type EtcdContext, type Methods } from './context.ts';
+import type { MessageOf } from '../lib/index.ts';
+import type { EtcdContext } from './context.ts';
 import { etcdError } from './errors.ts';
 import { HEALTH_CHECK_REQUEST, HEALTH_CHECK_RESPONSE, SERVING_STATUS } from './messages/health.ts';
 
-/** grpc.health.v1.Health: the member as a whole (service ""); it serves while it knows a leader. */
-export function healthMethods(context: EtcdContext): Methods {
-  const status = (): number =>
-    context.member.hasLeader ? SERVING_STATUS.SERVING : SERVING_STATUS.NOT_SERVING;
-  return {
-    Check: {
-      type: 'unary',
-      handle(request, _call, reply) {
-        if (!isKnown(request)) throw new GrpcError('NOT_FOUND', 'unknown service');
-        reply.answer(HEALTH_CHECK_RESPONSE.encode({ status: status() }));
-      },
-    },
-    Watch: watchMethod(context, status),
-  };
-}
+type HealthRequest = MessageOf<typeof HEALTH_CHECK_REQUEST>;
 
-function isKnown(request: Uint8Array): boolean {
-  return decoded(HEALTH_CHECK_REQUEST, request).service === '';
-}
+const CHECK: UnaryHandler<EtcdContext, HealthRequest> = {
+  type: 'unary',
+  request: HEALTH_CHECK_REQUEST,
+  handle(context, { service }, _call, reply) {
+    if (service !== '') throw new GrpcError('NOT_FOUND', 'unknown service');
+    reply.answer(HEALTH_CHECK_RESPONSE.encode({ status: statusOf(context) }));
+  },
+};
 
 /** Sends the status now and after every change. */
-function watchMethod({ clock, limits }: EtcdContext, status: () => number): GrpcMethod {
-  return {
-    type: 'serverStream',
-    open(request, _call, stream) {
-      if (!isKnown(request)) {
-        tell(stream, SERVING_STATUS.SERVICE_UNKNOWN);
-        return { onClosed() {}, onStopping: () => stream.end(STOPPING) };
-      }
-      let told: number | null = null;
-      let timer: Timer | null = null;
-      const look = (): void => {
-        const now = status();
-        if (now !== told) tell(stream, now);
-        told = now;
-        timer = clock.setTimer(limits.healthIntervalMs, look);
-      };
-      look();
-      return { onClosed: () => timer?.cancel(), onStopping: () => stream.end(STOPPING) };
-    },
-  };
-}
+const WATCH: ServerStreamHandler<EtcdContext, HealthRequest> = {
+  type: 'serverStream',
+  request: HEALTH_CHECK_REQUEST,
+  open(context, { service }, _call, stream) {
+    if (service !== '') {
+      tell(stream, SERVING_STATUS.SERVICE_UNKNOWN);
+      return { onClosed() {}, onStopping: () => stream.end(STOPPING) };
+    }
+    let told: number | null = null;
+    let timer: Timer | null = null;
+    const look = (): void => {
+      const now = statusOf(context);
+      if (now !== told) tell(stream, now);
+      told = now;
+      timer = context.clock.setTimer(context.limits.healthIntervalMs, look);
+    };
+    look();
+    return { onClosed: () => timer?.cancel(), onStopping: () => stream.end(STOPPING) };
+  },
+};
+
+/** grpc.health.v1.Health: the member as a whole (service ""); it serves while it knows a leader. */
+export const HEALTH = { Check: CHECK, Watch: WATCH };
 
 const STOPPING = etcdError('UNAVAILABLE', 'server stopped');
+
+function statusOf({ member }: EtcdContext): number {
+  return member.hasLeader ? SERVING_STATUS.SERVING : SERVING_STATUS.NOT_SERVING;
+}
 
 function tell(stream: GrpcStream, status: number): void {
   stream.send(HEALTH_CHECK_RESPONSE.encode({ status }));

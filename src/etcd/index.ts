@@ -3,7 +3,8 @@
  * etcd's error texts. It then becomes a command or query of `api/`, and the answer becomes an etcd
  * message. docs/ETCD.md lists the differences.
  *
- *   codec.ts  messages/     the wire contract as tables
+ *   messages/               the wire contract as tables
+ *   scope.ts  unary.ts      the argument of all handlers; the common start of unary ones
  *   context.ts  errors.ts   helpers shared by all services; etcd's error texts
  *   kv-*.ts                 KV: checks, translation, methods
  *   session-*.ts            exactly-once writes in sessions (docs/SESSIONS.md)
@@ -18,17 +19,23 @@
  *   *-service.ts            members, maintenance, health; users and roles
  */
 
-export type { MessageType } from '../lib/index.ts';
 export { alarmNames } from './alarm-service.ts';
 export { readAuthRevision, readRole, readUser, saysAuthEnabled } from './auth-buckets.ts';
-export { accessRefusal, changeAccess } from './auth-service.ts';
+export { AUTH, accessRefusal, changeAccess } from './auth-service.ts';
+export { CLUSTER } from './cluster-service.ts';
 export type { EtcdMember, WatchCount } from './context.ts';
 export { crc32c } from './crc32c.ts';
 export type { OpenState } from './database-hash.ts';
-export { errorOf, etcdError } from './errors.ts';
-export { EMPTY_EXCHANGE, ETCD_EXCHANGES, type EtcdExchange } from './exchanges.ts';
+export { ELECTION } from './election-service.ts';
+export { errorOf, etcdError, limitReached } from './errors.ts';
+export { HEALTH } from './health-service.ts';
 export { hashHistory } from './history-hash.ts';
+export { countSteps, TOO_MANY_OPERATIONS } from './kv-check.ts';
+export { KV } from './kv-service.ts';
+export { LEASE } from './lease-service.ts';
 export { ETCD_LIMITS, type EtcdLimits } from './limits.ts';
+export { LOCK } from './lock-service.ts';
+export { MAINTENANCE } from './maintenance-service.ts';
 export * as clusterMessages from './messages/cluster.ts';
 export {
   EMPTY_REQUEST,
@@ -40,8 +47,8 @@ export {
 export * as kvMessages from './messages/kv.ts';
 export * as leaseMessages from './messages/lease.ts';
 export * as watchMessages from './messages/watch.ts';
-export { type EtcdOptions, etcdServices } from './methods.ts';
-
+export { asQueueError } from './queue-method.ts';
+export { type EtcdOptions, type EtcdScope, etcdScopes } from './scope.ts';
 export {
   type DatabaseRow,
   databaseBuckets,
@@ -51,5 +58,7 @@ export {
 } from './snapshot-buckets.ts';
 export type { DatabaseFile } from './snapshot-file.ts';
 export type { HistorySpan, StateRows } from './state-rows.ts';
+export { changesSession } from './unary.ts';
 export { ETCD_CLUSTER_VERSION, ETCD_VERSION } from './version.ts';
 export type { WatcherCounts } from './watch-hub.ts';
+export { WATCH } from './watch-stream.ts';

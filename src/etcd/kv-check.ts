@@ -1,5 +1,6 @@
+import { API_LIMITS } from '../api/index.ts';
 import type { GrpcError } from '../grpc/index.ts';
-import { etcdError } from './errors.ts';
+import { errorOf, etcdError } from './errors.ts';
 import type { PutRequest, RequestOp, TxnRequest } from './messages/kv.ts';
 
 /*
@@ -7,9 +8,21 @@ import type { PutRequest, RequestOp, TxnRequest } from './messages/kv.ts';
  * two faults gets the same error. The store checks the rest, including duplicate keys.
  */
 
+export const TOO_MANY_OPERATIONS: GrpcError = invalid('too many operations in txn request');
+
 /** @throws GrpcError if the key is empty. */
 export function checkKey({ key }: { readonly key: Uint8Array }): void {
   if (key.length === 0) throw invalid('key is not provided');
+}
+
+/**
+ * The store's refusal of a long key, for names and ranges that do not reach the store as they are.
+ * A bound may be one byte longer than a key.
+ */
+export function keyTooLong(key: Uint8Array): GrpcError | null {
+  const { keyBytesMax } = API_LIMITS;
+  if (key.length <= keyBytesMax + 1) return null;
+  return errorOf({ code: 'INVALID_ARGUMENT', message: `key is longer than ${keyBytesMax} bytes` });
 }
 
 /** @throws GrpcError */
@@ -25,9 +38,18 @@ export function checkPut(put: PutRequest): void {
  */
 export function checkTxn(txn: TxnRequest, operationsMax: number): void {
   const most = Math.max(txn.compare.length, txn.success.length, txn.failure.length);
-  if (most > operationsMax) throw invalid('too many operations in txn request');
+  if (most > operationsMax) throw TOO_MANY_OPERATIONS;
   for (const compare of txn.compare) checkKey(compare);
   for (const op of [...txn.success, ...txn.failure]) checkOperation(op, operationsMax - most);
+}
+
+/** Compares and operations, including nested ones. */
+export function countSteps({ compare, success, failure }: TxnRequest): number {
+  let steps = compare.length + success.length + failure.length;
+  for (const { request_txn: nested } of success.concat(failure)) {
+    if (nested !== null) steps += countSteps(nested);
+  }
+  return steps;
 }
 
 function checkOperation(op: RequestOp, operationsMax: number): void {

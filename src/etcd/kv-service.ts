@@ -1,7 +1,7 @@
 import { isReadTxn } from '../api/index.ts';
 import type { GrpcCall } from '../grpc/index.ts';
 import { watchCall } from './call-watch.ts';
-import { type EtcdContext, encodedUnary, type Methods, unary } from './context.ts';
+import type { EtcdContext } from './context.ts';
 import { errorOf } from './errors.ts';
 import { checkKey, checkPut, checkTxn } from './kv-check.ts';
 import { encodePutResponse } from './kv-responses.ts';
@@ -20,64 +20,63 @@ import {
   DELETE_RANGE_REQUEST,
   DELETE_RANGE_RESPONSE,
   PUT_REQUEST,
+  PUT_RESPONSE,
   RANGE_REQUEST,
+  RANGE_RESPONSE,
   TXN_REQUEST,
   TXN_RESPONSE,
 } from './messages/kv.ts';
 import { readRange, readTxn } from './reads.ts';
-import type { Writes } from './session-writes.ts';
+import { operationUnary } from './session-writes.ts';
+import { encodedUnary, unary } from './unary.ts';
 
 /** etcdserverpb.KV */
-export function kvMethods(context: EtcdContext, writes: Writes): Methods {
-  return {
-    Range: encodedUnary(context, RANGE_REQUEST, (request, _call, reply) => {
+export const KV = {
+  Range: encodedUnary(RANGE_REQUEST, RANGE_RESPONSE, (scope, request, _call, reply) => {
+    checkKey(request);
+    const { serializable } = request;
+    readRange(scope, rangeOf(request), { serializable, reply });
+  }),
+  Put: operationUnary(PUT_REQUEST, PUT_RESPONSE, {
+    operationOf(request) {
+      checkPut(request);
+      return putOf(request);
+    },
+    responseOf: (result, write) => encodePutResponse(result, write.headerOf(result.revision)),
+  }),
+  DeleteRange: operationUnary(DELETE_RANGE_REQUEST, DELETE_RANGE_RESPONSE, {
+    operationOf(request) {
       checkKey(request);
-      const { serializable } = request;
-      readRange(context, rangeOf(request), { serializable, reply });
+      return deleteOf(request);
+    },
+    responseOf: (result, write) =>
+      DELETE_RANGE_RESPONSE.encode(deleteResponse(result, write.headerOf(result.revision))),
+  }),
+  Txn: encodedUnary(TXN_REQUEST, TXN_RESPONSE, (scope, request, call, reply) => {
+    const response = scope.writes.run(call, async (write) => {
+      checkTxn(request, scope.limits.txnOperationsMax);
+      const txn = txnOf(request);
+      if (!write.isNumbered && isReadTxn(txn)) {
+        return readTxn(scope, txn, { serializable: isSerializable(request) });
+      }
+      const result = await write.execute(txn);
+      return TXN_RESPONSE.encode(txnResponse(result, write.headerOf(result.revision)));
+    });
+    response.then(
+      (message) =>
+        message instanceof Uint8Array ? reply.answer(message) : reply.answerFrom(message),
+      (error: unknown) => reply.fail(error),
+    );
+  }),
+  Compact: unary(COMPACTION_REQUEST, HEADER_ONLY, (scope, { revision, physical }, call) =>
+    scope.writes.run(call, async (write) => {
+      if (revision < 0) throw errorOf({ code: 'COMPACTED', message: '' });
+      const compacted = await write.execute({ type: 'compact', revision });
+      if (physical) await removed(scope, revision, call);
+      return { header: write.headerOf(compacted.revision) };
     }),
-    Put: writes.method(PUT_REQUEST, {
-      operationOf(request) {
-        checkPut(request);
-        return putOf(request);
-      },
-      responseOf: (result, write) => encodePutResponse(result, write.headerOf(result.revision)),
-    }),
-    DeleteRange: writes.method(DELETE_RANGE_REQUEST, {
-      operationOf(request) {
-        checkKey(request);
-        return deleteOf(request);
-      },
-      responseOf: (result, write) =>
-        DELETE_RANGE_RESPONSE.encode(deleteResponse(result, write.headerOf(result.revision))),
-    }),
-    Txn: encodedUnary(context, TXN_REQUEST, (request, call, reply) => {
-      const response = writes.run(call, async (write) => {
-        checkTxn(request, context.limits.txnOperationsMax);
-        const txn = txnOf(request);
-        if (!write.isNumbered && isReadTxn(txn)) {
-          return readTxn(context, txn, { serializable: isSerializable(request) });
-        }
-        const result = await write.execute(txn);
-        return TXN_RESPONSE.encode(txnResponse(result, write.headerOf(result.revision)));
-      });
-      response.then(
-        (message) =>
-          message instanceof Uint8Array ? reply.answer(message) : reply.answerFrom(message),
-        (error: unknown) => reply.fail(error),
-      );
-    }),
-    Compact: unary(context, COMPACT, ({ revision, physical }, call) =>
-      writes.run(call, async (write) => {
-        if (revision < 0) throw errorOf({ code: 'COMPACTED', message: '' });
-        const compacted = await write.execute({ type: 'compact', revision });
-        if (physical) await removed(context, revision, call);
-        return { header: write.headerOf(compacted.revision) };
-      }),
-    ),
-  };
-}
-
-const COMPACT = { request: COMPACTION_REQUEST, response: HEADER_ONLY };
+  ),
+};
 
 /**
  * Resolves when this member has removed the data visible only below `revision`. Rejects if the call

@@ -1,16 +1,6 @@
 import { API_LIMITS } from '../api/index.ts';
-import { type GrpcBidiMethod, GrpcError, type GrpcStream } from '../grpc/index.ts';
-import {
-  ask,
-  decoded,
-  type EtcdContext,
-  headerOf,
-  isStatus,
-  type Methods,
-  NO_LEADER,
-  unary,
-  wantsLeader,
-} from './context.ts';
+import { type BidiHandler, GrpcError, type GrpcStream, type Report } from '../grpc/index.ts';
+import { ask, type EtcdContext, headerOf, isStatus, NO_LEADER, wantsLeader } from './context.ts';
 import { etcdError } from './errors.ts';
 import { watchLeader } from './leader-watch.ts';
 import { EMPTY_REQUEST, HEADER_ONLY } from './messages/common.ts';
@@ -24,35 +14,51 @@ import {
   LEASE_TIME_TO_LIVE_RESPONSE,
 } from './messages/lease.ts';
 import { executeRepeatable } from './repeatable.ts';
-import type { Writes } from './session-writes.ts';
+import { operationUnary } from './session-writes.ts';
+import { unary } from './unary.ts';
+
+/** Answers each request in order. A lease that no longer exists gets TTL 0. */
+const KEEP_ALIVE: BidiHandler<EtcdContext, { readonly ID: bigint }> = {
+  type: 'bidi',
+  request: LEASE_ID_REQUEST,
+  open(context, call, stream) {
+    const queue = new OrderedAnswers(stream, context.limits.keepAlivesInFlightMax);
+    const noLeader = (): void => stream.end(NO_LEADER);
+    const leaderTimer = wantsLeader(call) ? watchLeader(context, noLeader) : null;
+    return {
+      onRequest: ({ ID }, report) => queue.add(keepAlive(context, ID), report),
+      onEnd: () => queue.finish(),
+      onClosed: () => leaderTimer?.cancel(),
+      onStopping: () => stream.end(etcdError('UNAVAILABLE', 'server stopped')),
+    };
+  },
+};
 
 /** etcdserverpb.Lease */
-export function leaseMethods(context: EtcdContext, writes: Writes): Methods {
-  return {
-    LeaseGrant: unary(context, GRANT, ({ TTL, ID }, call) =>
-      writes.run(call, async (write) => {
-        const lease = ID === 0n ? write.leaseId() : ID;
-        const grant = { type: 'leaseGrant', lease, ttlMs: ttlMsOf(TTL) } as const;
-        const { revision, ttlMs } = await write.execute(grant);
-        return { header: write.headerOf(revision), ID: lease, TTL: Math.ceil(ttlMs / 1000) };
-      }),
-    ),
-    LeaseRevoke: writes.method(LEASE_ID_REQUEST, {
-      operationOf: ({ ID }) => ({ type: 'leaseRevoke', lease: ID }),
-      responseOf: ({ revision }, write) => HEADER_ONLY.encode({ header: write.headerOf(revision) }),
+export const LEASE = {
+  LeaseGrant: unary(LEASE_GRANT_REQUEST, LEASE_GRANT_RESPONSE, ({ writes }, { TTL, ID }, call) =>
+    writes.run(call, async (write) => {
+      const lease = ID === 0n ? write.leaseId() : ID;
+      const grant = { type: 'leaseGrant', lease, ttlMs: ttlMsOf(TTL) } as const;
+      const { revision, ttlMs } = await write.execute(grant);
+      return { header: write.headerOf(revision), ID: lease, TTL: Math.ceil(ttlMs / 1000) };
     }),
-    LeaseKeepAlive: keepAliveMethod(context),
-    LeaseTimeToLive: unary(context, TIME_TO_LIVE, ({ ID, keys }) => timeToLive(context, ID, keys)),
-    LeaseLeases: unary(context, LEASES, async () => {
-      const { revision, leases } = await ask(context, { type: 'leases' });
-      return { header: headerOf(context, revision), leases: leases.map((ID) => ({ ID })) };
-    }),
-  };
-}
-
-const GRANT = { request: LEASE_GRANT_REQUEST, response: LEASE_GRANT_RESPONSE };
-const TIME_TO_LIVE = { request: LEASE_TIME_TO_LIVE_REQUEST, response: LEASE_TIME_TO_LIVE_RESPONSE };
-const LEASES = { request: EMPTY_REQUEST, response: LEASE_LEASES_RESPONSE };
+  ),
+  LeaseRevoke: operationUnary(LEASE_ID_REQUEST, HEADER_ONLY, {
+    operationOf: ({ ID }) => ({ type: 'leaseRevoke', lease: ID }),
+    responseOf: ({ revision }, write) => HEADER_ONLY.encode({ header: write.headerOf(revision) }),
+  }),
+  LeaseKeepAlive: { ...KEEP_ALIVE, response: LEASE_KEEP_ALIVE_RESPONSE },
+  LeaseTimeToLive: unary(
+    LEASE_TIME_TO_LIVE_REQUEST,
+    LEASE_TIME_TO_LIVE_RESPONSE,
+    (scope, { ID, keys }) => timeToLive(scope, ID, keys),
+  ),
+  LeaseLeases: unary(EMPTY_REQUEST, LEASE_LEASES_RESPONSE, async (scope) => {
+    const { revision, leases } = await ask(scope, { type: 'leases' });
+    return { header: headerOf(scope, revision), leases: leases.map((ID) => ({ ID })) };
+  }),
+};
 
 /** A TTL below the minimum, including zero or less, is raised to the minimum. */
 function ttlMsOf(seconds: number): number {
@@ -75,25 +81,6 @@ async function timeToLive(context: EtcdContext, ID: bigint, keys: boolean) {
     if (!isStatus(error, 'NOT_FOUND')) throw error;
     return { header: headerOf(context, context.member.feed.revision), ID, TTL: -1 };
   }
-}
-
-/** Answers each request in order. A lease that no longer exists gets TTL 0. */
-function keepAliveMethod(context: EtcdContext): GrpcBidiMethod {
-  return {
-    type: 'bidi',
-    open(call, stream) {
-      const queue = new OrderedAnswers(stream, context.limits.keepAlivesInFlightMax);
-      const noLeader = (): void => stream.end(NO_LEADER);
-      const leaderTimer = wantsLeader(call) ? watchLeader(context, noLeader) : null;
-      return {
-        onMessage: (message) =>
-          queue.add(keepAlive(context, decoded(LEASE_ID_REQUEST, message).ID)),
-        onEnd: () => queue.finish(),
-        onClosed: () => leaderTimer?.cancel(),
-        onStopping: () => stream.end(etcdError('UNAVAILABLE', 'server stopped')),
-      };
-    },
-  };
 }
 
 async function keepAlive(context: EtcdContext, ID: bigint): Promise<Uint8Array> {
@@ -123,11 +110,17 @@ class OrderedAnswers {
     this.#waitingMax = waitingMax;
   }
 
-  add(answer: Promise<Uint8Array>): void {
+  add(answer: Promise<Uint8Array>, report: Report): void {
     if (++this.#waiting === this.#waitingMax) this.#stream.pause();
     const deliver = answer.then(
-      (message) => () => this.#stream.send(message),
-      (cause: unknown) => () => this.#stream.end(asGrpcError(cause)),
+      (message) => () => {
+        report(null);
+        this.#stream.send(message);
+      },
+      (cause: unknown) => () => {
+        if (cause instanceof GrpcError) report(cause);
+        this.#stream.fail(cause);
+      },
     );
     this.#tail = this.#tail.then(async () => {
       const run = await deliver;
@@ -140,9 +133,4 @@ class OrderedAnswers {
   finish(): void {
     this.#tail = this.#tail.then(() => this.#stream.end(null));
   }
-}
-
-function asGrpcError(cause: unknown): GrpcError {
-  if (cause instanceof GrpcError) return cause;
-  return new GrpcError('INTERNAL', 'keep-alive failed', { cause });
 }

@@ -9,6 +9,8 @@ export const ETCD_LIMITS = {
   txnOperationsMax: 128,
   /** Watchers of one stream; more are refused. */
   watchersPerStreamMax: 100_000,
+  /** Unanswered progress requests of one stream. Further ones share their answers. */
+  progressRequestsMax: 1_000,
   /** Unread answer bytes of a watching client. Above this, its watchers pause. */
   watchUnreadBytesMax: 128 * 1024,
   /** Larger read answers are built piece by piece while they are sent. */

@@ -1,6 +1,5 @@
-import { alarmMethod, alarmsOf } from './alarm-service.ts';
-import { unavailable } from './cluster-service.ts';
-import { clusterHeaderOf, type EtcdContext, headerOf, type Methods, unary } from './context.ts';
+import { ALARM, alarmsOf } from './alarm-service.ts';
+import { clusterHeaderOf, type EtcdContext, headerOf } from './context.ts';
 import { hashDatabase } from './database-hash.ts';
 import { errorOf, etcdError } from './errors.ts';
 import { compactionsEnd, hashKeys } from './hash-kv.ts';
@@ -13,47 +12,42 @@ import {
   STATUS_RESPONSE,
 } from './messages/cluster.ts';
 import { EMPTY_REQUEST, HEADER_ONLY } from './messages/common.ts';
-import { snapshotMethod } from './snapshot-service.ts';
+import { SNAPSHOT } from './snapshot-service.ts';
+import { unary } from './unary.ts';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from './version.ts';
 
 /** etcdserverpb.Maintenance */
-export function maintenanceMethods(context: EtcdContext): Methods {
-  return {
-    Status: unary(context, STATUS, async () => status(context)),
-    Alarm: alarmMethod(context),
-    Defragment: unary(context, DEFRAGMENT, async () => {
-      await compactionsEnd(context, context.limits.defragmentWaitMs);
-      await context.member.defragment();
-      // As in etcd, the response has no header.
-      return {};
-    }),
-    Hash: unary(context, HASH, async () => {
-      const { hash, revision } = await hashDatabase(context);
-      return { header: headerOf(context, revision), hash };
-    }),
-    HashKV: unary(context, HASH_KV, async (request) => {
-      const { hash, revision, ...of } = await hashKeys(context, request.revision);
-      return {
-        header: headerOf(context, revision),
-        hash,
-        compact_revision: of.compactRevision === 0 ? -1 : of.compactRevision,
-        hash_revision: of.hashRevision,
-      };
-    }),
-    MoveLeader: unary(context, MOVE_LEADER, async ({ targetID }) => {
-      await moveLeader(context, targetID);
-      return { header: clusterHeaderOf(context) };
-    }),
-    Snapshot: snapshotMethod(context),
-    Downgrade: unavailable('a downgrade'),
-  };
-}
-
-const STATUS = { request: EMPTY_REQUEST, response: STATUS_RESPONSE };
-const DEFRAGMENT = { request: EMPTY_REQUEST, response: HEADER_ONLY };
-const HASH = { request: EMPTY_REQUEST, response: HASH_RESPONSE };
-const HASH_KV = { request: HASH_KV_REQUEST, response: HASH_KV_RESPONSE };
-const MOVE_LEADER = { request: MOVE_LEADER_REQUEST, response: HEADER_ONLY };
+export const MAINTENANCE = {
+  Status: unary(EMPTY_REQUEST, STATUS_RESPONSE, async (context) => status(context)),
+  Alarm: ALARM,
+  Defragment: unary(EMPTY_REQUEST, HEADER_ONLY, async (context) => {
+    await compactionsEnd(context, context.limits.defragmentWaitMs);
+    await context.member.defragment();
+    // As in etcd, the response has no header.
+    return {};
+  }),
+  Hash: unary(EMPTY_REQUEST, HASH_RESPONSE, async (context) => {
+    const { hash, revision } = await hashDatabase(context);
+    return { header: headerOf(context, revision), hash };
+  }),
+  HashKV: unary(HASH_KV_REQUEST, HASH_KV_RESPONSE, async (context, request) => {
+    const { hash, revision, ...of } = await hashKeys(context, request.revision);
+    return {
+      header: headerOf(context, revision),
+      hash,
+      compact_revision: of.compactRevision === 0 ? -1 : of.compactRevision,
+      hash_revision: of.hashRevision,
+    };
+  }),
+  MoveLeader: unary(MOVE_LEADER_REQUEST, HEADER_ONLY, async (context, { targetID }) => {
+    await moveLeader(context, targetID);
+    return { header: clusterHeaderOf(context) };
+  }),
+  Snapshot: SNAPSHOT,
+  Downgrade: unary(EMPTY_REQUEST, HEADER_ONLY, async () => {
+    throw etcdError('UNIMPLEMENTED', 'a downgrade is not possible through this API yet');
+  }),
+};
 
 function status(context: EtcdContext) {
   const { member } = context;

@@ -1,13 +1,8 @@
 import { type KeyValue, singleKey } from '../api/index.ts';
-import {
-  GrpcError,
-  type GrpcServerStreamHandlers,
-  type GrpcServerStreamMethod,
-  type GrpcStream,
-} from '../grpc/index.ts';
+import type { GrpcCall, GrpcStream, StreamEvents } from '../grpc/index.ts';
 import type { Timer } from '../io/index.ts';
-import { decoded, type EtcdContext, headerOf, NO_LEADER, wantsLeader } from './context.ts';
-import { errorOf, etcdError } from './errors.ts';
+import { type EtcdContext, headerOf, NO_LEADER, wantsLeader } from './context.ts';
+import { errorOf, etcdError, limitReached } from './errors.ts';
 import { Following, type FollowingOptions } from './following.ts';
 import { keyValueOf } from './kv-translate.ts';
 import { watchLeader } from './leader-watch.ts';
@@ -16,16 +11,23 @@ import { Queue } from './queue.ts';
 import type { WatchHub } from './watch-hub.ts';
 
 /** v3electionpb.Election/Observe */
-export function observeMethod(context: EtcdContext, hub: WatchHub): GrpcServerStreamMethod {
-  return {
-    type: 'serverStream',
-    open(request, call, stream) {
-      const { name } = decoded(LEADER_REQUEST, request);
-      const queue = new Queue(context, hub, name);
-      return new Observer(context, { hub, stream, queue, wantsLeader: wantsLeader(call) });
-    },
-  };
-}
+export const OBSERVE = {
+  type: 'serverStream',
+  request: LEADER_REQUEST,
+  response: LEADER_RESPONSE,
+  open(
+    scope: EtcdContext & { readonly hub: WatchHub },
+    { name }: { readonly name: Uint8Array },
+    call: GrpcCall,
+    stream: GrpcStream,
+  ): StreamEvents {
+    const { hub, member } = scope;
+    const queue = new Queue(scope, hub, name);
+    const refusal = member.watches?.open() ?? null;
+    if (refusal !== null) throw limitReached(refusal);
+    return new Observer(scope, { hub, stream, queue, wantsLeader: wantsLeader(call) });
+  },
+} as const;
 
 /**
  * Sends the leader and its value to a client whenever either changes. A leader that lasts less than
@@ -34,7 +36,7 @@ export function observeMethod(context: EtcdContext, hub: WatchHub): GrpcServerSt
  *   look ──leader──▶ send ──▶ follow its key ──put──▶ send …   ──deleted──▶ look
  *     └──nobody────▶ follow the queue ──put──▶ send ──▶ follow its key …
  */
-class Observer implements GrpcServerStreamHandlers {
+class Observer implements StreamEvents {
   readonly #context: EtcdContext;
   readonly #hub: WatchHub;
   readonly #stream: GrpcStream;
@@ -69,22 +71,18 @@ class Observer implements GrpcServerStreamHandlers {
     this.#isClosed = true;
     this.#leaderTimer?.cancel();
     this.#following?.stop();
+    this.#context.member.watches?.close();
   }
 
   #look(): void {
-    this.#queue.head().then(
-      ({ kv, revision }) => {
+    this.#queue
+      .head()
+      .then(({ kv, revision }) => {
         if (kv === null) return this.#followQueue(revision + 1);
         this.#tell(kv, revision);
         this.#followLeader(kv.key, revision + 1);
-      },
-      (cause: unknown) => {
-        const isKnown = cause instanceof GrpcError;
-        this.#stream.end(
-          isKnown ? cause : new GrpcError('INTERNAL', 'observing failed', { cause }),
-        );
-      },
-    );
+      })
+      .catch((error: unknown) => this.#stream.fail(error));
   }
 
   /** The first candidate to join the empty queue is the leader. */
@@ -119,6 +117,7 @@ class Observer implements GrpcServerStreamHandlers {
     this.#following = new Following(this.#hub, {
       ...options,
       onCompacted: () => this.#look(),
+      onFailure: (error) => this.#stream.fail(error),
       isBlocked: () => this.#stream.bufferedBytes >= watchUnreadBytesMax,
     });
   }

@@ -12,6 +12,7 @@ import { concatBytes, utf8Bytes } from '../lib/index.ts';
 import { CANCELLED, watchCall } from './call-watch.ts';
 import { ask, type EtcdContext, isStatus } from './context.ts';
 import { Following } from './following.ts';
+import { keyTooLong } from './kv-check.ts';
 import { executeRepeatable } from './repeatable.ts';
 import type { WatchHub } from './watch-hub.ts';
 
@@ -54,7 +55,10 @@ export class Queue {
   /** The common prefix of all keys in the queue. */
   readonly #prefix: Uint8Array;
 
+  /** @throws GrpcError if the name is too long for a key. */
   constructor(context: EtcdContext, hub: WatchHub, name: Uint8Array) {
+    const tooLong = keyTooLong(name);
+    if (tooLong !== null) throw tooLong;
     this.#context = context;
     this.#hub = hub;
     this.#prefix = concatBytes([name, utf8Bytes('/')]);
@@ -133,14 +137,16 @@ export class Queue {
   }
 
   /**
-   * Sets a place's value. Resolves with the new revision, or null if the place is gone.
+   * Sets a place's value. Lease 0 keeps the key's lease. Resolves with the new revision, or null
+   * if the place is gone.
    * @throws GrpcError (rejects)
    */
   async change({ key, lease, createRevision }: Place, value: Uint8Array): Promise<number | null> {
+    const attached = lease === 0n ? ({ ignoreLease: true } as const) : { lease };
     const { succeeded, revision } = await executeRepeatable(this.#context, {
       type: 'txn',
       compares: [wasCreatedAt(key, createRevision)],
-      success: [{ type: 'put', key, value, prevKv: false, lease }],
+      success: [{ type: 'put', key, value, prevKv: false, ...attached }],
       failure: [],
     });
     return succeeded ? revision : null;
@@ -166,6 +172,10 @@ export class Queue {
           return type === 'delete';
         },
         onCompacted: () => end(),
+        onFailure(error) {
+          watch.cancel();
+          reject(error);
+        },
       });
       const watch = watchCall(this.#context, call, (reason) => {
         following.stop();

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import type { Operation, Query } from '../api/index.ts';
-import type { GrpcCall, GrpcUnaryMethod, MessageSource } from '../grpc/index.ts';
+import type { GrpcCall, MessageSource, UnaryHandler } from '../grpc/index.ts';
 import type { Draft, MessageType } from '../lib/index.ts';
 import { concatBytes, Prng, utf8Bytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
-import { kvMethods } from './kv-service.ts';
+import { KV } from './kv-service.ts';
 import type { EtcdLimits } from './limits.ts';
 import {
   RANGE_REQUEST,
@@ -14,7 +14,7 @@ import {
   TXN_RESPONSE,
   type TxnRequest,
 } from './messages/kv.ts';
-import { Writes } from './session-writes.ts';
+import { type EtcdScope, etcdScopes } from './scope.ts';
 import { WatchWorld } from './testing/world.ts';
 
 /* Large answers equal the state machine's, whatever happens while they are built and read. */
@@ -43,7 +43,8 @@ class ReadWorld extends WatchWorld {
       member: Object.assign(Object.create(this.context.member), { service }),
       limits: { ...this.context.limits, ...options.limits },
     } as EtcdContext;
-    const method = kvMethods(context, new Writes(context))[name] as GrpcUnaryMethod;
+    const method = KV[name] as UnaryHandler<EtcdScope, unknown>;
+    const request = types.request.decode(types.request.encode(options.request));
     let bytes: Uint8Array | null = null;
     let failure: unknown = null;
     const fail = (error: unknown): void => {
@@ -55,7 +56,7 @@ class ReadWorld extends WatchWorld {
     const answerFrom = (source: MessageSource): void => {
       this.#collect(source).then(answer, fail);
     };
-    method.handle(types.request.encode(options.request), CALL, { answer, answerFrom, fail });
+    method.handle(etcdScopes(context)(context.member), request, CALL, { answer, answerFrom, fail });
     while (bytes === null && failure === null) {
       await new Promise((resolve) => setImmediate(resolve));
       this.onTurn();

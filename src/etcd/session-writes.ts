@@ -9,20 +9,14 @@ import {
   type Operation,
   type SessionRef,
 } from '../api/index.ts';
-import { type GrpcCall, GrpcError, type GrpcUnaryMethod, replyWith } from '../grpc/index.ts';
+import { type GrpcCall, GrpcError, type GrpcReply, replyWith } from '../grpc/index.ts';
 import type { MessageType } from '../lib/index.ts';
-import {
-  type AnswerTo,
-  type EtcdContext,
-  encodedUnary,
-  execute,
-  executeFor,
-  headerOf,
-} from './context.ts';
+import { type AnswerTo, type EtcdContext, execute, executeFor, headerOf } from './context.ts';
 import { errorOf } from './errors.ts';
 import type { ResponseHeader } from './messages/common.ts';
 import { invalid, numberIn, SESSION_METADATA, sessionOfWrite } from './session-open.ts';
-import { WaitingRoom } from './waiting-room.ts';
+import { type EtcdUnary, encodedUnary } from './unary.ts';
+import type { WaitingRoom } from './waiting-room.ts';
 
 /** Lets a method change the store, with or without a session. */
 export interface Write {
@@ -45,6 +39,17 @@ export interface OperationMethod<Request, T extends Operation['type']> {
   readonly responseOf: (result: AnswerTo<T>, write: Write) => Uint8Array;
 }
 
+/** The handler of a single-operation method. */
+export function operationUnary<Request, Response, T extends Operation['type']>(
+  request: MessageType<Request>,
+  response: MessageType<Response>,
+  method: OperationMethod<Request, T>,
+): EtcdUnary<Request, Response> {
+  return encodedUnary(request, response, ({ writes }, asked, call, reply) =>
+    writes.runOne(method, asked, call, reply),
+  );
+}
+
 /**
  * The writes of the etcd services. A write whose metadata names a session and a seq runs exactly
  * once. Every retry, at any member, gets the first answer byte for byte. A refused call also uses
@@ -56,9 +61,9 @@ export class Writes {
   readonly #room: WaitingRoom;
   readonly #plain: Write;
 
-  constructor(context: EtcdContext) {
+  constructor(context: EtcdContext, room: WaitingRoom) {
     this.#context = context;
-    this.#room = new WaitingRoom(context);
+    this.#room = room;
     this.#plain = {
       isNumbered: false,
       execute: <T extends Operation['type']>(operation: Operation & { readonly type: T }) =>
@@ -77,27 +82,27 @@ export class Writes {
     return ref === null ? work(this.#plain) : this.#runNumbered(call, ref, work);
   }
 
-  /** Builds a single-operation method. These are the busiest, so they avoid promises. */
-  method<Request, T extends Operation['type']>(
-    type: MessageType<Request>,
+  /** Runs a single operation. These calls are the busiest, so they avoid promises. */
+  runOne<Request, T extends Operation['type']>(
     { operationOf, responseOf }: OperationMethod<Request, T>,
-  ): GrpcUnaryMethod {
-    return encodedUnary(this.#context, type, (request, call, reply) => {
-      const ref = placeIn(call, this.#context);
-      if (ref === null) {
-        executeFor<T>(
-          this.#context,
-          operationOf(request),
-          (result) => reply.answer(responseOf(result, this.#plain)),
-          (error) => reply.fail(error),
-        );
-        return;
-      }
-      const response = this.#runNumbered(call, ref, async (write) =>
-        responseOf(await write.execute<T>(operationOf(request)), write),
+    request: Request,
+    call: GrpcCall,
+    reply: GrpcReply,
+  ): void {
+    const ref = placeIn(call, this.#context);
+    if (ref === null) {
+      executeFor<T>(
+        this.#context,
+        operationOf(request),
+        (result) => reply.answer(responseOf(result, this.#plain)),
+        (error) => reply.fail(error),
       );
-      replyWith(response, reply);
-    });
+      return;
+    }
+    const response = this.#runNumbered(call, ref, async (write) =>
+      responseOf(await write.execute<T>(operationOf(request)), write),
+    );
+    replyWith(response, reply);
   }
 
   async #runNumbered<T>(
@@ -252,7 +257,9 @@ class SessionWrite implements Write {
     if (clock.nowMs() >= this.#deadlineMs) return false;
     // A retry is harmless and reveals the outcome of the first attempt.
     if (code === 'LEADERSHIP_LOST') return !this.#call.signal.aborted;
-    return code === 'OUT_OF_ORDER' && this.#room.wait(this.#ref, this.#call, this.#deadlineMs);
+    if (code !== 'OUT_OF_ORDER') return false;
+    const { service } = this.#context.member;
+    return this.#room.wait(this.#ref, { service, call: this.#call, deadlineMs: this.#deadlineMs });
   }
 
   /** @throws GrpcError for a refusal, or if a different operation used the seq. */

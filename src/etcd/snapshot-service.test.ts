@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
-import { GRPC_STATUS, type GrpcCall, type GrpcError, type GrpcStream } from '../grpc/index.ts';
+import { GRPC_STATUS, type GrpcCall, GrpcError, type GrpcStream } from '../grpc/index.ts';
 import { ManualClock } from '../grpc/testing/manual-clock.ts';
 import type { EtcdMember } from './context.ts';
 import { ETCD_LIMITS } from './limits.ts';
 import { SNAPSHOT_RESPONSE } from './messages/cluster.ts';
 import type { DatabaseFile, OpenDatabase } from './snapshot-file.ts';
-import { snapshotMethod } from './snapshot-service.ts';
+import { SNAPSHOT } from './snapshot-service.ts';
 
 const LIMITS = {
   ...ETCD_LIMITS,
@@ -59,6 +59,11 @@ class TestStream implements GrpcStream {
     this.ended ??= error ?? 'ok';
   }
 
+  fail(error: unknown): void {
+    if (!(error instanceof GrpcError)) throw error;
+    this.end(error);
+  }
+
   pause(): void {}
 
   resume(): void {}
@@ -77,10 +82,10 @@ function world(openDatabase: OpenDatabase) {
   const clock = new ManualClock();
   const member = { openDatabase } as Partial<EtcdMember> as EtcdMember;
   const random = { uint32: () => 0, bytes: (length: number) => new Uint8Array(length) };
-  const method = snapshotMethod({ member, clock, random, limits: LIMITS });
+  const scope = { member, clock, random, limits: LIMITS, files: { sending: 0 } };
   const call = () => {
     const stream = new TestStream();
-    const handlers = method.open(new Uint8Array(0), CALL, stream);
+    const handlers = SNAPSHOT.open(scope, {}, CALL, stream);
     return { stream, handlers };
   };
   return { clock, call };

@@ -1,38 +1,45 @@
 import { createHash } from 'node:crypto';
-import { GrpcError, type GrpcServerStreamMethod, type GrpcStream } from '../grpc/index.ts';
+import { type GrpcCall, GrpcError, type GrpcStream, type StreamEvents } from '../grpc/index.ts';
 import type { Clock, Timer } from '../io/index.ts';
 import { type Deferred, deferred } from '../lib/index.ts';
 import { type EtcdContext, leaderWanted } from './context.ts';
 import { etcdError } from './errors.ts';
 import type { EtcdLimits } from './limits.ts';
 import { SNAPSHOT_RESPONSE } from './messages/cluster.ts';
+import { EMPTY_REQUEST } from './messages/common.ts';
+import type { EtcdScope } from './scope.ts';
 import type { OpenDatabase } from './snapshot-file.ts';
 import { ETCD_CLUSTER_VERSION } from './version.ts';
 
 /** Maintenance.Snapshot: the file, and then its SHA-256 in a message of its own. */
-export function snapshotMethod(context: EtcdContext): GrpcServerStreamMethod {
-  const { limits } = context;
-  let streams = 0;
-  return {
-    type: 'serverStream',
-    open(_request, call, stream) {
-      if (streams === limits.snapshotsMax) {
-        throw etcdError('RESOURCE_EXHAUSTED', `already sending ${streams} snapshots: retry later`);
-      }
-      streams++;
-      const outgoing = new Outgoing(context, stream);
-      const leader = leaderWanted(context, call);
-      const sent = leader === null ? outgoing.send() : leader.then(() => outgoing.send());
-      sent
-        .then(
-          () => stream.end(null),
-          (cause: Error) => stream.end(asGrpcError(cause)),
-        )
-        .finally(() => streams--);
-      return outgoing;
-    },
-  };
-}
+export const SNAPSHOT = {
+  type: 'serverStream',
+  request: EMPTY_REQUEST,
+  response: SNAPSHOT_RESPONSE,
+  open(
+    context: EtcdContext & Pick<EtcdScope, 'files'>,
+    _request: object,
+    call: GrpcCall,
+    stream: GrpcStream,
+  ): StreamEvents {
+    const { files, limits } = context;
+    if (files.sending === limits.snapshotsMax) {
+      const text = `already sending ${files.sending} snapshots: retry later`;
+      throw etcdError('RESOURCE_EXHAUSTED', text);
+    }
+    const outgoing = new Outgoing(context, stream);
+    const leader = leaderWanted(context, call);
+    files.sending++;
+    const sent = leader === null ? outgoing.send() : leader.then(() => outgoing.send());
+    sent
+      .then(
+        () => stream.end(null),
+        (cause: Error) => stream.end(asGrpcError(cause)),
+      )
+      .finally(() => files.sending--);
+    return outgoing;
+  },
+} as const;
 
 function asGrpcError(cause: Error): GrpcError {
   return cause instanceof GrpcError

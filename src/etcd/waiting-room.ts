@@ -1,10 +1,12 @@
-import { decodeAnswer, type SessionRef } from '../api/index.ts';
+import { decodeAnswer, type KvService, type SessionRef } from '../api/index.ts';
 import type { GrpcCall } from '../grpc/index.ts';
 import { watchCall } from './call-watch.ts';
 import type { EtcdContext } from './context.ts';
 
 interface Waiter {
   readonly seq: number;
+  /** Acts as the waiting user, because only the owner may ask about a session. */
+  readonly service: KvService;
   /** True: its turn may have come. */
   readonly wake: (isTurn: boolean) => void;
 }
@@ -33,7 +35,10 @@ export class WaitingRoom {
    * Resolves with true when the command may be retried, or false on timeout. Rejects if the call
    * must end because the client left or the member is closing.
    */
-  wait({ sessionId, seq }: SessionRef, call: GrpcCall, deadlineMs: number): Promise<boolean> {
+  wait(
+    { sessionId, seq }: SessionRef,
+    { service, call, deadlineMs }: { service: KvService; call: GrpcCall; deadlineMs: number },
+  ): Promise<boolean> {
     const { clock, limits, member } = this.#context;
     if (this.#count >= limits.sessionWaitingMax) return Promise.resolve(false);
     return new Promise((resolve, reject) => {
@@ -44,6 +49,7 @@ export class WaitingRoom {
       };
       const waiter: Waiter = {
         seq,
+        service,
         wake: (isTurn) => {
           leave();
           resolve(isTurn);
@@ -89,7 +95,7 @@ export class WaitingRoom {
   #lookAt(sessionId: number): void {
     const waiters = this.#sessions.get(sessionId) ?? [];
     const [first] = waiters;
-    if (first === undefined || !this.#isDecided(sessionId, first.seq - 1)) return;
+    if (first === undefined || !this.#isTurn(sessionId, first)) return;
     let last = first.seq;
     const next: Waiter[] = [];
     for (const waiter of waiters) {
@@ -101,11 +107,11 @@ export class WaitingRoom {
   }
 
   /** Checks local state only. If the session has ended, the log gives the answer. */
-  #isDecided(sessionId: number, seq: number): boolean {
+  #isTurn(sessionId: number, { seq, service }: Waiter): boolean {
     let isDecided = false;
-    const query = { type: 'resolve', sessionId, seq } as const;
+    const query = { type: 'resolve', sessionId, seq: seq - 1 } as const;
     // Serializable: answered from local state, at once.
-    this.#context.member.service.read({ serializable: true, query }, (bytes) => {
+    service.read({ serializable: true, query }, (bytes) => {
       const answer = decodeAnswer(bytes);
       isDecided = answer.type !== 'resolve' || answer.state !== 'notExecuted';
     });

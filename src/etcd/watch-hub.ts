@@ -31,6 +31,8 @@ export interface Follower {
   onEvents(events: readonly ChangeEvent[], revision: number): void;
   /** Its next changes were compacted. The hub has removed it. */
   onCompacted(compactRevision: number): void;
+  /** `onEvents` has thrown. The hub has removed it, and serves the others. */
+  onFailure(error: unknown): void;
   /** Users, roles or permissions have changed. Called before any further event. */
   onRightsChanged?(): void;
 }
@@ -123,6 +125,11 @@ export class WatchHub {
     this.#rest = null;
     this.#unsubscribe?.();
     this.#unsubscribe = null;
+  }
+
+  /** True if all followers have got all their changes. */
+  get isIdle(): boolean {
+    return this.#lagging.size === 0 && this.#blocked.size === 0 && !this.#hasNews();
   }
 
   /** True if the follower has got all its changes up to the newest revision. */
@@ -273,11 +280,20 @@ export class WatchHub {
           this.#become(cursor, 'blocked');
           continue;
         }
-        cursor.follower.onEvents(wanted, page.next - 1);
+        this.#tell(cursor.follower, wanted, page.next - 1);
         served++;
       }
     }
     return served;
+  }
+
+  #tell(follower: Follower, events: readonly ChangeEvent[], revision: number): void {
+    try {
+      follower.onEvents(events, revision);
+    } catch (error) {
+      this.remove(follower);
+      follower.onFailure(error);
+    }
   }
 
   #byGroup(events: readonly ChangeEvent[]): Map<RangeGroup<Cursor>, ChangeEvent[]> {

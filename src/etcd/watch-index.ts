@@ -12,7 +12,7 @@ export interface RangeGroup<Item> {
  * its bounds, its stem. So a search takes one lookup for each length of stem.
  */
 export class RangeIndex<Item extends { readonly range: KeyRange }> {
-  readonly #byStem = new Map<string, RangeGroup<Item>[]>();
+  readonly #byStem = new Map<string, Set<RangeGroup<Item>>>();
   readonly #byRange = new Map<string, RangeGroup<Item>>();
   /** The number of groups for each length of stem. */
   readonly #lengths = new Map<number, number>();
@@ -24,9 +24,7 @@ export class RangeIndex<Item extends { readonly range: KeyRange }> {
     if (known !== undefined) return void known.items.add(item);
     const group = { range, items: new Set([item]) };
     this.#byRange.set(id, group);
-    const siblings = this.#byStem.get(stem);
-    if (siblings === undefined) this.#byStem.set(stem, [group]);
-    else siblings.push(group);
+    this.#byStem.set(stem, (this.#byStem.get(stem) ?? new Set()).add(group));
     this.#countLength(stem.length, 1);
   }
 
@@ -35,9 +33,9 @@ export class RangeIndex<Item extends { readonly range: KeyRange }> {
     const group = this.#byRange.get(id);
     if (group === undefined || !group.items.delete(item) || group.items.size > 0) return;
     this.#byRange.delete(id);
-    const siblings = this.#byStem.get(stem) ?? [];
-    siblings.splice(siblings.indexOf(group), 1);
-    if (siblings.length === 0) this.#byStem.delete(stem);
+    const siblings = this.#byStem.get(stem);
+    siblings?.delete(group);
+    if (siblings?.size === 0) this.#byStem.delete(stem);
     this.#countLength(stem.length, -1);
   }
 

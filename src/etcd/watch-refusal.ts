@@ -1,7 +1,5 @@
-import type { KvError } from '../api/index.ts';
 import { GRPC_STATUS, type GrpcError } from '../grpc/index.ts';
 import type { Draft } from '../lib/index.ts';
-import { errorOf } from './errors.ts';
 import type { WatchResponse } from './messages/watch.ts';
 
 /** The id in answers that belong to no watcher. */
@@ -10,11 +8,6 @@ export const NO_WATCH_ID = -1;
 /** The answer to a refused create request. The stream stays open. */
 export function refusedWatcher(reason: string): Draft<WatchResponse> {
   return { watch_id: NO_WATCH_ID, created: true, canceled: true, cancel_reason: reason };
-}
-
-/** Converts a refusal into a watcher's cancel reason. Null stays null. */
-export function denialOf(refusal: KvError | null): string | null {
-  return refusal === null ? null : reasonOf(errorOf(refusal));
 }
 
 /** Formats an error as Go's gRPC does, because etcd's clients compare the text. */

@@ -1,24 +1,55 @@
 import { type ChangeEvent, type KeyRange, keyRange } from '../api/index.ts';
-import type { GrpcStream, GrpcStreamHandlers } from '../grpc/index.ts';
+import {
+  type GrpcCall,
+  GrpcError,
+  type GrpcStream,
+  type HeldBytes,
+  NO_ROOM,
+  type Report,
+  type RequestEvents,
+} from '../grpc/index.ts';
 import type { Timer } from '../io/index.ts';
 import type { Draft } from '../lib/index.ts';
 import { compareBytes } from '../lib/index.ts';
-import { decoded, type EtcdContext, headerOf, NO_LEADER } from './context.ts';
-import { etcdError } from './errors.ts';
+import { type EtcdContext, headerOf, NO_LEADER, wantsLeader } from './context.ts';
+import { errorOf, etcdError } from './errors.ts';
+import { keyTooLong } from './kv-check.ts';
 import { watchLeader } from './leader-watch.ts';
 import {
   FILTER,
   WATCH_REQUEST,
   WATCH_RESPONSE,
   type WatchCreateRequest,
+  type WatchRequest,
   type WatchResponse,
 } from './messages/watch.ts';
 import { eventsResponse } from './watch-events.ts';
 import type { Follower, WatchHub } from './watch-hub.ts';
-import { denialOf, NO_WATCH_ID, refusedWatcher } from './watch-refusal.ts';
+import { NO_WATCH_ID, reasonOf, refusedWatcher } from './watch-refusal.ts';
+
+/** etcdserverpb.Watch/Watch */
+export const WATCH = {
+  type: 'bidi',
+  request: WATCH_REQUEST,
+  response: WATCH_RESPONSE,
+  open: (scope: EtcdContext & { readonly hub: WatchHub }, call: GrpcCall, stream: GrpcStream) =>
+    new WatchStream(scope, { hub: scope.hub, stream, held: call, wantsLeader: wantsLeader(call) }),
+} as const;
+
+const UNFIT = new GrpcError('FAILED_PRECONDITION', 'the watcher cannot be created');
+
+interface WatchStreamParts {
+  readonly hub: WatchHub;
+  readonly stream: GrpcStream;
+  /** Counts the watchers' memory. */
+  readonly held: HeldBytes;
+  readonly wantsLeader: boolean;
+}
 
 interface Watcher extends Follower {
   readonly id: number;
+  /** Takes a later loss of rights. */
+  readonly report: Report;
   readonly skipsPuts: boolean;
   readonly skipsDeletes: boolean;
   readonly fragment: boolean;
@@ -31,10 +62,11 @@ interface Watcher extends Follower {
  * One Watch stream and its watchers. A watcher is a cursor that advances as its client reads. It
  * sees every change once and in order, or learns that its revision is compacted.
  */
-export class WatchStream implements GrpcStreamHandlers {
+export class WatchStream implements RequestEvents<WatchRequest> {
   readonly #context: EtcdContext;
   readonly #hub: WatchHub;
   readonly #stream: GrpcStream;
+  readonly #held: HeldBytes;
   readonly #watchers = new Map<number, Watcher>();
   #nextId = 0;
   /** Progress requests that wait until all watchers have caught up. */
@@ -42,23 +74,26 @@ export class WatchStream implements GrpcStreamHandlers {
   #progressTimer: Timer | null = null;
   readonly #leaderTimer: Timer | null;
 
-  constructor(
-    context: EtcdContext,
-    { hub, stream, wantsLeader }: { hub: WatchHub; stream: GrpcStream; wantsLeader: boolean },
-  ) {
+  constructor(context: EtcdContext, { hub, stream, held, wantsLeader }: WatchStreamParts) {
     this.#context = context;
     this.#hub = hub;
     this.#stream = stream;
+    this.#held = held;
     this.#leaderTimer = wantsLeader ? watchLeader(context, () => stream.end(NO_LEADER)) : null;
   }
 
   // ── what happens on the stream ───────────────────────────────────────────────────────────────
 
-  onMessage(message: Uint8Array): void {
-    const request = decoded(WATCH_REQUEST, message);
-    if (request.create_request !== null) this.#create(request.create_request);
+  onRequest(request: WatchRequest, report: Report): void {
+    if (request.create_request !== null) this.#create(request.create_request, report);
     else if (request.cancel_request !== null) this.#cancel(request.cancel_request.watch_id);
     else if (request.progress_request !== null) this.#progress();
+  }
+
+  /** Only the new watcher is refused, because etcd's clients log in again only after that. */
+  onLoginRefused(request: WatchRequest, error: GrpcError, report: Report): void {
+    if (request.create_request === null) this.onRequest(request, report);
+    else this.#refuse(error, reasonOf(error), report);
   }
 
   /** A client that half-closes still listens. As in etcd, its watchers continue. */
@@ -81,23 +116,47 @@ export class WatchStream implements GrpcStreamHandlers {
 
   // ── requests ─────────────────────────────────────────────────────────────────────────────────
 
-  #create(request: WatchCreateRequest): void {
+  #create(request: WatchCreateRequest, report: Report): void {
+    const { key, range_end: end, start_revision: start } = request;
+    const tooLong = keyTooLong(key) ?? keyTooLong(end);
+    if (tooLong !== null) return this.#refuse(tooLong, tooLong.message, report);
+    const range = rangeOf(key, end);
+    const denial = this.#denial(range);
+    if (denial !== null) return this.#refuse(denial, reasonOf(denial), report);
+    const problem = this.#refusal(request);
+    if (problem !== null) return this.#refuse(UNFIT, problem, report);
+    // This counts the watcher, so nothing may fail between it and the creation.
+    const excess = this.#count(range);
+    if (excess !== null) return this.#refuse(NO_ROOM, excess, report);
     const { revision } = this.#context.member.feed;
-    const { watches } = this.#context.member;
-    // The last check counts the watcher, so nothing may fail between it and the creation.
-    const refusal =
-      this.#denial(request) ?? this.#refusal(request) ?? watches?.open()?.message ?? null;
-    if (refusal !== null) return this.#send(refusedWatcher(refusal), revision);
-    const watcher = this.#watcher(request);
+    const watcher = this.#watcher(request, report);
     this.#watchers.set(watcher.id, watcher);
-    this.#hub.add(watcher, request.start_revision === 0 ? revision + 1 : request.start_revision);
+    this.#hub.add(watcher, start === 0 ? revision + 1 : start);
+    report(null);
     this.#send({ watch_id: watcher.id, created: true }, revision);
     if (watcher.progressNotify) this.#armProgress();
   }
 
-  /** The permission error in etcd's wording, or null if the watch is allowed. */
-  #denial({ key, range_end }: WatchCreateRequest): string | null {
-    return denialOf(this.#context.member.refusalOf({ read: rangeOf(key, range_end) }));
+  /** `error` goes to the audit log, and `reason` to the client. */
+  #refuse(error: GrpcError, reason: string, report: Report): void {
+    report(error);
+    this.#send(refusedWatcher(reason), this.#context.member.feed.revision);
+  }
+
+  /** Null if the caller may watch the range. */
+  #denial(range: KeyRange): GrpcError | null {
+    const refusal = this.#context.member.refusalOf({ read: range });
+    return refusal === null ? null : errorOf(refusal);
+  }
+
+  /** Counts a new watcher for the member and for its user, or names the limit that it exceeds. */
+  #count(range: KeyRange): string | null {
+    if (!this.#held.hold(memoryOf(range))) {
+      return 'too many watchers on this connection or at this member: close some';
+    }
+    const refusal = this.#context.member.watches?.open() ?? null;
+    if (refusal !== null) this.#held.release(memoryOf(range));
+    return refusal?.message ?? null;
   }
 
   #refusal({ key, range_end, watch_id, start_revision }: WatchCreateRequest): string | null {
@@ -113,11 +172,12 @@ export class WatchStream implements GrpcStreamHandlers {
       : `too many watchers on one stream: at most ${watchersPerStreamMax}; open another stream`;
   }
 
-  #watcher(request: WatchCreateRequest): Watcher {
+  #watcher(request: WatchCreateRequest, report: Report): Watcher {
     const { key, range_end, filters } = request;
     const watcher: Watcher = {
       id: request.watch_id === 0 ? this.#freeId() : request.watch_id,
       range: rangeOf(key.slice(), range_end.slice()),
+      report,
       prevKv: request.prev_kv,
       skipsPuts: filters.includes(FILTER.NOPUT),
       skipsDeletes: filters.includes(FILTER.NODELETE),
@@ -127,6 +187,7 @@ export class WatchStream implements GrpcStreamHandlers {
       isBlocked: this.#isBlocked,
       onEvents: (events, revision) => this.#sendEvents(watcher, events, revision),
       onCompacted: (compactRevision) => this.#cancelCompacted(watcher, compactRevision),
+      onFailure: this.#fail,
       onRightsChanged: () => this.#checkRights(watcher),
     };
     return watcher;
@@ -149,6 +210,7 @@ export class WatchStream implements GrpcStreamHandlers {
     if (watcher === undefined) return false;
     this.#watchers.delete(id);
     this.#hub.remove(watcher);
+    this.#held.release(memoryOf(watcher.range));
     this.#context.member.watches?.close();
     return true;
   }
@@ -156,13 +218,16 @@ export class WatchStream implements GrpcStreamHandlers {
   // ── following ────────────────────────────────────────────────────────────────────────────────
 
   /** Cancels the watcher if it has lost its rights. */
-  #checkRights({ id, range }: Watcher): void {
-    const { feed, refusalOf } = this.#context.member;
-    const denial = denialOf(refusalOf({ read: range }));
+  #checkRights({ id, range, report }: Watcher): void {
+    const denial = this.#denial(range);
     if (denial === null) return;
     this.#remove(id);
-    this.#send({ watch_id: id, canceled: true, cancel_reason: denial }, feed.revision);
+    report(denial);
+    const { revision } = this.#context.member.feed;
+    this.#send({ watch_id: id, canceled: true, cancel_reason: reasonOf(denial) }, revision);
   }
+
+  readonly #fail = (error: unknown): void => this.#stream.fail(error);
 
   /** The client has to read first. */
   readonly #isBlocked = (): boolean => {
@@ -218,8 +283,9 @@ export class WatchStream implements GrpcStreamHandlers {
   // ── progress ─────────────────────────────────────────────────────────────────────────────────
 
   #progress(): void {
-    this.#progressWanted++;
-    this.#answerProgress();
+    if (this.#progressWanted === this.#context.limits.progressRequestsMax) return;
+    // An earlier request already waits for the hub.
+    if (++this.#progressWanted === 1) this.#answerProgress();
   }
 
   /** Answers progress requests once all watchers are at the same revision. */
@@ -233,6 +299,7 @@ export class WatchStream implements GrpcStreamHandlers {
   };
 
   #isSynced(): boolean {
+    if (this.#hub.isIdle) return true;
     for (const watcher of this.#watchers.values()) if (!this.#hub.isSynced(watcher)) return false;
     return true;
   }
@@ -270,6 +337,11 @@ export class WatchStream implements GrpcStreamHandlers {
 /** Keys cannot be empty, so the smallest key is one zero byte. */
 function rangeOf(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
   return keyRange(key.length === 0 ? new Uint8Array(1) : key, rangeEnd);
+}
+
+/** Approximate memory of a watcher. The hub's index keeps copies of its range. */
+function memoryOf({ from, to }: KeyRange): number {
+  return 1024 + 3 * (from.length + (to?.length ?? 0));
 }
 
 /** Upper bound on the size of an event's numbers and tags. */

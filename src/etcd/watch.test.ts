@@ -9,12 +9,13 @@ import { WatchStream } from './watch-stream.ts';
 
 const ZERO = new Uint8Array(1);
 const ALL = { key: new Uint8Array(0), range_end: ZERO };
+const ROOMY = { hold: () => true, release() {} };
 
 function open(world: WatchWorld, { wantsLeader = false, hub = new WatchHub(world.context) } = {}) {
   const stream = new TestStream();
-  const watch = new WatchStream(world.context, { hub, stream, wantsLeader });
+  const watch = new WatchStream(world.context, { hub, stream, wantsLeader, held: ROOMY });
   const send = (request: Parameters<typeof WATCH_REQUEST.encode>[0]): void =>
-    watch.onMessage(WATCH_REQUEST.encode(request));
+    watch.onRequest(WATCH_REQUEST.decode(WATCH_REQUEST.encode(request)), () => {});
   const create = (request: Draft<WatchCreateRequest>): void => send({ create_request: request });
   return { stream, watch, send, create };
 }

@@ -1,6 +1,7 @@
 import { Etcd3, EtcdLeaseInvalidError, type IOptions } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { createGrpcServer, unaryMethod } from '../grpc/index.ts';
+import { createGrpcServer } from '../grpc/index.ts';
+import { unaryMethod } from '../grpc/testing/methods.ts';
 import { silentLog } from '../io/index.ts';
 import { Prng } from '../lib/index.ts';
 import { openDoor } from '../server/doors/door.ts';

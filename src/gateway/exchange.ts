@@ -1,5 +1,8 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { commonNameOf, type GrpcConnection } from '../grpc/index.ts';
+import { Budget, commonNameOf, type GrpcConnection, type HeldBytes } from '../grpc/index.ts';
+import { type Clock, systemClock } from '../io/index.ts';
+import { Holding } from './holding.ts';
+import { GATEWAY_LIMITS } from './limits.ts';
 
 /** Event handlers of an exchange. */
 export interface HttpHandlers {
@@ -15,8 +18,11 @@ export interface HttpHandlers {
   onClosed(): void;
 }
 
-/** A request over HTTP and its answer. */
-export interface HttpExchange {
+/** Handlers that ignore the body, and discard an answer that the client does not read. */
+export const NOT_LISTENING: HttpHandlers = { onData() {}, onEnd() {}, onDrain() {}, onClosed() {} };
+
+/** A request over HTTP and its answer. Nothing is optional, so that no wrapper can omit a part. */
+export interface HttpExchange extends HeldBytes {
   readonly method: string;
   readonly url: string;
   /** Without the query. */
@@ -31,10 +37,13 @@ export interface HttpExchange {
   /** Sets the handlers. Call it once, in the turn in which the request arrived. */
   listen(handlers: HttpHandlers): void;
   /** Called for single-request methods. If the transport cannot end a body, one message does. */
-  expectOneMessage?(): void;
+  expectOneMessage(): void;
   respond(status: number, headers: Readonly<Record<string, string>>): void;
-  /** Writes one HTTP/1.1 chunk, which clients read as one message. The bytes must not change. */
-  write(bytes: Uint8Array): void;
+  /**
+   * Writes one HTTP/1.1 chunk. Clients read it as one message, unless `isContinued`. The bytes must
+   * not change.
+   */
+  write(bytes: Uint8Array, isContinued?: boolean): void;
   end(): void;
   /** Bytes written but not yet accepted by the connection. */
   readonly bufferedBytes: number;
@@ -44,12 +53,25 @@ export interface HttpExchange {
   destroy(): void;
 }
 
-/** A request of `node:http`. `stopping`: aborted when the server is to be closed. */
+/** The parts of a server that its exchanges on `node:http` share. */
+export interface ExchangeHost {
+  readonly clock: Clock;
+  /** Counts buffered input. */
+  readonly held: Budget;
+  /** Aborted when the server is to be closed. */
+  readonly stopping?: AbortSignal;
+}
+
+/** For servers that keep no request bodies. */
+const WITHOUT_BODIES: ExchangeHost = { clock: systemClock, held: new Budget(0) };
+
+/** A request of `node:http`. */
 export function nodeExchange(
   request: IncomingMessage,
   response: ServerResponse,
-  stopping?: AbortSignal,
+  { clock, held, stopping }: ExchangeHost = WITHOUT_BODIES,
 ): HttpExchange {
+  const holding = new Holding(held);
   const url = request.url ?? '';
   const query = url.indexOf('?');
   return {
@@ -65,7 +87,8 @@ export function nodeExchange(
       return typeof value === 'string' ? value : (value[0] ?? null);
     },
     listen(handlers) {
-      request.on('data', (bytes: Uint8Array) => handlers.onData(bytes));
+      const onData = (bytes: Uint8Array): void => handlers.onData(bytes);
+      request.on('data', onData);
       request.on('end', () => handlers.onEnd());
       // Every connection error leads to `close`. An answer may be written before that.
       request.on('error', () => response.destroy());
@@ -75,9 +98,14 @@ export function nodeExchange(
       stopping?.addEventListener('abort', onStopping);
       response.on('close', () => {
         stopping?.removeEventListener('abort', onStopping);
+        holding.close();
+        if (!request.complete) discardRest(request.off('data', onData), clock);
         handlers.onClosed();
       });
     },
+    hold: (bytes) => holding.hold(bytes),
+    release: (bytes) => holding.release(bytes),
+    expectOneMessage() {},
     respond: (status, headers) => void response.writeHead(status, headers),
     write: (bytes) => void response.write(bytes),
     end: () => void response.end(),
@@ -88,4 +116,18 @@ export function nodeExchange(
     resume: () => void request.resume(),
     destroy: () => void response.destroy(),
   };
+}
+
+/** Many clients read the answer only after they have sent everything, so some more is accepted. */
+function discardRest(request: IncomingMessage, clock: Clock): void {
+  const { socket } = request;
+  let bytesLeft: number = GATEWAY_LIMITS.discardedBytesMax;
+  const onData = (bytes: Uint8Array): void => {
+    bytesLeft -= bytes.length;
+    if (bytesLeft >= 0) return;
+    request.off('data', onData).pause();
+    const timer = clock.setTimer(GATEWAY_LIMITS.lingerMs, () => socket.destroy());
+    socket.once('close', () => timer.cancel());
+  };
+  request.on('data', onData).resume();
 }

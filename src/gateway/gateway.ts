@@ -1,19 +1,32 @@
-import { EMPTY_EXCHANGE, ETCD_EXCHANGES } from '../etcd/index.ts';
-import type { GrpcMethod } from '../grpc/index.ts';
+import type { GrpcError, GrpcMethod } from '../grpc/index.ts';
 import type { Clock } from '../io/index.ts';
-import type { HttpExchange } from './exchange.ts';
-import { GatewayCall } from './gateway-call.ts';
-import { GATEWAY_LIMITS, type GatewayLimits } from './limits.ts';
-import { ROUTES } from './routes.ts';
+import type { MessageType } from '../lib/index.ts';
+import { type HttpExchange, NOT_LISTENING } from './exchange.ts';
+import { JsonCall, type JsonFormat } from './json-call.ts';
+import { fromJson, JsonError, toJson } from './json-codec.ts';
+import { JsonWriter } from './json-writer.ts';
+import { GATEWAY_LIMITS } from './limits.ts';
+import { httpStatusOf, refusalBody, streamError } from './refusal.ts';
+
+/** Prefixes of the paths; older clients use the second one. */
+export const GATEWAY_PREFIXES = ['/v3/', '/v3beta/'] as const;
+
+/** A method that is also served as JSON. */
+export interface GatewayMethod {
+  /** `/package.Service/Method`. */
+  readonly path: string;
+  /** Its URLs, after one of GATEWAY_PREFIXES. */
+  readonly routes: readonly string[];
+  readonly request: MessageType<unknown>;
+  readonly response: MessageType<unknown>;
+  readonly method: GrpcMethod;
+}
 
 export interface GatewayOptions {
-  /** By path: `/package.Service/Method`. */
-  readonly methods: ReadonlyMap<string, GrpcMethod>;
+  readonly methods: readonly GatewayMethod[];
   readonly clock: Clock;
   /** Reports a bug: an exception other than GrpcError. */
-  readonly onDefect: (error: Error) => void;
-  /** Default GATEWAY_LIMITS. */
-  readonly limits?: Partial<GatewayLimits>;
+  readonly onDefect: (error: unknown) => void;
 }
 
 /** Serves `POST /v3/…`. */
@@ -21,22 +34,56 @@ export interface Gateway {
   handle(exchange: HttpExchange): void;
 }
 
-export function createGateway({ methods, clock, onDefect, limits }: GatewayOptions): Gateway {
-  const context = { clock, onDefect, limits: { ...GATEWAY_LIMITS, ...limits } };
+export function createGateway({ methods, clock, onDefect }: GatewayOptions): Gateway {
+  const byUrl = new Map(
+    methods.flatMap((each) => {
+      const served = { path: each.path, method: each.method, format: formatOf(each) };
+      const urls = GATEWAY_PREFIXES.flatMap((prefix) => each.routes.map((route) => prefix + route));
+      return urls.map((url) => [url, served] as const);
+    }),
+  );
   return {
     handle(exchange) {
-      const path = ROUTES.get(exchange.path);
-      const method = path === undefined ? undefined : methods.get(path);
-      if (path === undefined || method === undefined) return refuse(exchange, 404, 'Not Found');
+      const served = byUrl.get(exchange.path);
+      if (served === undefined) return refuse(exchange, 404, 'Not Found');
       if (exchange.method !== 'POST') return refuse(exchange, 405, 'Method Not Allowed');
       if (isOfAnotherSite(exchange)) return refuse(exchange, 403, 'Forbidden');
-      const types = ETCD_EXCHANGES.get(path) ?? EMPTY_EXCHANGE;
-      const call = new GatewayCall({ exchange, path, types, method, ...context });
+      const call = new JsonCall({ exchange, clock, onDefect, ...served });
       exchange.listen(call);
-      if (method.type !== 'bidi') exchange.expectOneMessage?.();
       call.start();
     },
   };
+}
+
+const HEADERS = { 'content-type': 'application/json', 'x-content-type-options': 'nosniff' };
+const { messageBytesMax } = GATEWAY_LIMITS;
+const TOO_LARGE = new JsonError(`the request is too large: at most ${messageBytesMax} bytes fit`);
+
+/** A method's messages as grpc-gateway writes them. */
+function formatOf({ request, response }: GatewayMethod): JsonFormat {
+  const jsonOf = (message: Uint8Array): object => toJson(response, response.decode(message));
+  return {
+    headers: HEADERS,
+    bytesMax: messageBytesMax,
+    tooLarge: TOO_LARGE,
+    request: ({ buffer, byteOffset, length }) => {
+      // An empty body is a request without fields.
+      const text = length === 0 ? '{}' : Buffer.from(buffer, byteOffset, length).toString();
+      return request.encode(fromJson(request, text));
+    },
+    answer: (message) => Buffer.from(JSON.stringify(jsonOf(message))),
+    largeAnswer: (length) => new JsonWriter(response, length),
+    line: (message) => jsonLine({ result: jsonOf(message) }),
+    refusal: (error: GrpcError) => ({
+      status: httpStatusOf(error),
+      body: Buffer.from(JSON.stringify(refusalBody(error))),
+    }),
+    lastLine: (error) => jsonLine(streamError(error)),
+  };
+}
+
+function jsonLine(value: object): Uint8Array {
+  return Buffer.from(`${JSON.stringify(value)}\n`);
 }
 
 /**
@@ -51,7 +98,7 @@ function isOfAnotherSite(exchange: HttpExchange): boolean {
 
 function refuse(exchange: HttpExchange, status: number, text: string): void {
   const body = Buffer.from(`${text}\n`);
-  exchange.listen({ onData() {}, onEnd() {}, onDrain() {}, onClosed() {} });
+  exchange.listen(NOT_LISTENING);
   exchange.respond(status, {
     'content-type': 'text/plain; charset=utf-8',
     'content-length': String(body.length),

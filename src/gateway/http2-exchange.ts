@@ -20,17 +20,16 @@ export function http2Exchange(stream: Http2Stream): HttpExchange {
     },
     listen(handlers) {
       stream.listen({
-        onData(bytes) {
-          // Request bytes count against the budget until the stream closes.
-          if (stream.hold(bytes.length)) handlers.onData(bytes);
-          else stream.reset('ENHANCE_YOUR_CALM');
-        },
+        onData: (bytes) => handlers.onData(bytes),
         onEnd: () => handlers.onEnd(),
         onDrain: () => handlers.onDrain(),
         onClosed: () => handlers.onClosed(),
         onStopping: () => handlers.onStopping?.(),
       });
     },
+    hold: (bytes) => stream.hold(bytes),
+    release: (bytes) => stream.release(bytes),
+    expectOneMessage() {},
     respond: (status, headers) =>
       stream.respond(headerList({ ':status': `${status}`, ...headers })),
     write(bytes) {

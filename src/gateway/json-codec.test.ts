@@ -2,7 +2,8 @@ import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
-import { ETCD_EXCHANGES, type MessageType } from '../etcd/index.ts';
+import type { MessageType } from '../lib/index.ts';
+import { JSON_ROWS } from '../server/calls/methods.ts';
 import { fromJson, JsonError, toJson } from './json-codec.ts';
 import { ENUMS, SIGNED_IDS, SMALL_INTEGERS } from './json-kinds.ts';
 
@@ -20,8 +21,7 @@ const collect = (type: MessageType<unknown>): void => {
   TYPES.set(type.name, type);
   for (const field of type.fields) if (field.message !== null) collect(field.message());
 };
-for (const { request, response } of ETCD_EXCHANGES.values())
-  for (const t of [request, response]) collect(t);
+for (const { request, response } of JSON_ROWS) for (const t of [request, response]) collect(t);
 for (const name of ['Empty', 'HeaderOnly']) TYPES.delete(name);
 
 function typeNamed(name: string): MessageType<unknown> {

@@ -1,4 +1,5 @@
-import type { MessageType } from '../etcd/index.ts';
+import { GrpcError } from '../grpc/index.ts';
+import type { MessageType } from '../lib/index.ts';
 import { ENUMS, SIGNED_IDS, SMALL_INTEGERS } from './json-kinds.ts';
 
 /*
@@ -10,9 +11,9 @@ import { ENUMS, SIGNED_IDS, SMALL_INTEGERS } from './json-kinds.ts';
 type Field = MessageType<unknown>['fields'][number];
 
 /** A malformed request. The text is shown to the client. */
-export class JsonError extends Error {
+export class JsonError extends GrpcError {
   constructor(message: string) {
-    super(message);
+    super('INVALID_ARGUMENT', message);
     this.name = 'JsonError';
   }
 }
@@ -81,7 +82,7 @@ export function fromJson(type: MessageType<unknown>, text: string): object {
 function parsed(text: string): unknown {
   try {
     const value: unknown = JSON.parse(text);
-    return LONG_INTEGER.test(text) ? JSON.parse(text.replace(TOKENS, exactToken)) : value;
+    return LONG_INTEGER.test(text) ? JSON.parse(withQuotedIntegers(text)) : value;
   } catch (cause) {
     if (!(cause instanceof SyntaxError)) throw cause;
     throw new JsonError('the request is not JSON');
@@ -90,11 +91,29 @@ function parsed(text: string): unknown {
 
 /** 2^53 has 16 digits. */
 const LONG_INTEGER = /[1-9]\d{15}/;
-/** Matches numbers and whole strings, so digits inside strings are skipped. */
-const TOKENS = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+const NUMBER = /-?\d[\d.eE+-]*/y;
 
-function exactToken(token: string): string {
-  return /^-?\d{16,}$/.test(token) ? `"${token}"` : token;
+/** The text must be JSON. A pattern for whole strings would backtrack at every escape. */
+function withQuotedIntegers(text: string): string {
+  const parts: string[] = [];
+  let from = 0;
+  let isInString = false;
+  for (let at = 0; at < text.length; at++) {
+    const character = text[at] as string;
+    if (character === '"') isInString = !isInString;
+    else if (character === '\\') at++;
+    else if (!isInString && character > ' ') {
+      NUMBER.lastIndex = at;
+      const [number] = NUMBER.exec(text) ?? [];
+      if (number === undefined) continue;
+      if (/^-?\d{16,}$/.test(number)) {
+        parts.push(text.slice(from, at), `"${number}"`);
+        from = at + number.length;
+      }
+      at += number.length - 1;
+    }
+  }
+  return parts.join('') + text.slice(from);
 }
 
 function messageIn(type: MessageType<unknown>, json: unknown, depth: number): object {
@@ -136,12 +155,19 @@ function valueIn(type: MessageType<unknown>, field: Field, value: unknown, depth
   }
 }
 
+const BASE64 = /^([\w+/-]*)=*$/;
+
 /** Accepts both base64 alphabets, with or without padding. */
 function bytesIn(type: MessageType<unknown>, field: Field, value: unknown): Uint8Array {
-  if (typeof value === 'string') {
-    const bytes = Buffer.from(value, 'base64');
-    const plain = value.replaceAll('-', '+').replaceAll('_', '/').replaceAll('=', '');
-    if (bytes.toString('base64').replaceAll('=', '') === plain) return new Uint8Array(bytes);
+  const [, digits] = (typeof value === 'string' && BASE64.exec(value)) || [];
+  if (digits !== undefined) {
+    // Node drops an incomplete last group, so that one is encoded again and compared.
+    const last = digits.slice(digits.length - (digits.length % 4));
+    const again = Buffer.from(last, 'base64').toString('base64url');
+    if (again === last.replaceAll('+', '-').replaceAll('/', '_')) {
+      const { buffer, byteOffset, length } = Buffer.from(digits, 'base64');
+      return new Uint8Array(buffer, byteOffset, length);
+    }
   }
   throw wrong(type, field, 'not base64');
 }

@@ -1,72 +1,99 @@
-import { JsonError } from './json-codec.ts';
+import { ByteQueue } from '../grpc/index.ts';
+import { concatBytes, EMPTY_BYTES } from '../lib/index.ts';
 
 const QUOTE = 0x22;
+const COMMA = 0x2c;
 const BACKSLASH = 0x5c;
-const OPEN = [0x7b, 0x5b];
-const CLOSE = [0x7d, 0x5d];
+/** `[` and `{` differ only in this bit, and so do `]` and `}`. */
+const CURLY = 0x20;
+const OPEN = 0x7b;
+const CLOSE = 0x7d;
+const ALL = Number.MAX_SAFE_INTEGER;
 
-/** Splits a byte stream into JSON objects by matching brackets. The parser validates them. */
+/**
+ * Splits a byte stream into JSON objects by matching brackets. The parser validates them. The
+ * splitter measures each object first, so that a costly one is refused without being parsed.
+ */
 export class JsonSplitter {
-  readonly #bytesMax: number;
-  #parts: Uint8Array[] = [];
-  #bytes = 0;
+  readonly #input = new ByteQueue();
+  /** The input that is scanned next. */
+  #chunk: Uint8Array = EMPTY_BYTES;
+  /** The beginning of the present object. */
+  readonly #scanned = new ByteQueue();
+  #values = 0;
   #depth = 0;
   #isInString = false;
   #isEscaped = false;
 
-  /** @param bytesMax the size limit of one object. */
-  constructor(bytesMax: number) {
-    this.#bytesMax = bytesMax;
+  /** Bytes of the present object so far. */
+  get bytes(): number {
+    return this.#scanned.length;
   }
 
-  /**
-   * Returns the objects that these bytes complete.
-   * @throws JsonError if an object is too large or the input is not an object.
-   */
-  push(bytes: Uint8Array): string[] {
-    const texts: string[] = [];
-    let start = 0;
-    for (let at = 0; at < bytes.length; at++) {
-      if (!this.#endsWith(bytes[at] as number)) continue;
-      this.#keep(bytes.subarray(start, at + 1));
-      texts.push(this.#take());
-      start = at + 1;
+  /** Members and list items of the present object so far, at all depths. */
+  get values(): number {
+    return this.#values;
+  }
+
+  /** Bytes that were pushed, and neither taken nor skipped as white space. */
+  get bufferedBytes(): number {
+    return this.#scanned.length + this.#chunk.length + this.#input.length;
+  }
+
+  /** The bytes must not change afterwards. */
+  push(bytes: Uint8Array): void {
+    this.#input.push(bytes);
+  }
+
+  /** Scans the input. True if the present object is complete: `take` it before the next scan. */
+  scan(): boolean {
+    for (;;) {
+      const whole = this.#chunk.length > 0 ? this.#chunk : this.#input.take(ALL);
+      if (whole === null) return false;
+      const chunk = this.#scanned.length === 0 ? withoutLeadingSpace(whole) : whole;
+      const end = this.#endIn(chunk);
+      this.#scanned.push(chunk.subarray(0, end ?? chunk.length));
+      this.#chunk = end === null ? EMPTY_BYTES : chunk.subarray(end);
+      if (end !== null) return true;
     }
-    this.#keep(bytes.subarray(start));
-    return texts;
   }
 
-  /** The remaining input: whitespace or an incomplete object. */
-  rest(): string {
-    return this.#take().trim();
-  }
-
-  #endsWith(byte: number): boolean {
-    if (this.#isInString) {
-      if (this.#isEscaped) this.#isEscaped = false;
-      else if (byte === BACKSLASH) this.#isEscaped = true;
-      else if (byte === QUOTE) this.#isInString = false;
-      return false;
+  /** The present object, even if it is incomplete. Empty if none has begun. */
+  take(): Uint8Array {
+    const parts: Uint8Array[] = [];
+    for (let part = this.#scanned.take(ALL); part !== null; part = this.#scanned.take(ALL)) {
+      parts.push(part);
     }
-    if (byte === QUOTE) this.#isInString = true;
-    else if (OPEN.includes(byte)) this.#depth++;
-    else if (CLOSE.includes(byte)) return --this.#depth <= 0;
-    return false;
-  }
-
-  #keep(bytes: Uint8Array): void {
-    if (bytes.length === 0) return;
-    this.#bytes += bytes.length;
-    if (this.#bytes > this.#bytesMax)
-      throw new JsonError(`the request is too large: at most ${this.#bytesMax} bytes fit`);
-    this.#parts.push(bytes);
-  }
-
-  #take(): string {
-    const text = Buffer.concat(this.#parts).toString('utf8');
-    this.#parts = [];
-    this.#bytes = 0;
+    this.#values = 0;
     this.#depth = 0;
-    return text;
+    return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
   }
+
+  /** The offset after the present object; null if it continues in a later chunk. */
+  #endIn(chunk: Uint8Array): number | null {
+    for (let at = 0; at < chunk.length; at++) {
+      const byte = chunk[at] as number;
+      if (this.#isInString) {
+        if (this.#isEscaped) this.#isEscaped = false;
+        else if (byte === BACKSLASH) this.#isEscaped = true;
+        else if (byte === QUOTE) this.#isInString = false;
+      } else if (byte === QUOTE) this.#isInString = true;
+      else if (byte === COMMA) this.#values++;
+      else if ((byte | CURLY) === OPEN) {
+        this.#values++;
+        this.#depth++;
+      } else if ((byte | CURLY) === CLOSE && --this.#depth <= 0) return at + 1;
+    }
+    return null;
+  }
+}
+
+function withoutLeadingSpace(bytes: Uint8Array): Uint8Array {
+  let at = 0;
+  while (at < bytes.length && isSpace(bytes[at] as number)) at++;
+  return bytes.subarray(at);
+}
+
+function isSpace(byte: number): boolean {
+  return byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09;
 }

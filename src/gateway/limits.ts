@@ -3,10 +3,15 @@ import { API_LIMITS } from '../api/index.ts';
 export const GATEWAY_LIMITS = {
   /** Size of one JSON value in a request. Base64 needs four bytes for every three. */
   messageBytesMax: Math.ceil(((API_LIMITS.requestBytesMax + 512 * 1024) * 4) / 3),
-  /** Size of one answer before conversion to JSON, which needs several times the memory. */
-  answerBytesMax: 64 * 1024 * 1024,
+  /** Unread answer bytes at which a call waits for its client. Above a socket's high-water mark. */
+  unreadBytesHigh: 256 * 1024,
   /** Unread answer bytes of a client. Above this, its stream is aborted. */
   unreadBytesMax: 16 * 1024 * 1024,
+  /** Bytes that are discarded after an answer, so that a client that still sends can read it. */
+  discardedBytesMax: 16 * 1024 * 1024,
+  /** The connection of a finished call is closed after this time if its client does not stop. */
+  lingerMs: 2_000,
+  /** WebSocket frames without message bytes, per `floodWindowMs`: pings, pongs and empty ones. */
+  idleFramesMax: 1_000,
+  floodWindowMs: 5_000,
 } as const;
-
-export type GatewayLimits = { readonly [Name in keyof typeof GATEWAY_LIMITS]: number };

@@ -1,5 +1,4 @@
-import { GRPC_STATUS, GrpcError } from '../grpc/index.ts';
-import { JsonError } from './json-codec.ts';
+import { GRPC_STATUS, type GrpcError } from '../grpc/index.ts';
 
 /** HTTP status of a gRPC status, as etcd's gateway maps them since 3.5. */
 const HTTP_STATUS: ReadonlyMap<number, number> = new Map([
@@ -51,10 +50,3 @@ const TEXTS: Readonly<Record<number, string>> = {
   503: 'Service Unavailable',
   504: 'Gateway Timeout',
 };
-
-/** The error to send to the client. Null for a bug, whose details stay private. */
-export function toldError(error: unknown): GrpcError | null {
-  if (error instanceof GrpcError) return error;
-  if (error instanceof JsonError) return new GrpcError('INVALID_ARGUMENT', error.message);
-  return null;
-}

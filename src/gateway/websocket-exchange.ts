@@ -1,11 +1,13 @@
 import { createHash } from 'node:crypto';
 import { type IncomingMessage, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { commonNameOf, type GrpcConnection } from '../grpc/index.ts';
-import type { HttpExchange, HttpHandlers } from './exchange.ts';
+import { commonNameOf, GRPC_LIMITS, type GrpcConnection } from '../grpc/index.ts';
+import type { ExchangeHost, HttpExchange, HttpHandlers } from './exchange.ts';
+import { Holding } from './holding.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import {
   CLOSE,
+  type CloseCode,
   closeFrame,
   FrameReader,
   pongFrame,
@@ -27,6 +29,11 @@ export interface UpgradeRequest {
   readonly head: Uint8Array;
 }
 
+export interface WebSocketHost extends ExchangeHost {
+  /** Reports a bug, which has ended its connection. */
+  readonly onDefect: (error: unknown) => void;
+}
+
 /**
  * Serves a call over a WebSocket, as etcd's gateway does. Each client message is part of the
  * request body, and each answer line is a message. If `handle` refuses the request before it
@@ -35,9 +42,9 @@ export interface UpgradeRequest {
 export function serveWebSocket(
   { request, socket, head }: UpgradeRequest,
   handle: (exchange: HttpExchange) => void,
-  stopping?: AbortSignal,
+  host: WebSocketHost,
 ): void {
-  const exchange = new WebSocketExchange(request, socket, stopping);
+  const exchange = new WebSocketExchange(request, socket, host);
   const key = exchange.header('sec-websocket-key');
   if (key === null || exchange.header('sec-websocket-version') !== VERSION) {
     exchange.respond(426, { 'sec-websocket-version': VERSION, upgrade: 'websocket' });
@@ -61,16 +68,25 @@ class WebSocketExchange implements HttpExchange {
   readonly commonName: string | null;
   readonly #request: IncomingMessage;
   readonly #socket: Duplex;
-  readonly #stopping: AbortSignal | undefined;
+  readonly #host: WebSocketHost;
+  readonly #holding: Holding;
   readonly #frames = new FrameReader(GATEWAY_LIMITS.messageBytesMax);
   #state: 'asked' | 'open' | 'refused' | 'closed' = 'asked';
   #handlers: HttpHandlers | null = null;
   #isOneMessage = false;
+  /** The last frame that was sent does not end its message. */
+  #isContinuing = false;
+  /** Frames without message bytes that the client has sent since `sinceMs`. */
+  #idle = { frames: 0, sinceMs: Number.NEGATIVE_INFINITY };
+  /** The last ping that came while the client did not read. */
+  #unansweredPing: Uint8Array | null = null;
+  #discardedBytes = 0;
 
-  constructor(request: IncomingMessage, socket: Duplex, stopping: AbortSignal | undefined) {
+  constructor(request: IncomingMessage, socket: Duplex, host: WebSocketHost) {
     this.#request = request;
     this.#socket = socket;
-    this.#stopping = stopping;
+    this.#host = host;
+    this.#holding = new Holding(host.held);
     this.url = request.url ?? '';
     this.path = this.url.split('?', 1)[0] ?? '';
     this.remote = request.socket.remoteAddress ?? '';
@@ -86,14 +102,26 @@ class WebSocketExchange implements HttpExchange {
   listen(handlers: HttpHandlers): void {
     this.#handlers = handlers;
     const onStopping = (): void => handlers.onStopping?.();
-    this.#stopping?.addEventListener('abort', onStopping);
-    this.#socket.on('drain', () => handlers.onDrain());
+    this.#host.stopping?.addEventListener('abort', onStopping);
+    this.#socket.on('drain', () => {
+      if (this.#unansweredPing !== null) this.#answerPing(this.#unansweredPing);
+      handlers.onDrain();
+    });
     // Every connection error is followed by `close`.
     this.#socket.on('error', () => this.#socket.destroy());
     this.#socket.on('close', () => {
-      this.#stopping?.removeEventListener('abort', onStopping);
+      this.#host.stopping?.removeEventListener('abort', onStopping);
+      this.#holding.close();
       handlers.onClosed();
     });
+  }
+
+  hold(bytes: number): boolean {
+    return this.#holding.hold(bytes);
+  }
+
+  release(bytes: number): void {
+    this.#holding.release(bytes);
   }
 
   /** The client cannot end its request, so the first message is the whole body. */
@@ -109,31 +137,53 @@ class WebSocketExchange implements HttpExchange {
         `sec-websocket-accept: ${accept}\r\n\r\n`,
     );
     this.#socket.on('data', (bytes: Uint8Array) => this.#receive(bytes));
-    this.#socket.on('end', () => this.#socket.end());
+    this.#socket.on('end', () => this.#finish());
     if (head.length > 0) this.#receive(head);
   }
 
   #receive(bytes: Uint8Array): void {
+    if (this.#state !== 'open') return this.#discard(bytes);
     try {
-      for (const event of this.#frames.push(bytes)) this.#take(event);
+      for (const event of this.#frames.push(bytes)) {
+        if (this.#state !== 'open') return;
+        this.#take(event);
+      }
     } catch (error) {
-      if (!(error instanceof SocketError)) throw error;
-      this.#socket.end(closeFrame(error.code));
+      if (error instanceof SocketError) return this.#close(error.code);
+      this.destroy();
+      this.#host.onDefect(error);
     }
   }
 
+  #discard({ length }: Uint8Array): void {
+    this.#discardedBytes += length;
+    if (this.#discardedBytes > GATEWAY_LIMITS.discardedBytesMax) this.#socket.pause();
+  }
+
   #take(event: SocketEvent): void {
-    if (this.#state !== 'open') return;
-    switch (event.type) {
-      case 'ping':
-        this.#socket.write(pongFrame(event.bytes));
-        return;
-      case 'close':
-        return this.end();
-      case 'message':
-        this.#handlers?.onData(event.bytes);
-        if (this.#isOneMessage) this.#handlers?.onEnd();
-    }
+    if (event.type !== 'data' || event.bytes.length === 0) this.#countIdleFrame();
+    if (event.type === 'close') this.end();
+    if (event.type === 'ping') this.#answerPing(event.bytes);
+    if (event.type !== 'data') return;
+    this.#handlers?.onData(event.bytes);
+    if (event.isLast && this.#isOneMessage) this.#handlers?.onEnd();
+    // Some clients end every message with an empty frame.
+    if (event.bytes.length > 0) this.#idle.frames = Math.max(0, this.#idle.frames - 1);
+  }
+
+  /** @throws SocketError in a flood. */
+  #countIdleFrame(): void {
+    const { idleFramesMax, floodWindowMs } = GATEWAY_LIMITS;
+    const nowMs = this.#host.clock.nowMs();
+    if (nowMs - this.#idle.sinceMs > floodWindowMs) this.#idle = { frames: 0, sinceMs: nowMs };
+    if (++this.#idle.frames > idleFramesMax) throw new SocketError(CLOSE.policy, 'flood of frames');
+  }
+
+  /** While the client does not read, only its last ping is answered (section 5.5.3). */
+  #answerPing(payload: Uint8Array): void {
+    const mayWrite = this.#state === 'open' && !this.#socket.writableNeedDrain;
+    this.#unansweredPing = mayWrite ? null : payload;
+    if (mayWrite) this.#socket.write(pongFrame(payload));
   }
 
   respond(status: number, headers: Readonly<Record<string, string>>): void {
@@ -145,20 +195,37 @@ class WebSocketExchange implements HttpExchange {
     this.#socket.write(`HTTP/1.1 ${status} ${STATUS_CODES[status]}\r\n${lines.join('')}\r\n`);
   }
 
-  write(bytes: Uint8Array): void {
+  write(bytes: Uint8Array, isContinued = false): void {
     if (this.#state === 'refused') this.#socket.write(bytes);
     if (this.#state !== 'open') return;
-    const isLine = bytes.at(-1) === NEWLINE;
-    this.#socket.write(textFrame(isLine ? bytes.subarray(0, -1) : bytes));
+    const text = bytes.at(-1) === NEWLINE ? bytes.subarray(0, -1) : bytes;
+    this.#socket.write(textFrame(text, { isFirst: !this.#isContinuing, isLast: !isContinued }));
+    this.#isContinuing = isContinued;
   }
 
   end(): void {
-    if (this.#state === 'open') {
-      const isStopping = this.#stopping?.aborted === true;
-      this.#socket.write(closeFrame(isStopping ? CLOSE.goingAway : CLOSE.normal));
-    }
+    this.#close(this.#host.stopping?.aborted === true ? CLOSE.goingAway : CLOSE.normal);
+  }
+
+  #close(code: CloseCode): void {
+    if (this.#state === 'open') this.#socket.write(closeFrame(code));
+    this.#finish();
+  }
+
+  /** The client gets time to read the rest and to close its side. */
+  #finish(): void {
+    if (this.#state === 'closed') return;
     this.#state = 'closed';
-    this.#socket.end();
+    const socket = this.#socket;
+    if (socket.destroyed) return;
+    const { clock } = this.#host;
+    let timer = clock.setTimer(GRPC_LIMITS.answerStallMs, () => socket.destroy());
+    socket.once('close', () => timer.cancel());
+    socket.end(() => {
+      timer.cancel();
+      if (!socket.destroyed)
+        timer = clock.setTimer(GATEWAY_LIMITS.lingerMs, () => socket.destroy());
+    });
   }
 
   get bufferedBytes(): number {

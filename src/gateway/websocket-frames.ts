@@ -1,4 +1,4 @@
-import { concatBytes } from '../lib/index.ts';
+import { briefBytes, concatBytes, EMPTY_BYTES } from '../lib/index.ts';
 
 /*
  * The subset of WebSocket framing (RFC 6455, section 5) that a text server needs. No extension is
@@ -10,6 +10,7 @@ import { concatBytes } from '../lib/index.ts';
  */
 
 const KIND = { continuation: 0, text: 1, binary: 2, close: 8, ping: 9, pong: 10 } as const;
+const KINDS: readonly number[] = Object.values(KIND);
 
 const FINAL = 0x80;
 const RESERVED = 0x70;
@@ -22,14 +23,21 @@ const MASK_BYTES = 4;
 const CONTROL_BYTES_MAX = 125;
 
 /** Why a connection is closed (section 7.4.1). */
-export const CLOSE = { normal: 1000, goingAway: 1001, protocol: 1002, tooLarge: 1009 } as const;
+export const CLOSE = {
+  normal: 1000,
+  goingAway: 1001,
+  protocol: 1002,
+  policy: 1008,
+  tooLarge: 1009,
+} as const;
 
 export type CloseCode = (typeof CLOSE)[keyof typeof CLOSE];
 
-/** A message or control frame from the client. */
+/** What the client has sent. A message comes in pieces, and the last one may be empty. */
 export type SocketEvent =
-  | { readonly type: 'message' | 'ping'; readonly bytes: Uint8Array }
-  | { readonly type: 'close' };
+  | { readonly type: 'data'; readonly bytes: Uint8Array; readonly isLast: boolean }
+  | { readonly type: 'ping'; readonly bytes: Uint8Array }
+  | { readonly type: 'pong' | 'close' };
 
 /** The client broke the protocol, or a limit. */
 export class SocketError extends Error {
@@ -42,110 +50,107 @@ export class SocketError extends Error {
   }
 }
 
-/** Cuts the bytes of a client into messages, however they arrive. */
+/** Longest frame header: two bytes, a u64 and the mask. */
+const HEAD_BYTES_MAX = 14;
+
+/** A frame whose header has been read. */
+interface Frame {
+  readonly kind: number;
+  readonly isFinal: boolean;
+  readonly mask: Uint8Array;
+  readonly length: number;
+  /** Payload bytes read so far. */
+  at: number;
+}
+
+/** Turns the bytes of a client into events. It keeps no message bytes, however they arrive. */
 export class FrameReader {
   readonly #messageBytesMax: number;
-  /** Bytes of an incomplete frame. */
-  #rest: Uint8Array[] = [];
-  #restBytes = 0;
-  /** Parsing waits until this many bytes have arrived. */
-  #neededBytes = 0;
-  /** Fragments of the current message; null between messages. */
-  #parts: Uint8Array[] | null = null;
-  #bytes = 0;
+  /** The beginning of a header, or of a control frame's payload. */
+  #rest: Uint8Array = EMPTY_BYTES;
+  #frame: Frame | null = null;
+  /** Bytes of the present message, including its present frame; null between messages. */
+  #messageBytes: number | null = null;
 
   constructor(messageBytesMax: number) {
     this.#messageBytesMax = messageBytesMax;
   }
 
-  /** @throws SocketError */
+  /** @throws SocketError. The reader is unusable afterwards. */
   *push(bytes: Uint8Array): Generator<SocketEvent, void, undefined> {
-    this.#rest.push(bytes.slice());
-    this.#restBytes += bytes.length;
-    if (this.#restBytes < this.#neededBytes) return;
-    const input = concatBytes(this.#rest);
+    const input = this.#rest.length === 0 ? bytes : concatBytes([this.#rest, bytes]);
     let at = 0;
-    let frame = this.#frameAt(input, at);
-    while (typeof frame === 'object') {
-      at = frame.end;
-      const event = this.#take(frame);
-      if (event !== null) yield event;
-      frame = this.#frameAt(input, at);
+    for (;;) {
+      if (this.#frame === null) at += this.#readHead(input.subarray(at, at + HEAD_BYTES_MAX));
+      const frame = this.#frame;
+      if (frame === null) break;
+      const length = Math.min(frame.length - frame.at, input.length - at);
+      const isWhole = frame.at + length === frame.length;
+      if (!isWhole && (length === 0 || frame.kind >= KIND.close)) break;
+      const payload = unmasked(input.subarray(at, at + length), frame);
+      at += length;
+      frame.at += length;
+      if (isWhole) this.#frame = null;
+      yield eventOf(frame, payload, isWhole);
     }
-    this.#neededBytes = frame - at;
-    this.#rest = [input.subarray(at)];
-    this.#restBytes = input.length - at;
+    this.#rest = new Uint8Array(input.subarray(at));
   }
 
-  /** Returns the frame or, if it is incomplete, the minimum input length needed. */
-  #frameAt(input: Uint8Array, start: number): Frame | number {
-    const [first, second] = [input[start], input[start + 1]];
-    if (first === undefined || second === undefined) return start + 2;
+  /** Returns the header's length, or 0 if it is incomplete. */
+  #readHead(input: Uint8Array): number {
+    const [first, second] = [input[0], input[1]];
+    if (first === undefined || second === undefined) return 0;
     if ((first & RESERVED) !== 0) throw new SocketError(CLOSE.protocol, 'unknown extension');
     if ((second & MASKED) === 0) throw new SocketError(CLOSE.protocol, 'frame is not masked');
-    const view = new DataView(input.buffer, input.byteOffset, input.byteLength);
-    let length = second & LENGTH;
-    let at = start + 2;
-    const lengthBytes = length === LENGTH_16 ? 2 : length === LENGTH_64 ? 8 : 0;
-    if (input.length < at + lengthBytes) return at + lengthBytes;
-    if (lengthBytes === 2) length = view.getUint16(at);
-    if (lengthBytes === 8) length = Number(view.getBigUint64(at));
-    at += lengthBytes;
-    const isControl = (first & 0x08) !== 0;
-    if (isControl && (length > CONTROL_BYTES_MAX || (first & FINAL) === 0)) {
+    const short = second & LENGTH;
+    const maskAt = 2 + (short === LENGTH_16 ? 2 : short === LENGTH_64 ? 8 : 0);
+    if (input.length < maskAt + MASK_BYTES) return 0;
+    let length = maskAt === 2 ? short : 0;
+    for (let at = 2; at < maskAt; at++) length = length * 256 + (input[at] as number);
+    const mask = input.subarray(maskAt, maskAt + MASK_BYTES);
+    this.#frame = { kind: first & 0x0f, isFinal: (first & FINAL) !== 0, mask, length, at: 0 };
+    this.#check(this.#frame);
+    return maskAt + MASK_BYTES;
+  }
+
+  #check({ kind, isFinal, length }: Frame): void {
+    if (!KINDS.includes(kind)) {
+      throw new SocketError(CLOSE.protocol, `unknown frame opcode ${kind}`);
+    }
+    if (kind >= KIND.close) {
+      if (isFinal && length <= CONTROL_BYTES_MAX) return;
       throw new SocketError(CLOSE.protocol, 'control frame is fragmented or too long');
     }
-    if (!isControl && this.#bytes + length > this.#messageBytesMax) {
+    if ((kind === KIND.continuation) !== (this.#messageBytes !== null)) {
+      throw new SocketError(CLOSE.protocol, 'message fragments are out of order');
+    }
+    const bytes = (this.#messageBytes ?? 0) + length;
+    if (bytes > this.#messageBytesMax) {
       const text = `a message is larger than ${this.#messageBytesMax} bytes`;
       throw new SocketError(CLOSE.tooLarge, text);
     }
-    const end = at + MASK_BYTES + length;
-    if (input.length < end) return end;
-    const payload = input.slice(at + MASK_BYTES, end);
-    for (let i = 0; i < length; i++) {
-      payload[i] = (payload[i] as number) ^ (input[at + (i & 3)] as number);
-    }
-    return { kind: first & 0x0f, isFinal: (first & FINAL) !== 0, payload, end };
-  }
-
-  #take({ kind, isFinal, payload }: Frame): SocketEvent | null {
-    switch (kind) {
-      case KIND.close:
-        return { type: 'close' };
-      case KIND.ping:
-        return { type: 'ping', bytes: payload };
-      case KIND.pong:
-        return null;
-      case KIND.text:
-      case KIND.binary:
-      case KIND.continuation:
-        break;
-      default:
-        throw new SocketError(CLOSE.protocol, `unknown frame opcode ${kind}`);
-    }
-    if ((kind === KIND.continuation) !== (this.#parts !== null)) {
-      throw new SocketError(CLOSE.protocol, 'message fragments are out of order');
-    }
-    const parts = this.#parts ?? [];
-    parts.push(payload);
-    this.#bytes += payload.length;
-    this.#parts = isFinal ? null : parts;
-    if (!isFinal) return null;
-    this.#bytes = 0;
-    return { type: 'message', bytes: concatBytes(parts) };
+    this.#messageBytes = isFinal ? null : bytes;
   }
 }
 
-interface Frame {
-  readonly kind: number;
-  readonly isFinal: boolean;
-  readonly payload: Uint8Array;
-  /** Offset of the next frame. */
-  readonly end: number;
+function unmasked(bytes: Uint8Array, { mask, at }: Frame): Uint8Array {
+  const payload = briefBytes(bytes.length);
+  for (let i = 0; i < bytes.length; i++) {
+    payload[i] = (bytes[i] as number) ^ (mask[(at + i) & 3] as number);
+  }
+  return payload;
 }
 
-export function textFrame(text: Uint8Array): Uint8Array {
-  return frame(KIND.text, text);
+function eventOf({ kind, isFinal }: Frame, bytes: Uint8Array, isWhole: boolean): SocketEvent {
+  if (kind === KIND.close) return { type: 'close' };
+  if (kind === KIND.pong) return { type: 'pong' };
+  if (kind === KIND.ping) return { type: 'ping', bytes };
+  return { type: 'data', bytes, isLast: isFinal && isWhole };
+}
+
+/** A whole message, or one of its fragments. */
+export function textFrame(text: Uint8Array, { isFirst = true, isLast = true } = {}): Uint8Array {
+  return frame(isFirst ? KIND.text : KIND.continuation, text, isLast);
 }
 
 export function pongFrame(payload: Uint8Array): Uint8Array {
@@ -156,12 +161,12 @@ export function closeFrame(code: CloseCode): Uint8Array {
   return frame(KIND.close, Uint8Array.of(code >> 8, code));
 }
 
-function frame(kind: number, payload: Uint8Array): Uint8Array {
+function frame(kind: number, payload: Uint8Array, isFinal = true): Uint8Array {
   const { length } = payload;
   const lengthBytes = length < LENGTH_16 ? 0 : length < 2 ** 16 ? 2 : 8;
   const bytes = new Uint8Array(2 + lengthBytes + length);
   const view = new DataView(bytes.buffer);
-  bytes[0] = FINAL | kind;
+  bytes[0] = isFinal ? FINAL | kind : kind;
   bytes[1] = lengthBytes === 0 ? length : lengthBytes === 2 ? LENGTH_16 : LENGTH_64;
   if (lengthBytes === 2) view.setUint16(2, length);
   if (lengthBytes === 8) view.setBigUint64(2, BigInt(length));

@@ -30,8 +30,13 @@ describe('frames', () => {
         for (let at = 0; at < bytes.length; at += cut) {
           events.push(...reader.push(bytes.subarray(at, at + cut)));
         }
-        const texts = events.map((event) => 'bytes' in event && utf8String(event.bytes));
-        expect(texts).toEqual(sent);
+        const messages: Uint8Array[][] = [[]];
+        for (const event of events) {
+          if (event.type !== 'data') throw new Error(`unexpected ${event.type}`);
+          messages.at(-1)?.push(event.bytes);
+          if (event.isLast) messages.push([]);
+        }
+        expect(messages.map((parts) => utf8String(concatBytes(parts)))).toEqual([...sent, '']);
       }),
       { numRuns: 30 },
     );

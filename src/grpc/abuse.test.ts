@@ -5,7 +5,6 @@ import { type Log, silentLog } from '../io/index.ts';
 import { concatBytes, hex, Prng } from '../lib/index.ts';
 import { type ErrorName, PREFACE } from './http2/protocol.ts';
 import { createGrpcServer, type GrpcMethod, type GrpcServer } from './index.ts';
-import { unaryMethod } from './method-adapters.ts';
 import { TestClient } from './testing/client.ts';
 import {
   errorAt,
@@ -16,6 +15,7 @@ import {
   message,
   request,
 } from './testing/frames.ts';
+import { unaryMethod } from './testing/methods.ts';
 
 /*
  * Misbehaving clients on raw sockets. The server must still serve after each one.
@@ -58,7 +58,7 @@ beforeEach(async () => {
       settingsMax: 10,
       resetsMax: 50,
     },
-    onDefect: (error) => warnings.push(`defect ${error.message}`),
+    onDefect: (error) => warnings.push(`defect ${error}`),
   });
   const listener = createServer((socket) => grpc.handleSocket(socket));
   listener.listen(0, '127.0.0.1');

@@ -1,5 +1,6 @@
 import type { Clock, Log, Timer } from '../io/index.ts';
 import {
+  headerValue,
   isGrpcContentType,
   metadataBytes,
   parseTimeoutMs,
@@ -9,21 +10,24 @@ import {
   trailersOnly,
 } from './headers.ts';
 import type { Http2Stream, StreamHandlers } from './http2/index.ts';
-import type { Inflater } from './inflater.ts';
+import { declaredBytes, type Inflater, inflatesTooFar } from './inflater.ts';
 import { LargeAnswer } from './large-answer.ts';
 import type { GrpcLimits } from './limits.ts';
-import { MessageReader, writePrefix } from './message-reader.ts';
+import {
+  MessageReader,
+  type MessageReceiver,
+  messagePrefix,
+  writePrefix,
+} from './message-reader.ts';
 import type {
   GrpcCall,
   GrpcConnection,
-  GrpcMethod,
   GrpcReply,
   GrpcStream,
   GrpcStreamHandlers,
   MessageSource,
 } from './method.ts';
-import { clientStreamHandlers, serverStreamHandlers, UnaryHandlers } from './method-adapters.ts';
-import { GRPC_STATUS, GrpcError } from './status.ts';
+import { GRPC_STATUS, GrpcError, INTERNAL_ERROR, NO_ROOM } from './status.ts';
 import type { CallCounter, CountedMethod } from './tally.ts';
 
 /** State shared by all calls of a server. */
@@ -34,7 +38,7 @@ export interface CallContext {
   readonly log: Log;
   readonly inflater: Inflater;
   /** Reports a bug: a method failed with an error other than GrpcError. */
-  readonly onDefect: (error: Error) => void;
+  readonly onDefect: (error: unknown) => void;
 }
 
 const NO_HANDLERS: GrpcStreamHandlers = {
@@ -55,7 +59,9 @@ const PREFIX = new Uint8Array(5);
  *
  * and whatever the client does (reset, garbage, silence) leads to `onClosed`, once.
  */
-export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandlers {
+export class ServerCall
+  implements GrpcCall, GrpcStream, GrpcReply, StreamHandlers, MessageReceiver
+{
   timeoutMs: number | null = null;
   readonly #stream: Http2Stream;
   readonly #context: CallContext;
@@ -82,7 +88,7 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
   constructor(stream: Http2Stream, context: CallContext) {
     this.#stream = stream;
     this.#context = context;
-    this.#reader = new MessageReader(context.limits.messageBytesMax, stream);
+    this.#reader = new MessageReader(context.limits.messageBytesMax, this);
   }
 
   get path(): string {
@@ -115,7 +121,7 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
       this.#startDeadline();
       this.#counter = counted.counter;
       this.#counter.started++;
-      this.#handlers = this.#open(counted.method);
+      this.#handlers = counted.method.open(this, this);
     } catch (error) {
       this.fail(error);
     }
@@ -136,7 +142,20 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
   }
 
   setHeader(name: string, value: string): void {
-    this.#headers = { ...this.#headers, [name]: value };
+    const text = headerValue(value);
+    if (text !== null) this.#headers = { ...this.#headers, [name]: text };
+  }
+
+  hold(bytes: number): boolean {
+    return this.#stream.hold(bytes);
+  }
+
+  release(bytes: number): void {
+    this.#stream.release(bytes);
+  }
+
+  onLength(bytes: number): void {
+    this.#handlers.onSize?.(bytes, 0);
   }
 
   get isOver(): boolean {
@@ -214,7 +233,8 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
       this.#counter?.send(source.length);
       this.end(null);
     };
-    this.#large = new LargeAnswer({ source, stream: this.#stream, clock, limits, onOver });
+    const prefix = messagePrefix(source.length);
+    this.#large = new LargeAnswer({ source, prefix, sink: this.#stream, clock, limits, onOver });
     this.#large.pump();
   }
 
@@ -254,7 +274,7 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
       this.#reader.end();
       this.#handlers.onEnd();
     } catch (error) {
-      this.fail(error);
+      this.#refuseInput(error);
     }
   }
 
@@ -276,14 +296,19 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
     this.#large = null;
     if (this.#response !== 'ended') this.#conclude(GRPC_STATUS.CANCELLED);
     this.#controller?.abort();
-    // A unary method has nothing to clean up.
-    if (this.#handlers instanceof UnaryHandlers) return;
-    // Deferred, so the method is not re-entered from its own call, such as `end`.
-    process.nextTick(() => {
-      const handlers = this.#handlers;
-      this.#handlers = NO_HANDLERS;
-      this.#guard(() => handlers.onClosed());
-    });
+    // A stream's method must not be re-entered from its own call, such as `end`.
+    if (this.#counter?.type === 'unary') this.#tellClosed();
+    else process.nextTick(() => this.#tellClosed());
+  }
+
+  #tellClosed(): void {
+    const handlers = this.#handlers;
+    this.#handlers = NO_HANDLERS;
+    try {
+      handlers.onClosed();
+    } catch (error) {
+      this.fail(error);
+    }
   }
 
   #refuse(list: (typeof REFUSALS)[keyof typeof REFUSALS]): void {
@@ -307,19 +332,6 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
     });
   }
 
-  #open(method: GrpcMethod): GrpcStreamHandlers {
-    switch (method.type) {
-      case 'unary':
-        return new UnaryHandlers(method, this);
-      case 'clientStream':
-        return clientStreamHandlers(method, this);
-      case 'serverStream':
-        return serverStreamHandlers(method, this);
-      case 'bidi':
-        return method.open(this, this);
-    }
-  }
-
   #readMessages(): void {
     try {
       while (!this.#isPaused && !this.#isInflating && this.#response !== 'ended') {
@@ -329,8 +341,13 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
         else this.#deliver(message);
       }
     } catch (error) {
-      this.fail(error);
+      this.#refuseInput(error);
     }
+  }
+
+  #refuseInput(error: unknown): void {
+    if (error instanceof GrpcError) this.#guard(() => this.#handlers.onRefused?.(error));
+    this.fail(error);
   }
 
   /** Hands a message to the method. */
@@ -348,16 +365,19 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
       if (isNamed) throw new GrpcError('UNIMPLEMENTED', 'messages may be compressed by gzip only');
       throw new GrpcError('INTERNAL', 'compressed message without grpc-encoding');
     }
-    if (!this.#stream.hold(message.length)) {
-      throw new GrpcError('RESOURCE_EXHAUSTED', 'too many unfinished messages on this connection');
-    }
+    const bytes = declaredBytes(message);
+    const { messageBytesMax } = this.#context.limits;
+    if (bytes > messageBytesMax) throw inflatesTooFar(messageBytesMax);
+    this.onLength(bytes);
+    if (this.#response === 'ended') return;
+    if (!this.hold(message.length + bytes)) throw NO_ROOM;
     this.#isInflating = true;
     this.#stream.pause();
     this.#context.inflater.inflate(message, (result) => {
-      this.#stream.release(message.length);
+      this.release(message.length + bytes);
       this.#isInflating = false;
       if (this.#response === 'ended') return;
-      if (result instanceof GrpcError) this.end(result);
+      if (result instanceof GrpcError) this.#refuseInput(result);
       else this.#guard(() => this.#deliver(result));
       this.#continue();
     });
@@ -380,12 +400,13 @@ export class ServerCall implements GrpcCall, GrpcStream, GrpcReply, StreamHandle
 
   /** Ends the call with what was thrown. */
   fail(error: unknown): void {
-    if (error instanceof GrpcError) {
-      this.end(error);
-      return;
+    const isStatus = error instanceof GrpcError;
+    try {
+      this.end(isStatus ? error : INTERNAL_ERROR);
+    } catch (failure) {
+      this.#stream.reset('INTERNAL_ERROR');
+      this.#context.onDefect(failure);
     }
-    // Internal details go to our log, not to the client.
-    this.end(new GrpcError('INTERNAL', 'internal error'));
-    this.#context.onDefect(error instanceof Error ? error : new Error(String(error)));
+    if (!isStatus) this.#context.onDefect(error);
   }
 }

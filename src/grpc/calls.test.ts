@@ -8,45 +8,15 @@ import {
   type GrpcMethod,
   type GrpcStream,
 } from './index.ts';
-import { unaryMethod } from './method-adapters.ts';
+import { answers, callOf, ended } from './testing/calls.ts';
 import { END_HEADERS, END_STREAM, echo, fixture, openCall } from './testing/fixture.ts';
-import { frame, framesIn, GREETING, message, request, settings, u32 } from './testing/frames.ts';
-import { type MemoryWire, settled } from './testing/memory-wire.ts';
+import { frame, GREETING, message, request, settings, u32 } from './testing/frames.ts';
+import { settled } from './testing/memory-wire.ts';
+import { serverStreamMethod, unaryMethod } from './testing/methods.ts';
 
 /* gRPC over HTTP/2 beyond the plain unary call: compression, kinds of methods, metadata. */
 
 const GZIP: [string, string][] = [['grpc-encoding', 'gzip']];
-
-/** The payloads of all DATA on a stream, as texts without their prefixes. */
-function answers(wire: MemoryWire, stream: number): string[] {
-  const data = framesIn(wire.written).filter((f) => f.type === 'DATA' && f.stream === stream);
-  const bytes = Buffer.concat(data.map(({ payload }) => payload));
-  const texts: string[] = [];
-  for (let at = 0; at < bytes.length; at += 5 + bytes.readUInt32BE(at + 1)) {
-    texts.push(bytes.toString('latin1', at + 5, at + 5 + bytes.readUInt32BE(at + 1)));
-  }
-  return texts;
-}
-
-/** Waits until all these calls have ended; inflating happens on other threads. */
-async function ended(wire: MemoryWire, ...streams: number[]): Promise<Record<number, string>> {
-  for (;;) {
-    const statuses = await wire.statuses();
-    if (streams.every((stream) => statuses[stream] !== undefined)) return statuses;
-  }
-}
-
-function callOf(
-  stream: number,
-  messages: readonly Uint8Array[],
-  { path = '/t/Echo', headers = [] as [string, string][] } = {},
-): Buffer {
-  return Buffer.concat([
-    frame('HEADERS', END_HEADERS, stream, request(path, headers)),
-    ...messages.map((bytes) => frame('DATA', 0, stream, bytes)),
-    frame('DATA', END_STREAM, stream),
-  ]);
-}
 
 describe('a compressed request', () => {
   const zipped = (text: string): Buffer => message(gzipSync(text), true);
@@ -62,10 +32,10 @@ describe('a compressed request', () => {
     const texts = Array.from({ length: 20 }, (_, i) => `${i}`.repeat(i));
     const received: string[] = [];
     const gather: GrpcMethod = {
-      type: 'clientStream',
-      open: () => ({
+      type: 'bidi',
+      open: (_call, reply) => ({
         onMessage: (bytes) => void received.push(Buffer.from(bytes).toString()),
-        respond: async () => new Uint8Array(0),
+        onEnd: () => reply.answer(new Uint8Array(0)),
         onClosed() {},
         onStopping() {},
       }),
@@ -130,25 +100,22 @@ describe('a compressed request', () => {
 
 describe('methods', () => {
   /** Answers each byte of its request as a message; stops when told to. */
-  const count: GrpcMethod = {
-    type: 'serverStream',
-    open(bytes, _call, stream) {
-      for (const byte of bytes) stream.send(Uint8Array.of(byte));
-      stream.end(null);
-      return { onClosed() {}, onStopping() {} };
-    },
-  };
+  const count: GrpcMethod = serverStreamMethod((bytes, _call, stream) => {
+    for (const byte of bytes) stream.send(Uint8Array.of(byte));
+    stream.end(null);
+    return { onClosed() {}, onStopping() {} };
+  });
   const sum: GrpcMethod = {
-    type: 'clientStream',
-    open() {
+    type: 'bidi',
+    open(_call, reply) {
       let total = 0;
       return {
         onMessage(bytes) {
           total += bytes[0] ?? 0;
         },
-        async respond() {
+        onEnd() {
           if (total > 100) throw new GrpcError('OUT_OF_RANGE', 'too much');
-          return Uint8Array.of(total);
+          reply.answer(Uint8Array.of(total));
         },
         onClosed() {},
         onStopping() {},
@@ -178,17 +145,14 @@ describe('methods', () => {
   test('with streamed answers hear of drain, close and stop as soon as they run', async () => {
     const events: string[] = [];
     const held: GrpcStream[] = [];
-    const feed: GrpcMethod = {
-      type: 'serverStream',
-      open(_request, _call, stream) {
-        held.push(stream);
-        return {
-          onDrain: () => void events.push('drain'),
-          onClosed: () => void events.push('closed'),
-          onStopping: () => void events.push('stopping'),
-        };
-      },
-    };
+    const feed: GrpcMethod = serverStreamMethod((_request, _call, stream) => {
+      held.push(stream);
+      return {
+        onDrain: () => void events.push('drain'),
+        onClosed: () => void events.push('closed'),
+        onStopping: () => void events.push('stopping'),
+      };
+    });
     const { wire, server, clock } = fixture({}, { '/t/Feed': feed });
     const client = wire();
     client.feed(GREETING, callOf(1, [message(Buffer.of(1))], { path: '/t/Feed' }));

@@ -104,6 +104,7 @@ describe('gRPC framing', () => {
     const read = (bytes: Uint8Array, cut: (rest: number) => number): string => {
       let heldBytes = 0;
       const reader = new MessageReader(500, {
+        onLength() {},
         hold(count) {
           heldBytes += count;
           return heldBytes <= 100_000;

@@ -52,19 +52,35 @@ export function percentEncoded(text: string): string {
   return out;
 }
 
-/** Longest grpc-message we send, characters before encoding: all trailers must fit 8 KiB. */
+/** Longest text in a header, before and after encoding. All trailers must fit into 8 KiB. */
 const MESSAGE_CHARACTERS_MAX = 1024;
+const MESSAGE_BYTES_MAX = 4096;
+
+/**
+ * A text as the value of a header, or null if no header can hold it. Texts may quote a caller, so a
+ * long one is shortened.
+ */
+export function headerValue(text: string): string | null {
+  const value = text.slice(0, MESSAGE_CHARACTERS_MAX).trim();
+  return isPrintable(value) ? value : null;
+}
 
 /** The fields that end a call with an error. Values that no header can hold are left out. */
 export function statusFields(error: GrpcError): Record<string, string> {
   const fields: Record<string, string> = { 'grpc-status': String(error.code) };
-  const message = error.message.slice(0, MESSAGE_CHARACTERS_MAX);
-  if (message !== '') fields['grpc-message'] = percentEncoded(message);
+  const message = error.message.slice(0, MESSAGE_CHARACTERS_MAX).trim();
+  if (message !== '') fields['grpc-message'] = shortened(percentEncoded(message), message);
   for (const [name, value] of Object.entries(error.trailers)) {
-    if (typeof value !== 'string') fields[name] = base64(value);
-    else if (isPrintable(value)) fields[name] = value;
+    const text = typeof value === 'string' ? headerValue(value) : base64(value);
+    if (text !== null) fields[name] = text;
   }
   return fields;
+}
+
+/** One character can take nine when it is encoded. */
+function shortened(encoded: string, message: string): string {
+  if (encoded.length <= MESSAGE_BYTES_MAX) return encoded;
+  return percentEncoded(message.slice(0, Math.floor(MESSAGE_BYTES_MAX / 9)).trim());
 }
 
 const RESPONSE_FIELDS = {

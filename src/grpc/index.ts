@@ -4,6 +4,8 @@
  * where node:http2 needs fifty.
  *
  *   call.ts      one call: headers, deadline, messages, compression, status
+ *   method.ts    what a door and a method know of each other
+ *   handler.ts   the last stage of a call, on decoded requests
  *   tally.ts     call statistics for metrics
  *   http2/       frames, streams, flow control, GOAWAY (RFC 9113), and every limit on a client
  *   hpack/       header compression (RFC 7541)
@@ -11,24 +13,36 @@
  * A faulty or hostile client loses its own connection and harms nothing else. See docs/HTTP2.md.
  */
 
-export { parseTimeoutMs } from './headers.ts';
+export {
+  type BidiHandler,
+  type Decoder,
+  demandRequest,
+  type Handler,
+  NO_REQUEST,
+  onlyRequest,
+  type Report,
+  type RequestEvents,
+  replyWith,
+  type ServerStreamHandler,
+  type StreamEvents,
+  type UnaryHandler,
+  unaryHandler,
+} from './handler.ts';
+export { headerValue, parseTimeoutMs } from './headers.ts';
 export { headerList } from './hpack/index.ts';
-export { commonNameOf, type Http2Stream } from './http2/index.ts';
+export { Budget, ByteQueue, commonNameOf, type Http2Stream } from './http2/index.ts';
+export { LargeAnswer } from './large-answer.ts';
 export { GRPC_LIMITS, type GrpcLimits } from './limits.ts';
 export type {
-  GrpcBidiMethod,
   GrpcCall,
   GrpcConnection,
   GrpcMethod,
   GrpcReply,
-  GrpcServerStreamHandlers,
-  GrpcServerStreamMethod,
   GrpcStream,
   GrpcStreamHandlers,
-  GrpcUnaryMethod,
+  HeldBytes,
   MessageSource,
 } from './method.ts';
-export { replyWith, unaryMethod } from './method-adapters.ts';
 export { createGrpcServer, type GrpcServer } from './server.ts';
-export { GRPC_STATUS, GrpcError, type GrpcStatus } from './status.ts';
+export { GRPC_STATUS, GrpcError, type GrpcStatus, INTERNAL_ERROR, NO_ROOM } from './status.ts';
 export { HANDLING_SECONDS, type MethodTally } from './tally.ts';

@@ -6,6 +6,16 @@ interface Job {
   readonly done: (result: Uint8Array | GrpcError) => void;
 }
 
+/** A message may inflate to this size whatever it declares, because it may have several parts. */
+const UNDECLARED_BYTES_MAX = 64 * 1024;
+
+/** The inflated size that a gzip message declares in its last four bytes (RFC 1952, ISIZE). */
+export function declaredBytes(message: Uint8Array): number {
+  const isGzip = message.length >= 18 && message[0] === 0x1f && message[1] === 0x8b;
+  if (!isGzip) return 0;
+  return new DataView(message.buffer, message.byteOffset).getUint32(message.length - 4, true);
+}
+
 /**
  * Inflates messages on Node's thread pool, so a highly compressed message blocks nobody. Only a few
  * run at a time, because log writes use the same pool.
@@ -35,20 +45,26 @@ export class Inflater {
     const job = this.#queue.shift();
     if (job === undefined) return;
     this.#running++;
-    gunzip(job.bytes, { maxOutputLength: this.#messageBytesMax }, (error, inflated) => {
+    const allowed = Math.max(declaredBytes(job.bytes), UNDECLARED_BYTES_MAX);
+    const maxOutputLength = Math.min(allowed, this.#messageBytesMax);
+    gunzip(job.bytes, { maxOutputLength }, (error, inflated) => {
       this.#running--;
       this.#runNext();
-      job.done(error === null ? plainBytes(inflated) : this.#explain(error));
+      job.done(error === null ? plainBytes(inflated) : explained(error, maxOutputLength));
     });
   }
+}
 
-  #explain(error: NodeJS.ErrnoException): GrpcError {
-    if (error.code === 'ERR_BUFFER_TOO_LARGE') {
-      const text = `inflated message exceeds the limit of ${this.#messageBytesMax} bytes`;
-      return new GrpcError('RESOURCE_EXHAUSTED', text);
-    }
+function explained(error: NodeJS.ErrnoException, bytesMax: number): GrpcError {
+  if (error.code !== 'ERR_BUFFER_TOO_LARGE') {
     return new GrpcError('INTERNAL', 'malformed gzip message', { cause: error });
   }
+  return inflatesTooFar(bytesMax);
+}
+
+export function inflatesTooFar(bytesMax: number): GrpcError {
+  const text = `inflated message exceeds the limit of ${bytesMax} bytes`;
+  return new GrpcError('RESOURCE_EXHAUSTED', text);
 }
 
 /** Never a Buffer, whose `slice` does not copy. */

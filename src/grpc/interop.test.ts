@@ -8,8 +8,8 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { silentLog } from '../io/index.ts';
 import { Authority } from '../io/testing/authority.ts';
 import { createGrpcServer, GrpcError, type GrpcMethod, type GrpcServer } from './index.ts';
-import { unaryMethod } from './method-adapters.ts';
 import { message } from './testing/frames.ts';
+import { serverStreamMethod, unaryMethod } from './testing/methods.ts';
 
 /* Third-party clients on real sockets: node:http2 and @grpc/grpc-js. */
 
@@ -36,23 +36,20 @@ const METHODS: Record<string, GrpcMethod> = {
       onStopping() {},
     }),
   },
-  '/t/Count': {
-    type: 'serverStream',
-    open(bytes, _call, stream) {
-      for (let i = 0; i < (bytes[0] ?? 0); i++) stream.send(new Uint8Array(10_000).fill(i));
-      stream.end(null);
-      return { onClosed() {}, onStopping() {} };
-    },
-  },
+  '/t/Count': serverStreamMethod((bytes, _call, stream) => {
+    for (let i = 0; i < (bytes[0] ?? 0); i++) stream.send(new Uint8Array(10_000).fill(i));
+    stream.end(null);
+    return { onClosed() {}, onStopping() {} };
+  }),
   '/t/Gather': {
-    type: 'clientStream',
-    open() {
+    type: 'bidi',
+    open(_call, reply) {
       let bytes = 0;
       return {
         onMessage(part) {
           bytes += part.length;
         },
-        respond: async () => Uint8Array.of(bytes & 0xff),
+        onEnd: () => reply.answer(Uint8Array.of(bytes & 0xff)),
         onClosed() {},
         onStopping() {},
       };

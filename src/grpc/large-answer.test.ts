@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
-import { GrpcError, type GrpcUnaryMethod, type MessageSource } from './index.ts';
+import { GrpcError, type MessageSource } from './index.ts';
 import { END_HEADERS, END_STREAM, fixture } from './testing/fixture.ts';
 import { frame, framesIn, GREETING, message, request, u32 } from './testing/frames.ts';
 import type { MemoryWire } from './testing/memory-wire.ts';
+import { replyingMethod } from './testing/methods.ts';
 
 /* Answers that are made while they are sent. */
 
@@ -33,10 +34,7 @@ class Pieces implements MessageSource {
 }
 
 function called(source: Pieces, timeout: [string, string][] = []) {
-  const method: GrpcUnaryMethod = {
-    type: 'unary',
-    handle: (_request, _call, reply) => reply.answerFrom(source),
-  };
+  const method = replyingMethod((_request, _call, reply) => reply.answerFrom(source));
   const world = fixture({}, { '/t/Large': method });
   source.later = (proceed) => world.clock.defer(proceed);
   const client = world.wire();

@@ -1,16 +1,24 @@
 import type { Clock, Timer } from '../io/index.ts';
 import { assert, EMPTY_BYTES } from '../lib/index.ts';
-import type { Http2Stream } from './http2/index.ts';
 import type { GrpcLimits } from './limits.ts';
-import { messagePrefix } from './message-reader.ts';
 import type { MessageSource } from './method.ts';
 import { GrpcError } from './status.ts';
 
+/** Takes the pieces of an answer. */
+export interface AnswerSink {
+  /** Returns false and sends nothing if the bytes do not fit now. */
+  write(prefix: Uint8Array, piece: Uint8Array, isLast: boolean): boolean;
+  readonly bufferedBytes: number;
+  readonly isCrowded: boolean;
+}
+
 export interface LargeAnswerParts {
   readonly source: MessageSource;
-  readonly stream: Http2Stream;
+  /** Sent before the first piece. */
+  readonly prefix: Uint8Array;
+  readonly sink: AnswerSink;
   readonly clock: Clock;
-  readonly limits: GrpcLimits;
+  readonly limits: Pick<GrpcLimits, 'crowdedLookMs' | 'answerStallMs'>;
   /** Called with null on success, or with the failure. Not called after `cancel`. */
   readonly onOver: (failure: unknown) => void;
 }
@@ -34,17 +42,17 @@ export class LargeAnswer {
 
   constructor(parts: LargeAnswerParts) {
     this.#parts = parts;
-    this.#prefix = messagePrefix(parts.source.length);
+    this.#prefix = parts.prefix;
   }
 
   /** Starts sending, or resumes after the client has read. */
   pump(): void {
     if (this.#isOver || this.#next !== null) return;
-    const { stream, limits } = this.#parts;
-    if (stream.bufferedBytes > 0) return this.#watchStall();
+    const { sink, limits } = this.#parts;
+    if (sink.bufferedBytes > 0) return this.#watchStall();
     this.#stall?.cancel();
     this.#stall = null;
-    if (stream.isCrowded) return this.#later(limits.crowdedLookMs);
+    if (sink.isCrowded) return this.#later(limits.crowdedLookMs);
     // Set this first, because `write` may drain and call `pump` before it returns.
     this.#next = 'soon';
     try {
@@ -64,14 +72,14 @@ export class LargeAnswer {
   }
 
   #sendPiece(): void {
-    const { source, stream, limits } = this.#parts;
+    const { source, sink, limits } = this.#parts;
     const piece = this.#unsent ?? source.next();
     const sentBytes = this.#sentBytes + piece.length;
     assert(piece.length > 0 && sentBytes <= source.length, 'a message has another length', {
       sentBytes,
       length: source.length,
     });
-    if (!stream.write(this.#prefix, piece)) {
+    if (!sink.write(this.#prefix, piece, sentBytes === source.length)) {
       this.#unsent = piece;
       return this.#later(limits.crowdedLookMs);
     }

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { concatBytes } from '../lib/index.ts';
 import { GRPC_STATUS, GrpcError } from './index.ts';
-import { type HeldBytes, MessageReader, messagePrefix } from './message-reader.ts';
+import { MessageReader, type MessageReceiver, messagePrefix } from './message-reader.ts';
 
 const LIMIT = 1000;
 
@@ -11,13 +11,15 @@ function framed(messages: readonly Uint8Array[]): Uint8Array {
 }
 
 /** Messages held and not released, bytes. */
-class Held implements HeldBytes {
+class Held implements MessageReceiver {
   bytes = 0;
   readonly bytesMax: number;
 
   constructor(bytesMax = 1e9) {
     this.bytesMax = bytesMax;
   }
+
+  onLength(): void {}
 
   hold(bytes: number): boolean {
     if (this.bytes + bytes > this.bytesMax) return false;

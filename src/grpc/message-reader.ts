@@ -1,5 +1,6 @@
 import { EMPTY_BYTES } from '../lib/index.ts';
-import { GrpcError } from './status.ts';
+import type { HeldBytes } from './method.ts';
+import { GrpcError, NO_ROOM } from './status.ts';
 
 /*
  * gRPC messages inside the DATA of a stream (gRPC over HTTP/2, "Length-Prefixed-Message"):
@@ -13,17 +14,16 @@ const PREFIX_BYTES = 5;
 /** Initial buffer size for a partial message. It doubles as more arrives. */
 const ASSEMBLY_BYTES_MIN = 1024;
 
-/** Counts the bytes held for a partial message. See Http2Stream. */
-export interface HeldBytes {
-  /** Returns false if the bytes exceed the budget. */
-  hold(bytes: number): boolean;
-  release(bytes: number): void;
+/** The call that a reader works for. */
+export interface MessageReceiver extends HeldBytes {
+  /** Takes the length of a message before any of its bytes. Throwing refuses it. */
+  onLength(bytes: number): void;
 }
 
 /** Cuts a stream of bytes into messages. */
 export class MessageReader {
   readonly #messageBytesMax: number;
-  readonly #held: HeldBytes;
+  readonly #receiver: MessageReceiver;
   #chunk: Uint8Array = EMPTY_BYTES;
   #at = 0;
   /** Prefix bytes received for the current message. */
@@ -35,9 +35,9 @@ export class MessageReader {
   #assembledBytes = 0;
   #isCompressed = false;
 
-  constructor(messageBytesMax: number, held: HeldBytes) {
+  constructor(messageBytesMax: number, receiver: MessageReceiver) {
     this.#messageBytesMax = messageBytesMax;
-    this.#held = held;
+    this.#receiver = receiver;
   }
 
   /** The message that `next` returned last is compressed. */
@@ -74,7 +74,7 @@ export class MessageReader {
     } else {
       this.#assemble(missing);
       message = this.#assembly.subarray(0, this.#length);
-      this.#held.release(this.#assembly.length);
+      this.#receiver.release(this.#assembly.length);
       this.#assembly = EMPTY_BYTES;
       this.#assembledBytes = 0;
     }
@@ -103,6 +103,7 @@ export class MessageReader {
       const text = `message of ${this.#length} bytes exceeds the limit of ${this.#messageBytesMax}`;
       throw new GrpcError('RESOURCE_EXHAUSTED', text);
     }
+    this.#receiver.onLength(this.#length);
     return true;
   }
 
@@ -118,10 +119,9 @@ export class MessageReader {
 
   #grow(wanted: number): void {
     const roomy = Math.max(wanted, this.#assembly.length * 2, ASSEMBLY_BYTES_MIN);
-    const larger = new Uint8Array(Math.min(this.#length, roomy));
-    if (!this.#held.hold(larger.length - this.#assembly.length)) {
-      throw new GrpcError('RESOURCE_EXHAUSTED', 'too many unfinished messages on this connection');
-    }
+    const length = Math.min(this.#length, roomy);
+    if (!this.#receiver.hold(length - this.#assembly.length)) throw NO_ROOM;
+    const larger = new Uint8Array(length);
     larger.set(this.#assembly.subarray(0, this.#assembledBytes));
     this.#assembly = larger;
   }

@@ -7,7 +7,7 @@ export interface GrpcConnection {
 }
 
 /** A method's view of its call. */
-export interface GrpcCall {
+export interface GrpcCall extends HeldBytes {
   /** `/package.Service/Method`. */
   readonly path: string;
   /** The other side's address, for log lines. */
@@ -29,7 +29,7 @@ export interface GrpcCall {
   metadataBytes(name: string): readonly Uint8Array[];
   /**
    * Adds a response header, sent before the first message or with an error. The name must be lower
-   * case and the value printable ASCII.
+   * case. A value that no header can hold is left out.
    */
   setHeader(name: string, value: string): void;
   /** True once no answer can reach the client. Cheaper than `signal`. */
@@ -42,6 +42,13 @@ export interface GrpcCall {
   readonly stopping: AbortSignal;
 }
 
+/** Counts the memory that a call takes against the member's budget, until the call closes. */
+export interface HeldBytes {
+  /** Returns false if the bytes exceed the budget. */
+  hold(bytes: number): boolean;
+  release(bytes: number): void;
+}
+
 /** The server's side of a stream. */
 export interface GrpcStream {
   /**
@@ -52,6 +59,8 @@ export interface GrpcStream {
   send(message: Uint8Array): void;
   /** Ends the stream: null with OK, else with the error's status. The second time does nothing. */
   end(error: GrpcError | null): void;
+  /** Ends the stream with what was thrown, like `GrpcReply.fail`. */
+  fail(error: unknown): void;
   /** Bytes given to `send` that wait for the client to read; see `onDrain`. */
   readonly bufferedBytes: number;
   /** True if this client's streams hold too much unread data. Stop sending and retry later. */
@@ -66,13 +75,23 @@ export interface GrpcStream {
  * INTERNAL.
  */
 export interface GrpcStreamHandlers {
+  /**
+   * The next message has at least this many bytes and fields. Called before they are kept, and
+   * again when more is known. Throwing refuses the message.
+   */
+  onSize?(bytes: number, fields: number): void;
   /** One request message; may be a view of a larger buffer: copy what is kept. */
   onMessage(message: Uint8Array): void;
   /** The client sends no more; it still reads. */
   onEnd(): void;
   /** `bufferedBytes` has come down to 0: a good time to send more. */
   onDrain?(): void;
-  /** The stream has closed, for any reason. Called once, last, and never re-entrantly. */
+  /** The door ends the call with this error, because of what the client has sent. */
+  onRefused?(error: GrpcError): void;
+  /**
+   * The stream has closed, for any reason. Called once, and last. Only a unary method may be called
+   * from within its own answer.
+   */
   onClosed(): void;
   /** The server is being closed: finish soon and end the stream; it is cut after closeMs. */
   onStopping(): void;
@@ -99,51 +118,16 @@ export interface GrpcReply {
   answer(response: Uint8Array): void;
   /** Answers with a response that is too large to hold in memory. */
   answerFrom(source: MessageSource): void;
-  /** A GrpcError is the call's status; any other ends it with INTERNAL. */
+  /** A GrpcError is the call's status; any other ends it with INTERNAL. Never throws. */
   fail(error: unknown): void;
 }
 
-/**
- * One request, one response. It uses `reply`, because a promise would cost a busy method more than
- * its work. `unaryMethod` adapts an async function.
- */
-export interface GrpcUnaryMethod {
-  readonly type: 'unary';
-  /** Throwing has the same effect as `reply.fail`. */
-  handle(request: Uint8Array, call: GrpcCall, reply: GrpcReply): void;
+/** How many messages each side sends: one and one, one and many, or many and many. */
+export type MethodType = 'unary' | 'serverStream' | 'bidi';
+
+/** A method as a door sees it. On the wire, every call is a stream in both directions. */
+export interface GrpcMethod {
+  readonly type: MethodType;
+  /** Throwing has the same effect as `stream.fail`. */
+  open(call: GrpcCall, stream: GrpcStream & GrpcReply): GrpcStreamHandlers;
 }
-
-/** Requests in, one response when they have ended. */
-export interface GrpcClientStreamMethod {
-  readonly type: 'clientStream';
-  open(call: GrpcCall, stream: Pick<GrpcStream, 'pause' | 'resume'>): GrpcClientStreamHandlers;
-}
-
-export interface GrpcClientStreamHandlers
-  extends Pick<GrpcStreamHandlers, 'onMessage' | 'onClosed' | 'onStopping'> {
-  /** The requests have ended. Rejects with a GrpcError for every status but OK. */
-  respond(): Promise<Uint8Array>;
-}
-
-/** One request in, responses until the stream is ended. */
-export interface GrpcServerStreamMethod {
-  readonly type: 'serverStream';
-  open(request: Uint8Array, call: GrpcCall, stream: GrpcStream): GrpcServerStreamHandlers;
-}
-
-export type GrpcServerStreamHandlers = Pick<
-  GrpcStreamHandlers,
-  'onDrain' | 'onClosed' | 'onStopping'
->;
-
-/** Messages in both directions. */
-export interface GrpcBidiMethod {
-  readonly type: 'bidi';
-  open(call: GrpcCall, stream: GrpcStream): GrpcStreamHandlers;
-}
-
-export type GrpcMethod =
-  | GrpcUnaryMethod
-  | GrpcClientStreamMethod
-  | GrpcServerStreamMethod
-  | GrpcBidiMethod;

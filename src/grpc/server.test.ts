@@ -15,8 +15,8 @@ import {
   type GrpcStream,
 } from './index.ts';
 import { messagePrefix } from './message-reader.ts';
-import { unaryMethod } from './method-adapters.ts';
 import { TestClient } from './testing/client.ts';
+import { replyingMethod, unaryMethod } from './testing/methods.ts';
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 const textOf = (bytes: Uint8Array): string => new TextDecoder().decode(bytes);
@@ -46,7 +46,7 @@ async function serve(
     methods: new Map(Object.entries(methods)),
     log: silentLog,
     limits: { closeMs: 200, ...limits },
-    onDefect: (error) => defects.push(error),
+    onDefect: (error) => defects.push(error as Error),
   });
   const listener: Server = createServer((socket) => {
     sockets.add(socket);
@@ -182,14 +182,11 @@ describe('a unary call', () => {
   });
 
   test('has one response, whatever a method gives to it afterwards', async () => {
-    const talkative: GrpcMethod = {
-      type: 'unary',
-      handle(request, _call, reply) {
-        reply.answer(request);
-        reply.answer(bytesOf('again'));
-        reply.fail(new GrpcError('ABORTED', 'never mind'));
-      },
-    };
+    const talkative: GrpcMethod = replyingMethod((request, _call, reply) => {
+      reply.answer(request);
+      reply.answer(bytesOf('again'));
+      reply.fail(new GrpcError('ABORTED', 'never mind'));
+    });
     const { client } = await serve({ '/t/Talkative': talkative });
     const answer = await client().unary('/t/Talkative', bytesOf('once'));
     expect(answer.messages.map(textOf)).toEqual(['once']);

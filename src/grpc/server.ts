@@ -33,12 +33,14 @@ export interface GrpcServerOptions {
   readonly log: Log;
   /** Default GRPC_LIMITS. */
   readonly limits?: Partial<GrpcLimits>;
+  /** Counts open calls and their input. Default: a budget of `heldBytesMax` for this server. */
+  readonly held?: Budget;
   /** Default: the system clock. */
   readonly clock?: Clock;
   /** Handles non-gRPC requests. By default they are refused. */
   readonly onOther?: (stream: Http2Stream) => void;
   /** Called if a method throws anything but a GrpcError. Default: logs a line. */
-  readonly onDefect?: (error: Error) => void;
+  readonly onDefect?: (error: unknown) => void;
 }
 
 export function createGrpcServer(options: GrpcServerOptions): GrpcServer {
@@ -59,7 +61,7 @@ class SocketGrpcServer implements GrpcServer {
     const { methods, log, clock = systemClock } = options;
     const limits = { ...GRPC_LIMITS, ...options.limits };
     this.#budgets = {
-      held: new Budget(limits.heldBytesMax),
+      held: options.held ?? new Budget(limits.heldBytesMax),
       buffered: new Budget(limits.bufferedBytesMax),
     };
     this.#onOther = options.onOther ?? null;

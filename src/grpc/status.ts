@@ -51,3 +51,12 @@ export class GrpcError extends Error {
     this.isUnprocessed = options.isUnprocessed ?? false;
   }
 }
+
+/** The status of a call that met a bug. The details go to the log, not to the client. */
+export const INTERNAL_ERROR: GrpcError = new GrpcError('INTERNAL', 'internal error');
+
+/** The status of a call that does not fit into the member's budget. */
+export const NO_ROOM: GrpcError = new GrpcError(
+  'RESOURCE_EXHAUSTED',
+  'too many unfinished requests on this connection or at this member: retry later',
+);

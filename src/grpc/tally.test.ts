@@ -1,10 +1,10 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { GRPC_STATUS, GrpcError, type GrpcMethod, type GrpcStatus } from './index.ts';
-import { unaryMethod } from './method-adapters.ts';
 import { END_HEADERS, END_STREAM, type Fixture, fixture, openCall } from './testing/fixture.ts';
 import { frame, GREETING, message, request, u32 } from './testing/frames.ts';
 import { settled } from './testing/memory-wire.ts';
+import { unaryMethod } from './testing/methods.ts';
 
 type Ends = Partial<Record<GrpcStatus, number>>;
 

@@ -21,7 +21,7 @@ export { IntMap } from './int-map.ts';
 export { oneLine } from './one-line.ts';
 export type { KeySpan, OrderedStore, RangeSpan, StoreEntry } from './ordered-store.ts';
 export { Prng } from './prng.ts';
-export { ProtoReader, ProtoWriter } from './proto.ts';
+export { ProtoReader, ProtoWriter, TooManyFieldsError } from './proto.ts';
 export * from './proto-table.ts';
 export { ByteReader, DecodeError } from './reader.ts';
 export { suggest } from './suggest.ts';

@@ -143,9 +143,12 @@ export class MessageType<T> {
     return WRITER.finish();
   }
 
-  /** @throws DecodeError if the bytes are not a valid message of this type. */
-  decode(input: Uint8Array): T {
-    return this.read(new ProtoReader(input, DEPTH_MAX));
+  /**
+   * @param fieldsMax see `ProtoReader`.
+   * @throws DecodeError if the bytes are not a valid message of this type.
+   */
+  decode(input: Uint8Array, fieldsMax?: number): T {
+    return this.read(new ProtoReader(input, DEPTH_MAX, fieldsMax));
   }
 
   /** The fields, without the tag and length around them. */
@@ -165,7 +168,7 @@ export class MessageType<T> {
     while (reader.next()) {
       const field = this.#byNumber[reader.field];
       if (field === undefined) reader.skip();
-      else if (field.isList) (values[field.name] as unknown[]).push(...readItems(reader, field));
+      else if (field.isList) readItems(reader, field, values[field.name] as unknown[]);
       else values[field.name] = readField(reader, field);
     }
     return values as T;
@@ -231,9 +234,9 @@ function readField(reader: ProtoReader, field: Field<unknown>): unknown {
 }
 
 /** Accepts both packed and unpacked lists of numbers. */
-function readItems(reader: ProtoReader, field: Field<unknown>): unknown[] {
-  if (field.kind === 'int') return reader.uint64s().map(saturated);
-  return [readField(reader, field)];
+function readItems(reader: ProtoReader, field: Field<unknown>, items: unknown[]): void {
+  if (field.kind !== 'int') items.push(readField(reader, field));
+  else for (const bits of reader.uint64s()) items.push(saturated(bits));
 }
 
 function typeOf(field: Field<unknown>): MessageType<unknown> {

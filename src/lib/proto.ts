@@ -29,6 +29,8 @@ const VARINT_BYTES_MAX = 10;
 /** Messages up to this size share one allocation, like Node's Buffers. That saves 400 ns each. */
 const SHARED_BYTES_MAX = 1024;
 const SLAB_BYTES = 8192;
+/** The default bound on fields. It is a small integer for V8, and no message reaches it. */
+const FIELDS_MAX = 2 ** 30 - 1;
 
 /**
  * Writes protobuf messages consecutively into a slab. Messages up to SHARED_BYTES_MAX are returned
@@ -216,6 +218,9 @@ export class ProtoWriter {
   }
 }
 
+/** A message has more fields than its reader accepts. */
+export class TooManyFieldsError extends DecodeError {}
+
 function varintBytes(value: number): number {
   let bytes = 1;
   for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes++;
@@ -250,9 +255,15 @@ export class ProtoReader {
   #depth = 0;
   #field = 0;
   #wire = 0;
+  #fieldsLeft: number;
 
-  /** @param depthMax maximum nesting depth, not counting the outermost message. */
-  constructor(bytes: Uint8Array, depthMax: number) {
+  /**
+   * @param depthMax maximum nesting depth, not counting the outermost message.
+   * @param fieldsMax fields and packed items at all depths. Two bytes can stand for a large object,
+   *   so the input's size alone does not bound the cost.
+   */
+  constructor(bytes: Uint8Array, depthMax: number, fieldsMax: number = FIELDS_MAX) {
+    this.#fieldsLeft = fieldsMax;
     this.#bytes = bytes;
     this.#end = bytes.length;
     this.#depthMax = depthMax;
@@ -267,6 +278,7 @@ export class ProtoReader {
   /** Steps to the next field of this message; false at its end. */
   next(): boolean {
     if (this.#at === this.#end) return false;
+    this.#countField();
     const tag = this.#varint();
     if (tag < 8 || tag > 0xffff_ffff) throw this.error(`bad tag ${tag}`);
     this.#field = tag >>> 3;
@@ -298,7 +310,10 @@ export class ProtoReader {
     this.#demand(length);
     const end = this.#at + length;
     const values: bigint[] = [];
-    while (this.#at < end) values.push(this.#varint64());
+    while (this.#at < end) {
+      this.#countField();
+      values.push(this.#varint64());
+    }
     if (this.#at !== end) throw this.error('packed list ends within an integer');
     return values;
   }
@@ -372,6 +387,10 @@ export class ProtoReader {
   /** An error with the current offset, for problems that only the caller can detect. */
   error(message: string): DecodeError {
     return new DecodeError(message, this.#at);
+  }
+
+  #countField(): void {
+    if (--this.#fieldsLeft < 0) throw new TooManyFieldsError('too many fields', this.#at);
   }
 
   #length(): number {

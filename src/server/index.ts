@@ -4,7 +4,8 @@
  *
  *   member/       the running member: state, services, forwarding to the leader, followers
  *   doors/        client ports: HTTP, TLS and the clerk's stream
- *   access/       the gate in front of all methods, logins, limits per user, the audit log
+ *   calls/        the table of all methods, and the pipeline from any door to their handlers
+ *   access/       logins, limits per user, the audit log
  *   membership/   the list of members: first start, joining, changes
  *   recovery/     starting after a lost disk, or after a lost majority
  *   snapshots/    backups, restores and etcd's files

@@ -14,6 +14,8 @@ export const DOOR_LIMITS = {
   httpIdleMs: 60_000,
   /** Bytes of one HTTP/1.1 request's headers. */
   httpHeaderBytesMax: 16 * 1024,
+  /** Requests that a client may send ahead on a connection of HTTP/1.1. */
+  pipelinedMax: 256,
   /** How long requests over HTTP/1.1 may go on when the port is being closed. */
   closeMs: 2_000,
   /** At most one log line about bad connections in this time. */

@@ -1,7 +1,6 @@
 import type { ClerkAuth } from '../client/index.ts';
 import type { Io, Log } from '../io/index.ts';
-import type { AuditOutput } from './access/audit.ts';
-import type { AuditLevel } from './access/audit-choice.ts';
+import type { AuditLevel, AuditOutput } from './access/audit.ts';
 
 /** One of the cluster's initial members (etcd: one item of --initial-cluster). */
 export interface InitialMember {

@@ -9,7 +9,7 @@ import {
   serveWebSocket,
   type UpgradeRequest,
 } from '../gateway/index.ts';
-import { createGrpcServer } from '../grpc/index.ts';
+import { Budget, createGrpcServer } from '../grpc/index.ts';
 import {
   type Address,
   type Io,
@@ -27,11 +27,13 @@ import { type Engines, lmdbEngines, memoryEngines } from '../store/index.ts';
 import type { PeerTransport } from '../transport/index.ts';
 import { type Audit, openAudit } from './access/audit.ts';
 import { readRootHash } from './access/first-root.ts';
-import { openServices } from './access/services.ts';
 import { type Access, openLogin, startAccess } from './access/start.ts';
+import { containedClock, Defects } from './calls/defects.ts';
+import { heldBytesMax } from './calls/limits.ts';
+import { type Calls, openCalls } from './calls/open.ts';
 import { Closers } from './closers.ts';
 import { readConfig, type ServerConfig } from './config.ts';
-import { type Dashboard, type Guard, openDashboard } from './dashboard/open.ts';
+import { type Dashboard, openDashboard } from './dashboard/open.ts';
 import { Timeline } from './dashboard/timeline.ts';
 import { allowOrigins, forHost } from './doors/browsers.ts';
 import { connectionsMaxOf, readDescriptors } from './doors/descriptors.ts';
@@ -222,7 +224,8 @@ async function openServer(parts: Parts): Promise<Server> {
   const access = startAccess({ ...parts, member });
   let transport: PeerTransport | null = null;
   const links = (): PeerTransport | null => transport;
-  const dashboard = openDashboard({ ...parts, member, links });
+  const defects = new Defects(io, fail);
+  const dashboard = openDashboard({ ...parts, member, links, onDefect: defects.report });
   const watched = watchPeers(dashboard.peerHandlers(member.handlers), {
     memberId: config.memberId,
     peers: () => otherMembers(member),
@@ -232,7 +235,7 @@ async function openServer(parts: Parts): Promise<Server> {
   });
   closers.add(async () => watched.close());
   const served = { access, member, memberUrls, links, watched, dashboard };
-  const doors = await openDoors({ ...parts, ...served, fail });
+  const doors = await openDoors({ ...parts, ...served, defects });
   toldUrls = await dialableUrls(config.advertiseClientUrls ?? doors.urls);
   const reach = { config, secured, io, clientUrls: clientUrls(), lineage: member.lineage };
   const members = (): Uint8Array => encodeMembers(member.members);
@@ -310,7 +313,8 @@ function peerUrlsOf(config: ServerConfig, { address }: PeerTransport): readonly 
   return config.listenPeers.map((place, i) => formatUrl(i > 0 ? place : { ...place, ...address }));
 }
 
-interface DoorParts extends Pick<Parts, 'config' | 'io' | 'closers' | 'diskTimes' | 'limits'> {
+interface DoorParts
+  extends Pick<Parts, 'config' | 'io' | 'closers' | 'diskTimes' | 'limits' | 'audit'> {
   readonly watched: Omit<PeerSources, 'traffic' | 'connected'>;
   readonly secured: SecuredPorts;
   readonly member: Member;
@@ -320,7 +324,7 @@ interface DoorParts extends Pick<Parts, 'config' | 'io' | 'closers' | 'diskTimes
   readonly memberUrls: () => readonly string[];
   /** Null while there is none. */
   readonly links: () => PeerTransport | null;
-  readonly fail: (error: Error) => void;
+  readonly defects: Defects;
 }
 
 /** The client ports. */
@@ -332,58 +336,58 @@ interface Doors {
 }
 
 async function openDoors(parts: DoorParts): Promise<Doors> {
-  const { config, secured, io, closers, member } = parts;
+  const { config, secured, io, closers, member, dashboard } = parts;
+  const onDefect = parts.defects.report;
+  const clock = containedClock(io.clock, onDefect);
   const login = openLogin({ member, io, tokens: config.access.tokens });
-  const services = openServices({
+  const calls = openCalls({
     ...parts,
-    etcdLimits: parts.limits.etcd,
-    callers: parts.access.callers,
+    limits: parts.limits.etcd,
     login,
-    sampled: parts.dashboard.sampled,
-    onDamage: parts.fail,
+    isSettled: parts.access.isSettled,
+    tokenTtlMs: config.access.tokens.ttlMs,
+    sampled: dashboard.sampled,
+    pages: dashboard.pages,
+    onDefect,
   });
+  const held = new Budget(heldBytesMax());
   const health: HealthTally = { successes: 0, failures: 0 };
+  const live = { health, calls: () => grpc.tallies, heldBytes: () => held.used };
   const pages: HttpHandlerOptions = {
     status: () => member.status(),
     alarms: () => alarmNames(member.etcd),
     health,
     version: VERSION,
-    metrics: createMetrics({
-      ...metricSources(parts),
-      health,
-      watchers: services.watchers,
-      refusedByLimit: services.refusedByLimit,
-      deferredByLimit: services.deferredByLimit,
-      calls: () => grpc.tallies,
-    }),
-    onDefect: (error) => io.log.error(`a page failed: ${error.message}`, { stack: error.stack }),
+    metrics: createMetrics({ ...metricSources(parts, calls), ...live }),
+    onDefect,
   };
-  const methods = parts.access.around(services.methods);
-  const gateway = createGateway({ methods, clock: io.clock, onDefect: parts.fail });
+  const gateway = createGateway({ methods: calls.json, clock, onDefect });
   const handle = allowOrigins(config.corsOrigins, createHttpHandler({ ...pages, gateway }));
-  const guard: Guard = (methodsOf) => parts.access.around(services.gated(methodsOf));
   // The dashboard comes first, so that `--cors` does not open it to other sites.
-  const withPage = parts.dashboard.door(guard, handle);
+  const withPage = dashboard.door(calls.page, handle);
   const grpc = createGrpcServer({
-    methods,
+    methods: calls.grpc,
     limits: parts.limits.grpc,
+    held,
     log: io.log,
-    clock: io.clock,
+    clock,
     onOther: (stream) => withPage(http2Exchange(stream)),
-    onDefect: parts.fail,
+    onDefect,
   });
   closers.add(() => grpc.close());
   const stopping = new AbortController();
   setMaxListeners(0, stopping.signal);
+  const host = { clock, held, stopping: stopping.signal, onDefect };
   const { hostWhitelist } = config;
   const http: RequestListener = (request, response) =>
-    forHost(hostWhitelist, request, withPage)(nodeExchange(request, response, stopping.signal));
+    forHost(hostWhitelist, request, withPage)(nodeExchange(request, response, host));
   const webSocket = (upgrade: UpgradeRequest): void =>
-    serveWebSocket(upgrade, forHost(hostWhitelist, upgrade.request, handle), stopping.signal);
+    serveWebSocket(upgrade, forHost(hostWhitelist, upgrade.request, handle), host);
   const limits = { connectionsMax: await connectionsMax(config, io) };
-  const options = { grpc, http, webSocket, log: io.log, limits };
+  const options = { grpc, http, webSocket, log: io.log, limits, onDefect };
   const { doors, urls } = await openPlaces(parts, options);
-  await openMetricsDoors({ ...parts, tlsOf: (place) => tlsOf(place, secured) }, pages);
+  const metricsParts = { ...parts, host, onDefect };
+  await openMetricsDoors({ ...metricsParts, tlsOf: (place) => tlsOf(place, secured) }, pages);
   const drain = async (): Promise<void> => {
     const drained = doors.map((door) => door.drain());
     member.dismissFollowers();
@@ -395,16 +399,15 @@ async function openDoors(parts: DoorParts): Promise<Doors> {
 }
 
 /** Sources that a scrape reads. */
-function metricSources({
-  config,
-  io,
-  secured,
-  member,
-  links,
-  watched,
-  diskTimes,
-}: DoorParts): Omit<MetricSources, 'health' | 'watchers' | 'calls' | `${string}ByLimit`> {
+function metricSources(
+  { config, io, secured, member, links, watched, diskTimes, defects }: DoorParts,
+  calls: Calls,
+): Omit<MetricSources, 'health' | 'calls' | 'heldBytes'> {
   return {
+    watchers: calls.watchers,
+    refusedByLimit: calls.usage.refusals,
+    deferredByLimit: () => calls.usage.deferrals,
+    defects: () => defects.count,
     diskTimes,
     status: () => member.status(),
     parked: () => member.parked,

@@ -17,8 +17,8 @@ import {
   type GrpcMethod,
   type GrpcServer,
   type GrpcStream,
-  unaryMethod,
 } from '../../grpc/index.ts';
+import { serverStreamMethod, unaryMethod } from '../../grpc/testing/methods.ts';
 import { silentLog, systemClock } from '../../io/index.ts';
 import { ProtoReader, ProtoWriter } from '../../lib/index.ts';
 import { refusal } from './fake-store.ts';
@@ -86,15 +86,12 @@ export class LoginServer {
       ['/quorate.v1.Maintenance/Members', answer(() => encodeMembers(members))],
       [
         '/quorate.v1.Maintenance/Snapshot',
-        {
-          type: 'serverStream',
-          open: (_request, call, stream) => {
-            this.#demandToken(call);
-            stream.send(encodeSnapshotChunk({ data: new Uint8Array(9), estimatedBytes: 9 }));
-            stream.end(null);
-            return { onClosed: () => {}, onStopping: () => {} };
-          },
-        },
+        serverStreamMethod((_request, call, stream) => {
+          this.#demandToken(call);
+          stream.send(encodeSnapshotChunk({ data: new Uint8Array(9), estimatedBytes: 9 }));
+          stream.end(null);
+          return { onClosed: () => {}, onStopping: () => {} };
+        }),
       ],
       [
         '/quorate.v1.Clerk/Execute',

@@ -35,6 +35,7 @@ export const WATCH_REQUEST = new MessageType('WatchRequest', {
   cancel_request: message(2, () => WATCH_CANCEL_REQUEST),
   progress_request: message(3, () => WATCH_PROGRESS_REQUEST),
 });
+export type WatchRequest = MessageOf<typeof WATCH_REQUEST>;
 
 export const WATCH_RESPONSE = new MessageType('WatchResponse', {
   header: message(1, () => RESPONSE_HEADER),

@@ -1,12 +1,15 @@
 import type { ErrorCode, KvService, Query, Reply, StateFeed } from '../../api/index.ts';
 import { encodeAnswer } from '../../api/index.ts';
-import { type GrpcCall, GrpcError } from '../../grpc/index.ts';
+import { type GrpcCall, GrpcError, type Handler } from '../../grpc/index.ts';
 import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { KvStateMachine } from '../../kv/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import type { EtcdMember } from '../context.ts';
+import { KV } from '../kv-service.ts';
+import { LEASE } from '../lease-service.ts';
 import type { EtcdLimits } from '../limits.ts';
-import { etcdMethods } from '../methods.ts';
+import { LOCK } from '../lock-service.ts';
+import { type EtcdScope, etcdScopes } from '../scope.ts';
 
 /** A command is applied, is lost, or is applied but loses its answer. */
 export type Fate = 'applied' | { readonly code: ErrorCode; readonly isApplied: boolean };
@@ -78,9 +81,15 @@ export class SessionWorld {
   }
 }
 
+const HANDLERS: Readonly<Record<string, Handler<EtcdScope, unknown>>> = {
+  ...KV,
+  ...LEASE,
+  ...LOCK,
+};
+
 /** etcd's methods at one member, called without a network. */
 export class SessionMember {
-  readonly #methods: ReturnType<typeof etcdMethods>;
+  readonly #scope: EtcdScope;
   #nonces = 0;
 
   constructor(member: EtcdMember, clock: ManualClock, limits: Partial<EtcdLimits>) {
@@ -88,7 +97,7 @@ export class SessionMember {
       uint32: () => 0,
       bytes: (length: number) => new Uint8Array(length).fill(++this.#nonces),
     };
-    this.#methods = etcdMethods({ member, clock, random, limits });
+    this.#scope = etcdScopes({ member, clock, random, limits })(member);
   }
 
   async call(
@@ -97,7 +106,7 @@ export class SessionMember {
     metadata: Readonly<Record<string, string>>,
     signal: AbortSignal = new AbortController().signal,
   ): Promise<Ended> {
-    const method = this.#methods.get(path);
+    const method = HANDLERS[path.slice(path.lastIndexOf('/') + 1)];
     if (method?.type !== 'unary') throw new Error(`no method ${path}`);
     const headers = new Map<string, string>();
     const call = {
@@ -115,7 +124,11 @@ export class SessionMember {
       const answer = (bytes: Uint8Array): void => resolve({ bytes, error: null, headers });
       const answerFrom = (): void => reject(new Error('no write has a large answer'));
       try {
-        method.handle(request, call, { answer, answerFrom, fail });
+        method.handle(this.#scope, method.request.decode(request, 1_000), call, {
+          answer,
+          answerFrom,
+          fail,
+        });
       } catch (error) {
         fail(error);
       }

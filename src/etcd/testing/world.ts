@@ -1,6 +1,6 @@
 import type { StateFeed } from '../../api/index.ts';
 import { encodeCommand, type Operation } from '../../api/index.ts';
-import type { GrpcError, GrpcStream } from '../../grpc/index.ts';
+import { GrpcError, type GrpcStream } from '../../grpc/index.ts';
 import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { KvStateMachine, StateView } from '../../kv/index.ts';
 import { memoryStore } from '../../store/index.ts';
@@ -92,6 +92,11 @@ export class TestStream implements GrpcStream {
 
   end(error: GrpcError | null): void {
     if (this.ended === undefined) this.ended = error;
+  }
+
+  fail(error: unknown): void {
+    if (!(error instanceof GrpcError)) throw error;
+    this.end(error);
   }
 
   pause(): void {}

@@ -7,6 +7,8 @@ export class SocketClient {
   readonly #socket: Socket;
   #input: Buffer = Buffer.alloc(0);
   #hasEnded = false;
+  /** The last frame that was taken ends its message. */
+  #isFinal = true;
 
   private constructor(socket: Socket, head: Buffer) {
     this.#socket = socket;
@@ -81,8 +83,13 @@ export class SocketClient {
 
   /** The next message as JSON. */
   async message(): Promise<unknown> {
-    const frame = await this.next();
-    return frame?.kind === 1 ? JSON.parse(frame.payload.toString()) : null;
+    const parts: Buffer[] = [];
+    do {
+      const frame = await this.next();
+      if (frame?.kind !== (parts.length === 0 ? 1 : 0)) return null;
+      parts.push(frame.payload);
+    } while (!this.#isFinal);
+    return JSON.parse(Buffer.concat(parts).toString());
   }
 
   #take(): { kind: number; payload: Buffer } | null {
@@ -96,6 +103,7 @@ export class SocketClient {
       kind: (this.#input[0] as number) & 0x0f,
       payload: this.#input.subarray(start, start + length),
     };
+    this.#isFinal = (this.#input[0] as number) >= 0x80;
     this.#input = this.#input.subarray(start + length);
     return frame;
   }

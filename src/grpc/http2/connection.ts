@@ -54,7 +54,7 @@ export interface ConnectionOptions {
   /** Called once when the connection closes. */
   readonly onClosed: () => void;
   /** Reports a bug: an error other than a protocol violation by the client. */
-  readonly onDefect: (error: Error) => void;
+  readonly onDefect: (error: unknown) => void;
 }
 
 /** Payloads that identify the purpose of our pings. */
@@ -192,7 +192,7 @@ export class Http2Connection implements StreamHost {
   #recover(error: unknown): void {
     if (!(error instanceof Http2Error)) {
       this.#fail(new Http2Error('INTERNAL_ERROR', 'internal error'));
-      this.#options.onDefect(error instanceof Error ? error : new Error(String(error)));
+      this.#options.onDefect(error);
       return;
     }
     if (error.streamId === null) {

@@ -7,6 +7,7 @@
  *   wire ◀─ outbox ◀─ sender ◀──────────── stream ◀─ respond, write, end
  */
 export { Budget } from './budget.ts';
+export { ByteQueue } from './byte-queue.ts';
 export { Http2Connection, type SharedBudgets } from './connection.ts';
 
 export type { Http2Stream, StreamHandlers } from './stream.ts';

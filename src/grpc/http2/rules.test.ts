@@ -1,7 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { silentLog } from '../../io/index.ts';
 import { createGrpcServer, type GrpcMethod } from '../index.ts';
-import { unaryMethod } from '../method-adapters.ts';
 import {
   frame,
   GREETING,
@@ -13,6 +12,7 @@ import {
 } from '../testing/frames.ts';
 import { ManualClock } from '../testing/manual-clock.ts';
 import { MemoryWire, settled } from '../testing/memory-wire.ts';
+import { unaryMethod } from '../testing/methods.ts';
 import { PREFACE } from './protocol.ts';
 
 /*
@@ -45,7 +45,7 @@ beforeEach(() => {
     ]),
     log: silentLog,
     clock: new ManualClock(),
-    onDefect: (error) => defects.push(error),
+    onDefect: (error) => defects.push(error as Error),
   });
   server.handleWire(wire);
 });

@@ -82,6 +82,8 @@ export class Http2Stream implements SendingStream {
   /** To be sent when nothing is buffered any more. */
   #trailers: HeaderList | null = null;
   #linger: Timer | null = null;
+  /** Bounds `#receivedBytes` once the answer is complete. */
+  #receivedBytesMax: number | null = null;
 
   constructor(id: number, head: RequestHead, sendWindow: number, host: StreamHost) {
     this.id = id;
@@ -195,7 +197,7 @@ export class Http2Stream implements SendingStream {
   /** Counts bytes held for the call or a partial request. False if they exceed the budget. */
   hold(bytes: number): boolean {
     const { held } = this.#host;
-    if (!held.fits(bytes)) return false;
+    if (this.#isClosed || !held.fits(bytes)) return false;
     held.add(bytes);
     this.#heldBytes += bytes;
     return true;
@@ -225,6 +227,9 @@ export class Http2Stream implements SendingStream {
       throw new Http2Error('PROTOCOL_ERROR', 'more DATA than content-length says', this.id);
     }
     if (isEnd) this.#checkLength();
+    // Nobody wants the rest of a refused upload (section 8.1).
+    const isUnwanted = this.#receivedBytes > (this.#receivedBytesMax ?? this.#receivedBytes);
+    if (isUnwanted && !isEnd) return this.reset('NO_ERROR');
     if (this.#isPaused && bytes.length > 0) {
       if (!this.hold(bytes.length)) {
         throw new Http2Error('ENHANCE_YOUR_CALM', 'too much unread data', this.id);
@@ -306,6 +311,7 @@ export class Http2Stream implements SendingStream {
     this.#isPaused = false;
     this.#dropUnread();
     const { clock, limits } = this.#host;
+    this.#receivedBytesMax = this.#receivedBytes + limits.streamWindowBytes;
     this.#linger = clock.setTimer(limits.lingerMs, () => this.reset('NO_ERROR'));
   }
 

@@ -52,7 +52,7 @@ export class TestCall {
   }
 
   #follow(): Promise<Finished> {
-    const reader = new MessageReader(2 ** 31, { hold: () => true, release() {} });
+    const reader = new MessageReader(2 ** 31, { hold: () => true, release() {}, onLength() {} });
     let headers: IncomingHttpHeaders = {};
     let trailers: IncomingHttpHeaders | null = null;
     this.stream.on('response', (received) => {

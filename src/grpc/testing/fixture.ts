@@ -2,17 +2,15 @@
 import { type Log, silentLog } from '../../io/index.ts';
 import {
   createGrpcServer,
-  type GrpcBidiMethod,
   type GrpcLimits,
   type GrpcMethod,
   type GrpcServer,
   type GrpcStream,
-  type GrpcUnaryMethod,
 } from '../index.ts';
-import { unaryMethod } from '../method-adapters.ts';
 import { frame, message, request } from './frames.ts';
 import { ManualClock } from './manual-clock.ts';
 import { MemoryWire } from './memory-wire.ts';
+import { unaryMethod } from './methods.ts';
 
 export const END_STREAM = 1;
 export const END_HEADERS = 4;
@@ -20,7 +18,7 @@ export const END_HEADERS = 4;
 export interface Fixture {
   readonly server: GrpcServer;
   readonly clock: ManualClock;
-  readonly defects: Error[];
+  readonly defects: unknown[];
   /** Lines that were logged as warnings. */
   readonly warnings: string[];
   /** A new connection. */
@@ -31,7 +29,7 @@ export interface Fixture {
   readonly streams: GrpcStream[];
 }
 
-export const echo: GrpcUnaryMethod = unaryMethod(async (bytes) => bytes.slice());
+export const echo: GrpcMethod = unaryMethod(async (bytes) => bytes.slice());
 
 /** A server with /t/Echo (unary), /t/Open (bidi, held by the test), and `more`. */
 export function fixture(
@@ -39,11 +37,11 @@ export function fixture(
   more: Readonly<Record<string, GrpcMethod>> = {},
 ): Fixture {
   const clock = new ManualClock();
-  const defects: Error[] = [];
+  const defects: unknown[] = [];
   const warnings: string[] = [];
   const events: string[] = [];
   const streams: GrpcStream[] = [];
-  const open: GrpcBidiMethod = {
+  const open: GrpcMethod = {
     type: 'bidi',
     open(_call, stream) {
       streams.push(stream);

@@ -40,7 +40,7 @@ async function open(output: AuditOutput = file): Promise<Audit> {
 
 function login(user: string) {
   const method = '/etcdserverpb.Auth/Authenticate';
-  return { user, remote: '127.0.0.1:4000', method, outcome: 'OK' };
+  return { user, remote: '127.0.0.1:4000', method, outcome: 'OK', level: 'admin' } as const;
 }
 
 function users(path = file): unknown[] {
@@ -54,13 +54,13 @@ function users(path = file): unknown[] {
 test('records are lines of JSON with the time, in a file for its owner alone', async () => {
   const audit = await open();
   audit.record({ ...login('ann'), target: 'a"b\\x00' });
-  audit.record({ ...login('bob'), method: '/etcdserverpb.KV/Range' });
+  audit.record({ ...login('bob'), method: '/etcdserverpb.KV/Range', level: 'all' });
   await audit.close();
   expect(statSync(file).mode & 0o777).toBe(0o600);
   const [line = '', ...rest] = readFileSync(file, 'utf8').split('\n');
   expect(rest).toEqual(['']);
   const { time, ...entry } = JSON.parse(line) as AuditEntry;
-  expect(entry).toEqual({ ...login('ann'), target: 'a"b\\x00' });
+  expect(entry).toEqual({ ...login('ann'), level: undefined, target: 'a"b\\x00' });
   expect(Math.abs(Date.parse(time) - Date.now())).toBeLessThan(60_000);
 });
 

@@ -1,7 +1,17 @@
+import { GRPC_STATUS } from '../../grpc/index.ts';
 import { absolutePath, type Clock, type Io, type Log, type LogFields } from '../../io/index.ts';
 import { ConfigError } from '../options.ts';
-import { type AuditLevel, isRecorded } from './audit-choice.ts';
 import { AuditFile } from './audit-file.ts';
+
+/**
+ * How much an audit log keeps; each level has what is in those before it.
+ *
+ * - `admin`: logins, refusals, and changes of users, roles, members and the cluster
+ * - `write`: changes of keys and leases
+ * - `all`: reads, and questions about the cluster
+ */
+export const AUDIT_LEVELS = ['admin', 'write', 'all'] as const;
+export type AuditLevel = (typeof AUDIT_LEVELS)[number];
 
 /** One call of a client: never a value, a password or a token. */
 export interface AuditRecord {
@@ -13,22 +23,20 @@ export interface AuditRecord {
   readonly method: string;
   /** `OK` or the name of the gRPC status: `PERMISSION_DENIED`. */
   readonly outcome: string;
-  /** The key or range, or the name of the user or role: see `audit-target.ts`. */
+  /** The key or range, or the name of the user or role: see `calls/targets.ts`. */
   readonly target?: string;
-  /** For a method with several uses: another method whose audit level applies. Not recorded. */
-  readonly sortedAs?: string;
+  /** The lowest level that keeps the record, unless it is a refusal. */
+  readonly level: AuditLevel;
 }
 
 /** A record as it is kept. */
-export interface AuditEntry extends Omit<AuditRecord, 'sortedAs'> {
+export interface AuditEntry extends Omit<AuditRecord, 'level'> {
   /** ISO 8601, UTC. */
   readonly time: string;
 }
 
 /** Takes a record of every call, and keeps those that its level asks for. */
 export interface Audit {
-  /** Whether `record` may keep calls of this method. Other calls need not be tracked. */
-  follows(method: string): boolean;
   /** Returns at once and never throws. */
   record(entry: AuditRecord): void;
   /** Resolves when the last records are written, or after a timeout. Safe to call twice. */
@@ -36,13 +44,32 @@ export interface Audit {
 }
 
 /** Keeps nothing. */
-export const noAudit: Audit = { follows: () => false, record: () => {}, close: async () => {} };
+export const noAudit: Audit = { record: () => {}, close: async () => {} };
 
 /** The destination of records: a file path or a callback. */
 export type AuditOutput = string | ((entry: AuditEntry) => void);
 
-/** Characters of a name or key that are kept. */
-const TEXT_MAX = 1_000;
+/** Characters of a target that are kept. The keys of a usual transaction fit. */
+export const TARGET_CHARACTERS_MAX = 16_384;
+
+/**
+ * Outcomes of refused calls. etcd's API also returns INVALID_ARGUMENT if the caller is not logged
+ * in or has an old token.
+ */
+const REFUSED: ReadonlySet<string> = new Set([
+  'PERMISSION_DENIED',
+  'UNAUTHENTICATED',
+  'INVALID_ARGUMENT',
+]);
+
+const OUTCOMES: ReadonlyMap<number, string> = new Map(
+  Object.entries(GRPC_STATUS).map(([name, code]) => [code, name]),
+);
+
+/** The outcome for a gRPC status code. */
+export function outcomeName(status: number): string {
+  return OUTCOMES.get(status) ?? String(status);
+}
 
 /** @throws ConfigError when the file cannot be written. */
 export async function openAudit(
@@ -65,14 +92,13 @@ export async function openAudit(
   }
 }
 
-function auditTo(take: (entry: AuditEntry) => void, level: AuditLevel, clock: Clock): Audit {
+function auditTo(take: (entry: AuditEntry) => void, kept: AuditLevel, clock: Clock): Audit {
   return {
-    follows: (method) => isRecorded(method, 'PERMISSION_DENIED', level),
-    record({ user, remote, method, outcome, target, sortedAs = method }) {
-      if (!isRecorded(sortedAs, outcome, level)) return;
+    record({ user, remote, method, outcome, target = '', level }) {
+      if (!REFUSED.has(outcome) && AUDIT_LEVELS.indexOf(level) > AUDIT_LEVELS.indexOf(kept)) return;
       const name = user === null ? null : cut(user);
-      const more = target === undefined ? {} : { target: cut(target) };
-      take({ time: timeOf(clock), user: name, remote, method: cut(method), outcome, ...more });
+      const more = target === '' ? {} : { target: cut(target) };
+      take({ time: timeOf(clock), user: name, remote, method, outcome, ...more });
     },
     close: async () => {},
   };
@@ -104,5 +130,5 @@ function timeOf(clock: Clock): string {
 }
 
 function cut(text: string): string {
-  return text.length <= TEXT_MAX ? text : `${text.slice(0, TEXT_MAX)}…`;
+  return text.length <= TARGET_CHARACTERS_MAX ? text : `${text.slice(0, TARGET_CHARACTERS_MAX)}…`;
 }

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { afterEach, beforeEach, expect, test } from 'vitest';
 import {
   type AuthCommand,
   type Caller,
@@ -59,25 +59,15 @@ test('a new cluster gets a user root with that password, and clients have to log
   expect(rows?.user('root')).toMatchObject({ passwordHash: HASH, roles: ['root'] });
 });
 
-test('until then clients are refused, and may ask for the health of the member', async () => {
+test('a member without a leader is not settled', async () => {
   const { etcd } = member;
   const leaderless = { hasLeader: false, service: etcd.service, rows: () => etcd.rows() };
   const parts = { clock: systemClock, log: silentLog, passwordHash: HASH };
   const waiting = new FirstRoot({ ...parts, member: leaderless });
   roots.push(waiting);
-  const handle = vi.fn();
-  const paths = ['/etcdserverpb.Auth/UserAdd', '/grpc.health.v1.Health/Check'];
-  const methods = new Map(paths.map((path) => [path, { type: 'unary', handle } as const]));
-  const call = (root: FirstRoot, path = ''): void => {
-    const method = root.guard(methods).get(path);
-    if (method?.type === 'unary') method.handle(new Uint8Array(), {} as never, {} as never);
-  };
-  expect(() => call(waiting, paths[0])).toThrow(/is being switched on: try again/);
-  call(waiting, paths[1]);
-  expect(handle).toHaveBeenCalledTimes(1);
+  expect(waiting.isSettled).toBe(false);
   await begin();
-  call(roots.at(-1) as FirstRoot, paths[0]);
-  expect(handle).toHaveBeenCalledTimes(2);
+  expect(roots.at(-1)?.isSettled).toBe(true);
 });
 
 test('three members that begin at once make one user', async () => {

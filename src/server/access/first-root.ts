@@ -8,7 +8,6 @@ import {
   ROOT_ROLE,
 } from '../../api/index.ts';
 import type { EtcdMember, StateRows } from '../../etcd/index.ts';
-import { GrpcError, type GrpcMethod } from '../../grpc/index.ts';
 import type { Clock, Log, LogFields, Timer } from '../../io/index.ts';
 import { ConfigError } from '../options.ts';
 import { askBarrier } from './barrier.ts';
@@ -55,7 +54,7 @@ export async function readRootHash(file: string | undefined): Promise<string | n
   throw new ConfigError(`${flag}: ${file} does not hold a bcrypt hash: make one with quorate init`);
 }
 
-/** Gives a new cluster its first user, and refuses clients until that is done. */
+/** Gives a new cluster its first user. The pipeline refuses clients until `isSettled`. */
 export class FirstRoot {
   readonly #parts: FirstRootParts;
   #isSettled = false;
@@ -70,19 +69,6 @@ export class FirstRoot {
   /** The cluster has users, or had some: they are managed by hand from now on. */
   get isSettled(): boolean {
     return this.#isSettled;
-  }
-
-  /** Wraps the methods. Until `isSettled`, only health checks are served. */
-  guard(methods: ReadonlyMap<string, GrpcMethod>): ReadonlyMap<string, GrpcMethod> {
-    const check = (): void => {
-      if (!this.#isSettled) throw notYet();
-    };
-    return new Map(
-      [...methods].map(([path, method]) => [
-        path,
-        path.startsWith('/grpc.health.') ? method : checked(method, check),
-      ]),
-    );
   }
 
   close(): void {
@@ -142,50 +128,6 @@ function nextStep(
     return { type: 'userGrantRole', name: ROOT_USER, role: ROOT_ROLE };
   }
   return revision === 3 && root?.roles[0] === ROOT_ROLE ? { type: 'enable', name: '' } : null;
-}
-
-function checked(method: GrpcMethod, check: () => void): GrpcMethod {
-  switch (method.type) {
-    case 'unary':
-      return {
-        type: method.type,
-        handle(request, call, reply) {
-          check();
-          method.handle(request, call, reply);
-        },
-      };
-    case 'serverStream':
-      return {
-        type: method.type,
-        open(request, call, stream) {
-          check();
-          return method.open(request, call, stream);
-        },
-      };
-    case 'clientStream':
-      return {
-        type: method.type,
-        open(call, stream) {
-          check();
-          return method.open(call, stream);
-        },
-      };
-    case 'bidi':
-      return {
-        type: method.type,
-        open(call, stream) {
-          check();
-          return method.open(call, stream);
-        },
-      };
-    default:
-      return method satisfies never;
-  }
-}
-
-function notYet(): GrpcError {
-  const text = 'access control of this new cluster is being switched on: try again';
-  return new GrpcError('UNAVAILABLE', `etcdserver: ${text}`, { isUnprocessed: true });
 }
 
 function reasonOf(answer: Answer): LogFields {

@@ -14,7 +14,7 @@ interface StreamOfUser {
   readonly user: string;
   readonly call: Pick<GrpcCall, 'isOver' | 'isStopping'>;
   /** Called if a deferred request throws. */
-  readonly onDefect: (error: Error) => void;
+  readonly fail: (error: unknown) => void;
 }
 
 /**
@@ -22,9 +22,7 @@ interface StreamOfUser {
  * Refusals concern single requests, and clerks retry them.
  */
 export function limitedService(service: KvService, parts: StreamOfUser): KvService {
-  const { usage, user, call, onDefect } = parts;
-  const fail = (error: unknown): void =>
-    onDefect(error instanceof Error ? error : new Error(String(error)));
+  const { usage, user, call, fail } = parts;
   const defer = (bytes: number, reply: Reply, run: () => void): boolean => {
     const refuse = (): void => reply(errorAnswer(usage.refuseRequest(user)));
     return usage.defer(user, { sender: call, isClerk: true, call, bytes, run, refuse, fail });

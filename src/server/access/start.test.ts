@@ -4,7 +4,6 @@ import { memoryEngines } from '../../store/index.ts';
 import { Closers } from '../closers.ts';
 import { resolveConfig } from '../config.ts';
 import { Member } from '../member/member.ts';
-import { noAudit } from './audit.ts';
 import { startAccess } from './start.ts';
 
 let closers = new Closers();
@@ -24,7 +23,7 @@ async function warningOf(rootHash: string | null): Promise<string> {
   const member = await Member.open({ ...options, clientUrls: () => [] }, () => {});
   closers.add(() => member.close());
   const secured = { client: null, peer: null };
-  startAccess({ config, secured, member, io, closers, rootHash, audit: noAudit });
+  startAccess({ config, secured, member, io, closers, rootHash });
   await expect.poll(() => warnings.length, { timeout: 10_000 }).toBe(1);
   return warnings[0] ?? '';
 }

@@ -1,12 +1,9 @@
 import { decodeAnswer, encodeCall, KvError } from '../../api/index.ts';
-import type { GrpcMethod } from '../../grpc/index.ts';
 import type { Io } from '../../io/index.ts';
 import type { Closers } from '../closers.ts';
 import type { ServerConfig } from '../config.ts';
 import type { SecuredPorts } from '../doors/secured-ports.ts';
 import type { Member } from '../member/member.ts';
-import { type Audit, noAudit } from './audit.ts';
-import { auditedMethods, Callers } from './audited.ts';
 import { CONFIRMATION } from './barrier.ts';
 import { reportExposure } from './exposure.ts';
 import { FirstRoot } from './first-root.ts';
@@ -20,22 +17,16 @@ export interface AccessParts {
   readonly closers: Closers;
   /** bcrypt hash for the first user of a new cluster; null: it begins without users. */
   readonly rootHash: string | null;
-  readonly audit: Audit;
 }
 
-/** Wraps all methods, and the gate around them. */
 export interface Access {
-  /** The gate reports the caller of each call here. */
-  readonly callers: Pick<Callers, 'saw' | 'refused'>;
-  /** Adds auditing, and refuses calls while a new cluster gets its first user. */
-  around(methods: Methods): Methods;
+  /** False while a new cluster gets its first user. */
+  readonly isSettled: () => boolean;
 }
-
-type Methods = ReadonlyMap<string, GrpcMethod>;
 
 /** Starts the background tasks of access control. */
 export function startAccess(parts: AccessParts): Access {
-  const { config, secured, io, closers, rootHash, audit } = parts;
+  const { config, secured, io, closers, rootHash } = parts;
   const member = parts.member.etcd;
   const firstRoot =
     rootHash === null ? null : new FirstRoot({ ...io, member, passwordHash: rootHash });
@@ -50,16 +41,7 @@ export function startAccess(parts: AccessParts): Access {
     },
   });
   closers.add(async () => endReport());
-  const callers = new Callers((name) => (member.rows()?.user(name) ?? null) !== null);
-  const isAudited = audit !== noAudit;
-  return {
-    // To remember the user of every call costs as much as to check the rights.
-    callers: isAudited ? callers : { saw() {}, refused() {} },
-    around(methods) {
-      const guarded = firstRoot?.guard(methods) ?? methods;
-      return isAudited ? auditedMethods(guarded, audit, callers) : guarded;
-    },
-  };
+  return { isSettled: () => firstRoot?.isSettled !== false };
 }
 
 export interface OpenLoginParts {

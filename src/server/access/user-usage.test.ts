@@ -1,10 +1,8 @@
 import { beforeEach, expect, test } from 'vitest';
 import type { LimitsChange } from '../../api/index.ts';
-import type { GrpcConnection, GrpcMethod } from '../../grpc/index.ts';
+import type { GrpcConnection } from '../../grpc/index.ts';
 import { Users } from './testing/users.ts';
 import { UserUsage } from './user-usage.ts';
-
-const METHOD: GrpcMethod = { type: 'unary', handle() {} };
 
 let nowMs: number;
 const clock = { nowMs: () => nowMs, setTimer: () => ({ cancel() {} }) };
@@ -101,10 +99,10 @@ interface Open {
 test('calls over further connections are refused until one is closed', () => {
   limit('ann', { connections: 2 });
   const [first, second, third] = [0, 1, 2].map(() => ({ destroyed: false })) as [Open, Open, Open];
-  const admit = (connection: GrpcConnection) => usage.admit('ann', { connection }, METHOD);
+  const admit = (connection: GrpcConnection) => usage.countConnection('ann', connection);
   for (const each of [first, second, first]) admit(each);
   expect(() => admit(third)).toThrow('this user may have 2 to a member');
-  usage.admit('bob', { connection: third }, METHOD);
+  usage.countConnection('bob', third);
   first.destroyed = true;
   admit(third);
 });

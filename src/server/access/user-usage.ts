@@ -6,14 +6,8 @@ import {
   NO_LIMITS,
   type UserLimits,
 } from '../../api/index.ts';
-import { etcdError } from '../../etcd/index.ts';
-import type {
-  GrpcCall,
-  GrpcError,
-  GrpcMethod,
-  GrpcReply,
-  GrpcUnaryMethod,
-} from '../../grpc/index.ts';
+import { limitReached } from '../../etcd/index.ts';
+import type { GrpcConnection } from '../../grpc/index.ts';
 import type { Clock } from '../../io/index.ts';
 import { OpenConnections } from './open-connections.ts';
 import { type Deferred, RateQueue } from './rate-queue.ts';
@@ -66,41 +60,14 @@ export class UserUsage {
     return this.#users.size;
   }
 
-  /**
-   * Returns the method for a new call: the given one, or one that waits for its turn. The rate
-   * limit refuses streams only in a flood, because etcd's clients would treat that as the end of
-   * their watches.
-   * @throws GrpcError RESOURCE_EXHAUSTED
-   */
-  admit(
-    user: string,
-    { connection }: Pick<GrpcCall, 'connection'>,
-    method: GrpcMethod,
-  ): GrpcMethod {
+  /** Counts the connection of a new call. @throws GrpcError RESOURCE_EXHAUSTED */
+  countConnection(user: string, connection: GrpcConnection | undefined): void {
     const usage = this.#of(user);
     const { connections, limits } = usage;
-    if (connections !== null && connection !== undefined && limits.connections !== null) {
-      if (!connections.has(connection, limits.connections)) {
-        throw limitReached(this.#refuse('connections', usage));
-      }
+    if (connections === null || connection === undefined || limits.connections === null) return;
+    if (!connections.has(connection, limits.connections)) {
+      throw limitReached(this.#refuse('connections', usage));
     }
-    if (method.type === 'unary') return usage.queue.take() ? method : this.#deferred(user, method);
-    this.delayMs(user);
-    return method;
-  }
-
-  #deferred(user: string, method: GrpcUnaryMethod): GrpcUnaryMethod {
-    const defer = (call: GrpcCall, reply: GrpcReply, bytes: number, run: () => void): void => {
-      const fail = (error: unknown): void => reply.fail(error);
-      const refuse = (): void => fail(limitReached(this.refuseRequest(user)));
-      const sender = call.connection ?? call;
-      this.defer(user, { sender, isClerk: false, call, bytes, run, refuse, fail });
-    };
-    return {
-      type: 'unary',
-      handle: (request, call, reply) =>
-        defer(call, reply, request.length, () => method.handle(request, call, reply)),
-    };
   }
 
   /** True while requests of the user wait for their turn. */
@@ -204,13 +171,3 @@ const TEXTS: Readonly<Record<LimitName, (limit: number) => string>> = {
   connections: (limit) =>
     `too many connections: this user may have ${limit} to a member; close some, ${ADVICE}`,
 };
-
-/** The status of a refused call. It carries our error code, so clerks retry after a pause. */
-export function limitReached(error: KvError): GrpcError {
-  const trailers = { 'quorate-code': 'OVERLOADED', 'quorate-outcome': 'notApplied' };
-  const status = STATUSES.get(error) ?? etcdError('RESOURCE_EXHAUSTED', error.message, trailers);
-  STATUSES.set(error, status);
-  return status;
-}
-
-const STATUSES = new WeakMap<KvError, GrpcError>();

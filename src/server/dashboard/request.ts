@@ -29,6 +29,12 @@ export class Request {
     return value;
   }
 
+  /** Null unless the field is a text. Never throws. */
+  textIfAny(name: string): string | null {
+    const value = this.#fields[name];
+    return typeof value === 'string' ? value : null;
+  }
+
   count(name: string): number {
     const value = this.#fields[name];
     if (typeof value === 'number' && Number.isSafeInteger(value) && value >= 0) return value;

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { AuthState } from '../../api/index.ts';
 import type { TimelineEvent, View } from '../../dashboard/index.ts';
 import { type EtcdMember, errorOf } from '../../etcd/index.ts';
-import { GrpcError, type GrpcServerStreamHandlers, type GrpcStream } from '../../grpc/index.ts';
+import { GrpcError, type GrpcStream, type StreamEvents } from '../../grpc/index.ts';
 import { clusterOf } from './cluster.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import { newsOf } from './live.ts';
@@ -59,7 +59,7 @@ export class Viewers {
   }
 
   /** @throws GrpcError if a limit is reached. */
-  add(seen: EtcdMember, view: View, stream: GrpcStream): GrpcServerStreamHandlers {
+  add(seen: EtcdMember, view: View, stream: GrpcStream): StreamEvents {
     if (this.#viewers.size >= viewersMax) {
       const text = `this member has ${viewersMax} viewers already: open another member's page`;
       throw new GrpcError('RESOURCE_EXHAUSTED', text);
@@ -79,7 +79,11 @@ export class Viewers {
     this.#viewers.add(viewer);
     stream.send(jsonLine({ viewer: { user: reader.user, isRoot: reader.rights.isRoot } }));
     this.#update(viewer);
-    if (!equal) void this.#scan(audience, null).then(() => this.#update(viewer));
+    if (!equal) {
+      this.#scan(audience, null)
+        .then(() => this.#update(viewer))
+        .catch((error: unknown) => stream.fail(error));
+    }
     if (!this.#isRunning) void this.#run();
     return {
       onStopping: () => stream.end(null),
@@ -180,7 +184,7 @@ export class Viewers {
     const isChanged = enabled !== auth.enabled || revision !== auth.revision;
     const isStuck = stream.bufferedBytes > unreadBytesMax;
     if (isExpired || isChanged || isStuck) {
-      // The page reconnects, and passes the gate again.
+      // The page reconnects, and passes the pipeline again.
       this.#viewers.delete(viewer);
       audience.viewers.delete(viewer);
       return stream.end(isStuck ? new GrpcError('RESOURCE_EXHAUSTED', 'not read') : null);

@@ -1,19 +1,22 @@
-import { type Calls, refuse, serveSite } from '../../dashboard/index.ts';
-import type { EtcdMember } from '../../etcd/index.ts';
-import { type GrpcMethod, unaryMethod } from '../../grpc/index.ts';
-import type { Methods } from '../access/gate.ts';
+import {
+  ANSWER_HEADERS,
+  type Calls,
+  type Failure,
+  refuse,
+  serveSite,
+} from '../../dashboard/index.ts';
+import { errorOf } from '../../etcd/index.ts';
+import { httpStatusOf, JsonCall, type JsonFormat } from '../../gateway/index.ts';
+import { GrpcError, type GrpcMethod } from '../../grpc/index.ts';
 import { addMember, changeKey, type Edit, moveLeader } from './edits.ts';
+import type { Pages } from './handlers.ts';
 import { historyOf, listKeys, valueAt } from './keys.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
-import type { Guard, Sources, Visit } from './open.ts';
+import type { Sources, Visit } from './open.ts';
 import { Pacer, type Scan } from './pacer.ts';
-import { PageCall } from './page-call.ts';
 import { Reader } from './reader.ts';
-import { jsonLine, Request } from './request.ts';
+import { jsonLine } from './request.ts';
 import { Viewers } from './viewers.ts';
-
-/** The methods' name in the access table and the audit log. They are not served by gRPC. */
-const SERVICE = '/dashboard/';
 
 interface Asked extends Edit {
   readonly paced: <Result>(scan: Scan<Result>) => Promise<Result>;
@@ -36,39 +39,78 @@ const CALLS: { [Name in keyof Calls]: (asked: Asked) => Promise<ReturnType<Calls
   AddMember: addMember,
 };
 
-/** Returns the handler of all requests to the dashboard. */
-export function openVisits(sources: Sources, guard: Guard): (visit: Visit) => Promise<void> {
+export function openPages(sources: Sources): Pages {
   const pacer = new Pacer(sources.io.clock);
   // The live views have their own pacer, so that a click does not wait behind them.
   const viewers = new Viewers(sources, new Pacer(sources.io.clock));
-  const methods = guard((seen: EtcdMember): Methods => {
-    const all = new Map<string, GrpcMethod>();
-    for (const [name, handle] of Object.entries(CALLS)) {
-      const method = unaryMethod(async (body, { signal }) => {
-        const paced: Asked['paced'] = (scan) => pacer.run(scan, () => !signal.aborted);
-        return jsonLine(await handle({ sources, seen, request: Request.parse(body), paced }));
-      });
-      all.set(SERVICE + name, method);
-    }
-    return all.set(`${SERVICE}Follow`, {
-      type: 'serverStream',
-      open: (body, _call, stream) => viewers.add(seen, Request.parse(body).view(), stream),
-    });
-  });
-  return async (visit) => {
-    const { exchange, body } = visit;
-    if (visit.closed.aborted) return;
-    if (visit.stopping.aborted) return refuse(exchange, 503, 'this member is stopping');
-    await serveSite(exchange, hostsOf(sources), (name) => {
-      const method = methods.get(SERVICE + name);
-      if (method === undefined) return refuse(exchange, 404, 'not found');
-      if (body === null) {
-        const text = `a request has at most ${DASHBOARD_LIMITS.requestBytesMax} bytes`;
-        return refuse(exchange, 413, `${text}: use a smaller value`);
-      }
-      new PageCall(SERVICE + name, visit, sources.onDefect).run(method, body);
-    });
+  return {
+    async answer(name, { seen, request, signal }) {
+      const paced: Asked['paced'] = (scan) => pacer.run(scan, () => !signal.aborted);
+      return jsonLine(await CALLS[name]({ sources, seen, request, paced }));
+    },
+    follow: (seen, request, stream) => viewers.add(seen, request.view(), stream),
   };
+}
+
+/** Serves a file of the page, or passes a call to its method. */
+export async function serveVisit(
+  sources: Sources,
+  methods: ReadonlyMap<string, GrpcMethod>,
+  visit: Visit,
+): Promise<void> {
+  const { exchange } = visit;
+  if (visit.isClosed) return;
+  if (visit.isStopping) return refuse(exchange, 503, 'this member is stopping');
+  await serveSite(exchange, hostsOf(sources), (name) => {
+    const path = `/dashboard/${name}`;
+    const method = methods.get(path);
+    if (method === undefined) return refuse(exchange, 404, 'not found');
+    const { io, onDefect } = sources;
+    const call = new JsonCall({
+      exchange,
+      path,
+      method,
+      format: FORMAT,
+      clock: io.clock,
+      onDefect,
+    });
+    visit.handlers = call;
+    call.start();
+  });
+}
+
+const { requestBytesMax } = DASHBOARD_LIMITS;
+const TOO_LARGE = new GrpcError(
+  'INVALID_ARGUMENT',
+  `a request has at most ${requestBytesMax} bytes: use a smaller value`,
+);
+
+/** etcd's status for these is INVALID_ARGUMENT, but the page has to ask for a login. */
+const NEEDS_LOGIN: readonly string[] = (['LOGIN_REQUIRED', 'TOKEN_OLD'] as const).map(
+  (code) => errorOf({ code, message: '' }).message,
+);
+
+/** The page's messages are JSON already. */
+const FORMAT: JsonFormat = {
+  headers: ANSWER_HEADERS,
+  bytesMax: requestBytesMax,
+  tooLarge: TOO_LARGE,
+  request: (json) => json,
+  answer: (message) => message,
+  largeAnswer() {
+    throw new Error('the dashboard has no answers in pieces');
+  },
+  line: (message) => message,
+  refusal: (error) => ({
+    status: statusOf(error),
+    body: jsonLine({ error: error.message } satisfies Failure),
+  }),
+  lastLine: () => null,
+};
+
+function statusOf(error: GrpcError): number {
+  if (error === TOO_LARGE || error.trailers['quorate-reason'] !== undefined) return 413;
+  return NEEDS_LOGIN.includes(error.message) ? 401 : httpStatusOf(error);
 }
 
 /** The names that the operator gave this member. The default `*` of the list does not count. */

@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import type { HttpExchange } from '../../gateway/index.ts';
+import { type HttpExchange, NOT_LISTENING } from '../../gateway/index.ts';
 
 /*
  * A web page can reach any member that the browser's user can reach. The operator limits that with
@@ -11,8 +11,6 @@ const GRANTS = {
   'access-control-allow-methods': 'POST, GET, OPTIONS',
   'access-control-allow-headers': 'accept, content-type, authorization',
 } as const;
-
-const NOT_LISTENING = { onData() {}, onEnd() {}, onDrain() {}, onClosed() {} };
 
 /**
  * Lets pages of these origins (`*`: all) call the member and read its answers. Other requests pass
@@ -45,7 +43,10 @@ export function allowOrigins(
       header: (name) => (name === 'origin' ? null : exchange.header(name)),
       respond: (status, headers) => exchange.respond(status, { ...headers, ...grants }),
       listen: (handlers) => exchange.listen(handlers),
-      write: (bytes) => exchange.write(bytes),
+      expectOneMessage: () => exchange.expectOneMessage(),
+      hold: (bytes) => exchange.hold(bytes),
+      release: (bytes) => exchange.release(bytes),
+      write: (bytes, isContinued) => exchange.write(bytes, isContinued),
       end: () => exchange.end(),
       get bufferedBytes() {
         return exchange.bufferedBytes;

@@ -10,12 +10,13 @@ import {
   encodeCommand,
   encodeExecuteRequests,
 } from '../../api/index.ts';
-import { messageType, schema } from '../../api/testing/schema.ts';
+import { messageType } from '../../api/testing/schema.ts';
 import { createGrpcServer, type GrpcServer } from '../../grpc/index.ts';
 import { TestClient } from '../../grpc/testing/client.ts';
 import { silentLog, systemClock } from '../../io/index.ts';
+import { GRPC_ROWS } from '../calls/methods.ts';
+import { testPipeline } from '../calls/testing/pipeline.ts';
 import { TestService, testStatus } from '../testing/service.ts';
-import { clerkMethods } from './clerk-service.ts';
 
 const CLERK = '/quorate.v1.Clerk';
 const SKIP = { type: 'operation', session: null, operation: { type: 'skip' } } as const;
@@ -29,11 +30,13 @@ const defects: Error[] = [];
 beforeEach(async () => {
   defects.length = 0;
   service = new TestService();
+  const streamed = () => ({ service, clock: systemClock });
+  const pipeline = testPipeline({}, { service, streamed });
   grpc = createGrpcServer({
-    methods: clerkMethods({ service, clock: systemClock }),
+    methods: new Map(GRPC_ROWS.map((row) => [row.path, pipeline.methodOf(row)])),
     log: silentLog,
     limits: { lingerMs: 20 },
-    onDefect: (error) => defects.push(error),
+    onDefect: (error) => defects.push(error as Error),
   });
   const listener = createServer((socket) => grpc.handleSocket(socket)).listen(0, '127.0.0.1');
   await once(listener, 'listening');
@@ -62,18 +65,6 @@ function encoded(name: string, object: Record<string, unknown>): Uint8Array {
 }
 
 describe('quorate.v1.Clerk', () => {
-  test('has a method for every rpc of the .proto file, and no other', () => {
-    const methods = clerkMethods({ service, clock: systemClock });
-    const declared = schema.lookupService('quorate.v1.Clerk').methodsArray;
-    expect([...methods.keys()].sort()).toEqual(
-      declared.map(({ name }) => `${CLERK}/${name}`).sort(),
-    );
-    for (const { name, requestStream, responseStream } of declared) {
-      const type = requestStream === true && responseStream === true ? 'bidi' : 'unary';
-      expect(methods.get(`${CLERK}/${name}`)?.type).toBe(type);
-    }
-  });
-
   test('Execute: hello, then answers by id, then OK when the client ends', async () => {
     answerAll({ type: 'skip' });
     const call = client.open(`${CLERK}/Execute`);

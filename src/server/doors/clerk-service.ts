@@ -13,110 +13,100 @@ import {
   encodeResolveResult,
   encodeStatus,
   type KvService,
+  type Refusal,
 } from '../../api/index.ts';
 import {
-  type GrpcBidiMethod,
+  type BidiHandler,
   type GrpcCall,
   GrpcError,
-  type GrpcMethod,
-  type GrpcUnaryMethod,
-  unaryMethod,
+  NO_REQUEST,
+  unaryHandler,
 } from '../../grpc/index.ts';
-import type { Clock } from '../../io/index.ts';
 import { DecodeError } from '../../lib/index.ts';
-import type { ExecuteLimits } from '../limits.ts';
-import { ExecuteSession } from './execute-session.ts';
+import { type ExecuteOptions, ExecuteSession } from './execute-session.ts';
 
-export interface ClerkMethodsOptions {
+export interface ClerkScope {
+  /** Acts as the caller. It does not forward commands, because a clerk follows the leader. */
   readonly service: KvService;
-  /** Serves the requests of one `Execute` stream. Default: `service`. */
-  readonly streamed?: (call: GrpcCall) => KvService;
-  readonly clock: Clock;
+  /** The parts of one `Execute` stream. Their exceptions go to `fail`. */
+  streamed(
+    call: GrpcCall,
+    fail: (error: unknown) => void,
+  ): Pick<ExecuteOptions, 'service' | 'clock' | 'observe' | 'limits'>;
   /** Client URLs of all members. Returns a new array after a change. Default: none are sent. */
   readonly memberUrls?: () => readonly string[];
-  /** Default EXECUTE_LIMITS. */
-  readonly limits?: Partial<ExecuteLimits>;
 }
 
-/** The methods of `quorate.v1.Clerk`, by path, on the member's service. */
-export function clerkMethods(options: ClerkMethodsOptions): ReadonlyMap<string, GrpcMethod> {
-  const { service } = options;
-  const methods: Readonly<Record<string, GrpcMethod>> = {
-    Execute: executeMethod(options),
-    OpenSession: unary(async (request) => {
-      const answer = await executed(service, decodeOpenSession(request));
-      return encodeOpenSessionResult(expectType(answer, 'openSession'));
-    }),
-    CloseSession: unary(async (request) => {
-      const answer = await executed(service, decodeCloseSession(request));
-      return encodeCloseSessionResult(expectType(answer, 'closeSession'));
-    }),
-    Resolve: unary(async (request) => {
-      const query = decodeResolve(request);
-      const answer = await new Promise<Uint8Array>((resolve) => {
-        service.read({ serializable: false, query }, resolve);
-      });
-      return encodeResolveResult(expectType(decodeAnswer(answer), 'resolve'));
-    }),
-    Status: unary(async () => encodeStatus(service.status())),
-  };
-  return new Map(
-    Object.entries(methods).map(([name, method]) => [`/quorate.v1.Clerk/${name}`, method]),
-  );
+/** A message holds many requests, which the session decodes. */
+const EXECUTE: BidiHandler<ClerkScope, Uint8Array> = {
+  type: 'bidi',
+  request: { decode: (bytes) => bytes },
+  open({ streamed, memberUrls }, call, stream) {
+    let clientEnded = false;
+    const session = new ExecuteSession({
+      ...streamed(call, (error) => stream.fail(error)),
+      send: (message) => stream.send(message),
+      bufferedBytes: () => stream.bufferedBytes,
+      onDrained: () => stream.end(clientEnded ? null : STOPPING),
+      ...(memberUrls === undefined ? {} : { memberUrls }),
+    });
+    const receive = (message: Uint8Array, denial?: Refusal): void => {
+      try {
+        session.receive(message, denial);
+      } catch (error) {
+        throw error instanceof DecodeError ? malformed(error) : error;
+      }
+    };
+    return {
+      onRequest: (message) => receive(message),
+      onLoginRefused: (message, error) => receive(message, denialOf(error)),
+      onEnd: () => {
+        clientEnded = true;
+        session.stop();
+      },
+      onClosed: () => session.close(),
+      onStopping: () => session.stop(),
+    };
+  },
+};
+
+/** quorate.v1.Clerk */
+export const CLERK = {
+  Execute: EXECUTE,
+  OpenSession: unaryHandler({ decode: decodeOpenSession }, async ({ service }: ClerkScope, asked) =>
+    encodeOpenSessionResult(expectType(await executed(service, asked), 'openSession')),
+  ),
+  CloseSession: unaryHandler(
+    { decode: decodeCloseSession },
+    async ({ service }: ClerkScope, asked) =>
+      encodeCloseSessionResult(expectType(await executed(service, asked), 'closeSession')),
+  ),
+  Resolve: unaryHandler({ decode: decodeResolve }, async ({ service }: ClerkScope, query) => {
+    const answer = await new Promise<Uint8Array>((resolve) => {
+      service.read({ serializable: false, query }, resolve);
+    });
+    return encodeResolveResult(expectType(decodeAnswer(answer), 'resolve'));
+  }),
+  Status: unaryHandler(NO_REQUEST, async ({ service }: ClerkScope) =>
+    encodeStatus(service.status()),
+  ),
+};
+
+const STOPPING = new GrpcError('UNAVAILABLE', 'this member is stopping');
+
+/** Reports malformed bytes as the client's error. */
+export function malformed(cause: DecodeError): GrpcError {
+  return new GrpcError('INVALID_ARGUMENT', `malformed message: ${cause.message}`, { cause });
 }
 
-function executeMethod({
-  service,
-  streamed = () => service,
-  clock,
-  memberUrls,
-  limits,
-}: ClerkMethodsOptions): GrpcBidiMethod {
+/** A refused login, as the answer to single requests. Those in flight still get their answers. */
+function denialOf({ trailers, message }: GrpcError): Refusal {
+  const code = trailers['quorate-code'];
+  const isOfToken = code === 'TOKEN_INVALID' || code === 'TOKEN_OLD';
   return {
-    type: 'bidi',
-    open(call, stream) {
-      let clientEnded = false;
-      const session = new ExecuteSession({
-        service: streamed(call),
-        clock,
-        send: (message) => stream.send(message),
-        bufferedBytes: () => stream.bufferedBytes,
-        onDrained: () => {
-          const error = new GrpcError('UNAVAILABLE', 'this member is stopping');
-          stream.end(clientEnded ? null : error);
-        },
-        ...(memberUrls === undefined ? {} : { memberUrls }),
-        ...(limits === undefined ? {} : { limits }),
-      });
-      return {
-        onMessage: (message) => refusingBadBytes(() => session.receive(message)),
-        onEnd: () => {
-          clientEnded = true;
-          session.stop();
-        },
-        onClosed: () => session.close(),
-        onStopping: () => session.stop(),
-      };
-    },
+    code: isOfToken ? code : 'LOGIN_REQUIRED',
+    message: message.replace('etcdserver: ', ''),
   };
-}
-
-function unary(handle: (request: Uint8Array) => Promise<Uint8Array>): GrpcUnaryMethod {
-  return unaryMethod((request) => refusingBadBytes(() => handle(request).catch(rethrowBadBytes)));
-}
-
-/** Runs a decoder on the client's bytes, and reports malformed bytes as the client's error. */
-function refusingBadBytes<T>(run: () => T): T {
-  try {
-    return run();
-  } catch (error) {
-    return rethrowBadBytes(error);
-  }
-}
-
-function rethrowBadBytes(error: unknown): never {
-  if (!(error instanceof DecodeError)) throw error;
-  throw new GrpcError('INVALID_ARGUMENT', `malformed message: ${error.message}`, { cause: error });
 }
 
 async function executed(service: KvService, command: Command): Promise<Answer> {

@@ -8,9 +8,10 @@ import {
 } from 'node:http';
 import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
-import { createGrpcServer, type GrpcMethod, unaryMethod } from '../../grpc/index.ts';
+import { createGrpcServer, type GrpcMethod } from '../../grpc/index.ts';
 import { TestClient } from '../../grpc/testing/client.ts';
 import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { unaryMethod } from '../../grpc/testing/methods.ts';
 import { type Clock, type Log, silentLog, systemClock } from '../../io/index.ts';
 import type { DoorLimits } from '../limits.ts';
 import { type Door, type DoorError, openDoor } from './door.ts';

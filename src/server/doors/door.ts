@@ -57,6 +57,8 @@ export interface DoorOptions {
   /** Serves connections that become WebSockets. Default: they are refused like other requests. */
   readonly webSocket?: (upgrade: UpgradeRequest) => void;
   readonly log: Log;
+  /** Reports a bug in `http` or `webSocket`. It has ended its connection. Default: logs it. */
+  readonly onDefect?: (error: unknown) => void;
   /** Default DOOR_LIMITS. */
   readonly limits?: Partial<DoorLimits>;
   /** Default: the system clock. */
@@ -107,6 +109,7 @@ class SniffingDoor implements Door {
   address: Address;
   readonly #grpc: GrpcServer;
   readonly #log: Log;
+  readonly #onDefect: (error: unknown) => void;
   readonly #limits: DoorLimits;
   readonly #clock: Clock;
   readonly #listener: Server;
@@ -121,6 +124,8 @@ class SniffingDoor implements Door {
   readonly #upgraded = new Set<Socket>();
   /** The answers under way over HTTP/1.1, by connection. */
   readonly #answering = new Map<Socket, ServerResponse>();
+  /** The number of requests that wait for an earlier one, by connection. */
+  readonly #pipelined = new WeakMap<Socket, number>();
   /** Called when the last connection closes. */
   #onEmpty: () => void = () => {};
   #draining: Promise<void> | null = null;
@@ -133,6 +138,7 @@ class SniffingDoor implements Door {
     this.address = listen;
     this.#grpc = grpc;
     this.#log = log;
+    this.#onDefect = options.onDefect ?? ((error) => log.error('a request failed', { error }));
     this.#limits = { ...DOOR_LIMITS, ...limits };
     this.#clock = clock;
     // Half open: a client that has sent its request and its FIN still gets the answer.
@@ -145,10 +151,11 @@ class SniffingDoor implements Door {
     this.#http = createHttpServer(
       // The door closes idle connections, because this server does not listen itself.
       { maxHeaderSize: this.#limits.httpHeaderBytesMax, keepAliveTimeout: 0 },
-      (request, response) => {
-        this.#watchRequest(request, response);
-        http(request, response);
-      },
+      (request, response) =>
+        this.#inTurn(request.socket, response, () => {
+          this.#watchRequest(request, response);
+          this.#contain(request.socket, () => http(request, response));
+        }),
     );
     this.#webSockets = webSocket === undefined ? null : this.#createWebSockets(webSocket);
     this.#tls = tls === null ? null : this.#createTls(tls);
@@ -167,9 +174,37 @@ class SniffingDoor implements Door {
       this.#forget(request.socket);
       this.#upgraded.add(request.socket);
       request.socket.once('close', () => this.#upgraded.delete(request.socket));
-      serve({ request, socket, head });
+      this.#contain(request.socket, () => serve({ request, socket, head }));
     });
     return server;
+  }
+
+  /**
+   * Serves the requests of a connection one after the other. Node would start all that a client
+   * sends ahead, and would never close those that still wait when the client leaves.
+   */
+  #inTurn(socket: Socket, response: ServerResponse, serve: () => void): void {
+    if (response.socket !== null) return serve();
+    const waiting = (this.#pipelined.get(socket) ?? 0) + 1;
+    this.#pipelined.set(socket, waiting);
+    if (waiting > this.#limits.pipelinedMax) {
+      this.#complain('a client sends too many requests ahead', socket.remoteAddress);
+      return void socket.destroy();
+    }
+    response.once('socket', () => {
+      this.#pipelined.set(socket, (this.#pipelined.get(socket) ?? 1) - 1);
+      // The previous answer must report its end first.
+      process.nextTick(() => socket.destroyed || serve());
+    });
+  }
+
+  #contain(socket: Socket, serve: () => void): void {
+    try {
+      serve();
+    } catch (error) {
+      socket.destroy();
+      this.#onDefect(error);
+    }
   }
 
   async open(): Promise<void> {
@@ -259,7 +294,9 @@ class SniffingDoor implements Door {
       seen = seen.length === 0 ? chunk : concatBytes([seen, chunk]);
       const protocol = protocolOf(seen);
       if (protocol === null) return;
-      if (protocol === 'http1' && asksForWebSocket(seen) === null) return;
+      // The HTTP server refuses a header that is too long.
+      const mayWait = protocol === 'http1' && seen.length <= this.#limits.httpHeaderBytesMax;
+      if (mayWait && asksForWebSocket(seen) === null) return;
       socket.off('data', onData);
       socket.off('end', onEnd);
       socket.pause();

@@ -1,23 +1,29 @@
 import {
   API_LIMITS,
+  type Command,
   decodeCommand,
   decodeExecuteRequests,
-  type ErrorCode,
   type ExecuteRequest,
   encodeAnswer,
   encodeExecuteReplies,
   encodeHello,
   type IdentifiedAnswer,
   type KvService,
+  type Query,
   REPLY_OVERHEAD_BYTES_MAX,
+  type Refusal,
+  type Reply,
   type Withdraw,
 } from '../../api/index.ts';
 import type { Clock } from '../../io/index.ts';
-import { assert, DecodeError, unreachable } from '../../lib/index.ts';
+import { assert, DecodeError } from '../../lib/index.ts';
 import { EXECUTE_LIMITS, type ExecuteLimits } from '../limits.ts';
 
 /** Time between checks whether the cluster has a life yet, milliseconds. */
 const LOOK_MS = 100;
+
+/** Sees a request, or null for an unreadable command. Returns the function that sees its answer. */
+export type Observer = (asked: Command | Query['query'] | null) => Reply;
 
 /** The carrier of an Execute stream: gRPC in production, a virtual link in simulations. */
 export interface ExecuteOptions {
@@ -31,6 +37,8 @@ export interface ExecuteOptions {
   readonly bufferedBytes: () => number;
   /** The last answer after `stop` was sent: the stream may end. */
   readonly onDrained: () => void;
+  /** Sees every request and its answer, even after the client has left. */
+  readonly observe?: Observer;
   /** Default EXECUTE_LIMITS. */
   readonly limits?: Partial<ExecuteLimits>;
 }
@@ -70,10 +78,11 @@ export class ExecuteSession {
 
   /**
    * Takes one encoded ExecuteRequest. A request that cannot be served gets an error as its answer.
+   * @param denial the answer to all requests, if the caller's login has ended.
    * @throws DecodeError when the message itself cannot be read: the stream is then beyond repair.
    */
-  receive(message: Uint8Array): void {
-    for (const request of decodeExecuteRequests(message)) this.#admit(request);
+  receive(message: Uint8Array, denial?: Refusal): void {
+    for (const request of decodeExecuteRequests(message)) this.#admit(request, denial ?? null);
   }
 
   /** New requests are refused with STOPPING, those in flight still get their answer. */
@@ -91,27 +100,28 @@ export class ExecuteSession {
     this.#answersBytes = 0;
   }
 
-  #admit(request: ExecuteRequest): void {
-    const { id, body } = request;
+  #admit({ id, body }: ExecuteRequest, denial: Refusal | null): void {
     if (body.type === 'withdrawal') return this.#waiting.get(id)?.();
-    const overload = this.#overload();
-    if (this.#state !== 'open') return this.#refuse(id, 'STOPPING', 'this member is stopping');
-    if (overload !== null) return this.#refuse(id, 'OVERLOADED', overload);
-    switch (body.type) {
-      case 'command': {
-        const refusal = this.#refusal(body.command);
-        if (refusal !== null) return this.#refuse(id, refusal.code, refusal.message);
-        this.#options.service.execute(body.command, this.#expect(id, body.command.length));
-        return;
-      }
-      case 'query': {
-        const withdraw = this.#options.service.read(body.query, this.#expect(id, 0));
-        if (withdraw !== undefined) this.#waiting.set(id, withdraw);
-        return;
-      }
-      default:
-        unreachable(body);
+    const { service, observe } = this.#options;
+    const asked = body.type === 'query' ? body.query.query : this.#decode(body.command);
+    const isReadable = !('code' in asked);
+    const observed = observe?.(isReadable ? asked : null) ?? null;
+    const refusal = denial ?? this.#refusal() ?? (isReadable ? null : asked);
+    if (refusal !== null) {
+      this.#expect(id, 0, observed)(encodeAnswer({ type: 'error', ...refusal, leader: null }));
+    } else if (body.type === 'command') {
+      service.execute(body.command, this.#expect(id, body.command.length, observed));
+    } else {
+      const withdraw = service.read(body.query, this.#expect(id, 0, observed));
+      if (withdraw !== undefined) this.#waiting.set(id, withdraw);
     }
+  }
+
+  /** The reason why the stream takes no request now. */
+  #refusal(): Refusal | null {
+    if (this.#state !== 'open') return { code: 'STOPPING', message: 'this member is stopping' };
+    const message = this.#overload();
+    return message === null ? null : { code: 'OVERLOADED', message };
   }
 
   #overload(): string | null {
@@ -122,28 +132,23 @@ export class ExecuteSession {
     return unread > unreadBytesMax ? 'too many answers on this stream were not read' : null;
   }
 
-  /** The reason to keep a command out of the log. A malformed command could never be applied. */
-  #refusal(command: Uint8Array): { code: ErrorCode; message: string } | null {
+  /** The command, or the reason to keep it out of the log, where it could never be applied. */
+  #decode(command: Uint8Array): Command | Refusal {
     const { commandBytesMax } = this.#limits;
     if (command.length > commandBytesMax) {
       const message = `command of ${command.length} bytes exceeds ${commandBytesMax}`;
       return { code: 'TOO_LARGE', message };
     }
     try {
-      decodeCommand(command);
-      return null;
+      return decodeCommand(command);
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       return { code: 'INVALID_ARGUMENT', message: `not a command: ${error.message}` };
     }
   }
 
-  #refuse(id: number, code: ErrorCode, message: string): void {
-    this.#answer(id, encodeAnswer({ type: 'error', code, message, leader: null }));
-  }
-
   /** Counts a request as in flight until the returned function gets its answer. */
-  #expect(id: number, bytes: number): (answer: Uint8Array) => void {
+  #expect(id: number, bytes: number, observed: Reply | null): Reply {
     this.#inFlight++;
     this.#inFlightBytes += bytes;
     return (answer) => {
@@ -152,6 +157,7 @@ export class ExecuteSession {
       if (this.#waiting.size > 0) this.#waiting.delete(id);
       const left = { inFlight: this.#inFlight, bytes: this.#inFlightBytes };
       assert(left.inFlight > 0 || left.bytes === 0, 'requests were answered twice', left);
+      observed?.(answer);
       this.#answer(id, answer);
     };
   }

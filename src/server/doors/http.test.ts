@@ -34,7 +34,7 @@ async function ask(
     alarms: () => (options.isFull === true ? ['NOSPACE'] : []),
     version: '1.2.3',
     metrics: options.metrics ?? (async () => 'quorate_up 1\n'),
-    onDefect: (error) => defects.push(error.message),
+    onDefect: (error) => defects.push((error as Error).message),
   });
   server = createServer((request, response) => handler(nodeExchange(request, response)));
   server.listen(0, '127.0.0.1');

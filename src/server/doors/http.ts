@@ -1,10 +1,11 @@
+import { setImmediate } from 'node:timers/promises';
 import type { MemberStatus } from '../../api/index.ts';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../etcd/index.ts';
 import {
   GATEWAY_PREFIXES,
   type Gateway,
   type HttpExchange,
-  type HttpHandlers,
+  NOT_LISTENING,
 } from '../../gateway/index.ts';
 
 export interface HttpHandlerOptions {
@@ -20,7 +21,7 @@ export interface HttpHandlerOptions {
   /** Prometheus text. */
   readonly metrics: () => Promise<string>;
   /** Called when a page fails. Default: only the client is told. */
-  readonly onDefect?: (error: Error) => void;
+  readonly onDefect?: (error: unknown) => void;
 }
 
 /** How often a member was found healthy, and how often not. */
@@ -32,7 +33,7 @@ export interface HealthTally {
 interface Page {
   readonly status: number;
   readonly type: 'application/json' | 'text/plain; charset=utf-8' | typeof METRICS_TYPE;
-  readonly body: string;
+  readonly body: string | Uint8Array;
 }
 
 const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
@@ -42,10 +43,26 @@ const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
  * /metrics, by GET and HEAD. And the JSON gateway.
  */
 export function createHttpHandler(options: HttpHandlerOptions): (exchange: HttpExchange) => void {
+  // One read from a socket can hold thousands of requests. They share one page.
+  let scrape: Promise<Page> | null = null;
+  const metrics = async (): Promise<Page> => {
+    try {
+      await setImmediate();
+      return { status: 200, type: METRICS_TYPE, body: Buffer.from(await options.metrics()) };
+    } finally {
+      scrape = null;
+    }
+  };
   const pages = new Map<string, (query: URLSearchParams) => Promise<Page> | Page>([
     ['/health', (query) => health(options, query)],
     ['/version', () => json(200, versions(options.version))],
-    ['/metrics', async () => ({ status: 200, type: METRICS_TYPE, body: await options.metrics() })],
+    [
+      '/metrics',
+      () => {
+        scrape ??= metrics();
+        return scrape;
+      },
+    ],
   ]);
   const answer = async ({ method, path, url }: HttpExchange): Promise<Page> => {
     const [, kind, check] = /^\/(livez|readyz)(?:\/(\w+))?$/.exec(path) ?? [];
@@ -66,7 +83,7 @@ export function createHttpHandler(options: HttpHandlerOptions): (exchange: HttpE
     exchange.listen(NOT_LISTENING);
     answer(exchange)
       .catch((error: unknown) => {
-        options.onDefect?.(error instanceof Error ? error : new Error(String(error)));
+        options.onDefect?.(error);
         return json(500, { error: 'internal error' });
       })
       .then((page) => send(exchange, page))
@@ -135,11 +152,8 @@ function text(status: number, line: string): Page {
   return { status, type: 'text/plain; charset=utf-8', body: `${line}\n` };
 }
 
-/** Pages ignore the request body, and discard an answer that the client does not read. */
-const NOT_LISTENING: HttpHandlers = { onData() {}, onEnd() {}, onDrain() {}, onClosed() {} };
-
 function send(exchange: HttpExchange, page: Page): void {
-  const body = Buffer.from(page.body);
+  const body = typeof page.body === 'string' ? Buffer.from(page.body) : page.body;
   exchange.respond(page.status, {
     'content-type': page.type,
     'content-length': String(body.length),

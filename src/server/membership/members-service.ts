@@ -7,61 +7,59 @@ import {
   encodeMemberRequest,
   encodeMembers,
   encodeMoveLeaderResult,
+  type MemberRequest,
   type MoveLeaderResult,
 } from '../../api/index.ts';
-import { GrpcError, type GrpcMethod, unaryMethod } from '../../grpc/index.ts';
+import type { EtcdMember } from '../../etcd/index.ts';
+import { NO_REQUEST, unaryHandler } from '../../grpc/index.ts';
 import type { Clock } from '../../io/index.ts';
-import { DecodeError } from '../../lib/index.ts';
 import type { Member } from '../member/member.ts';
 
-type Served = Pick<Member, 'members' | 'etcd' | 'handOver' | 'status'>;
-
-export interface MembersMethodsOptions {
-  readonly member: Served;
+export interface MembersScope {
+  readonly cluster: Pick<Member, 'members' | 'handOver' | 'status'>;
+  /** As the caller sees it. */
+  readonly member: EtcdMember;
   readonly clock: Clock;
 }
+
+type Cluster = MembersScope['cluster'];
 
 /** Leadership moves within an election timeout, or not at all. */
 const MOVES_WITHIN_MS = 5_000;
 const LOOK_MS = 10;
 
-/** The methods of `quorate.v1.Maintenance` that are about the members, by path. */
-export function membersMethods(options: MembersMethodsOptions): ReadonlyMap<string, GrpcMethod> {
-  const { member } = options;
-  return new Map([
-    ['/quorate.v1.Maintenance/Members', unaryMethod(async () => encodeMembers(member.members))],
-    [
-      '/quorate.v1.Maintenance/ChangeMembers',
-      unaryMethod(async (request) => encodeChangeMembersResult(await change(member, request))),
-    ],
-    [
-      '/quorate.v1.Maintenance/MoveLeader',
-      unaryMethod(async (request) =>
-        encodeMoveLeaderResult(await moveLeader(options, decoded(decodeMoveLeader, request))),
-      ),
-    ],
-  ]);
-}
+/** The methods of `quorate.v1.Maintenance` that are about the members. */
+export const MEMBERS = {
+  Members: unaryHandler(NO_REQUEST, async ({ cluster }: MembersScope) =>
+    encodeMembers(cluster.members),
+  ),
+  ChangeMembers: unaryHandler({ decode: decodeChangeMembers }, async (scope: MembersScope, asked) =>
+    encodeChangeMembersResult(await change(scope, asked)),
+  ),
+  MoveLeader: unaryHandler({ decode: decodeMoveLeader }, async (scope: MembersScope, to) =>
+    encodeMoveLeaderResult(await moveLeader(scope, to)),
+  ),
+};
 
-async function change({ etcd }: Served, request: Uint8Array): Promise<ChangeMembersResult> {
-  const wanted = encodeMemberRequest(decoded(decodeChangeMembers, request));
+async function change(
+  { member }: MembersScope,
+  asked: MemberRequest,
+): Promise<ChangeMembersResult> {
   const answer = await new Promise<Uint8Array>((resolve) => {
-    etcd.service.execute(wanted, resolve);
+    member.service.execute(encodeMemberRequest(asked), resolve);
   });
   return decodeMemberReply(answer) ?? { type: 'failed', answer };
 }
 
-async function moveLeader(
-  { member, clock }: MembersMethodsOptions,
-  to: bigint,
-): Promise<MoveLeaderResult> {
+async function moveLeader(scope: MembersScope, to: bigint): Promise<MoveLeaderResult> {
+  const { cluster: member, clock } = scope;
   const { memberId, role, leader: known } = member.status();
   if (role !== 'leader') {
     if (known !== null && known.memberId !== memberId) return { type: 'elsewhere', leader: known };
     return { type: 'refused', text: 'no member leads now: ask again' };
   }
   if (to === memberId) return { type: 'moved', leader: to };
-  const problem = to === 0n ? null : refusalOfHeir(member, to);
+  const problem = to === 0n ? null : refusalOfHeir(scope, to);
   if (problem !== null) return { type: 'refused', text: problem };
   if (to === 0n) await member.handOver();
   const endMs = clock.nowMs() + MOVES_WITHIN_MS;
@@ -78,33 +76,24 @@ async function moveLeader(
 }
 
 /** Starts handing over to that member, or returns the reason why it cannot. */
-function refusalOfHeir({ members, etcd }: Served, to: bigint): string | null {
+function refusalOfHeir({ cluster: { members }, member }: MembersScope, to: bigint): string | null {
   const heir = members.members.find(({ memberId }) => memberId === to);
   if (heir === undefined) return `there is no member ${to.toString(16)}`;
   if (heir.role !== 'voter') {
     const advice = heir.role === 'learner' ? ': promote it first' : ' until it has caught up';
     return `${nameOf({ members }, to)} cannot lead: it has no vote${advice}`;
   }
-  return etcd.transferLeadership(to) ? null : `${nameOf({ members }, to)} cannot take over now`;
+  return member.transferLeadership(to) ? null : `${nameOf({ members }, to)} cannot take over now`;
 }
 
-function whyNot({ members }: Served): string {
+function whyNot({ members }: Cluster): string {
   const voters = members.members.filter(({ role }) => role === 'voter');
   return voters.length === 1
     ? 'there is no other voter'
     : 'nobody took over in time, so the others may not be reachable';
 }
 
-function nameOf({ members }: Pick<Served, 'members'>, id: bigint): string {
+function nameOf({ members }: Pick<Cluster, 'members'>, id: bigint): string {
   const name = members.members.find(({ memberId }) => memberId === id)?.name ?? '';
   return name === '' ? id.toString(16) : name;
-}
-
-function decoded<T>(decode: (bytes: Uint8Array) => T, bytes: Uint8Array): T {
-  try {
-    return decode(bytes);
-  } catch (cause) {
-    if (!(cause instanceof DecodeError)) throw cause;
-    throw new GrpcError('INVALID_ARGUMENT', `malformed message: ${cause.message}`, { cause });
-  }
 }

@@ -1,4 +1,4 @@
-import { http2Exchange, nodeExchange } from '../../gateway/index.ts';
+import { type ExchangeHost, http2Exchange, nodeExchange } from '../../gateway/index.ts';
 import { createGrpcServer } from '../../grpc/index.ts';
 import type { Io } from '../../io/index.ts';
 import type { Closers } from '../closers.ts';
@@ -12,7 +12,8 @@ export interface MetricsDoorParts {
   readonly io: Pick<Io, 'clock' | 'log'>;
   readonly closers: Closers;
   readonly tlsOf: (place: Place) => DoorTls | null;
-  readonly fail: (error: Error) => void;
+  readonly host: ExchangeHost;
+  readonly onDefect: (error: unknown) => void;
 }
 
 /**
@@ -20,7 +21,7 @@ export interface MetricsDoorParts {
  * exposed more widely than the client port.
  */
 export async function openMetricsDoors(
-  { config, io, closers, tlsOf, fail }: MetricsDoorParts,
+  { config, io, closers, tlsOf, host, onDefect }: MetricsDoorParts,
   pages: Omit<HttpHandlerOptions, 'gateway'>,
 ): Promise<void> {
   if (config.listenMetrics.length === 0) return;
@@ -28,15 +29,23 @@ export async function openMetricsDoors(
   const { clock, log } = io;
   const onOther = (stream: Parameters<typeof http2Exchange>[0]): void =>
     handle(http2Exchange(stream));
-  const grpc = createGrpcServer({ methods: new Map(), clock, log, onOther, onDefect: fail });
+  const grpc = createGrpcServer({
+    methods: new Map(),
+    clock,
+    log,
+    onOther,
+    onDefect,
+    held: host.held,
+  });
   closers.add(() => grpc.close());
   for (const listen of config.listenMetrics) {
     const door = await openDoor({
       listen,
       tls: tlsOf(listen),
       grpc,
-      http: (request, response) => handle(nodeExchange(request, response)),
+      http: (request, response) => handle(nodeExchange(request, response, host)),
       log,
+      onDefect,
     });
     closers.add(() => door.close());
   }

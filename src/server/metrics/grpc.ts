@@ -34,7 +34,6 @@ const CODE_NAMES: Readonly<Record<GrpcStatus, string>> = {
 
 const TYPE_NAMES: Readonly<Record<MethodTally['type'], string>> = {
   unary: 'unary',
-  clientStream: 'client_stream',
   serverStream: 'server_stream',
   bidi: 'bidi_stream',
 };

@@ -33,6 +33,10 @@ export interface MetricSources {
   readonly refusedByLimit: Readonly<Record<LimitName, number>>;
   /** Requests that came above their user's rate, since the start. */
   readonly deferredByLimit: () => number;
+  /** Exceptions that have ended a call, since the start. */
+  readonly defects: () => number;
+  /** Memory that open calls and their input take, as the budget counts it. */
+  readonly heldBytes: () => number;
   /** Members whose state is not this one's: etcd's CORRUPT alarm. */
   readonly disagreeingMembers: () => number;
   /** Leader changes seen. */
@@ -133,6 +137,11 @@ function ownGauges(sources: MetricSources): Readings {
     ['quorate_sessions', 'Live sessions.', (s) => s.sessions],
     ['quorate_wal_bytes', 'Bytes of the log on disk.', (s) => s.logBytes],
     ['quorate_proposals_pending', 'Commands waiting for their answer.', parked],
+    [
+      'quorate_calls_held_bytes',
+      'Memory counted for open calls and their input.',
+      sources.heldBytes,
+    ],
     ['quorate_peers_connected', 'Established links to peers.', () => peers.connected().length],
     ['quorate_members_disagreeing', 'Members whose state differs.', disagreeingMembers],
     ['quorate_state_scrubs', 'Times that all stored rows were verified since the start.', scrubs],
@@ -267,8 +276,11 @@ const LABELS: Readonly<Record<LimitName, string>> = {
   connections: 'connections',
 };
 
-function ownCounters({ deferredByLimit }: MetricSources): Readings {
-  return [['quorate_limit_delays_total', "Requests above their user's rate.", deferredByLimit]];
+function ownCounters({ deferredByLimit, defects }: MetricSources): Readings {
+  return [
+    ['quorate_limit_delays_total', "Requests above their user's rate.", deferredByLimit],
+    ['quorate_call_defects_total', 'Calls that a bug has ended with an internal error.', defects],
+  ];
 }
 
 /** Refusals by limit; not by user, because there may be thousands. */

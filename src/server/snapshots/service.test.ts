@@ -1,17 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { decodeSnapshotChunk, encodeSnapshotRequest } from '../../api/index.ts';
 import { FakeClock } from '../../client/testing/fake-clock.ts';
-import type {
-  GrpcCall,
-  GrpcError,
-  GrpcServerStreamHandlers,
-  GrpcStream,
-} from '../../grpc/index.ts';
+import { type GrpcCall, GrpcError, type GrpcStream } from '../../grpc/index.ts';
 import { silentLog } from '../../io/index.ts';
-import { deferred } from '../../lib/index.ts';
+import { DecodeError, deferred } from '../../lib/index.ts';
 import type { SnapshotReader } from '../../replica/index.ts';
 import { StoreError } from '../../store/index.ts';
-import { type OpenedSnapshot, snapshotMethods } from './service.ts';
+import { type OpenedSnapshot, SNAPSHOT, SnapshotStreams } from './service.ts';
 
 const LIMITS = { streamsMax: 2, bufferedBytesMax: 250, stallMs: 1_000 };
 
@@ -57,6 +52,11 @@ class FakeStream implements GrpcStream {
     this.ended ??= error ?? 'ok';
   }
 
+  fail(error: unknown): void {
+    if (!(error instanceof GrpcError)) throw error;
+    this.end(error);
+  }
+
   pause(): void {}
 
   resume(): void {}
@@ -69,18 +69,21 @@ const CALL = { remote: '10.0.0.9:1234' } as Partial<GrpcCall> as GrpcCall;
 function world(open: (options: { local: boolean }) => Promise<OpenedSnapshot>) {
   const clock = new FakeClock();
   const damages: Error[] = [];
-  const methods = snapshotMethods({
+  const snapshots = new SnapshotStreams({
     source: { openSnapshot: open },
     clock,
     log: silentLog,
     onDamage: (error) => void damages.push(error),
     limits: LIMITS,
   });
-  const method = methods.get('/quorate.v1.Maintenance/Snapshot');
-  if (method?.type !== 'serverStream') throw new Error('no such method');
   const call = (request = encodeSnapshotRequest({ local: false })) => {
     const stream = new FakeStream();
-    const handlers: GrpcServerStreamHandlers = method.open(request, CALL, stream);
+    const handlers = SNAPSHOT.open(
+      { snapshots },
+      SNAPSHOT.request.decode(request, 9),
+      CALL,
+      stream,
+    );
     const drain = async (): Promise<void> => {
       stream.bufferedBytes = 0;
       handlers.onDrain?.();
@@ -216,6 +219,6 @@ describe('a request for a snapshot', () => {
 
   test('that is malformed is the fault of the client', () => {
     const { call } = world(() => opened(new FakeReader(1)));
-    expect(() => call(Buffer.from('ffff', 'hex'))).toThrow(/malformed message/);
+    expect(() => call(Buffer.from('ffff', 'hex'))).toThrow(DecodeError);
   });
 });

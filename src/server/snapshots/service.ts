@@ -1,12 +1,11 @@
 import { decodeSnapshotRequest, encodeSnapshotChunk } from '../../api/index.ts';
 import {
   GrpcError,
-  type GrpcMethod,
-  type GrpcServerStreamHandlers,
   type GrpcStream,
+  type ServerStreamHandler,
+  type StreamEvents,
 } from '../../grpc/index.ts';
 import type { Clock, Log, Timer } from '../../io/index.ts';
-import { DecodeError } from '../../lib/index.ts';
 import { StoreError } from '../../store/index.ts';
 import { SNAPSHOT_LIMITS, type SnapshotLimits } from '../limits.ts';
 import type { RowsReader } from '../member/state.ts';
@@ -27,7 +26,7 @@ export interface SnapshotSource {
   openSnapshot(options: { readonly local: boolean }): Promise<OpenedSnapshot>;
 }
 
-export interface SnapshotMethodsOptions {
+export interface SnapshotOptions {
   readonly source: SnapshotSource;
   readonly clock: Clock;
   readonly log: Log;
@@ -37,51 +36,54 @@ export interface SnapshotMethodsOptions {
   readonly limits?: Partial<SnapshotLimits>;
 }
 
-/** The methods of `quorate.v1.Maintenance`, by path. */
-export function snapshotMethods(options: SnapshotMethodsOptions): ReadonlyMap<string, GrpcMethod> {
-  const limits = { ...SNAPSHOT_LIMITS, ...options.limits };
-  const streams = new Set<Outgoing>();
-  const method: GrpcMethod = {
-    type: 'serverStream',
-    open(request, { remote }, stream) {
-      const local = isLocal(request);
-      if (streams.size >= limits.streamsMax) {
-        const said = `this member streams ${streams.size} snapshots already: wait, or ask another`;
-        throw new GrpcError('RESOURCE_EXHAUSTED', said);
-      }
-      const outgoing = new Outgoing({ ...options, limits }, stream, remote);
-      streams.add(outgoing);
-      outgoing.start(local);
-      return {
-        onDrain: () => outgoing.pump(),
-        onStopping: () => outgoing.end(STOPPING),
-        onClosed: () => {
-          outgoing.end(null);
-          streams.delete(outgoing);
-        },
-      } satisfies GrpcServerStreamHandlers;
-    },
-  };
-  return new Map([['/quorate.v1.Maintenance/Snapshot', method]]);
+export interface SnapshotScope {
+  readonly snapshots: SnapshotStreams;
+}
+
+/** quorate.v1.Maintenance/Snapshot */
+export const SNAPSHOT: ServerStreamHandler<SnapshotScope, { readonly local: boolean }> = {
+  type: 'serverStream',
+  request: { decode: decodeSnapshotRequest },
+  open: ({ snapshots }, { local }, { remote }, stream) => snapshots.open({ local, remote }, stream),
+};
+
+/** The snapshots that a member sends. All callers share their limit. */
+export class SnapshotStreams {
+  readonly #options: SnapshotOptions & { readonly limits: SnapshotLimits };
+  #count = 0;
+
+  constructor(options: SnapshotOptions) {
+    this.#options = { ...options, limits: { ...SNAPSHOT_LIMITS, ...options.limits } };
+  }
+
+  /** @throws GrpcError if too many are being sent. */
+  open({ local, remote }: { local: boolean; remote: string }, stream: GrpcStream): StreamEvents {
+    if (this.#count >= this.#options.limits.streamsMax) {
+      const said = `this member streams ${this.#count} snapshots already: wait, or ask another`;
+      throw new GrpcError('RESOURCE_EXHAUSTED', said);
+    }
+    const outgoing = new Outgoing(this.#options, stream, remote);
+    outgoing.start(local);
+    this.#count++;
+    return {
+      onDrain: () => outgoing.pump(),
+      onStopping: () => outgoing.end(STOPPING),
+      onClosed: () => {
+        this.#count--;
+        outgoing.end(null);
+      },
+    };
+  }
 }
 
 const STOPPING = new GrpcError('UNAVAILABLE', 'this member is stopping');
-
-function isLocal(request: Uint8Array): boolean {
-  try {
-    return decodeSnapshotRequest(request).local;
-  } catch (cause) {
-    if (!(cause instanceof DecodeError)) throw cause;
-    throw new GrpcError('INVALID_ARGUMENT', `malformed message: ${cause.message}`, { cause });
-  }
-}
 
 /**
  * One outgoing snapshot. It produces one chunk per turn while the client keeps up. Once
  * `bufferedBytesMax` are buffered, it pauses until they are sent.
  */
 class Outgoing {
-  readonly #options: SnapshotMethodsOptions & { readonly limits: SnapshotLimits };
+  readonly #options: SnapshotOptions & { readonly limits: SnapshotLimits };
   readonly #stream: GrpcStream;
   readonly #remote: string;
   #opened: OpenedSnapshot | null = null;
@@ -92,7 +94,7 @@ class Outgoing {
   #stall: Timer | null = null;
 
   constructor(
-    options: SnapshotMethodsOptions & { readonly limits: SnapshotLimits },
+    options: SnapshotOptions & { readonly limits: SnapshotLimits },
     stream: GrpcStream,
     remote: string,
   ) {

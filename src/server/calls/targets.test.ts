@@ -1,12 +1,26 @@
 import { describe, expect, test } from 'vitest';
 import { encodeChangeMembers, encodeLimitUser } from '../../api/index.ts';
-import { ETCD_EXCHANGES } from '../../etcd/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
-import { rangeText, targetOf, textOf } from './audit-target.ts';
+import { TARGET_CHARACTERS_MAX } from '../access/audit.ts';
+import { GRPC_ROWS, JSON_ROWS } from './methods.ts';
+import type { Scope } from './scope.ts';
+import { joined, rangeText, textOf } from './targets.ts';
+
+/** A member that knows one user. */
+const SCOPE = {
+  member: { rows: () => ({ user: (name: string) => (name === 'a, b' ? {} : null) }) },
+} as unknown as Scope;
+
+function targetOf(path: string, bytes: Uint8Array): string | undefined {
+  const row = GRPC_ROWS.find((each) => each.path === path);
+  if (row === undefined) throw new Error(`no method ${path}`);
+  return joined(row.target?.(row.request.decode(bytes, 10_000), SCOPE) ?? []) || undefined;
+}
 
 function target(method: string, request: object): string | undefined {
   const path = `/etcdserverpb.${method}`;
-  return targetOf(path, ETCD_EXCHANGES.get(path)?.request.encode(request) ?? new Uint8Array());
+  const bytes = JSON_ROWS.find((each) => each.path === path)?.request.encode(request);
+  return targetOf(path, bytes ?? new Uint8Array());
 }
 
 const [a, b, value] = ['a', 'b', 'secret'].map(utf8Bytes);
@@ -38,7 +52,22 @@ test('a transaction is about the keys of all its operations, without their value
   const compare = [{ key: utf8Bytes('c'), value }];
   expect(target('KV/Txn', { compare, success: [put(a), put(a), inner] })).toBe('a, b');
   const many = Array.from({ length: 40 }, (_, i) => put(utf8Bytes(`k${i}`)));
-  expect(target('KV/Txn', { success: many })).toMatch(/^k0, .*, k15, …$/);
+  expect(target('KV/Txn', { success: many })).toMatch(/^k0, .*, k15, .*, k39$/);
+});
+
+test('a key that is written is named however deep it is, and however many are read', () => {
+  let step: object = { request_put: { key: b } };
+  for (let depth = 0; depth < 7; depth++) step = { request_txn: { success: [step] } };
+  const reads = Array.from({ length: 100 }, (_, i) => ({
+    request_range: { key: utf8Bytes(String(i).padEnd(TARGET_CHARACTERS_MAX / 50, 'r')) },
+  }));
+  expect(target('KV/Txn', { success: [step] })).toBe('b');
+  expect(target('KV/Txn', { success: [...reads, step] })).toMatch(/^b, 0r/);
+});
+
+test('a login names a user, and nothing that may be a password', () => {
+  const targets = ['a, b', 'hunter2', ''].map((name) => target('Auth/Authenticate', { name }));
+  expect(targets).toEqual(['a,\\x20b', 'unknown', undefined]);
 });
 
 test('the calls of the command line get a target too', () => {
@@ -47,7 +76,6 @@ test('the calls of the command line get a target too', () => {
   const path = '/quorate.v1.Maintenance/ChangeMembers';
   const remove = encodeChangeMembers({ type: 'remove', memberId: 255n });
   expect(targetOf(path, remove)).toBe('remove ff');
-  expect(targetOf(path, Uint8Array.of(3, 99))).toBe(undefined);
 });
 
 describe('a key is text with escapes', () => {
@@ -63,6 +91,10 @@ describe('a key is text with escapes', () => {
 
   test('also if it is no UTF-8', () => {
     expect(textOf(Uint8Array.of(0x61, 0xff, 0x5c))).toBe('a\\xff\\\\');
-    expect(rangeText(Uint8Array.of(0xff), null)).toBe('\\xff');
+    expect(rangeText(Uint8Array.of(0xff), new Uint8Array())).toBe('\\xff');
+  });
+
+  test('and is shortened if it is longer than any key', () => {
+    expect(textOf('k'.repeat(2_000_000))).toMatch(/^k{1537}…$/);
   });
 });

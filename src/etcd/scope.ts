@@ -1,0 +1,30 @@
+import type { EtcdContext, EtcdMember } from './context.ts';
+import { ETCD_LIMITS, type EtcdLimits } from './limits.ts';
+import { Writes } from './session-writes.ts';
+import { WaitingRoom } from './waiting-room.ts';
+import { WatchHub } from './watch-hub.ts';
+
+/** The argument of every handler: one caller's context, and the state that all callers share. */
+export interface EtcdScope extends EtcdContext {
+  readonly hub: WatchHub;
+  readonly writes: Writes;
+  /** The number of files that Maintenance.Snapshot is sending. */
+  readonly files: { sending: number };
+}
+
+export interface EtcdOptions extends Omit<EtcdContext, 'limits'> {
+  /** Default ETCD_LIMITS. */
+  readonly limits?: Partial<EtcdLimits>;
+}
+
+/** Returns a function that makes the scope of a caller, from that caller's view of the member. */
+export function etcdScopes(options: EtcdOptions): (member: EtcdMember) => EtcdScope {
+  const shared: EtcdContext = { ...options, limits: { ...ETCD_LIMITS, ...options.limits } };
+  const hub = new WatchHub(shared);
+  const room = new WaitingRoom(shared);
+  const files = { sending: 0 };
+  return (member) => {
+    const context = { ...shared, member };
+    return { ...context, hub, files, writes: new Writes(context, room) };
+  };
+}

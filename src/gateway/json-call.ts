@@ -1,0 +1,403 @@
+import {
+  GRPC_LIMITS,
+  type GrpcCall,
+  type GrpcConnection,
+  GrpcError,
+  type GrpcMethod,
+  type GrpcReply,
+  type GrpcStream,
+  type GrpcStreamHandlers,
+  headerValue,
+  INTERNAL_ERROR,
+  LargeAnswer,
+  type MessageSource,
+  NO_ROOM,
+  parseTimeoutMs,
+} from '../grpc/index.ts';
+import type { Clock, Timer } from '../io/index.ts';
+import { EMPTY_BYTES } from '../lib/index.ts';
+import type { HttpExchange, HttpHandlers } from './exchange.ts';
+import { JsonSplitter } from './json-splitter.ts';
+import { GATEWAY_LIMITS } from './limits.ts';
+
+/** How a method's messages look in HTTP bodies. */
+export interface JsonFormat {
+  /** Sent with every answer. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** Size of one request as JSON, and the error above it. */
+  readonly bytesMax: number;
+  readonly tooLarge: GrpcError;
+  /** The method's message for one JSON value. @throws GrpcError */
+  request(json: Uint8Array): Uint8Array;
+  /** The body for the only response. */
+  answer(message: Uint8Array): Uint8Array;
+  /** The same, piece by piece, for a message of `length` bytes. */
+  largeAnswer(length: number): { push(piece: Uint8Array): string };
+  /** One response of a stream. */
+  line(message: Uint8Array): Uint8Array;
+  /** The answer for an error before any response. */
+  refusal(error: GrpcError): { readonly status: number; readonly body: Uint8Array };
+  /** The end of a stream that has failed. Null aborts the exchange instead. */
+  lastLine(error: GrpcError): Uint8Array | null;
+}
+
+export interface JsonCallParts {
+  readonly exchange: HttpExchange;
+  /** `/package.Service/Method`. */
+  readonly path: string;
+  readonly method: GrpcMethod;
+  readonly format: JsonFormat;
+  readonly clock: Clock;
+  readonly onDefect: (error: unknown) => void;
+}
+
+/**
+ * A call whose messages are JSON in an HTTP exchange. A method with one request gets the body's
+ * first value, once the body has ended. The answer goes through
+ *
+ *   silent ──send──▶ streaming ──end──▶ ended
+ *      └──── answer of a unary method, or a refusal ───▲
+ */
+export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
+  /** From the header `Grpc-Timeout`, as in etcd's gateway. */
+  timeoutMs: number | null = null;
+  /** Each call has its own connection, or its own limit on a shared one. */
+  readonly isCrowded = false;
+  readonly #parts: JsonCallParts;
+  readonly #splitter = new JsonSplitter();
+  #state: 'silent' | 'streaming' | 'ended' = 'silent';
+  #headers: Readonly<Record<string, string>> = {};
+  #handlers: GrpcStreamHandlers | null = null;
+  /** `ended`: the client has finished sending. `delivered`: the method knows that too. */
+  #input: 'open' | 'ended' | 'delivered' = 'open';
+  #receivedBytes = 0;
+  /** The splitter's bytes, as the budget counts them. */
+  #heldBytes = 0;
+  /** The splitter holds a complete value. */
+  #hasValue = false;
+  /** The method wants no messages now. */
+  #isPaused = false;
+  #isClosed = false;
+  #large: LargeAnswer | null = null;
+  readonly #controller = new AbortController();
+  readonly #stopping = new AbortController();
+  #deadline: Timer | null = null;
+
+  constructor(parts: JsonCallParts) {
+    this.#parts = parts;
+  }
+
+  /** Lets the method begin. Call it once the exchange's events reach this object. */
+  start(): void {
+    const { method, exchange, clock } = this.#parts;
+    this.#guardInput(() => {
+      this.timeoutMs = parseTimeoutMs(exchange.header('grpc-timeout'));
+      if (this.timeoutMs !== null) {
+        this.#deadline = clock.setTimer(this.timeoutMs, () => this.#expire());
+      }
+      this.#handlers = method.open(this, this);
+      if (method.type === 'bidi') return;
+      exchange.expectOneMessage();
+      this.#checkSize(Number(exchange.header('content-length') ?? 0) || 0);
+    });
+  }
+
+  #expire(): void {
+    this.fail(new GrpcError('DEADLINE_EXCEEDED', 'context deadline exceeded'));
+    this.#controller.abort();
+  }
+
+  // ── the call, as the method sees it ──────────────────────────────────────────────────────────
+
+  get path(): string {
+    return this.#parts.path;
+  }
+
+  get remote(): string {
+    return this.#parts.exchange.remote;
+  }
+
+  get connection(): GrpcConnection {
+    return this.#parts.exchange.connection;
+  }
+
+  get commonName(): string | null {
+    return this.#parts.exchange.commonName;
+  }
+
+  get isOver(): boolean {
+    return this.#state === 'ended';
+  }
+
+  get signal(): AbortSignal {
+    return this.#controller.signal;
+  }
+
+  get isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
+  get stopping(): AbortSignal {
+    return this.#stopping.signal;
+  }
+
+  /** Accepts the header with or without grpc-gateway's metadata prefix. */
+  metadata(name: string): string | null {
+    const { exchange } = this.#parts;
+    return exchange.header(`grpc-metadata-${name}`) ?? exchange.header(name);
+  }
+
+  metadataAll(name: string): readonly string[] {
+    const value = this.metadata(name);
+    return value === null ? [] : [value];
+  }
+
+  metadataBytes(name: string): readonly Uint8Array[] {
+    return this.metadataAll(name).map((text) => new Uint8Array(Buffer.from(text, 'base64')));
+  }
+
+  setHeader(name: string, value: string): void {
+    const text = headerValue(value);
+    if (text !== null) this.#headers = { ...this.#headers, [name]: text };
+  }
+
+  hold(bytes: number): boolean {
+    return this.#parts.exchange.hold(bytes);
+  }
+
+  release(bytes: number): void {
+    this.#parts.exchange.release(bytes);
+  }
+
+  // ── its answer ───────────────────────────────────────────────────────────────────────────────
+
+  get bufferedBytes(): number {
+    return this.#parts.exchange.bufferedBytes;
+  }
+
+  send(message: Uint8Array): void {
+    if (this.#state === 'ended') return;
+    const { exchange, format } = this.#parts;
+    const line = format.line(message);
+    if (this.#state === 'silent') this.#beginStream();
+    exchange.write(line);
+    if (exchange.bufferedBytes > GATEWAY_LIMITS.unreadBytesMax) this.#abort();
+  }
+
+  answer(response: Uint8Array): void {
+    if (this.#state === 'silent') this.#respond(200, this.#parts.format.answer(response));
+  }
+
+  answerFrom(source: MessageSource): void {
+    if (this.#state !== 'silent') return source.close();
+    const { exchange, format, clock } = this.#parts;
+    const json = format.largeAnswer(source.length);
+    const sink = {
+      isCrowded: false,
+      // A socket reports a drain only after its buffer was full.
+      get bufferedBytes() {
+        return isUnread(exchange) ? exchange.bufferedBytes : 0;
+      },
+      write: (_prefix: Uint8Array, piece: Uint8Array, isLast: boolean): boolean => {
+        const text = json.push(piece);
+        if (this.#state === 'silent') this.#beginStream();
+        if (text !== '') exchange.write(Buffer.from(text), !isLast);
+        return true;
+      },
+    };
+    const onOver = (failure: unknown): void => {
+      if (failure !== null) return this.fail(failure);
+      this.#large = null;
+      this.end(null);
+    };
+    const limits = GRPC_LIMITS;
+    this.#large = new LargeAnswer({ source, prefix: EMPTY_BYTES, sink, clock, limits, onOver });
+    this.#large.pump();
+  }
+
+  end(error: GrpcError | null): void {
+    if (this.#state === 'ended') return;
+    const { exchange, format } = this.#parts;
+    this.#large?.cancel();
+    if (this.#state === 'silent' && error !== null) return this.#refuse(error);
+    if (this.#state === 'silent') this.#beginStream();
+    if (error !== null) {
+      // In the middle of a value, only a broken connection can report an error.
+      const line = this.#large === null ? format.lastLine(error) : null;
+      if (line === null) return this.#abort();
+      exchange.write(line);
+    }
+    this.#state = 'ended';
+    exchange.end();
+  }
+
+  fail(error: unknown): void {
+    const isStatus = error instanceof GrpcError;
+    try {
+      this.end(isStatus ? error : INTERNAL_ERROR);
+    } catch (failure) {
+      this.#abort();
+      this.#parts.onDefect(failure);
+    }
+    if (!isStatus) this.#parts.onDefect(error);
+  }
+
+  #refuse(error: GrpcError): void {
+    for (const [name, value] of Object.entries(error.trailers)) {
+      if (typeof value === 'string') this.setHeader(name, value);
+    }
+    const { status, body } = this.#parts.format.refusal(error);
+    this.#respond(status, body);
+  }
+
+  #respond(status: number, body: Uint8Array): void {
+    const { exchange, format } = this.#parts;
+    const length = { 'content-length': String(body.length) };
+    exchange.respond(status, { ...format.headers, ...this.#headers, ...length });
+    exchange.write(body);
+    this.#state = 'ended';
+    exchange.end();
+  }
+
+  #beginStream(): void {
+    const { exchange, format } = this.#parts;
+    exchange.respond(200, { ...format.headers, ...this.#headers });
+    this.#state = 'streaming';
+  }
+
+  #abort(): void {
+    this.#state = 'ended';
+    this.#parts.exchange.destroy();
+  }
+
+  // ── its requests ─────────────────────────────────────────────────────────────────────────────
+
+  pause(): void {
+    this.#isPaused = true;
+    this.#parts.exchange.pause();
+  }
+
+  resume(): void {
+    this.#isPaused = false;
+    this.#continue();
+  }
+
+  onData(bytes: Uint8Array): void {
+    if (this.#state === 'ended' || this.#input !== 'open') return;
+    this.#guardInput(() => {
+      this.#receivedBytes += bytes.length;
+      if (!this.#hasValue) this.#splitter.push(bytes);
+      this.#deliver();
+    });
+  }
+
+  onEnd(): void {
+    if (this.#input !== 'open') return;
+    this.#input = 'ended';
+    this.#guardInput(() => this.#deliver());
+  }
+
+  onDrain(): void {
+    if (this.#large !== null) return this.#large.pump();
+    this.#guard(() => this.#handlers?.onDrain?.());
+    if (this.#parts.method.type === 'bidi') this.#continue();
+  }
+
+  onStopping(): void {
+    this.#stopping.abort();
+    this.#guard(() => this.#handlers?.onStopping());
+  }
+
+  onClosed(): void {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#state = 'ended';
+    this.#large?.cancel();
+    this.#deadline?.cancel();
+    this.#controller.abort();
+    // The method must not be re-entered from its own call, such as `end`.
+    process.nextTick(() => this.#guard(() => this.#handlers?.onClosed()));
+  }
+
+  #continue(): void {
+    this.#guardInput(() => this.#deliver());
+    if (!this.#isWaiting) this.#parts.exchange.resume();
+  }
+
+  /** A client that does not read its answers may not send further requests. */
+  get #isWaiting(): boolean {
+    return this.#isPaused || isUnread(this.#parts.exchange);
+  }
+
+  #deliver(): void {
+    if (this.#state === 'ended' || this.#input === 'delivered') return;
+    const isComplete = this.#parts.method.type === 'bidi' ? this.#deliverAll() : this.#deliverOne();
+    this.#countHeld();
+    if (!isComplete || this.isOver) return;
+    this.#input = 'delivered';
+    this.#handlers?.onEnd();
+  }
+
+  /** Returns true if the request was delivered. As in etcd, further values are ignored. */
+  #deliverOne(): boolean {
+    this.#hasValue ||= this.#splitter.scan();
+    this.#checkSize(this.#receivedBytes);
+    if (this.#input === 'open' || this.#isPaused) return false;
+    this.#deliverValue();
+    return true;
+  }
+
+  /** Returns true if the last request was delivered. */
+  #deliverAll(): boolean {
+    while (!this.#isWaiting && !this.isOver) {
+      const isWhole = this.#splitter.scan();
+      this.#checkSize(this.#splitter.bytes);
+      if (!isWhole && this.#input === 'open') return false;
+      if (this.#splitter.bytes === 0) return true;
+      this.#deliverValue();
+    }
+    if (!this.isOver) this.#parts.exchange.pause();
+    return false;
+  }
+
+  #deliverValue(): void {
+    if (this.isOver) return;
+    this.#handlers?.onMessage(this.#parts.format.request(this.#splitter.take()));
+  }
+
+  #checkSize(jsonBytes: number): void {
+    const { bytesMax, tooLarge } = this.#parts.format;
+    // Base64 needs four bytes for every three.
+    const bytes = Math.floor((Math.min(jsonBytes, bytesMax) * 3) / 4);
+    this.#handlers?.onSize?.(bytes, this.#splitter.values);
+    if (jsonBytes > bytesMax) throw tooLarge;
+  }
+
+  #countHeld(): void {
+    const more = this.#splitter.bufferedBytes - this.#heldBytes;
+    if (more <= 0) this.release(-more);
+    else if (!this.hold(more)) throw NO_ROOM;
+    this.#heldBytes += more;
+  }
+
+  #guardInput(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      if (error instanceof GrpcError) this.#guard(() => this.#handlers?.onRefused?.(error));
+      this.fail(error);
+    }
+  }
+
+  #guard(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+}
+
+function isUnread(exchange: HttpExchange): boolean {
+  return exchange.bufferedBytes > GATEWAY_LIMITS.unreadBytesHigh;
+}

@@ -1,0 +1,273 @@
+import type { Caller } from '../../api/index.ts';
+import {
+  demandRequest,
+  GRPC_STATUS,
+  type GrpcCall,
+  GrpcError,
+  type GrpcReply,
+  type GrpcStream,
+  type GrpcStreamHandlers,
+  type MessageSource,
+  onlyRequest,
+  type Report,
+  type RequestEvents,
+  type StreamEvents,
+} from '../../grpc/index.ts';
+import type { Clock, Timer } from '../../io/index.ts';
+import { type Audit, type AuditLevel, outcomeName } from '../access/audit.ts';
+import type { Row } from './row.ts';
+
+/** The pipeline, as a call sees it. */
+export interface Stages {
+  readonly clock: Clock;
+  /** Null without an audit log. */
+  readonly audit: Audit | null;
+  /** Checks a request whose bytes are still arriving. @throws GrpcError */
+  checkSize(call: Call, bytes: number, fields: number): void;
+  /** Checks a complete request. @throws GrpcError */
+  take(call: Call, bytes: Uint8Array): void;
+  /** Runs a request. Null stands for the opening of a stream of requests. */
+  run(call: Call, bytes: Uint8Array | null): void;
+}
+
+/** What the audit log will say about a request, besides its caller and its outcome. */
+export interface Note {
+  readonly level: AuditLevel | null;
+  readonly target: string;
+}
+
+const NO_REPORT: Report = () => {};
+const CANCELLED = new GrpcError('CANCELLED', 'the client has left');
+
+/**
+ * The compartment of one call, between its door and its handler. Everything that enters or leaves
+ * passes here, so an exception ends this call alone, and the audit log learns every outcome.
+ */
+export class Call implements GrpcStreamHandlers, GrpcStream, GrpcReply {
+  readonly row: Row;
+  readonly door: GrpcCall;
+  /** The user who has last proved to be calling. Null without a login. */
+  caller: Caller | null = null;
+  /** Describes the request, or the latest one of a stream. Null before it is decoded. */
+  note: Note | null = null;
+  /** The handler's events, once a stream is open. */
+  events: StreamEvents | RequestEvents<unknown> | null = null;
+  /** Requests that came on this stream. */
+  requests = 0;
+  readonly #stages: Stages;
+  readonly #out: GrpcStream & GrpcReply;
+  /** The only request, until the client ends its side. */
+  #request: Uint8Array | null = null;
+  #isRecorded = false;
+  /** The last error that has a record of its own. */
+  #reported: GrpcError | null = null;
+  /** Stages that wait for something. The door delivers nothing meanwhile. */
+  #waits = 0;
+  #isPausedByHandler = false;
+  #timers: Set<Timer> | null = null;
+
+  constructor(stages: Stages, row: Row, door: GrpcCall, out: GrpcStream & GrpcReply) {
+    this.#stages = stages;
+    this.row = row;
+    this.door = door;
+    this.#out = out;
+  }
+
+  // ── from the door ────────────────────────────────────────────────────────────────────────────
+
+  onSize(bytes: number, fields: number): void {
+    this.#stages.checkSize(this, bytes, fields);
+  }
+
+  onMessage(message: Uint8Array): void {
+    try {
+      this.#stages.take(this, message);
+      if (this.row.type === 'bidi') this.#stages.run(this, message);
+      else this.#request = onlyRequest(this.#request, message);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  onEnd(): void {
+    try {
+      const { events } = this;
+      if (events !== null && 'onEnd' in events) return events.onEnd();
+      const request = demandRequest(this.#request);
+      this.#request = null;
+      this.#stages.run(this, request);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  onRefused(error: GrpcError): void {
+    if (this.row.type === 'bidi') this.note = null;
+    this.#recordEnd(error);
+  }
+
+  onDrain(): void {
+    this.guard(() => this.events?.onDrain?.());
+  }
+
+  onStopping(): void {
+    this.guard(() => this.events?.onStopping());
+  }
+
+  onClosed(): void {
+    if (this.#timers !== null) for (const timer of this.#timers) timer.cancel();
+    // A unary request is recorded when its outcome is known, even if its client has left.
+    if (this.events === null) return;
+    this.guard(() => this.events?.onClosed());
+    this.guard(() => this.#recordEnd(null));
+  }
+
+  // ── from the handler ─────────────────────────────────────────────────────────────────────────
+
+  get bufferedBytes(): number {
+    return this.#out.bufferedBytes;
+  }
+
+  get isCrowded(): boolean {
+    return this.#out.isCrowded;
+  }
+
+  answer(response: Uint8Array): void {
+    try {
+      this.#recordEnd(null);
+      this.#out.answer(response);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  answerFrom(source: MessageSource): void {
+    this.guard(() => {
+      this.#recordEnd(null);
+      this.#out.answerFrom(source);
+    });
+  }
+
+  send(message: Uint8Array): void {
+    try {
+      this.#out.send(message);
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  end(error: GrpcError | null): void {
+    if (error !== null) return this.fail(error);
+    this.guard(() => {
+      this.#recordEnd(null);
+      this.#out.end(null);
+    });
+  }
+
+  fail(error: unknown): void {
+    try {
+      this.#recordEnd(error);
+    } catch (failure) {
+      this.#out.fail(failure);
+    }
+    this.#out.fail(error);
+  }
+
+  pause(): void {
+    this.#isPausedByHandler = true;
+    this.#out.pause();
+  }
+
+  resume(): void {
+    this.#isPausedByHandler = false;
+    if (this.#waits === 0) this.#out.resume();
+  }
+
+  // ── for the stages ───────────────────────────────────────────────────────────────────────────
+
+  guard(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      this.fail(error);
+    }
+  }
+
+  get isWaiting(): boolean {
+    return this.#waits > 0;
+  }
+
+  /** Stops the door's input until the returned function is called. */
+  wait(): () => void {
+    this.#waits++;
+    this.#out.pause();
+    return () => {
+      if (--this.#waits === 0 && !this.#isPausedByHandler) this.#out.resume();
+    };
+  }
+
+  /** Stops the door's input, and continues with the promise's value unless the client has left. */
+  waitFor<T>(promise: Promise<T>, proceed: (value: T) => void): void {
+    const resume = this.wait();
+    promise
+      .then((value) => {
+        if (this.door.isOver) throw CANCELLED;
+        proceed(value);
+        resume();
+      })
+      .catch((error: unknown) => this.fail(error));
+  }
+
+  /** A timer that ends with the call. */
+  after(delayMs: number, run: () => void): void {
+    if (this.door.isOver) return;
+    this.#timers ??= new Set();
+    const timer = this.#stages.clock.setTimer(delayMs, () => {
+      this.#timers?.delete(timer);
+      this.guard(run);
+    });
+    this.#timers.add(timer);
+  }
+
+  /** Returns the function that records the outcome of a stream's latest request. */
+  reporter(): Report {
+    const { note, caller } = this;
+    if (note === null) return NO_REPORT;
+    return (error) => {
+      this.#reported = error;
+      this.guard(() => this.#record(caller, note, error));
+    };
+  }
+
+  /** Only the first outcome counts. `error` is null on success. */
+  #recordEnd(error: unknown): void {
+    if (this.#isRecorded || this.#stages.audit === null) return;
+    this.#isRecorded = true;
+    const { type, audit: level } = this.row;
+    // Each request of a stream has a record of its own.
+    if (type === 'bidi' && (error === null || error === this.#reported)) return;
+    this.#record(this.caller, this.note ?? { level, target: '' }, error);
+  }
+
+  #record(caller: Caller | null, { level, target }: Note, error: unknown): void {
+    if (level === null) return;
+    const { path: method, remote } = this.door;
+    const outcome = outcomeName(statusOf(error));
+    this.#stages.audit?.record({
+      user: caller?.user ?? null,
+      remote,
+      method,
+      outcome,
+      level,
+      target,
+    });
+  }
+}
+
+function statusOf(error: unknown): number {
+  if (error === null) return GRPC_STATUS.OK;
+  if (!(error instanceof GrpcError)) return GRPC_STATUS.INTERNAL;
+  // Locks and elections send every error as UNKNOWN.
+  const isReworded = error.code === GRPC_STATUS.UNKNOWN && error.cause instanceof GrpcError;
+  return isReworded ? statusOf(error.cause) : error.code;
+}

@@ -1,0 +1,182 @@
+import { ServerResponse } from 'node:http';
+import { afterEach, describe, expect, test, vi } from 'vitest';
+import { kvMessages, leaseMessages } from '../../etcd/index.ts';
+import { LEADER_RESPONSE } from '../../etcd/messages/queue.ts';
+import * as call from '../../etcd/testing/exchanges.ts';
+import { WaitingRoom } from '../../etcd/waiting-room.ts';
+import { post } from '../../gateway/testing/post.ts';
+import { FrameReader } from '../../gateway/websocket-frames.ts';
+import { ServerCall } from '../../grpc/call.ts';
+import { KvStateMachine } from '../../kv/index.ts';
+import { MessageType, utf8Bytes } from '../../lib/index.ts';
+import { StoreError } from '../../store/index.ts';
+import { Request } from '../dashboard/request.ts';
+import { b64, type TestMember, testMember } from './testing/member.ts';
+
+/* Bugs that are planted in a real member. pipeline.test.ts plants one in each stage. */
+
+afterEach(() => void vi.restoreAllMocks());
+
+const KEY = utf8Bytes('k');
+const INTERNAL = { code: 13, text: 'internal error' };
+
+function bug(): never {
+  throw new TypeError('planted');
+}
+
+async function expectServing(member: TestMember, defects: number): Promise<void> {
+  vi.restoreAllMocks();
+  expect((await member.json('kv/put', { key: b64('after') })).status).toBe(200);
+  expect(await member.metric('quorate_call_defects_total')).toBe(defects);
+  expect(member.errors).toHaveLength(Math.min(defects, 1));
+}
+
+describe('a bug ends only its call', () => {
+  test('in an answer that is built inside the loop of the replica', async () => {
+    const member = await testMember();
+    vi.spyOn(kvMessages.DELETE_RANGE_RESPONSE, 'encode').mockImplementation(bug);
+    expect(await member.etcd().call(call.DELETE_RANGE, { key: KEY })).toMatchObject(INTERNAL);
+    expect((await member.json('kv/deleterange', { key: b64('k') })).status).toBe(500);
+    await expectServing(member, 2);
+  });
+
+  test('in a promise, of a call or of a stream', async () => {
+    const member = await testMember();
+    const etcd = member.etcd();
+    await etcd.call(call.CAMPAIGN, { name: KEY });
+    vi.spyOn(LEADER_RESPONSE, 'encode').mockImplementation(bug);
+    vi.spyOn(leaseMessages.LEASE_KEEP_ALIVE_RESPONSE, 'encode').mockImplementation(bug);
+    expect(await etcd.call(call.LEADER, { name: KEY })).toMatchObject(INTERNAL);
+    expect((await member.json('election/observe', { name: b64('k') })).status).toBe(500);
+    expect((await member.json('lease/keepalive', { ID: 1 })).status).toBe(500);
+    await expectServing(member, 3);
+  });
+
+  test('while the answer is written', async () => {
+    const member = await testMember();
+    vi.spyOn(ServerCall.prototype, 'send').mockImplementationOnce(bug);
+    expect(await member.etcd().call(call.PUT, { key: KEY })).toMatchObject(INTERNAL);
+    vi.spyOn(ServerResponse.prototype, 'writeHead').mockImplementationOnce(bug);
+    expect((await member.json('kv/put', { key: b64('k') })).status).toBe(500);
+    await expectServing(member, 2);
+  });
+
+  test('even if its error cannot be written either', async () => {
+    const member = await testMember();
+    vi.spyOn(ServerCall.prototype, 'end').mockImplementation(bug);
+    expect(await member.etcd().call(call.PUT, {})).toMatchObject({ code: 13 });
+    vi.spyOn(ServerResponse.prototype, 'writeHead').mockImplementation(bug);
+    await expect(member.json('kv/put', {})).rejects.toThrow('socket hang up');
+    await expectServing(member, 2);
+  });
+
+  test("in one watcher's events, while the others get theirs", async () => {
+    const member = await testMember();
+    const streams = ['a', 'b'].map((key) => {
+      const stream = member.etcd().stream(call.WATCH);
+      stream.send({ create_request: { key: utf8Bytes(key) } });
+      return stream;
+    });
+    await Promise.all(streams.map((stream) => stream.next()));
+    const { encode } = MessageType.prototype;
+    const spy = vi.spyOn(MessageType.prototype, 'encode');
+    spy.mockImplementation(function (this: MessageType<unknown>, value) {
+      if (this.name !== 'Event') return encode.call(this, value);
+      spy.mockRestore();
+      return bug();
+    });
+    const success = ['a', 'b'].map((key) => ({ request_put: { key: b64(key) } }));
+    await member.json('kv/txn', { success });
+    expect(await streams[0]?.ended).toMatchObject(INTERNAL);
+    expect((await streams[1]?.next())?.events).toHaveLength(1);
+    streams[1]?.cancel();
+    await expectServing(member, 1);
+  });
+
+  test("in a write that waits for its session's turn", async () => {
+    const member = await testMember();
+    const opened = await post(
+      `${member.url}/v3/kv/txn`,
+      {},
+      { headers: { 'quorate-session-open': 'a' } },
+    );
+    vi.spyOn(WaitingRoom.prototype, 'wait').mockImplementation(bug);
+    const session = {
+      'quorate-session': `${opened.headers['quorate-session']}`,
+      'quorate-seq': '2',
+    };
+    expect(await member.etcd().call(call.PUT, { key: KEY }, session)).toMatchObject(INTERNAL);
+    await expectServing(member, 1);
+  });
+
+  test("on a clerk's stream, which the clerk opens again", async () => {
+    const member = await testMember();
+    const clerk = await member.clerk();
+    await clerk.append('k', '1');
+    vi.spyOn(ServerCall.prototype, 'send').mockImplementationOnce(bug);
+    await clerk.append('k', '2');
+    expect(await clerk.get('k')).toBe('12');
+    await expectServing(member, 1);
+  });
+
+  test('in a WebSocket, and in the dashboard', async () => {
+    const member = await testMember();
+    vi.spyOn(FrameReader.prototype, 'push').mockImplementationOnce(bug);
+    const socket = await member.webSocket('watch');
+    socket.send({});
+    expect(await socket.next()).toBeNull();
+    vi.spyOn(Request.prototype, 'prefix').mockImplementationOnce(bug);
+    const headers = { 'content-type': 'application/json' };
+    expect((await post(`${member.url}/dashboard/api/List`, {}, { headers })).status).toBe(500);
+    await expectServing(member, 2);
+  });
+});
+
+describe('a member still stops', () => {
+  test('at a bug in a command that it applies', async () => {
+    const member = await testMember();
+    vi.spyOn(KvStateMachine.prototype, 'apply').mockImplementation(bug);
+    await member.etcd().call(call.PUT, { key: KEY });
+    expect((await member.server.stopped)?.message).toBe('planted');
+  });
+
+  test.each([true, false])('at a damaged row that a call reads (%s)', async (serializable) => {
+    const member = await testMember();
+    const damage = new StoreError('CORRUPT', 'a row is damaged');
+    vi.spyOn(KvStateMachine.prototype, 'query').mockImplementation(() => {
+      throw damage;
+    });
+    await member.etcd().call(call.RANGE, { key: KEY, serializable });
+    expect(await member.server.stopped).toBe(damage);
+  });
+});
+
+describe("a caller's values are no bug", () => {
+  test('in a leader key without a lease, or with a negative revision', async () => {
+    const member = await testMember();
+    const { body } = await member.json('election/campaign', { name: b64('job') });
+    const { lease, ...leader } = (body as { leader: { lease: string; key: string } }).leader;
+    const proclaim = (more: object) =>
+      member.json('election/proclaim', { leader: { ...leader, ...more }, value: b64('new') });
+    for (const more of [{ rev: -1 }, { rev: 99 }, { rev: 0, key: b64('job/0') }]) {
+      expect((await proclaim(more)).body).toMatchObject({ message: 'election: not leader' });
+    }
+    await member.json('election/resign', { leader: { ...leader, rev: -1, lease } });
+    expect((await proclaim({})).status).toBe(200);
+    const found = await member.json('election/leader', { name: b64('job') });
+    expect(found.body).toMatchObject({ kv: { value: b64('new'), lease } });
+    await expectServing(member, 0);
+  });
+
+  test.each(['a\r\nb: c', 'ü€😀', ' a ', 'x'.repeat(30_000), '€'.repeat(2_000)])(
+    'in a text that an error repeats in its headers (%#)',
+    async (text) => {
+      const member = await testMember();
+      const { status, body } = await member.json('cluster/member/add', { peerURLs: [text] });
+      expect([status, body]).toMatchObject([400, { code: 3 }]);
+      const outcome = await member.etcd().call(call.MEMBER_ADD, { peerURLs: [text] });
+      expect(outcome).toMatchObject({ code: 3, trailers: { 'quorate-code': 'MEMBERS_UNCHANGED' } });
+      await expectServing(member, 0);
+    },
+  );
+});

@@ -1,0 +1,107 @@
+import type { KvService, Reply, StateFeed } from '../../api/index.ts';
+import type { Clock, Log } from '../../io/index.ts';
+import { StoreError } from '../../store/index.ts';
+import { CALL_LIMITS } from './limits.ts';
+
+/*
+ * A call is a compartment: a bug in it ends that call, and the member goes on. An exception in the
+ * state machine's `apply`, in Raft, in the log or in the store still stops the member, because its
+ * state may be half changed. The wrappers below keep the two kinds apart.
+ */
+
+export type OnDefect = (error: unknown) => void;
+
+/** Counts and logs the exceptions that calls have met. */
+export class Defects {
+  readonly #clock: Pick<Clock, 'nowMs'>;
+  readonly #log: Log;
+  readonly #onDamage: (error: Error) => void;
+  #count = 0;
+  #loggedMs: number | null = null;
+
+  /** @param onDamage stops the member. */
+  constructor(
+    { clock, log }: { readonly clock: Pick<Clock, 'nowMs'>; readonly log: Log },
+    onDamage: (error: Error) => void,
+  ) {
+    this.#clock = clock;
+    this.#log = log;
+    this.#onDamage = onDamage;
+  }
+
+  /** Since the start. */
+  get count(): number {
+    return this.#count;
+  }
+
+  /** A call may be the first to read a damaged row. That is no defect of the call. */
+  readonly report: OnDefect = (error) => {
+    if (error instanceof StoreError) {
+      if (error.code !== 'CLOSED') this.#onDamage(error);
+      return;
+    }
+    this.#count++;
+    const nowMs = this.#clock.nowMs();
+    if (this.#loggedMs !== null && nowMs - this.#loggedMs < CALL_LIMITS.defectLogIntervalMs) return;
+    this.#loggedMs = nowMs;
+    const { message, stack } = error instanceof Error ? error : new Error(String(error));
+    const text = 'a call ended with an internal error: please report this bug';
+    const reason = message.slice(0, 1_000);
+    this.#log.error(text, { reason, stack: stack?.slice(0, 4_000), total: this.#count });
+  };
+}
+
+function contained(run: () => void, onDefect: OnDefect): () => void {
+  return () => {
+    try {
+      run();
+    } catch (error) {
+      onDefect(error);
+    }
+  };
+}
+
+/** An exception in a timer would otherwise end the process. */
+export function containedClock(clock: Clock, onDefect: OnDefect): Clock {
+  return {
+    nowMs: () => clock.nowMs(),
+    wallMs: () => clock.wallMs(),
+    setTimer: (delayMs, run) => clock.setTimer(delayMs, contained(run, onDefect)),
+    defer: (run) => clock.defer(contained(run, onDefect)),
+  };
+}
+
+/** Replies run inside the replica's loop, which stops at any exception. */
+export function containedService(service: KvService, onDefect: OnDefect): KvService {
+  const guarded =
+    (reply: Reply): Reply =>
+    (answer) => {
+      try {
+        reply(answer);
+      } catch (error) {
+        onDefect(error);
+      }
+    };
+  return {
+    execute: (command, reply) => service.execute(command, guarded(reply)),
+    read: (query, reply) => service.read(query, guarded(reply)),
+    status: () => service.status(),
+  };
+}
+
+/** Listeners run inside the replica's loop too. */
+export function containedFeed(feed: StateFeed, onDefect: OnDefect): StateFeed {
+  return {
+    get revision() {
+      return feed.revision;
+    },
+    get compactRevision() {
+      return feed.compactRevision;
+    },
+    get compacting() {
+      return feed.compacting;
+    },
+    changes: (request) => feed.changes(request),
+    onApplied: (listener) => feed.onApplied(contained(listener, onDefect)),
+  };
+}

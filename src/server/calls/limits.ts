@@ -1,0 +1,24 @@
+import { getHeapStatistics } from 'node:v8';
+import { API_LIMITS } from '../../api/index.ts';
+import { GRPC_LIMITS } from '../../grpc/index.ts';
+
+/** Bounds of requests, the same at every door. */
+export const CALL_LIMITS = {
+  /** A request without keys or values. Also any request of a caller that has to log in first. */
+  shortBytesMax: 64 * 1024,
+  /** A request with keys and values, as in etcd. The store's own limit is lower. */
+  dataBytesMax: API_LIMITS.requestBytesMax + 512 * 1024,
+  /** Fields and list items of a request, at all depths. The largest transaction has about 6,000. */
+  fieldsMax: 16_384,
+  /** Approximate memory of one decoded step of a transaction. */
+  stepBytes: 512,
+  /** A stream lets other work run after this many requests. */
+  requestsPerTurnMax: 256,
+  /** At most one log line about contained exceptions in this time. */
+  defectLogIntervalMs: 60_000,
+} as const;
+
+/** The budget for all open calls and their input. Much of that is on the heap. */
+export function heldBytesMax(): number {
+  return Math.min(GRPC_LIMITS.heldBytesMax, Math.floor(getHeapStatistics().heap_size_limit / 3));
+}

@@ -1,0 +1,56 @@
+import type { WatcherCounts } from '../../etcd/index.ts';
+import type { GatewayMethod } from '../../gateway/index.ts';
+import type { GrpcMethod } from '../../grpc/index.ts';
+import { noAudit } from '../access/audit.ts';
+import type { Login } from '../access/login.ts';
+import { UserUsage } from '../access/user-usage.ts';
+import { GRPC_ROWS, JSON_ROWS, PAGE_ROWS } from './methods.ts';
+import { Pipeline, type PipelineParts } from './pipeline.ts';
+import type { Row } from './row.ts';
+import { openScopes, type ScopeParts } from './scope.ts';
+
+export interface CallsParts
+  extends Omit<ScopeParts, 'usage' | 'login'>,
+    Pick<PipelineParts, 'isSettled' | 'tokenTtlMs'> {
+  readonly login: Login;
+}
+
+/** All methods of a member, behind the pipeline. */
+export interface Calls {
+  /** By path. */
+  readonly grpc: ReadonlyMap<string, GrpcMethod>;
+  readonly json: readonly GatewayMethod[];
+  /** By path. */
+  readonly page: ReadonlyMap<string, GrpcMethod>;
+  readonly usage: Pick<UserUsage, 'refusals' | 'deferrals'>;
+  /** Watchers and queued waiters at this member. */
+  readonly watchers: () => WatcherCounts;
+}
+
+export function openCalls(parts: CallsParts): Calls {
+  const { member, io, login, audit, isSettled, tokenTtlMs } = parts;
+  const usage = new UserUsage(member.access, io.clock);
+  member.held.isFlooding = (user) => usage.isFlooding(user);
+  const scopeOf = openScopes({ ...parts, usage, login: (request) => login.authenticate(request) });
+  const { clock, hub } = scopeOf(null);
+  const pipeline = new Pipeline({
+    clock,
+    access: member.access,
+    isSettled,
+    callerOf: (proof) => login.callerOf(proof),
+    tokenTtlMs,
+    usage,
+    audit: audit === noAudit ? null : audit,
+    scopeOf,
+  });
+  const byPath = (rows: readonly Row[]): ReadonlyMap<string, GrpcMethod> =>
+    new Map(rows.map((row) => [row.path, pipeline.methodOf(row)]));
+  const json = JSON_ROWS.map((row) => ({ ...row, method: pipeline.methodOf(row) }));
+  return {
+    grpc: byPath(GRPC_ROWS),
+    json,
+    page: byPath(PAGE_ROWS),
+    usage,
+    watchers: () => hub.count(),
+  };
+}

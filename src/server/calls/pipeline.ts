@@ -1,0 +1,302 @@
+import type { AccessView, Caller } from '../../api/index.ts';
+import { changesSession, errorOf, etcdError, limitReached } from '../../etcd/index.ts';
+import {
+  GRPC_LIMITS,
+  GRPC_STATUS,
+  type GrpcCall,
+  GrpcError,
+  type GrpcMethod,
+  NO_ROOM,
+  type RequestEvents,
+} from '../../grpc/index.ts';
+import type { Clock } from '../../io/index.ts';
+import { DecodeError, TooManyFieldsError } from '../../lib/index.ts';
+import type { Audit } from '../access/audit.ts';
+import type { Proof } from '../access/login.ts';
+import type { UserUsage } from '../access/user-usage.ts';
+import { Call, type Stages } from './call.ts';
+import { CALL_LIMITS } from './limits.ts';
+import type { Row } from './row.ts';
+import type { Scope } from './scope.ts';
+import { joined } from './targets.ts';
+
+export interface PipelineParts {
+  readonly clock: Clock;
+  readonly access: Pick<AccessView, 'state' | 'refusalOf'>;
+  /** False while a new cluster gets its first user. */
+  readonly isSettled: () => boolean;
+  /** Throws or rejects with a GrpcError when a call does not prove who sent it. */
+  readonly callerOf: (proof: Proof) => Caller | Promise<Caller>;
+  /** Idle life of a simple token, milliseconds. */
+  readonly tokenTtlMs: number;
+  readonly usage: UserUsage;
+  /** Null without an audit log. */
+  readonly audit: Audit | null;
+  readonly scopeOf: (caller: Caller | null) => Scope;
+}
+
+/** A user, null if no login is needed, or the refusal of the login. */
+type Login = Caller | null | GrpcError;
+
+/** Stands for the request while a stream of requests opens. */
+const OPENING = Symbol('opening');
+
+/** The way of every request, from any door to its handler. */
+export class Pipeline implements Stages {
+  readonly clock: Clock;
+  readonly audit: Audit | null;
+  readonly #parts: PipelineParts;
+  readonly #nobody: Scope;
+
+  constructor(parts: PipelineParts) {
+    this.#parts = parts;
+    this.clock = parts.clock;
+    this.audit = parts.audit;
+    this.#nobody = parts.scopeOf(null);
+  }
+
+  /** A row as the doors call it. */
+  methodOf(row: Row): GrpcMethod {
+    return {
+      type: row.type,
+      open: (door, out) => {
+        const call = new Call(this, row, door, out);
+        if (row.type === 'bidi') call.guard(() => this.run(call, null));
+        return call;
+      },
+    };
+  }
+
+  /**
+   * The stages, in order. Each one refuses by throwing a GrpcError. The door has called `checkSize`
+   * and `take` before. A request that has to wait keeps only its bytes, and is decoded again.
+   */
+  run(call: Call, bytes: Uint8Array | null, known?: Login): void {
+    const request = bytes === null ? OPENING : decode(call.row, bytes);
+    if (this.audit !== null) this.#describe(call, request);
+    this.#checkSettled(call.row);
+    const login = known === undefined ? this.#logIn(call) : known;
+    if (login instanceof Promise) return this.#runLater(call, bytes, login);
+    if (login instanceof GrpcError) return this.#refuseLogin(call, request, login);
+    call.caller = login;
+    this.#checkRights(call);
+    if (!this.#takeTurn(call, request)) return this.#defer(call, bytes as Uint8Array);
+    this.#handle(call, request);
+  }
+
+  // ── limits ───────────────────────────────────────────────────────────────────────────────────
+
+  checkSize(call: Call, bytes: number, fields: number): void {
+    const { row } = call;
+    if (fields > CALL_LIMITS.fieldsMax) throw tooManyFields(row);
+    if (bytes <= CALL_LIMITS.shortBytesMax) return;
+    // Only a caller that has logged in may send more.
+    if (call.caller === null && !call.isWaiting) {
+      const login = this.#logIn(call);
+      const accept = (found: Login): void => {
+        if (found instanceof GrpcError) throw row.loginRefusal?.(found) ?? found;
+        call.caller = found;
+      };
+      if (login instanceof Promise) call.waitFor(login, accept);
+      else accept(login);
+    }
+    const bytesMax = row.bytesMax ?? CALL_LIMITS.shortBytesMax;
+    if (bytes > bytesMax) throw tooLarge(bytesMax);
+  }
+
+  take(call: Call, { length }: Uint8Array): void {
+    const { row, door } = call;
+    this.checkSize(call, length, 0);
+    if (row.type === 'bidi') {
+      // One window of the connection holds very many small requests.
+      if (++call.requests % CALL_LIMITS.requestsPerTurnMax === 0) this.clock.defer(call.wait());
+      return;
+    }
+    const { requestBytesMax } = this.#nobody.limits;
+    const isOverFlag = length > requestBytesMax && row.type === 'unary' && row.dialect.isEtcd;
+    if (isOverFlag) throw tooLarge(requestBytesMax);
+    if (length > GRPC_LIMITS.callBytes && !door.hold(length)) throw NO_ROOM;
+  }
+
+  // ── audit ────────────────────────────────────────────────────────────────────────────────────
+
+  /** The call writes the record when the outcome is known. */
+  #describe(call: Call, request: unknown): void {
+    const { row, door } = call;
+    if (request === OPENING || row.stream === 'batched') return;
+    const level = row.auditOf === undefined ? row.audit : row.auditOf(request);
+    const isWrite = level === 'all' && row.dialect.isEtcd && changesSession(door);
+    const target = joined(row.target?.(request, this.#nobody) ?? []);
+    call.note = { level: isWrite ? 'write' : level, target };
+  }
+
+  // ── login and rights ─────────────────────────────────────────────────────────────────────────
+
+  /** Until a new cluster has its first user, only health checks are served. */
+  #checkSettled({ path }: Row): void {
+    if (!this.#parts.isSettled() && !path.startsWith('/grpc.health.')) throw NOT_SETTLED;
+  }
+
+  #logIn({ row, door }: Call): Login | Promise<Login> {
+    if (row.need === 'open' || !this.#parts.access.state.enabled) return null;
+    try {
+      const caller = this.#parts.callerOf(proofIn(door));
+      return caller instanceof Promise ? caller.catch(refusalIn) : caller;
+    } catch (error) {
+      return refusalIn(error);
+    }
+  }
+
+  #runLater(call: Call, bytes: Uint8Array | null, login: Promise<Login>): void {
+    call.waitFor(login, (known) => this.run(call, bytes, known));
+  }
+
+  #refuseLogin(call: Call, request: unknown, error: GrpcError): void {
+    const { row } = call;
+    const { INVALID_ARGUMENT, UNAUTHENTICATED } = GRPC_STATUS;
+    // Other errors mean that this member cannot judge the login.
+    const needsNewLogin = error.code === INVALID_ARGUMENT || error.code === UNAUTHENTICATED;
+    if (needsNewLogin && request === OPENING && row.stream === 'opensWithoutLogin') {
+      return this.#handle(call, request);
+    }
+    const events = call.events as RequestEvents<unknown> | null;
+    if (!needsNewLogin || events?.onLoginRefused === undefined) {
+      throw row.loginRefusal?.(error) ?? error;
+    }
+    events.onLoginRefused(request, error, call.reporter());
+  }
+
+  /** Rights to keys are checked where the request is carried out. */
+  #checkRights({ row, caller }: Call): void {
+    if (caller === null || row.need !== 'root') return;
+    const refusal = this.#parts.access.refusalOf(caller, 'root');
+    if (refusal !== null) throw errorOf(refusal);
+  }
+
+  /** An open stream of etcd's API counts as use of its token. Old clients never renew it. */
+  #keepToken(call: Call): void {
+    call.after(this.#parts.tokenTtlMs / 4, () => {
+      const login = this.#logIn(call);
+      if (login instanceof Promise) login.catch((error: unknown) => call.fail(error));
+      if (!(login instanceof GrpcError)) this.#keepToken(call);
+    });
+  }
+
+  // ── rate ─────────────────────────────────────────────────────────────────────────────────────
+
+  /**
+   * Returns false if a unary request has to wait for its turn. A stream is paused instead, because
+   * etcd's clients treat an error as the end of their watches and leases.
+   */
+  #takeTurn(call: Call, request: unknown): boolean {
+    const { row, caller, door } = call;
+    const { usage, access } = this.#parts;
+    // Administrators are never limited, so that they can always raise a limit.
+    if (caller === null || row.need === 'root') return true;
+    if (row.need === 'own' && access.refusalOf(caller, 'root') === null) return true;
+    const isNewCall = row.type !== 'bidi' || request === OPENING;
+    if (isNewCall) usage.countConnection(caller.user, door.connection);
+    if (row.type === 'unary') return usage.takeRequest(caller.user);
+    if (!isNewCall && row.stream === 'batched') return true;
+    const delayMs = usage.delayMs(caller.user);
+    if (delayMs > 0 && !isNewCall) call.after(delayMs, call.wait());
+    return true;
+  }
+
+  #defer(call: Call, bytes: Uint8Array): void {
+    const { usage } = this.#parts;
+    const { user } = call.caller as Caller;
+    const { door } = call;
+    // The user's queue has a bound of its own, so a flood takes nothing from other users.
+    if (bytes.length > GRPC_LIMITS.callBytes) door.release(bytes.length);
+    usage.defer(user, {
+      ...refusalsOf(call, () => limitReached(usage.refuseRequest(user))),
+      sender: door.connection ?? door,
+      isClerk: false,
+      call: door,
+      bytes: bytes.length,
+      run: this.#handlerOf(call, bytes),
+    });
+  }
+
+  /** A function of its own, so that no other closure keeps the bytes of a dropped request. */
+  #handlerOf(call: Call, bytes: Uint8Array): () => void {
+    return () => this.#handle(call, decode(call.row, bytes));
+  }
+
+  // ── handler ──────────────────────────────────────────────────────────────────────────────────
+
+  #handle(call: Call, request: unknown): void {
+    const { row, door, caller } = call;
+    if (row.type === 'bidi' && request !== OPENING) {
+      return (call.events as RequestEvents<unknown>).onRequest(request, call.reporter());
+    }
+    const scope = this.#parts.scopeOf(caller);
+    // As in etcd, a learner answers only for its local state, so clients switch to another member.
+    if (row.dialect.isEtcd && scope.member.isLearner && row.learners?.(request) !== true) {
+      throw NOT_FOR_LEARNERS;
+    }
+    if (row.steps !== undefined && !door.hold(row.steps(request) * CALL_LIMITS.stepBytes)) {
+      throw NO_ROOM;
+    }
+    if (row.type === 'unary') return row.handle(scope, request, door, call);
+    call.events =
+      row.type === 'bidi' ? row.open(scope, door, call) : row.open(scope, request, door, call);
+    if (row.type === 'bidi' && row.dialect.isEtcd && caller !== null) this.#keepToken(call);
+    if (door.isStopping) call.events.onStopping();
+  }
+}
+
+function decode(row: Row, bytes: Uint8Array): unknown {
+  try {
+    return row.request.decode(bytes, CALL_LIMITS.fieldsMax);
+  } catch (error) {
+    if (error instanceof TooManyFieldsError) throw tooManyFields(row);
+    throw error instanceof DecodeError ? row.dialect.malformed(error) : error;
+  }
+}
+
+function refusalsOf(call: Call, overloaded: () => GrpcError) {
+  return { refuse: () => call.fail(overloaded()), fail: (error: unknown) => call.fail(error) };
+}
+
+const BEARER = /^Bearer +/i;
+
+/** As etcd: metadata `token`, else `authorization`. */
+function proofIn(call: GrpcCall): Proof {
+  const token = call.metadata('token') ?? call.metadata('authorization');
+  return {
+    token: token?.includes(' ') === true ? token.replace(BEARER, '') : token,
+    commonName: call.commonName,
+    remote: call.remote,
+  };
+}
+
+/** @throws any error that is not a refusal. */
+function refusalIn(error: unknown): GrpcError {
+  if (error instanceof GrpcError) return error;
+  throw error;
+}
+
+const NOT_APPLIED = { 'quorate-code': 'TOO_LARGE', 'quorate-outcome': 'notApplied' };
+
+/** etcd's clients compare the text for keys and values, so a trailer names that limit. */
+function tooLarge(bytesMax: number): GrpcError {
+  const reason = `at most ${bytesMax} bytes fit into this request`;
+  const text = bytesMax === CALL_LIMITS.shortBytesMax ? `: ${reason}` : '';
+  const trailers = { ...NOT_APPLIED, 'quorate-reason': reason };
+  return etcdError('INVALID_ARGUMENT', `request is too large${text}`, trailers);
+}
+
+function tooManyFields(row: Row): GrpcError {
+  const text = `request is too large: at most ${CALL_LIMITS.fieldsMax} fields and list items fit`;
+  return row.tooManyFields ?? etcdError('INVALID_ARGUMENT', text, NOT_APPLIED);
+}
+
+const NOT_FOR_LEARNERS = etcdError('UNAVAILABLE', 'rpc not supported for learner');
+
+const NOT_SETTLED = new GrpcError(
+  'UNAVAILABLE',
+  'etcdserver: access control of this new cluster is being switched on: try again',
+  { isUnprocessed: true },
+);

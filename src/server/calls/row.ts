@@ -1,0 +1,81 @@
+import type { GrpcError, Handler } from '../../grpc/index.ts';
+import type { DecodeError } from '../../lib/index.ts';
+import type { AuditLevel } from '../access/audit.ts';
+import type { Scope } from './scope.ts';
+
+/**
+ * The requirement of a method while clients have to log in.
+ *
+ * - `open`: nothing
+ * - `login`: a user, or a client certificate
+ * - `own`: like `login`, but users without the role `root` may only ask about themselves
+ * - `keys`: a user with rights to the keys of the call; the state checks them in log order
+ *   (`src/kv/guard.ts`)
+ * - `root`: a user with the role `root`
+ */
+export type Need = 'open' | 'login' | 'own' | 'keys' | 'root';
+
+/** What the pipeline has to know about a method. */
+export interface Rules<Request> {
+  readonly need: Need;
+  /** The lowest level of the audit log that records it. Null: not even its refusals. */
+  readonly audit: AuditLevel | null;
+  /** The level of one request, if requests differ. */
+  auditOf?(request: Request): AuditLevel | null;
+  /** Names for the audit log: keys, users, roles or members, and never a value or a password. */
+  target?(request: Request, scope: Scope): readonly string[];
+  /** Its URLs as JSON, after `/v3/`. The handler must have tables for both messages. */
+  readonly routes?: readonly string[];
+  /** Size of one request. Default: `CALL_LIMITS.shortBytesMax`. */
+  readonly bytesMax?: number;
+  /** Steps in a request. Each takes far more memory than its bytes. */
+  steps?(request: Request): number;
+  /** The error above `CALL_LIMITS.fieldsMax`, if clients know one. */
+  readonly tooManyFields?: GrpcError;
+  /** Whether a learner serves it. Default: only our own services. */
+  learners?(request: Request): boolean;
+  /** Rewords the refusal of a login. */
+  loginRefusal?(error: GrpcError): GrpcError;
+  /**
+   * For streams of requests:
+   * - `opensWithoutLogin`: the stream opens for anybody, and refuses single requests
+   * - `batched`: a message holds many requests, which the handler counts and reports one by one
+   */
+  readonly stream?: 'opensWithoutLogin' | 'batched';
+}
+
+/** The habits of a family of services. */
+export interface Dialect {
+  readonly isEtcd: boolean;
+  /** The error for a request that cannot be decoded. */
+  malformed(cause: DecodeError): GrpcError;
+}
+
+/** A method, with the type of its request forgotten. */
+export type Row = Handler<Scope, unknown> &
+  Rules<unknown> & {
+    /** `/package.Service/Method`. */
+    readonly path: string;
+    readonly dialect: Dialect;
+  };
+
+type UnnamedRow = Handler<Scope, unknown> & Rules<unknown>;
+
+export function row<Request>(
+  handler: Handler<Scope, Request>,
+  rules: Rules<NoInfer<Request>>,
+): UnnamedRow {
+  return { ...handler, ...rules };
+}
+
+export function service(
+  name: string,
+  dialect: Dialect,
+  rows: Readonly<Record<string, UnnamedRow>>,
+): Row[] {
+  return Object.entries(rows).map(([method, each]) => ({
+    ...each,
+    path: `/${name}/${method}`,
+    dialect,
+  }));
+}

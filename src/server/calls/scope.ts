@@ -1,0 +1,118 @@
+import { type Caller, decodeAnswer, ERRORS, type KvService } from '../../api/index.ts';
+import {
+  type EtcdMember,
+  type EtcdOptions,
+  type EtcdScope,
+  etcdScopes,
+  type WatchCount,
+} from '../../etcd/index.ts';
+import type { GrpcCall } from '../../grpc/index.ts';
+import type { Io } from '../../io/index.ts';
+import { type Audit, noAudit, outcomeName } from '../access/audit.ts';
+import { serviceOf } from '../access/caller-service.ts';
+import { limitedService } from '../access/limited-service.ts';
+import type { LimitsScope } from '../access/limits-service.ts';
+import type { UserUsage } from '../access/user-usage.ts';
+import type { PageScope } from '../dashboard/handlers.ts';
+import type { ClerkScope } from '../doors/clerk-service.ts';
+import type { Observer } from '../doors/execute-session.ts';
+import type { Member } from '../member/member.ts';
+import type { MembersScope } from '../membership/members-service.ts';
+import { type SnapshotScope, SnapshotStreams } from '../snapshots/service.ts';
+import { containedClock, containedFeed, containedService, type OnDefect } from './defects.ts';
+import { deedOf } from './targets.ts';
+
+/** The first argument of every handler: the member, as one caller may use it. */
+export type Scope = EtcdScope & ClerkScope & MembersScope & LimitsScope & SnapshotScope & PageScope;
+
+export interface ScopeParts
+  extends Pick<EtcdOptions, 'limits' | 'login'>,
+    Pick<PageScope, 'pages'> {
+  readonly member: Member;
+  readonly io: Io;
+  /** Client URLs of all members. Returns a new array after a change. */
+  readonly memberUrls: () => readonly string[];
+  readonly usage: UserUsage;
+  readonly audit: Audit;
+  /** Wraps each service that clients call. */
+  readonly sampled: (service: KvService) => KvService;
+  readonly onDefect: OnDefect;
+}
+
+/** Returns a function that finds a caller's scope. Null stands for a caller without a login. */
+export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope {
+  const { member, io, memberUrls, pages, usage, audit, onDefect } = parts;
+  const clock = containedClock(io.clock, onDefect);
+  const etcd = withChanges(member.etcd, { feed: containedFeed(member.etcd.feed, onDefect) });
+  const etcdScopeOf = etcdScopes({ ...parts, member: etcd, clock, random: io.random });
+  const snapshots = new SnapshotStreams({ clock, log: io.log, source: member, onDamage: onDefect });
+  const shared = { cluster: member, access: member.access, memberUrls, pages, snapshots };
+  const make = (caller: Caller | null): Scope => {
+    const service = parts.sampled(serviceOf(member.service, caller ?? undefined));
+    const user = caller?.user ?? null;
+    return {
+      ...etcdScopeOf(memberOf(etcd, caller, parts)),
+      ...shared,
+      service: containedService(service, onDefect),
+      streamed(call, fail) {
+        const limited =
+          user === null ? service : limitedService(service, { usage, user, call, fail });
+        return {
+          service: containedService(limited, fail),
+          clock: containedClock(io.clock, fail),
+          ...(audit === noAudit ? {} : { observe: observerOf(audit, user, call) }),
+        };
+      },
+    };
+  };
+  const nobody = make(null);
+  // A login gives the same object for as long as it knows the token.
+  const known = new WeakMap<Caller, Scope>();
+  return (caller) => {
+    if (caller === null) return nobody;
+    let scope = known.get(caller);
+    if (scope === undefined) {
+      scope = make(caller);
+      known.set(caller, scope);
+    }
+    return scope;
+  };
+}
+
+/** A view of the member that makes every request as one user. */
+function memberOf(etcd: EtcdMember, caller: Caller | null, parts: ScopeParts): EtcdMember {
+  const { member, usage, sampled, onDefect } = parts;
+  const service = containedService(sampled(serviceOf(etcd.service, caller ?? undefined)), onDefect);
+  if (caller === null) return withChanges(etcd, { service });
+  const refusalOf: EtcdMember['refusalOf'] = (need) => member.access.refusalOf(caller, need);
+  const { user } = caller;
+  const watches: WatchCount = {
+    open: () => usage.openWatch(user),
+    close: () => usage.closeWatch(user),
+  };
+  return withChanges(etcd, { service, caller, refusalOf, watches });
+}
+
+/** Overrides some properties. It is not a copy, because the others may change at any time. */
+function withChanges<T extends object>(object: T, changes: Partial<T>): T {
+  return Object.create(object, Object.getOwnPropertyDescriptors(changes)) as T;
+}
+
+/** Records each request of a clerk's stream when it is answered. */
+function observerOf(audit: Audit, user: string | null, { path, remote }: GrpcCall): Observer {
+  return (asked) => {
+    const deed = deedOf(asked);
+    return (answer) => {
+      if (deed === null) return;
+      audit.record({ user, remote, method: path, outcome: outcomeName(statusOf(answer)), ...deed });
+    };
+  };
+}
+
+/** The first byte of an encoded error. Other answers may be large, and need not be decoded. */
+const ERROR_TAG = (15 << 3) | 2;
+
+function statusOf(bytes: Uint8Array): number {
+  const answer = bytes[0] === ERROR_TAG ? decodeAnswer(bytes) : null;
+  return answer?.type === 'error' ? ERRORS[answer.code].grpcStatus : 0;
+}

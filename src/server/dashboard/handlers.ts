@@ -1,0 +1,52 @@
+import type { Calls } from '../../dashboard/index.ts';
+import type { EtcdMember } from '../../etcd/index.ts';
+import {
+  type GrpcStream,
+  type ServerStreamHandler,
+  type StreamEvents,
+  type UnaryHandler,
+  unaryHandler,
+} from '../../grpc/index.ts';
+import { Request } from './request.ts';
+
+/** The code behind the page's methods. `seen` acts as the calling user. */
+export interface Pages {
+  answer(
+    name: keyof Calls,
+    asked: { readonly seen: EtcdMember; readonly request: Request; readonly signal: AbortSignal },
+  ): Promise<Uint8Array>;
+  follow(seen: EtcdMember, request: Request, stream: GrpcStream): StreamEvents;
+}
+
+export interface PageScope {
+  readonly member: EtcdMember;
+  /** That code is loaded at the first visit, before any of these methods is called. */
+  readonly pages: () => Pages;
+}
+
+const REQUEST = { decode: Request.parse };
+
+function page(name: keyof Calls): UnaryHandler<PageScope, Request> {
+  return unaryHandler(REQUEST, ({ member: seen, pages }, request, { signal }) =>
+    pages().answer(name, { seen, request, signal }),
+  );
+}
+
+const FOLLOW: ServerStreamHandler<PageScope, Request> = {
+  type: 'serverStream',
+  request: REQUEST,
+  open: ({ member, pages }, request, _call, stream) => pages().follow(member, request, stream),
+};
+
+/** The dashboard's methods. They are not served by gRPC. */
+export const PAGE = {
+  Follow: FOLLOW,
+  List: page('List'),
+  History: page('History'),
+  Value: page('Value'),
+  Put: page('Put'),
+  Append: page('Append'),
+  Delete: page('Delete'),
+  MoveLeader: page('MoveLeader'),
+  AddMember: page('AddMember'),
+};
