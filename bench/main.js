@@ -21,6 +21,7 @@ const BENCHMARKS = [
   { name: 'history', readsArgv: true, about: 'a million calls, recorded and checked' },
   { name: 'http2', about: "our HTTP/2 beside Node's" },
   { name: 'list', entry: 'benchList', about: 'puts during a list of 48 MB' },
+  { name: 'login', entry: 'benchLogin', about: 'a login with a password, beside etcd' },
   { name: 'queue', about: 'fifty workers on one queue, and scans' },
   { name: 'ranges', entry: 'benchRanges', about: 'limited ranges among 10 million keys' },
   { name: 'replace', entry: 'benchReplace', about: 'an empty member replaces a dead one' },
