@@ -10,10 +10,12 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import fc from 'fast-check';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { checkOptions } from '../server/index.ts';
 import { readConfigFile } from './config-file.ts';
-import { EXIT } from './exit.ts';
+import { CliError, EXIT } from './exit.ts';
+import { checkUserNames } from './init/certificates.ts';
 import { run } from './program.ts';
 import { readSettings } from './serve-settings.ts';
 import { serverOptions } from './server-options.ts';
@@ -194,6 +196,62 @@ test('--renew replaces all certificates by new ones for the same owners', async 
     expect(young?.serialNumber, path).not.toBe(old?.serialNumber);
   }
   expect((await init(join(root, 'new'), '--renew')).errors).toMatch(/holds no certificates$/);
+});
+
+/** Makes certificates for the users and renews them twice. */
+async function expectRenewed(directory: string, names: readonly string[]): Promise<void> {
+  const read = (name: string) => {
+    const file = join(directory, 'users', `${name}.crt`);
+    return new X509Certificate(readFileSync(file)).toLegacyObject();
+  };
+  expect((await init(directory, ...names.map((name) => `--user=${name}`))).errors).toBe('');
+  for (let renewal = 0; renewal < 2; renewal++) {
+    const before = names.map((name) => read(name).serialNumber);
+    expect((await init(directory, '--renew')).errors).toBe('');
+    expect(names.map((name) => read(name).subject.CN)).toEqual(names);
+    expect(names.filter((name) => before.includes(read(name).serialNumber))).toEqual([]);
+  }
+}
+
+test('--renew keeps names with characters that a distinguished name escapes', async () => {
+  const names = ['ann+ci@example.com', 'Doe, Jane', ' #a ', '#"<b>";', 'CN=c', 'zwölf 🐘'];
+  await expectRenewed(join(root, 'c'), names);
+});
+
+test('--renew takes no user for an authority, and renews no authority', async () => {
+  const directory = join(root, 'c');
+  await init(directory);
+  // The key of an authority makes no difference, whatever its files are called.
+  const before = contents(directory);
+  writeFileSync(join(directory, 'copy.crt'), before['ca.crt'] ?? '');
+  writeFileSync(join(directory, 'copy.key'), before['ca.key'] ?? '');
+  await expectRenewed(directory, ['shop-ca', 'ca', 'peer-ca', 'ca.crt']);
+  const after = contents(directory);
+  for (const file of ['ca.crt', 'ca.key', 'peer-ca.crt', 'peer-ca.key', 'localhost/ca.crt']) {
+    expect(after[file], file).toBe(before[file]);
+  }
+  expect(after['copy.crt']).toBe(before['ca.crt']);
+});
+
+test('every name that --user accepts survives --renew', async () => {
+  const unit = fc.oneof(
+    fc.constantFrom(...' ,+"<>;#=.', '-ca', '.crt'),
+    fc.string({ unit: 'grapheme', minLength: 1, maxLength: 1 }),
+  );
+  const name = fc.string({ unit, minLength: 1, maxLength: 24 }).filter((text) => {
+    try {
+      checkUserNames([text]);
+      return true;
+    } catch (error) {
+      if (error instanceof CliError) return false;
+      throw error;
+    }
+  });
+  const lists = fc.uniqueArray(name, { minLength: 10, maxLength: 10 });
+  const property = fc.asyncProperty(lists, async (names) => {
+    await expectRenewed(mkdtempSync(join(root, 'c')), names);
+  });
+  await fc.assert(property, { numRuns: 5, endOnFailure: true });
 });
 
 test('a directory with other files is left alone, an empty one is taken', async () => {

@@ -21,7 +21,13 @@ export { type Random, systemRandom } from './random.ts';
 export { RepeatGate } from './repeat-gate.ts';
 export { systemDisk } from './system-disk.ts';
 export { systemNetwork } from './system-network.ts';
-export { type KeyPair, type Lifetime, type Subject, TlsAuthority } from './tls/authority.ts';
+export {
+  commonNamesOf,
+  type KeyPair,
+  type Lifetime,
+  type Subject,
+  TlsAuthority,
+} from './tls/authority.ts';
 export { TlsError, type TlsFiles } from './tls/credentials.ts';
 export { TLS_LIMITS } from './tls/limits.ts';
 export { openTlsMaterial, type TlsMaterial } from './tls/material.ts';

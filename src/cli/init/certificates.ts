@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { chmod, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type KeyPair, type Subject, TlsAuthority } from '../../io/index.ts';
+import { commonNamesOf, type KeyPair, type Subject, TlsAuthority } from '../../io/index.ts';
 import { CliError, EXIT, oneLine, reasonOf, usageError } from '../exit.ts';
 import { type Authorities, CLUSTER_FILES, certificateLifetime } from './make-files.ts';
 
@@ -64,11 +64,12 @@ export async function renewAll(directory: string): Promise<readonly string[]> {
   const renewed: string[] = [];
   for (const path of paths.toSorted()) {
     const file = path.replace(/\.crt$/, '');
-    // Authority certificates are never renewed. In a member's directory they have no key.
-    if (file === path || !paths.includes(`${file}.key`) || /(^|-)ca$/.test(file)) continue;
+    if (file === path || !paths.includes(`${file}.key`)) continue;
     const former = await attempt(async () => {
       return new X509Certificate(await readFile(join(directory, path)));
     });
+    // The content marks an authority. The file's name cannot, because a user may have any name.
+    if (former.ca) continue;
     const authority = [clients, peers].find(({ pair }) => {
       return former.verify(new X509Certificate(pair.certificate).publicKey);
     });
@@ -84,7 +85,7 @@ function subjectOf(former: X509Certificate): Subject {
   const uses = former.keyUsage ?? [];
   const names = former.subjectAltName?.split(', ') ?? [];
   return {
-    commonName: /^CN=(.*)$/m.exec(former.subject)?.[1] ?? '',
+    commonName: commonNamesOf(former),
     hosts: names.map((name) => name.replace(/^(DNS|IP Address):/, '').toLowerCase()),
     usage: [
       ...(uses.includes(SERVER_USE) ? (['serverAuth'] as const) : []),

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { TlsAuthority } from './authority.ts';
+import { commonNamesOf, TlsAuthority } from './authority.ts';
 
 const NOW_MS = Date.now();
 const LIFETIME = { fromMs: NOW_MS - 60_000, toMs: NOW_MS + 3_600_000 };
@@ -38,6 +38,23 @@ test('an authority that was kept signs for those who believe the first certifica
   const other = await TlsAuthority.create('members', LIFETIME);
   expect(() => TlsAuthority.open({ ...pair, key: other.pair.key })).toThrow(/not match the/);
 });
+
+test('an authority that was kept signs under its exact name', async () => {
+  const { pair } = await TlsAuthority.create('Doe, Jane + sons', LIFETIME);
+  const subject = { commonName: 'root', usage: ['clientAuth'] } as const;
+  const { certificate } = await TlsAuthority.open(pair).issue(subject, LIFETIME);
+  const authority = new X509Certificate(pair.certificate);
+  expect(new X509Certificate(certificate).checkIssued(authority)).toBe(true);
+});
+
+test.each([[[]], [['a\\,\nCN=b']], [['ann', 'bob']]])(
+  'the common names %j are read as they were written',
+  async (commonName) => {
+    const authority = await TlsAuthority.create('clients', LIFETIME);
+    const { certificate } = await authority.issue({ commonName, usage: ['clientAuth'] }, LIFETIME);
+    expect(commonNamesOf(new X509Certificate(certificate))).toEqual(commonName);
+  },
+);
 
 test.skipIf(spawnSync('openssl', ['version']).status !== 0)(
   'OpenSSL accepts the certificates at its strictest, each for its own use alone',

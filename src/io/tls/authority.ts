@@ -15,8 +15,8 @@ export interface KeyPair {
 
 /** The owner of a new certificate. */
 export interface Subject {
-  /** At most 64 characters: some programs refuse a longer one. */
-  readonly commonName: string;
+  /** At most 64 characters: some programs refuse a longer one. A list gives none, or several. */
+  readonly commonName: string | readonly string[];
   /** Host names and IP addresses that it is valid for. Default: none. */
   readonly hosts?: readonly string[];
   readonly usage: readonly ('serverAuth' | 'clientAuth')[];
@@ -51,19 +51,23 @@ export class TlsAuthority {
     const certificate = new X509Certificate(pair.certificate);
     const key = createPrivateKey(pair.key);
     if (!certificate.checkPrivateKey(key)) throw new Error('the key does not match the authority');
-    const commonNames = certificate.subject
-      .split('\n')
-      .flatMap((line) => (line.startsWith('CN=') ? [line.slice('CN='.length)] : []));
-    return new TlsAuthority(pair, { commonNames, key });
+    return new TlsAuthority(pair, { commonNames: commonNamesOf(certificate), key });
   }
 
   /** A new key, and the certificate for it. */
   async issue({ commonName, hosts = [], usage }: Subject, lifetime: Lifetime): Promise<KeyPair> {
     const { publicKey, privateKey } = newKeys();
-    const text = { commonNames: [commonName], hosts, usage, ...validity(lifetime) };
+    const text = { commonNames: [commonName].flat(), hosts, usage, ...validity(lifetime) };
     const certificate = await signed(text, publicKey, this.#signer);
     return { certificate, key: pemOfKey(privateKey) };
   }
+}
+
+/** The exact common names of the subject. `X509Certificate.subject` escapes them (RFC 2253). */
+export function commonNamesOf(certificate: X509Certificate): readonly string[] {
+  const subject: { readonly CN?: string | string[] } | undefined =
+    certificate.toLegacyObject().subject;
+  return [subject?.CN ?? []].flat();
 }
 
 async function signed(
