@@ -12,6 +12,7 @@ import { caughtUp, type EtcdContext, type EtcdMember, headerOf } from './context
 import { errorOf, etcdError } from './errors.ts';
 import * as messages from './messages/auth.ts';
 import { EMPTY_REQUEST, HEADER_ONLY, type ResponseHeader } from './messages/common.ts';
+import { isBcryptHash } from './password-hash.ts';
 import type { StateRows } from './state-rows.ts';
 import { type EtcdUnary, unary } from './unary.ts';
 
@@ -85,12 +86,10 @@ async function hashOf({ member }: EtcdContext, password: string): Promise<string
   return hash;
 }
 
-const BCRYPT_TEXT = /^\$2[aby]\$\d\d\$[./A-Za-z0-9]{53}$/;
-
 /** Refuses text that is not a hash: it may be a password, which must never reach the log. */
 function givenHash(base64: string): string {
   const hash = Buffer.from(base64, 'base64').toString('latin1');
-  if (hash === '' || BCRYPT_TEXT.test(hash)) return hash;
+  if (hash === '' || isBcryptHash(hash)) return hash;
   throw etcdError('INVALID_ARGUMENT', 'hashedPassword is not a bcrypt hash in base64');
 }
 

@@ -47,6 +47,7 @@ export {
 export * as kvMessages from './messages/kv.ts';
 export * as leaseMessages from './messages/lease.ts';
 export * as watchMessages from './messages/watch.ts';
+export { isBcryptHash } from './password-hash.ts';
 export { asQueueError } from './queue-method.ts';
 export { type EtcdOptions, type EtcdScope, etcdScopes } from './scope.ts';
 export {

@@ -103,6 +103,10 @@ test('a file without a hash is refused in one line that does not repeat it', asy
     await expect(readRootHash(file)).rejects.toThrow(/^--initial-root-hash-file: ENOENT/);
     writeFileSync(file, 'secret password');
     await expect(readRootHash(file)).rejects.toThrow(/^--initial-root-hash-file: ((?!secret).)*$/);
+    for (const cost of ['03', '32']) {
+      writeFileSync(file, HASH.replace('10', cost));
+      await expect(readRootHash(file)).rejects.toThrow('does not hold a bcrypt hash');
+    }
     writeFileSync(file, `\r\n${HASH}\r\n`);
     expect(await readRootHash(file)).toBe(HASH);
   } finally {

@@ -7,7 +7,7 @@ import {
   encodeAuthCommand,
   ROOT_ROLE,
 } from '../../api/index.ts';
-import type { EtcdMember, StateRows } from '../../etcd/index.ts';
+import { type EtcdMember, isBcryptHash, type StateRows } from '../../etcd/index.ts';
 import type { Clock, Log, LogFields, Timer } from '../../io/index.ts';
 import { ConfigError } from '../options.ts';
 import { askBarrier } from './barrier.ts';
@@ -33,7 +33,6 @@ export interface FirstRootParts {
 
 const ROOT_USER = 'root';
 const LOOK_MS = 50;
-const BCRYPT_TEXT = /^\$2[aby]\$\d\d\$[./A-Za-z0-9]{53}$/;
 
 /**
  * The hash in the file; null without a file.
@@ -50,7 +49,7 @@ export async function readRootHash(file: string | undefined): Promise<string | n
     const advice = 'once the cluster has users, the setting can be removed';
     throw new ConfigError(`${flag}: ${said} (${advice})`, { cause });
   }
-  if (BCRYPT_TEXT.test(text)) return text;
+  if (isBcryptHash(text)) return text;
   throw new ConfigError(`${flag}: ${file} does not hold a bcrypt hash: make one with quorate init`);
 }
 

@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
-import { errorOf } from '../../etcd/index.ts';
-import type { GrpcError } from '../../grpc/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
 import { type Deferred, deferred } from '../../lib/index.ts';
+import { stopped } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
 import { RecentMap } from './recent-map.ts';
 
@@ -92,10 +91,6 @@ export class LoginDelays {
     if (failures === undefined) return null;
     return this.#clock.nowMs() - failures.lastMs < LOGIN_LIMITS.forgetMs ? failures : null;
   }
-}
-
-function stopped(): GrpcError {
-  return errorOf({ code: 'STOPPING', message: 'server stopped' });
 }
 
 function delayMsAfter(failures: number): number {

@@ -24,6 +24,17 @@ export function notEnabled(): GrpcError {
   return etcdError('FAILED_PRECONDITION', 'authentication is not enabled');
 }
 
+/** The member is being closed. Clients try another one. */
+export function stopped(): GrpcError {
+  return errorOf({ code: 'STOPPING', message: 'server stopped' });
+}
+
+/** A password's cost is too high for this machine, so a retry does not help. */
+export function tooCostly(reason: string): GrpcError {
+  const advice = 'set the password at a member with a lower --bcrypt-cost';
+  return etcdError('FAILED_PRECONDITION', `${reason}: ${advice}`);
+}
+
 /** Nobody confirmed in time that this member is up to date. Another member may know more. */
 export function unconfirmed(cause?: unknown): GrpcError {
   if (cause instanceof GrpcError) return cause;

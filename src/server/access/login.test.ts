@@ -135,7 +135,8 @@ describe('repeated wrong passwords', () => {
     const log = { ...silentLog, warn: (...line: unknown[]) => void lines.push(line) };
     const member = login({ log });
     await failUntilDelayed(member);
-    expect(lines).toHaveLength(1);
+    // The other line says that this test's hash is none of bcrypt.
+    expect(lines.filter((line) => String(line).startsWith('repeated'))).toHaveLength(1);
     expect(JSON.stringify(lines)).not.toContain('wrong"');
     let isIn = false;
     const delayed = member.authenticate(ann).then(() => {

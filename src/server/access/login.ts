@@ -1,15 +1,17 @@
-import type { AccessView, Caller } from '../../api/index.ts';
+import type { AccessView, Caller, User } from '../../api/index.ts';
 import { etcdError } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import type { Clock, Log, Random } from '../../io/index.ts';
-import { decoyHash } from './bcrypt.ts';
+import { KV_LIMITS } from '../../kv/index.ts';
+import { costOf, decoyHash } from './bcrypt.ts';
 import { CertifiedUsers } from './certified-users.ts';
 import { Confirmations } from './confirmations.ts';
 import { isJwt, type JwtSettings, JwtTokens } from './jwt-tokens.ts';
 import { LoginDelays, type Visitor } from './login-delays.ts';
 import { notEnabled, tokenInvalid } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
-import type { PasswordHasher } from './passwords.ts';
+import { isCheckable, type PasswordHasher } from './passwords.ts';
+import { RecentMap } from './recent-map.ts';
 import { SimpleTokens } from './simple-tokens.ts';
 import type { TokenParts, Tokens } from './tokens.ts';
 
@@ -60,6 +62,8 @@ export class Login {
   readonly #simple: Tokens;
   /** Null if this member has no key for signed tokens. */
   readonly #jwt: Tokens | null;
+  /** Unusable hashes that were logged: the auth revision of each, by user name. */
+  readonly #reported = new RecentMap<string, number>(LOGIN_LIMITS.failuresMax);
 
   constructor(parts: LoginParts) {
     const { clock, tokens } = parts;
@@ -74,7 +78,9 @@ export class Login {
   }
 
   /** The token of a user who gives the right password. Rejects with a GrpcError in etcd's words. */
-  async authenticate(request: LoginRequest): Promise<string> {
+  async authenticate(given: LoginRequest): Promise<string> {
+    // The shortened name is still too long for any user, but cheap to hash and to look up.
+    const request = { ...given, name: given.name.slice(0, KV_LIMITS.authNameBytesMax + 1) };
     const waitMs = await this.#delays.admit(request);
     if (waitMs > 0) {
       const seconds = Math.ceil(waitMs / 1_000);
@@ -124,7 +130,7 @@ export class Login {
       throw new GrpcError('UNKNOWN', text);
     }
     // An unknown name must look like a wrong password, and take as long.
-    const hash = user?.passwordHash || decoyHash(view.user('root')?.passwordHash ?? '');
+    const hash = user?.passwordHash || decoyHash(costOf(view.user('root')?.passwordHash ?? ''));
     const { password, remote } = request;
     const isRight = await this.#parts.passwords.verify(password, hash, remote);
     if (isRight === null)
@@ -133,6 +139,7 @@ export class Login {
       this.#delays.succeeded(request);
       return revision;
     }
+    if (user !== null) this.#reportUnusableHash(user);
     if (this.#delays.failed(request)) {
       // An unknown name may be a password in the wrong place.
       const fields = { remote, user: user === null ? 'unknown' : user.name };
@@ -144,5 +151,14 @@ export class Login {
     }
     const text = 'authentication failed, invalid user ID or password';
     throw etcdError('INVALID_ARGUMENT', text);
+  }
+
+  /** The client sees only a wrong password, so the operator needs the reason. */
+  #reportUnusableHash({ name, passwordHash, since }: User): void {
+    if (passwordHash === '' || isCheckable(passwordHash)) return;
+    if (this.#reported.get(name) === since) return;
+    this.#reported.set(name, since);
+    const text = 'a password hash is malformed or its cost is too high: set a new password';
+    this.#parts.log.warn(text, { user: name });
   }
 }

@@ -1,8 +1,10 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { Worker } from 'node:worker_threads';
+import { GrpcError } from '../../grpc/index.ts';
 import { type Deferred, deferred } from '../../lib/index.ts';
 import { loadBcrypt } from './bcrypt.ts';
+import { stopped, tooCostly } from './login-errors.ts';
 
 /** A password for the thread to hash or check. */
 export interface PasswordTask {
@@ -13,12 +15,15 @@ export interface PasswordTask {
 }
 /** The bcrypt hash, or whether the password is right. */
 export type PasswordResult = string | boolean;
-export type PasswordReply = { readonly result: PasswordResult } | { readonly failure: string };
+/** A thread sends `loaded` once, and then `done` for each task. */
+export type PasswordReply =
+  | { readonly type: 'loaded' }
+  | { readonly type: 'done'; readonly result: PasswordResult };
 
 export interface PasswordThreadOptions {
   /** The program of the thread: compiled code. */
   readonly program: URL;
-  /** The thread is terminated if a task takes longer, because it blocks all logins. */
+  /** The thread is terminated if a task takes longer, because it blocks other logins. */
   readonly taskMsMax: number;
 }
 
@@ -26,6 +31,8 @@ export interface PasswordThreadOptions {
 export class PasswordThread {
   readonly #options: PasswordThreadOptions;
   #worker: Worker | null = null;
+  /** True once `#worker` has loaded its libraries. */
+  #isLoaded = false;
   /** The task that is on the thread. */
   #running: Deferred<PasswordResult> | null = null;
 
@@ -33,16 +40,29 @@ export class PasswordThread {
     this.#options = options;
   }
 
-  /** One task at a time. Rejects when the thread ends, and when it takes too long. */
+  /** One task at a time. Rejects with a GrpcError if the thread ends or takes too long. */
   async run(task: PasswordTask): Promise<PasswordResult> {
-    const { program, taskMsMax } = this.#options;
-    // Only tests run uncompiled source, where the thread's program does not exist.
-    if (!existsSync(fileURLToPath(program))) return runHere(task);
+    try {
+      // Only tests run uncompiled source, where the thread's program does not exist.
+      const isCompiled = existsSync(fileURLToPath(this.#options.program));
+      return await (isCompiled ? this.#runOnThread(task) : runHere(task));
+    } catch (cause) {
+      if (cause instanceof GrpcError) throw cause;
+      const text = 'etcdserver: the thread for passwords has failed: try again';
+      throw new GrpcError('UNAVAILABLE', text, { cause });
+    }
+  }
+
+  close(): void {
+    this.#end(stopped());
+  }
+
+  async #runOnThread(task: PasswordTask): Promise<PasswordResult> {
+    const { taskMsMax } = this.#options;
     const running = deferred<PasswordResult>();
     this.#running = running;
     const timer = setTimeout(() => {
-      const advice = 'set it again at a member with a lower --bcrypt-cost';
-      this.#end(new Error(`a password took more than ${taskMsMax} ms: ${advice}`));
+      this.#end(tooCostly(`a password took more than ${taskMsMax} ms`));
     }, taskMsMax);
     timer.unref();
     try {
@@ -55,37 +75,35 @@ export class PasswordThread {
     }
   }
 
-  close(): void {
-    this.#end(new Error(THREAD_ENDED));
-  }
-
   #start(): Worker {
     const worker = new Worker(this.#options.program);
-    // An idle thread must not keep the process alive.
-    worker.unref();
+    // An ended thread can still deliver events. They must not settle the next task.
     worker.on('message', (reply: PasswordReply) => {
-      if ('result' in reply) this.#running?.resolve(reply.result);
-      else this.#running?.reject(new Error(`bcrypt: ${reply.failure}`));
+      if (this.#worker !== worker) void worker.terminate();
+      else if (reply.type === 'loaded') this.#isLoaded = true;
+      else this.#running?.resolve(reply.result);
     });
-    let cause: unknown;
-    worker.once('error', (error) => {
-      cause = error;
+    worker.on('error', (error) => {
+      if (this.#worker === worker) this.#end(error);
     });
-    worker.once('exit', () => {
-      if (this.#worker === worker) this.#end(new Error(THREAD_ENDED, { cause }));
+    worker.once('exit', (code) => {
+      if (this.#worker === worker) this.#end(new Error(`the thread exited with code ${code}`));
     });
+    // An idle thread must not keep the process alive. A later listener would undo this.
+    worker.unref();
     return worker;
   }
 
   /** The next password starts another thread. */
   #end(error: Error): void {
-    void this.#worker?.terminate();
+    // Terminating a thread while it loads native code aborts the process. Such a thread is
+    // terminated at its first message instead.
+    if (this.#isLoaded) void this.#worker?.terminate();
+    this.#isLoaded = false;
     this.#worker = null;
     this.#running?.reject(error);
   }
 }
-
-export const THREAD_ENDED = 'the thread for passwords has ended';
 
 function runHere({ password, work }: PasswordTask): Promise<PasswordResult> {
   const bcrypt = loadBcrypt();

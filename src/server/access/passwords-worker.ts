@@ -1,22 +1,18 @@
 import { parentPort } from 'node:worker_threads';
-import { loadBcrypt } from './bcrypt.ts';
+import { fastestBcrypt } from './bcrypt.ts';
 import type { PasswordReply, PasswordTask } from './passwords-thread.ts';
 
-/* The thread that `PasswordHasher` starts. */
+/* The thread that `PasswordThread` starts. An exception ends the thread and fails one task. */
 
-const { compareSync, hashSync } = loadBcrypt();
+const { compareSync, hashSync } = fastestBcrypt();
+reply({ type: 'loaded' });
 
-parentPort?.on('message', (task: PasswordTask) => {
-  parentPort?.postMessage(resultOf(task));
+parentPort?.on('message', ({ password, work }: PasswordTask) => {
+  const result =
+    work.type === 'hash' ? hashSync(password, work.cost) : compareSync(password, work.hash);
+  reply({ type: 'done', result });
 });
 
-function resultOf({ password, work }: PasswordTask): PasswordReply {
-  try {
-    const result =
-      work.type === 'hash' ? hashSync(password, work.cost) : compareSync(password, work.hash);
-    return { result };
-  } catch (cause) {
-    // A malformed hash, for example. It must not affect the next password.
-    return { failure: cause instanceof Error ? cause.message : String(cause) };
-  }
+function reply(message: PasswordReply): void {
+  parentPort?.postMessage(message);
 }

@@ -1,25 +1,69 @@
+import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { pathToFileURL } from 'node:url';
-import { afterEach, beforeEach, expect, inject, test } from 'vitest';
-import { decoyHash, loadBcrypt } from './bcrypt.ts';
+import { fileURLToPath, pathToFileURL } from 'node:url';
+import { Worker } from 'node:worker_threads';
+import fc from 'fast-check';
+import { afterEach, beforeEach, describe, expect, inject, test, vi } from 'vitest';
+import { GrpcError } from '../../grpc/index.ts';
+import { costOf, decoyHash, loadBcrypt, loadNativeBcrypt } from './bcrypt.ts';
 import { PasswordHasher, type PasswordOptions } from './passwords.ts';
 
 /* On a thread of compiled code, as in the product. */
 
 const HERE = '127.0.0.1';
 
+const COMPILED = join(dirname(inject('quorateMain')), '..', 'server/access');
+
 let hasher: PasswordHasher;
+let opened: PasswordHasher[];
+let directory: string;
 
 function open(options: PasswordOptions): PasswordHasher {
-  const program = join(dirname(inject('quorateMain')), '..', 'server/access/passwords-worker.js');
-  return new PasswordHasher({ program: pathToFileURL(program), ...options });
+  const program = pathToFileURL(join(COMPILED, 'passwords-worker.js'));
+  const made = new PasswordHasher({ program, ...options });
+  opened.push(made);
+  return made;
+}
+
+/** The thread's program, in a place where only `bcryptjs` is installed. */
+function programWithoutNative(): URL {
+  for (const file of ['passwords-worker.js', 'bcrypt.js']) {
+    copyFileSync(join(COMPILED, file), join(directory, file));
+  }
+  writeFileSync(join(directory, 'package.json'), '{ "type": "module" }');
+  mkdirSync(join(directory, 'node_modules'));
+  const installed = fileURLToPath(new URL('../../../node_modules/bcryptjs', import.meta.url));
+  symlinkSync(installed, join(directory, 'node_modules', 'bcryptjs'));
+  return pathToFileURL(join(directory, 'passwords-worker.js'));
+}
+
+/** A thread that runs `code` for each `password`. `done` sends a result. */
+function programOf(code: string): URL {
+  const file = join(directory, 'thread.cjs');
+  const text = `
+    const port = require('node:worker_threads').parentPort;
+    const done = (result) => port.postMessage({ type: 'done', result });
+    port.postMessage({ type: 'loaded' });
+    port.on('message', ({ password }) => { ${code} });`;
+  writeFileSync(file, text);
+  return pathToFileURL(file);
+}
+
+function hashOfCost(cost: string): string {
+  return `$2b$${cost}$${'.'.repeat(53)}`;
 }
 
 beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'quorate-passwords-'));
+  opened = [];
   hasher = open({ cost: 4 });
 });
 
-afterEach(() => hasher.close());
+afterEach(() => {
+  for (const each of opened) each.close();
+  rmSync(directory, { recursive: true });
+});
 
 test('each password gets a hash of its own, which etcd reads too', async () => {
   const passwords = ['one', 'one', 'zwölf'];
@@ -44,9 +88,9 @@ test('a password is checked against hashes of any cost and of older versions', a
 
 test('the hash that stands for an unknown user takes as long as that of another one', async () => {
   const hash = await open({ cost: 5 }).hash('password');
-  expect(decoyHash(hash ?? '').slice(0, 7)).toBe(hash?.slice(0, 7));
-  expect(decoyHash('')).toMatch(/^\$2a\$10\$[./A-Za-z0-9]{53}$/);
-  expect(await hasher.verify('password', decoyHash(hash ?? ''), HERE)).toBe(false);
+  expect(decoyHash(costOf(hash ?? ''))).toMatch(/^\$2a\$05\$/);
+  expect(decoyHash(costOf(''))).toMatch(/^\$2a\$10\$[./A-Za-z0-9]{53}$/);
+  expect(await hasher.verify('password', decoyHash(costOf(hash ?? '')), HERE)).toBe(false);
 });
 
 test('when too many wait, the next is refused at once; the rest ends with the thread', async () => {
@@ -55,8 +99,9 @@ test('when too many wait, the next is refused at once; the rest ends with the th
   expect(await waiting[0]).not.toBeNull();
   hasher.close();
   const outcomes = await Promise.allSettled(waiting);
-  expect(outcomes.at(-1)).toMatchObject({ status: 'rejected' });
-  await expect(hasher.hash('late')).rejects.toThrow('has ended');
+  const reason = { name: 'GrpcError', code: 14, message: 'etcdserver: server stopped' };
+  for (const outcome of outcomes.slice(2)) expect(outcome).toMatchObject({ reason });
+  await expect(hasher.hash('late')).rejects.toMatchObject(reason);
 });
 
 test('a login does not wait for all new passwords, nor they for all logins', async () => {
@@ -92,14 +137,129 @@ test('a service that logs in from a thousand places at once costs one check', as
   expect(new Set(await Promise.all(logins))).toEqual(new Set([true]));
 });
 
-test('a broken hash and one that takes for ever harm no other login', async () => {
-  const impatient = open({ taskMsMax: 1_000 });
+test.each(['00', '03', '15', '20', '31', '99'])(
+  'the decoy does not inherit the cost %s',
+  (cost) => {
+    expect(costOf(decoyHash(costOf(hashOfCost(cost))))).toBe(10);
+  },
+);
+
+test('a hash that is malformed or too costly matches nothing, after one usual check', async () => {
   const right = loadBcrypt().hashSync('right', 4);
-  const broken = impatient.verify('right', `$2a$04$${'!'.repeat(53)}`, HERE);
-  const endless = impatient.verify('right', decoyHash('$2a$31$'), HERE);
-  const next = impatient.verify('right', right, HERE);
-  await expect(broken).rejects.toThrow('bcrypt');
-  await expect(endless).rejects.toThrow('took more than 1000 ms');
-  expect(await next).toBe(true);
-  impatient.close();
+  const hashes = [
+    ...['00', '03', '21', '31', '32', '99'].map(hashOfCost),
+    ...[`$2a$04$${'!'.repeat(53)}`, right.replace('$2b', '$2x'), `${right}\n`, 'right'],
+  ];
+  for (const hash of hashes) expect(await hasher.verify('right', hash, HERE), hash).toBe(false);
+  const text = fc.string({ unit: 'binary-ascii', minLength: 53, maxLength: 53 });
+  const property = fc.asyncProperty(text, async (rest) => {
+    expect(await hasher.verify('right', `$2a$04$${rest}`, HERE)).toBe(false);
+  });
+  await fc.assert(property, { numRuns: 30 });
+});
+
+test('no password is set at a cost that cannot be checked', async () => {
+  await expect(open({ cost: 21 }).hash('new')).rejects.toMatchObject({
+    code: 9,
+    message: expect.stringContaining('lower --bcrypt-cost'),
+  });
+});
+
+test('a slow hash holds up no other login', async () => {
+  const slow = hasher.verify('right', hashOfCost('20'), HERE);
+  expect(await hasher.verify('right', loadBcrypt().hashSync('right', 4), HERE)).toBe(true);
+  hasher.close();
+  await expect(slow).rejects.toThrow('server stopped');
+});
+
+test('a password that takes too long fails with advice', async () => {
+  const late = open({ taskMsMax: 100 }).verify('right', hashOfCost('20'), HERE);
+  await expect(late).rejects.toBeInstanceOf(GrpcError);
+  await expect(late).rejects.toThrow(/took more than 100 ms: .* lower --bcrypt-cost/);
+});
+
+test.each(['throw new Error(password)', 'process.exit(3)'])(
+  'a thread that ends by %s fails one login, and the next gets a new thread',
+  async (end) => {
+    const program = programOf(`if (password === 'fatal') ${end}; done(true);`);
+    const fragile = open({ program });
+    const fatal = fragile.verify('fatal', hashOfCost('04'), HERE);
+    const next = fragile.verify('next', hashOfCost('04'), HERE);
+    await expect(fatal).rejects.toBeInstanceOf(GrpcError);
+    await expect(fatal).rejects.toThrow(/^etcdserver: the thread for passwords has failed: try/);
+    expect(await next).toBe(true);
+  },
+);
+
+test('the late answer of a terminated thread does not let the next login in', async () => {
+  const program = programOf("done(password === 'right');");
+  const impatient = open({ program });
+  const check = (password: string) => impatient.verify(password, hashOfCost('04'), HERE);
+  expect(await check('right')).toBe(true);
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  try {
+    const outcomes = Promise.allSettled([check('right'), check('wrong')]);
+    // The thread answers while this one is blocked, so the timeout comes before the answer.
+    loadBcrypt().hashSync('busy', 10);
+    vi.runOnlyPendingTimers();
+    expect(await outcomes).toMatchObject([{ status: 'rejected' }, { value: false }]);
+  } finally {
+    vi.useRealTimers();
+  }
+});
+
+test('a thread is terminated only after it has loaded its libraries', async () => {
+  const terminate = vi.spyOn(Worker.prototype, 'terminate');
+  try {
+    const closing = open({ program: programOf('') });
+    const check = closing.verify('right', hashOfCost('04'), HERE);
+    closing.close();
+    expect(terminate).not.toHaveBeenCalled();
+    await expect(check).rejects.toThrow('server stopped');
+    await vi.waitFor(() => expect(terminate).toHaveBeenCalled(), 10_000);
+  } finally {
+    terminate.mockRestore();
+  }
+});
+
+test('only the start of a huge password reaches the thread', async () => {
+  const program = programOf('done(password.length < 100);');
+  expect(await open({ program }).verify('x'.repeat(2_000_000), hashOfCost('04'), HERE)).toBe(true);
+});
+
+test('the native library is installed for these tests', () => {
+  expect(loadNativeBcrypt()).not.toBeNull();
+});
+
+describe.each(['with', 'without'])('%s the native library', (kind) => {
+  beforeEach(() => {
+    if (kind === 'without') hasher = open({ cost: 4, program: programWithoutNative() });
+  });
+
+  const unit = fc.constantFrom('a', '\0', '\xff', 'ö', '€', '🐘', '\ud83d', '\ufffd');
+  const tail = fc.string({ unit, maxLength: 4 });
+  /** Starts that end near the 72nd byte, or far beyond bcrypt's old limit of 255. */
+  const start = fc.constantFrom(0, 66, 69, 70, 71, 72, 255, 300).map((count) => 'x'.repeat(count));
+
+  test('odd passwords match exactly the hashes that they match in bcryptjs', async () => {
+    const { compareSync, hashSync } = loadBcrypt();
+    const version = fc.constantFrom('a', 'b', 'y');
+    const property = fc.asyncProperty(start, tail, tail, version, async (head, a, b, letter) => {
+      const hash = hashSync(head + a, 4).replace('$2b', `$2${letter}`);
+      expect(await hasher.verify(head + a, hash, HERE)).toBe(true);
+      expect(await hasher.verify(head + b, hash, HERE)).toBe(compareSync(head + b, hash));
+      expect(compareSync(head + a, (await hasher.hash(head + a)) ?? '')).toBe(true);
+    });
+    await fc.assert(property, { numRuns: 150 });
+  });
+
+  test('a hash with spare bits set matches nothing, as in bcryptjs', async () => {
+    const hash = loadBcrypt().hashSync('right', 4);
+    for (const at of [28, 59]) {
+      const next = String.fromCharCode(hash.charCodeAt(at) + 1);
+      const changed = hash.slice(0, at) + next + hash.slice(at + 1);
+      expect(loadBcrypt().compareSync('right', changed)).toBe(false);
+      expect(await hasher.verify('right', changed, HERE)).toBe(false);
+    }
+  });
 });

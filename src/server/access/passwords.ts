@@ -1,12 +1,13 @@
+import { isBcryptHash } from '../../etcd/index.ts';
 import { type Deferred, deferred } from '../../lib/index.ts';
-import { PASSWORD_COST } from './bcrypt.ts';
+import { costOf, decoyHash, PASSWORD_COST, significantPart } from './bcrypt.ts';
 import { FairQueue } from './fair-queue.ts';
+import { stopped, tooCostly } from './login-errors.ts';
 import {
   type PasswordResult,
   type PasswordTask,
   PasswordThread,
   type PasswordThreadOptions,
-  THREAD_ENDED,
 } from './passwords-thread.ts';
 
 export interface PasswordOptions extends Partial<PasswordThreadOptions> {
@@ -26,18 +27,22 @@ const CHECKS = { eachMax: 64, allMax: 1_024 } as const;
 const TASK_MS_MAX = 60_000;
 const PROGRAM = new URL('./passwords-worker.js', import.meta.url);
 
-/** Hashes and checks passwords on a thread of its own, one after the other. */
+/** True if a password can be checked against this hash in time. */
+export function isCheckable(hash: string): boolean {
+  return isBcryptHash(hash) && costOf(hash) <= PASSWORD_COST.feasibleMax;
+}
+
+/**
+ * Hashes and checks passwords off the main thread. Every rejection is a GrpcError: after `close`,
+ * if a thread ends, and if a password takes too long.
+ */
 export class PasswordHasher {
   readonly #cost: number;
-  readonly #thread: PasswordThread;
-  readonly #waiting = {
-    hash: new FairQueue<Waiting>(HASHES),
-    verify: new FairQueue<Waiting>(CHECKS),
-  };
+  readonly #quick: Lane;
+  /** High costs have their own thread, so that they do not delay other logins. */
+  readonly #slow: Lane;
   /** Pending checks, by hash and password. */
   readonly #checks = new Map<string, Promise<PasswordResult>>();
-  #isBusy = false;
-  #isClosed = false;
 
   constructor({
     cost = PASSWORD_COST.default,
@@ -45,26 +50,42 @@ export class PasswordHasher {
     program = PROGRAM,
   }: PasswordOptions = {}) {
     this.#cost = cost;
-    this.#thread = new PasswordThread({ program, taskMsMax });
+    this.#quick = new Lane({ program, taskMsMax });
+    this.#slow = new Lane({ program, taskMsMax });
   }
 
-  /** The bcrypt hash; null at once if too many passwords wait. Rejects after `close`. */
+  /** The bcrypt hash; null at once if too many passwords wait. */
   async hash(password: string): Promise<string | null> {
-    const hash = await this.#enter({ password, work: { type: 'hash', cost: this.#cost } }, '');
+    const cost = this.#cost;
+    if (cost > PASSWORD_COST.feasibleMax) throw tooCostly(`bcrypt cost ${cost} takes too long`);
+    const hash = await this.#laneFor(cost).enter({ password, work: { type: 'hash', cost } }, '');
     return hash as string | null;
   }
 
   /**
-   * Whether the password matches `hash`, a bcrypt hash of any cost; null at once if too many wait.
-   * Rejects after `close`, and if the check takes too long. `remote` is the client's address, so
-   * that a client that guesses passwords does not delay the others.
+   * Whether the password matches `hash`; null at once if too many wait. A hash that is not
+   * checkable matches nothing. `remote` is the client's address, so that a client that guesses
+   * passwords does not delay the others.
    */
   async verify(password: string, hash: string, remote: string): Promise<boolean | null> {
+    if (isCheckable(hash)) return await this.#check(significantPart(password), hash, remote);
+    // The refusal must take as long as that of a wrong password.
+    const outcome = await this.#check(significantPart(password), decoyHash(this.#cost), remote);
+    return outcome === null ? null : false;
+  }
+
+  close(): void {
+    this.#quick.close();
+    this.#slow.close();
+  }
+
+  async #check(password: string, hash: string, remote: string): Promise<boolean | null> {
     const key = `${hash}\n${password}`;
     // A restarting service logs in from many places at once. One check serves them all.
     const shared = this.#checks.get(key);
     if (shared !== undefined) return (await shared) as boolean;
-    const check = this.#enter({ password, work: { type: 'verify', hash } }, remote);
+    const task: PasswordTask = { password, work: { type: 'verify', hash } };
+    const check = this.#laneFor(costOf(hash)).enter(task, remote);
     if (check === null) return null;
     this.#checks.set(key, check);
     try {
@@ -74,23 +95,42 @@ export class PasswordHasher {
     }
   }
 
+  #laneFor(cost: number): Lane {
+    return cost <= PASSWORD_COST.quickMax ? this.#quick : this.#slow;
+  }
+}
+
+/** One thread, and the passwords that wait for it. */
+class Lane {
+  readonly #thread: PasswordThread;
+  readonly #waiting = {
+    hash: new FairQueue<Waiting>(HASHES),
+    verify: new FairQueue<Waiting>(CHECKS),
+  };
+  #isBusy = false;
+  #isClosed = false;
+
+  constructor(options: PasswordThreadOptions) {
+    this.#thread = new PasswordThread(options);
+  }
+
+  /** Null: too many wait. */
+  enter(task: PasswordTask, sender: string): Promise<PasswordResult> | null {
+    if (this.#isClosed) return Promise.reject(stopped());
+    const done = deferred<PasswordResult>();
+    if (!this.#waiting[task.work.type].push(sender, { task, done })) return null;
+    if (!this.#isBusy) void this.#work();
+    return done.promise;
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#thread.close();
     for (const queue of Object.values(this.#waiting)) {
       for (let next = queue.shift(); next !== null; next = queue.shift()) {
-        next.done.reject(new Error(THREAD_ENDED));
+        next.done.reject(stopped());
       }
     }
-  }
-
-  /** Null: too many wait. */
-  #enter(task: PasswordTask, sender: string): Promise<PasswordResult> | null {
-    if (this.#isClosed) return Promise.reject(new Error(THREAD_ENDED));
-    const done = deferred<PasswordResult>();
-    if (!this.#waiting[task.work.type].push(sender, { task, done })) return null;
-    if (!this.#isBusy) void this.#work();
-    return done.promise;
   }
 
   /** Logins and new passwords take turns, so that neither waits for all of the other. */
