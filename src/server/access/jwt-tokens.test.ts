@@ -1,11 +1,15 @@
-import { createHmac, createSecretKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
-import { beforeEach, describe, expect, test } from 'vitest';
+import { createHmac, generateKeyPairSync, subtle } from 'node:crypto';
+import fc from 'fast-check';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { AccessView } from '../../api/index.ts';
 import { FakeClock } from '../../client/testing/fake-clock.ts';
+import { GrpcError } from '../../grpc/index.ts';
 import { silentLog, systemRandom } from '../../io/index.ts';
-import { type Claims, SIGN_METHODS, type SignMethod, signJws } from './jws.ts';
+import { type Claims, SIGN_METHODS, signJwt } from './jwt.ts';
 import type { JwtSettings } from './jwt-tokens.ts';
 import { Login, type LoginParts } from './login.ts';
+import { LOGIN_LIMITS } from './login-limits.ts';
+import { keyPair } from './testing/key-pair.ts';
 import { Users } from './testing/users.ts';
 
 const TTL_MS = 60_000;
@@ -22,16 +26,9 @@ beforeEach(() => {
   users.add('ann', 'secret');
 });
 
-function keyPair(method: SignMethod): { publicKey: KeyObject; privateKey: KeyObject } {
-  if (method.startsWith('HS')) {
-    const secret = createSecretKey(Buffer.from('a secret that all members have\n'));
-    return { publicKey: secret, privateKey: secret };
-  }
-  if (method === 'EdDSA') return generateKeyPairSync('ed25519');
-  if (!method.startsWith('ES')) return generateKeyPairSync('rsa', { modulusLength: 2_048 });
-  const namedCurve = { ES256: 'P-256', ES384: 'P-384' }[method as string] ?? 'P-521';
-  return generateKeyPairSync('ec', { namedCurve });
-}
+afterEach(() => {
+  vi.restoreAllMocks();
+});
 
 const HS256: JwtSettings = { method: 'HS256', ...keyPair('HS256'), ttlMs: TTL_MS };
 
@@ -51,6 +48,11 @@ function login(jwt: JwtSettings | null = HS256, parts: Partial<LoginParts> = {})
 
 function callerOf(member: Login, token: string): unknown {
   return member.callerOf({ token, commonName: null, remote: ann.remote });
+}
+
+/** Rejects also if the refusal is synchronous. */
+async function firstUse(member: Login, token: string): Promise<unknown> {
+  return await callerOf(member, token);
 }
 
 function claimsIn(token: string): Claims {
@@ -74,12 +76,12 @@ test.each(SIGN_METHODS)(
     const token = await login({ method, ...keys, ttlMs: TTL_MS }).authenticate(ann);
     expect(claimsIn(token)).toEqual({ username: 'ann', revision: 4, exp: TTL_MS / 1_000 });
     const other = login({ method, ...keys, privateKey: null, ttlMs: TTL_MS });
+    expect(await callerOf(other, token)).toEqual({ user: 'ann', revision: 4 });
+    // A verified token needs no promise.
     expect(callerOf(other, token)).toEqual({ user: 'ann', revision: 4 });
     const [head, body, tail = ''] = token.split('.');
     const changed = tail.startsWith('A') ? `B${tail.slice(1)}` : `A${tail.slice(1)}`;
-    expect(() =>
-      callerOf(login({ method, ...keys, ttlMs: 1 }), `${head}.${body}.${changed}`),
-    ).toThrow(INVALID);
+    await expect(firstUse(other, `${head}.${body}.${changed}`)).rejects.toThrow(INVALID);
   },
 );
 
@@ -88,10 +90,10 @@ describe('a signed token', () => {
     const member = login();
     const token = await member.authenticate(ann);
     await clock.advance(TTL_MS - 1);
-    expect(callerOf(member, token)).toMatchObject({ user: 'ann' });
+    expect(await callerOf(member, token)).toMatchObject({ user: 'ann' });
     await clock.advance(1);
     expect(() => callerOf(member, token)).toThrow(INVALID);
-    expect(() => callerOf(login(), token)).toThrow(INVALID);
+    await expect(firstUse(login(), token)).rejects.toThrow(INVALID);
     expect(users.commands).toEqual([]);
   });
 
@@ -99,11 +101,11 @@ describe('a signed token', () => {
     const member = login();
     const token = await member.authenticate(ann);
     users.add('bob', 'b');
-    expect(callerOf(member, token)).toMatchObject({ user: 'ann' });
+    expect(await callerOf(member, token)).toMatchObject({ user: 'ann' });
     users.setPassword('ann', 'other');
     expect(() => callerOf(member, token)).toThrow(OLD);
     const next = await member.authenticate({ ...ann, password: 'other' });
-    expect(callerOf(member, next)).toMatchObject({ user: 'ann' });
+    expect(await callerOf(member, next)).toMatchObject({ user: 'ann' });
     users.run({ type: 'userDelete', name: 'ann' });
     expect(() => callerOf(member, next)).toThrow(OLD);
   });
@@ -130,6 +132,8 @@ describe('a signed token', () => {
     ['another method', { alg: 'none' }, sound],
     ['another method of the same key', { alg: 'HS512' }, sound],
     ['a header that demands more', { alg: 'HS256', crit: ['b64'], b64: false }, sound],
+    ['an extension that the library knows', { alg: 'HS256', crit: ['b64'], b64: true }, sound],
+    ['an empty demand', { alg: 'HS256', crit: null }, sound],
     ['no user', { alg: 'HS256' }, { ...sound, username: undefined }],
     ['an empty user', { alg: 'HS256' }, { ...sound, username: '' }],
     ['a user who is no text', { alg: 'HS256' }, { ...sound, username: ['ann'] }],
@@ -141,9 +145,9 @@ describe('a signed token', () => {
     ['a beginning that is to come', { alg: 'HS256' }, { ...sound, nbf: 5 }],
     ['claims that are no object', { alg: 'HS256' }, [sound]],
     ['no claims', { alg: 'HS256' }, null],
-  ])('with %s is invalid', (_, header, claims) => {
-    expect(callerOf(login(), forged({ alg: 'HS256' }, sound))).toMatchObject({ user: 'ann' });
-    expect(() => callerOf(login(), forged(header, claims))).toThrow(INVALID);
+  ])('with %s is invalid', async (_, header, claims) => {
+    expect(await callerOf(login(), forged({ alg: 'HS256' }, sound))).toMatchObject({ user: 'ann' });
+    await expect(firstUse(login(), forged(header, claims))).rejects.toThrow(INVALID);
   });
 
   test.each(['.', '..', 'a.b', 'a.b.c', 'a.b.c.d', `${'a'.repeat(5_000)}.b.c`, 'ä.b.c'])(
@@ -153,11 +157,62 @@ describe('a signed token', () => {
     },
   );
 
+  test('that was damaged in any way is invalid, and nothing is logged', async () => {
+    const log = { ...silentLog, error: vi.fn() };
+    for (const method of ['HS256', 'RS256', 'PS256', 'ES256', 'EdDSA'] as const) {
+      const member = login({ method, ...keyPair(method), ttlMs: TTL_MS }, { log });
+      const token = await member.authenticate(ann);
+      const text = fc.oneof(fc.stringMatching(/^[\w.-]{0,9}$/), fc.string({ unit: 'binary' }));
+      const damage = fc.tuple(fc.nat(token.length - 2), fc.nat(token.length), text);
+      const property = fc.asyncProperty(damage, async ([at, length, inserted]) => {
+        const damaged = token.slice(0, at) + inserted + token.slice(at + length);
+        // The last character has spare bits.
+        fc.pre(damaged.slice(0, -1) !== token.slice(0, -1));
+        const refusal = await firstUse(member, damaged).catch((error: unknown) => error);
+        expect(refusal).toBeInstanceOf(GrpcError);
+        expect(refusal).toMatchObject({ message: INVALID });
+      });
+      await fc.assert(property, { numRuns: 200 });
+    }
+    expect(log.error).not.toHaveBeenCalled();
+  });
+
+  test('is verified once, whether it is right or wrong', async () => {
+    const verify = vi.spyOn(subtle, 'verify');
+    const member = login();
+    const right = forged({ alg: 'HS256' }, sound);
+    const wrong = `${right}AAAA`;
+    await Promise.allSettled([right, wrong, right, wrong].map((each) => firstUse(member, each)));
+    expect(callerOf(member, right)).toMatchObject({ user: 'ann' });
+    expect(() => callerOf(member, wrong)).toThrow(INVALID);
+    expect(verify).toHaveBeenCalledTimes(2);
+  });
+
+  test('in a flood of wrong ones waits in a bounded queue, outside the thread pool', async () => {
+    let [running, runningMax] = [0, 0];
+    vi.spyOn(subtle, 'verify').mockImplementation(async () => {
+      runningMax = Math.max(runningMax, ++running);
+      await new Promise(setImmediate);
+      running--;
+      return false;
+    });
+    const member = login();
+    const start = forged({ alg: 'HS256' }, sound);
+    const flood = Array.from({ length: LOGIN_LIMITS.signaturesPendingMax + 1 }, (_, i) =>
+      firstUse(member, `${start}${i}`).catch((error: GrpcError) => error.code),
+    );
+    const codes = await Promise.all(flood);
+    expect([codes.pop(), new Set(codes)]).toEqual([8, new Set([16])]);
+    expect(runningMax).toBeLessThanOrEqual(LOGIN_LIMITS.signaturesRunningMax);
+    vi.restoreAllMocks();
+    expect(await callerOf(member, start)).toMatchObject({ user: 'ann' });
+  });
+
   test('counts at no member without its key, where simple ones count everywhere', async () => {
     const simple = await login(null).authenticate(ann);
-    expect(callerOf(login(), simple)).toMatchObject({ user: 'ann' });
-    const signed = await signJws(HS256 as Parameters<typeof signJws>[0], sound);
-    expect(callerOf(login(), signed)).toMatchObject({ user: 'ann' });
+    expect(await callerOf(login(), simple)).toMatchObject({ user: 'ann' });
+    const signed = await signJwt(HS256 as Parameters<typeof signJwt>[0], sound);
+    expect(await callerOf(login(), signed)).toMatchObject({ user: 'ann' });
     expect(() => callerOf(login(null), signed)).toThrow(INVALID);
   });
 });
@@ -167,4 +222,11 @@ test('a member that can only check tokens gives none out, in the words of etcd',
     code: 2,
     message: 'auth: token signing attempted with verify-only key',
   });
+});
+
+test('a key whose parameters forbid the method fails only the call', async () => {
+  const keys = generateKeyPairSync('rsa-pss', { modulusLength: 2_048, hashAlgorithm: 'sha512' });
+  const member = login({ method: 'PS256', ...keys, ttlMs: TTL_MS });
+  await expect(member.authenticate(ann)).rejects.toBeInstanceOf(GrpcError);
+  await expect(firstUse(member, forged({ alg: 'PS256' }, {}))).rejects.toThrow(INVALID);
 });

@@ -1,13 +1,14 @@
 import type { Caller } from '../../api/index.ts';
+import { errorOf } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
-import { type JwsKeys, readJws, signJws } from './jws.ts';
+import { type Claims, hasJwtForm, type JwtKeys, signJwt, verifyJwt } from './jwt.ts';
 import { tokenInvalid, tokenOld } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
 import { RecentMap } from './recent-map.ts';
 import type { TokenParts, Tokens } from './tokens.ts';
 
 /** How tokens are signed and checked. */
-export interface JwtSettings extends JwsKeys {
+export interface JwtSettings extends JwtKeys {
   /** Lifetime of a new token. Use does not extend it. */
   readonly ttlMs: number;
 }
@@ -31,6 +32,12 @@ export class JwtTokens implements Tokens {
   readonly #settings: JwtSettings;
   /** Tokens with a verified signature, so that later calls skip that check. */
   readonly #known = new RecentMap<string, KnownToken>(LOGIN_LIMITS.knownTokensMax);
+  /** Tokens with a wrong signature, so that a client's retries cost no check. */
+  readonly #void = new RecentMap<string, true>(LOGIN_LIMITS.voidTokensMax);
+  /** Tokens that are being checked. Calls with the same token share the check, in order. */
+  readonly #pending = new Map<string, Promise<Caller>>();
+  /** The last check of each lane. A lane runs one check at a time. */
+  readonly #lanes: Promise<unknown>[] = [];
 
   constructor(parts: TokenParts, settings: JwtSettings) {
     this.#parts = parts;
@@ -45,33 +52,63 @@ export class JwtTokens implements Tokens {
     if (this.#isOld(caller)) return null;
     const exp = Math.floor((this.#parts.clock.wallMs() + ttlMs) / 1_000);
     const claims = { username: caller.user, revision: caller.revision, exp };
-    return await signJws({ ...this.#settings, privateKey }, claims);
+    try {
+      return await signJwt({ ...this.#settings, privateKey }, claims);
+    } catch (cause) {
+      this.#parts.log.error('a token cannot be signed: check --auth-token', { error: cause });
+      throw new GrpcError('INTERNAL', "auth: this member's key cannot sign a token", { cause });
+    }
   }
 
   callerOf(token: string): Caller | Promise<Caller> {
     const known = this.#known.get(token);
     if (known !== undefined) return this.#inForce(known);
-    const read = this.#read(token);
-    // Its user may have been added at another member a moment ago.
-    const isAhead = read.caller.revision > this.#parts.view().state.revision;
-    return isAhead ? this.#askOthers(token, read) : this.#firstUse(token, read);
+    if (token.length > LOGIN_LIMITS.tokenCharactersMax) throw tokenInvalid();
+    const shared = this.#pending.get(token);
+    if (shared !== undefined) return shared;
+    if (this.#void.get(token) === true || !hasJwtForm(token, this.#settings.method)) {
+      throw tokenInvalid();
+    }
+    if (this.#pending.size >= LOGIN_LIMITS.signaturesPendingMax) {
+      throw errorOf({ code: 'OVERLOADED', message: 'too many new tokens' });
+    }
+    const pending = this.#firstUse(token);
+    this.#pending.set(token, pending);
+    return pending;
   }
 
-  async #askOthers(token: string, read: KnownToken): Promise<Caller> {
-    await this.#parts.confirmations.joinFor(LOGIN_LIMITS.unknownTokenMs);
-    return this.#firstUse(token, read);
+  async #firstUse(token: string): Promise<Caller> {
+    try {
+      const read = this.#read(await this.#verify(token));
+      // Its user may have been added at another member a moment ago.
+      const isAhead = read.caller.revision > this.#parts.view().state.revision;
+      if (isAhead) await this.#parts.confirmations.joinFor(LOGIN_LIMITS.unknownTokenMs);
+      this.#known.set(token, read);
+      return this.#inForce(read);
+    } finally {
+      this.#pending.delete(token);
+    }
   }
 
-  #firstUse(token: string, read: KnownToken): Caller {
-    this.#known.set(token, read);
-    return this.#inForce(read);
+  /** The claims, if the signature is right. Rejects with a GrpcError. */
+  async #verify(token: string): Promise<Claims> {
+    const isFull = this.#lanes.length >= LOGIN_LIMITS.signaturesRunningMax;
+    const before = isFull ? this.#lanes.shift() : null;
+    const check = Promise.resolve(before)
+      .then(() => verifyJwt(this.#settings, token))
+      .catch((error: unknown) => {
+        this.#parts.log.error('a token cannot be checked: check --auth-token', { error });
+        return null;
+      });
+    this.#lanes.push(check);
+    const claims = await check;
+    if (claims !== null) return claims;
+    this.#void.set(token, true);
+    throw tokenInvalid();
   }
 
   /** @throws GrpcError */
-  #read(token: string): KnownToken {
-    const claims =
-      token.length <= LOGIN_LIMITS.tokenCharactersMax ? readJws(this.#settings, token) : null;
-    if (claims === null) throw tokenInvalid();
+  #read(claims: Claims): KnownToken {
     const { username: user, revision, exp, nbf = 0 } = claims;
     const isSound =
       typeof user === 'string' &&

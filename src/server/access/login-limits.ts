@@ -4,6 +4,10 @@ export const LOGIN_LIMITS = {
   knownTokensMax: 8_192,
   /** Invalid tokens that a member remembers. */
   voidTokensMax: 1_024,
+  /** Signatures in Node's thread pool at one time. More would delay the log's writes there. */
+  signaturesRunningMax: 8,
+  /** Different tokens that wait for the check of their signature. */
+  signaturesPendingMax: 4_096,
   /** A longer token is invalid. */
   tokenCharactersMax: 4_096,
   /** How long a call with an unknown token waits for this member to catch up. */

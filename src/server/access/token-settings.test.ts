@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { JwtOptions, ServerOptions } from '../options.ts';
-import { readJws, signJws } from './jws.ts';
+import { signJwt, verifyJwt } from './jwt.ts';
 import { accessWarnings, resolveAccess } from './token-settings.ts';
 
 let directory: string;
@@ -43,8 +43,8 @@ function jwt(options: Partial<JwtOptions>): ServerOptions {
 async function isPair(options: ServerOptions): Promise<boolean> {
   const { jwt: keys } = resolveAccess(options).tokens;
   if (keys?.privateKey == null) return false;
-  const token = await signJws({ ...keys, privateKey: keys.privateKey }, { username: 'ann' });
-  return readJws(keys, token)?.['username'] === 'ann';
+  const token = await signJwt({ ...keys, privateKey: keys.privateKey }, { username: 'ann' });
+  return (await verifyJwt(keys, token))?.['username'] === 'ann';
 }
 
 describe('keys', () => {
@@ -92,6 +92,16 @@ describe('keys', () => {
     expect(warningsOf(32)).toEqual([]);
   });
 
+  test('of the type rsa-pss whose parameters forbid the method are a warning', () => {
+    const options = { modulusLength: 2_048, hashAlgorithm: 'sha512' };
+    const { privateKey } = generateKeyPairSync('rsa-pss', options);
+    writeFileSync(fileOf('pss'), privateKey.export({ type: 'pkcs8', format: 'pem' }));
+    const warningsOf = (signMethod: string): string[] =>
+      accessWarnings(resolveAccess(jwt({ signMethod, privateKeyFile: fileOf('pss') })));
+    expect(warningsOf('PS256')).toEqual([expect.stringContaining('forbid PS256')]);
+    expect(warningsOf('PS512')).toEqual([]);
+  });
+
   test.each<[string, string, string | null, string | null]>([
     ['sign-method', 'RS1', 'PKCS#8 private', null],
     ['needs priv-key, pub-key or both', 'RS256', null, null],
@@ -124,6 +134,13 @@ test.each<[ServerOptions, string]>([
   [{ authTokenTtlMs: 1e12 }, '--auth-token-ttl'],
 ])('%j is refused', (options, reason) => {
   expect(() => resolveAccess(options)).toThrow(reason);
+});
+
+test('a cost at which no password can be set is a warning', () => {
+  expect(accessWarnings(resolveAccess({ bcryptCost: 20 }))).toEqual([]);
+  expect(accessWarnings(resolveAccess({ bcryptCost: 21 }))).toEqual([
+    expect.stringMatching(/^--bcrypt-cost: 21 takes too long/),
+  ]);
 });
 
 test('without options tokens are simple, and cost and life are those of etcd', () => {

@@ -1,7 +1,8 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { ConfigError, type JwtOptions, SERVER_DEFAULTS, type ServerOptions } from '../options.ts';
 import { PASSWORD_COST } from './bcrypt.ts';
-import { type JwsKeys, SIGN_METHODS, type SignMethod } from './jws.ts';
+import { type JwtKeys, SIGN_METHODS, type SignMethod } from './jwt.ts';
+import { allowsMethod } from './jwt-pss.ts';
 import type { JwtSettings } from './jwt-tokens.ts';
 import { readPrivateKey, readPublicKey, readSecret } from './key-files.ts';
 import type { TokenSettings } from './login.ts';
@@ -39,8 +40,26 @@ export function resolveAccess(options: ServerOptions): AccessConfig {
 }
 
 /** One warning for each valid but weak setting. */
-export function accessWarnings({ tokens: { jwt } }: AccessConfig): string[] {
-  if (jwt === null || !jwt.method.startsWith('HS')) return [];
+export function accessWarnings({ passwordCost, tokens: { jwt } }: AccessConfig): string[] {
+  const keyWarnings = jwt === null ? [] : [...secretWarnings(jwt), ...restrictionWarnings(jwt)];
+  return [...costWarnings(passwordCost), ...keyWarnings];
+}
+
+function costWarnings(cost: number): string[] {
+  const { feasibleMax } = PASSWORD_COST;
+  if (cost <= feasibleMax) return [];
+  const advice = `no password can be set here: use ${feasibleMax} or less`;
+  return [`--bcrypt-cost: ${cost} takes too long, so ${advice}`];
+}
+
+function restrictionWarnings(jwt: JwtKeys): string[] {
+  if (allowsMethod(jwt)) return [];
+  const advice = 'no token will work: use another key or sign-method';
+  return [`--auth-token: the parameters of the rsa-pss key forbid ${jwt.method}, so ${advice}`];
+}
+
+function secretWarnings(jwt: JwtKeys): string[] {
+  if (!jwt.method.startsWith('HS')) return [];
   const bytes = jwt.publicKey.symmetricKeySize ?? 0;
   const bytesMin = Number(jwt.method.slice(2)) / 8;
   if (bytes >= bytesMin) return [];
@@ -63,7 +82,7 @@ function jwtOf(options: JwtOptions): JwtSettings {
   }
 }
 
-function keysOf(method: SignMethod, { privateKeyFile, publicKeyFile }: JwtOptions): JwsKeys {
+function keysOf(method: SignMethod, { privateKeyFile, publicKeyFile }: JwtOptions): JwtKeys {
   if (method.startsWith('HS')) {
     if (privateKeyFile === undefined) throw new Error(`${method} needs priv-key: a secret`);
     const secret = named('priv-key', () => readSecret(privateKeyFile));

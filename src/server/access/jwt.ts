@@ -1,0 +1,95 @@
+import type { KeyObject } from 'node:crypto';
+import { signPss, verifyPss } from './jwt-pss.ts';
+
+/*
+ * Signed tokens (RFC 7519), by the library `jose`, which the first token loads. The configuration
+ * fixes the signing method, so a token's header cannot choose how it is verified.
+ */
+
+/** `--auth-token … sign-method`. */
+export const SIGN_METHODS = [
+  ...(['RS256', 'RS384', 'RS512', 'PS256', 'PS384', 'PS512'] as const),
+  ...(['ES256', 'ES384', 'ES512', 'HS256', 'HS384', 'HS512', 'EdDSA'] as const),
+] as const;
+export type SignMethod = (typeof SIGN_METHODS)[number];
+
+/** Keys that fit the method. */
+export interface JwtKeys {
+  readonly method: SignMethod;
+  /** Null: tokens are only checked. */
+  readonly privateKey: KeyObject | null;
+  /** The same secret with HS. */
+  readonly publicKey: KeyObject;
+}
+
+export type Claims = Readonly<Record<string, unknown>>;
+
+const COMPACT = /^([\w-]+)\.[\w-]+\.[\w-]+$/;
+
+let library: Promise<typeof import('jose')> | null = null;
+
+function loadJose(): Promise<typeof import('jose')> {
+  library ??= import('jose');
+  return library;
+}
+
+/** Signs a token with these claims. Rejects for a key that does not fit the method. */
+export async function signJwt(
+  { method, privateKey }: JwtKeys & { readonly privateKey: KeyObject },
+  claims: Claims,
+): Promise<string> {
+  const { SignJWT, base64url } = await loadJose();
+  const header = { alg: method, typ: 'JWT' };
+  if (privateKey.asymmetricKeyType !== 'rsa-pss') {
+    return await new SignJWT(claims).setProtectedHeader(header).sign(privateKey);
+  }
+  const signed = [header, claims].map((part) => base64url.encode(JSON.stringify(part))).join('.');
+  return `${signed}.${base64url.encode(await signPss({ method, key: privateKey }, signed))}`;
+}
+
+/** True if the token has three parts and the right header. This needs no cryptography. */
+export function hasJwtForm(token: string, method: SignMethod): boolean {
+  const head = COMPACT.exec(token)?.[1];
+  const header = head === undefined ? null : objectIn(Buffer.from(head, 'base64url'));
+  // A header with `crit` requires extensions that members do not support.
+  return header?.['alg'] === method && !('crit' in header);
+}
+
+/**
+ * The claims of the token; null if it was not signed with this key and method. The caller checks
+ * the claims. Rejects only if the library or the key cannot be used.
+ */
+export async function verifyJwt(
+  { method, publicKey: key }: JwtKeys,
+  token: string,
+): Promise<Claims | null> {
+  if (!hasJwtForm(token, method)) return null;
+  const [head = '', body = '', tail = ''] = token.split('.');
+  const signature = Buffer.from(tail, 'base64url');
+  if (method.startsWith('PS')) {
+    const isRight = await verifyPss({ method, key }, `${head}.${body}`, signature);
+    return isRight ? objectIn(Buffer.from(body, 'base64url')) : null;
+  }
+  const { compactVerify, errors } = await loadJose();
+  // Released builds ignore spare bits after the signature. `jose` refuses some of them.
+  const canonical = `${head}.${body}.${signature.toString('base64url')}`;
+  try {
+    const { payload } = await compactVerify(canonical, key, { algorithms: [method] });
+    return objectIn(Buffer.from(payload));
+  } catch (cause) {
+    if (cause instanceof errors.JOSEError) return null;
+    throw cause;
+  }
+}
+
+/** Null for anything but a JSON object. */
+function objectIn(bytes: Buffer): Claims | null {
+  try {
+    const value: unknown = JSON.parse(bytes.toString());
+    const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
+    return isObject ? (value as Claims) : null;
+  } catch (cause) {
+    if (cause instanceof SyntaxError) return null;
+    throw cause;
+  }
+}

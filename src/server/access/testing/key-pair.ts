@@ -1,0 +1,14 @@
+import { createSecretKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
+import type { SignMethod } from '../jwt.ts';
+
+/** New keys that fit the method. The secret of HS is shorter than any digest. */
+export function keyPair(method: SignMethod): { publicKey: KeyObject; privateKey: KeyObject } {
+  if (method.startsWith('HS')) {
+    const secret = createSecretKey(Buffer.from('a secret that all members have\n'));
+    return { publicKey: secret, privateKey: secret };
+  }
+  if (method === 'EdDSA') return generateKeyPairSync('ed25519');
+  if (!method.startsWith('ES')) return generateKeyPairSync('rsa', { modulusLength: 2_048 });
+  const namedCurve = { ES256: 'P-256', ES384: 'P-384' }[method as string] ?? 'P-521';
+  return generateKeyPairSync('ec', { namedCurve });
+}
