@@ -1,7 +1,7 @@
-// A small application, run where the package was installed: a member on disk, a clerk, a lock, and
-// a snapshot that another member starts from. Prints `done` at the end.
+// A small application, run where the package was installed: a member on disk, a clerk, a lock, a
+// snapshot that another member starts from, and a login. Prints `done` at the end.
 import { strict as assert } from 'node:assert';
-import { open } from 'node:fs/promises';
+import { open, writeFile } from 'node:fs/promises';
 import { Clerk, fetchSnapshot } from 'quorate';
 import { startReplica } from 'quorate/replica';
 import { checkSnapshotFile, restoreMember, startServer } from 'quorate/server';
@@ -13,8 +13,8 @@ const own = {
   initialCluster: [{ name: 'a', peerUrls: ['http://127.0.0.1:2380'] }],
 };
 
-function start(dataDir) {
-  return startServer({ ...own, dataDir, listenClientUrls: ANY, listenPeerUrls: ANY });
+function start(dataDir, more = {}) {
+  return startServer({ ...own, ...more, dataDir, listenClientUrls: ANY, listenPeerUrls: ANY });
 }
 
 const member = await start('first');
@@ -48,11 +48,27 @@ await member.close();
 
 assert.ok((await checkSnapshotFile('saved.snap')).keys >= 2);
 await restoreMember({ file: 'saved.snap', member: { ...own, dataDir: 'second' } });
-const restored = await start('second');
+await writeFile('secret', 'a secret of thirty-two bytes or more');
+const authToken = { signMethod: 'HS256', privateKeyFile: 'secret' };
+const restored = await start('second', { authToken });
 const reader = await Clerk.connect({ endpoints: restored.clientUrls });
 assert.equal(await reader.get('greeting'), 'hello, world');
 assert.equal(await reader.get('holder'), 'me');
 await reader.close();
+
+// The first login loads the libraries for passwords and signed tokens.
+async function post(path, body, headers = {}) {
+  const request = { method: 'POST', body: JSON.stringify(body), headers };
+  const response = await fetch(`${restored.clientUrls[0]}/v3/${path}`, request);
+  assert.equal(response.status, 200, path);
+  return response.json();
+}
+const root = { name: 'root', password: 'secret' };
+await post('auth/user/add', root);
+await post('auth/user/grant', { user: 'root', role: 'root' });
+await post('auth/enable', {});
+const { token } = await post('auth/authenticate', root);
+await post('kv/range', { key: 'aw==' }, { authorization: token });
 await restored.close();
 
 const replica = await startReplica({
