@@ -24,6 +24,7 @@ const BENCHMARKS = [
   { name: 'login', entry: 'benchLogin', about: 'a login with a password, beside etcd' },
   { name: 'queue', about: 'fifty workers on one queue, and scans' },
   { name: 'ranges', entry: 'benchRanges', about: 'limited ranges among 10 million keys' },
+  { name: 'refusals', entry: 'benchRefusals', about: 'the cost of requests above a limit' },
   { name: 'replace', entry: 'benchReplace', about: 'an empty member replaces a dead one' },
   { name: 'state', entry: 'benchState', about: 'large states' },
   { name: 'watchers', entry: 'benchWatchers', about: '10,000 watchers, of which 100 do not read' },

@@ -1,7 +1,6 @@
 import type { KvService, Reply, StateFeed } from '../../api/index.ts';
-import type { Clock, Log } from '../../io/index.ts';
+import { type Clock, type Log, RepeatGate } from '../../io/index.ts';
 import { StoreError } from '../../store/index.ts';
-import { CALL_LIMITS } from './limits.ts';
 
 /*
  * A call is a compartment: a bug in it ends that call, and the member goes on. An exception in the
@@ -11,21 +10,18 @@ import { CALL_LIMITS } from './limits.ts';
 
 export type OnDefect = (error: unknown) => void;
 
-/** Counts and logs the exceptions that calls have met. */
+/** Counts the exceptions that calls have met, and logs one a minute. */
 export class Defects {
-  readonly #clock: Pick<Clock, 'nowMs'>;
-  readonly #log: Log;
+  readonly #lines: RepeatGate;
   readonly #onDamage: (error: Error) => void;
   #count = 0;
-  #loggedMs: number | null = null;
 
   /** @param onDamage stops the member. */
   constructor(
-    { clock, log }: { readonly clock: Pick<Clock, 'nowMs'>; readonly log: Log },
+    { clock, log }: { readonly clock: Clock; readonly log: Log },
     onDamage: (error: Error) => void,
   ) {
-    this.#clock = clock;
-    this.#log = log;
+    this.#lines = new RepeatGate(log, clock);
     this.#onDamage = onDamage;
   }
 
@@ -41,13 +37,14 @@ export class Defects {
       return;
     }
     this.#count++;
-    const nowMs = this.#clock.nowMs();
-    if (this.#loggedMs !== null && nowMs - this.#loggedMs < CALL_LIMITS.defectLogIntervalMs) return;
-    this.#loggedMs = nowMs;
     const { message, stack } = error instanceof Error ? error : new Error(String(error));
     const text = 'a call ended with an internal error: please report this bug';
     const reason = message.slice(0, 1_000);
-    this.#log.error(text, { reason, stack: stack?.slice(0, 4_000), total: this.#count });
+    this.#lines.error('defect', text, {
+      reason,
+      stack: stack?.slice(0, 4_000),
+      total: this.#count,
+    });
   };
 }
 

@@ -14,8 +14,6 @@ export const CALL_LIMITS = {
   stepBytes: 512,
   /** A stream lets other work run after this many requests. */
   requestsPerTurnMax: 256,
-  /** At most one log line about contained exceptions in this time. */
-  defectLogIntervalMs: 60_000,
 } as const;
 
 /** The budget for all open calls and their input. Much of that is on the heap. */
