@@ -4,17 +4,22 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Clerk } from '../../src/client/index.ts';
 import { restoreMember, type Server, startServer } from '../../src/server/index.ts';
+import { RELEASES } from './releases.ts';
 import {
-  CONTENTS,
+  ANY,
   expectContents,
   expectHistory,
   expectKeys,
-  ORIGINS,
-  startSolo,
-  startThree,
+  expectLeases,
+  type Origin,
+  rootOf,
+  type Stored,
+  startCluster,
   unpack,
   unpackSnapshot,
 } from './stored.ts';
+
+const RESTORED = { name: 'r', initialAdvertisePeerUrls: ['http://127.0.0.1:2380'] };
 
 let directory: string;
 let servers: Server[];
@@ -29,70 +34,65 @@ afterEach(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
+describe.each(RELEASES.map(({ commit }) => commit))('data of release %s', async (commit) => {
+  const { STORED }: { STORED: Stored } = await import(`./${commit}/stored.ts`);
+
+  test.each(STORED.clusters.map((cluster) => [cluster.what, cluster] as const))(
+    'are complete at the first start and the second, in the directories of %s',
+    async (_, cluster) => {
+      unpack(commit, cluster.archive, directory);
+      await expectAtTwoStarts(cluster.origin, () => startCluster(cluster, directory));
+    },
+  );
+
+  test.each(Object.entries(STORED.snapshots))(
+    'are complete at the first start and the second, in the snapshot %s',
+    async (name, origin) => {
+      await restore(unpackSnapshot(commit, name, directory));
+      await expectAtTwoStarts(origin, startRestored);
+    },
+  );
+
+  test.each(Object.entries(STORED.etcdFiles))(
+    "are complete in etcd's file %s, which holds no sessions",
+    async (name, origin) => {
+      await restore(unpackSnapshot(commit, name, directory));
+      servers = await startRestored();
+      await using clerk = await Clerk.connect(rootOf(servers, origin));
+      await expectKeys(clerk, origin);
+      await expectHistory(clerk, origin.contents);
+      await expectLeases(clerk, origin);
+      const { revision } = await clerk.put('after', 'the import');
+      expect(revision).toBe(origin.contents.revision + 1);
+    },
+  );
+
+  test.each(Object.entries(STORED.others))('%s', (_, run) => run(directory));
+});
+
+async function expectAtTwoStarts(origin: Origin, start: () => Promise<Server[]>): Promise<void> {
+  for (const before of [null, 'the upgrade']) {
+    servers = await start();
+    const root = rootOf(servers, origin);
+    await expectContents(root, origin);
+    const clerk = await Clerk.connect(root);
+    const { prev } = await clerk.put('after', 'the upgrade', { prevKv: true });
+    await clerk.close();
+    expect(prev?.value ?? null).toBe(before);
+    await stop();
+  }
+}
+
 async function stop(): Promise<void> {
   await Promise.all(servers.map((server) => server.close()));
   servers = [];
 }
 
-async function connect(): Promise<Clerk> {
-  return Clerk.connect({ endpoints: servers.flatMap(({ clientUrls }) => clientUrls) });
-}
-
-async function write(value: string): Promise<void> {
-  const clerk = await connect();
-  await clerk.put('after', value);
-  await clerk.close();
-}
-
-describe('data of the released build are complete at the first start and the second', () => {
-  test.each([
-    ['a member on its own', 'solo', startSolo],
-    ['three members', 'three', startThree],
-  ] as const)('in the data directories of %s', async (_, name, start) => {
-    unpack(name, directory);
-    servers = await start(directory);
-    await expectContents(servers, ORIGINS[name]);
-    await write('the upgrade');
-    await stop();
-
-    servers = await start(directory);
-    await expectContents(servers, ORIGINS[name]);
-    const clerk = await connect();
-    expect(await clerk.get('after')).toBe('the upgrade');
-    await clerk.close();
-  });
-
-  test('in a snapshot', async () => {
-    await restore('three.snap');
-    await expectContents(servers, ORIGINS.three);
-    await write('the restore');
-    await stop();
-    servers = [await startRestored()];
-    await expectContents(servers, ORIGINS.three);
-  });
-
-  test("in a file of etcd's, which holds no sessions", async () => {
-    await restore('three.db');
-    const clerk = await connect();
-    await expectKeys(clerk, ORIGINS.three);
-    await expectHistory(clerk);
-    expect(await clerk.leases.list()).toEqual([ORIGINS.three.lease]);
-    const { revision } = await clerk.put('after', 'the import');
-    expect(revision).toBe(CONTENTS.revision + 1);
-    await clerk.close();
-  });
-});
-
-const RESTORED = { name: 'r', initialAdvertisePeerUrls: ['http://127.0.0.1:2380'] };
-
-async function restore(name: 'three.snap' | 'three.db'): Promise<void> {
-  const file = unpackSnapshot(name, directory);
+async function restore(file: string): Promise<void> {
   await restoreMember({ file, member: { ...RESTORED, dataDir: join(directory, 'r') } });
-  servers = [await startRestored()];
 }
 
-function startRestored(): Promise<Server> {
-  const any = ['http://127.0.0.1:0'];
+async function startRestored(): Promise<Server[]> {
   const dataDir = join(directory, 'r');
-  return startServer({ ...RESTORED, dataDir, listenPeerUrls: any, listenClientUrls: any });
+  return [await startServer({ ...RESTORED, dataDir, listenPeerUrls: ANY, listenClientUrls: ANY })];
 }

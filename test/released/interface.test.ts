@@ -1,87 +1,130 @@
-import { readFileSync, writeFileSync } from 'node:fs';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { execFileSync } from 'node:child_process';
+import { cpSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
+import { ProcessCluster } from '../../src/cli/cluster/index.ts';
 import { run } from '../../src/cli/program.ts';
 import { TestHost } from '../../src/cli/testing/host.ts';
-import { type Server, startServer } from '../../src/server/index.ts';
+import { startServer } from '../../src/server/index.ts';
+import { maybeRecord } from './recording.ts';
+import { RELEASES, readGolden } from './releases.ts';
+import { expectRoutes, type Routes } from './routes.ts';
+import { ANY } from './stored.ts';
 import { type Surface, surfaceOf } from './surface.ts';
 
 /*
- * The public interface of the released build 9c962d3 must still exist and mean the same. This build
- * may add to it. A change that fails here breaks somebody's script, so keep the old name or default
- * beside the new one.
+ * The public interface of every release must still exist and mean the same. This build may add to
+ * it. A change that fails here breaks somebody's script, so keep the old name or default beside the
+ * new one.
  */
 
-const GOLDEN = new URL('golden/interface.json', import.meta.url);
-/** Run with `GOLDEN=write` in a release's source to record its interface. */
-const isWriting = process.env['GOLDEN'] === 'write';
-const ANY = ['http://127.0.0.1:0'];
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-/** Places where the released build differed from etcd, but etcd's clients need etcd's way. */
-const AS_ETCD: Partial<{ readonly [Part in keyof Surface]: Readonly<Record<string, unknown>> }> = {
-  routes: { '/v3/maintenance/hash': '/etcdserverpb.Maintenance/Hash' },
+/** Routes where a release differed from etcd, but etcd's clients need etcd's way. */
+const AS_ETCD: Routes = { '/v3/maintenance/hash': '/etcdserverpb.Maintenance/Hash' };
+
+const PARTS: Readonly<Record<Exclude<keyof Surface, 'commands'>, string>> = {
+  variables: 'variables of `quorate serve`',
+  settings: "flags of `quorate serve`, with etcd's",
+  errors: 'error codes, with number, outcome, retry and status',
+  pages: 'pages',
+  metrics: 'metrics, with type and labels',
+  methods: 'gRPC methods',
+  messages: 'messages of quorate.v1, with their fields',
 };
 
-let server: Server;
+let directory: string;
+let member: ProcessCluster;
 let present: Surface;
-let released: Surface;
 
 beforeAll(async () => {
-  const memory = { dataDir: { memory: true } } as const;
-  server = await startServer({ ...memory, listenClientUrls: ANY, listenPeerUrls: ANY });
-  await server.ready;
-  present = await surfaceOf(server.clientUrls[0] ?? '');
-  if (isWriting) writeFileSync(GOLDEN, oneLineEach(present));
-  released = JSON.parse(readFileSync(GOLDEN, 'utf8'));
+  directory = mkdtempSync(join(tmpdir(), 'quorate-interface-'));
+  const command = [process.execPath, buildWithPage(join(directory, 'build')), 'serve'];
+  member = await ProcessCluster.start({ command, directory, members: 1 });
+  present = await surfaceOf(member.endpoints[0] ?? '');
+  maybeRecord('interface.json', present);
 });
 
-afterAll(() => server.close());
+afterAll(async () => {
+  await member.close();
+  rmSync(directory, { recursive: true, force: true });
+});
 
-/** JSON with a line for each entry of each part. */
-function oneLineEach(surface: Surface): string {
-  const parts = Object.entries(surface).map(([part, entries]) => {
-    const lines = Object.entries(entries).map(
-      ([name, value]) => `${JSON.stringify(name)}: ${JSON.stringify(value)}`,
-    );
-    return `${JSON.stringify(part)}: {\n${lines.join(',\n')}\n}`;
-  });
-  return `{\n${parts.join(',\n')}\n}\n`;
+/** The tests' build lacks the dashboard's page, so a copy gets one. Returns the copy's command. */
+function buildWithPage(copy: string): string {
+  cpSync(join(inject('quorateMain'), '..', '..', '..'), copy, { recursive: true });
+  symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'));
+  execFileSync(process.execPath, [join(ROOT, 'scripts', 'build-page.js'), join(copy, 'dist')]);
+  return join(copy, 'dist', 'cli', 'main.js');
 }
 
-describe('everything of the released build is there and means the same:', () => {
-  test('commands, their flags, and defaults that are one word', () => {
-    for (const [command, flags] of Object.entries(released.commands)) {
-      const now = present.commands[command] ?? {};
-      expect(Object.keys(now), command).toEqual(expect.arrayContaining(Object.keys(flags)));
-      const defaults = Object.entries(flags).filter(([, value]) => value !== null);
-      expect(now, command).toMatchObject(Object.fromEntries(defaults));
+describe.each(RELEASES.map(({ commit }) => commit))(
+  'this build keeps from release %s',
+  (commit) => {
+    const released = readGolden<Surface>(commit, 'interface.json');
+
+    test('the commands, their flags, and defaults that are one word', () => {
+      for (const [command, flags] of Object.entries(released.commands)) {
+        const now = present.commands[command] ?? {};
+        expect(Object.keys(now), command).toEqual(expect.arrayContaining(Object.keys(flags)));
+        const defaults = Object.entries(flags).filter(([, value]) => value !== null);
+        expect(now, command).toMatchObject(Object.fromEntries(defaults));
+      }
+    });
+
+    // An older release has not recorded every part.
+    for (const part of (Object.keys(PARTS) as (keyof typeof PARTS)[]).filter(
+      (p) => p in released,
+    )) {
+      test(`the ${PARTS[part]}`, () => {
+        expect(Object.keys(released[part]).length).toBeGreaterThan(0);
+        expect(present[part]).toMatchObject(released[part]);
+      });
     }
+
+    test('the paths of the JSON gateway and the dashboard, each with its method', async () => {
+      await expectRoutes({ ...readGolden<Routes>(commit, 'routes.json'), ...AS_ETCD });
+    });
+  },
+);
+
+describe.each(['QUORATE', 'ETCDCTL'])('client commands read the variable %s_…', (prefix) => {
+  /** Returns the exit code and the errors of a `put`. */
+  async function put(variables: Readonly<Record<string, string>>): Promise<[number, string]> {
+    const entries = Object.entries(variables).map(([end, text]) => [`${prefix}_${end}`, text]);
+    const host = new TestHost({ environment: Object.fromEntries(entries) });
+    return [await run(['put', 'key', 'value'], host), host.errors.join()];
+  }
+
+  test('ENDPOINTS', async () => {
+    expect(await put({ ENDPOINTS: member.endpoints[0] ?? '' })).toEqual([0, '']);
   });
 
-  test.each([
-    ['variables of `quorate serve`', 'variables'],
-    ['error codes, with number, outcome, retry and status', 'errors'],
-    ['paths of the JSON gateway', 'routes'],
-    ['pages', 'pages'],
-    ['metrics, with type and labels', 'metrics'],
-    ['gRPC methods', 'methods'],
-    ['messages of quorate.v1, with their fields', 'messages'],
-  ] as const)('%s', (_, part) => {
-    expect(Object.keys(released[part]).length).toBeGreaterThan(0);
-    expect(present[part]).toMatchObject({ ...released[part], ...AS_ETCD[part] });
+  test.each(['CACERT', 'CERT', 'KEY', 'PASSWORD_FILE'])('%s', async (end) => {
+    const login = end === 'PASSWORD_FILE' ? { USER: 'ann' } : {};
+    const variables = { ENDPOINTS: member.endpoints[0] ?? '', ...login, [end]: '/no/such/file' };
+    expect(await put(variables)).toEqual([2, expect.stringContaining('/no/such/file')]);
   });
 
-  test.each(['QUORATE_ENDPOINTS', 'ETCDCTL_ENDPOINTS'])('%s', async (variable) => {
-    const host = new TestHost({ environment: { [variable]: server.clientUrls[0] ?? '' } });
-    expect(await run(['put', 'key', 'value'], host)).toBe(0);
+  test('USER and PASSWORD', async () => {
+    const user = { ENDPOINTS: member.endpoints[0] ?? '', USER: 'ann' };
+    expect(await put(user)).toEqual([
+      2,
+      expect.stringContaining(`${prefix}_USER: has no password`),
+    ]);
+    expect(await put({ ...user, PASSWORD: 'secret' })).toEqual([0, '']);
   });
 
-  test.each(['CACERT', 'CERT', 'KEY'].flatMap((end) => [`QUORATE_${end}`, `ETCDCTL_${end}`]))(
-    '%s',
-    async (variable) => {
-      const environment = { QUORATE_ENDPOINTS: 'https://127.0.0.1:1', [variable]: '/no/such/file' };
-      const host = new TestHost({ environment });
-      expect(await run(['get', 'key'], host)).toBe(2);
-      expect(host.errors.join()).toContain('/no/such/file');
-    },
-  );
+  test('INSECURE_SKIP_TLS_VERIFY', async () => {
+    await using server = await startServer({
+      dataDir: join(directory, prefix),
+      listenClientUrls: ['https://127.0.0.1:0'],
+      listenPeerUrls: ANY,
+      clientTls: { auto: true },
+    });
+    const variables = { ENDPOINTS: server.clientUrls[0] ?? '', INSECURE_SKIP_TLS_VERIFY: 'true' };
+    expect(await put(variables)).toEqual([0, '']);
+  });
 });

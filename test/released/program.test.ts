@@ -1,39 +1,51 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
-import { useClient } from './program/client.ts';
-import { useEtcd3 } from './program/etcd3.ts';
-import { useReplica } from './program/replica.ts';
-import { useServer } from './program/server.ts';
-import { unpackSnapshot } from './stored.ts';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { ENTRIES, type Exports, importedBy, presentExports } from './exports.ts';
+import { maybeRecord } from './recording.ts';
+import { RELEASES, readGolden } from './releases.ts';
 
-/** Names that each entry point of the released build exports. */
-const EXPORTS: Readonly<Record<string, readonly string[]>> = JSON.parse(
-  readFileSync(new URL('golden/exports.json', import.meta.url), 'utf8'),
-);
+const COMMITS = RELEASES.map(({ commit }) => commit);
 
-/* `npm run verify` tests the types by compiling the programs. */
-test.each(Object.entries(EXPORTS))(
-  'the program for the entry point %s uses each of its released exports',
-  (entry, names) => {
-    const text = readFileSync(new URL(`program/${entry}.ts`, import.meta.url), 'utf8');
-    const from = `from '../../../src/${entry}/index.ts'`;
-    const list = text.slice(0, text.indexOf(from)).split('import {').at(-1) ?? '';
-    const imported = list.split(',').map((name) => name.replace(/^\s*(type )?|[\s}]+$/g, ''));
-    expect(imported).toEqual(expect.arrayContaining([...names]));
-  },
-);
+let present: Exports;
 
-test('programs written for the released build run', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'quorate-program-'));
-  try {
-    await useServer(unpackSnapshot('three.db', directory), async ({ clientUrls }) => {
-      await useClient(clientUrls);
-      await useEtcd3(clientUrls[0] ?? '');
-    });
-    await useReplica();
-  } finally {
-    rmSync(directory, { recursive: true, force: true });
-  }
+beforeAll(async () => {
+  present = await presentExports();
+  maybeRecord('exports.json', present);
 });
+
+describe.each(COMMITS)('release %s:', (commit) => {
+  test('every entry of the package still exports its values and types', () => {
+    for (const [entry, names] of Object.entries(readGolden<Exports>(commit, 'exports.json'))) {
+      // A name that was only a type may become a value too.
+      const isKept = (name: string): boolean =>
+        ['value', names[name]].includes(present[entry]?.[name] ?? 'missing');
+      const lost = Object.keys(names).filter((name) => !isKept(name));
+      expect(lost, entry).toEqual([]);
+    }
+  });
+
+  /* `npm run verify` tests the types by compiling the programs. */
+  test('its programs and the earlier ones use each of its exports', () => {
+    const programs = COMMITS.slice(0, COMMITS.indexOf(commit) + 1).flatMap(programsOf);
+    const released = readGolden<Exports>(commit, 'exports.json');
+    for (const [entry, file] of ENTRIES) {
+      const used = programs.flatMap((program) => importedBy(program, file));
+      const unused = Object.keys(released[entry] ?? {}).filter((name) => !used.includes(name));
+      expect(unused, entry).toEqual([]);
+    }
+  });
+
+  test('programs written for it run', async () => {
+    const directory = mkdtempSync(join(tmpdir(), 'quorate-program-'));
+    onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+    const { runPrograms } = await import(`./${commit}/run.ts`);
+    await runPrograms(directory);
+  });
+});
+
+function programsOf(commit: string): URL[] {
+  const folder = new URL(`${commit}/program/`, import.meta.url);
+  return readdirSync(folder).map((name) => new URL(name, folder));
+}

@@ -1,34 +1,53 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { gunzipSync } from 'node:zlib';
 import { expect } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
-import { Clerk, type Entry } from '../../src/client/index.ts';
-import { type Server, startServer } from '../../src/server/index.ts';
+import { Clerk, type Entry, Login } from '../../src/client/index.ts';
+import { type InitialMember, type Server, startServer } from '../../src/server/index.ts';
+import { golden } from './releases.ts';
 
-/*
- * Data stored by the released build 9c962d3 (golden/):
- *
- *   solo.tar.gz     data directory of a single member, ended by kill -9
- *   three.tar.gz    data directories of three members, one of them ended by kill -9
- *   three.snap.gz   their `quorate snapshot save`
- *   three.db.gz     their `etcdctl snapshot save`
- *   contents.json   their contents as that build reported them; values cut to 150 bytes
- */
-
-/** The original URLs, from which the member ids were derived. Nothing listens there. */
-const SOLO_PEER_URLS = ['http://127.0.0.1:27341'];
-const THREE = [1, 2, 3].map((n) => ({ name: `m${n}`, peerUrls: [`http://127.0.0.1:273${n}1`] }));
-const ANY = ['http://127.0.0.1:0'];
-
-/** Revisions up to this are compacted. */
-const COMPACTED = 100;
-/** Changes in the history that is left. */
-const EVENTS = 174;
+export const ANY = ['http://127.0.0.1:0'];
 const VALUE_BYTES_SHOWN = 150;
 
-interface Contents {
+/** The data in a release's golden/. */
+export interface Stored {
+  /** Archives of data directories, each named like its member. */
+  readonly clusters: readonly StoredCluster[];
+  /** Compressed files of `quorate snapshot save`, by their names without `.gz`. */
+  readonly snapshots: Readonly<Record<string, Origin>>;
+  /** The same for `etcdctl snapshot save`. */
+  readonly etcdFiles: Readonly<Record<string, Origin>>;
+  /** Tests of other data, by title. Each gets an empty directory. */
+  readonly others: Readonly<Record<string, (directory: string) => Promise<void>>>;
+}
+
+export interface StoredCluster {
+  readonly what: string;
+  readonly archive: string;
+  readonly members: readonly string[];
+  /** Needed if the directories have no `MEMBERS`. Nothing listens at these URLs. */
+  readonly initialCluster?: readonly InitialMember[];
+  readonly origin: Origin;
+}
+
+/** What one cluster held. */
+export interface Origin {
+  readonly contents: Contents;
+  /** The lease of the key `leased`. */
+  readonly lease: bigint;
+  /** etcd's hash over all keys and their history, at the newest revision. */
+  readonly hash: number;
+  /** Absent if clients need no login. */
+  readonly root?: { readonly user: string; readonly password: string };
+  /** Checks what only this release stored. It must not change a key. */
+  readonly expectMore?: (root: Caller) => Promise<void>;
+}
+
+/** The file contents.json, as the release reported it. */
+export interface Contents {
   readonly session: {
     readonly name: string;
     readonly lastSeq: number;
@@ -36,136 +55,128 @@ interface Contents {
   };
   /** An earlier value of the key `again`. */
   readonly history: { readonly revision: number; readonly value: string };
+  /** Revisions up to this are compacted. */
+  readonly compacted: number;
+  /** Changes in the history that is left. */
+  readonly events: number;
   readonly revision: number;
   readonly keys: readonly StoredKey[];
 }
 
 interface StoredKey extends Pick<Entry, 'createRevision' | 'modRevision' | 'version'> {
-  /** Base64, as `value`. */
+  /** Base64. */
   readonly key: string;
+  /** Base64 of the first 150 bytes. */
   readonly value: string;
   readonly bytes: number;
+  /** The key is on the origin's lease. */
   readonly leased?: true;
+  /** The id of another lease, in decimal. */
+  readonly lease?: string;
 }
 
-export const CONTENTS: Contents = JSON.parse(readFileSync(golden('contents.json'), 'utf8'));
-
-/** The values that differ between the two clusters. */
-export interface Origin {
-  readonly lease: bigint;
-  /** etcd's hash over all keys and their history, at the newest revision. */
-  readonly hash: number;
+export interface Caller {
+  readonly endpoints: readonly string[];
+  readonly auth?: Login;
 }
 
-export const ORIGINS = {
-  solo: { lease: 8515730267061691229n, hash: 1910290387 },
-  three: { lease: 5920488465469437565n, hash: 4244020656 },
-} as const satisfies Record<string, Origin>;
-
-function golden(name: string): URL {
-  return new URL(`golden/${name}`, import.meta.url);
+/** All calls of the result share one login, because each login costs a bcrypt hash. */
+export function rootOf(servers: readonly Server[], { root }: Origin): Caller {
+  const endpoints = servers.flatMap(({ clientUrls }) => clientUrls);
+  return root === undefined ? { endpoints } : { endpoints, auth: new Login(root) };
 }
 
-/** Puts the data directories of an archive into `directory`. */
-export function unpack(name: 'solo' | 'three', directory: string): void {
-  const archive = golden(`${name}.tar.gz`).pathname;
-  execFileSync('tar', ['-xzf', archive, '-C', directory, '--no-same-owner']);
+/** Puts the directories of an archive into `directory`. */
+export function unpack(commit: string, archive: string, directory: string): void {
+  const path = fileURLToPath(golden(commit, archive));
+  execFileSync('tar', ['-xzf', path, '-C', directory, '--no-same-owner']);
 }
 
-/** Writes a snapshot of the three members into `directory` and returns its path. */
-export function unpackSnapshot(name: 'three.snap' | 'three.db', directory: string): string {
+/** Writes a snapshot into `directory` and returns its path. */
+export function unpackSnapshot(commit: string, name: string, directory: string): string {
   const path = join(directory, name);
-  writeFileSync(path, gunzipSync(readFileSync(golden(`${name}.gz`))));
+  writeFileSync(path, gunzipSync(readFileSync(golden(commit, `${name}.gz`))));
   return path;
 }
 
-/** The member on its own, `solo` in `directory`. */
-export async function startSolo(directory: string): Promise<Server[]> {
-  const server = await startServer({
-    name: 'solo',
-    dataDir: join(directory, 'solo'),
-    initialAdvertisePeerUrls: SOLO_PEER_URLS,
-    listenPeerUrls: ANY,
-    listenClientUrls: ANY,
-  });
-  return [server];
-}
-
-/** The three members, `m1` to `m3` in `directory`, on free ports. */
-export async function startThree(directory: string): Promise<Server[]> {
-  const ports = await findFreePorts(THREE.length);
-  const urls = ports.map((port) => `http://127.0.0.1:${port}`);
-  const peerDial = Object.fromEntries(THREE.map(({ name }, at) => [name, urls[at] ?? '']));
-  const members = THREE.map(({ name }, at) =>
+/** Starts the members whose data are in `directory`, on free ports. */
+export async function startCluster(cluster: StoredCluster, directory: string): Promise<Server[]> {
+  const { members, initialCluster } = cluster;
+  const urls = (await findFreePorts(members.length)).map((port) => `http://127.0.0.1:${port}`);
+  const peerDial = Object.fromEntries(members.map((name, at) => [name, urls[at] ?? '']));
+  const started = members.map((name, at) =>
     startServer({
       name,
       dataDir: join(directory, name),
-      initialCluster: THREE,
+      ...(initialCluster === undefined ? {} : { initialCluster }),
       listenPeerUrls: [urls[at] ?? ''],
       listenClientUrls: ANY,
       peerDial,
     }),
   );
-  return await Promise.all(members);
+  return await Promise.all(started);
 }
 
-/** Expects everything that the released build had, on every member. */
-export async function expectContents(servers: readonly Server[], origin: Origin): Promise<void> {
-  const endpoints = servers.flatMap(({ clientUrls }) => clientUrls);
-  await expectSession(endpoints);
-  const clerk = await Clerk.connect({ endpoints });
-  try {
-    await expectKeys(clerk, origin);
-    await expectHistory(clerk);
-    const lease = await clerk.leases.timeToLive(origin.lease, { keys: true });
-    expect(lease).toMatchObject({ ttlMs: 24 * 3_600_000, keys: ['leased'] });
-    expect(await clerk.leases.list()).toEqual([origin.lease]);
-  } finally {
-    await clerk.close();
+/** Expects everything that the release had, on every member. */
+export async function expectContents(root: Caller, origin: Origin): Promise<void> {
+  await expectSession(root, origin.contents);
+  await using clerk = await Clerk.connect(root);
+  await expectKeys(clerk, origin);
+  await expectHistory(clerk, origin.contents);
+  await expectLeases(clerk, origin);
+  const lease = await clerk.leases.timeToLive(origin.lease, { keys: true });
+  expect(lease).toMatchObject({ ttlMs: 24 * 3_600_000, keys: ['leased'] });
+  for (const clientUrl of root.endpoints) {
+    expect(await hashOf(clientUrl, origin.contents, root.auth?.token)).toBe(origin.hash);
   }
-  for (const { clientUrls } of servers) expect(await hashOf(clientUrls[0])).toBe(origin.hash);
+  await origin.expectMore?.(root);
 }
 
 /** A successor of the application learns how its last command ended. */
-async function expectSession(endpoints: readonly string[]): Promise<void> {
-  const { name, lastSeq, lastAnswer } = CONTENTS.session;
-  const clerk = await Clerk.connect({ endpoints, session: name });
-  try {
-    expect(clerk.session).toMatchObject({ name, lastSeq, resumed: true });
-    expect(await clerk.resolve(lastSeq)).toMatchObject({ state: 'executed', result: lastAnswer });
-  } finally {
-    await clerk.close();
-  }
+async function expectSession(root: Caller, { session }: Contents): Promise<void> {
+  const { name, lastSeq, lastAnswer } = session;
+  await using clerk = await Clerk.connect({ ...root, session: name });
+  expect(clerk.session).toMatchObject({ name, lastSeq, resumed: true });
+  expect(await clerk.resolve(lastSeq)).toMatchObject({ state: 'executed', result: lastAnswer });
 }
 
-export async function expectKeys(clerk: Clerk, { lease }: Origin): Promise<void> {
+export async function expectKeys(clerk: Clerk, { contents, lease }: Origin): Promise<void> {
   const { entries, revision } = await clerk.range({ prefix: '' }, { as: 'bytes' });
-  const isOurs = (entry: Entry<'bytes'>): boolean => entry.modRevision <= CONTENTS.revision;
-  const found = entries.filter(isOurs).map((entry) => {
+  const isOurs = (entry: Entry<'bytes'>): boolean => entry.modRevision <= contents.revision;
+  const found = entries.filter(isOurs).map((entry): StoredKey => {
     const value = Buffer.from(entry.value.subarray(0, VALUE_BYTES_SHOWN)).toString('base64');
     const { createRevision, modRevision, version } = entry;
     const key = Buffer.from(entry.key).toString('base64');
     const stored = { key, value, bytes: entry.value.length, createRevision, modRevision, version };
-    return entry.lease === lease ? { ...stored, leased: true } : stored;
+    if (entry.lease === undefined) return stored;
+    return {
+      ...stored,
+      ...(entry.lease === lease ? { leased: true } : { lease: `${entry.lease}` }),
+    };
   });
   const byKey = (a: StoredKey, b: StoredKey): number => (a.key < b.key ? -1 : 1);
-  expect((found as StoredKey[]).sort(byKey)).toEqual([...CONTENTS.keys].sort(byKey));
-  expect(revision).toBeGreaterThanOrEqual(CONTENTS.revision);
+  expect(found.sort(byKey)).toEqual([...contents.keys].sort(byKey));
+  expect(revision).toBeGreaterThanOrEqual(contents.revision);
 }
 
-export async function expectHistory(clerk: Clerk): Promise<void> {
-  const { revision, value } = CONTENTS.history;
-  expect(await clerk.get('again', { revision })).toBe(value);
-  await expect(clerk.get('again', { revision: COMPACTED - 1 })).rejects.toThrow(
+export async function expectLeases(clerk: Clerk, { contents, lease }: Origin): Promise<void> {
+  const others = contents.keys.flatMap((key) => (key.lease === undefined ? [] : BigInt(key.lease)));
+  expect(new Set(await clerk.leases.list())).toEqual(new Set([lease, ...others]));
+}
+
+export async function expectHistory(clerk: Clerk, contents: Contents): Promise<void> {
+  const { history, compacted, revision } = contents;
+  expect(await clerk.get('again', { revision: history.revision })).toBe(history.value);
+  await expect(clerk.get('again', { revision: compacted - 1 })).rejects.toThrow(
     expect.objectContaining({ code: 'COMPACTED' }),
   );
   let events = 0;
-  const watch = await clerk.watch({ prefix: '' }, { fromRevision: COMPACTED + 1, as: 'bytes' });
+  const watch = await clerk.watch({ prefix: '' }, { fromRevision: compacted + 1, as: 'bytes' });
   for await (const batch of watch) {
-    events += batch.events.filter((event) => revisionOf(event) <= CONTENTS.revision).length;
-    if (batch.revision >= CONTENTS.revision) break;
+    events += batch.events.filter((event) => revisionOf(event) <= revision).length;
+    if (batch.revision >= revision) break;
   }
-  expect(events).toBe(EVENTS);
+  expect(events).toBe(contents.events);
 }
 
 function revisionOf(
@@ -175,9 +186,16 @@ function revisionOf(
 }
 
 /** etcd's hash of the stored history: equal only if every revision of every key is. */
-async function hashOf(clientUrl: string | undefined): Promise<number> {
-  const body = JSON.stringify({ revision: String(CONTENTS.revision) });
-  const response = await fetch(`${clientUrl}/v3/maintenance/hashkv`, { method: 'POST', body });
+async function hashOf(
+  clientUrl: string,
+  { revision }: Contents,
+  token: string | null | undefined,
+): Promise<number> {
+  const response = await fetch(`${clientUrl}/v3/maintenance/hashkv`, {
+    method: 'POST',
+    headers: typeof token === 'string' ? { authorization: token } : {},
+    body: JSON.stringify({ revision: String(revision) }),
+  });
   expect(response.status).toBe(200);
   return ((await response.json()) as { hash: number }).hash;
 }

@@ -12,12 +12,12 @@ import { ERRORS } from '../../src/api/index.ts';
 import { run } from '../../src/cli/program.ts';
 import { SERVE_FLAGS, type ServeFlag } from '../../src/cli/serve-flags.ts';
 import { resolveSettings } from '../../src/cli/serve-settings.ts';
+import { namesOf, SETTING_NAMES } from '../../src/cli/setting-names.ts';
 import { TestHost } from '../../src/cli/testing/host.ts';
-import { ROUTES } from '../../src/gateway/routes.ts';
 
 /*
- * This build's public interface as plain data. golden/interface.json holds the same data for the
- * released build.
+ * This build's public interface as plain data. Each release's golden/interface.json holds the same
+ * data. Pages, metrics and methods are asked of a running member.
  */
 
 /** Flags with their defaults, by command; null: the help names none, or describes it in words. */
@@ -27,9 +27,9 @@ export interface Surface {
   readonly commands: Commands;
   /** Flag of `quorate serve`, by variable. */
   readonly variables: Record<string, string>;
+  /** Setting by name of a flag of `quorate serve`, with etcd's flags that the help omits. */
+  readonly settings: Record<string, string>;
   readonly errors: Record<string, object>;
-  /** Method by path of the JSON gateway. */
-  readonly routes: Record<string, string>;
   /** Content type by path. */
   readonly pages: Record<string, string | null>;
   /** Type and names of labels by metric. */
@@ -48,7 +48,14 @@ const PROTO_FILES = [
   'etcd/election.proto',
   'etcd/health.proto',
 ];
-const PAGES = ['/health', '/livez', '/readyz', '/version', '/metrics'];
+const PAGES = [
+  ...['/health', '/version', '/metrics', '/livez', '/livez/serializable_read', '/readyz'],
+  ...['data_corruption', 'serializable_read', 'linearizable_read', 'non_learner'].map(
+    (check) => `/readyz/${check}`,
+  ),
+  '/',
+  ...['page.js', 'page.css', 'icon.svg', 'licenses.txt'].map((name) => `/dashboard/${name}`),
+];
 
 /** `clientUrl` must belong to a running member. */
 export async function surfaceOf(clientUrl: string): Promise<Surface> {
@@ -61,8 +68,10 @@ export async function surfaceOf(clientUrl: string): Promise<Surface> {
   return {
     commands: await commandsOf(''),
     variables: variablesOfServe(),
+    settings: Object.fromEntries(
+      SETTING_NAMES.flatMap((setting) => namesOf(setting).map((name) => [name, setting])),
+    ),
     errors: Object.fromEntries(Object.entries(ERRORS)),
-    routes: Object.fromEntries(ROUTES),
     pages: Object.fromEntries(pages),
     ...(await protocol(clientUrl)),
     metrics: metricsIn(await (await fetch(`${clientUrl}/metrics`)).text()),
@@ -80,6 +89,9 @@ const SAMPLES = [
   'info',
   'json',
   'TLS1.2',
+  'simple',
+  'admin',
+  'InitialCorruptCheck=true',
 ];
 
 function variablesOfServe(): Record<string, string> {

@@ -30,10 +30,10 @@ import {
   type StateStorage,
   savedMachine,
   stateFile,
-} from '../../../src/replica/index.ts';
+} from '../../../../src/embed/index.ts';
 
 /*
- * A program that was written for the released build: a replicated machine of its own, with every
+ * A program that was written for release 9c962d3: a replicated machine of its own, with every
  * export of `quorate/replica`. It must compile and run as it is; only additions may be made.
  */
 

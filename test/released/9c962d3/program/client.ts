@@ -61,10 +61,10 @@ import {
   type WatchEvent,
   type WatchOptions,
   type WriteOptions,
-} from '../../../src/client/index.ts';
+} from '../../../../src/client/index.ts';
 
 /*
- * A program that was written for the released build: every export of `quorate`, every option and
+ * A program that was written for release 9c962d3: every export of `quorate`, every option and
  * every field of a result. It must compile and run as it is; only additions may be made.
  */
 

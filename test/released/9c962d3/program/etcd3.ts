@@ -4,9 +4,9 @@ import {
   ExactlyOnceError,
   type ExactlyOnceOptions,
   withExactlyOnce,
-} from '../../../src/etcd3/index.ts';
+} from '../../../../src/etcd3/index.ts';
 
-/** A program that was written for the released build, with every export of `quorate/etcd3`. */
+/** A program that was written for release 9c962d3, with every export of `quorate/etcd3`. */
 export async function useEtcd3(endpoint: string): Promise<void> {
   const options: ExactlyOnceOptions = {
     session: 'etcd3 program',

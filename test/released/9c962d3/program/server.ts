@@ -2,7 +2,7 @@ import { deepEqual, equal, ok, rejects, throws } from 'node:assert/strict';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fetchSnapshot } from '../../../src/client/index.ts';
+import { fetchSnapshot } from '../../../../src/client/index.ts';
 import {
   type AskLink,
   ConfigError,
@@ -29,10 +29,10 @@ import {
   type SnapshotFileOptions,
   type SnapshotSummary,
   startServer,
-} from '../../../src/server/index.ts';
+} from '../../../../src/server/index.ts';
 
 /*
- * A program that was written for the released build: every export of `quorate/server`, every option
+ * A program that was written for release 9c962d3: every export of `quorate/server`, every option
  * and every field of a result. It must compile and run as it is; only additions may be made.
  */
 
@@ -59,7 +59,7 @@ export async function useServer(
   }
 }
 
-/** Every option that the released build takes beside the files of TLS. */
+/** Every option that the release takes beside the files of TLS. */
 function optionsFor(dataDir: string): ServerOptions {
   const self: InitialMember = { name: 'a', peerUrls: ['http://127.0.0.1:2380'] };
   return {
