@@ -14,6 +14,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { RELEASES } from '../released/releases.ts';
 
 /*
  * The package as users get it: installed into an empty folder, where npm resolves every range anew
@@ -22,7 +23,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** Use every export: test/released. */
-const PROGRAMS = fileURLToPath(new URL('../released/program', import.meta.url));
+const RELEASED = fileURLToPath(new URL('../released', import.meta.url));
 const PROGRAM = fileURLToPath(new URL('program.mjs', import.meta.url));
 const REQUIRE = fileURLToPath(new URL('require.cjs', import.meta.url));
 
@@ -99,11 +100,13 @@ describe('the packed package, installed on', () => {
       }
     });
 
-    test('has types that fit programs written for the released build', async () => {
-      const programs = readdirSync(PROGRAMS).map((name) => {
-        const text = readFileSync(join(PROGRAMS, name), 'utf8');
-        return [name, text.replace(/'[./]+src\/(\w+)\/index.ts'/g, entryPoint)];
-      });
+    test('has types that fit programs written for each release', async () => {
+      const programs = RELEASES.flatMap(({ commit }) =>
+        readdirSync(join(RELEASED, commit, 'program')).map((name) => {
+          const text = readFileSync(join(RELEASED, commit, 'program', name), 'utf8');
+          return [`${commit}-${name}`, text.replace(/'[./]+src\/(\w+)\/index.ts'/g, entryPoint)];
+        }),
+      );
       expect(await typeErrors(Object.fromEntries(programs), '--module nodenext', place)).toBe('');
     });
 
@@ -171,6 +174,7 @@ async function typeErrors(
 
 /** Turns the source's index into the name by which a user imports it. */
 function entryPoint(_: string, folder: string): string {
+  if (folder === 'embed') return "'quorate/replica'";
   return folder === 'client' ? "'quorate'" : `'quorate/${folder}'`;
 }
 
