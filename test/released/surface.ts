@@ -175,7 +175,7 @@ async function protocol(clientUrl: string): Promise<Pick<Surface, 'methods' | 'm
           const path = `/${name}/${method.name}`;
           const stream = (is: boolean | undefined): string => (is === true ? 'stream ' : '');
           const { requestStream, requestType, responseStream, responseType } = method;
-          if (!(await isServed(client, path))) continue;
+          if (!(await isServed(client, path, requestStream === true))) continue;
           const request = stream(requestStream) + requestType;
           methods[path] = `${request} → ${stream(responseStream)}${responseType}`;
         }
@@ -200,14 +200,16 @@ function fieldWords({ id, type, repeated }: protobuf.Field): string {
   return `${id} ${repeated ? 'repeated ' : ''}${type}`;
 }
 
-/** Whether a member serves a method. No message is sent, so nothing is executed. */
-async function isServed(client: Client, path: string): Promise<boolean> {
+/** Whether a member serves a method. No valid message is sent, so nothing is executed. */
+async function isServed(client: Client, path: string, takesStream: boolean): Promise<boolean> {
   const same = (bytes: Buffer): Buffer => bytes;
   const deadline = Date.now() + 10_000;
   const call = client.makeBidiStreamRequest(path, same, same, new Metadata(), { deadline });
   const ended = new Promise<StatusObject>((resolve) => call.on('status', resolve));
   call.on('error', () => {}); // the status says it, too
   call.on('data', () => {});
+  // A watch outlives the end of its requests, but not a truncated message.
+  if (takesStream) call.write(Buffer.from([0xff]));
   call.end();
   const { code, details } = await ended;
   return code !== grpcStatus.UNIMPLEMENTED || details === 'no request';
