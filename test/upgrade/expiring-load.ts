@@ -19,8 +19,8 @@ const LEASES = 30;
 /**
  * Leases and sessions under load: granted, renewed, revoked and expired.
  *
- * If several leases expire in one entry, the released build's order depends on when each member
- * last started. So only one lease expires at a time while such members run. `endMany` lifts that
+ * If several leases expire in one entry, their order at level 1 depends on when each member
+ * last started. So only one lease expires at a time at that level. `endMany` lifts that
  * limit, because from level 2 on all members use the same order.
  */
 export class ExpiringLoad {

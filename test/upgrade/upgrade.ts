@@ -1,9 +1,13 @@
+import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, describe, expect, inject, onTestFinished, test } from 'vitest';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { ProcessCluster } from '../../src/cli/cluster/index.ts';
+import { LEVEL_MAX } from '../../src/kv/index.ts';
 import { Prng } from '../../src/lib/index.ts';
+import { VERSION } from '../../src/server/version.ts';
 import { runCampaign } from '../kill/campaign.ts';
 import { SEED } from '../kill/scale.ts';
 import { sleep, type World } from '../kill/world.ts';
@@ -13,10 +17,11 @@ import { buildReleased, copyPresent } from './released-build.ts';
 import { StateComparison } from './state-comparison.ts';
 
 /*
- * Rolling upgrades from the released build, under the kill test's load: members of both builds in
+ * Rolling upgrades from one release, under the kill test's load: members of both builds in
  * one cluster give equal answers to equal entries, and nothing is lost or run twice.
  */
 
+const RELEASE = inject('release');
 /** How long a mix of builds is under load, seconds. */
 const SECONDS_PER_MIX = Number(process.env['SECONDS_PER_MIX'] ?? 60);
 /** Load on the present build alone, after the level rose. */
@@ -32,7 +37,7 @@ let builds: Builds;
 beforeAll(async () => {
   directory = mkdtempSync(join(tmpdir(), 'quorate-upgrade-'));
   const present = copyPresent(inject('quorateMain'), directory);
-  builds = { present, released: await buildReleased(directory) };
+  builds = { present, released: await buildReleased(RELEASE.commit, directory) };
 });
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
@@ -44,7 +49,7 @@ interface Plan {
   readonly phases: readonly { readonly old: readonly string[]; readonly seconds: number }[];
 }
 
-describe('a cluster of the released build and this one', () => {
+describe(`a cluster of release ${RELEASE.commit} and this build`, () => {
   test.each<[string, Plan]>([
     [
       'that begins with one old member',
@@ -81,48 +86,71 @@ describe('a cluster of the released build and this one', () => {
         clerks: 4,
         holders: 0,
         cycles: 1,
-        tell: (line) => process.stderr.write(`upgrade: ${line}\n`),
+        tell,
         strike: async (world) => {
           await underLoad(world, async (load) => {
             for (const { old, seconds } of phases) {
               await replaceOthers(world, mixed, old);
-              if (old.length === 0) {
-                await levelRises(world);
-                load.endMany();
-              }
+              const level = old.length === 0 ? LEVEL_MAX : RELEASE.level;
+              await reachLevel(world, level);
+              if (level >= 2) load.endMany();
               await torment(world, seconds);
               if (old.length > 0) world.failures.push(...(await earlyRises(world)));
             }
           });
         },
       });
-      process.stderr.write(`upgrade: ${report.acknowledged} answered; ${report.summary}\n`);
+      tell(`${report.acknowledged} answered; ${report.summary}`);
       expect(report.failures).toEqual([]);
       expect(report.acknowledged).toBeGreaterThan(10 * SECONDS_PER_MIX);
     },
   );
 });
 
-test('the dashboard shows released members, and names the mix of versions', async () => {
-  const folder = join(directory, 'dashboard');
-  const mixed = new MixedBuild(folder, builds);
-  for (const member of MEMBERS) mixed.use(member, member === 'm1' ? 'present' : 'released');
-  const command = [process.execPath, mixed.main, 'serve'];
-  const cluster = await ProcessCluster.start({ command, directory: folder });
-  onTestFinished(() => cluster.close());
-  const { body } = await fetch(`${cluster.endpoints[0]}/dashboard/api/Follow`, {
-    method: 'POST',
-    headers: { 'content-type': 'application/json' },
-    body: '{"type":"cluster"}',
+describe(`beside two members of release ${RELEASE.commit},`, { timeout: 120_000 }, () => {
+  let cluster: ProcessCluster;
+
+  beforeAll(async () => {
+    const folder = join(directory, 'versions');
+    const mixed = new MixedBuild(folder, builds);
+    for (const member of MEMBERS) mixed.use(member, member === 'm1' ? 'present' : 'released');
+    const command = [process.execPath, mixed.main, 'serve'];
+    cluster = await ProcessCluster.start({ command, directory: folder });
+    return () => cluster.close();
   });
-  const wanted = /(first release"[^}]*"memoryBytes":\d.*){2}Members run different versions/;
-  let lines = '';
-  for await (const part of body ?? []) {
-    lines += Buffer.from(part).toString();
-    if (wanted.test(lines)) break;
-  }
-  expect(lines).toMatch(wanted);
-}, 120_000);
+
+  test.each(['present', 'released'] as const)(
+    '`quorate status` of the %s build tells the builds apart',
+    async (build) => {
+      const status = [builds[build], 'status', '--endpoints', cluster.endpoints.join()];
+      const { stdout } = await promisify(execFile)(process.execPath, status);
+      const lines = [...stdout.matchAll(/ name=(\S+) .* version=(\S+)/g)];
+      expect(VERSION).not.toBe(RELEASE.version);
+      expect(lines.map(([, name, version]) => [name, version])).toEqual([
+        ['m1', VERSION],
+        ['m2', RELEASE.version],
+        ['m3', RELEASE.version],
+      ]);
+    },
+  );
+
+  test('the dashboard shows their figures, and names the mix of versions', async () => {
+    const { body } = await fetch(`${cluster.endpoints[0]}/dashboard/api/Follow`, {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: '{"type":"cluster"}',
+    });
+    const version = RELEASE.level === 1 ? `${RELEASE.version}, first release` : RELEASE.version;
+    const figures = `"version":"${version}"[^}]*"memoryBytes":\\d.*`;
+    const wanted = new RegExp(`(${figures}){2}Members run different versions`);
+    let lines = '';
+    for await (const part of body ?? []) {
+      lines += Buffer.from(part).toString();
+      if (wanted.test(lines)) break;
+    }
+    expect(lines).toMatch(wanted);
+  });
+});
 
 /** Runs while leases and sessions expire and all states are compared. */
 async function underLoad(world: World, run: (load: ExpiringLoad) => Promise<void>): Promise<void> {
@@ -136,8 +164,11 @@ async function underLoad(world: World, run: (load: ExpiringLoad) => Promise<void
     world.failures.push(...(await comparison.stop()));
   }
   const { granted, abandoned } = load;
-  const seen = `${comparison.compared} states compared, ${granted} leases, ${abandoned} sessions`;
-  process.stderr.write(`upgrade: ${seen}\n`);
+  tell(`${comparison.compared} states compared, ${granted} leases, ${abandoned} sessions`);
+}
+
+function tell(line: string): void {
+  process.stderr.write(`upgrade from ${RELEASE.commit}: ${line}\n`);
 }
 
 /** Upgrades the members not listed in `old` to the current build, one by one. */
@@ -180,21 +211,21 @@ async function chooseVictims({ prng, cluster }: World): Promise<string[]> {
   return [MEMBERS[prng.below(MEMBERS.length)] ?? 'm1'];
 }
 
-/** The level must stay at 1 while an old member runs. Old members report no level. */
+/** An old member holds the level at the highest that it knows. The first release reports none. */
 async function earlyRises({ cluster }: World): Promise<string[]> {
   const statuses = [...(await cluster.statuses())];
   return statuses
-    .filter(([, { level = 1 }]) => level > 1)
+    .filter(([, { level = 1 }]) => level > RELEASE.level)
     .map(([member, { level }]) => `${member} is at level ${level} beside an old member`);
 }
 
-/** The feature level rises automatically after the last old member is gone. */
-async function levelRises({ cluster }: World): Promise<void> {
+/** The feature level rises automatically, to the highest that all members know. */
+async function reachLevel({ cluster }: World, wanted: number): Promise<void> {
   const endMs = performance.now() + LEVEL_MS_MAX;
   for (;;) {
-    const levels = [...(await cluster.statuses()).values()].map(({ level }) => level);
-    if (levels.length === MEMBERS.length && levels.every((level) => level === 2)) return;
-    if (performance.now() > endMs) throw new Error(`levels after the upgrade: ${levels}`);
+    const levels = [...(await cluster.statuses()).values()].map(({ level = 1 }) => level);
+    if (levels.length === MEMBERS.length && levels.every((level) => level === wanted)) return;
+    if (performance.now() > endMs) throw new Error(`the levels are ${levels}, not ${wanted}`);
     await sleep(50);
   }
 }
