@@ -13,6 +13,8 @@ import { GrpcError, NO_ROOM } from './status.ts';
 const PREFIX_BYTES = 5;
 /** Initial buffer size for a partial message. It doubles as more arrives. */
 const ASSEMBLY_BYTES_MIN = 1024;
+/** Beyond this size, the buffer takes the whole message, which saves copies and garbage. */
+const DOUBLED_BYTES_MAX = 2 * 1024 * 1024;
 
 /** The call that a reader works for. */
 export interface MessageReceiver extends HeldBytes {
@@ -53,7 +55,7 @@ export class MessageReader {
 
   /**
    * The next complete message, or null if more bytes are needed. It is a view if one chunk holds
-   * it, otherwise a copy. A partial message uses at most twice the bytes received.
+   * it, otherwise a copy. Up to 1 MiB, a partial message uses at most twice the bytes received.
    * @throws GrpcError RESOURCE_EXHAUSTED as soon as a prefix exceeds the size limit. INTERNAL on a
    *   malformed prefix. The reader is unusable afterwards.
    */
@@ -119,7 +121,7 @@ export class MessageReader {
 
   #grow(wanted: number): void {
     const roomy = Math.max(wanted, this.#assembly.length * 2, ASSEMBLY_BYTES_MIN);
-    const length = Math.min(this.#length, roomy);
+    const length = roomy > DOUBLED_BYTES_MAX ? this.#length : Math.min(this.#length, roomy);
     if (!this.#receiver.hold(length - this.#assembly.length)) throw NO_ROOM;
     const larger = new Uint8Array(length);
     larger.set(this.#assembly.subarray(0, this.#assembledBytes));
