@@ -5,6 +5,7 @@
  *
  *   state-machine.ts   decodes, dispatches, keeps counters and position
  *   sessions.ts        seq checks, retained answers, expiry by log time
+ *   kept-answers.ts    the rows of those answers, and who may read them
  *   mvcc.ts, txn.ts    revisions, versions, history; compares and atomicity
  *   leases.ts          leases and their attached keys; expiry by log time
  *   lease-commands.ts  changes leases and their keys together

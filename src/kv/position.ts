@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter } from '../lib/index.ts';
-import { clusterOf, LEVEL_MAX, sessionIdsPassedOver, writeClusterRow } from './cluster.ts';
+import { clusterOf, sessionIdsPassedOver, writeClusterRow } from './cluster.ts';
 import { hashText, ROW_SET_HASH_BYTES, RowSetHash } from './row-hash.ts';
 import type { ChangeId } from './rows.ts';
 import type { TermStart } from './state-time.ts';
@@ -14,10 +14,13 @@ import {
 
 /**
  * Version of all row formats (docs/STATE.md), stored in the position row. A newer version is
- * refused. Versions 1 and 2 have the same rows. Version 2 marks a cluster at level 2, so that a
- * build without levels refuses the state.
+ * refused. Version 2 marks a cluster at level 2 or above, so that a build without levels refuses
+ * the state. The level in the cluster row keeps all later builds from rows that they do not know.
  */
 const FORMAT_VERSION_MAX = 2;
+
+/** First feature level at which a cluster has a life. */
+const LIVES_LEVEL = 2;
 
 /** An empty store has revision 1, as in etcd, so 0 can mean "never" in a compare. */
 export const FIRST_REVISION = 1;
@@ -85,7 +88,8 @@ export function configurationRow(conf: Uint8Array): StateRow {
 }
 
 /**
- * Replacement rows that start a new life of the cluster, at level 2.
+ * Replacement rows that start a new life of the cluster. The level is kept, or raised to 2, so that
+ * every build that can read the state makes the same rows.
  * - `life` is provisional. Every restore of the same snapshot for the same cluster passes the same
  *   id, and the first leader replaces it.
  * - `revisionBump` is added to the revision. All earlier revisions count as compacted.
@@ -112,7 +116,7 @@ export function provisionalLifeRows(
     else hash.replace(HASHED_TABLES.counters, key, { was, value });
     return { table: 'counters', key, value };
   };
-  const level = LEVEL_MAX;
+  const level = Math.max(clusterOf(get).level, LIVES_LEVEL);
   const cluster = { level, life: { id: life, previous: null, isProvisional: true } };
   const own = readCounters(get('counters', COUNTERS_KEY));
   const counters = revisionBump === null ? own : bumped(own, revisionBump);

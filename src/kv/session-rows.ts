@@ -17,7 +17,7 @@ export interface Session {
   answerBytes: number;
   /** Its key in `names`. */
   readonly nameKey: Uint8Array;
-  /** The user who opened it; null if access control was disabled then. */
+  /** The only user who may use it; null until a user opens or uses it under access control. */
   owner: string | null;
 }
 

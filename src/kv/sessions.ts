@@ -11,7 +11,10 @@ import {
 } from '../api/index.ts';
 import { assert, ByteWriter } from '../lib/index.ts';
 import { Deadlines } from './deadlines.ts';
+import type { UserRights } from './guard.ts';
+import { mayRead, OWNERS_LEVEL, readAnswerRow } from './kept-answers.ts';
 import type { KvLimits } from './limits.ts';
+import type { Rights } from './permissions.ts';
 import { answerKey, sessionKey } from './rows.ts';
 import {
   isAnonymous,
@@ -41,6 +44,10 @@ export type Admission =
  * acknowledges it. A command refused here does not use up its seq, and only its acknowledgement may
  * take effect. This extends Ongaro's Raft thesis §6.3 with named sessions and many commands in
  * flight.
+ *
+ * A session belongs to one user. One that was opened without access control goes to the first user
+ * whose command it admits, because nothing tells who opened it. `rights` null means that nobody has
+ * to log in.
  *
  * The rows are the state. The deadline heap and a cache of active sessions are derived from them.
  * With the cache, a batch reads and writes each session row once.
@@ -119,27 +126,30 @@ export class Sessions {
    * @throws KvError SESSION_FENCED for the nonce of a replaced incarnation, SESSIONS_FULL;
    * PERMISSION_DENIED for the session of another user.
    */
-  open(command: OpenSession, user: string | null = null): OpenSessionResult {
+  open(command: OpenSession, rights: UserRights | null, level: number): OpenSessionResult {
+    const user = rights?.user ?? null;
     const nameKey = nameKeyOf(command.name, command.nonce);
     const known = this.#findByName(nameKey);
-    if (known === null) return this.#describe(this.#create(nameKey, command, user));
+    if (known === null) return this.#describe(this.#create(nameKey, command, user), null);
     const { session, nonces } = known;
-    checkOwner(session, user);
+    checkOwner(session, rights);
     if (!isAnonymous(nameKey)) {
       const position = positionOf(nonces, command.nonce);
       if (position > 0) throw fenced(session);
       if (position < 0) this.#replaceIncarnation(session, nonces, command);
+      // The new client may log in as another user later.
+      if (position < 0 && level >= OWNERS_LEVEL) session.owner = user;
     }
     // Only after the last refusal, or the cache would differ from the row.
     session.owner ??= user;
     this.#touch(session);
-    return this.#describe(session);
+    return this.#describe(session, level < OWNERS_LEVEL ? null : rights);
   }
 
   /** @throws KvError SESSION_FENCED, SESSION_EXPIRED, SESSION_UNKNOWN, PERMISSION_DENIED. */
-  close(command: CloseSession, user: string | null = null): void {
+  close(command: CloseSession, rights: UserRights | null): void {
     const session = this.#find(command.sessionId);
-    checkOwner(session, user);
+    checkOwner(session, rights);
     this.#checkIncarnation(session, command.incarnation);
     this.#remove(session);
   }
@@ -202,9 +212,10 @@ export class Sessions {
     return Math.min(Math.max(ttlMs, this.#limits.sessionTtlMsMin), this.#limits.sessionTtlMsMax);
   }
 
-  #describe(session: Session): OpenSessionResult {
+  /** `rights` decide whether the last answer is included. */
+  #describe(session: Session, rights: Rights | null): OpenSessionResult {
     const { id, incarnation, lastSeq, ttlMs } = session;
-    const lastAnswer = lastSeq > session.ackedSeq ? this.#answer(id, lastSeq) : null;
+    const lastAnswer = lastSeq > session.ackedSeq ? this.#answer(id, lastSeq, rights) : null;
     const resumed = incarnation > 1;
     return { type: 'openSession', sessionId: id, incarnation, resumed, lastSeq, lastAnswer, ttlMs };
   }
@@ -232,9 +243,9 @@ export class Sessions {
    *   SESSION_WINDOW_FULL, INVALID_ARGUMENT for an impossible reference, PERMISSION_DENIED for the
    *   session of another user.
    */
-  admit(ref: SessionRef, user: string | null = null): Admission {
+  admit(ref: SessionRef, rights: UserRights | null, level: number): Admission {
     const session = this.#find(ref.sessionId);
-    checkOwner(session, user);
+    checkOwner(session, rights);
     this.#checkIncarnation(session, ref.incarnation);
     if (ref.seq === 0 || ref.ackedSeq >= ref.seq) {
       throw new KvError('INVALID_ARGUMENT', 'seq counts from 1, ackedSeq is below seq');
@@ -246,16 +257,23 @@ export class Sessions {
     if (ref.seq <= session.ackedSeq) {
       throw new KvError('SESSION_STALE', `answer ${ref.seq} was acknowledged and dropped`);
     }
+    if (session.owner === null && rights !== null && level >= OWNERS_LEVEL) {
+      session.owner = rights.user;
+      this.#changed.add(session);
+    }
     this.#dropAnswers(session, ref.ackedSeq);
     if (ref.seq === expected) {
       this.#checkWindow(session);
       return { type: 'execute', session };
     }
     this.#touch(session);
-    return { type: 'answered', answer: this.#answer(session.id, ref.seq) };
+    const answer = this.#answer(session.id, ref.seq, level < OWNERS_LEVEL ? null : rights);
+    // PERMISSION_DENIED would tell the client that its command was not applied.
+    if (answer === null) throw withheld('SESSION_STALE', ref.seq);
+    return { type: 'answered', answer };
   }
 
-  /** Keeps the answer of the command just executed; its seq is used up. */
+  /** Keeps the `answerRow` of the command just executed; its seq is used up. */
   record(session: Session, answer: Uint8Array): void {
     session.lastSeq++;
     session.answerBytes += answer.length;
@@ -268,12 +286,14 @@ export class Sessions {
    * because the command may still be in flight.
    * @throws KvError SESSION_UNKNOWN, SESSION_EXPIRED, PERMISSION_DENIED.
    */
-  resolve({ sessionId, seq }: Resolve, user: string | null = null): ResolveResult {
+  resolve({ sessionId, seq }: Resolve, rights: UserRights | null): ResolveResult {
     const session = this.#find(sessionId);
-    checkOwner(session, user);
+    checkOwner(session, rights);
     if (seq > session.lastSeq) return { type: 'resolve', state: 'notExecuted', answer: null };
     if (seq <= session.ackedSeq) return { type: 'resolve', state: 'acknowledged', answer: null };
-    return { type: 'resolve', state: 'executed', answer: this.#answer(sessionId, seq) };
+    const answer = this.#answer(sessionId, seq, rights);
+    if (answer === null) throw withheld('PERMISSION_DENIED', seq);
+    return { type: 'resolve', state: 'executed', answer };
   }
 
   /** @throws KvError when this incarnation is not the current one. */
@@ -309,10 +329,12 @@ export class Sessions {
     return ackedSeq - first + 1;
   }
 
-  #answer(sessionId: number, seq: number): Uint8Array {
-    const answer = this.#tables.get('answers', answerKey(sessionId, seq));
-    assert(answer !== null, 'answer not acknowledged and not kept', { sessionId, seq });
-    return answer.slice();
+  /** The only way to a kept answer. Null if it reveals keys that the rights do not cover. */
+  #answer(sessionId: number, seq: number, rights: Rights | null): Uint8Array | null {
+    const row = this.#tables.get('answers', answerKey(sessionId, seq));
+    assert(row !== null, 'answer not acknowledged and not kept', { sessionId, seq });
+    const kept = readAnswerRow(row);
+    return mayRead(rights, kept) ? kept.answer.slice() : null;
   }
 
   // ── rows and cache ───────────────────────────────────────────────────────────────────────────
@@ -357,10 +379,13 @@ export class Sessions {
   }
 }
 
-/** `user` null: nobody has to log in, and every session may be used. */
-function checkOwner({ id, owner }: Session, user: string | null): void {
-  if (user === null || owner === null || owner === user) return;
+function checkOwner({ id, owner }: Session, rights: UserRights | null): void {
+  if (rights === null || owner === null || owner === rights.user) return;
   throw new KvError('PERMISSION_DENIED', `session ${id} belongs to another user`);
+}
+
+function withheld(code: ErrorCode, seq: number): KvError {
+  return new KvError(code, `command ${seq} ran, but you may not read the keys of its answer`);
 }
 
 function deadlineOf(session: Session): number {

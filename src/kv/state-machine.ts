@@ -42,6 +42,7 @@ import {
 } from './cluster.ts';
 import { Compaction } from './compaction.ts';
 import { Guard, type Sender, type UserRights } from './guard.ts';
+import { answerRow } from './kept-answers.ts';
 import { changeLease, endLease, type LeaseParts } from './lease-commands.ts';
 import { Leases } from './leases.ts';
 import { KV_LIMITS, type KvLimits } from './limits.ts';
@@ -293,7 +294,7 @@ export class KvStateMachine {
       case 'txn':
         return executeTxn(this.#mvcc, query);
       case 'resolve':
-        return this.#sessions.resolve(query, rights?.user ?? null);
+        return this.#sessions.resolve(query, rights);
       case 'leaseTimeToLive': {
         const times = this.#leases.timeToLive(query.lease, nowMs);
         const keys = query.keys ? this.#mvcc.attachedKeys(query.lease) : [];
@@ -301,10 +302,8 @@ export class KvStateMachine {
       }
       case 'leases':
         return { type: 'leases', revision, leases: this.#leases.list() };
-      case 'changes': {
-        const page = this.changes(changesRequestOf(query, revision));
-        return changesResultOf(query, page, revision);
-      }
+      case 'changes':
+        return changesResultOf(query, this.changes(changesRequestOf(query, revision)), revision);
       default:
         return unreachable(query);
     }
@@ -316,10 +315,9 @@ export class KvStateMachine {
     if (isClusterCommand(bytes)) return encodeAnswer(this.#applyClusterCommand(bytes));
     if (isMemberCommand(bytes)) return encodeAnswer(this.#applyMemberCommand(bytes));
     const call = this.level >= AUTH_LEVEL && isCall(bytes) ? decodedCall(bytes) : null;
-    const sender = call === null ? undefined : call.caller;
     // Access errors take precedence over all other checks.
     try {
-      return this.#applyFrom(sender, bytes, call?.commandAt ?? 0);
+      return this.#applyFrom(call?.caller, bytes, call?.commandAt ?? 0);
     } catch (cause) {
       return encodeAnswer(errorOf(cause));
     }
@@ -385,9 +383,8 @@ export class KvStateMachine {
     rights: UserRights | null,
   ): Answer {
     refuse(validateCommand(command));
-    const user = rights?.user ?? null;
-    if (command.type === 'openSession') return this.#sessions.open(command, user);
-    this.#sessions.close(command, user);
+    if (command.type === 'openSession') return this.#sessions.open(command, rights, this.level);
+    this.#sessions.close(command, rights);
     return { type: 'closeSession' };
   }
 
@@ -396,10 +393,12 @@ export class KvStateMachine {
    * @throws KvError if the session rejects the command, which then uses up no seq.
    */
   #applyInSession(ref: SessionRef, operation: Operation, rights: UserRights | null): Uint8Array {
-    const admission = this.#sessions.admit(ref, rights?.user ?? null);
+    const admission = this.#sessions.admit(ref, rights, this.level);
     if (admission.type === 'answered') return admission.answer;
-    const answer = encodeAnswer(this.#execute(operation, rights));
-    this.#sessions.record(admission.session, answer);
+    const result = this.#execute(operation, rights);
+    const answer = encodeAnswer(result);
+    const row = result.type === 'error' ? answer : answerRow(operation, answer, this.level);
+    this.#sessions.record(admission.session, row);
     return answer;
   }
 

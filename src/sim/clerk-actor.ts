@@ -1,6 +1,7 @@
 import type { KvOperation } from '../checker/index.ts';
 import { type Clerk, createClerk, KvError, type Resolution, type Step } from '../client/index.ts';
 import { InvariantViolation, utf8Bytes } from '../lib/index.ts';
+import { isWithheld } from './access/judge.ts';
 import { judgeDelete, judgeWrite } from './answer-judge.ts';
 import type { ClientNetwork } from './client-network.ts';
 import type { CallEnd, Ending, History } from './history.ts';
@@ -201,7 +202,7 @@ export class ClerkActor {
       return;
     }
     world.trace(process.name, `${error.code}: ${error.message}`);
-    if (error.code === 'SESSION_STALE') {
+    if (error.code === 'SESSION_STALE' && !isWithheld(error)) {
       const what = `${process.name}: ${error.message}`;
       return world.stop(new Violation('an answer is kept until it has arrived', what));
     }

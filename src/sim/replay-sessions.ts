@@ -1,11 +1,14 @@
 import type { CloseSession, OpenSession, SessionRef } from '../api/index.ts';
 import { bytesKey } from '../lib/index.ts';
+import type { Need } from './access/rights.ts';
 
 /** Shortest and longest idle life of a session, milliseconds of log time (docs/SESSIONS.md). */
 const TTL_MS_MIN = 1_000;
 const TTL_MS_MAX = 31 * 24 * 60 * 60 * 1_000;
 /** Nonces that a named session remembers besides its newest. */
 const OLD_NONCES_MAX = 16;
+/** From this feature level on, a session goes to its first user, and answers may be withheld. */
+const OWNERS_LEVEL = 3;
 
 interface Session {
   readonly name: string;
@@ -16,10 +19,12 @@ interface Session {
   ttlMs: number;
   /** The nonces of its incarnations, newest first. Empty for an anonymous session. */
   nonces: string[];
-  /** The user who opened it; null: nobody had to log in, and everybody may use it. */
+  /** Null: no user has claimed it, and everybody may use it. */
   owner: string | null;
   /** Seqs used up by denied commands. */
   readonly denied: Set<number>;
+  /** The rights that it takes to read an answer again, by seq. Absent: none. */
+  readonly needs: Map<number, readonly Need[]>;
 }
 
 /**
@@ -38,6 +43,16 @@ export class ReplaySessions {
   readonly #names = new Map<string, number>();
   #nextId = 1;
   #timeMs = 0;
+  readonly #cluster: { readonly level: number };
+
+  constructor(cluster: { readonly level: number }) {
+    this.#cluster = cluster;
+  }
+
+  /** Whether the rules of `OWNERS_LEVEL` are in force. */
+  get #guardsAnswers(): boolean {
+    return this.#cluster.level >= OWNERS_LEVEL;
+  }
 
   /** Advances session time, which never goes back. */
   advanceTo(timeMs: number): void {
@@ -60,7 +75,6 @@ export class ReplaySessions {
       return true;
     }
     if (!isOf(session, user)) return false;
-    session.owner ??= user;
     if (name.length > 0) {
       const position = session.nonces.indexOf(nonceText);
       if (position > 0) return true;
@@ -68,8 +82,10 @@ export class ReplaySessions {
         session.nonces = [nonceText, ...session.nonces.slice(0, OLD_NONCES_MAX)];
         session.incarnation++;
         session.ttlMs = lifeMs;
+        if (this.#guardsAnswers) session.owner = user;
       }
     }
+    session.owner ??= user;
     session.activityMs = this.#timeMs;
     return true;
   }
@@ -95,6 +111,7 @@ export class ReplaySessions {
     if (!isOf(session, user)) return 'denied';
     if (incarnation !== session.incarnation) return 'refused';
     if (seq <= session.ackedSeq || seq > session.lastSeq + 1) return 'refused';
+    if (this.#guardsAnswers) session.owner ??= user;
     session.ackedSeq = Math.max(session.ackedSeq, ackedSeq);
     session.activityMs = this.#timeMs;
     if (seq <= session.lastSeq) return session.denied.has(seq) ? 'denied' : 'answered';
@@ -105,6 +122,16 @@ export class ReplaySessions {
   /** Marks the command just admitted as denied, so retries are denied too. */
   deny({ sessionId, seq }: SessionRef): void {
     this.#sessions.get(sessionId)?.denied.add(seq);
+  }
+
+  /** Notes what the answer to the command just admitted reveals. */
+  keep({ sessionId, seq }: SessionRef, needs: readonly Need[]): void {
+    if (needs.length > 0) this.#sessions.get(sessionId)?.needs.set(seq, needs);
+  }
+
+  /** The rights that a retry needs to get the kept answer. */
+  needsOf({ sessionId, seq }: SessionRef): readonly Need[] {
+    return (this.#guardsAnswers ? this.#sessions.get(sessionId)?.needs.get(seq) : null) ?? [];
   }
 
   #create(
@@ -123,6 +150,7 @@ export class ReplaySessions {
       nonces: [nonceText],
       owner,
       denied: new Set(),
+      needs: new Map(),
     });
   }
 

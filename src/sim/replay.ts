@@ -16,9 +16,9 @@ import {
 import { bytesKey } from '../lib/index.ts';
 import type { Entry } from '../raft/index.ts';
 import { decodeBatch } from '../replica/index.ts';
-import { needsOf } from './access/needs.ts';
+import { needsOf, readingKey, readsOf } from './access/needs.ts';
 import { ReplayAccess } from './access/replay-access.ts';
-import { type Denial, denialOf, mayDo, ownerOf } from './access/rights.ts';
+import { type Denial, denialOf, mayDo, type Need, ownerOf } from './access/rights.ts';
 import { ReplayCluster } from './replay-cluster.ts';
 import { type LeaseEnd, ReplayLeases } from './replay-leases.ts';
 import { ReplaySessions } from './replay-sessions.ts';
@@ -26,8 +26,11 @@ import { ReplayTime } from './replay-time.ts';
 
 const NOTHING = new Uint8Array(0);
 
-/** The reason why a command was denied or an auth change was refused. Otherwise null. */
-export type Verdict = Denial | AuthRefusal | null;
+/**
+ * The reason why a command was denied or an auth change was refused. `withheld`: a retry does not
+ * get its kept answer. Otherwise null.
+ */
+export type Verdict = Denial | AuthRefusal | 'withheld' | null;
 
 /** The sender of a command, and its term. */
 interface Context {
@@ -65,7 +68,7 @@ export interface ReplayCondition {
 export class Replay {
   readonly #cluster = new ReplayCluster();
   readonly #time = new ReplayTime();
-  readonly #sessions = new ReplaySessions();
+  readonly #sessions = new ReplaySessions(this.#cluster);
   readonly #leases = new ReplayLeases();
   /** Users, roles, and what they may do. */
   readonly access = new ReplayAccess();
@@ -81,6 +84,8 @@ export class Replay {
   #compactRevision = 0;
   /** The changes of the current command. */
   #changes: ReplayChange[] = [];
+  /** The rights to read what its answer reveals. */
+  #revealed: Need[] = [];
 
   /** The newest one. */
   get revision(): number {
@@ -179,10 +184,15 @@ export class Replay {
     if (session !== null) {
       const admission = this.#sessions.admit(session, user);
       if (admission === 'denied') return 'PERMISSION_DENIED';
-      if (admission !== 'executes') return null;
+      if (admission === 'refused') return null;
+      if (admission === 'answered') {
+        return mayDo(this.access.now, user, this.#sessions.needsOf(session)) ? null : 'withheld';
+      }
     }
     if (this.#isAllowed(operation, user)) {
+      this.#revealed = [];
       this.#change(operation, context);
+      if (session !== null) this.#sessions.keep(session, this.#revealed);
       return null;
     }
     if (session !== null) this.#sessions.deny(session);
@@ -225,14 +235,16 @@ export class Replay {
     switch (operation.type) {
       case 'put':
         if (this.#isRefused(operation)) return;
-        this.#put(operation.key, operation.value);
+        this.#revealIf(operation.prevKv, () => this.#put(operation.key, operation.value));
         return this.#leases.attach(bytesKey(operation.key), operation.lease ?? null);
       case 'append': {
         const before = this.#keys.get(bytesKey(operation.key))?.value ?? NOTHING;
         return this.#put(operation.key, Buffer.concat([before, operation.value]));
       }
-      case 'delete':
-        return this.#delete(bytesKey(operation.range.from), operation.range.to);
+      case 'delete': {
+        const { prevKv, range } = operation;
+        return this.#revealIf(prevKv, () => this.#delete(bytesKey(range.from), range.to));
+      }
       case 'txn':
         return this.#executeTxn(operation);
       case 'compact':
@@ -245,8 +257,18 @@ export class Replay {
     }
   }
 
+  /** Makes a change. With `prevKv`, the answer holds the values that it replaces. */
+  #revealIf(prevKv: boolean, change: () => void): void {
+    const first = this.#changes.length;
+    change();
+    for (const { key, before } of prevKv ? this.#changes.slice(first) : []) {
+      if (before !== null) this.#revealed.push(readingKey(key));
+    }
+  }
+
   /** All steps or none. */
-  #executeTxn({ compares, success, failure }: Txn): void {
+  #executeTxn(txn: Txn): void {
+    const { compares, success, failure } = txn;
     const holds = compares.every((compare) => this.#holds(compare));
     const steps = holds ? success : failure;
     if (steps.some((step) => step.type === 'put' && this.#isRefused(step))) return;
@@ -255,6 +277,7 @@ export class Replay {
       for (const watch of this.conditionWatchers) watch(condition);
     }
     for (const step of steps) this.#execute(step);
+    this.#revealed = this.#revealed.concat(readsOf(txn));
   }
 
   #holds({ range, relation, operand }: Compare): boolean {

@@ -63,8 +63,8 @@ class Scene {
 
 let scene: Scene;
 
-const RAISE = hex(encodeClusterCommand({ level: 2, life: null, isProvisional: false }));
-const GIVE_LIFE = '000200';
+const RAISE = hex(encodeClusterCommand({ level: 3, life: null, isProvisional: false }));
+const GIVE_LIFE = '000300';
 
 test('the level rises when all members know it; the life comes when all have it', () => {
   scene = new Scene();
@@ -72,17 +72,27 @@ test('the level rises when all members know it; the life comes when all have it'
   expect(scene.next()).toEqual([]);
   scene.meet(3n, BLANK);
   expect(scene.next()).toEqual([RAISE]);
-  scene.apply({ level: 2, life: null });
+  scene.apply({ level: 3, life: null });
   const voters = [1n, 2n, 3n];
-  expect(scene.told).toEqual([{ ...lineageOf({ level: 2, life: null }, false), voters }]);
-  scene.meet(2n, { level: 2, life: null });
+  expect(scene.told).toEqual([{ ...lineageOf({ level: 3, life: null }, false), voters }]);
+  scene.meet(2n, { level: 3, life: null });
   expect(scene.next()).toEqual([]);
-  scene.meet(3n, { level: 2, life: null });
+  scene.meet(3n, { level: 3, life: null });
   expect(scene.next()).toEqual([GIVE_LIFE]);
   expect(scene.proposed[0]).toHaveLength(6 + 32);
-  scene.apply({ level: 2, life: LIFE });
+  scene.apply({ level: 3, life: LIFE });
   expect(scene.told.at(-1)?.life).toEqual(LIFE);
   expect([scene.next(), scene.founding.awaited]).toEqual([[], []]);
+});
+
+test('a cluster stays at level 2 until its last member of that build is upgraded', () => {
+  const cluster = { level: 2, life: LIFE };
+  scene = new Scene(cluster);
+  scene.meet(2n, cluster);
+  scene.peers.set(3n, { ...lineageOf(cluster, false), levelMax: 2 });
+  expect(scene.next()).toEqual([]);
+  scene.meet(3n, cluster);
+  expect(scene.next()).toEqual([RAISE]);
 });
 
 test('nothing rises beside a member of the first builds; the status says why', () => {

@@ -18,6 +18,8 @@ import type { WalRecovery } from '../../wal/index.ts';
  *                    ── all voters have reached it ──► level 2, life
  *   level 2, provisional life of a restored snapshot ── at once ──► level 2, life
  *
+ * A level rises to the highest that all members know, also after the life was given.
+ *
  * The first step is a step of its own, so that a member without a life and with data is known to
  * belong to the cluster: it has reached level 2.
  */

@@ -186,7 +186,13 @@ export function verdictIn(answer: Uint8Array): Verdict {
   if (isAuthCommand(answer)) return decodeAuthReply(answer)?.refusal ?? null;
   const decoded = decodeAnswer(answer);
   if (decoded.type !== 'error') return null;
+  if (isWithheld(decoded)) return 'withheld';
   return DENIALS.find((denial) => denial === decoded.code) ?? null;
+}
+
+/** True if a retry was refused its kept answer for lack of rights. */
+export function isWithheld(error: { readonly code: ErrorCode; readonly message: string }): boolean {
+  return error.code === 'SESSION_STALE' && error.message.includes('may not read');
 }
 
 function isUndecided(answer: Uint8Array): boolean {

@@ -60,6 +60,20 @@ function needsOfTxn({ compares, success, failure }: Txn, keysOf: KeysOfLease): N
   ];
 }
 
+/** The right to read one key. */
+export function readingKey(key: string): Need {
+  return { access: 'read', from: key, to: `${key}\0` };
+}
+
+/** The rights for all comparisons and reads of a transaction, in both branches. */
+export function readsOf({ compares, success, failure }: Txn): Need[] {
+  const ofSteps = [...success, ...failure].flatMap((step) => {
+    if (step.type === 'txn') return readsOf(step);
+    return step.type === 'range' ? [reading(step.range)] : [];
+  });
+  return [...compares.map(({ range }) => reading(range)), ...ofSteps];
+}
+
 function writingAll(keys: Iterable<string>): Need[] {
   return [...keys].map((key) => ({ access: 'write', from: key, to: `${key}\0` }));
 }

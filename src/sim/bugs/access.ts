@@ -45,12 +45,17 @@ export const ACCESS_BUGS: readonly Bug[] = [
   }),
   bug('whoever repeats a seq gets the answer of another user', {
     file: 'kv/sessions.js',
-    find: `admit(ref, user = null) {
+    find: `admit(ref, rights, level) {
         const session = this.#find(ref.sessionId);
-        checkOwner(session, user);`,
-    put: `admit(ref, user = null) {
+        checkOwner(session, rights);`,
+    put: `admit(ref, rights, level) {
         const session = this.#find(ref.sessionId);
-        if (ref.seq > session.lastSeq) checkOwner(session, user);`,
+        if (ref.seq > session.lastSeq) checkOwner(session, rights);`,
+  }),
+  bug('a kept answer goes to a user who may not read it', {
+    file: 'kv/sessions.js',
+    find: 'mayRead(rights, kept) ?',
+    put: 'true ?',
   }),
   bug('a user who is added again keeps the old proof', {
     file: 'kv/auth.js',
@@ -59,11 +64,8 @@ export const ACCESS_BUGS: readonly Bug[] = [
   }),
   bug('what a user may not do leaves its seq free', {
     file: 'kv/state-machine.js',
-    find: `const answer = encodeAnswer(this.#execute(operation, rights));
-        this.#sessions.record(`,
-    put: `const result = this.#execute(operation, rights);
-        const answer = encodeAnswer(result);
-        if (result.code !== 'PERMISSION_DENIED') this.#sessions.record(`,
+    find: 'this.#sessions.record(admission.session, row);',
+    put: `if (result.code !== 'PERMISSION_DENIED') this.#sessions.record(admission.session, row);`,
   }),
   bug('a proof is good again after access control was off', {
     file: 'kv/auth.js',

@@ -1,0 +1,105 @@
+import {
+  type Answer,
+  decodeAnswer,
+  type KeyRange,
+  type KeyValue,
+  keyRange,
+  movedRange,
+  type Operation,
+  rangeEndOf,
+  singleKey,
+  type Txn,
+} from '../api/index.ts';
+import { ByteReader, ByteWriter } from '../lib/index.ts';
+import { isAllowed, isKeyAllowed, type Rights } from './permissions.ts';
+
+/*
+ * The rows of `answers`. A kept answer goes only to a user who may read what it reveals, because
+ * rights and owners change after a command ran. An answer names the keys of its values. It does not
+ * name those of a comparison, a count or a sum, so the row of a transaction lists them.
+ *
+ *   answer
+ *   00, count, (key, range end) *, answer      a transaction that read these ranges
+ */
+
+/** First feature level that stores the ranges, and gives a session to its first user. */
+export const OWNERS_LEVEL = 3;
+
+/** No protobuf message begins with this byte: a field has a number above 0. */
+const HAS_RANGES = 0;
+
+/** A row of `answers`. Its bytes are views of the row. */
+export interface KeptAnswer {
+  readonly answer: Uint8Array;
+  readonly ranges: readonly KeyRange[];
+}
+
+/** The row for the encoded answer to an operation that was not refused. */
+export function answerRow(operation: Operation, answer: Uint8Array, level: number): Uint8Array {
+  if (operation.type !== 'txn' || level < OWNERS_LEVEL) return answer;
+  const ranges = rangesReadBy(operation);
+  if (ranges.length === 0) return answer;
+  const writer = new ByteWriter();
+  writer.u8(HAS_RANGES);
+  writer.varint(ranges.length);
+  for (const range of ranges) {
+    writer.bytes(range.from);
+    writer.bytes(rangeEndOf(range));
+  }
+  writer.raw(answer);
+  return writer.view();
+}
+
+export function readAnswerRow(row: Uint8Array): KeptAnswer {
+  if (row[0] !== HAS_RANGES) return { answer: row, ranges: [] };
+  const reader = new ByteReader(row);
+  reader.u8();
+  const readRange = (): KeyRange => keyRange(reader.bytes(), reader.bytes());
+  const ranges = Array.from({ length: reader.count(2) }, readRange);
+  return { answer: reader.raw(reader.remaining), ranges };
+}
+
+/** `rights` null: everything is allowed. */
+export function mayRead(rights: Rights | null, { answer, ranges }: KeptAnswer): boolean {
+  if (rights === null || rights.isRoot) return true;
+  return (
+    ranges.every((range) => isAllowed(rights, 'read', range)) &&
+    valuesIn(decodeAnswer(answer)).every(({ key }) => isKeyAllowed(rights, 'read', key))
+  );
+}
+
+/** Covers both branches, as the check before the transaction does. */
+function rangesReadBy({ compares, success, failure }: Txn): KeyRange[] {
+  const ofSteps = [...success, ...failure].flatMap((step): KeyRange[] => {
+    switch (step.type) {
+      case 'range':
+        return [step.range];
+      case 'increment':
+        return [singleKey(step.key)];
+      case 'move':
+        return [step.range, movedRange(step)];
+      case 'txn':
+        return rangesReadBy(step);
+      default:
+        step.type satisfies 'put' | 'append' | 'delete';
+        return [];
+    }
+  });
+  return [...compares.map(({ range }) => range), ...ofSteps];
+}
+
+function valuesIn(answer: Answer): readonly KeyValue[] {
+  switch (answer.type) {
+    case 'put':
+      return answer.prevKv === null ? [] : [answer.prevKv];
+    case 'delete':
+      return answer.prevKvs;
+    case 'range':
+    case 'move':
+      return answer.kvs;
+    case 'txn':
+      return answer.results.flatMap(valuesIn);
+    default:
+      return [];
+  }
+}
