@@ -261,6 +261,8 @@ describe('a token', () => {
     kv.index = 100;
     expect([add(1), add(2), add(2), add(3)]).toEqual([null, null, null, 'tooManyTokens']);
     kv.timeMs += 61_000;
+    // A restarted member counts its tokens during this login, and must get the same number.
+    kv.restart();
     expect([add(3), add(4), add(5)]).toEqual([null, null, 'tooManyTokens']);
   });
 });

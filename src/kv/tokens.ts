@@ -80,8 +80,9 @@ export class Tokens {
       if (ended.length === REMOVED_AT_ONCE_MAX) break;
     }
     for (const hash of ended) {
-      this.#remove(hash, this.#load(hash) as Token);
+      // Count first, because the first count reads the rows.
       this.#count = this.#counted() - 1;
+      this.#remove(hash, this.#load(hash) as Token);
     }
   }
 
