@@ -44,6 +44,11 @@ const ROOT_USER = 'root';
 
 type CommandOf<T extends AuthCommand['type']> = AuthCommand & { readonly type: T };
 
+/** A user's combined rights, which are costly to compute for many roles. */
+interface KnownUser extends Pick<User, 'roles' | 'since'> {
+  readonly rights: UserRights;
+}
+
 export interface AuthParts {
   readonly tables: Tables;
   readonly limits: KvLimits;
@@ -58,8 +63,8 @@ export class Auth {
   readonly #quotas: Quotas;
   readonly #tokens: Tokens;
   #state: AuthState;
-  /** Cached rights by user name, since the last change. */
-  readonly #rights = new Map<string, { rights: UserRights; since: number }>();
+  /** By user name. A change of the user, or of one of its roles, removes the entry. */
+  readonly #rights = new Map<string, KnownUser>();
   /** Row counts; null until the first insert needs them. */
   readonly #counts: Record<NamePrefix, number | null> = {
     [USER_PREFIX]: null,
@@ -103,11 +108,12 @@ export class Auth {
     return known.rights;
   }
 
-  #readRights(name: string): { rights: UserRights; since: number } | null {
+  #readRights(name: string): KnownUser | null {
     const user = this.user(name);
     if (user === null) return null;
-    const roles = user.roles.map((role) => this.#role(role)).filter((role) => role !== null);
-    const known = { rights: { ...rightsOf(user.roles, roles), user: name }, since: user.since };
+    const { roles: names, since } = user;
+    const roles = names.flatMap((role) => this.#role(role) ?? []);
+    const known = { rights: { ...rightsOf(names, roles), user: name }, roles: names, since };
     this.#rights.set(name, known);
     return known;
   }
@@ -168,7 +174,6 @@ export class Auth {
   #saveState(state: AuthState): void {
     const was = this.#tables.get('counters', AUTH_KEY);
     this.#state = state;
-    this.#rights.clear();
     this.#tables.put('counters', AUTH_KEY, encodeAuthRow(state), was);
   }
 
@@ -330,6 +335,7 @@ export class Auth {
     if (isTooLarge && row.length > (was?.length ?? 0)) return 'tooManyGrants';
     if (was === null) this.#counts[prefix] = this.#count(prefix) + 1;
     this.#tables.put('counters', key, row, was);
+    this.#forgetRights(prefix, name);
     return 'changed';
   }
 
@@ -339,7 +345,15 @@ export class Auth {
     if (was === null) return false;
     this.#counts[prefix] = this.#count(prefix) - 1;
     this.#tables.remove('counters', key, was);
+    this.#forgetRights(prefix, name);
     return true;
+  }
+
+  #forgetRights(prefix: NamePrefix, name: string): void {
+    if (prefix === USER_PREFIX) return void this.#rights.delete(name);
+    for (const [user, { roles }] of this.#rights) {
+      if (roles.includes(name)) this.#rights.delete(user);
+    }
   }
 
   #count(prefix: NamePrefix): number {

@@ -10,10 +10,10 @@ import {
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
-import { EMPTY_BYTES, unreachable } from '../lib/index.ts';
+import { unreachable } from '../lib/index.ts';
 import type { Auth } from './auth.ts';
 import type { Leases } from './leases.ts';
-import { allowedAround, isAllowed, isKeyAllowed, type Rights } from './permissions.ts';
+import { isAllowed, isKeyAllowed, type Rights } from './permissions.ts';
 
 /** The cluster itself, which may do everything: auto-compaction. */
 export const THE_CLUSTER = null;
@@ -33,6 +33,8 @@ export interface UserRights extends Rights {
 export class Guard {
   readonly #auth: Auth;
   readonly #leases: Leases;
+  /** Auth revision of the last check of a lease; null before the first. */
+  #checkedRevision: number | null = null;
 
   constructor(auth: Auth, leases: Leases) {
     this.#auth = auth;
@@ -80,8 +82,7 @@ export class Guard {
         if (query.keys) this.#demandAttached(rights, 'read', query.lease);
         return;
       case 'leases':
-        for (const lease of this.#leases.list()) this.#demandAttached(rights, 'read', lease);
-        return;
+        return this.#demandAttached(rights, 'read', null);
       case 'resolve':
         return;
       default:
@@ -154,16 +155,14 @@ export class Guard {
     }
   }
 
-  /** Checks all keys attached to a lease. Skips ahead over keys that one permission covers. */
-  #demandAttached(rights: Rights, access: 'read' | 'write', lease: bigint): void {
-    let from: Uint8Array | null = EMPTY_BYTES;
-    while (from !== null) {
-      const key = this.#leases.nextKeyOf(lease, from);
-      if (key === null) return;
-      const allowed = allowedAround(rights, access, key);
-      if (allowed === null) throw denied();
-      from = allowed.to;
-    }
+  /** Checks all keys attached to a lease. `lease` null: to any lease. */
+  #demandAttached(rights: Rights, access: 'read' | 'write', lease: bigint | null): void {
+    const { checks } = this.#leases;
+    const { revision } = this.#auth.state;
+    // Old verdicts would keep replaced rights in memory.
+    if (revision !== this.#checkedRevision) checks.clear();
+    this.#checkedRevision = revision;
+    if (!checks.allows({ rights, access, lease })) throw denied();
   }
 }
 

@@ -9,6 +9,7 @@
  *   mvcc.ts, txn.ts    revisions, versions, history; compares and atomicity
  *   leases.ts          leases and their attached keys; expiry by log time
  *   lease-commands.ts  changes leases and their keys together
+ *   lease-checks.ts    checks a user's rights against the keys of leases
  *   deadlines.ts       finds the next lease or session to expire
  *   state-time.ts      the effect of log time and terms on leases and sessions
  *   changes.ts         the history as a watch reads it

@@ -1,5 +1,4 @@
 import {
-  type KeyRange,
   KvError,
   type LeaseGrant,
   type LeaseListResult,
@@ -7,13 +6,13 @@ import {
 } from '../api/index.ts';
 import { assert, ByteReader, ByteWriter, EMPTY_BYTES } from '../lib/index.ts';
 import { Deadlines } from './deadlines.ts';
+import { LeaseChecks } from './lease-checks.ts';
 import type { KvLimits } from './limits.ts';
-import { attachedKeyOf, attachmentKey, leaseKey, leaseOf } from './rows.ts';
+import { attachedKeyOf, attachmentKey, attachmentsOf, leaseKey, leaseOf } from './rows.ts';
 import type { StateTime } from './state-time.ts';
 import type { Tables } from './tables.ts';
 
 const EVERYTHING = { from: new Uint8Array(0), to: null } as const;
-const LEASE_MAX = 2n ** 64n - 1n;
 
 /** A row of `leases`. */
 interface Lease {
@@ -35,6 +34,7 @@ type TimeOfLeases = Pick<StateTime, 'logTimeMs' | 'termStart' | 'awaitsTerm'>;
  * every lease's time to live. That writes no row.
  */
 export class Leases {
+  readonly checks: LeaseChecks;
   readonly #tables: Tables;
   readonly #limits: KvLimits;
   /** All leases, mirrored from their rows. */
@@ -50,6 +50,7 @@ export class Leases {
     this.#tables = options.tables;
     this.#limits = options.limits;
     this.#time = options.time;
+    this.checks = new LeaseChecks(options.tables, (id) => this.#living(id) !== null);
     for (const { key, value } of options.tables.range('leases', EVERYTHING)) {
       this.#leases.add(leaseOf(key), readLease(value));
     }
@@ -156,9 +157,14 @@ export class Leases {
     return ids;
   }
 
-  #find(id: bigint): Lease {
+  #living(id: bigint): Lease | null {
     const lease = this.#leases.get(id);
-    if (lease !== null && !this.#isOver(lease)) return lease;
+    return lease === null || this.#isOver(lease) ? null : lease;
+  }
+
+  #find(id: bigint): Lease {
+    const lease = this.#living(id);
+    if (lease !== null) return lease;
     throw new KvError('LEASE_NOT_FOUND', 'requested lease not found');
   }
 
@@ -175,28 +181,17 @@ export class Leases {
   move(key: Uint8Array, from: bigint | null, to: bigint | null): void {
     if (from === to) return;
     if (from !== null) this.#tables.remove('leaseKeys', attachmentKey(from, key), EMPTY_BYTES);
-    if (to !== null) this.#tables.put('leaseKeys', attachmentKey(to, key), EMPTY_BYTES, null);
-  }
-
-  /** A copy of the lease's first key at or after `from`; null for none. */
-  nextKeyOf(id: bigint, from: Uint8Array): Uint8Array | null {
-    const span = { from: attachmentKey(id, from), to: attachmentsOf(id).to };
-    for (const { key } of this.#tables.range('leaseKeys', span)) return attachedKeyOf(key).slice();
-    return null;
+    if (to === null) return;
+    this.#tables.put('leaseKeys', attachmentKey(to, key), EMPTY_BYTES, null);
+    this.checks.attach(to, key);
   }
 
   /** Copies of the lease's keys, in order. */
-  keysOf(id: bigint): Uint8Array[] {
-    const keys: Uint8Array[] = [];
+  *keysOf(id: bigint): Generator<Uint8Array> {
     for (const { key } of this.#tables.range('leaseKeys', attachmentsOf(id))) {
-      keys.push(attachedKeyOf(key).slice());
+      yield attachedKeyOf(key).slice();
     }
-    return keys;
   }
-}
-
-function attachmentsOf(id: bigint): KeyRange {
-  return { from: leaseKey(id), to: id === LEASE_MAX ? null : leaseKey(id + 1n) };
 }
 
 /** A row of `leases`. */

@@ -93,6 +93,16 @@ export const KV_LIMITS: KvLimits = {
   compactionBytesPerBatch: 1024 * 1024,
 };
 
+/** Bounds of the checks of a user's rights to leases. They affect only speed. */
+export const LEASE_CHECK_LIMITS = {
+  /** Leases with cached verdicts. The cache is cleared when it is full. */
+  leasesMax: 16_384,
+  /** Verdicts for one lease, or for the list of leases. Each attached key looks at them. */
+  verdictsPerLeaseMax: 16,
+  /** Keys of one lease and one permission that a scan reads before it skips the rest. */
+  rowsBeforeSkip: 16,
+} as const;
+
 /** Bounds of the cached key counts. They affect only speed, so members may differ in them. */
 export const COUNT_LIMITS = {
   /** Cached spans. Each creation or deletion of a key looks at all current ones. */

@@ -293,9 +293,10 @@ export class Mvcc {
    * @throws KvError TOO_LARGE.
    */
   attachedKeys(lease: bigint): Uint8Array[] {
-    const keys = this.#leases.keysOf(lease);
-    for (const key of keys) this.#spendBytes(key.length);
-    return keys;
+    return Array.from(this.#leases.keysOf(lease), (key) => {
+      this.#spendBytes(key.length);
+      return key;
+    });
   }
 
   /** Counts a key that goes into the answer. @throws KvError TOO_LARGE. */
@@ -368,7 +369,7 @@ export class Mvcc {
 
   /** Deletes the lease's keys and returns their number. */
   deleteAttached(lease: bigint): number {
-    const keys = this.#leases.keysOf(lease);
+    const keys = [...this.#leases.keysOf(lease)];
     for (const key of keys) {
       const old = this.#tables.get('keys', key);
       assert(old !== null, 'a key that is not there ends with a lease', { lease });

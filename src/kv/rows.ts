@@ -1,4 +1,4 @@
-import { ByteReader, type ByteWriter, DecodeError } from '../lib/index.ts';
+import { ByteReader, type ByteWriter, DecodeError, type KeySpan } from '../lib/index.ts';
 
 /* Encodes the keys and rows of the tables. See docs/STATE.md for the format. */
 
@@ -196,6 +196,17 @@ export function attachmentKey(lease: bigint, key: Uint8Array): Uint8Array {
   return row;
 }
 
+/** All keys in `leaseKeys` of one lease. */
+export function attachmentsOf(lease: bigint): KeySpan {
+  return { from: leaseKey(lease), to: lease === LEASE_MAX ? null : leaseKey(lease + 1n) };
+}
+
+/** Whether two keys of `leaseKeys` belong to one lease. It allocates no bigint. */
+export function isSameLease(a: Uint8Array, b: Uint8Array): boolean {
+  for (let i = 0; i < LEASE_ID_BYTES; i++) if (a[i] !== b[i]) return false;
+  return true;
+}
+
 /** The id that a key of `leases` or of `leaseKeys` begins with. */
 export function leaseOf(key: Uint8Array): bigint {
   return (BigInt(readUint32(key, 0)) << 32n) | BigInt(readUint32(key, 4));
@@ -212,6 +223,7 @@ function writeLeaseId(bytes: Uint8Array, lease: bigint): void {
 }
 
 const LEASE_ID_BYTES = 8;
+const LEASE_MAX = 2n ** 64n - 1n;
 
 // ── numbers in keys ────────────────────────────────────────────────────────────────────────────
 

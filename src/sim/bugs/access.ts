@@ -24,8 +24,8 @@ const CHECKED_EARLY = `const { range } = query.query;
 export const ACCESS_BUGS: readonly Bug[] = [
   bug('the rights of a user are cached over a change', {
     file: 'kv/auth.js',
-    find: 'this.#rights.clear();',
-    put: '',
+    find: '#forgetRights(prefix, name) {',
+    put: '#forgetRights(prefix, name) { return;',
   }),
   bug('only the branch of a transaction that is taken is checked', {
     file: 'kv/state-machine.js',
