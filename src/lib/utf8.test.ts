@@ -15,6 +15,16 @@ describe('UTF-8', () => {
     fc.assert(check, CHECK);
   });
 
+  test('megabytes pass both ways, wherever a character meets the end of a piece', () => {
+    for (const start of ['', 'a', 'ab', 'abc']) {
+      const text = start + 'ä€😀x'.repeat(200_000);
+      const bytes = utf8Bytes(text);
+      expect(Buffer.from(text).equals(bytes)).toBe(true);
+      expect(utf8String(bytes) === text).toBe(true);
+      expect(utf8String(bytes.subarray(0, -2))).toBeNull();
+    }
+  });
+
   test('text is that of a strict TextDecoder, and null where that throws', () => {
     const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
     const strict = (bytes: Uint8Array): string | null => {
