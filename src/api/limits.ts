@@ -37,4 +37,14 @@ export const API_LIMITS = {
   streamMessageBytesMax: 16 * 1024 * 1024,
   /** Requests in one message on the Execute stream. */
   streamMessageRequestsMax: 10_000,
+  /**
+   * Protobuf fields, at any depth, in the commands and queries of one such message. Its further
+   * requests are OVERLOADED. A put has about 10 fields, and the largest transaction about 5,000.
+   */
+  streamMessageFieldsMax: 100_000,
+  /** Bytes of a request that is not on the Execute stream. It holds names, URLs and numbers. */
+  smallRequestBytesMax: 64 * 1024,
+  /** Peer URLs of one member, and bytes of each. Members have the same limits for client URLs. */
+  memberUrlsMax: 16,
+  memberUrlBytesMax: 512,
 } as const;

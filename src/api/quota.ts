@@ -1,4 +1,5 @@
-import { bytes, list, MessageType, message, utf8String } from '../lib/index.ts';
+import { bytes, bytesKey, list, MessageType, message, utf8String } from '../lib/index.ts';
+import { smallRequest } from './codec/budget.ts';
 import { flag, uint } from './codec/tables.ts';
 import type { ErrorCode } from './errors.ts';
 
@@ -26,7 +27,7 @@ const SHOWN_MAX = 100;
 
 /** The text of a refusal. */
 export function quotaRefusal({ prefix, limitBytes }: Quota, wantedBytes: number): string {
-  const text = utf8String(prefix) ?? String.fromCharCode(...prefix);
+  const text = utf8String(prefix) ?? bytesKey(prefix);
   const shown = text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
   return (
     `${REFUSED}keys under ${JSON.stringify(shown)} may take ${limitBytes} bytes, ` +
@@ -56,7 +57,7 @@ export function encodeQuotaChange({ prefix, limitBytes }: QuotaChange): Uint8Arr
 
 /** @throws DecodeError on bytes that are not a ChangeQuotaRequest. */
 export function decodeQuotaChange(input: Uint8Array): QuotaChange {
-  const { prefix, limitBytes } = CHANGE.decode(input);
+  const { prefix, limitBytes } = CHANGE.decode(smallRequest(input));
   return { prefix: prefix.slice(), limitBytes: limitBytes || null };
 }
 

@@ -103,7 +103,7 @@ export class Attempt {
     for await (const page of pagesOf(this.#core, this.#what, whole, this.#options)) {
       this.#revision = page.revision;
       modRevision = page.kvs[0]?.modRevision ?? 0;
-      found.push(...page.kvs.filter(({ key }) => !hidden.some((each) => isInside(key, each))));
+      for (const kv of page.kvs) if (!hidden.some((each) => isInside(kv.key, each))) found.push(kv);
       if (asked.limit !== null && found.length >= asked.limit) break;
     }
     if (isSingleKey(asked.range)) this.#noteKey(asked.range, modRevision);

@@ -1,4 +1,5 @@
 import {
+  DecodeError,
   list,
   MessageType,
   ProtoReader,
@@ -8,6 +9,9 @@ import {
 } from '../../lib/index.ts';
 import type { Query } from '../command.ts';
 import { API_LIMITS } from '../limits.ts';
+import type { Refusal } from '../validate.ts';
+import { CountingReader, type FieldBudget } from './budget.ts';
+import { readCommand } from './command.ts';
 import { readQuery, writeQuery } from './query.ts';
 import { fixed64, uint } from './tables.ts';
 import { MESSAGE_DEPTH_MAX, readNothing, writeMessage } from './writing.ts';
@@ -68,22 +72,104 @@ export function encodeExecuteRequests(requests: readonly ExecuteRequest[]): Uint
   });
 }
 
+/** A request whose query is still encoded, or already decoded. */
+interface Envelope<Q> {
+  readonly id: number;
+  readonly body:
+    | Exclude<ExecuteRequest['body'], { type: 'query' }>
+    | { readonly type: 'query'; readonly query: Q };
+}
+
+const FIELDS_MAX = API_LIMITS.streamMessageFieldsMax;
+/** A field has a tag and at least one more byte. */
+const FIELD_BYTES_MIN = 2;
+/** The error of a malformed command costs as much as reading this many fields. */
+const ERROR_FIELDS = 50;
+
+const TOO_MANY_FIELDS: Refusal = {
+  code: 'TOO_LARGE',
+  message: `request has more than ${FIELDS_MAX} fields`,
+};
+const BEYOND_BUDGET: Refusal = {
+  code: 'OVERLOADED',
+  message: `message has more than ${FIELDS_MAX} fields: send this request again`,
+};
+
 /**
- * Commands are views of `bytes`.
- * @throws DecodeError on bytes that are not an ExecuteRequest, or one of too many requests.
+ * Commands are views of `bytes`. Requests beyond `streamMessageFieldsMax` are not decoded, and go
+ * to `refuse` instead. A door must answer them, because clerks may send such messages.
+ * @throws DecodeError on bytes that are not an ExecuteRequest, or one of too many requests; without
+ *   `refuse` also on one of too many fields.
  */
-export function decodeExecuteRequests(bytes: Uint8Array): ExecuteRequest[] {
-  const reader = new ProtoReader(bytes, MESSAGE_DEPTH_MAX);
+export function decodeExecuteRequests(
+  bytes: Uint8Array,
+  refuse: (id: number, refusal: Refusal) => void = refuseMessage,
+): ExecuteRequest[] {
+  if (bytes.length <= FIELDS_MAX * FIELD_BYTES_MIN) {
+    return readRequests(new ProtoReader(bytes, MESSAGE_DEPTH_MAX), readDecoded);
+  }
+  const envelopes = readRequests(new CountingReader(bytes, { left: FIELDS_MAX }), readEncoded);
+  const budget = { left: FIELDS_MAX };
   const requests: ExecuteRequest[] = [];
+  for (const envelope of envelopes) {
+    const isFirst = budget.left === FIELDS_MAX;
+    const body = bodyWithin(budget, envelope);
+    if (body !== null) requests.push({ id: envelope.id, body });
+    else refuse(envelope.id, isFirst ? TOO_MANY_FIELDS : BEYOND_BUDGET);
+  }
+  return requests;
+}
+
+function refuseMessage(_id: number, { message }: Refusal): never {
+  throw new DecodeError(message, 0);
+}
+
+/** Null if the budget is spent. A command is only counted, because the door decodes it. */
+function bodyWithin(
+  budget: FieldBudget,
+  { body }: Envelope<Uint8Array>,
+): ExecuteRequest['body'] | null {
+  if (body.type === 'withdrawal') return body;
+  if (budget.left <= 0) return null;
+  try {
+    if (body.type === 'query') {
+      return { type: 'query', query: readQuery(new CountingReader(body.query, budget)) };
+    }
+    readCommand(new CountingReader(body.command, budget));
+    return body;
+  } catch (cause) {
+    if (!(cause instanceof DecodeError)) throw cause;
+    if (budget.left < 0) return null;
+    if (body.type === 'query') throw cause;
+    // The door answers a malformed command, and the stream goes on.
+    budget.left -= ERROR_FIELDS;
+    return body;
+  }
+}
+
+function readDecoded(reader: ProtoReader): Envelope<Query> {
+  return readRequest(reader, readInnerQuery);
+}
+
+function readInnerQuery(reader: ProtoReader): Query {
+  return reader.message(readQuery);
+}
+
+function readEncoded(reader: ProtoReader): Envelope<Uint8Array> {
+  return readRequest(reader, (fields) => fields.bytes());
+}
+
+function readRequests<T>(reader: ProtoReader, read: (reader: ProtoReader) => T): T[] {
+  const requests: T[] = [];
   while (reader.next()) {
     if (reader.field !== 1) {
       reader.skip();
       continue;
     }
     if (requests.length === API_LIMITS.streamMessageRequestsMax) {
-      throw reader.error('too many requests in one message');
+      throw reader.error(`too many requests in one message: at most ${requests.length} fit`);
     }
-    requests.push(reader.message(readRequest));
+    requests.push(reader.message(read));
   }
   return requests;
 }
@@ -157,9 +243,9 @@ function writeRequest(writer: ProtoWriter, request: ExecuteRequest): void {
   writer.end(start);
 }
 
-function readRequest(reader: ProtoReader): ExecuteRequest {
+function readRequest<Q>(reader: ProtoReader, queryOf: (reader: ProtoReader) => Q): Envelope<Q> {
   let id = 0;
-  let body: ExecuteRequest['body'] | null = null;
+  let body: Envelope<Q>['body'] | null = null;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -169,7 +255,7 @@ function readRequest(reader: ProtoReader): ExecuteRequest {
         body = { type: 'command', command: reader.bytes() };
         break;
       case 3:
-        body = { type: 'query', query: reader.message(readQuery) };
+        body = { type: 'query', query: queryOf(reader) };
         break;
       case 4:
         reader.message(readNothing);

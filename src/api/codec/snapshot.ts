@@ -1,4 +1,5 @@
 import { bytes, MessageType } from '../../lib/index.ts';
+import { smallRequest } from './budget.ts';
 import { flag, uint } from './tables.ts';
 
 /** Asks a member for its whole state. */
@@ -24,7 +25,7 @@ export function encodeSnapshotRequest(request: SnapshotRequest): Uint8Array {
 
 /** @throws DecodeError */
 export function decodeSnapshotRequest(input: Uint8Array): SnapshotRequest {
-  return REQUEST.decode(input);
+  return REQUEST.decode(smallRequest(input));
 }
 
 export function encodeSnapshotChunk(chunk: SnapshotChunk): Uint8Array {
