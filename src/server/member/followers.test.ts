@@ -266,3 +266,15 @@ test('there are only so many followers; more are refused, answers make room', as
   await clock.advance(0);
   expect(follow(one('a'), 3)).toEqual([]);
 });
+
+test('a waiting query does not keep the message that it came in', async () => {
+  const message = Uint8Array.of(0x61, 0x62);
+  const range = { from: message.subarray(0, 1), to: message.subarray(1) };
+  const answers: Answer[] = [];
+  const query = { type: 'changes', range, from: 2, skip: 0, prevKv: false } as const;
+  followers.follow({ ...query, waitMs: WAIT_MS }, (answer) => answers.push(decodeAnswer(answer)));
+  message.fill(0);
+  apply({ type: 'put', key: Uint8Array.of(0x61), value: message, prevKv: false });
+  await clock.advance(0);
+  expect(answers).toMatchObject([{ events: [{ type: 'put' }] }]);
+});

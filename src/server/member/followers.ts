@@ -6,7 +6,6 @@ import {
   changesResultOf,
   type ErrorResult,
   encodeAnswer,
-  isInside,
   isSingleKey,
   type KeyRange,
   KvError,
@@ -15,7 +14,7 @@ import {
   type Withdraw,
 } from '../../api/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
-import { bytesKey } from '../../lib/index.ts';
+import { bytesKey, compareBytes } from '../../lib/index.ts';
 import { FOLLOW_LIMITS, type FollowLimits } from '../limits.ts';
 
 /** A query for changes, with a start revision and a time to wait. */
@@ -102,7 +101,9 @@ export class Followers {
     if (this.#count >= this.#followersMax) return void reply(refusals.overloaded);
     const timer = clock.setTimer(query.waitMs, () => this.#timeIsOver(follower));
     const from = answer.type === 'changes' ? answer.next : query.from;
-    const follower: Follower = { query, caller, reply, timer, from };
+    // The range is a view, which would keep the client's whole message in memory.
+    const range = { from: query.range.from.slice(), to: query.range.to?.slice() ?? null };
+    const follower: Follower = { query: { ...query, range }, caller, reply, timer, from };
     this.#add(follower);
     return () => {
       if (this.#remove(follower)) reply(refusals.withdrawn);
@@ -156,9 +157,10 @@ export class Followers {
       const { events, next } = feed.changes(request);
       for (const { kv } of events) {
         for (const follower of this.#byKey.get(bytesKey(kv.key)) ?? []) concerned.add(follower);
-        for (const follower of this.#ranges) {
-          if (isInside(kv.key, follower.query.range)) concerned.add(follower);
-        }
+      }
+      const keys = this.#ranges.size === 0 ? [] : events.map(({ kv }) => kv.key).sort(compareBytes);
+      for (const follower of this.#ranges) {
+        if (hasKeyIn(keys, follower.query.range)) concerned.add(follower);
       }
       this.#reached = next - 1;
       return concerned;
@@ -225,6 +227,18 @@ export class Followers {
   #all(): Follower[] {
     return [...this.#ranges, ...[...this.#byKey.values()].flatMap((same) => [...same])];
   }
+}
+
+/** `keys` are sorted. A search keeps many followers of ranges from multiplying the work. */
+function hasKeyIn(keys: readonly Uint8Array[], { from, to }: KeyRange): boolean {
+  let [low, high] = [0, keys.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if (compareBytes(keys[middle] as Uint8Array, from) < 0) low = middle + 1;
+    else high = middle;
+  }
+  const first = keys[low];
+  return first !== undefined && (to === null || compareBytes(first, to) < 0);
 }
 
 function answerOf({ code, message }: KvError): ErrorResult {

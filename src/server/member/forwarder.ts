@@ -4,6 +4,7 @@ import { assert, equalBytes, IntMap } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Forward, ForwardAnswer, ForwardReply } from '../../transport/index.ts';
 import { FORWARD_LIMITS, type ForwardLimits } from '../limits.ts';
+import { refusesOversized } from './oversized.ts';
 
 /** Gets the encoded answer of a local attempt; null if nothing happened for lack of a leader. */
 export type AttemptDone = (answer: Uint8Array | null) => void;
@@ -106,6 +107,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   #isFlushing = false;
   #timer: Timer | null = null;
   #isClosed = false;
+  readonly #executeAgain = this.execute.bind(this);
 
   constructor(parts: ForwarderParts) {
     this.#parts = parts;
@@ -115,6 +117,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   // ── this member's clients ────────────────────────────────────────────────────────────────────
 
   execute(command: Uint8Array, reply: Reply): void {
+    if (refusesOversized<never>(command, reply, this.#executeAgain)) return;
     const { clock, requestTimeoutMs } = this.#parts;
     this.#try({ command, reply, deadlineMs: clock.nowMs() + requestTimeoutMs });
   }

@@ -5,10 +5,14 @@ import {
   encodeAlarmCommand,
   encodeAnswer,
   encodeAuthCommand,
+  encodeCall,
   encodeCommand,
 } from '../../api/index.ts';
 import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { encodeClusterCommand, KvStateMachine } from '../../kv/index.ts';
+import { inSession, put } from '../../kv/testing/harness.ts';
+import { HostileInputs } from '../../kv/testing/hostile-inputs.ts';
+import { Prng } from '../../lib/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import { testStatus } from '../testing/service.ts';
@@ -17,14 +21,17 @@ import { createForwarder, createService, type ServiceParts } from './service.ts'
 const SKIPPED = encodeAnswer({ type: 'skip' });
 
 /** Both ways into the log, and the commands that got there. */
-function doors() {
+function doors({ leads = true } = {}) {
   const proposed: Uint8Array[] = [];
-  const replica: Pick<Replica, 'propose' | 'status'> = {
+  const forwarded: Uint8Array[] = [];
+  const replica: Pick<Replica, 'propose' | 'status' | 'logTimeMs'> = {
+    logTimeMs: () => 0,
     propose(command, done) {
+      if (!leads) return done({ type: 'notLeader', leader: 2n });
       proposed.push(command);
       done({ type: 'applied', answer: SKIPPED });
     },
-    status: () => ({ leader: 1n, term: 1 }) as ReturnType<Replica['status']>,
+    status: () => ({ leader: leads ? 1n : 2n, term: 1 }) as ReturnType<Replica['status']>,
   };
   const machine = new KvStateMachine({ store: memoryStore() });
   const parts: ServiceParts = {
@@ -52,11 +59,15 @@ function doors() {
     clock,
     random: { uint32: () => 7 },
     requestTimeoutMs: 1_000,
-    send: () => true,
+    send(message) {
+      if (message.type === 'forward') forwarded.push(...message.commands);
+      return true;
+    },
     isConnected: () => true,
     appliedIndex: () => 0,
   });
-  return { proposed, service: createService(parts, { feed, clock }), forwarder };
+  const service = createService(parts, { feed, clock });
+  return { proposed, forwarded, service, forwarder, clock, machine };
 }
 
 test('only a leader itself proposes a cluster command: no door lets one through', () => {
@@ -97,4 +108,46 @@ test("alarms and users are changed by etcd's clients only", () => {
   expect(proposed).toEqual([]);
   for (const command of ofEtcd) forwarder.execute(command, () => {});
   expect(proposed).toEqual(ofEtcd);
+});
+
+const HUGE = { ...put('k', ''), value: new Uint8Array(16 * 1024 * 1024) };
+
+function ofAnn(command: Uint8Array): Uint8Array {
+  return encodeCall({ caller: { user: 'ann', revision: 1 }, command });
+}
+
+test('a command above the largest valid one is refused before the log', () => {
+  const { proposed, service, forwarder } = doors();
+  const answers: unknown[] = [];
+  const reply = (answer: Uint8Array): void => void answers.push(decodeAnswer(answer));
+  const command = encodeCommand({ type: 'operation', session: null, operation: HUGE });
+  service.execute(command, reply);
+  forwarder.execute(ofAnn(command), reply);
+  forwarder.execute(encodeAuthCommand({ type: 'roleAdd', name: 'r'.repeat(2_000_000) }), reply);
+  expect(answers).toMatchObject(Array.from({ length: 3 }, () => ({ code: 'TOO_LARGE' })));
+  expect(proposed.map(({ length }) => length)).toEqual([]);
+});
+
+test.each([true, false])('a skip uses up the seq of such a command (leader: %s)', (leads) => {
+  const { proposed, forwarded, forwarder, clock } = doors({ leads });
+  const answers: unknown[] = [];
+  forwarder.execute(ofAnn(encodeCommand(inSession(HUGE, 5, 7))), (answer) => {
+    answers.push(decodeAnswer(answer));
+  });
+  clock.pass(0);
+  const skip = ofAnn(encodeCommand(inSession({ type: 'skip' }, 5, 7)));
+  expect((leads ? proposed : forwarded).map((bytes) => bytes.slice(0, 100))).toEqual([skip]);
+  expect(answers).toMatchObject(leads ? [{ message: 'request is too large' }] : []);
+});
+
+test('no bytes make a door throw, or change the level, the life or the members', () => {
+  const { proposed, service, forwarder, machine } = doors();
+  const inputs = new HostileInputs(new Prng(1), 3);
+  for (let i = 0; i < 5_000; i++) {
+    (i % 2 === 0 ? service : forwarder).execute(inputs.bytes(), () => {});
+    service.read(inputs.query(), decodeAnswer);
+  }
+  machine.apply({ index: 1, term: 1, timeMs: 0, commands: proposed, conf: null });
+  expect(proposed.length).toBeGreaterThan(3_000);
+  expect([machine.life, machine.members]).toEqual([null, null]);
 });

@@ -1,5 +1,4 @@
 import {
-  commandOf,
   type ErrorCode,
   encodeAnswer,
   isAlarmCommand,
@@ -16,12 +15,13 @@ import {
 } from '../../api/index.ts';
 import type { Clock } from '../../io/index.ts';
 import { isClusterCommand, type KvStateMachine } from '../../kv/index.ts';
-import { DecodeError, unreachable } from '../../lib/index.ts';
+import { unreachable } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Refusal, Replica } from '../../replica/index.ts';
 import { Followers, type WaitingQuery } from './followers.ts';
 import { type AttemptDone, Forwarder, type ForwarderParts } from './forwarder.ts';
 import type { HeldCommands } from './held-commands.ts';
+import { innerOf, refusesOversized } from './oversized.ts';
 
 /** Dependencies of the service. */
 export interface ServiceParts {
@@ -80,16 +80,6 @@ function isInternal(command: Uint8Array): boolean {
 
 function isOfEtcd(command: Uint8Array): boolean {
   return isAlarmCommand(command) || isAuthCommand(command);
-}
-
-/** The command without its caller; null for bytes that are neither. */
-function innerOf(bytes: Uint8Array): Uint8Array | null {
-  try {
-    return commandOf(bytes);
-  } catch (cause) {
-    if (cause instanceof DecodeError) return null;
-    throw cause;
-  }
 }
 
 const WITHDRAWN = encodeAnswer({
@@ -194,7 +184,8 @@ function executorOf<Refused>(
 ): (command: Uint8Array, done: (answer: Uint8Array | Refused) => void) => void {
   const { replica } = parts;
   const { isBarred, refuse } = rules;
-  return (command, done) => {
+  return function execute(command, done) {
+    if (refusesOversized(command, done, execute)) return;
     const inner = innerOf(command);
     if (inner === null || isBarred(inner)) return done(NOT_A_COMMAND);
     if (isMemberRequest(inner)) {

@@ -272,3 +272,13 @@ function votersAfter(voters: readonly MemberId[], request: MemberRequest): reado
       return voters;
   }
 }
+
+test.each<[string, Partial<typeof ADD>, string]>([
+  ['many URLs', { peerUrls: Array.from({ length: 17 }, () => urlOf(NEW)) }, 'at most 16'],
+  ['a long URL', { peerUrls: [`http://${'h'.repeat(100_000)}:1`] }, 'at most 512'],
+  ['a long text for a URL', { peerUrls: ['h'.repeat(100_000)] }, 'at most 512'],
+  ['a long name', { name: 'n'.repeat(100_000) }, '1 to 128 bytes'],
+])('a member with %s is refused in a short text', (_what, wrong, limit) => {
+  const text = refusalOfChange({ ...ADD, ...wrong }, NEW, standing([{}]))?.text ?? '';
+  expect([text.length < 1_000, text.includes(limit)]).toEqual([true, true]);
+});

@@ -1,4 +1,9 @@
-import type { MemberRecord, MemberRefusal, MemberRequest } from '../../api/index.ts';
+import {
+  API_LIMITS,
+  type MemberRecord,
+  type MemberRefusal,
+  type MemberRequest,
+} from '../../api/index.ts';
 import type { Members } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import { isPeerUrl } from '../url.ts';
@@ -10,6 +15,8 @@ import { problemOfName } from './membership.ts';
 const VOTERS_MAX = 9;
 /** Permanent learners, which cost bandwidth and do not vote; etcd's default. */
 export const LEARNERS_MAX = 1;
+/** Characters of a name that a refusal repeats. No valid name is that long. */
+const NAME_SHOWN_MAX = 200;
 
 /** The leader's view of the cluster when it decides. */
 export interface Standing {
@@ -29,11 +36,11 @@ export type Refused = { readonly reason: MemberRefusal; readonly text: string } 
 /** Why the request is refused; null: it may be carried out. `id`: that of a member to be added. */
 export function refusalOfChange(request: MemberRequest, id: MemberId, standing: Standing): Refused {
   if (request.type === 'add' || request.type === 'update') {
-    const wrong = request.peerUrls.find((url) => !isPeerUrl(url));
-    if (request.peerUrls.length === 0) return refused('invalidUrls', 'a peer URL is needed');
-    if (wrong !== undefined) return refused('invalidUrls', `'${wrong}': write http://HOST:PORT`);
+    const wrongUrls = problemOfUrls(request.peerUrls);
+    if (wrongUrls !== null) return refused('invalidUrls', wrongUrls);
   }
-  const wrongName = request.type === 'add' && request.name !== '' && problemOfName(request.name);
+  const name = request.type === 'add' ? request.name.slice(0, NAME_SHOWN_MAX) : '';
+  const wrongName = name !== '' && problemOfName(name);
   if (wrongName) return refused('invalidName', wrongName);
   switch (request.type) {
     case 'add':
@@ -49,6 +56,20 @@ export function refusalOfChange(request: MemberRequest, id: MemberId, standing: 
     default:
       return request satisfies never;
   }
+}
+
+function problemOfUrls(urls: readonly string[]): string | null {
+  const { memberUrlsMax, memberUrlBytesMax } = API_LIMITS;
+  if (urls.length === 0) return 'a peer URL is needed';
+  if (urls.length > memberUrlsMax) return `${urls.length} peer URLs: at most ${memberUrlsMax} fit`;
+  for (const url of urls) {
+    const bytes = Buffer.byteLength(url);
+    if (bytes > memberUrlBytesMax) {
+      return `a peer URL has ${bytes} bytes: at most ${memberUrlBytesMax} fit`;
+    }
+    if (!isPeerUrl(url)) return `'${url}': write http://HOST:PORT`;
+  }
+  return null;
 }
 
 function refusalOfAdd(

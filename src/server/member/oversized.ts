@@ -1,0 +1,60 @@
+import {
+  API_LIMITS,
+  commandOf,
+  decodeAnswer,
+  encodeAnswer,
+  encodeCommand,
+  type Refusal,
+  validateCommand,
+} from '../../api/index.ts';
+import { concatBytes, DecodeError } from '../../lib/index.ts';
+import { EXECUTE_LIMITS } from '../limits.ts';
+import { decoded } from '../upkeep/quota.ts';
+
+const TOO_LARGE: Refusal = {
+  code: 'TOO_LARGE',
+  message: `request is too large: at most ${API_LIMITS.requestBytesMax} bytes fit`,
+};
+
+/** The command without its caller; null for bytes that are neither. */
+export function innerOf(bytes: Uint8Array): Uint8Array | null {
+  try {
+    return commandOf(bytes);
+  } catch (cause) {
+    if (cause instanceof DecodeError) return null;
+    throw cause;
+  }
+}
+
+/**
+ * Answers a command that is larger than any valid one, and returns true. Such a command must not
+ * enter the log or be forwarded, because it may not fit into a message between members.
+ *
+ * A refusal uses up the command's seq, as one by the state machine does. So `execute` gets a skip
+ * with that seq, which also fetches the answer of an earlier command with it.
+ */
+export function refusesOversized<Undecided>(
+  bytes: Uint8Array,
+  done: (answer: Uint8Array | Undecided) => void,
+  execute: (command: Uint8Array, done: (answer: Uint8Array | Undecided) => void) => void,
+): boolean {
+  const { commandBytesMax } = EXECUTE_LIMITS;
+  if (bytes.length <= commandBytesMax) return false;
+  const inner = innerOf(bytes) ?? bytes;
+  const head = bytes.subarray(0, bytes.length - inner.length);
+  const hasHead = head.length <= API_LIMITS.requestOverheadBytesMax;
+  if (hasHead && inner.length <= commandBytesMax) return false;
+  const command = hasHead ? decoded(inner) : null;
+  const reason = (command === null ? null : validateCommand(command)) ?? TOO_LARGE;
+  const refusal = encodeAnswer({ type: 'error', ...reason, leader: null });
+  if (command?.type !== 'operation' || command.session === null) {
+    done(refusal);
+    return true;
+  }
+  const skip = encodeCommand({ ...command, operation: { type: 'skip' } });
+  execute(concatBytes([head, skip]), (answer) => {
+    const isSkipped = answer instanceof Uint8Array && decodeAnswer(answer).type === 'skip';
+    done(isSkipped ? refusal : answer);
+  });
+  return true;
+}
