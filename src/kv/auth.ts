@@ -15,7 +15,7 @@ import {
   type TokenOwner,
   type User,
 } from '../api/index.ts';
-import { compareBytes, DecodeError, equalBytes, utf8Bytes } from '../lib/index.ts';
+import { compareBytes, DecodeError, equalBytes, utf8Bytes, utf8String } from '../lib/index.ts';
 import {
   encodeAuthRow,
   encodeRoleRow,
@@ -114,7 +114,8 @@ export class Auth {
     const { roles: names, since } = user;
     const roles = names.flatMap((role) => this.#role(role) ?? []);
     const known = { rights: { ...rightsOf(names, roles), user: name }, roles: names, since };
-    this.#rights.set(name, known);
+    // A name with a lone surrogate finds the row of another name, whose changes would miss it.
+    if (utf8String(utf8Bytes(name)) === name) this.#rights.set(name, known);
     return known;
   }
 

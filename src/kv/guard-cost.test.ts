@@ -141,3 +141,11 @@ test.each([1, 2, 3])('checks of leases agree with a look at every key (seed %i)'
     expect(codeOf(kv.ask('ann', LIST)) !== DENIED, `step ${step}`).toBe(leases.every(isAnns));
   }
 });
+
+test('a change also reaches a caller whose name equals that of the user only as UTF-8', () => {
+  const { kv } = counted();
+  kv.add('\ufffd', 'a');
+  expect(codeOf(kv.ask('\ud800', rangeOf('a')))).toBe('range');
+  kv.change({ type: 'userDelete', name: '\ufffd' });
+  expect(codeOf(kv.ask('\ud800', rangeOf('a')))).toBe(DENIED);
+});
