@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Operation } from '../api/index.ts';
+import { hex } from '../lib/index.ts';
+import { answerKey } from './rows.ts';
 import {
   closeSession,
   compare,
@@ -135,6 +137,14 @@ test('an answer without keys goes to a user who may only write', () => {
   const { kv, answer } = switchedOnAfter(txn([], [put('ann/a', '1'), del('ann/card')]));
   kv.grant('ann', 'ann/', 'write');
   expect(kv.say('ann', inSession(SKIP, 1, 1))).toEqual(answer);
+});
+
+test('the row of an answer is the encoded answer, after the ranges from level 3 on', () => {
+  const rowAt = (level: number): string => {
+    const { kv } = switchedOnAfter(txn([compare('ann/a', 'version', 'equal', 0)], []), level);
+    return hex(kv.store.get('answers', answerKey(1, 1)) ?? text(''));
+  };
+  expect([rowAt(2), rowAt(3)]).toEqual(['2a0408021001', '000105616e6e2f61002a0408021001']);
 });
 
 describe('at level 2', () => {
