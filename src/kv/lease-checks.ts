@@ -79,7 +79,7 @@ export class LeaseChecks {
 
   /**
    * A forbidden attachment that counts. If there is none, one that does not count, because a new
-   * term may revive its lease. Starting a scan costs as much as many rows, so a scan skips ahead
+   * term may revive its lease. Starting a scan costs as much as five rows, so a scan skips ahead
    * only after several keys that share a lease and a permission.
    */
   #findForbidden(check: LeaseCheck): Uint8Array | null {

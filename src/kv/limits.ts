@@ -100,7 +100,7 @@ export const LEASE_CHECK_LIMITS = {
   /** Verdicts for one lease, or for the list of leases. Each attached key looks at them. */
   verdictsPerLeaseMax: 16,
   /** Keys of one lease and one permission that a scan reads before it skips the rest. */
-  rowsBeforeSkip: 16,
+  rowsBeforeSkip: 4,
 } as const;
 
 /** Bounds of the cached key counts. They affect only speed, so members may differ in them. */
