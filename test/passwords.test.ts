@@ -50,7 +50,7 @@ test('a stored hash that cannot be checked is a wrong password, and is logged on
 });
 
 test('only the first 72 bytes of a password count', async () => {
-  const password = ROOT.password + 'y'.repeat(1_000_000);
+  const password = ROOT.password + 'y'.repeat(60_000);
   expect(await call('auth/authenticate', { ...ROOT, password })).toHaveProperty('token');
 });
 
@@ -58,7 +58,7 @@ test.each([
   ['n', 1_537],
   ['€', 1_500],
   ['🐘', 1_000],
-  ['n', 1_000_000],
+  ['n', 60_000],
 ])('a name of %s × %i is an unknown user', async (letter, count) => {
   const login = { name: letter.repeat(count), password: 'any' };
   expect((await call('auth/authenticate', login))['error']).toBe(WRONG);

@@ -49,6 +49,11 @@ async function restart(name: string): Promise<void> {
   await members.stop(name);
   const server = await members.start(name, { listenClientUrls });
   await server.ready;
+  // The client pauses between dials. It must be back here before it loses the next member.
+  for (;;) {
+    const got = checked('probe', await caller.call(etcd.RANGE, { key: utf8Bytes('probe') }));
+    if (got === null || got.header?.member_id === server.memberId) return;
+  }
 }
 
 function checked<T>(what: string, outcome: Outcome<T>): T | null {

@@ -2,16 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { concatBytes, ProtoWriter } from '../lib/index.ts';
 import {
   API_LIMITS,
-  decodeChangeMembers,
-  decodeCloseSession,
   decodeExecuteRequests,
-  decodeLimitUser,
-  decodeMoveLeader,
-  decodeOpenSession,
-  decodeQuotaChange,
-  decodeResolve,
-  decodeSnapshotRequest,
-  decodeUserLimitsRequest,
   type ExecuteRequest,
   encodeCommand,
   encodeExecuteRequests,
@@ -117,20 +108,4 @@ describe('a message of the Execute stream', () => {
       expect(() => decode(message)).toThrow(`more than ${streamMessageFieldsMax} fields`);
     }
   });
-});
-
-test.each([
-  decodeChangeMembers,
-  decodeCloseSession,
-  decodeLimitUser,
-  decodeMoveLeader,
-  decodeOpenSession,
-  decodeQuotaChange,
-  decodeResolve,
-  decodeSnapshotRequest,
-  decodeUserLimitsRequest,
-])('%o refuses a long request by its length', (decodeRequest) => {
-  const fields = API_LIMITS.smallRequestBytesMax / UNKNOWN.length;
-  expect(() => decodeRequest(repeated(UNKNOWN, fields))).not.toThrow();
-  expect(() => decodeRequest(repeated(UNKNOWN, fields + 1))).toThrow('exceeds its limit at byte');
 });

@@ -42,8 +42,6 @@ export const API_LIMITS = {
    * requests are OVERLOADED. A put has about 10 fields, and the largest transaction about 5,000.
    */
   streamMessageFieldsMax: 100_000,
-  /** Bytes of a request that is not on the Execute stream. It holds names, URLs and numbers. */
-  smallRequestBytesMax: 64 * 1024,
   /** Peer URLs of one member, and bytes of each. Members have the same limits for client URLs. */
   memberUrlsMax: 16,
   memberUrlBytesMax: 512,

@@ -1,5 +1,4 @@
 import { bytes, bytesKey, list, MessageType, message, utf8String } from '../lib/index.ts';
-import { smallRequest } from './codec/budget.ts';
 import { flag, uint } from './codec/tables.ts';
 import type { ErrorCode } from './errors.ts';
 
@@ -57,7 +56,7 @@ export function encodeQuotaChange({ prefix, limitBytes }: QuotaChange): Uint8Arr
 
 /** @throws DecodeError on bytes that are not a ChangeQuotaRequest. */
 export function decodeQuotaChange(input: Uint8Array): QuotaChange {
-  const { prefix, limitBytes } = CHANGE.decode(smallRequest(input));
+  const { prefix, limitBytes } = CHANGE.decode(input);
   return { prefix: prefix.slice(), limitBytes: limitBytes || null };
 }
 

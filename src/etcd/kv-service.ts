@@ -1,4 +1,4 @@
-import { isReadTxn } from '../api/index.ts';
+import { isReadTxn, type Txn, validateOperation } from '../api/index.ts';
 import type { GrpcCall } from '../grpc/index.ts';
 import { watchCall } from './call-watch.ts';
 import type { EtcdContext } from './context.ts';
@@ -56,6 +56,9 @@ export const KV = {
     const response = scope.writes.run(call, async (write) => {
       checkTxn(request, scope.limits.txnOperationsMax);
       const txn = txnOf(request);
+      // etcd's check allows nested transactions that the store could not even decode.
+      const refusal = isNested(txn) ? validateOperation(txn) : null;
+      if (refusal !== null) throw errorOf(refusal);
       if (!write.isNumbered && isReadTxn(txn)) {
         return readTxn(scope, txn, { serializable: isSerializable(request) });
       }
@@ -77,6 +80,10 @@ export const KV = {
     }),
   ),
 };
+
+function isNested({ success, failure }: Txn): boolean {
+  return success.concat(failure).some(({ type }) => type === 'txn');
+}
 
 /**
  * Resolves when this member has removed the data visible only below `revision`. Rejects if the call

@@ -15,7 +15,6 @@
 
 export {
   type BidiHandler,
-  type Decoder,
   demandRequest,
   type Handler,
   NO_REQUEST,

@@ -27,6 +27,11 @@ export function unreachable(value: never): never {
   throw new InvariantViolation('unreachable case', { value });
 }
 
+/** An error handler that handles nothing. */
+export function rethrow(error: unknown): never {
+  throw error;
+}
+
 function describe(details: Readonly<Record<string, unknown>>): string {
   return Object.entries(details)
     .map(

@@ -3,7 +3,7 @@
  * format, UTF-8, a seeded generator, a map for short-lived entries, and the interface of an ordered
  * store. Pure: no Node, no clock, no I/O.
  */
-export { assert, InvariantViolation, unreachable } from './assert.ts';
+export { assert, InvariantViolation, rethrow, unreachable } from './assert.ts';
 export {
   briefBytes,
   briefCopy,

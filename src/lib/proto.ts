@@ -255,6 +255,7 @@ export class ProtoReader {
   #depth = 0;
   #field = 0;
   #wire = 0;
+  readonly #fieldsMax: number;
   #fieldsLeft: number;
 
   /**
@@ -263,6 +264,7 @@ export class ProtoReader {
    *   so the input's size alone does not bound the cost.
    */
   constructor(bytes: Uint8Array, depthMax: number, fieldsMax: number = FIELDS_MAX) {
+    this.#fieldsMax = fieldsMax;
     this.#fieldsLeft = fieldsMax;
     this.#bytes = bytes;
     this.#end = bytes.length;
@@ -284,6 +286,11 @@ export class ProtoReader {
     this.#field = tag >>> 3;
     this.#wire = tag & 7;
     return true;
+  }
+
+  /** The rest of `fieldsMax`. Negative once a `TooManyFieldsError` was thrown. */
+  get fieldsLeft(): number {
+    return this.#fieldsLeft;
   }
 
   /** Number of the field that `next` found. */
@@ -390,7 +397,8 @@ export class ProtoReader {
   }
 
   #countField(): void {
-    if (--this.#fieldsLeft < 0) throw new TooManyFieldsError('too many fields', this.#at);
+    if (--this.#fieldsLeft >= 0) return;
+    throw new TooManyFieldsError(`message has more than ${this.#fieldsMax} fields`, this.#at);
   }
 
   #length(): number {

@@ -198,7 +198,7 @@ async function alone(options: ServerOptions, config: ServerConfig, io: Io): Prom
 }
 
 async function openServer(parts: Parts): Promise<Server> {
-  const { config, secured, io, closers, choices } = parts;
+  const { config, secured, io, closers } = parts;
   const stopped = deferred<Error | null>();
   const fail = (error: Error): void => {
     stopped.resolve(error);
@@ -208,14 +208,12 @@ async function openServer(parts: Parts): Promise<Server> {
   };
   let toldUrls = config.advertiseClientUrls ?? [];
   const clientUrls = (): readonly string[] => toldUrls;
-  const engines: Engines = config.dataDir === null ? memoryEngines() : lmdbEngines();
-  const openLink = askLinks({ config, secured, io });
-  const timers = stateTimers(parts.diskTimes);
-  const walLimits = { segmentBytes: segmentBytesOf(config.compaction.bytesMax) };
   const note = new MembersNote({ ...config, ...io });
   const { onMembers, memberUrls } = membersTold(note, parts);
+  const defects = new Defects(io, fail);
+  const onDefect = defects.report;
   const member = await openMember(
-    { config, io, engines, clientUrls, openLink, timers, walLimits, ...choices, onMembers },
+    { ...memberOptions(parts), clientUrls, onMembers, onDefect },
     fail,
   );
   closers.add(() => note.close());
@@ -224,8 +222,7 @@ async function openServer(parts: Parts): Promise<Server> {
   const access = startAccess({ ...parts, member });
   let transport: PeerTransport | null = null;
   const links = (): PeerTransport | null => transport;
-  const defects = new Defects(io, fail);
-  const dashboard = openDashboard({ ...parts, member, links, onDefect: defects.report });
+  const dashboard = openDashboard({ ...parts, member, links, onDefect });
   const watched = watchPeers(dashboard.peerHandlers(member.handlers), {
     memberId: config.memberId,
     peers: () => otherMembers(member),
@@ -265,6 +262,16 @@ async function openServer(parts: Parts): Promise<Server> {
     stopped: stopped.promise,
     close,
     [Symbol.asyncDispose]: close,
+  };
+}
+
+function memberOptions({ config, secured, io, choices, diskTimes }: Parts) {
+  const engines: Engines = config.dataDir === null ? memoryEngines() : lmdbEngines();
+  return {
+    ...{ config, io, engines, ...choices },
+    openLink: askLinks({ config, secured, io }),
+    timers: stateTimers(diskTimes),
+    walLimits: { segmentBytes: segmentBytesOf(config.compaction.bytesMax) },
   };
 }
 

@@ -1,6 +1,5 @@
 import { bytes, ProtoReader, type ProtoWriter } from '../../lib/index.ts';
 import type { CloseSession, Command, OpenSession, Operation, SessionRef } from '../command.ts';
-import { smallRequest } from './budget.ts';
 import { APPEND, DELETE, PUT } from './operation.ts';
 import { fixed64, OneOf, tagged, uint } from './tables.ts';
 import { TXN } from './txn.ts';
@@ -46,12 +45,12 @@ export function decodeCommandAt(bytes: Uint8Array, at: number): Command {
 
 /** @throws DecodeError on bytes that are not an OpenSession message. */
 export function decodeOpenSession(bytes: Uint8Array): OpenSession {
-  return OPEN_SESSION.read(new ProtoReader(smallRequest(bytes), MESSAGE_DEPTH_MAX));
+  return OPEN_SESSION.read(new ProtoReader(bytes, MESSAGE_DEPTH_MAX));
 }
 
 /** @throws DecodeError on bytes that are not a CloseSession message. */
 export function decodeCloseSession(bytes: Uint8Array): CloseSession {
-  return CLOSE_SESSION.read(new ProtoReader(smallRequest(bytes), MESSAGE_DEPTH_MAX));
+  return CLOSE_SESSION.read(new ProtoReader(bytes, MESSAGE_DEPTH_MAX));
 }
 
 function writeCommand(writer: ProtoWriter, command: Command): void {

@@ -5,12 +5,12 @@ import {
   ProtoReader,
   type ProtoWriter,
   string,
+  TooManyFieldsError,
   unreachable,
 } from '../../lib/index.ts';
 import type { Query } from '../command.ts';
 import { API_LIMITS } from '../limits.ts';
 import type { Refusal } from '../validate.ts';
-import { CountingReader, type FieldBudget } from './budget.ts';
 import { readCommand } from './command.ts';
 import { readQuery, writeQuery } from './query.ts';
 import { fixed64, uint } from './tables.ts';
@@ -108,7 +108,10 @@ export function decodeExecuteRequests(
   if (bytes.length <= FIELDS_MAX * FIELD_BYTES_MIN) {
     return readRequests(new ProtoReader(bytes, MESSAGE_DEPTH_MAX), readDecoded);
   }
-  const envelopes = readRequests(new CountingReader(bytes, { left: FIELDS_MAX }), readEncoded);
+  const envelopes = readRequests(
+    new ProtoReader(bytes, MESSAGE_DEPTH_MAX, FIELDS_MAX),
+    readEncoded,
+  );
   const budget = { left: FIELDS_MAX };
   const requests: ExecuteRequest[] = [];
   for (const envelope of envelopes) {
@@ -126,24 +129,26 @@ function refuseMessage(_id: number, { message }: Refusal): never {
 
 /** Null if the budget is spent. A command is only counted, because the door decodes it. */
 function bodyWithin(
-  budget: FieldBudget,
+  budget: { left: number },
   { body }: Envelope<Uint8Array>,
 ): ExecuteRequest['body'] | null {
   if (body.type === 'withdrawal') return body;
   if (budget.left <= 0) return null;
+  const bytes = body.type === 'query' ? body.query : body.command;
+  const reader = new ProtoReader(bytes, MESSAGE_DEPTH_MAX, budget.left);
+  let penalty = 0;
   try {
-    if (body.type === 'query') {
-      return { type: 'query', query: readQuery(new CountingReader(body.query, budget)) };
-    }
-    readCommand(new CountingReader(body.command, budget));
+    if (body.type === 'query') return { type: 'query', query: readQuery(reader) };
+    readCommand(reader);
     return body;
   } catch (cause) {
-    if (!(cause instanceof DecodeError)) throw cause;
-    if (budget.left < 0) return null;
-    if (body.type === 'query') throw cause;
+    if (cause instanceof TooManyFieldsError) return null;
+    if (!(cause instanceof DecodeError) || body.type === 'query') throw cause;
     // The door answers a malformed command, and the stream goes on.
-    budget.left -= ERROR_FIELDS;
+    penalty = ERROR_FIELDS;
     return body;
+  } finally {
+    budget.left = reader.fieldsLeft - penalty;
   }
 }
 

@@ -1,6 +1,5 @@
 import { MessageType, member, string } from '../../lib/index.ts';
 import { LIMIT_NAMES, type LimitsChange, NO_LIMITS, type UserLimits } from '../user-limits.ts';
-import { smallRequest } from './budget.ts';
 import { uint } from './tables.ts';
 
 /* Requests and answers about the limits of users. */
@@ -41,7 +40,7 @@ export function encodeLimitUser({ user, limits }: LimitUserRequest): Uint8Array 
 
 /** @throws DecodeError */
 export function decodeLimitUser(input: Uint8Array): LimitUserRequest {
-  const fields = CHANGE.decode(smallRequest(input));
+  const fields = CHANGE.decode(input);
   return { user: fields.user, limits: fromWire(fields) };
 }
 
@@ -51,7 +50,7 @@ export function encodeUserLimitsRequest(user: string): Uint8Array {
 
 /** @throws DecodeError */
 export function decodeUserLimitsRequest(input: Uint8Array): string {
-  return REQUEST.decode(smallRequest(input)).user;
+  return REQUEST.decode(input).user;
 }
 
 export function encodeUserLimits(limits: UserLimits): Uint8Array {

@@ -3,7 +3,6 @@ import type { LeaderHint } from '../command.ts';
 import type { MemberRecord } from '../member-record.ts';
 import type { MemberRequest } from '../member-request.ts';
 import { LEADER_HINT } from './answer.ts';
-import { smallRequest } from './budget.ts';
 import { choice, fixed64, flag, inner, mapped } from './tables.ts';
 
 /** The members, as one of them knows them. */
@@ -87,7 +86,7 @@ export function encodeChangeMembers(request: MemberRequest): Uint8Array {
 
 /** @throws DecodeError */
 export function decodeChangeMembers(input: Uint8Array): MemberRequest {
-  const { type, memberId, name, peerUrls, isLearner } = CHANGE.decode(smallRequest(input));
+  const { type, memberId, name, peerUrls, isLearner } = CHANGE.decode(input);
   if (type === 'add') return { type, name, peerUrls, isLearner, replaces: memberId || null };
   return type === 'update' ? { type, memberId, peerUrls } : { type, memberId };
 }
@@ -109,7 +108,7 @@ export function encodeMoveLeader(to: bigint): Uint8Array {
 
 /** @throws DecodeError */
 export function decodeMoveLeader(input: Uint8Array): bigint {
-  return HAND_OVER.decode(smallRequest(input)).to;
+  return HAND_OVER.decode(input).to;
 }
 
 export function encodeMoveLeaderResult(result: MoveLeaderResult): Uint8Array {

@@ -1,6 +1,5 @@
 import { ProtoReader, type ProtoWriter } from '../../lib/index.ts';
 import type { Changes, Query, Resolve } from '../command.ts';
-import { smallRequest } from './budget.ts';
 import { RANGE } from './operation.ts';
 import { fixed64, flag, mapped, OneOf, ranged, tagged, uint } from './tables.ts';
 import { TXN } from './txn.ts';
@@ -26,7 +25,7 @@ const BODY = new OneOf<Query['query']>('query', {
 
 /** @throws DecodeError on bytes that are not a ResolveRequest message. */
 export function decodeResolve(bytes: Uint8Array): Resolve {
-  return RESOLVE.read(new ProtoReader(smallRequest(bytes), MESSAGE_DEPTH_MAX));
+  return RESOLVE.read(new ProtoReader(bytes, MESSAGE_DEPTH_MAX));
 }
 
 export function writeQuery(

@@ -1,5 +1,4 @@
 import { bytes, MessageType } from '../../lib/index.ts';
-import { smallRequest } from './budget.ts';
 import { flag, uint } from './tables.ts';
 
 /** Asks a member for its whole state. */
@@ -25,7 +24,7 @@ export function encodeSnapshotRequest(request: SnapshotRequest): Uint8Array {
 
 /** @throws DecodeError */
 export function decodeSnapshotRequest(input: Uint8Array): SnapshotRequest {
-  return REQUEST.decode(smallRequest(input));
+  return REQUEST.decode(input);
 }
 
 export function encodeSnapshotChunk(chunk: SnapshotChunk): Uint8Array {

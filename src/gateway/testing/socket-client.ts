@@ -1,4 +1,3 @@
-import { once } from 'node:events';
 import { Agent, type IncomingMessage, request } from 'node:http';
 import type { Socket } from 'node:net';
 
@@ -9,16 +8,19 @@ export class SocketClient {
   #hasEnded = false;
   /** The last frame that was taken ends its message. */
   #isFinal = true;
+  #wake = (): void => {};
 
   private constructor(socket: Socket, head: Buffer) {
     this.#socket = socket;
     this.#input = head;
     socket.on('data', (bytes: Buffer) => {
       this.#input = Buffer.concat([this.#input, bytes]);
+      this.#wake();
     });
     socket.on('error', () => {});
     socket.on('close', () => {
       this.#hasEnded = true;
+      this.#wake();
     });
   }
 
@@ -77,7 +79,9 @@ export class SocketClient {
       const frame = this.#take();
       if (frame !== null) return frame;
       if (this.#hasEnded) return null;
-      await Promise.race([once(this.#socket, 'data'), once(this.#socket, 'close')]);
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
     }
   }
 

@@ -73,6 +73,23 @@ describe('over gRPC', () => {
     expect(outcome.ok).toBe(true);
   });
 
+  test('nested transactions with more steps than the store takes get the same error', async () => {
+    const read = { request_range: { key: utf8Bytes('k') } };
+    const success = Array(60).fill({ request_txn: { success: Array(60).fill(read) } });
+    const outcome = await (await testMember()).etcd().call(call.TXN, {
+      success: [...success, { request_put: { key: utf8Bytes('k') } }],
+    });
+    expect(outcome).toMatchObject({ text: 'etcdserver: too many operations in txn request' });
+  });
+
+  test('a clerk that sends more transactions at once than a member decodes gets all', async () => {
+    const clerk = await (await testMember()).clerk();
+    await clerk.put('k', 'v');
+    const success = Array.from({ length: 128 }, () => ({ range: 'k' }));
+    const results = await Promise.all(Array.from({ length: 600 }, () => clerk.txn({ success })));
+    expect(results.filter(({ succeeded }) => succeeded)).toHaveLength(600);
+  });
+
   test('a watch with very many filters ends its stream, even without a login', async () => {
     const member = await testMember();
     await member.enableLogins();

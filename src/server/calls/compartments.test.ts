@@ -130,6 +130,27 @@ describe('a bug ends only its call', () => {
     expect((await post(`${member.url}/dashboard/api/List`, {}, { headers })).status).toBe(500);
     await expectServing(member, 2);
   });
+
+  test('in a query, which changes nothing', async () => {
+    const member = await testMember();
+    vi.spyOn(KvStateMachine.prototype, 'query').mockImplementation(bug);
+    for (const serializable of [true, false]) {
+      const outcome = await member.etcd().call(call.RANGE, { key: KEY, serializable });
+      expect(outcome).toMatchObject({ code: 13 });
+    }
+    await expectServing(member, 2);
+  });
+
+  test("in a clerk's waiting watch", async () => {
+    const member = await testMember();
+    const clerk = await member.clerk();
+    const { revision } = await clerk.put('k', '1');
+    vi.spyOn(KvStateMachine.prototype, 'changes').mockImplementationOnce(bug);
+    const events = (await clerk.watch('k', { fromRevision: revision }))[Symbol.asyncIterator]();
+    expect((await events.next()).done).toBe(false);
+    await events.return?.();
+    await expectServing(member, 1);
+  });
 });
 
 describe('a member still stops', () => {

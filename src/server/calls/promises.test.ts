@@ -107,7 +107,7 @@ describe('the audit log', () => {
     );
     await member.grpc().unary('/quorate.v1.Clerk/Execute', encodeExecuteRequests(requests));
     expect(lines(member)).toEqual([
-      'Execute INVALID_ARGUMENT unreadable command',
+      'Execute INVALID_ARGUMENT unreadable request',
       'Execute OK put first',
       'Execute OK put second',
     ]);

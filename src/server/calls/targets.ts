@@ -118,9 +118,9 @@ export interface Deed {
   readonly target: string;
 }
 
-/** `asked` is null for a command that was not decoded. Returns null if nothing is recorded. */
+/** `asked` is null for a request that was not decoded. Returns null if nothing is recorded. */
 export function deedOf(asked: Command | Query['query'] | null): Deed | null {
-  if (asked === null) return { level: 'write', target: 'unreadable command' };
+  if (asked === null) return { level: 'write', target: 'unreadable request' };
   const { type } = asked;
   switch (type) {
     case 'operation':

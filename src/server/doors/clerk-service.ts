@@ -45,6 +45,7 @@ const EXECUTE: BidiHandler<ClerkScope, Uint8Array> = {
     let clientEnded = false;
     const session = new ExecuteSession({
       ...streamed(call, (error) => stream.fail(error)),
+      held: call,
       send: (message) => stream.send(message),
       bufferedBytes: () => stream.bufferedBytes,
       onDrained: () => stream.end(clientEnded ? null : STOPPING),

@@ -13,16 +13,24 @@ import {
   REPLY_OVERHEAD_BYTES_MAX,
   type Refusal,
   type Reply,
+  type Txn,
   type Withdraw,
 } from '../../api/index.ts';
+import type { HeldBytes } from '../../grpc/index.ts';
 import type { Clock } from '../../io/index.ts';
 import { assert, DecodeError } from '../../lib/index.ts';
+import { CALL_LIMITS } from '../calls/limits.ts';
 import { EXECUTE_LIMITS, type ExecuteLimits } from '../limits.ts';
 
 /** Time between checks whether the cluster has a life yet, milliseconds. */
 const LOOK_MS = 100;
 
-/** Sees a request, or null for an unreadable command. Returns the function that sees its answer. */
+/** Smaller requests are bounded well enough by their number. */
+const UNCOUNTED_BYTES_MAX = 4 * 1024;
+
+const NO_ROOM: Refusal = { code: 'OVERLOADED', message: 'too many bytes in flight at this member' };
+
+/** Sees a request (null: not decoded). Returns the function that sees its answer. */
 export type Observer = (asked: Command | Query['query'] | null) => Reply;
 
 /** The carrier of an Execute stream: gRPC in production, a virtual link in simulations. */
@@ -37,6 +45,8 @@ export interface ExecuteOptions {
   readonly bufferedBytes: () => number;
   /** The last answer after `stop` was sent: the stream may end. */
   readonly onDrained: () => void;
+  /** Counts large requests against the member's budget. Default: only this stream's limits hold. */
+  readonly held?: HeldBytes;
   /** Sees every request and its answer, even after the client has left. */
   readonly observe?: Observer;
   /** Default EXECUTE_LIMITS. */
@@ -82,7 +92,10 @@ export class ExecuteSession {
    * @throws DecodeError when the message itself cannot be read: the stream is then beyond repair.
    */
   receive(message: Uint8Array, denial?: Refusal): void {
-    for (const request of decodeExecuteRequests(message)) this.#admit(request, denial ?? null);
+    const unread: [id: number, refusal: Refusal][] = [];
+    const requests = decodeExecuteRequests(message, (id, refusal) => unread.push([id, refusal]));
+    for (const request of requests) this.#admit(request, denial ?? null);
+    for (const [id, refusal] of unread) this.#refuse(id, refusal, this.#observed(null));
   }
 
   /** New requests are refused with STOPPING, those in flight still get their answer. */
@@ -102,19 +115,30 @@ export class ExecuteSession {
 
   #admit({ id, body }: ExecuteRequest, denial: Refusal | null): void {
     if (body.type === 'withdrawal') return this.#waiting.get(id)?.();
-    const { service, observe } = this.#options;
+    const { service, held } = this.#options;
     const asked = body.type === 'query' ? body.query.query : this.#decode(body.command);
     const isReadable = !('code' in asked);
-    const observed = observe?.(isReadable ? asked : null) ?? null;
+    const observed = this.#observed(isReadable ? asked : null);
     const refusal = denial ?? this.#refusal() ?? (isReadable ? null : asked);
-    if (refusal !== null) {
-      this.#expect(id, 0, observed)(encodeAnswer({ type: 'error', ...refusal, leader: null }));
-    } else if (body.type === 'command') {
-      service.execute(body.command, this.#expect(id, body.command.length, observed));
-    } else {
-      const withdraw = service.read(body.query, this.#expect(id, 0, observed));
-      if (withdraw !== undefined) this.#waiting.set(id, withdraw);
+    if (refusal !== null) return this.#refuse(id, refusal, observed);
+    const bytes = body.type === 'command' ? body.command.length : memoryOf(body.query);
+    if (bytes > UNCOUNTED_BYTES_MAX && held?.hold(bytes) === false) {
+      return this.#refuse(id, NO_ROOM, observed);
     }
+    const reply = this.#expect(id, bytes, observed);
+    if (body.type === 'command') return service.execute(body.command, reply);
+    const withdraw = service.read(body.query, reply);
+    if (withdraw !== undefined) this.#waiting.set(id, withdraw);
+  }
+
+  #observed(asked: Parameters<Observer>[0]): Reply | null {
+    return this.#options.observe?.(asked) ?? null;
+  }
+
+  #refuse(id: number, refusal: Refusal, observed: Reply | null): void {
+    const answer = encodeAnswer({ type: 'error', ...refusal, leader: null });
+    observed?.(answer);
+    this.#answer(id, answer);
   }
 
   /** The reason why the stream takes no request now. */
@@ -154,6 +178,7 @@ export class ExecuteSession {
     return (answer) => {
       this.#inFlight--;
       this.#inFlightBytes -= bytes;
+      if (bytes > UNCOUNTED_BYTES_MAX) this.#options.held?.release(bytes);
       if (this.#waiting.size > 0) this.#waiting.delete(id);
       const left = { inFlight: this.#inFlight, bytes: this.#inFlightBytes };
       assert(left.inFlight > 0 || left.bytes === 0, 'requests were answered twice', left);
@@ -216,4 +241,15 @@ export class ExecuteSession {
     this.#answersBytes = 0;
     this.#options.send(message);
   }
+}
+
+/** A decoded transaction takes far more memory than its bytes. Other queries are small. */
+function memoryOf({ query }: Query): number {
+  return query.type === 'txn' ? stepsOf(query) * CALL_LIMITS.stepBytes : 0;
+}
+
+function stepsOf({ compares, success, failure }: Txn): number {
+  let steps = compares.length + success.length + failure.length;
+  for (const step of success.concat(failure)) if (step.type === 'txn') steps += stepsOf(step);
+  return steps;
 }

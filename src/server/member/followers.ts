@@ -14,7 +14,7 @@ import {
   type Withdraw,
 } from '../../api/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
-import { bytesKey, compareBytes } from '../../lib/index.ts';
+import { bytesKey, compareBytes, rethrow } from '../../lib/index.ts';
 import { FOLLOW_LIMITS, type FollowLimits } from '../limits.ts';
 
 /** A query for changes, with a start revision and a time to wait. */
@@ -28,6 +28,8 @@ export interface FollowersParts {
   readonly refusalOf: (caller: Caller | null | undefined, range: KeyRange) => KvError | null;
   /** Calls `done` when this member has all that was acknowledged: null, or an encoded refusal. */
   readonly confirm: (done: (refusal: Uint8Array | null) => void) => void;
+  /** The answer for an exception in one follower's read. Default: it is thrown. */
+  readonly failed?: (error: unknown) => ErrorResult;
   readonly refusals: FollowerRefusals;
   /** Default FOLLOW_LIMITS. */
   readonly limits?: Partial<FollowLimits>;
@@ -174,16 +176,16 @@ export class Followers {
   // ── one follower ─────────────────────────────────────────────────────────────────────────────
 
   #look({ query, caller }: Pick<Follower, 'query' | 'caller'>, from: number): Look {
-    const { feed, refusalOf } = this.#parts;
+    const { feed, refusalOf, failed = rethrow } = this.#parts;
     const { revision } = feed;
-    const denial = refusalOf(caller, query.range);
-    if (denial !== null) return { answer: answerOf(denial), isNews: true };
     try {
+      const denial = refusalOf(caller, query.range);
+      if (denial !== null) return { answer: answerOf(denial), isNews: true };
       const page = feed.changes(changesRequestOf({ ...query, from }, revision));
       const isNews = page.events.length > 0 || page.next <= revision;
       return { answer: changesResultOf(query, page, revision), isNews };
     } catch (cause) {
-      if (!isCompacted(cause)) throw cause;
+      if (!isCompacted(cause)) return { answer: failed(cause), isNews: true };
       const { compactRevision } = cause;
       return {
         answer: { ...answerOf(cause), compactRevision: compactRevision ?? 0 },

@@ -11,6 +11,8 @@ import type { MemberState, StateTimers } from './state.ts';
 
 /** A member's configuration and I/O. */
 export interface MemberOptions {
+  /** Takes an exception of a query, which then fails alone. Default: the member stops. */
+  readonly onDefect?: (error: unknown) => void;
   readonly config: Pick<
     ServerConfig,
     'name' | 'clusterId' | 'memberId' | 'dataDir' | 'mayCreateLog' | 'confState' | 'timing'

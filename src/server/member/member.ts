@@ -8,7 +8,7 @@ import type {
 import type { EtcdMember } from '../../etcd/index.ts';
 import type { Timer } from '../../io/index.ts';
 import type { OperationTally } from '../../kv/index.ts';
-import { deferred } from '../../lib/index.ts';
+import { deferred, rethrow } from '../../lib/index.ts';
 import { type MemberId, membersOf, votersOf } from '../../raft/index.ts';
 import { Replica, type ReplicaStatus } from '../../replica/index.ts';
 import type { StoreError } from '../../store/index.ts';
@@ -269,6 +269,7 @@ export class Member implements SnapshotSource {
           leads: () => this.#replica.status().role === 'leader',
         }),
       failures: this.failures,
+      onDefect: this.#options.onDefect ?? rethrow,
       changeMembers: (request, done) => this.#changes.request(request, done),
     };
   }

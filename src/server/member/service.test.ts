@@ -12,7 +12,7 @@ import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { encodeClusterCommand, KvStateMachine } from '../../kv/index.ts';
 import { inSession, put } from '../../kv/testing/harness.ts';
 import { HostileInputs } from '../../kv/testing/hostile-inputs.ts';
-import { Prng } from '../../lib/index.ts';
+import { Prng, rethrow } from '../../lib/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import { testStatus } from '../testing/service.ts';
@@ -43,6 +43,7 @@ function doors({ leads = true } = {}) {
     status: testStatus,
     isOpen: () => true,
     refusalOf: () => null,
+    onDefect: rethrow,
     failures: { proposals: 0, reads: 0, slowReads: 0 },
     changeMembers: (_request, done) => done(null),
   };

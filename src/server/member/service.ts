@@ -1,5 +1,6 @@
 import {
   type ErrorCode,
+  type ErrorResult,
   encodeAnswer,
   isAlarmCommand,
   isAuthCommand,
@@ -39,6 +40,8 @@ export interface ServiceParts {
   readonly isApart: () => boolean;
   /** The answer to a command that must not enter the log now; null for one that may. */
   readonly refusalOf: (command: Uint8Array) => Uint8Array | null;
+  /** Reports a bug in a query, or throws it to stop the member. */
+  readonly onDefect: (error: unknown) => void;
   /** Where failures are counted. */
   readonly failures: MemberFailures;
   /**
@@ -107,6 +110,7 @@ export function createService(
   const followers = new Followers({
     feed,
     clock,
+    failed: (error) => failureOf(error, parts),
     refusalOf: (caller, range) => machine().refusalOf(caller, { read: range }),
     confirm(done) {
       replica.readBarrier((outcome) => {
@@ -208,17 +212,30 @@ function readerOf<Refused>(
   refuse: (refusal: Refusal) => Refused,
 ): (query: Query, done: (answer: Uint8Array | Refused) => void) => void {
   const { replica, machine } = parts;
+  const answerTo = (query: Query): Uint8Array => {
+    try {
+      return machine().query(query, replica.logTimeMs());
+    } catch (error) {
+      return encodeAnswer(failureOf(error, parts));
+    }
+  };
   return (query, done) => {
     if (query.serializable) {
       if (!parts.isOpen()) return done(refuse({ type: 'stopped' }));
-      return done(machine().query(query, replica.logTimeMs()));
+      return done(answerTo(query));
     }
     replica.readBarrier((outcome) => {
-      if (outcome.type === 'confirmed') return done(machine().query(query, replica.logTimeMs()));
+      if (outcome.type === 'confirmed') return done(answerTo(query));
       countReadFailure(parts.failures, outcome);
       done(refuse(outcome));
     });
   };
+}
+
+/** A query changes nothing, so a bug in it ends only that query. Its client may ask elsewhere. */
+function failureOf(error: unknown, { onDefect }: ServiceParts): ErrorResult {
+  onDefect(error);
+  return { type: 'error', code: 'BAD_PEER', message: 'internal error', leader: null };
 }
 
 /** The answer for a request that came to no decision here. */
