@@ -89,6 +89,8 @@ export function nodeExchange(
     listen(handlers) {
       const onData = (bytes: Uint8Array): void => handlers.onData(bytes);
       request.on('data', onData);
+      // Node discards a body that nobody began to read, without a bound.
+      request.read(0);
       request.on('end', () => handlers.onEnd());
       // Every connection error leads to `close`. An answer may be written before that.
       request.on('error', () => response.destroy());

@@ -24,13 +24,15 @@ export interface AuditRecord {
   /** `OK` or the name of the gRPC status: `PERMISSION_DENIED`. */
   readonly outcome: string;
   /** The key or range, or the name of the user or role: see `calls/targets.ts`. */
-  readonly target?: string;
+  readonly target?: string | (() => string);
   /** The lowest level that keeps the record, unless it is a refusal. */
   readonly level: AuditLevel;
 }
 
 /** A record as it is kept. */
-export interface AuditEntry extends Omit<AuditRecord, 'level'> {
+export interface AuditEntry extends Omit<AuditRecord, 'level' | 'target'> {
+  /** The key or range, or the name of the user or role. */
+  readonly target?: string;
   /** ISO 8601, UTC. */
   readonly time: string;
 }
@@ -97,7 +99,8 @@ function auditTo(take: (entry: AuditEntry) => void, kept: AuditLevel, clock: Clo
     record({ user, remote, method, outcome, target = '', level }) {
       if (!REFUSED.has(outcome) && AUDIT_LEVELS.indexOf(level) > AUDIT_LEVELS.indexOf(kept)) return;
       const name = user === null ? null : cut(user);
-      const more = target === '' ? {} : { target: cut(target) };
+      const text = typeof target === 'string' ? target : target();
+      const more = text === '' ? {} : { target: cut(text) };
       take({ time: timeOf(clock), user: name, remote, method, outcome, ...more });
     },
     close: async () => {},

@@ -149,6 +149,21 @@ describe('as JSON', () => {
     expect((await member.json('kv/range', { key: b64('a') })).body).not.toHaveProperty('kvs');
   });
 
+  test.each(['/v3/kv/put', '/v3/nothing', '/dashboard/api/Put', '/health'])(
+    'only so much of a body for %s is discarded after the answer',
+    async (path) => {
+      const { socket, ended } = await (await testMember()).socket();
+      const part = Buffer.alloc(1_000_000, 'x');
+      socket.write(head(path, `Content-Length: ${300 * part.length}`));
+      let parts = 0;
+      for (; parts < 300 && !socket.destroyed; parts++) {
+        await new Promise((resolve) => socket.write(part, resolve));
+      }
+      expect(parts).toBeLessThan(100);
+      await ended;
+    },
+  );
+
   test('a caller without a login is told so before its long body has come', async () => {
     const member = await testMember();
     const token = await member.enableLogins();

@@ -115,26 +115,27 @@ function textsOf(steps: Step[]): string[] {
 /** One request on a clerk's stream. Its target begins with the operation. */
 export interface Deed {
   readonly level: AuditLevel;
-  readonly target: string;
+  /** Called only if the record is kept. */
+  readonly target: () => string;
 }
 
 /** `asked` is null for a request that was not decoded. Returns null if nothing is recorded. */
 export function deedOf(asked: Command | Query['query'] | null): Deed | null {
-  if (asked === null) return { level: 'write', target: 'unreadable request' };
+  if (asked === null) return { level: 'write', target: () => 'unreadable request' };
   const { type } = asked;
   switch (type) {
     case 'operation':
       return operationDeed(asked.operation);
     case 'openSession':
     case 'closeSession':
-      return { level: 'write', target: type };
+      return { level: 'write', target: () => type };
     case 'range':
     case 'changes':
-      return { level: 'all', target: `${type} ${textOfRange(asked.range)}` };
+      return { level: 'all', target: () => `${type} ${textOfRange(asked.range)}` };
     case 'txn':
-      return { level: 'all', target: `${type} ${joined(textsOf(clerkSteps(asked)))}` };
+      return { level: 'all', target: () => `${type} ${joined(textsOf(clerkSteps(asked)))}` };
     default:
-      return { level: 'all', target: type };
+      return { level: 'all', target: () => type };
   }
 }
 
@@ -143,18 +144,18 @@ function operationDeed(operation: Operation): Deed | null {
   switch (type) {
     case 'put':
     case 'append':
-      return { level: 'write', target: `${type} ${textOf(operation.key)}` };
+      return { level: 'write', target: () => `${type} ${textOf(operation.key)}` };
     case 'delete':
-      return { level: 'write', target: `${type} ${textOfRange(operation.range)}` };
+      return { level: 'write', target: () => `${type} ${textOfRange(operation.range)}` };
     case 'txn':
-      return { level: 'write', target: `${type} ${joined(textsOf(clerkSteps(operation)))}` };
+      return { level: 'write', target: () => `${type} ${joined(textsOf(clerkSteps(operation)))}` };
     case 'compact':
-      return { level: 'admin', target: `${type} revision ${operation.revision}` };
+      return { level: 'admin', target: () => `${type} revision ${operation.revision}` };
     case 'leaseGrant':
     case 'leaseRevoke':
-      return { level: 'write', target: type };
+      return { level: 'write', target: () => type };
     case 'leaseKeepAlive':
-      return { level: 'all', target: type };
+      return { level: 'all', target: () => type };
     case 'skip':
       return null;
     default:

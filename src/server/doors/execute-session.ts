@@ -74,6 +74,7 @@ export class ExecuteSession {
   #lookedMs: number | null = null;
   /** The member URLs last sent to the client. */
   #toldUrls: readonly string[] | undefined;
+  #refused: { readonly refusal: Refusal; readonly answer: Uint8Array } | null = null;
 
   constructor(options: ExecuteOptions) {
     this.#options = options;
@@ -136,7 +137,14 @@ export class ExecuteSession {
   }
 
   #refuse(id: number, refusal: Refusal, observed: Reply | null): void {
-    const answer = encodeAnswer({ type: 'error', ...refusal, leader: null });
+    // Thousands of requests in one message may get the same refusal.
+    if (this.#refused?.refusal !== refusal) {
+      this.#refused = {
+        refusal,
+        answer: encodeAnswer({ type: 'error', ...refusal, leader: null }),
+      };
+    }
+    const { answer } = this.#refused;
     observed?.(answer);
     this.#answer(id, answer);
   }
