@@ -3,6 +3,19 @@
 groups:
   - name: quorate
     rules:
+      - alert: QuorateAllMembersDown
+        expr: |
+          max by (job) (max_over_time(quorate_server_has_leader[1d]))
+            unless on (job) quorate_server_has_leader
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: 'No member of {{ $labels.job }} answers Prometheus'
+          description: >-
+            All members have stopped, or Prometheus cannot reach them, so no other alert can fire. Run
+            `quorate doctor`, and start the members again with their data.
+          runbook: The majority is lost
+
       - alert: QuorateNoLeader
         expr: quorate_server_has_leader == 0
         for: 30s
@@ -71,8 +84,21 @@ groups:
             members to trust.
           runbook: Members that differ
 
+      - alert: QuorateTwoLives
+        expr: quorate_other_life_seen == 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $labels.instance }} met a member of another life of the cluster'
+          description: >-
+            Some members were restored, recovered or begun anew without the others. Two clusters may take
+            writes. `quorate doctor` names the groups.
+          runbook: Two lives
+
       - alert: QuorateDiskSlow
-        expr: quorate_wal_write_recent_seconds{quantile="0.5"} > 0.025
+        expr: |
+          rate(etcd_disk_wal_fsync_duration_seconds_sum[5m])
+            / rate(etcd_disk_wal_fsync_duration_seconds_count[5m]) > 0.025
         for: 10m
         labels: { severity: warning }
         annotations:

@@ -2,18 +2,21 @@ import type { Command } from 'commander';
 import { KvError, type MemberStatus } from '../client/index.ts';
 import {
   type ClientFlags,
+  callerOptions,
   callOptions,
   clientCommand,
   connect,
   endpointsOf,
+  tlsOf,
 } from './client-command.ts';
+import { findMembers, placeOf } from './doctor/examine.ts';
 import { EXIT, type ExitCode, oneLine } from './exit.ts';
 import type { Host } from './host.ts';
-import { statusJson, statusLine } from './output.ts';
+import { id, statusJson, statusLine } from './output.ts';
 
 const EXAMPLES = `
 One line for each endpoint. An endpoint that does not answer is listed with the reason, and the
-exit code is 1. On a terminal the lines are a table, and the feature level is explained below it.
+exit code is 1. On a terminal the lines are a table of all members, as with --cluster.
 
 Example:
   quorate status --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379`;
@@ -24,14 +27,19 @@ export interface Report {
   readonly status: MemberStatus | KvError;
 }
 
+interface StatusFlags extends ClientFlags {
+  readonly cluster?: boolean;
+}
+
 /** `quorate status`. */
 export function statusCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return clientCommand('status', 'Shows each member as it sees itself.')
+    .option('--cluster', 'also ask the members that --endpoints leaves out')
     .addHelpText('after', EXAMPLES)
-    .action(async (flags: ClientFlags) => finish(await status(flags, host)));
+    .action(async (flags: StatusFlags) => finish(await status(flags, host)));
 }
 
-async function status(flags: ClientFlags, host: Host): Promise<ExitCode> {
+async function status(flags: StatusFlags, host: Host): Promise<ExitCode> {
   const options = callOptions(flags, host);
   const clerk = await connect(flags, host, null);
   const ask = async (endpoint: string): Promise<Report> => {
@@ -43,13 +51,35 @@ async function status(flags: ClientFlags, host: Host): Promise<ExitCode> {
     }
   };
   try {
-    const reports = await Promise.all(endpointsOf(flags, host).map(ask));
+    const named = await Promise.all(endpointsOf(flags, host).map(ask));
+    // Scripts expect one line for each endpoint that they named.
+    const isWhole = flags.cluster === true || (host.isTerminal && flags.writeOut !== 'json');
+    const others = isWhole ? await otherEndpoints(named, flags, host) : [];
+    const reports = [...named, ...(await Promise.all(others.map(ask)))];
     const asText = host.isTerminal ? asTable : asLines;
     await host.out(flags.writeOut === 'json' ? asJson(reports) : asText(reports));
     return reports.some((report) => report.status instanceof KvError) ? EXIT.failed : EXIT.ok;
   } finally {
     await clerk.close();
   }
+}
+
+/** One URL of each member that the reports leave out. Empty if no member gives its list. */
+async function otherEndpoints(
+  reports: readonly Report[],
+  flags: ClientFlags,
+  host: Host,
+): Promise<readonly string[]> {
+  const answers = reports.flatMap(({ endpoint, status }) =>
+    status instanceof KvError ? [] : [{ endpoint, status }],
+  );
+  const tls = await tlsOf(flags, host);
+  const { members } = await findMembers(answers, { ...callerOptions(flags, host), tls });
+  const asked = new Set(reports.map(({ endpoint }) => placeOf(endpoint, tls)));
+  return members
+    .filter((member) => !answers.some(({ status }) => id(status.memberId) === member.id))
+    .filter(({ clientUrls }) => !clientUrls.some((url) => asked.has(placeOf(url, tls))))
+    .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
 }
 
 const HEAD = ['ENDPOINT', 'NAME', 'ROLE', 'VERSION', 'LEVEL', 'TERM', 'APPLIED', 'REVISION'];

@@ -3,11 +3,13 @@ import {
   counted,
   type Examination,
   ended,
+  linkOf,
   listed,
   type Missing,
   type Present,
   type Problem,
   type Rule,
+  type Stray,
 } from './examination.ts';
 import { CLOCK_DRIFT_MS_MAX, ENTRIES_BEHIND_MAX } from './thresholds.ts';
 
@@ -25,18 +27,21 @@ export const CLUSTER_RULES: readonly Rule[] = [
 
 function wrongEndpoints({ strays, present, missing }: Examination): readonly Problem[] {
   const isKnown = present.length + missing.length > 0;
-  return strays.map(({ endpoint, reason }) => ({
+  return strays.map(({ endpoint, reason, needsLogin }) => ({
     kind: isKnown ? 'wrong-endpoint' : 'no-answer',
     members: [],
     text: isKnown
       ? `The endpoint ${endpoint} leads to no member of this cluster: ${ended(reason)}`
-      : `The endpoint ${endpoint} does not answer: ${ended(reason)}`,
-    next: isKnown
-      ? 'Take it out of --endpoints, or correct it.'
-      : reason.startsWith('TLS: ')
-        ? 'Name the authority of its certificate with --cacert, or renew that certificate.'
-        : 'Check --endpoints, and whether the member runs there; its log says why it stopped.',
+      : `The endpoint ${endpoint} ${needsLogin ? 'refuses' : 'does not answer'}: ${ended(reason)}`,
+    next: isKnown ? 'Take it out of --endpoints, or correct it.' : cureOf({ reason, needsLogin }),
   }));
+}
+
+function cureOf({ reason, needsLogin }: Omit<Stray, 'endpoint'>): string {
+  if (needsLogin === true) return 'The member runs. Log in with --user NAME and its password.';
+  return reason.startsWith('TLS: ')
+    ? 'Name the authority of its certificate with --cacert, or renew that certificate.'
+    : 'Check --endpoints, and whether the member runs there; its log says why it stopped.';
 }
 
 /** A member that the others are in touch with runs, but cannot be reached from here. */
@@ -241,13 +246,6 @@ function clocks({ present }: Examination): readonly Problem[] {
         'whether one does. Data are safe: only certificates and log lines go by these clocks.',
     },
   ];
-}
-
-/** Whether a member has a link to another; null when it does not tell. */
-function linkOf({ metrics }: Present, id: string): boolean | null {
-  const remote = id.replace(/^0+/, '');
-  const value = metrics?.value('etcd_network_active_peers', { Remote: remote }) ?? null;
-  return value === null ? null : value === 1;
 }
 
 function peerUrlsOf(members: readonly Present[]): readonly string[] {

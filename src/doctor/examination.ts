@@ -50,6 +50,8 @@ export interface Alarm {
 export interface Stray {
   readonly endpoint: string;
   readonly reason: string;
+  /** A member answered, and refused the caller. */
+  readonly needsLogin?: boolean | undefined;
 }
 
 /** All that the rules judge. */
@@ -77,6 +79,7 @@ export interface Problem {
 export type ProblemKind =
   | 'no-answer'
   | 'wrong-endpoint'
+  | 'two-lives'
   | 'majority-lost'
   | 'member-missing'
   | 'member-unreachable'
@@ -96,6 +99,13 @@ export type ProblemKind =
 
 /** One rule: pure, and silent when all is well. */
 export type Rule = (examination: Examination) => readonly Problem[];
+
+/** Whether a member has a link to another; null when it does not tell. */
+export function linkOf({ metrics }: Present, id: string): boolean | null {
+  const remote = id.replace(/^0+/, '');
+  const value = metrics?.value('etcd_network_active_peers', { Remote: remote }) ?? null;
+  return value === null ? null : value === 1;
+}
 
 /** `a`, `a and b`, `a, b and c`. */
 export function listed(words: readonly string[]): string {

@@ -4,12 +4,14 @@
  *
  *   examination.ts     the facts, and the form of a problem
  *   cluster-rules.ts   rules about the whole cluster
+ *   lives.ts           finds a cluster that has split
  *   machine-rules.ts   rules about single members
  *   thresholds.ts      where a problem begins
  *   page.ts            fetches a page of a member; metrics.ts parses `/metrics`
  */
 import { CLUSTER_RULES } from './cluster-rules.ts';
 import type { Examination, Problem } from './examination.ts';
+import { lives } from './lives.ts';
 import { MACHINE_RULES } from './machine-rules.ts';
 
 export { summary } from './cluster-rules.ts';
@@ -19,5 +21,8 @@ export { fetchPage, type PageOptions } from './page.ts';
 
 /** All problems, the most serious first. */
 export function problemsOf(examination: Examination): readonly Problem[] {
-  return [...CLUSTER_RULES, ...MACHINE_RULES].flatMap((rule) => rule(examination));
+  const split = lives(examination);
+  // The rules about one cluster would blame the network for a split.
+  const rules = split.length > 0 ? MACHINE_RULES : [...CLUSTER_RULES, ...MACHINE_RULES];
+  return [...split, ...rules.flatMap((rule) => rule(examination))];
 }

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { MemberStatus } from '../client/index.ts';
-import { CLUSTER_RULES, summary } from './cluster-rules.ts';
+import { summary } from './cluster-rules.ts';
 import type { Examination, Missing, Present, Problem } from './examination.ts';
-import { MACHINE_RULES } from './machine-rules.ts';
+import { problemsOf as judge } from './index.ts';
 import { Metrics } from './metrics.ts';
 
 const NOW_MS = Date.UTC(2030, 0, 1);
@@ -82,10 +82,6 @@ function examination(members: readonly (Present | Missing)[]): Examination {
   };
 }
 
-function judge(facts: Examination): readonly Problem[] {
-  return [...CLUSTER_RULES, ...MACHINE_RULES].flatMap((rule) => rule(facts));
-}
-
 /** The only problem of these members. */
 function problem(...members: readonly (Present | Missing)[]): Problem {
   const problems = judge(examination(members));
@@ -163,6 +159,22 @@ describe('an endpoint', () => {
 
   test('that is silent like all others is all that there is to say', () => {
     expect(judge({ ...examination([]), strays })).toMatchObject([{ kind: 'no-answer' }]);
+  });
+});
+
+describe('members that report different lives', () => {
+  test('are no split while one only lags, or waits with an empty directory', () => {
+    const status = { life: 'beef', appliedIndex: 49_999 };
+    const metrics = 'etcd_network_active_peers{Local="c",Remote="a"} 1\n';
+    expect(judge(examination([present('a'), b, present('c', { status, metrics })]))).toEqual([]);
+    const empty = present('c', { status: { life: null, leader: null } });
+    expect(problem(present('a'), b, empty).kind).toBe('no-leader');
+  });
+
+  test('are a split if two began anew without the third', () => {
+    const [a, anew] = [present('a', { status: { leader: null } }), { status: { life: null } }];
+    const split = problem(a, present('b', anew), present('c', anew));
+    expect(split.text).toContain('a (f00d); b and c (new).');
   });
 });
 

@@ -39,6 +39,7 @@ import { allowOrigins, forHost } from './doors/browsers.ts';
 import { connectionsMaxOf, readDescriptors } from './doors/descriptors.ts';
 import { type Door, type DoorOptions, openDoor } from './doors/door.ts';
 import { createHttpHandler, type HealthTally, type HttpHandlerOptions } from './doors/http.ts';
+import { readProbe } from './doors/readiness.ts';
 import { certificateEnds, openSecured, type SecuredPorts, tlsOf } from './doors/secured-ports.ts';
 import { type ServiceLimits, serviceLimits } from './doors/service-limits.ts';
 import { resolveTls } from './doors/tls.ts';
@@ -361,8 +362,7 @@ async function openDoors(parts: DoorParts): Promise<Doors> {
   const health: HealthTally = { successes: 0, failures: 0 };
   const live = { health, calls: () => grpc.tallies, heldBytes: () => held.used };
   const pages: HttpHandlerOptions = {
-    status: () => member.status(),
-    alarms: () => alarmNames(member.etcd),
+    ...probeSources(member),
     health,
     version: VERSION,
     metrics: createMetrics({ ...metricSources(parts, calls), ...live }),
@@ -405,6 +405,19 @@ async function openDoors(parts: DoorParts): Promise<Doors> {
   return { urls, drain };
 }
 
+/** Sources that `/health` and `/readyz` read. */
+function probeSources(member: Member) {
+  const { etcd } = member;
+  const isOwnVote = ({ memberId, role }: Members['members'][number]): boolean =>
+    memberId === etcd.memberId && role === 'voter';
+  return {
+    status: () => member.status(),
+    alarms: () => alarmNames(etcd),
+    read: readProbe(member.service),
+    hasVote: () => member.members.members.some(isOwnVote),
+  };
+}
+
 /** Sources that a scrape reads. */
 function metricSources(
   { config, io, secured, member, links, watched, diskTimes, defects }: DoorParts,
@@ -432,6 +445,7 @@ function metricSources(
     keys: () => member.keys,
     quotaBytes: config.quotaBytes,
     disagreeingMembers: () => member.disagreeing.length,
+    isApart: () => member.isApart,
     scrubs: () => member.scrubs,
     certificateEnds: () => certificateEnds(secured),
   };

@@ -15,12 +15,26 @@ tests:
       - { series: 'quorate_clock_seconds{job="q",instance="b"}', values: '0.5+60x30' }
       - { series: 'quorate_disk_room_bytes{job="q",instance="a"}', values: '50e9x30' }
     alert_rule_test:
+      - { eval_time: 30m, alertname: QuorateAllMembersDown }
       - { eval_time: 30m, alertname: QuorateNoLeader }
       - { eval_time: 30m, alertname: QuorateMemberMissing }
       - { eval_time: 30m, alertname: QuorateLinkDown }
       - { eval_time: 30m, alertname: QuorateMemberBehind }
       - { eval_time: 30m, alertname: QuorateClockDrift }
       - { eval_time: 30m, alertname: QuorateDiskFilling }
+
+  - name: all members of one cluster are down, and one member of another
+    interval: 1m
+    input_series:
+      - { series: 'quorate_server_has_leader{job="q",instance="a"}', values: '1x5 stale' }
+      - { series: 'quorate_server_has_leader{job="q",instance="b"}', values: '1x5 stale' }
+      - { series: 'quorate_server_has_leader{job="r",instance="c"}', values: '1x5 stale' }
+      - { series: 'quorate_server_has_leader{job="r",instance="d"}', values: '1x30' }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - { labels: '{alertname="QuorateAllMembersDown", job="q"}', value: 1 }
 
   - name: a member that no other one reaches, and one that falls behind
     interval: 1m
@@ -63,7 +77,9 @@ tests:
       - { series: 'quorate_server_has_leader{instance="a"}', values: '0x30' }
       - { series: 'etcd_server_leader_changes_seen_total{instance="a"}', values: '0+1x30' }
       - { series: 'quorate_members_disagreeing{instance="a"}', values: '1x30' }
-      - { series: 'quorate_wal_write_recent_seconds{instance="a",quantile="0.5"}', values: '0.04x30' }
+      - { series: 'quorate_other_life_seen{instance="a"}', values: '1x30' }
+      - { series: 'etcd_disk_wal_fsync_duration_seconds_sum{instance="a"}', values: '0+0.04x30' }
+      - { series: 'etcd_disk_wal_fsync_duration_seconds_count{instance="a"}', values: '0+1x30' }
       - { series: 'etcd_mvcc_db_total_size_in_use_in_bytes{instance="a"}', values: '85x30' }
       - { series: 'etcd_server_quota_backend_bytes{instance="a"}', values: '100x30' }
       - { series: 'quorate_tls_certificate_expires_seconds{instance="a",port="client"}', values: '864000x30' }
@@ -77,6 +93,7 @@ tests:
           - { labels: '{alertname="QuorateNoLeader"}', value: 1 }
           - { labels: '{alertname="QuorateLeaderChanges"}', value: 1 }
           - { labels: '{alertname="QuorateStatesDiffer"}', value: 1 }
+          - { labels: '{alertname="QuorateTwoLives"}', value: 1 }
           - { labels: '{alertname="QuorateDiskSlow"}', value: 1 }
           - { labels: '{alertname="QuorateQuotaNearlyUsed"}', value: 1 }
           - { labels: '{alertname="QuorateCertificateEnds"}', value: 1 }

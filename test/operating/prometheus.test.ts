@@ -26,7 +26,8 @@ const RULES = (parse(readFileSync(FILE, 'utf8')) as { groups: { rules: Rule[] }[
 );
 
 /** Words in expressions that are not metric names. */
-const LANGUAGE = /^(max|min|by|on|and|or|group_right|increase|predict_linear|time|timestamp)$/;
+const LANGUAGE =
+  /^(max|min|by|on|and|or|unless|group_right|increase|rate|predict_linear|max_over_time|time(stamp)?)$/;
 
 let directory = '';
 const servers: Server[] = [];

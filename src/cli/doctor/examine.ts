@@ -45,7 +45,13 @@ export async function examine(options: ExamineOptions): Promise<Examination> {
       endpoint,
       reason: `it belongs to another cluster, ${id(status.clusterId)}`,
     }));
-  const { members, unlisted } = await findMembers(own, options);
+  const { members: listed, unlisted } = await findMembers(own, options);
+  const isListed = ({ status }: Answer): boolean => listed.some(isMemberOf(status));
+  const lives = new Set(own.filter(isListed).map(({ status }) => status.life));
+  const removed = own.filter((each) => !isListed(each) && lives.has(each.status.life));
+  // The list lacks members of another life, which the rules have to see.
+  const foreign = own.filter((each) => !isListed(each) && !removed.includes(each));
+  const members = [...listed, ...foreign.map(unlistedMember)];
   const seen = await Promise.all(members.map((member) => look(member, own, silent, options)));
   const missing = seen.filter((each): each is Missing => 'reason' in each);
   // An endpoint that is silent and known as a missing member's is not a problem of its own.
@@ -53,18 +59,37 @@ export async function examine(options: ExamineOptions): Promise<Examination> {
   return {
     present: seen.filter((each): each is Present => 'status' in each),
     missing,
-    strays: [...strays, ...silent.filter(({ endpoint }) => !explained.has(endpoint))],
+    strays: [
+      ...strays,
+      ...removed.map(strayOfRemoved),
+      ...silent.filter(({ endpoint }) => !explained.has(endpoint)),
+    ],
     unlisted,
     nowMs: Date.now(),
   };
 }
+
+function isMemberOf({ memberId }: MemberStatus): (member: Listed) => boolean {
+  return (member) => member.id === id(memberId);
+}
+
+function unlistedMember({ status }: Answer): ListedMember {
+  return listedOf({ ...status, peerUrls: [], clientUrls: [], role: 'voter' });
+}
+
+function strayOfRemoved({ endpoint, status }: Answer): Stray {
+  return { endpoint, reason: `${oneLine(status.name)} is not in the list of members` };
+}
+
+const OF_LOGIN: readonly string[] = ['LOGIN_REQUIRED', 'PERMISSION_DENIED'];
 
 async function ask(endpoint: string, options: ExamineOptions): Promise<Answer | Stray> {
   try {
     return { endpoint, status: await options.status(endpoint) };
   } catch (error) {
     if (!(error instanceof KvError) || error.code === 'INVALID_ARGUMENT') throw error;
-    return { endpoint, reason: withoutPlace(oneLine(error.message)) };
+    const reason = withoutPlace(oneLine(error.message));
+    return { endpoint, reason, needsLogin: OF_LOGIN.includes(error.code) };
   }
 }
 
@@ -74,17 +99,15 @@ function withoutPlace(reason: string): string {
 }
 
 /** The leader's list if it answers, because a member that lags may have an old one. */
-async function findMembers(
+export async function findMembers(
   answers: readonly Answer[],
-  options: ExamineOptions,
+  options: PageOptions,
 ): Promise<{ readonly members: readonly ListedMember[]; readonly unlisted: string | null }> {
   const first = answers.toSorted((a, b) => precedence(b.status) - precedence(a.status))[0];
   if (first === undefined) return { members: [], unlisted: null };
   const list = await listMembers(first.endpoint, options);
   if (typeof list !== 'string') return { members: list, unlisted: null };
-  const nothing = { peerUrls: [], clientUrls: [], role: 'voter' } as const;
-  const members = answers.map(({ status }) => listedOf({ ...status, ...nothing }));
-  return { members, unlisted: list };
+  return { members: answers.map(unlistedMember), unlisted: list };
 }
 
 function precedence({ role, appliedIndex }: MemberStatus): number {
@@ -98,7 +121,7 @@ async function look(
   silent: readonly Stray[],
   options: ExamineOptions,
 ): Promise<Present | Missing> {
-  const known = answers.find(({ status }) => id(status.memberId) === member.id);
+  const known = answers.find(({ status }) => isMemberOf(status)(member));
   if (known !== undefined) return await readPages(member, known, options);
   const places = new Map(clientUrls.map((url) => [placeOf(url, options.tls), url] as const));
   const tried = silent.filter(({ endpoint }) => places.has(placeOf(endpoint, options.tls)));
@@ -175,7 +198,7 @@ function endpointOf(text: string, tls: ClerkTls | undefined): Endpoint {
 }
 
 /** `host:port`, to compare what was given with what members advertise. */
-function placeOf(text: string, tls: ClerkTls | undefined): string {
+export function placeOf(text: string, tls: ClerkTls | undefined): string {
   const { host, port } = endpointOf(text, tls);
   return `${host.toLowerCase()}:${port}`;
 }

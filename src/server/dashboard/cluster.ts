@@ -14,6 +14,7 @@ import type { Survey } from './survey.ts';
 
 /** Problems that stop writes or endanger data. */
 const CRITICAL: readonly ProblemKind[] = [
+  'two-lives',
   'majority-lost',
   'no-leader',
   'states-differ',

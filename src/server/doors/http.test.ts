@@ -24,6 +24,7 @@ async function ask(
     method?: string;
     leaderless?: boolean;
     isFull?: boolean;
+    readFailure?: string;
     metrics?: () => Promise<string>;
   } = {},
 ): Promise<Answer & { defects: string[] }> {
@@ -32,6 +33,8 @@ async function ask(
   const handler = createHttpHandler({
     status: () => status,
     alarms: () => (options.isFull === true ? ['NOSPACE'] : []),
+    read: async () => options.readFailure ?? null,
+    hasVote: () => true,
     version: '1.2.3',
     metrics: options.metrics ?? (async () => 'quorate_up 1\n'),
     onDefect: (error) => defects.push((error as Error).message),
@@ -112,6 +115,16 @@ describe('HTTP/1.1', () => {
       status: 503,
       body: `${done}[-]linearizable_read failed: no leader\n[+]non_learner ok\n`,
     });
+  });
+
+  test.each([
+    ['/readyz', 503, '[-]linearizable_read failed: timed out'],
+    ['/health', 503, 'RANGE ERROR:timed out'],
+    ['/health?serializable=true', 200, 'true'],
+    ['/readyz?exclude=linearizable_read', 200, 'ok'],
+  ])('%s gives %i if a leader is known, but reads fail', async (path, status, text) => {
+    const body = expect.stringContaining(text);
+    expect(await ask(path, { readFailure: 'timed out' })).toMatchObject({ status, body });
   });
 
   test('/version names the version of etcd that this is like, and the own one', async () => {

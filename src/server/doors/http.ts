@@ -10,6 +10,10 @@ import {
 
 export interface HttpHandlerOptions {
   readonly status: () => MemberStatus;
+  /** Tries a linearizable read. Resolves with why it failed, or null. */
+  readonly read: () => Promise<string | null>;
+  /** False for a learner, and for a member that is still joining. */
+  readonly hasVote: () => boolean;
   /** The kinds of alarms that are raised. Default: none. */
   readonly alarms?: () => readonly string[];
   /** Counts the results of `/health`. */
@@ -71,7 +75,7 @@ export function createHttpHandler(options: HttpHandlerOptions): (exchange: HttpE
     const query = new URLSearchParams(url.slice(path.length + 1));
     if (method !== 'GET' && method !== 'HEAD') return json(405, { error: 'method not allowed' });
     if (page !== undefined) return page(query);
-    return checked(kind === 'livez' ? LIVENESS : readiness(options), check, query);
+    return await checked(kind === 'livez' ? LIVENESS : readiness(options), check, query);
   };
   return (exchange) => {
     if (
@@ -91,8 +95,8 @@ export function createHttpHandler(options: HttpHandlerOptions): (exchange: HttpE
   };
 }
 
-function health(options: HttpHandlerOptions, query: URLSearchParams): Page {
-  const reason = sickness(options, query);
+async function health(options: HttpHandlerOptions, query: URLSearchParams): Promise<Page> {
+  const reason = await sickness(options, query);
   const { health: tally } = options;
   if (tally !== undefined) tally[reason === null ? 'successes' : 'failures']++;
   if (reason !== null) return json(503, { health: 'false', reason });
@@ -100,40 +104,53 @@ function health(options: HttpHandlerOptions, query: URLSearchParams): Page {
 }
 
 /** As in etcd, `?serializable=true` checks only this member; `?exclude=NOSPACE` skips an alarm. */
-function sickness({ status, alarms }: HttpHandlerOptions, query: URLSearchParams): string | null {
+async function sickness(
+  { status, alarms, read }: HttpHandlerOptions,
+  query: URLSearchParams,
+): Promise<string | null> {
   const excluded = query.getAll('exclude');
   const alarm = alarms?.().find((name) => !excluded.includes(name));
   if (alarm !== undefined) return `ALARM ${alarm}`;
-  const isLocal = query.get('serializable') === 'true';
-  return !isLocal && status().leader === null ? 'RAFT NO LEADER' : null;
+  if (query.get('serializable') === 'true') return null;
+  if (status().leader === null) return 'RAFT NO LEADER';
+  const failure = await read();
+  return failure === null ? null : `RANGE ERROR:${failure}`;
 }
 
-/** Names of checks, each with why it failed, or null. */
-type Checks = readonly (readonly [name: string, failure: string | null])[];
+/** Names of checks, each with a function that tells why it fails, or null. */
+type Checks = readonly (readonly [
+  name: string,
+  run: () => Promise<string | null> | string | null,
+])[];
 
-const LIVENESS: Checks = [['serializable_read', null]];
+const LIVENESS: Checks = [['serializable_read', () => null]];
 
-function readiness({ status, alarms }: HttpHandlerOptions): Checks {
+function readiness({ status, alarms, read, hasVote }: HttpHandlerOptions): Checks {
   const isCorrupt = alarms?.().includes('CORRUPT') === true;
   return [
-    ['data_corruption', isCorrupt ? 'the alarm CORRUPT is raised' : null],
-    ['serializable_read', null],
-    ['linearizable_read', status().leader === null ? 'no leader' : null],
-    ['non_learner', null],
+    ['data_corruption', () => (isCorrupt ? 'the alarm CORRUPT is raised' : null)],
+    ['serializable_read', () => null],
+    ['linearizable_read', () => (status().leader === null ? 'no leader' : read())],
+    ['non_learner', () => (hasVote() ? null : 'this member has no vote yet')],
   ];
 }
 
 /** As in etcd: `/readyz`, `/readyz/CHECK`, `?exclude=CHECK`, and `?verbose` to list all. */
-function checked(results: Checks, name: string | undefined, query: URLSearchParams): Page {
+async function checked(
+  checks: Checks,
+  name: string | undefined,
+  query: URLSearchParams,
+): Promise<Page> {
   const excluded = query.getAll('exclude');
   const wanted =
     name === undefined
-      ? results.filter(([each]) => !excluded.includes(each))
-      : results.filter(([each]) => each === name);
+      ? checks.filter(([each]) => !excluded.includes(each))
+      : checks.filter(([each]) => each === name);
   if (name !== undefined && wanted.length === 0) return json(404, { error: 'no such check' });
-  const isGood = wanted.every(([, failure]) => failure === null);
+  const results = await Promise.all(wanted.map(async ([each, run]) => [each, await run()]));
+  const isGood = results.every(([, failure]) => failure === null);
   if (isGood && !query.has('verbose')) return text(200, 'ok');
-  const lines = wanted.map(([each, failure]) =>
+  const lines = results.map(([each, failure]) =>
     failure === null ? `[+]${each} ok` : `[-]${each} failed: ${failure}`,
   );
   return isGood ? text(200, [...lines, 'ok'].join('\n')) : text(503, lines.join('\n'));

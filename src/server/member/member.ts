@@ -344,6 +344,11 @@ export class Member implements SnapshotSource {
     return this.#founding.lineage;
   }
 
+  /** Whether a peer reported data of another life. */
+  get isApart(): boolean {
+    return this.#founding.isApart;
+  }
+
   /** Resolves when a leader is known for the first time. */
   get ready(): Promise<void> {
     return this.#ready.promise;

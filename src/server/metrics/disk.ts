@@ -78,7 +78,7 @@ export function registerDisk(registry: Registry, times: DiskTimes): void {
   registry.registerMetric(times.snapshot);
   new Gauge({
     name: 'quorate_wal_write_recent_seconds',
-    help: 'Median (0.5) and longest (1) of the last durable writes to the log.',
+    help: 'Median (0.5) and longest (1) of the durable log writes of the last 20 seconds.',
     labelNames: ['quantile'],
     registers: [registry],
     collect() {

@@ -39,6 +39,8 @@ export interface MetricSources {
   readonly heldBytes: () => number;
   /** Members whose state is not this one's: etcd's CORRUPT alarm. */
   readonly disagreeingMembers: () => number;
+  /** Whether a peer reported data of another life of the cluster. */
+  readonly isApart: () => boolean;
   /** Leader changes seen. */
   readonly leaderChanges: () => number;
   /** Counted at this member since its start. */
@@ -144,6 +146,7 @@ function ownGauges(sources: MetricSources): Readings {
     ],
     ['quorate_peers_connected', 'Established links to peers.', () => peers.connected().length],
     ['quorate_members_disagreeing', 'Members whose state differs.', disagreeingMembers],
+    ['quorate_other_life_seen', '1 while a peer holds another life.', () => +sources.isApart()],
     ['quorate_state_scrubs', 'Times that all stored rows were verified since the start.', scrubs],
     ['quorate_clock_seconds', "The machine's clock, since 1970.", () => wallMs() / 1000],
     [

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { RecentTimes } from './recent-times.ts';
 
-test('recent times are the last 100, and none older than 10 minutes', () => {
+test('recent times are the last 100, and none older than 20 seconds', () => {
   let nowMs = 0;
   const times = new RecentTimes(() => nowMs);
   expect(times.read()).toEqual({ median: 0, longest: 0 });
@@ -10,7 +10,7 @@ test('recent times are the last 100, and none older than 10 minutes', () => {
   expect(times.read()).toEqual({ median: 1, longest: 9 });
   times.add(2);
   expect(times.read()).toEqual({ median: 1, longest: 2 });
-  nowMs = 600_001;
+  nowMs = 20_001;
   times.add(0.5);
   expect(times.read()).toEqual({ median: 0.5, longest: 0.5 });
 });

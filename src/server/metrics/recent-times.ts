@@ -1,9 +1,9 @@
 /** More would not change the picture, and these are sorted at every scrape. */
 const COUNT_MAX = 100;
 /** Older samples are dropped. A lasting problem shows up in newer ones. */
-const AGE_MAX_MS = 600_000;
+const AGE_MAX_MS = 20_000;
 
-/** Recent durations: the last 100, and none older than 10 minutes. */
+/** Recent durations: the last 100, and none older than 20 seconds. */
 export class RecentTimes {
   readonly #nowMs: () => number;
   readonly #seconds = new Float64Array(COUNT_MAX);

@@ -1,0 +1,104 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { fetchSnapshot } from '../../client/index.ts';
+import type { Problem } from '../../doctor/index.ts';
+import { restoreMember, startServer } from '../../server/index.ts';
+import { DiskCluster } from '../../server/testing/disk-cluster.ts';
+import { findFreePorts } from '../cluster/index.ts';
+import { run } from '../program.ts';
+import { TestHost } from '../testing/host.ts';
+
+/* What `doctor`, `status` and the probes say about a cluster with a history. */
+
+const SOON = { timeout: 10_000 };
+
+let root = '';
+let cluster: DiskCluster;
+
+beforeEach(async () => {
+  root = await mkdtemp(join(tmpdir(), 'quorate-doctor-'));
+  cluster = new DiskCluster(root, await findFreePorts(3));
+  await cluster.startAll();
+  await cluster.append('before');
+  const levels = () => [...cluster.servers.values()].map((server) => server.status().level);
+  await expect.poll(levels, SOON).toEqual([3, 3, 3]);
+});
+
+afterEach(async () => {
+  await cluster.close();
+  await rm(root, { recursive: true, force: true });
+});
+
+const urlOf = (name: string): string => cluster.servers.get(name)?.clientUrls[0] ?? '';
+
+async function says(args: readonly string[], names: readonly string[]): Promise<string> {
+  const host = new TestHost();
+  await run([...args, '--endpoints', names.map(urlOf).join()], host);
+  return host.output;
+}
+
+/** Without disk problems, because other tests share the disk. */
+async function problems(names: readonly string[], ...flags: string[]): Promise<Problem[]> {
+  const report = JSON.parse(await says(['doctor', '-w', 'json', ...flags], names));
+  return report.problems.filter(({ kind }: Problem) => !kind.startsWith('disk-'));
+}
+
+test('doctor names the split if old members return after a recovery', async () => {
+  for (const name of ['b', 'c', 'a']) await cluster.stop(name);
+  await cluster.start('a', { forceNewCluster: true });
+  await Promise.all(['b', 'c'].map((name) => cluster.start(name)));
+  for (const names of [['a'], ['b', 'c']]) await cluster.use((clerk) => clerk.put('k', ''), names);
+  const split = { kind: 'two-lives', text: expect.stringContaining('Two clusters take writes') };
+  expect(await problems(['a', 'b', 'c'])).toMatchObject([split]);
+  expect(await problems(['b', 'c', 'a'])).toMatchObject([split]);
+});
+
+test('doctor does not blame the network for a member that was restored alone', async () => {
+  const file = join(root, 'backup');
+  const chunks: Uint8Array[] = [];
+  for await (const { data } of fetchSnapshot({ endpoints: urlOf('a') })) chunks.push(data.slice());
+  await writeFile(file, chunks);
+  await cluster.stop('c');
+  await rm(cluster.directory('c'), { recursive: true });
+  const member = { name: 'c', dataDir: cluster.directory('c'), initialCluster: cluster.members };
+  await restoreMember({ file, member });
+  await cluster.start('c');
+  const text = expect.stringMatching(/(?=.* a and b \(\w{8}\))(?=.* c \(new\)).* others\.$/);
+  await expect.poll(() => problems(['a', 'b', 'c']), SOON).toMatchObject([{ text }]);
+});
+
+test('doctor asks for a login, and probes need none', async () => {
+  await says(['user', 'add', 'root:secret'], ['a']);
+  await says(['user', 'grant-role', 'root', 'root'], ['a']);
+  await says(['auth', 'enable'], ['a']);
+  const refused = [{ kind: 'no-answer', next: expect.stringContaining('--user') }];
+  expect(await problems(['a'])).toMatchObject(refused);
+  expect(await problems(['a'], '--user', 'root:wrong')).toMatchObject(refused);
+  expect((await fetch(`${urlOf('b')}/readyz`)).status).toBe(200);
+});
+
+test('status asks the members that were not named, if it is told to', async () => {
+  const names = async (...flags: string[]): Promise<string[]> =>
+    (await says(['status', ...flags], ['b'])).match(/(?<=name=)\w+/g)?.toSorted() ?? [];
+  await expect.poll(() => names('--cluster'), SOON).toEqual(['a', 'b', 'c']);
+  expect(await names()).toEqual(['b']);
+});
+
+test('a learner is not ready', async () => {
+  const peerUrl = `http://127.0.0.1:${await findFreePorts(1)}`;
+  const body = JSON.stringify({ peerURLs: [peerUrl], isLearner: true });
+  const add = () => fetch(`${urlOf('a')}/v3/cluster/member/add`, { method: 'POST', body });
+  await expect.poll(async () => (await add()).status, SOON).toBe(200);
+  await using learner = await startServer({
+    name: 'd',
+    dataDir: cluster.directory('d'),
+    listenClientUrls: ['http://127.0.0.1:0'],
+    listenPeerUrls: [peerUrl],
+    initialCluster: [...cluster.members, { name: 'd', peerUrls: [peerUrl] }],
+    initialClusterState: 'existing',
+  });
+  const ready = async (): Promise<string> => (await fetch(`${learner.clientUrls}/readyz`)).text();
+  await expect.poll(ready, SOON).toContain('[+]linearizable_read ok\n[-]non_learner failed');
+});

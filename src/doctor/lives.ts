@@ -1,0 +1,44 @@
+import { type Examination, linkOf, listed, type Present, type Problem } from './examination.ts';
+
+/** Members of different lives refuse each other, so each group is a cluster of its own. */
+export function lives({ present }: Examination): readonly Problem[] {
+  const living = present.filter(hasLife);
+  const ids = [...new Set(living.map(({ status }) => status.life))];
+  const groups = ids.map((life) => living.filter(({ status }) => status.life === life));
+  // A member that lags may still report an earlier life, but it is linked to the others.
+  const apart = groups.filter((one) => !groups.some((other) => follows(one, other)));
+  if (apart.length < 2) return [];
+  const leading = apart.filter((group) => group.some(({ status }) => status.leader !== null));
+  const texts = apart.map((group) => {
+    const life = group[0]?.status.life?.slice(0, 8) ?? 'new';
+    return `${listed(group.map(({ name }) => name).sort())} (${life})`;
+  });
+  return [
+    {
+      kind: 'two-lives',
+      members: apart.flat().map(({ name }) => name),
+      text:
+        'The members hold different lives of this cluster, and refuse each other: ' +
+        `${texts.join('; ')}. Some were restored, recovered or begun anew without the others.` +
+        (leading.length > 1 ? ' Two clusters take writes now.' : ''),
+      next:
+        'Choose the life that goes on. Save the state of the other members ' +
+        '(`quorate snapshot save FILE --local --endpoints URL`), stop them, and move their data ' +
+        'directories away. Then see "Two lives" in docs/OPERATING.md.',
+    },
+  ];
+}
+
+/** A new or restored member reports no life yet. It counts if it has a leader, or was refused. */
+function hasLife({ status: { life, leader }, metrics }: Present): boolean {
+  if (life !== null) return life !== undefined;
+  return leader !== null || metrics?.value('quorate_other_life_seen') === 1;
+}
+
+/** True if `one` is linked to `other`, and is behind it. */
+function follows(one: readonly Present[], other: readonly Present[]): boolean {
+  const appliedOf = (group: readonly Present[]): number =>
+    Math.max(...group.map(({ status }) => status.appliedIndex));
+  if (one === other || appliedOf(one) > appliedOf(other)) return false;
+  return one.some((member) => other.some(({ id }) => linkOf(member, id) === true));
+}

@@ -1,0 +1,26 @@
+import { decodeAnswer, type KvService, type Query } from '../../api/index.ts';
+
+/** An empty linearizable read, asked by the cluster itself. */
+const NOTHING: Query = {
+  serializable: false,
+  caller: null,
+  query: { type: 'txn', compares: [], success: [], failure: [] },
+};
+
+/**
+ * Returns a function that tries a linearizable read, and resolves with why it failed, or null.
+ * Probes need no login, so those that arrive meanwhile share one read.
+ */
+export function readProbe(service: Pick<KvService, 'read'>): () => Promise<string | null> {
+  let running: Promise<string | null> | null = null;
+  const read = async (): Promise<string | null> => {
+    const answer = decodeAnswer(await new Promise((resolve) => service.read(NOTHING, resolve)));
+    return answer.type === 'error' ? answer.message : null;
+  };
+  return () => {
+    running ??= read().finally(() => {
+      running = null;
+    });
+    return running;
+  };
+}
