@@ -17,19 +17,23 @@ export class Serving {
   }
 
   /** Resolves when it serves. */
-  static async start(args: readonly string[], directory: string): Promise<Serving> {
+  static async start(
+    args: readonly string[],
+    directory: string,
+    nodeFlags: readonly string[] = [],
+  ): Promise<Serving> {
     const [program = '', ...first] = quorateCommand();
     const urls = ['--listen-client-urls', '--listen-peer-urls'].flatMap((flag) => {
       return [flag, 'http://127.0.0.1:0'];
     });
-    const child = spawn(program, [...first, 'serve', ...urls, ...args], {
+    const child = spawn(program, [...nodeFlags, ...first, 'serve', ...urls, ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: { PATH: process.env['PATH'] },
       cwd: directory,
     });
     const serving = new Serving(child);
     await eventually('the member serves', 15_000, () => {
-      if (child.exitCode !== null) throw new Error(`it has ended: ${serving.printed}`);
+      if (serving.end !== null) throw new Error(`it has ended: ${serving.printed}`);
       return serving.printed.includes('ready: a leader is known') ? true : null;
     });
     return serving;
@@ -43,17 +47,22 @@ export class Serving {
     return this.#child.pid ?? 0;
   }
 
+  /** Its exit code, or the signal that has killed it. Null while it runs. */
+  get end(): number | string | null {
+    return this.#child.exitCode ?? this.#child.signalCode;
+  }
+
   /** `http://127.0.0.1:port` */
   get url(): string {
     const line = this.#printed.split('\n').find((each) => each.includes('"msg":"serving"'));
     return (JSON.parse(line ?? '{}') as { clientUrls: string[] }).clientUrls[0] ?? '';
   }
 
-  /** Resolves when it has ended by itself. */
-  async stop(): Promise<void> {
-    if (this.#child.exitCode !== null) return;
+  /** Resolves when it has ended. */
+  async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
+    if (this.end !== null) return;
     const ended = once(this.#child, 'close');
-    this.#child.kill('SIGTERM');
+    this.#child.kill(signal);
     await ended;
   }
 }
