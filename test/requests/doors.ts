@@ -1,0 +1,110 @@
+/** Sends a planned call through its door, byte for byte, and collects the answer. */
+import { Agent, request } from 'node:http';
+import { constants } from 'node:http2';
+import { TestClient } from '../../src/grpc/testing/client.ts';
+import { type Answer, grpcAnswer, JsonAnswer, type OpenCall } from './answers.ts';
+import type { CallerName } from './known.ts';
+import type { Plan } from './plan.ts';
+import { openSocket } from './websocket.ts';
+
+/** The connections of all callers to one member. */
+export class Doors {
+  readonly #port: number;
+  readonly #agent = new Agent({ keepAlive: true });
+  readonly #clients = new Map<CallerName, TestClient>();
+
+  constructor(port: number) {
+    this.#port = port;
+  }
+
+  /** @param onAnswer is called whenever a part of the answer arrives. */
+  open(plan: Plan, onAnswer: () => void): OpenCall {
+    if (plan.door === 'gRPC') return this.#grpc(plan, onAnswer);
+    if (plan.door === 'WebSocket') return openSocket(this.#port, plan, onAnswer);
+    return plan.door.endsWith('/2') ? this.#http2(plan, onAnswer) : this.#http1(plan, onAnswer);
+  }
+
+  close(): void {
+    this.#agent.destroy();
+    for (const client of this.#clients.values()) client.session.destroy();
+  }
+
+  /** The member may close a connection because of one call. */
+  #clientOf(caller: CallerName): TestClient {
+    const last = this.#clients.get(caller);
+    if (last !== undefined && !last.session.closed && !last.session.destroyed) return last;
+    last?.session.destroy();
+    const client = new TestClient(this.#port);
+    // `closed` rejects if the connection fails. Its calls report that as their outcome.
+    client.closed.catch(() => client.session.destroy());
+    this.#clients.set(caller, client);
+    return client;
+  }
+
+  #grpc(plan: Plan, onAnswer: () => void): OpenCall {
+    const { stream, finished } = this.#clientOf(plan.caller).open(plan.path, plan.headers);
+    stream.on('data', onAnswer);
+    write(stream, plan);
+    return {
+      answer: finished.then((result) => grpcAnswer(plan, result)),
+      leave: () => leaveStream(stream),
+    };
+  }
+
+  #http2(plan: Plan, onAnswer: () => void): OpenCall {
+    const headers = { ':method': 'POST', ':path': plan.path, ...jsonHeaders(plan) };
+    const stream = this.#clientOf(plan.caller).session.request(headers);
+    const json = new JsonAnswer(onAnswer);
+    stream.on('response', (received) => json.begin(Number(received[':status'])));
+    stream.on('data', (bytes: Buffer) => json.add(bytes));
+    stream.on('error', (error) => json.cut(error));
+    write(stream, plan);
+    const answer = new Promise<Answer>((resolve) => stream.on('close', () => resolve(json.end())));
+    return { answer, leave: () => leaveStream(stream) };
+  }
+
+  #http1(plan: Plan, onAnswer: () => void): OpenCall {
+    const place = { host: '127.0.0.1', port: this.#port, path: plan.path, agent: this.#agent };
+    const sent = request({ ...place, method: 'POST', headers: jsonHeaders(plan) });
+    const json = new JsonAnswer(onAnswer);
+    const answer = new Promise<Answer>((resolve) => {
+      sent.on('response', (response) => {
+        json.begin(response.statusCode ?? 0);
+        response.on('data', (bytes: Buffer) => json.add(bytes));
+        response.on('error', (error) => json.cut(error));
+        response.on('close', () => {
+          if (!sent.writableFinished) sent.destroy();
+          resolve(json.end());
+        });
+      });
+      sent.on('error', (error) => {
+        json.cut(error);
+        resolve(json.end());
+      });
+    });
+    write(sent, plan);
+    return { answer, leave: () => sent.destroy() };
+  }
+}
+
+function jsonHeaders({ headers }: Plan): Record<string, string> {
+  return { 'content-type': 'application/json', ...headers };
+}
+
+interface Sink {
+  write(bytes: Buffer): unknown;
+  end(bytes?: Buffer): unknown;
+}
+
+function write(sink: Sink, { messages, endsInput }: Plan): void {
+  const [only] = messages;
+  // This gives an HTTP/1.1 request a content-length. All others are chunked.
+  if (endsInput && messages.length === 1) return void sink.end(only);
+  for (const message of messages) sink.write(message);
+  if (endsInput) sink.end();
+}
+
+function leaveStream(stream: { close(code: number): void; destroy(): void }): void {
+  stream.close(constants.NGHTTP2_CANCEL);
+  stream.destroy();
+}

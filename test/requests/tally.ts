@@ -1,0 +1,43 @@
+import { type Answer, OUTCOMES, type Outcome } from './answers.ts';
+import type { Plan } from './plan.ts';
+import type { Door } from './shapes.ts';
+
+/** Counts the outcomes by method and door. */
+export class Tally {
+  calls = 0;
+  /** Messages. A message of the clerk's stream counts once, although it holds several requests. */
+  requests = 0;
+  /** Successful answers on the clerk's stream, by type. */
+  readonly clerkTypes = new Map<string, number>();
+  readonly #counts = new Map<string, Map<Door, Partial<Record<Outcome, number>>>>();
+
+  add({ method, door, messages }: Plan, { outcome, clerkTypes = [] }: Answer): void {
+    this.calls++;
+    this.requests += messages.length;
+    const doors = this.#counts.get(method.name) ?? new Map();
+    const counts = doors.get(door) ?? {};
+    counts[outcome] = (counts[outcome] ?? 0) + 1;
+    this.#counts.set(method.name, doors.set(door, counts));
+    for (const type of clerkTypes) this.clerkTypes.set(type, (this.clerkTypes.get(type) ?? 0) + 1);
+  }
+
+  hasSucceeded(method: string): boolean {
+    return [...(this.#counts.get(method)?.values() ?? [])].some(({ ok }) => ok !== undefined);
+  }
+
+  /** One line for each method. */
+  table(): string {
+    const lines = [...this.#counts].map(([method, doors]) => {
+      const cells = [...doors].map(([door, counts]) => {
+        return `${door} ${OUTCOMES.map((outcome) => counts[outcome] ?? 0).join('/')}`.padEnd(34);
+      });
+      return `${method.padEnd(37)}${cells.sort().join(' ')}`.trimEnd();
+    });
+    const clerk = [...this.clerkTypes].map(([type, count]) => `${type} ${count}`);
+    return [
+      `calls by method and door: ${OUTCOMES.join('/')}`,
+      ...lines.sort(),
+      `answers on the clerk's stream: ${clerk.sort().join(', ')}`,
+    ].join('\n');
+  }
+}
