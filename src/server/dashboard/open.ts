@@ -48,6 +48,8 @@ export interface Visit {
   readonly exchange: HttpExchange;
   /** Takes the exchange's events. */
   handlers: HttpHandlers;
+  /** The request has ended. Without a body, it does so even while the exchange is paused. */
+  isEnded: boolean;
   isClosed: boolean;
   isStopping: boolean;
 }
@@ -113,10 +115,19 @@ function doorOf(
 ): Handle {
   return (exchange) => {
     if (exchange.path !== '/' && !exchange.path.startsWith('/dashboard/')) return others(exchange);
-    const visit: Visit = { exchange, handlers: NOT_LISTENING, isClosed: false, isStopping: false };
+    const visit: Visit = {
+      exchange,
+      handlers: NOT_LISTENING,
+      isEnded: false,
+      isClosed: false,
+      isStopping: false,
+    };
     exchange.listen({
       onData: (bytes) => visit.handlers.onData(bytes),
-      onEnd: () => visit.handlers.onEnd(),
+      onEnd() {
+        visit.isEnded = true;
+        visit.handlers.onEnd();
+      },
       onDrain: () => visit.handlers.onDrain(),
       onStopping() {
         visit.isStopping = true;

@@ -76,6 +76,7 @@ export async function serveVisit(
     });
     visit.handlers = call;
     call.start();
+    if (visit.isEnded) call.onEnd();
   });
 }
 
