@@ -41,6 +41,18 @@ export class Campaign {
     this.#seed = seed;
   }
 
+  /** Runs rounds on several members at once, until `isDone` or until one of them fails. */
+  async run(members: number, isDone: () => boolean): Promise<void> {
+    let next = 0;
+    const failures: unknown[] = [];
+    const isOver = (): boolean => failures.length > 0 || isDone();
+    const lane = async (): Promise<void> => {
+      while (!isOver()) await this.round(next++, isOver).catch((error) => failures.push(error));
+    };
+    await Promise.all(Array.from({ length: members }, lane));
+    if (failures.length > 0) throw failures[0];
+  }
+
   /**
    * Sends batches to a new member until `isDone`, or until the round is over.
    * @throws Error that names the offending requests and the command that replays them.

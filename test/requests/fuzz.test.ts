@@ -32,7 +32,8 @@ test('generated requests stop no member, meet no exception and leave nothing beh
   const seconds = (): number => (performance.now() - startMs) / 1_000;
   const isDone = (): boolean =>
     SECONDS === null ? tally.requests >= REQUESTS : seconds() > SECONDS;
-  for (let round = 0; round === 0 || !isDone(); round++) await campaign.round(round, isDone);
+  // A second member uses the second core. In a short run, its start costs more than that saves.
+  await campaign.run(SECONDS === null && REQUESTS < 50_000 ? 1 : 2, isDone);
   const total = `${tally.requests} requests in ${tally.calls} calls, ${seconds().toFixed(1)} s`;
   console.log(`${tally.table()}\nseed ${SEED}: ${total}`);
   expect(campaign.unreached(), `these never succeeded with SEED=${SEED}`).toEqual([]);

@@ -3,7 +3,7 @@ import { gzipSync } from 'node:zlib';
 import { SESSION_METADATA } from '../../src/etcd/session-open.ts';
 import { message as framed } from '../../src/grpc/testing/frames.ts';
 import type { Dice } from './dice.ts';
-import { toJson, toProto } from './encode.ts';
+import { type Message, toJson, toProto } from './encode.ts';
 import { Generator } from './generate.ts';
 import { type Headers, headersOf } from './headers.ts';
 import type { CallerName, Known } from './known.ts';
@@ -18,6 +18,8 @@ export interface Plan {
   readonly headers: Headers;
   /** With their prefixes for gRPC, and without their frames for a WebSocket. */
   readonly messages: readonly Buffer[];
+  /** A message of the clerk's stream holds several. Copies in a long list count once. */
+  readonly requests: number;
   /** Selects how a WebSocket frames the messages. */
   readonly framing: number;
   /** The client ends its side after the messages. */
@@ -55,8 +57,8 @@ export function planOf(dice: Dice, known: Known, choice: Choice): Plan {
   const length = countOf(dice, isBidi, oddity);
   // The first flaw may end a stream, so its messages share the chance of one.
   const generator = new Generator(context, oddity / Math.max(1, length));
-  const messages = Array.from({ length }, () => {
-    const message = generator.message(dice.pick(method.shapes));
+  const trees = Array.from({ length }, () => generator.message(dice.pick(method.shapes)));
+  const messages = trees.map((message) => {
     const quotesNumbers = !door.startsWith('page') && dice.chance(0.5);
     const bytes = door === 'gRPC' ? toProto(message) : toJson(message, quotesNumbers);
     const sent = isDamaged && dice.chance(0.7) ? damaged(dice, bytes) : bytes;
@@ -79,11 +81,17 @@ export function planOf(dice: Dice, known: Known, choice: Choice): Plan {
   const patientMs = mayWait ? patienceMs : null;
   return {
     ...{ method, door, caller, headers, messages, endsInput },
+    requests: trees.reduce((sum, tree) => sum + requestsIn(method, tree), 0),
     path: pathOf(dice, method, door),
     framing: oddity === 0 ? 0 : dice.below(100),
     leavesAfterMs: isHasty ? dice.below(1 + dice.below(20)) : patientMs,
     staysMs: isEndless ? dice.pick([0, 0, 10, 50]) : null,
   };
+}
+
+function requestsIn({ row }: Method, { entries }: Message): number {
+  const list = entries[0]?.[1];
+  return row.stream === 'batched' && Array.isArray(list) ? new Set(list).size : 1;
 }
 
 function countOf(dice: Dice, isBidi: boolean, oddity: number): number {

@@ -5,15 +5,14 @@ import type { Door } from './shapes.ts';
 /** Counts the outcomes by method and door. */
 export class Tally {
   calls = 0;
-  /** Messages. A message of the clerk's stream counts once, although it holds several requests. */
   requests = 0;
   /** Successful answers on the clerk's stream, by type. */
   readonly clerkTypes = new Map<string, number>();
   readonly #counts = new Map<string, Map<Door, Partial<Record<Outcome, number>>>>();
 
-  add({ method, door, messages }: Plan, { outcome, clerkTypes = [] }: Answer): void {
+  add({ method, door, requests }: Plan, { outcome, clerkTypes = [] }: Answer): void {
     this.calls++;
-    this.requests += messages.length;
+    this.requests += requests;
     const doors = this.#counts.get(method.name) ?? new Map();
     const counts = doors.get(door) ?? {};
     counts[outcome] = (counts[outcome] ?? 0) + 1;

@@ -11,7 +11,7 @@ import { Keeper } from './keeper.ts';
 const NODE_FLAGS = ['--max-old-space-size=256'];
 const PEER_PORTS = 6;
 const IDLE_WITHIN_MS = 20_000;
-/** Open calls raise these. */
+/** These are 0 while no call is open. */
 const GAUGES = [
   'quorate_calls_held_bytes',
   'etcd_debugging_mvcc_watcher_total',
@@ -26,7 +26,6 @@ export class Target {
   /** They stand for further members, and close every connection at once. */
   readonly #peers: Server[] = [];
   #running: { readonly serving: Serving; readonly keeper: Keeper } | null = null;
-  #idleGauges = '';
 
   constructor({ hasAudit }: { readonly hasAudit: boolean }) {
     const audit = hasAudit ? ['--audit-log', 'audit.log', '--audit-log-level', 'all'] : [];
@@ -43,7 +42,6 @@ export class Target {
     }
     const serving = await Serving.start(this.#flags, this.#directory, NODE_FLAGS);
     this.#running = { serving, keeper: new Keeper(new URL(serving.url).host) };
-    this.#idleGauges = await this.#read(GAUGES);
   }
 
   async close(): Promise<void> {
@@ -79,12 +77,13 @@ export class Target {
 
   /** Call it after all clients have left. */
   async expectIdle(): Promise<void> {
+    const idle = GAUGES.map((name) => `${name} 0`).join(', ');
     let found = '';
-    await eventually('the gauges return to their idle values', IDLE_WITHIN_MS, async () => {
+    await eventually('the gauges return to 0', IDLE_WITHIN_MS, async () => {
       found = await this.#read(GAUGES);
-      return found === this.#idleGauges ? true : null;
+      return found === idle ? true : null;
     }).catch((cause: unknown) => {
-      throw new Error(`the member is not idle: ${found}; expected ${this.#idleGauges}`, { cause });
+      throw new Error(`the member is not idle: ${found}`, { cause });
     });
   }
 
