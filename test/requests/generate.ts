@@ -29,11 +29,12 @@ export class Generator {
     const { dice } = this.#context;
     const choices = shape.fields.filter((field) => field.isChoice);
     const chosen = choices[dice.below(Math.max(2, choices.length))];
+    const isSparse = this.#isOdd(0.7);
     const entries: (readonly [Field, Value])[] = [];
     for (const field of shape.fields) {
       const isUsual = field.isChoice ? field === chosen : dice.chance(presenceOf(shape, field));
       const isPresent = this.#isOdd(0.4) ? !isUsual : isUsual;
-      if (!isPresent) continue;
+      if (!isPresent || (isSparse && dice.chance(0.5))) continue;
       this.names.add(field.name);
       entries.push(this.#entry(shape, field, depth));
       if (this.#isOdd(0.1)) entries.push(this.#entry(shape, field, depth));

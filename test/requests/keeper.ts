@@ -18,7 +18,11 @@ import {
 /** The generator does not know this name, so no request changes this user. */
 const KEEPER = 'keeper-of-the-member';
 const USERS = ['root', 'limited', 'slowed', ...SPARE_NAMES];
-const LEASES = [1n, 2n, 3n, 4n, 5n, 6n, 2n ** 63n - 1n, 2n ** 64n - 1n];
+const LEASES = [
+  ...Array.from({ length: 40 }, (_, at) => BigInt(at + 1)),
+  2n ** 63n - 1n,
+  2n ** 64n - 1n,
+];
 const EVERYTHING = { key: Uint8Array.of(0), range_end: Uint8Array.of(0) };
 const NO_LIMITS = { requestsPerSecond: 0, watches: 0, connections: 0 };
 const LIMITS = { requestsPerSecond: 100, watches: 5, connections: 8 };
@@ -127,7 +131,7 @@ export class Keeper {
       if (!outcome.ok && !outcome.text.includes('not found')) throw new Error(outcome.text);
       await this.#ask(call.GRANT, { ID, TTL: 600 });
     });
-    const leaders = await each(LEASES.slice(0, 4), async (lease) => {
+    const leaders = await each(LEASES.slice(0, 16), async (lease) => {
       const campaign = { name: utf8Bytes(`${PREFIX}e${lease}`), lease };
       const { leader } = await this.#ask(call.CAMPAIGN, campaign);
       if (leader === null) throw new Error('a campaign returned no leader key');

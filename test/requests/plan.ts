@@ -40,8 +40,8 @@ export interface Choice {
   readonly patienceMs: number;
 }
 
-/** These wait for other clients. */
-const QUEUED = ['Lock/Lock', 'Election/Campaign'];
+/** These wait for other clients, or for the delay after wrong passwords. */
+const QUEUED = ['Lock/Lock', 'Election/Campaign', 'Auth/Authenticate'];
 
 export function planOf(dice: Dice, known: Known, choice: Choice): Plan {
   const { method, door, caller, oddity, patienceMs } = choice;

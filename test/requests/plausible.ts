@@ -38,6 +38,8 @@ const key: Source = ({ dice, known }) => {
   if (dice.chance(0.1)) return dice.pick([PREFIX, '\0', 'other', dice.pick(known.leaders).key]);
   return dice.chance(0.5) ? dice.pick(known.keys).key : `${PREFIX}k/${dice.below(400)}`;
 };
+/** A wide deletion would leave nothing for the later requests. */
+const narrowEnd: Source = ({ dice }) => (dice.chance(0.03) ? '\0' : `${PREFIX}1${dice.below(3)}`);
 const queue: Source = ({ dice, known }) =>
   dice.chance(0.4) ? dice.pick(known.leaders).name : `${PREFIX}q${dice.below(40)}`;
 const revision: Source = ({ dice, known }) => BigInt(known.revision - 10 + dice.below(30));
@@ -58,6 +60,10 @@ const SOURCES = new Map<string, Source>(
     to: key,
     prefix: key,
     rangeend: oneOf('\0', `${PREFIX}z`, `${PREFIX}z`, `${PREFIX}k/3`),
+    'deleterangerequest.rangeend': narrowEnd,
+    'delete.rangeend': narrowEnd,
+    'move.rangeend': narrowEnd,
+    'closesession.sessionid': (context) => BigInt(session(context).id + context.dice.below(30)),
     value: oneOf('', 'v', '1', '-7', '9223372036854775807', 'v'.repeat(200)),
     lease,
     id: lease,
@@ -88,7 +94,14 @@ const SOURCES = new Map<string, Source>(
     'authrolerevokepermissionrequest.rangeend': oneOf(PREFIX_END),
     password: oneOf(PASSWORD, PASSWORD, PASSWORD, 'wrong'),
     hashedpassword: ({ dice }) => {
-      const hash = dice.pick([HASH, HASH, HASH.slice(0, 40), HASH.replace('$04$', '$99$'), 'x']);
+      const hash = dice.pick([
+        HASH,
+        HASH,
+        HASH.slice(0, 40),
+        HASH.replace('$04$', '$99$'),
+        HASH.replace('$04$', '$31$'),
+        'x',
+      ]);
       return Buffer.from(hash).toString('base64');
     },
     service: oneOf('', 'etcd'),
