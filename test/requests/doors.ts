@@ -7,11 +7,13 @@ import type { CallerName } from './known.ts';
 import type { Plan } from './plan.ts';
 import { openSocket } from './websocket.ts';
 
+const SHARED_MESSAGE_BYTES_MAX = 4_000_000;
+
 /** The connections of all callers to one member. */
 export class Doors {
   readonly #port: number;
   readonly #agent = new Agent({ keepAlive: true });
-  readonly #clients = new Map<CallerName, TestClient>();
+  readonly #clients = new Map<CallerName | Plan, TestClient>();
 
   constructor(port: number) {
     this.#port = port;
@@ -30,19 +32,22 @@ export class Doors {
   }
 
   /** The member may close a connection because of one call. */
-  #clientOf(caller: CallerName): TestClient {
-    const last = this.#clients.get(caller);
+  #clientOf(plan: Plan): TestClient {
+    // Node's client refuses further streams while a connection has 10 MB to send.
+    const isHuge = plan.messages.some(({ length }) => length > SHARED_MESSAGE_BYTES_MAX);
+    const owner = isHuge ? plan : plan.caller;
+    const last = this.#clients.get(owner);
     if (last !== undefined && !last.session.closed && !last.session.destroyed) return last;
     last?.session.destroy();
     const client = new TestClient(this.#port);
     // `closed` rejects if the connection fails. Its calls report that as their outcome.
     client.closed.catch(() => client.session.destroy());
-    this.#clients.set(caller, client);
+    this.#clients.set(owner, client);
     return client;
   }
 
   #grpc(plan: Plan, onAnswer: () => void): OpenCall {
-    const { stream, finished } = this.#clientOf(plan.caller).open(plan.path, plan.headers);
+    const { stream, finished } = this.#clientOf(plan).open(plan.path, plan.headers);
     stream.on('data', onAnswer);
     write(stream, plan);
     return {
@@ -53,7 +58,7 @@ export class Doors {
 
   #http2(plan: Plan, onAnswer: () => void): OpenCall {
     const headers = { ':method': 'POST', ':path': plan.path, ...jsonHeaders(plan) };
-    const stream = this.#clientOf(plan.caller).session.request(headers);
+    const stream = this.#clientOf(plan).session.request(headers);
     const json = new JsonAnswer(onAnswer);
     stream.on('response', (received) => json.begin(Number(received[':status'])));
     stream.on('data', (bytes: Buffer) => json.add(bytes));
