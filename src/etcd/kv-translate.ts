@@ -18,7 +18,7 @@ import {
 } from '../api/index.ts';
 import type { Draft } from '../lib/index.ts';
 import { EMPTY_BYTES } from '../lib/index.ts';
-import { etcdError } from './errors.ts';
+import { errorOf, etcdError } from './errors.ts';
 import type { KeyValueMessage, ResponseHeader } from './messages/common.ts';
 import type {
   CompareMessage,
@@ -233,7 +233,10 @@ function operationResponse(result: TxnOperationResult): Draft<ResponseOp> {
       return { response_txn: txnResponse(result, {}) };
     case 'append':
     case 'increment':
-    case 'move':
-      throw new Error(`a transaction of etcd cannot answer with ${result.type}`);
+    case 'move': {
+      // Only a clerk sends these steps, so this is the stored answer to another request.
+      const message = `this seq was already used by a transaction with a step "${result.type}"`;
+      throw errorOf({ code: 'INVALID_ARGUMENT', message });
+    }
   }
 }
