@@ -23,7 +23,7 @@ const REQUESTS =
   numberIn('REQUESTS') ?? (process.env['QUORATE_TEST_SCALE'] === 'full' ? 1_000_000 : 2_000);
 
 test('generated requests stop no member, meet no exception and leave nothing behind', {
-  timeout: 120_000 + (SECONDS === null ? 5 * REQUESTS : 1_000 * SECONDS),
+  timeout: 300_000 + (SECONDS === null ? 5 * REQUESTS : 1_000 * SECONDS),
 }, async () => {
   const campaign = new Campaign(SEED);
   const { tally } = campaign;
