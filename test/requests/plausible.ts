@@ -162,11 +162,12 @@ export function presenceOf(shape: Shape, field: Field): number {
 /** Most requests fail without these fields. */
 const NEEDED = new RegExp(
   `\\.(${[
-    'key|name|user|role|password|id|ttl|ttlms|nonce|leader|perm|requests|success|to|prefix',
+    'key|name|user|role|id|ttl|ttlms|nonce|leader|perm|requests|success|to|prefix',
     'sessionid|incarnation|seq|memberid|targetid|peerurls|rev',
-  ].join('|')})$|^(lease|lock|campaign|leader).*\\.lease$|^compact.*\\.revision$`,
+  ].join('|')})$|^authenticate|^(lease|lock|campaign|leader).*\\.lease$|^compact.*\\.revision$`,
 );
-const COMMON = /\.(value|rangeend|compares?|failure|session|action|alarm|type|target|limitbytes)$/;
+const COMMON =
+  /password$|\.(value|rangeend|compares?|failure|session|action|alarm|type|target|limitbytes)$/;
 
 interface Habit {
   readonly name: string;
