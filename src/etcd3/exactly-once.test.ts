@@ -308,3 +308,8 @@ test('locks, leases and reads work as they do without a session', async () => {
   await lease.revoke();
   expect(await etcd.get('leased-too').string()).toBeNull();
 });
+
+test('a session without a name is refused at once', async () => {
+  const opening = withExactlyOnce({} as Etcd3, {} as ExactlyOnceOptions);
+  await expect(opening).rejects.toThrow("pass { session: 'NAME' }");
+});

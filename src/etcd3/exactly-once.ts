@@ -26,6 +26,9 @@ export interface ExactlyOnceOptions {
  * @throws ExactlyOnceError if no member answers in time, or the server does not support sessions.
  */
 export async function withExactlyOnce(etcd: Etcd3, options: ExactlyOnceOptions): Promise<Etcd3> {
+  if (typeof options?.session !== 'string') {
+    throw new TypeError("withExactlyOnce needs a session's name: pass { session: 'NAME' }");
+  }
   // All calls go through the pool. It is protected, but part of the published types.
   const pool = etcd['pool'];
   if (POOLS.has(pool)) throw new Error('this client already has a session');

@@ -57,7 +57,9 @@ export function createGateway({ methods, clock, onDefect }: GatewayOptions): Gat
 
 const HEADERS = { 'content-type': 'application/json', 'x-content-type-options': 'nosniff' };
 const { messageBytesMax } = GATEWAY_LIMITS;
-const TOO_LARGE = new JsonError(`the request is too large: at most ${messageBytesMax} bytes fit`);
+const TOO_LARGE = new JsonError(
+  `the request is too large: at most ${messageBytesMax} bytes fit, or 1.5 MiB of keys and values`,
+);
 
 /** A method's messages as grpc-gateway writes them. */
 function formatOf({ request, response }: GatewayMethod): JsonFormat {

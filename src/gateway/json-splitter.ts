@@ -8,6 +8,10 @@ const BACKSLASH = 0x5c;
 const CURLY = 0x20;
 const OPEN = 0x7b;
 const CLOSE = 0x7d;
+/** All that JSON allows outside texts, except brackets, commas and white space. */
+const WORD_BYTES = byteSet('0123456789+-.eE:truefalsn');
+/** Only these may precede an object or a list. */
+const BEFORE_OPEN = byteSet(':,[');
 const ALL = Number.MAX_SAFE_INTEGER;
 
 /**
@@ -22,6 +26,8 @@ export class JsonSplitter {
   readonly #scanned = new ByteQueue();
   #values = 0;
   #depth = 0;
+  /** The last byte outside texts that is not white space. */
+  #previous = 0;
   #isInString = false;
   #isEscaped = false;
 
@@ -77,15 +83,29 @@ export class JsonSplitter {
         if (this.#isEscaped) this.#isEscaped = false;
         else if (byte === BACKSLASH) this.#isEscaped = true;
         else if (byte === QUOTE) this.#isInString = false;
-      } else if (byte === QUOTE) this.#isInString = true;
-      else if (byte === COMMA) this.#values++;
-      else if ((byte | CURLY) === OPEN) {
-        this.#values++;
-        this.#depth++;
-      } else if ((byte | CURLY) === CLOSE && --this.#depth <= 0) return at + 1;
+      } else if (!isSpace(byte)) {
+        if (this.#endsWith(byte)) return at + 1;
+        this.#previous = byte;
+      }
     }
     return null;
   }
+
+  /** A misplaced byte ends an object too. Otherwise it would swallow all later ones in silence. */
+  #endsWith(byte: number): boolean {
+    if (byte === QUOTE) this.#isInString = true;
+    else if (byte === COMMA) this.#values++;
+    else if ((byte | CURLY) === CLOSE) return --this.#depth <= 0;
+    else if ((byte | CURLY) === OPEN) {
+      this.#values++;
+      return this.#depth++ > 0 && !BEFORE_OPEN.has(this.#previous);
+    } else return this.#depth > 0 && !WORD_BYTES.has(byte);
+    return false;
+  }
+}
+
+function byteSet(letters: string): ReadonlySet<number> {
+  return new Set(Buffer.from(letters));
 }
 
 function withoutLeadingSpace(bytes: Uint8Array): Uint8Array {

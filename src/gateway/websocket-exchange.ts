@@ -20,6 +20,8 @@ import {
 const ACCEPT_SUFFIX = '258EAFA5-E914-47DA-95CA-C5AB0DC85B11';
 const VERSION = '13';
 const NEWLINE = 0x0a;
+/** Browsers cannot set headers, so they offer `Bearer` and the token as subprotocols. */
+const BEARER = /^Bearer *, *([^\s,]+)$/;
 
 /** A request that asks for a WebSocket, as `node:http` hands it over. */
 export interface UpgradeRequest {
@@ -70,7 +72,7 @@ class WebSocketExchange implements HttpExchange {
   readonly #socket: Duplex;
   readonly #host: WebSocketHost;
   readonly #holding: Holding;
-  readonly #frames = new FrameReader(GATEWAY_LIMITS.messageBytesMax);
+  readonly #frames = new FrameReader();
   #state: 'asked' | 'open' | 'refused' | 'closed' = 'asked';
   #handlers: HttpHandlers | null = null;
   #isOneMessage = false;
@@ -96,7 +98,12 @@ class WebSocketExchange implements HttpExchange {
 
   header(name: string): string | null {
     const value = this.#request.headers[name];
+    if (value === undefined && name === 'authorization') return this.#offeredToken;
     return (Array.isArray(value) ? value[0] : value) ?? null;
+  }
+
+  get #offeredToken(): string | null {
+    return BEARER.exec(this.header('sec-websocket-protocol') ?? '')?.[1] ?? null;
   }
 
   listen(handlers: HttpHandlers): void {
@@ -134,6 +141,7 @@ class WebSocketExchange implements HttpExchange {
     this.#state = 'open';
     this.#socket.write(
       'HTTP/1.1 101 Switching Protocols\r\nupgrade: websocket\r\nconnection: upgrade\r\n' +
+        (this.#offeredToken === null ? '' : 'sec-websocket-protocol: Bearer\r\n') +
         `sec-websocket-accept: ${accept}\r\n\r\n`,
     );
     this.#socket.on('data', (bytes: Uint8Array) => this.#receive(bytes));

@@ -28,7 +28,6 @@ export const CLOSE = {
   goingAway: 1001,
   protocol: 1002,
   policy: 1008,
-  tooLarge: 1009,
 } as const;
 
 export type CloseCode = (typeof CLOSE)[keyof typeof CLOSE];
@@ -63,18 +62,12 @@ interface Frame {
   at: number;
 }
 
-/** Turns the bytes of a client into events. It keeps no message bytes, however they arrive. */
+/** Turns the bytes of a client into events. It keeps no message bytes, so it needs no limit. */
 export class FrameReader {
-  readonly #messageBytesMax: number;
   /** The beginning of a header, or of a control frame's payload. */
   #rest: Uint8Array = EMPTY_BYTES;
   #frame: Frame | null = null;
-  /** Bytes of the present message, including its present frame; null between messages. */
-  #messageBytes: number | null = null;
-
-  constructor(messageBytesMax: number) {
-    this.#messageBytesMax = messageBytesMax;
-  }
+  #isInMessage = false;
 
   /** @throws SocketError. The reader is unusable afterwards. */
   *push(bytes: Uint8Array): Generator<SocketEvent, void, undefined> {
@@ -121,15 +114,10 @@ export class FrameReader {
       if (isFinal && length <= CONTROL_BYTES_MAX) return;
       throw new SocketError(CLOSE.protocol, 'control frame is fragmented or too long');
     }
-    if ((kind === KIND.continuation) !== (this.#messageBytes !== null)) {
+    if ((kind === KIND.continuation) !== this.#isInMessage) {
       throw new SocketError(CLOSE.protocol, 'message fragments are out of order');
     }
-    const bytes = (this.#messageBytes ?? 0) + length;
-    if (bytes > this.#messageBytesMax) {
-      const text = `a message is larger than ${this.#messageBytesMax} bytes`;
-      throw new SocketError(CLOSE.tooLarge, text);
-    }
-    this.#messageBytes = isFinal ? null : bytes;
+    this.#isInMessage = !isFinal;
   }
 }
 

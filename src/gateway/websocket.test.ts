@@ -25,7 +25,7 @@ describe('frames', () => {
     fc.assert(
       fc.property(texts, mask, fc.integer({ min: 1, max: 9_999 }), (sent, key, cut) => {
         const bytes = concatBytes(sent.map((text) => masked(textFrame(utf8Bytes(text)), key)));
-        const reader = new FrameReader(1_000_000);
+        const reader = new FrameReader();
         const events: SocketEvent[] = [];
         for (let at = 0; at < bytes.length; at += cut) {
           events.push(...reader.push(bytes.subarray(at, at + cut)));
@@ -46,7 +46,7 @@ describe('frames', () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         try {
-          for (const event of new FrameReader(100).push(bytes)) expect(event).toBeDefined();
+          for (const event of new FrameReader().push(bytes)) expect(event).toBeDefined();
         } catch (error) {
           expect(error).toMatchObject({ name: 'SocketError' });
         }

@@ -367,9 +367,9 @@ export class ServerCall
     }
     const bytes = declaredBytes(message);
     const { messageBytesMax } = this.#context.limits;
-    if (bytes > messageBytesMax) throw inflatesTooFar(messageBytesMax);
     this.onLength(bytes);
     if (this.#response === 'ended') return;
+    if (bytes > messageBytesMax) throw inflatesTooFar(messageBytesMax);
     if (!this.hold(message.length + bytes)) throw NO_ROOM;
     this.#isInflating = true;
     this.#stream.pause();

@@ -101,11 +101,12 @@ export class MessageReader {
       this.#prefixBytes++;
     }
     if (this.#compressedFlag > 1) throw new GrpcError('INTERNAL', 'malformed message prefix');
+    // The method's own limit comes first, because its clients know that refusal.
+    this.#receiver.onLength(this.#length);
     if (this.#length > this.#messageBytesMax) {
       const text = `message of ${this.#length} bytes exceeds the limit of ${this.#messageBytesMax}`;
       throw new GrpcError('RESOURCE_EXHAUSTED', text);
     }
-    this.#receiver.onLength(this.#length);
     return true;
   }
 

@@ -3,6 +3,8 @@ import type { Socket } from 'node:net';
 
 /** A minimal WebSocket client for the gateway. */
 export class SocketClient {
+  /** The subprotocol that the server chose. */
+  readonly protocol: string | undefined;
   readonly #socket: Socket;
   #input: Buffer = Buffer.alloc(0);
   #hasEnded = false;
@@ -10,7 +12,8 @@ export class SocketClient {
   #isFinal = true;
   #wake = (): void => {};
 
-  private constructor(socket: Socket, head: Buffer) {
+  private constructor(socket: Socket, head: Buffer, { headers }: IncomingMessage) {
+    this.protocol = headers['sec-websocket-protocol'];
     this.#socket = socket;
     this.#input = head;
     socket.on('data', (bytes: Buffer) => {
@@ -49,7 +52,7 @@ export class SocketClient {
       sent.on('upgrade', (response: IncomingMessage, socket: Socket, head: Buffer) => {
         // The sample of RFC 6455, section 1.3.
         const isRight = response.headers['sec-websocket-accept'] === 's3pPLMBiTxaQ9kYGzzhZRbK+xOo=';
-        if (isRight) resolve(new SocketClient(socket, head));
+        if (isRight) resolve(new SocketClient(socket, head, response));
         else reject(new Error('the server does not accept the key'));
       });
     });
@@ -64,11 +67,10 @@ export class SocketClient {
     const payload = Buffer.from(text);
     const { length } = payload;
     const mask = Buffer.from([1, 2, 3, 4]);
-    const size = length < 126 ? Buffer.from([0x80 | length]) : Buffer.alloc(3);
-    if (length >= 126) {
-      size[0] = 0x80 | 126;
-      size.writeUInt16BE(length, 1);
-    }
+    const size = Buffer.alloc(length < 126 ? 1 : length < 2 ** 16 ? 3 : 9);
+    size[0] = 0x80 | (size.length === 1 ? length : size.length === 3 ? 126 : 127);
+    if (size.length === 3) size.writeUInt16BE(length, 1);
+    if (size.length === 9) size.writeUInt32BE(length, 5);
     const masked = payload.map((byte, i) => byte ^ (mask[i & 3] as number));
     this.#socket.write(Buffer.concat([Buffer.from([first]), size, mask, masked]));
   }

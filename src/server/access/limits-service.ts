@@ -1,5 +1,6 @@
 import {
   type AccessView,
+  decodeAnswer,
   decodeLimitUser,
   decodeQuotaChange,
   decodeUserLimitsRequest,
@@ -19,7 +20,7 @@ import {
 } from '../../etcd/index.ts';
 import { NO_REQUEST, unaryHandler } from '../../grpc/index.ts';
 import { EMPTY_BYTES } from '../../lib/index.ts';
-import { askBarrier } from './barrier.ts';
+import { CONFIRMATION } from './barrier.ts';
 import { unconfirmed } from './login-errors.ts';
 
 export interface LimitsScope {
@@ -66,6 +67,9 @@ function checkLimits(limits: LimitsChange): void {
 
 /** Resolves when this member has applied everything that any member has answered. */
 async function upToDate(member: EtcdMember): Promise<void> {
-  const isUpToDate = await new Promise<boolean>((resolve) => askBarrier(member, resolve));
-  if (!isUpToDate) throw unconfirmed();
+  if (!member.hasLeader) throw unconfirmed();
+  const bytes = await new Promise<Uint8Array>((done) => member.service.read(CONFIRMATION, done));
+  const answer = decodeAnswer(bytes);
+  // The read is made as the caller, whose login may have ended meanwhile.
+  if (answer.type === 'error') throw errorOf(answer);
 }

@@ -36,7 +36,9 @@ describe('over gRPC', () => {
       const { status, grpcMessage } = await opened.finished;
       return [status, grpcMessage];
     };
-    expect(await refusalOf(TXN, 15_000_000)).toEqual([3, 'etcdserver: request is too large']);
+    for (const length of [15_000_000, 200_000_000]) {
+      expect(await refusalOf(TXN, length)).toEqual([3, 'etcdserver: request is too large']);
+    }
     expect(await refusalOf('/etcdserverpb.Auth/Authenticate', 65_537)).toEqual([
       3,
       'etcdserver: request is too large: at most 65536 bytes fit into this request',
@@ -212,14 +214,20 @@ describe('as JSON', () => {
     const body = JSON.stringify({ key: b64('k') });
     const put = head('/v3/kv/put', `Content-Length: ${body.length}`) + body;
     const few = await member.socket();
-    few.socket.write(put.repeat(20));
-    const revisions = () => [...few.received().matchAll(/"revision":"(\d+)"/g)].map(([, n]) => n);
-    await expect.poll(revisions).toEqual(Array.from({ length: 20 }, (_, i) => `${i + 2}`));
+    few.socket.write(put.repeat(400));
+    await few.ended;
+    const revisions = [...few.received().matchAll(/"revision":"(\d+)"/g)].map(([, n]) => Number(n));
+    expect(revisions.length).toBeGreaterThan(DOOR_LIMITS.pipelinedMax);
+    expect(revisions).toEqual(revisions.map((_, i) => i + 2));
+    expect(few.received()).toMatch(/HTTP\/1.1 429.*send the rest again/s);
+    const { kvs } = (await member.json('kv/range', body)).body as { kvs: object[] };
+    expect(kvs).toMatchObject([{ version: `${revisions.length}` }]);
     const many = await member.socket();
     const watch = JSON.stringify({ create_request: { key: b64('k') } });
     const request = head('/v3/watch', `Content-Length: ${watch.length}`) + watch;
     many.socket.write(request.repeat(DOOR_LIMITS.pipelinedMax + 2));
-    await many.ended;
+    await expect.poll(() => member.metric('etcd_debugging_mvcc_watcher_total')).toBe(1);
+    many.socket.destroy();
     await expect.poll(() => member.metric('etcd_debugging_mvcc_watcher_total')).toBe(0);
   });
 

@@ -86,6 +86,8 @@ const KEYS = [
       need: 'keys',
       audit: 'all',
       routes: ['lease/keepalive'],
+      // Some of etcd's clients never log in again for this stream, and would lose their locks.
+      stream: 'outlivesToken',
       target: target.id,
     }),
     LeaseTimeToLive: row(LEASE.LeaseTimeToLive, {

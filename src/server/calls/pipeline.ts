@@ -75,7 +75,8 @@ export class Pipeline implements Stages {
     const request = bytes === null ? OPENING : decode(call.row, bytes);
     if (this.audit !== null) this.#describe(call, request);
     this.#checkSettled(call.row);
-    const login = known === undefined ? this.#logIn(call) : known;
+    const kept = call.row.stream === 'outlivesToken' ? call.caller : null;
+    const login = known === undefined ? (kept ?? this.#logIn(call)) : known;
     if (login instanceof Promise) return this.#runLater(call, bytes, login);
     if (login instanceof GrpcError) return this.#refuseLogin(call, request, login);
     call.caller = login;

@@ -11,7 +11,39 @@ import { b64, type TestMember, testMember } from './testing/member.ts';
 
 /* What one door promises, all doors keep. */
 
+async function rootOf(member: TestMember): Promise<string> {
+  const { body } = await member.json('auth/authenticate', { name: 'root', password: 'secret' });
+  return (body as { token: string }).token;
+}
+
 describe('a WebSocket', () => {
+  test('takes the token of a browser as a subprotocol', async () => {
+    const member = await testMember();
+    const headers = { 'sec-websocket-protocol': `Bearer, ${await member.enableLogins()}` };
+    const socket = await member.webSocket('kv/put', headers);
+    expect(socket.protocol).toBe('Bearer');
+    socket.send({ key: b64('ann/a') });
+    expect(await socket.message()).toHaveProperty('header');
+  });
+
+  test('gets an error and an audit record for a message that is too large', async () => {
+    const member = await testMember({ auditLogLevel: 'admin' });
+    const socket = await member.webSocket('kv/put');
+    socket.send({ key: b64('a'), value: b64('x'.repeat(3_000_000)) });
+    expect(JSON.stringify(await socket.message())).toContain('request is too large');
+    expect(member.audited).toMatchObject([{ outcome: 'INVALID_ARGUMENT' }]);
+  });
+
+  test.each(['{oops', '{"create_request":{"key":"YQ=="}', '{"create_request'])(
+    'is not silenced by the message %s',
+    async (malformed) => {
+      const socket = await (await testMember()).webSocket('watch');
+      socket.send(malformed);
+      socket.send({ create_request: { key: b64('a') } });
+      expect(JSON.stringify(await socket.message())).toContain('not JSON');
+    },
+  );
+
   test('runs its first request once, whatever follows it', async () => {
     const member = await testMember();
     const socket = await member.webSocket('kv/put');
@@ -62,7 +94,7 @@ describe('a token', () => {
     expect(await withPassword.get('ann/a')).toBe('123');
   });
 
-  test('that has expired renews no lease and starts no watcher on open streams', async () => {
+  test('that has expired starts no watcher, but an open stream still renews its lease', async () => {
     const [member, token, expire] = await signing();
     const etcd = member.etcd();
     await etcd.call(call.GRANT, { ID: 7n, TTL: 60 }, { token });
@@ -77,11 +109,28 @@ describe('a token', () => {
     expire();
     lease.send({ ID: 7n });
     watch.send(create);
-    expect(await lease.ended).toMatchObject({ code: 16 });
+    expect(await lease.next()).toMatchObject({ TTL: 60 });
     expect((await watch.next()).cancel_reason).toMatch('invalid auth token');
     watch.send({ cancel_request: { watch_id: 0 } });
     expect(await watch.next()).toMatchObject({ watch_id: 0, canceled: true });
     watch.cancel();
+    lease.cancel();
+  });
+
+  test('renews no lease on an open stream after a change of the password', async () => {
+    const member = await testMember();
+    const token = await member.enableLogins();
+    const etcd = member.etcd();
+    await etcd.call(call.GRANT, { ID: 7n, TTL: 60 }, { token });
+    const lease = etcd.stream(call.KEEP_ALIVE, { token });
+    lease.send({ ID: 7n });
+    expect(await lease.next()).toMatchObject({ TTL: 60 });
+    const change = { name: 'ann', password: 'new' };
+    expect((await member.json('auth/user/changepw', change, await rootOf(member))).status).toBe(
+      200,
+    );
+    lease.send({ ID: 7n });
+    expect(await lease.ended).toMatchObject({ ok: false });
   });
 });
 

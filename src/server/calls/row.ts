@@ -39,9 +39,11 @@ export interface Rules<Request> {
   /**
    * For streams of requests:
    * - `opensWithoutLogin`: the stream opens for anybody, and refuses single requests
+   * - `outlivesToken`: the login that opened the stream stays valid when its token expires. The
+   *   state still refuses a user who was deleted, or has a new password
    * - `batched`: a message holds many requests, which the handler counts and reports one by one
    */
-  readonly stream?: 'opensWithoutLogin' | 'batched';
+  readonly stream?: 'opensWithoutLogin' | 'outlivesToken' | 'batched';
 }
 
 /** The habits of a family of services. */

@@ -187,15 +187,25 @@ class SniffingDoor implements Door {
     if (response.socket !== null) return serve();
     const waiting = (this.#pipelined.get(socket) ?? 0) + 1;
     this.#pipelined.set(socket, waiting);
-    if (waiting > this.#limits.pipelinedMax) {
-      this.#complain('a client sends too many requests ahead', socket.remoteAddress);
-      return void socket.destroy();
-    }
+    if (waiting > this.#limits.pipelinedMax) return this.#refuseAhead(socket, response, waiting);
     response.once('socket', () => {
       this.#pipelined.set(socket, (this.#pipelined.get(socket) ?? 1) - 1);
       // The previous answer must report its end first.
       process.nextTick(() => socket.destroyed || serve());
     });
+  }
+
+  /** The earlier requests get their answers. Node stops reading once these refusals pile up. */
+  #refuseAhead(socket: Socket, response: ServerResponse, waiting: number): void {
+    const { pipelinedMax, httpRequestMs } = this.#limits;
+    response.writeHead(429, { 'content-type': 'text/plain', connection: 'close' });
+    response.end(`at most ${pipelinedMax} requests may be sent ahead: send the rest again\n`);
+    if (waiting === Number.POSITIVE_INFINITY) return;
+    this.#pipelined.set(socket, Number.POSITIVE_INFINITY);
+    this.#complain('a client sends too many requests ahead', socket.remoteAddress);
+    // An earlier request may be a watch, which never ends.
+    const timer = this.#clock.setTimer(httpRequestMs, () => socket.destroy());
+    socket.once('close', () => timer.cancel());
   }
 
   #contain(socket: Socket, serve: () => void): void {

@@ -1,11 +1,5 @@
-import { decodeAnswer, type KvService, type Query } from '../../api/index.ts';
-
-/** An empty linearizable read, asked by the cluster itself. */
-const NOTHING: Query = {
-  serializable: false,
-  caller: null,
-  query: { type: 'txn', compares: [], success: [], failure: [] },
-};
+import { decodeAnswer, type KvService } from '../../api/index.ts';
+import { CONFIRMATION } from '../access/barrier.ts';
 
 /**
  * Returns a function that tries a linearizable read, and resolves with why it failed, or null.
@@ -14,7 +8,9 @@ const NOTHING: Query = {
 export function readProbe(service: Pick<KvService, 'read'>): () => Promise<string | null> {
   let running: Promise<string | null> | null = null;
   const read = async (): Promise<string | null> => {
-    const answer = decodeAnswer(await new Promise((resolve) => service.read(NOTHING, resolve)));
+    const answer = decodeAnswer(
+      await new Promise((resolve) => service.read(CONFIRMATION, resolve)),
+    );
     return answer.type === 'error' ? answer.message : null;
   };
   return () => {
