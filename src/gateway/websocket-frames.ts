@@ -110,6 +110,7 @@ export class FrameReader {
     if (!KINDS.includes(kind)) {
       throw new SocketError(CLOSE.protocol, `unknown frame opcode ${kind}`);
     }
+    if (!Number.isSafeInteger(length)) throw new SocketError(CLOSE.protocol, 'frame is too long');
     if (kind >= KIND.close) {
       if (isFinal && length <= CONTROL_BYTES_MAX) return;
       throw new SocketError(CLOSE.protocol, 'control frame is fragmented or too long');

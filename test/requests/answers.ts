@@ -20,6 +20,8 @@ export interface OpenCall {
   /** Resolves when the call has ended, also after `leave`. */
   readonly answer: Promise<Answer>;
   leave(): void;
+  /** How far the call has come, for the report of one that does not end. */
+  progress?(): string;
 }
 
 const NO_LOGIN = /user name is empty|invalid auth token|permission denied/;

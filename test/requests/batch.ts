@@ -31,9 +31,10 @@ export async function sendBatch(
       const answer = await send(doors, plan);
       const fault = faultIn(answer);
       if (fault !== null) faults.push(`${fault}: ${describePlan(plan, 2_000)}`);
-      if (answer !== null) tally.add(plan, answer);
+      if (typeof answer === 'string') return;
+      tally.add(plan, answer);
       // A call without an answer may be the one that has killed the member.
-      if (answer?.outcome === 'cut' && serving.end !== null) recent.push(plan);
+      if (answer.outcome === 'cut' && serving.end !== null) recent.push(plan);
     }
   };
   try {
@@ -50,8 +51,8 @@ export async function sendBatch(
   });
 }
 
-/** Null if the call does not end. */
-async function send(doors: Doors, plan: Plan): Promise<Answer | null> {
+/** Resolves with its progress if the call does not end. */
+async function send(doors: Doors, plan: Plan): Promise<Answer | string> {
   const { leavesAfterMs, staysMs } = plan;
   const timers: NodeJS.Timeout[] = [];
   let [hasLeft, hasAnswer] = [false, false];
@@ -69,14 +70,18 @@ async function send(doors: Doors, plan: Plan): Promise<Answer | null> {
   });
   try {
     const answer = await Promise.race([call.answer, stuck]);
-    if (answer === null) call.leave();
-    return hasLeft && answer?.outcome === 'cut' ? { ...answer, outcome: 'left' } : answer;
+    if (answer !== null) {
+      return hasLeft && answer.outcome === 'cut' ? { ...answer, outcome: 'left' } : answer;
+    }
+    const progress = call.progress?.() ?? '';
+    call.leave();
+    return progress;
   } finally {
     for (const timer of timers) clearTimeout(timer);
   }
 }
 
-function faultIn(answer: Answer | null): string | null {
-  if (answer === null) return `a call did not end within ${ENDS_WITHIN_MS} ms`;
+function faultIn(answer: Answer | string): string | null {
+  if (typeof answer === 'string') return `a call did not end within ${ENDS_WITHIN_MS} ms ${answer}`;
   return answer.text.includes('internal error') ? 'a call ended with an internal error' : null;
 }

@@ -113,11 +113,11 @@ function pathOf(dice: Dice, { row }: Method, door: Door): string {
 
 /** For the report of a failure. Messages are shortened to `bytesMax`. */
 export function describePlan(plan: Plan, bytesMax: number): string {
-  const { door, path, caller, headers, messages, endsInput, leavesAfterMs } = plan;
+  const { door, path, caller, headers, messages, endsInput, leavesAfterMs, framing } = plan;
   const shown = messages.map((bytes) => {
     const text = bytes.toString(door === 'gRPC' ? 'hex' : 'latin1', 0, bytesMax);
     return bytes.length > bytesMax ? `${text}… (${bytes.length} bytes)` : text;
   });
-  const rest = JSON.stringify({ headers, endsInput, leavesAfterMs }).slice(0, 500);
+  const rest = JSON.stringify({ endsInput, leavesAfterMs, framing, headers }).slice(0, 500);
   return `${door} ${path} as ${caller} ${rest} ${shown.join(' | ').slice(0, 4 * bytesMax)}`;
 }

@@ -38,7 +38,11 @@ export function openSocket(port: number, plan: Plan, onAnswer: () => void): Open
     });
   });
   sent.end();
-  return { answer, leave: () => (upgraded ?? sent).destroy() };
+  const progress = (): string => {
+    const { readyState, bytesWritten, bytesRead } = upgraded ?? sent.socket ?? {};
+    return JSON.stringify({ readyState, bytesWritten, bytesRead, ...json.end() });
+  };
+  return { answer, progress, leave: () => (upgraded ?? sent).destroy() };
 }
 
 function framesOf(message: Buffer, framing: number): Buffer[] {
