@@ -60,7 +60,7 @@ function sizeWords(operation: Operation): string {
   if (large !== undefined) {
     const { key, value } = large;
     const said = `the value of ${keyText(key)} is ${value.length} bytes`;
-    return `${said}; at most ${most} fit with its key`;
+    return `${said}; key and value may have ${most} together`;
   }
   const bytes = writes.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
   return `its keys and values are ${bytes} bytes; at most ${most} fit into a transaction`;

@@ -29,12 +29,12 @@ test.each<[string, (clerk: Clerk) => Promise<unknown>, string]>([
   [
     'a value above the limit',
     (clerk) => clerk.put('report', LARGE),
-    'put: the value of "report" is 1572864 bytes; at most 1572864 fit with its key',
+    'put: the value of "report" is 1572864 bytes; key and value may have 1572864 together',
   ],
   [
     'the same in a transaction',
     (clerk) => clerk.txn({ success: [{ put: 'report', value: LARGE }] }),
-    'txn: the value of "report" is 1572864 bytes; at most 1572864 fit with its key',
+    'txn: the value of "report" is 1572864 bytes; key and value may have 1572864 together',
   ],
   [
     'a transaction above the limit',

@@ -26,7 +26,7 @@ export async function listMembers(
   return await listOfEtcd(endpoint, options);
 }
 
-/** The released build has only etcd's list. */
+/** The first release has only etcd's list. */
 async function listOfEtcd(
   endpoint: string,
   options: PageOptions,
