@@ -1,5 +1,6 @@
 import type { ServerOptions } from '../server/index.ts';
 import type { ConfigFile } from './config-file.ts';
+import { refuseOverriddenData, withMeantDataDir } from './data-dir.ts';
 import type { Dns } from './dns-discovery.ts';
 import { CliError, EXIT, reasonOf } from './exit.ts';
 import type { Host } from './host.ts';
@@ -22,18 +23,24 @@ const CONFIG_VARIABLES = (['QUORATE', 'ETCD'] as const).map((prefix) =>
 /**
  * Combines the settings from flags, variables, the configuration file and the DNS.
  * `dns` defaults to the system's resolver.
- * @throws CliError (usage) with a line for each thing that is wrong.
+ * @throws CliError (usage) with a line for each thing that is wrong; CliError (failed) if the data
+ *   directory cannot be read.
  */
 export async function gatherSettings(
   command: Pick<ServeArguments, 'texts' | 'problems'>,
   { environment, signal }: Pick<Host, 'environment' | 'signal'>,
   dns?: Dns,
 ): Promise<ResolvedSettings> {
-  // Loaded here, so that the other commands start without it.
-  const { checkOptions, hasData } = await import('../server/index.ts');
   const flags = command.texts;
   const file = await configFileOf(flags, environment);
-  const read = readSettings({ flags, environment, file });
+  const written = readSettings({ flags, environment, file });
+  // Loaded here, so that the other commands start without it.
+  const { checkOptions, hasData } = await import('../server/index.ts');
+  const { startFailure } = await import('./start-failure.ts');
+  const fail = (error: unknown): never => {
+    throw startFailure(error, written);
+  };
+  const read = await withMeantDataDir(written).catch(fail);
   const problems = [...command.problems, ...read.problems];
   const tell = ({ message }: Error): void => {
     problems.push(withSource(message, read.variables));
@@ -46,9 +53,10 @@ export async function gatherSettings(
     tell(error);
   }
   for (const error of await checkOptions(options)) tell(error);
-  const isFirstStart = !(await hasData(options));
+  const isFirstStart = !(await hasData(options).catch(fail));
   if (isFirstStart) problems.push(...read.foundingProblems);
   refuseProblems(problems);
+  if (isFirstStart) await refuseOverriddenData(read, environment).catch(fail);
   if (isFirstStart) return discovered(read, options, { dns, signal });
   const unneeded = read.foundingProblems.map((line) => line.replace(/:.*/, ''));
   if (unneeded.length === 0) return read;

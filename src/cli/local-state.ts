@@ -1,5 +1,5 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { findFreePorts, isPortFree, type MemberPorts } from './cluster/index.ts';
 import { CliError, EXIT, reasonOf, usageError } from './exit.ts';
 
@@ -23,16 +23,17 @@ export interface LocalState {
   readonly ports: readonly MemberPorts[];
 }
 
-const FILE = 'local.json';
-
 /**
  * Ports of the cluster in this directory: those it was made with, or new ones for a new cluster.
  * @throws CliError when the flags ask for another cluster than the one that is there, or a port is
  *   taken.
  */
 export async function prepareLocal(request: LocalRequest): Promise<LocalState> {
-  const path = join(request.directory, FILE);
+  // Loaded here, so that the other commands start without it.
+  const { LOCAL_FILE } = await import('../server/index.ts');
+  const path = join(request.directory, LOCAL_FILE);
   const known = existsSync(path) ? readState(path) : null;
+  if (known === null) await refuseOtherLayout(request.directory);
   if (known !== null) checkSame(known, request);
   const ports = known?.ports ?? (await choosePorts(request));
   for (const port of ports.flatMap(({ client, peer }) => [client, peer])) {
@@ -42,8 +43,18 @@ export async function prepareLocal(request: LocalRequest): Promise<LocalState> {
     const line = `port ${port} is in use${needed}: stop the process that listens there, or choose`;
     throw new CliError(EXIT.failed, `${line} ${choice}`);
   }
-  if (known === null) writeState(request.directory, { ports });
+  if (known === null) writeState(path, { ports });
   return { ports };
+}
+
+/** New members would start empty beside the data that the user wants to see. */
+async function refuseOtherLayout(directory: string): Promise<void> {
+  const { layoutOf, wrongLayout } = await import('../server/index.ts');
+  const { systemDisk } = await import('../io/index.ts');
+  const layout = await layoutOf(systemDisk, directory).catch((error: unknown) => {
+    throw unusable(error);
+  });
+  if (layout !== null) throw usageError(wrongLayout(layout, directory).message);
 }
 
 async function choosePorts({ members, basePort }: LocalRequest): Promise<MemberPorts[]> {
@@ -101,16 +112,18 @@ function readState(path: string): LocalState {
   }
 }
 
-function writeState(directory: string, state: LocalState): void {
+function writeState(path: string, state: LocalState): void {
   try {
-    mkdirSync(directory, { recursive: true, mode: 0o700 });
-    writeFileSync(join(directory, FILE), `${JSON.stringify(state)}\n`, { mode: 0o600, flag: 'wx' });
+    mkdirSync(dirname(path), { recursive: true, mode: 0o700 });
+    writeFileSync(path, `${JSON.stringify(state)}\n`, { mode: 0o600, flag: 'wx' });
   } catch (error) {
-    throw new CliError(
-      EXIT.failed,
-      `--data-dir: ${reasonOf(error)}: name a directory that can be written`,
-    );
+    throw unusable(error);
   }
+}
+
+function unusable(error: unknown): CliError {
+  const line = `--data-dir: ${reasonOf(error)}: name a directory that can be written`;
+  return new CliError(EXIT.failed, line, { cause: error });
 }
 
 function isPair(value: unknown): value is MemberPorts {

@@ -1,7 +1,8 @@
 import { createInterface } from 'node:readline/promises';
 import { Command, Option } from 'commander';
 import type { Survivor } from '../server/index.ts';
-import { CliError, EXIT, type ExitCode, oneLine, usageError } from './exit.ts';
+import { withMeantDataDir } from './data-dir.ts';
+import { EXIT, type ExitCode, oneLine, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 import { id } from './output.ts';
 import { SERVE_FLAGS } from './serve-flags.ts';
@@ -42,10 +43,14 @@ async function recover(
 ): Promise<ExitCode> {
   const { environment } = host;
   const { QUORATE_DATA_DIR, ETCD_DATA_DIR } = environment;
-  const resolved = resolveSettings(
+  const written = resolveSettings(
     given.dataDir === undefined ? {} : { 'data-dir': given.dataDir },
     { QUORATE_DATA_DIR, ETCD_DATA_DIR },
   );
+  const resolved = await withMeantDataDir(written).catch((error: unknown) => {
+    throw startFailure(error, written);
+  });
+  for (const warning of resolved.warnings) host.err(`warning: ${warning}`);
   const dataDir = resolved.settings['data-dir'];
   if (dataDir === undefined) throw usageError('--data-dir: name the directory of the survivor');
   // Loaded here, so that the other commands start without it.
@@ -67,7 +72,6 @@ async function recover(
       await opened.close();
     }
   } catch (error) {
-    if (error instanceof CliError) throw error;
     throw startFailure(error, resolved);
   }
 }

@@ -149,7 +149,7 @@ export const SERVE_FLAGS = {
   },
   'force-new-cluster': {
     argument: 'BOOL',
-    help: 'as quorate recover --yes, at this start: the others are lost for good (default: false)',
+    help: 'as quorate recover --yes, but only once: the others are lost for good (default: false)',
     boolean: true,
     parse: parseBoolean,
   },

@@ -101,7 +101,7 @@ export function readSettings(given: GivenSettings): ReadSettings {
   if (ignored.length > 0) {
     warnings.push(`settings of etcd without a meaning here are ignored: ${ignored.join(', ')}`);
   }
-  warnings.push(...besideFile(given));
+  warnings.push(...besideFile(given), ...overridden(given.environment, variables));
   return { settings, warnings, variables, problems, foundingProblems };
 }
 
@@ -167,6 +167,16 @@ function refuseOther(flag: EtcdFlag, text: string): void {
   const [value = ''] = flag.defaults;
   const said = value === '' ? 'is not possible here' : `only '${value}' is possible here`;
   throw new Error(`${said}: ${flag.advice}`);
+}
+
+/** Warns about each ETCD_… variable that a QUORATE_… variable overrides with another value. */
+function overridden(environment: Texts, variables: ReadonlyMap<string, Origin>): string[] {
+  return [...variables.values()].flatMap(({ label, secret }) => {
+    const other = label.replace(/^QUORATE_/, 'ETCD_');
+    const text = environment[other] ?? '';
+    if (text === '' || text === secret) return [];
+    return [`${other} has no effect, because ${label} overrides it`];
+  });
 }
 
 /** Warns about flags that the configuration file overrides, as in etcd; one line or none. */

@@ -1,5 +1,6 @@
 import { Command, Option } from 'commander';
 import type { Restored, RestoredMember } from '../server/index.ts';
+import { withMeantDataDir } from './data-dir.ts';
 import { CliError, EXIT, type ExitCode, oneLine, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 import { id } from './output.ts';
@@ -64,7 +65,10 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
     if (typeof value === 'string') given[name] = value;
   }
   const bumpRevision = revisionBump(command);
-  const resolved = resolveSettings(given, host.environment);
+  const written = resolveSettings(given, host.environment);
+  const resolved = await withMeantDataDir(written).catch((error: unknown) => {
+    throw startFailure(error, written);
+  });
   for (const warning of resolved.warnings) host.err(`warning: ${warning}`);
   // Loaded here, so that the other commands start without it.
   const { restoreMember, SnapshotError } = await import('../server/index.ts');

@@ -15,8 +15,7 @@ const LISTEN_ADVICE: Readonly<Record<string, string>> = {
 /** Errors of the data directory, likewise. */
 const DIRECTORY_ADVICE: Readonly<Record<string, string>> = {
   ELOCKED: 'stop that process, or name another directory',
-  EACCES: 'give it to the user that runs this member, closed to others (mode 0700)',
-  EPERM: 'give it to the user that runs this member, closed to others (mode 0700)',
+  EIO: 'check the disk',
   EEXIST: 'name a directory',
   ENOTDIR: 'name a directory',
   EROFS: 'its file system is read-only; name another directory',
@@ -32,6 +31,7 @@ interface ListenError extends NodeJS.ErrnoException {
 
 /** The error line and exit code for a member that could not start. */
 export function startFailure(error: unknown, resolved: ResolvedSettings): CliError {
+  if (error instanceof CliError) return error;
   const exitCode = error instanceof ConfigError ? EXIT.usage : EXIT.failed;
   const line = withSource(lineOf(error, resolved.settings), resolved.variables);
   return new CliError(exitCode, line, { cause: error });
@@ -42,7 +42,12 @@ function lineOf(error: unknown, settings: ServeSettings): string {
   const listen = chain.find(isListenError);
   if (listen !== undefined) return listenLine(listen, settings);
   const disk = chain.find((each) => each instanceof DiskError);
-  if (disk !== undefined) return directoryLine(disk);
+  if (disk !== undefined) return directoryLine(disk, settings);
+  // LMDB opens its files itself, so their errors are no DiskErrors.
+  const denied = chain.find((each) => 'code' in each && each.code === 'EACCES');
+  if (denied !== undefined && chain[0]?.name === 'StoreError') {
+    return `--data-dir: ${denied.message}: ${ownerAdvice(settings)}`;
+  }
   // Errors of our own are complete: what, where, what to do.
   return oneLine(chain[0]?.message ?? String(error));
 }
@@ -68,14 +73,23 @@ function portOf(url: string): number {
   return Number(/:(\d+)\/?$/.exec(url)?.[1]);
 }
 
-function directoryLine(error: DiskError): string {
+function directoryLine(error: DiskError, settings: ServeSettings): string {
   // Errors that are not from the operating system carry their own advice.
   const advice =
     error.cause === undefined && error.code !== 'ELOCKED'
       ? undefined
-      : DIRECTORY_ADVICE[error.code];
+      : error.code === 'EACCES' || error.code === 'EPERM'
+        ? ownerAdvice(settings)
+        : DIRECTORY_ADVICE[error.code];
   const line = `--data-dir: ${oneLine(error.message)}`;
   return advice === undefined ? line : `${line}: ${advice}`;
+}
+
+function ownerAdvice({ 'data-dir': directory = 'DIR' }: ServeSettings): string {
+  return (
+    'if this is the right directory, give it to the user that runs this member (mode 0700): ' +
+    `chown -R USER ${directory}`
+  );
 }
 
 function isListenError(error: Error): error is ListenError {

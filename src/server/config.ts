@@ -156,7 +156,7 @@ export function resolveConfig(
  * The configuration, combined with the member stored in the data directory. The directory's path is
  * canonical, so it stays valid when the working directory changes.
  * `joined`: the membership reported by the cluster that added this member.
- * @throws ConfigError
+ * @throws ConfigError, DiskError
  */
 export async function readConfig(
   options: ServerOptions,
@@ -335,6 +335,7 @@ async function directoryOfFormerName(
 /**
  * Whether a member with these options already has data. If so, the data defines the members, and
  * the options for the first start are ignored.
+ * @throws DiskError if the directory cannot be read.
  */
 export async function hasData(options: ServerOptions): Promise<boolean> {
   const directory = resolveDataDir(options, options.name ?? SERVER_DEFAULTS.name);

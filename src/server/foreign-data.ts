@@ -1,29 +1,83 @@
-import { type Disk, DiskError } from '../io/index.ts';
+import { type Disk, DiskError, type Io } from '../io/index.ts';
 import { ConfigError } from './options.ts';
 import { RESTORE_MARK } from './snapshots/restore-folder.ts';
 
-/** etcd's folder inside its data directory. */
-const ETCD_FOLDER = 'member';
-/** The folder that a Quorate member creates at its first start. */
-const OUR_FOLDER = 'wal';
+/** The file in which `quorate local` keeps the ports of its members. */
+export const LOCAL_FILE = 'local.json';
+/** Entries that are examined for a nested member. The warning is best effort. */
+const LOOKS_MAX = 32;
+
+/** What a directory holds. */
+export type Layout = 'restoring' | 'member' | 'etcd' | 'local';
+
+/** The entry that marks each layout. The first match counts. */
+const MARKS: readonly (readonly [name: string, layout: Layout])[] = [
+  [RESTORE_MARK, 'restoring'],
+  ['wal', 'member'],
+  ['member', 'etcd'],
+  [LOCAL_FILE, 'local'],
+];
 
 /**
- * Refuses to start empty in a directory with etcd's data, because the operator expects to keep that
- * data.
+ * Null if the directory is missing, or holds no known data.
+ * @throws DiskError when the directory cannot be read.
+ */
+export async function layoutOf(disk: Disk, directory: string): Promise<Layout | null> {
+  const names = await namesIn(disk, directory);
+  return MARKS.find(([name]) => names.includes(name))?.[1] ?? null;
+}
+
+/** The error for a command that cannot use this layout. It names the command that can. */
+export function wrongLayout(layout: Layout, directory: string): ConfigError {
+  const lines: Record<Layout, string> = {
+    restoring:
+      `--data-dir: '${directory}' has an unfinished restore: ` +
+      "run 'quorate snapshot restore' again",
+    member:
+      `--data-dir: '${directory}' holds the data of one member: ` +
+      `run 'quorate serve --data-dir ${directory}'`,
+    etcd:
+      `--data-dir: '${directory}' holds data of etcd, which must be imported from a snapshot: ` +
+      "'etcdctl snapshot save FILE', then 'quorate snapshot restore FILE --data-dir ANOTHER'",
+    local:
+      `--data-dir: '${directory}' holds a local cluster: run 'quorate local --data-dir ` +
+      `${directory}', or name one member's directory, such as ${directory}/m1`,
+  };
+  return new ConfigError(lines[layout]);
+}
+
+/**
+ * Refuses to start empty in a directory with data in another layout, because the operator expects
+ * to keep that data.
  * @throws ConfigError; DiskError when the directory cannot be read.
  */
-export async function refuseEtcdData(disk: Disk, directory: string): Promise<void> {
-  const names = await namesIn(disk, directory);
-  if (names.includes(RESTORE_MARK)) {
-    throw new ConfigError(
-      `--data-dir: '${directory}' has an unfinished restore: run 'quorate snapshot restore' again`,
-    );
-  }
-  if (!names.includes(ETCD_FOLDER) || names.includes(OUR_FOLDER)) return;
-  throw new ConfigError(
-    `--data-dir: '${directory}' holds data of etcd, which must be imported from a snapshot: ` +
-      "'etcdctl snapshot save FILE', then 'quorate snapshot restore FILE --data-dir ANOTHER'",
+export async function refuseForeignData(
+  { disk, log }: Pick<Io, 'disk' | 'log'>,
+  directory: string,
+): Promise<void> {
+  const layout = await layoutOf(disk, directory);
+  if (layout === 'member') return;
+  if (layout !== null) throw wrongLayout(layout, directory);
+  const nested = await nestedMember(disk, directory);
+  if (nested === null) return;
+  // Only a warning, because old data on a mounted volume is often moved aside into a folder.
+  log.warn(
+    `--data-dir: '${directory}' is taken for empty, but '${nested}' holds a member: ` +
+      'to use that data, stop this member and name that directory',
   );
+}
+
+async function nestedMember(disk: Disk, directory: string): Promise<string | null> {
+  for (const name of (await namesIn(disk, directory)).slice(0, LOOKS_MAX)) {
+    const path = `${directory}/${name}`;
+    try {
+      if ((await layoutOf(disk, path)) === 'member') return path;
+    } catch (error) {
+      // A file, or a closed folder such as lost+found, gives no hint.
+      if (!(error instanceof DiskError)) throw error;
+    }
+  }
+  return null;
 }
 
 async function namesIn(disk: Disk, directory: string): Promise<string[]> {

@@ -21,6 +21,7 @@ export { newRootPassword } from './access/root-password.ts';
 export { checkOptions } from './check-options.ts';
 export { hasData } from './config.ts';
 export { ExecuteSession } from './doors/execute-session.ts';
+export { LOCAL_FILE, layoutOf, wrongLayout } from './foreign-data.ts';
 export { Member } from './member/member.ts';
 export type { MemberOptions } from './member/member-options.ts';
 export { MemberRemovedError } from './membership/removed.ts';

@@ -135,8 +135,8 @@ export interface ServerOptions {
   /** With `join`: it never votes, unless it is promoted [--learner, false]. */
   readonly joinAsLearner?: boolean;
   /**
-   * Makes a cluster of one out of a member with data, at this start: all others are lost for good
-   * [--force-new-cluster, false].
+   * Makes a cluster of one out of a member with data: all others are lost for good. Acts once per
+   * data directory, and is refused while a majority answers [--force-new-cluster, false].
    */
   readonly forceNewCluster?: boolean;
   /** Tells clusters with equal members apart [--initial-cluster-token, "quorate-cluster"]. */

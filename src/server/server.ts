@@ -43,7 +43,7 @@ import { readProbe } from './doors/readiness.ts';
 import { certificateEnds, openSecured, type SecuredPorts, tlsOf } from './doors/secured-ports.ts';
 import { type ServiceLimits, serviceLimits } from './doors/service-limits.ts';
 import { resolveTls } from './doors/tls.ts';
-import { refuseEtcdData } from './foreign-data.ts';
+import { refuseForeignData } from './foreign-data.ts';
 import { DOOR_LIMITS } from './limits.ts';
 import type { Member } from './member/member.ts';
 import { askLinks, askPeerForMembers, openPeerTransport } from './member/peer-links.ts';
@@ -60,7 +60,7 @@ import { timedDisk } from './metrics/timed-disk.ts';
 import { warnOfServerOptions } from './option-names.ts';
 import type { ServerOptions } from './options.ts';
 import { dialableUrls } from './own-address.ts';
-import { recoverAtStart } from './recovery/recover.ts';
+import { forceNewCluster } from './recovery/force-new-cluster.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 import { segmentBytesOf } from './upkeep/disk-space.ts';
 import { formatUrl } from './url.ts';
@@ -133,11 +133,8 @@ export async function startServer(options: ServerOptions = {}): Promise<Server> 
     const secured = await openSecured({ tls, io, closers });
     const rootHash = await readRootHash(options.initialRootHashFile);
     // Joining comes last, because it makes this member known to the others.
-    const decided = config.mustJoin
-      ? await joined(options, { config, secured, io })
-      : options.forceNewCluster === true
-        ? await alone(options, config, io)
-        : config;
+    const known = config.mustJoin ? await joined(options, { config, secured, io }) : config;
+    const decided = await maybeAlone(options, { config: known, secured, io });
     const audit = await openAudit(options.auditLog, options.auditLogLevel, io);
     closers.add(() => audit.close());
     const parts = { audit, config: decided, secured, io, closers, choices, limits, rootHash };
@@ -165,8 +162,8 @@ interface Parts {
 }
 
 /** Reports problems now, before the member waits for a majority. */
-async function checkPlaces(config: ServerConfig, { disk }: Io): Promise<void> {
-  if (config.dataDir !== null) await refuseEtcdData(disk, config.dataDir);
+async function checkPlaces(config: ServerConfig, io: Io): Promise<void> {
+  if (config.dataDir !== null) await refuseForeignData(io, config.dataDir);
   await checkPorts([...config.listenClients, ...config.listenMore, ...config.listenMetrics]);
   if (config.mustJoin) await checkPorts(config.listenPeers);
 }
@@ -191,11 +188,13 @@ async function joined(
   return await readConfig(options, disk, membership);
 }
 
-async function alone(options: ServerOptions, config: ServerConfig, io: Io): Promise<ServerConfig> {
-  if (config.dataDir === null || !(await recoverAtStart({ ...io, dataDir: config.dataDir }))) {
-    return config;
-  }
-  return await readConfig(options, io.disk);
+async function maybeAlone(
+  options: ServerOptions,
+  parts: Pick<Parts, 'config' | 'secured' | 'io'>,
+): Promise<ServerConfig> {
+  if (options.forceNewCluster !== true) return parts.config;
+  const forcing = { ...parts, openLink: askLinks(parts), signal: options.signal };
+  return (await forceNewCluster(forcing)) ? await readConfig(options, parts.io.disk) : parts.config;
 }
 
 async function openServer(parts: Parts): Promise<Server> {

@@ -4,7 +4,7 @@ import { cpSync, rmSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { eventually, quorate, quorateCommand } from '../../src/cli/testing/process.ts';
 import { Clerk } from '../../src/client/index.ts';
-import { Processes } from './processes.ts';
+import { type Place, Processes } from './processes.ts';
 
 let cluster: Processes;
 beforeEach(() => {
@@ -28,6 +28,12 @@ async function read(key: string): Promise<string | null> {
   const value = await clerk.get(key);
   await clerk.close();
   return value;
+}
+
+/** The member at its old peer port, with `--force-new-cluster`. */
+function forced(name: string): Promise<Place> {
+  const { port } = new URL(cluster.place(name).peerUrl);
+  return cluster.make(name, ['--force-new-cluster'], Number(port));
 }
 
 test('one survivor of three goes on with all it had, and others join it', async () => {
@@ -73,7 +79,7 @@ test('serve --force-new-cluster does the same, and nothing more at the next star
   await cluster.found('a', 'b', 'c');
   await write(['before']);
   for (const name of ['a', 'b', 'c']) await cluster.place(name).process.kill();
-  const c = await cluster.make('c', ['--force-new-cluster']);
+  const c = await forced('c');
   await cluster.start(c);
   await write(['after']);
   expect(await cluster.roles()).toEqual(['c voter']);
@@ -86,8 +92,38 @@ test('serve --force-new-cluster does the same, and nothing more at the next star
   const told = cluster.lines('c').filter((line) => line.includes('--force-new-cluster'));
   expect(told).toEqual([
     'warn --force-new-cluster: a cluster of its own now; leave the flag out from now on',
-    'warn --force-new-cluster: this is the only member already: leave the flag out',
+    expect.stringMatching(/^warn --force-new-cluster: ignored, .*quorate recover --data-dir /),
   ]);
+
+  await cluster.join('d');
+  await expect.poll(() => cluster.roles(), within).toEqual(['c voter', 'd voter']);
+  // No peer answers, so only the directory can tell that the flag is spent.
+  for (const name of ['c', 'd']) await cluster.place(name).process.kill();
+  await Promise.all([cluster.start(c), cluster.start(cluster.place('d'))]);
+  await expect.poll(() => cluster.roles(), within).toEqual(['c voter', 'd voter']);
+  expect((await c.process.status()).life).toBe(life);
+}, 60_000);
+
+test('--force-new-cluster is also spent by a start with an empty directory', async () => {
+  await cluster.found('a');
+  const b = await cluster.join('b', '--force-new-cluster');
+  await expect.poll(() => cluster.roles(), within).toEqual(['a voter', 'b voter']);
+  for (const name of ['a', 'b']) await cluster.place(name).process.kill();
+  await cluster.start(b);
+  expect(cluster.lines('b')).toContainEqual(expect.stringContaining('new-cluster: ignored, '));
+  expect(cluster.lines('b')).not.toContainEqual(expect.stringContaining('of its own now'));
+}, 60_000);
+
+test('--force-new-cluster is refused while a majority answers, and is not spent', async () => {
+  await cluster.found('a', 'b', 'c');
+  await write(['before']);
+  await cluster.place('c').process.kill();
+  const c = await forced('c');
+  await expect(cluster.start(c)).rejects.toThrow();
+  expect(cluster.lines('c').at(-1)).toMatch(/--force-new-cluster: refused, because a majority/);
+  for (const name of ['a', 'b']) await cluster.place(name).process.kill();
+  await cluster.start(c);
+  expect(await cluster.roles()).toEqual(['c voter']);
 }, 60_000);
 
 test(

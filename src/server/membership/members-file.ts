@@ -24,27 +24,22 @@ const LENGTH_MAX = 1024 * 1024;
 /**
  * The member stored in a data directory; null if it has to come from the flags. The log identifies
  * the directory's owner. The file only lists the other members.
+ * @throws DiskError if a file exists but cannot be read. Such a directory is not empty.
  */
 export async function readMembership(
   disk: Disk,
   directory: string,
 ): Promise<StoredMembership | null> {
-  try {
-    const noted = await readFile(disk, directory);
-    const owner = await readWalOwner(disk, directory);
-    if (owner === null) {
-      // The log is lost or unreadable. A state beside it shows that the member has data.
-      return noted !== null && (await hasState(disk, directory)) ? fromNote(noted) : null;
-    }
-    const { clusterId, memberId } = owner.identity;
-    if (noted?.clusterId === clusterId && noted.memberId === memberId) return fromNote(noted);
-    const isAlone = String(owner.confState?.voters) === String(memberId);
-    return { clusterId, memberId, noted: null, isAlone };
-  } catch (error) {
-    // Opening the directory fails in the same way, and that error says what to do.
-    if (error instanceof DiskError) return null;
-    throw error;
+  const noted = await readFile(disk, directory);
+  const owner = await readWalOwner(disk, directory);
+  if (owner === null) {
+    // The log is lost or damaged. A state beside it shows that the member has data.
+    return noted !== null && (await hasState(disk, directory)) ? fromNote(noted) : null;
   }
+  const { clusterId, memberId } = owner.identity;
+  if (noted?.clusterId === clusterId && noted.memberId === memberId) return fromNote(noted);
+  const isAlone = String(owner.confState?.voters) === String(memberId);
+  return { clusterId, memberId, noted: null, isAlone };
 }
 
 function fromNote(noted: Membership): StoredMembership {

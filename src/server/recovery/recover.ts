@@ -6,8 +6,12 @@ import { encodeClusterCommand, LEVEL_MAX, provisionalLifeRows } from '../../kv/i
 import { type ConfState, confAfter, type MemberId, membersOf } from '../../raft/index.ts';
 import { decodeBatch } from '../../replica/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
+import type { Lineage } from '../../transport/index.ts';
 import { openWal, type Wal } from '../../wal/index.ts';
 import { TIMELINE_FILE } from '../dashboard/timeline.ts';
+import { returnToOwner } from '../data-owner.ts';
+import { refuseForeignData } from '../foreign-data.ts';
+import { lineageOf } from '../member/founding.ts';
 import { MemberState } from '../member/state.ts';
 import { keepMembership, readMembership } from '../membership/members-file.ts';
 import type { Membership } from '../membership/membership.ts';
@@ -50,6 +54,8 @@ export interface Survivor {
 /** A survivor that is locked: nobody can start it meanwhile. */
 export interface OpenedSurvivor {
   readonly survivor: Survivor;
+  /** The life and level at the end of its log. */
+  readonly lineage: Lineage;
   /** Makes it a cluster of one. A crash at any moment leaves the old member or the new one. */
   recover(): Promise<void>;
   close(): Promise<void>;
@@ -62,14 +68,28 @@ export interface SurvivorOptions {
 }
 
 /**
- * Reads a member's directory without changing it.
- * @throws ConfigError, WalError, StoreError: it has no data, is damaged, or its member runs.
+ * Reads a member's directory without changing it. New files are left to the directory's owner.
+ * @throws ConfigError, DiskError, WalError, StoreError: it has no data, cannot be read, is damaged,
+ *   or its member runs.
  */
 export async function openSurvivor(options: SurvivorOptions): Promise<OpenedSurvivor> {
+  const opened = await openOwnSurvivor(options);
+  return {
+    ...opened,
+    async close() {
+      await opened.close();
+      await returnToOwner(opened.survivor.dataDir);
+    },
+  };
+}
+
+/** Like `openSurvivor`, for the member itself, which keeps its new files. */
+export async function openOwnSurvivor(options: SurvivorOptions): Promise<OpenedSurvivor> {
   const { disk, log } = options;
   const dataDir = await realPath(options.dataDir);
   const stored = await readMembership(disk, dataDir);
   if (stored === null) {
+    await refuseForeignData({ disk, log }, dataDir);
     throw new ConfigError(`--data-dir: '${dataDir}' holds no data of a member`);
   }
   const { clusterId, memberId } = stored;
@@ -95,6 +115,7 @@ export async function openSurvivor(options: SurvivorOptions): Promise<OpenedSurv
       const replayed = replay(parts);
       return {
         survivor: survey(parts, replayed),
+        lineage: lineageOf(state.machine, false),
         recover: () =>
           new Promise((resolve, reject) => {
             onFailure = reject;
@@ -109,33 +130,6 @@ export async function openSurvivor(options: SurvivorOptions): Promise<OpenedSurv
   } catch (cause) {
     await state.close();
     throw cause;
-  }
-}
-
-/**
- * Recovers without confirmation, for scripts that were written for etcd.
- * @returns false: there was nothing to do.
- * @throws as `openSurvivor`
- */
-export async function recoverAtStart(options: SurvivorOptions): Promise<boolean> {
-  const { disk, log } = options;
-  if ((await readMembership(disk, await realPath(options.dataDir))) === null) return false;
-  const opened = await openSurvivor(options);
-  try {
-    const { others, revision, keys, lastTerm, lastIndex, written, doubts } = opened.survivor;
-    if (others.length === 0) {
-      log.warn('--force-new-cluster: this is the only member already: leave the flag out');
-      return false;
-    }
-    await opened.recover();
-    log.warn('--force-new-cluster: a cluster of its own now; leave the flag out from now on', {
-      ...{ revision, keys, doubts },
-      ...{ lastTerm, lastIndex, written: written.toISOString() },
-      neverStartAgain: others,
-    });
-    return true;
-  } finally {
-    await opened.close();
   }
 }
 

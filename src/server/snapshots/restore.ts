@@ -19,6 +19,7 @@ import {
 } from '../../store/index.ts';
 import { openWal } from '../../wal/index.ts';
 import { resolveConfig, type ServerConfig } from '../config.ts';
+import { returnToOwner } from '../data-owner.ts';
 import { keepMembership } from '../membership/members-file.ts';
 import { ConfigError, type ServerOptions } from '../options.ts';
 import { isDatabaseFile } from './database.ts';
@@ -103,20 +104,20 @@ export async function restoreMember(options: RestoreOptions): Promise<Restored> 
   });
   const fill = await verified(options, stage);
   const folder = await beginFolder(directory);
+  let content: Content;
   try {
     const making = { config, part: folder.path };
-    const content = await makeState({ ...making, bumpRevision }, (engine) =>
-      fill(engine, stage(1)),
-    );
+    content = await makeState({ ...making, bumpRevision }, (engine) => fill(engine, stage(1)));
     await makeLog(making, content.position);
     await keepMembership(systemDisk, folder.path, config.membership);
     await folder.finish();
-    const { clusterId, memberId } = config;
-    return { ...content, dataDir: directory, clusterId, memberId };
   } catch (cause) {
     await folder.discard();
     throw cause;
   }
+  await returnToOwner(directory);
+  const { clusterId, memberId } = config;
+  return { ...content, dataDir: directory, clusterId, memberId };
 }
 
 /** A summary of a snapshot's content. */

@@ -1,0 +1,119 @@
+import type { Disk, Io } from '../../io/index.ts';
+import type { ServerConfig } from '../config.ts';
+import { readMembership } from '../membership/members-file.ts';
+import { ConfigError } from '../options.ts';
+import { askTerms, type OpenAskLink } from './ask-terms.ts';
+import { majorityOf } from './floor.ts';
+import { type OpenedSurvivor, openOwnSurvivor } from './recover.ts';
+
+/*
+ * `--force-new-cluster` recovers without confirmation, for scripts that were written for etcd. The
+ * flag often stays in a unit file, where it would split the cluster at a later restart. So only the
+ * first start with the flag acts, even if that start had nothing to do.
+ */
+
+/** An empty file. It records that the directory was started with the flag. */
+const FORCED_FILE = 'FORCED';
+const FLAG = '--force-new-cluster';
+
+export interface ForceParts {
+  readonly config: ServerConfig;
+  readonly io: Io;
+  readonly openLink: OpenAskLink;
+  /** Ends the wait for other members. */
+  readonly signal: AbortSignal | undefined;
+}
+
+/**
+ * Carries out the flag, unless an earlier start did.
+ * @returns false: the membership is unchanged.
+ * @throws ConfigError if a majority answers; otherwise as `openSurvivor`.
+ */
+export async function forceNewCluster(parts: ForceParts): Promise<boolean> {
+  const { dataDir } = parts.config;
+  const { disk, log } = parts.io;
+  if (dataDir === null) return false;
+  await disk.makeDirectory(dataDir);
+  if ((await disk.list(dataDir)).includes(FORCED_FILE)) {
+    log.warn(
+      `${FLAG}: ignored, because it acts only once: leave the flag out. If the majority is lost ` +
+        `again, stop this member and run 'quorate recover --data-dir ${dataDir}'`,
+    );
+    return false;
+  }
+  const isChanged = (await readMembership(disk, dataDir)) !== null && (await force(parts, dataDir));
+  // After a crash here, the next start finds a sole member and records the flag then.
+  await recordFlag(disk, dataDir);
+  return isChanged;
+}
+
+async function force(parts: ForceParts, dataDir: string): Promise<boolean> {
+  const { disk, log } = parts.io;
+  const opened = await openOwnSurvivor({ dataDir, disk, log });
+  try {
+    const { others, revision, keys, lastTerm, lastIndex, written, doubts } = opened.survivor;
+    if (others.length === 0) {
+      log.warn(`${FLAG}: this is the only member already: leave the flag out`);
+      return false;
+    }
+    if (await majorityAnswers(parts, opened)) {
+      throw new ConfigError(
+        `${FLAG}: refused, because a majority of the cluster answers: leave the flag out. To ` +
+          `split this member off on purpose, run 'quorate recover --data-dir ${dataDir}'`,
+      );
+    }
+    await opened.recover();
+    log.warn(`${FLAG}: a cluster of its own now; leave the flag out from now on`, {
+      ...{ revision, keys, doubts },
+      ...{ lastTerm, lastIndex, written: written.toISOString() },
+      neverStartAgain: others,
+    });
+    return true;
+  } finally {
+    await opened.close();
+  }
+}
+
+/**
+ * Whether this member and those that answer within an election timeout are a majority of the
+ * voters. Members of another life do not answer.
+ */
+async function majorityAnswers(parts: ForceParts, { lineage }: OpenedSurvivor): Promise<boolean> {
+  const { config, io, signal } = parts;
+  const { memberId, voters, name, dataDir: directory } = config;
+  const others = voters.filter((id) => id !== memberId);
+  const needed = Math.max(1, majorityOf(voters.length) - (voters.length - others.length));
+  // Without `lineageOf`, an answer also counts if that member knows other voters.
+  const openLink: OpenAskLink = async (...given) => {
+    const link = await parts.openLink(...given);
+    return { send: (messages) => link.send(messages), close: () => link.close() };
+  };
+  const asking = { memberId, name, directory, others, voters, lineage, signal, isNew: false };
+  try {
+    return await askTerms({ ...asking, ...io, openLink }, (answers, elapsedMs) => {
+      // A member in term 0 has lost its data, or never had any.
+      const running = [...answers.values()].filter((each) => each.type === 'runs' && each.term > 0);
+      if (running.length >= needed) return true;
+      return elapsedMs < config.timing.electionTimeoutMs ? null : false;
+    });
+  } catch (error) {
+    // A leader that joined after this member stopped has called, so a majority exists.
+    if (error instanceof ConfigError) return true;
+    throw error;
+  }
+}
+
+async function recordFlag(disk: Disk, dataDir: string): Promise<void> {
+  const lock = await disk.lock(dataDir);
+  try {
+    const file = await disk.open(`${dataDir}/${FORCED_FILE}`, { create: true });
+    try {
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    await disk.syncDirectory(dataDir);
+  } finally {
+    await lock.release();
+  }
+}
