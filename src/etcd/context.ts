@@ -139,25 +139,20 @@ export function execute<T extends Operation['type']>(
   context: EtcdContext,
   operation: Operation & { readonly type: T },
 ): Promise<AnswerTo<T>> {
-  return new Promise((resolve, reject) => executeFor<T>(context, operation, resolve, reject));
+  return new Promise((resolve, reject) => {
+    context.member.service.execute(plainCommand(operation), (answer) => {
+      try {
+        resolve(expectAnswer<T>(answer, operation.type));
+      } catch (refusal) {
+        reject(refusal);
+      }
+    });
+  });
 }
 
-/** Like `execute`, with callbacks. An error thrown by `done` goes to `refused`. */
-export function executeFor<T extends Operation['type']>(
-  { member }: EtcdContext,
-  operation: Operation & { readonly type: T },
-  done: (answer: AnswerTo<T>) => void,
-  refused: (error: unknown) => void,
-): void {
-  const { type } = operation;
-  const command = encodeCommand({ type: 'operation', session: null, operation });
-  member.service.execute(command, (answer) => {
-    try {
-      done(expectAnswer<T>(answer, type));
-    } catch (error) {
-      refused(error);
-    }
-  });
+/** The command of an operation outside any session. */
+export function plainCommand(operation: Operation): Uint8Array {
+  return encodeCommand({ type: 'operation', session: null, operation });
 }
 
 /** Answers a query; rejects with a GrpcError when it is refused. */

@@ -11,8 +11,8 @@ import {
 } from '../api/index.ts';
 import { type GrpcCall, GrpcError, type GrpcReply, replyWith } from '../grpc/index.ts';
 import type { MessageType } from '../lib/index.ts';
-import { type AnswerTo, type EtcdContext, execute, executeFor, headerOf } from './context.ts';
-import { errorOf } from './errors.ts';
+import { type AnswerTo, type EtcdContext, execute, headerOf, plainCommand } from './context.ts';
+import { errorOf, expectAnswer } from './errors.ts';
 import type { ResponseHeader } from './messages/common.ts';
 import { invalid, numberIn, SESSION_METADATA, sessionOfWrite } from './session-open.ts';
 import { type EtcdUnary, encodedUnary } from './unary.ts';
@@ -50,6 +50,14 @@ export function operationUnary<Request, Response, T extends Operation['type']>(
   );
 }
 
+/** Outside `runOne`, whose callback would otherwise keep the request alive. */
+function workOf<Request, T extends Operation['type']>(
+  { operationOf, responseOf }: OperationMethod<Request, T>,
+  request: Request,
+): (write: Write) => Promise<Uint8Array> {
+  return async (write) => responseOf(await write.execute<T>(operationOf(request)), write);
+}
+
 /**
  * The writes of the etcd services. A write whose metadata names a session and a seq runs exactly
  * once. Every retry, at any member, gets the first answer byte for byte. A refused call also uses
@@ -84,25 +92,25 @@ export class Writes {
 
   /** Runs a single operation. These calls are the busiest, so they avoid promises. */
   runOne<Request, T extends Operation['type']>(
-    { operationOf, responseOf }: OperationMethod<Request, T>,
+    method: OperationMethod<Request, T>,
     request: Request,
     call: GrpcCall,
     reply: GrpcReply,
   ): void {
     const ref = placeIn(call, this.#context);
     if (ref === null) {
-      executeFor<T>(
-        this.#context,
-        operationOf(request),
-        (result) => reply.answer(responseOf(result, this.#plain)),
-        (error) => reply.fail(error),
-      );
+      const operation = method.operationOf(request);
+      const { type } = operation;
+      this.#context.member.service.execute(plainCommand(operation), (answer) => {
+        try {
+          reply.answer(method.responseOf(expectAnswer<T>(answer, type), this.#plain));
+        } catch (error) {
+          reply.fail(error);
+        }
+      });
       return;
     }
-    const response = this.#runNumbered(call, ref, async (write) =>
-      responseOf(await write.execute<T>(operationOf(request)), write),
-    );
-    replyWith(response, reply);
+    replyWith(this.#runNumbered(call, ref, workOf(method, request)), reply);
   }
 
   async #runNumbered<T>(

@@ -61,10 +61,14 @@ export class Pipeline implements Stages {
       type: row.type,
       open: (door, out) => {
         const call = new Call(this, row, door, out);
-        if (row.type === 'bidi') call.guard(() => this.run(call, null));
+        if (row.type === 'bidi') this.#open(call);
         return call;
       },
     };
+  }
+
+  #open(call: Call): void {
+    call.guard(() => this.run(call, null));
   }
 
   /**
@@ -92,17 +96,19 @@ export class Pipeline implements Stages {
     if (fields > CALL_LIMITS.fieldsMax) throw tooManyFields(row);
     if (bytes <= CALL_LIMITS.shortBytesMax) return;
     // Only a caller that has logged in may send more.
-    if (call.caller === null && !call.isWaiting) {
-      const login = this.#logIn(call);
-      const accept = (found: Login): void => {
-        if (found instanceof GrpcError) throw row.loginRefusal?.(found) ?? found;
-        call.caller = found;
-      };
-      if (login instanceof Promise) call.waitFor(login, accept);
-      else accept(login);
-    }
+    if (call.caller === null && !call.isWaiting) this.#logInEarly(call);
     const bytesMax = row.bytesMax ?? CALL_LIMITS.shortBytesMax;
     if (bytes > bytesMax) throw tooLarge(bytesMax);
+  }
+
+  #logInEarly(call: Call): void {
+    const login = this.#logIn(call);
+    const accept = (found: Login): void => {
+      if (found instanceof GrpcError) throw call.row.loginRefusal?.(found) ?? found;
+      call.caller = found;
+    };
+    if (login instanceof Promise) call.waitFor(login, accept);
+    else accept(login);
   }
 
   take(call: Call, { length }: Uint8Array): void {

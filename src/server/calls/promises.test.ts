@@ -94,7 +94,7 @@ describe('a token', () => {
     expect(await withPassword.get('ann/a')).toBe('123');
   });
 
-  test('that has expired starts no watcher, but an open stream still renews its lease', async () => {
+  test('that has expired starts no watcher, but still renews a lease on its stream', async () => {
     const [member, token, expire] = await signing();
     const etcd = member.etcd();
     await etcd.call(call.GRANT, { ID: 7n, TTL: 60 }, { token });

@@ -81,8 +81,9 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
 
 /** A view of the member that makes every request as one user. */
 function memberOf(etcd: EtcdMember, caller: Caller | null, parts: ScopeParts): EtcdMember {
-  const { member, usage, sampled, onDefect } = parts;
-  const service = containedService(sampled(serviceOf(etcd.service, caller ?? undefined)), onDefect);
+  const { member, usage, sampled } = parts;
+  // The forwarder contains the exceptions of replies, without a closure for each put.
+  const service = sampled(serviceOf(etcd.service, caller ?? undefined));
   if (caller === null) return withChanges(etcd, { service });
   const refusalOf: EtcdMember['refusalOf'] = (need) => member.access.refusalOf(caller, need);
   const { user } = caller;

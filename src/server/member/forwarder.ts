@@ -1,6 +1,6 @@
 import type { KvService, Query, Reply } from '../../api/index.ts';
 import type { Clock, Random, Timer } from '../../io/index.ts';
-import { assert, equalBytes, IntMap } from '../../lib/index.ts';
+import { assert, equalBytes, IntMap, rethrow } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Forward, ForwardAnswer, ForwardReply } from '../../transport/index.ts';
 import { FORWARD_LIMITS, type ForwardLimits } from '../limits.ts';
@@ -44,6 +44,8 @@ export interface ForwarderParts {
   /** True while there is a link to that member. */
   readonly isConnected: (memberId: MemberId) => boolean;
   readonly refusals: ForwardRefusals;
+  /** Takes an exception of a client's reply function. Default: it is thrown on. */
+  readonly onDefect?: (error: unknown) => void;
   /** Default FORWARD_LIMITS. */
   readonly limits?: Partial<ForwardLimits>;
 }
@@ -129,10 +131,11 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   }
 
   #tryRead(query: Query, reply: Reply, deadlineMs: number): void {
-    if (this.#isClosed) return reply(this.#parts.refusals.stopped);
+    if (this.#isClosed) return this.#tell(reply, this.#parts.refusals.stopped);
     this.#parts.read(query, (answer) => {
-      if (answer !== null) reply(answer);
-      else if (this.#parts.clock.nowMs() >= deadlineMs) reply(this.#parts.refusals.noLeader);
+      if (answer !== null) this.#tell(reply, answer);
+      else if (this.#parts.clock.nowMs() >= deadlineMs)
+        this.#tell(reply, this.#parts.refusals.noLeader);
       else this.#wait(() => this.#tryRead(query, reply, deadlineMs));
     });
   }
@@ -172,7 +175,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     const { stopped, leadershipLost } = this.#parts.refusals;
     for (const { command, reply } of this.#queue.splice(0)) {
       this.#bytes -= command.length;
-      reply(stopped);
+      this.#tell(reply, stopped);
     }
     for (const { id, answer } of this.#pending.values()) this.#end(id, answer ?? leadershipLost);
     this.#answered = [];
@@ -181,17 +184,27 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
 
   #try(request: Request): void {
     const { refusals, execute } = this.#parts;
-    if (this.#isClosed) return request.reply(refusals.stopped);
+    if (this.#isClosed) return this.#tell(request.reply, refusals.stopped);
     execute(request.command, (answer) => {
-      if (answer !== null) return request.reply(answer);
+      if (answer !== null) return this.#tell(request.reply, answer);
       const { pendingMax, pendingBytesMax } = this.#limits;
       const count = this.#queue.length + this.#pending.size + this.#waiting.length;
       const bytes = this.#bytes + request.command.length;
-      if (count >= pendingMax || bytes > pendingBytesMax) return request.reply(refusals.overloaded);
+      if (count >= pendingMax || bytes > pendingBytesMax)
+        return this.#tell(request.reply, refusals.overloaded);
       this.#bytes = bytes;
       this.#queue.push(request);
       this.#schedule();
     });
+  }
+
+  /** Replies run inside the replica's loop, which stops at any exception. */
+  #tell(reply: Reply, answer: Uint8Array): void {
+    try {
+      reply(answer);
+    } catch (error) {
+      (this.#parts.onDefect ?? rethrow)(error);
+    }
   }
 
   #tryAgain(request: Request): void {
@@ -204,7 +217,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
       });
     }
     this.#bytes -= command.length;
-    reply(refusals.noLeader);
+    this.#tell(reply, refusals.noLeader);
   }
 
   #wait(attempt: () => void): void {
@@ -272,7 +285,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     this.#bytes -= pending.command.length;
     const isEmpty = this.#queue.length + this.#pending.size + this.#waiting.length === 0;
     assert(!isEmpty || this.#bytes === 0, 'commands that are gone count', { bytes: this.#bytes });
-    pending.reply(answer);
+    this.#tell(pending.reply, answer);
   }
 
   // ── once a turn ──────────────────────────────────────────────────────────────────────────────

@@ -38,8 +38,14 @@ export function refusesOversized<Undecided>(
   done: (answer: Uint8Array | Undecided) => void,
   execute: (command: Uint8Array, done: (answer: Uint8Array | Undecided) => void) => void,
 ): boolean {
+  return bytes.length > EXECUTE_LIMITS.commandBytesMax && refusesLong(bytes, done, execute);
+}
+
+/** Apart from the hot path, because a function with a closure allocates at every call. */
+function refusesLong<Undecided>(
+  ...[bytes, done, execute]: Parameters<typeof refusesOversized<Undecided>>
+): boolean {
   const { commandBytesMax } = EXECUTE_LIMITS;
-  if (bytes.length <= commandBytesMax) return false;
   const inner = innerOf(bytes) ?? bytes;
   const head = bytes.subarray(0, bytes.length - inner.length);
   const hasHead = head.length <= API_LIMITS.requestOverheadBytesMax;

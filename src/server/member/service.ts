@@ -162,6 +162,7 @@ export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): For
     refusal.type === 'notLeader' ? null : encoded(refusal);
   return new Forwarder({
     ...peers,
+    onDefect: parts.onDefect,
     leadership: () => replica.status(),
     // A member of the first builds does not join a cluster of level 2.
     mayTellIndex: () => machine().level > 1,
