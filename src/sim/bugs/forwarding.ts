@@ -55,8 +55,8 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     patches: [
       {
         file: 'server/member/service.js',
-        find: "if (outcome.type === 'confirmed')\n                    return done(machine()",
-        put: "if (outcome.type !== 'stopped')\n                    return done(machine()",
+        find: "if (outcome.type === 'confirmed')\n                    return done(answerTo(",
+        put: "if (outcome.type !== 'stopped')\n                    return done(answerTo(",
       },
     ],
   },
