@@ -75,7 +75,7 @@ test.each([
       tokens: resolveAccess({ authToken: { signMethod, ...files } }).tokens,
     });
     const remote = '127.0.0.1';
-    const caller = member.callerOf({ token: theirs, commonName: null, remote });
+    const caller = await member.callerOf({ token: theirs, commonName: null, remote });
     expect(caller).toEqual({ user: 'root', revision: users.revision });
 
     const ours = await member.authenticate({ ...USER, remote });
