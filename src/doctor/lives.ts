@@ -2,7 +2,9 @@ import { type Examination, linkOf, listed, type Present, type Problem } from './
 
 /** Members of different lives refuse each other, so each group is a cluster of its own. */
 export function lives({ present }: Examination): readonly Problem[] {
-  const living = present.filter(hasLife);
+  // The refused side may learn of it later than the other one.
+  const isSeen = present.some(({ metrics }) => metrics?.value('quorate_other_life_seen') === 1);
+  const living = present.filter((member) => hasLife(member, isSeen));
   const ids = [...new Set(living.map(({ status }) => status.life))];
   const groups = ids.map((life) => living.filter(({ status }) => status.life === life));
   // A member that lags may still report an earlier life, but it is linked to the others.
@@ -29,10 +31,10 @@ export function lives({ present }: Examination): readonly Problem[] {
   ];
 }
 
-/** A new or restored member reports no life yet. It counts if it has a leader, or was refused. */
-function hasLife({ status: { life, leader }, metrics }: Present): boolean {
+/** A new or restored member reports no life yet. An empty one that waits belongs to none. */
+function hasLife({ status: { life, leader, appliedIndex } }: Present, isSeen: boolean): boolean {
   if (life !== null) return life !== undefined;
-  return leader !== null || metrics?.value('quorate_other_life_seen') === 1;
+  return leader !== null || (isSeen && appliedIndex > 0);
 }
 
 /** True if `one` is linked to `other`, and is behind it. */

@@ -171,6 +171,12 @@ describe('members that report different lives', () => {
     expect(problem(present('a'), b, empty).kind).toBe('no-leader');
   });
 
+  test('are a split as soon as one side has refused a restored member', () => {
+    const a = present('a', { metrics: 'quorate_other_life_seen 1\n' });
+    const restored = present('c', { status: { life: null, leader: null } });
+    expect(problem(a, b, restored).kind).toBe('two-lives');
+  });
+
   test('are a split if two began anew without the third', () => {
     const [a, anew] = [present('a', { status: { leader: null } }), { status: { life: null } }];
     const split = problem(a, present('b', anew), present('c', anew));
