@@ -32,7 +32,7 @@ export const CLOSE = {
 
 export type CloseCode = (typeof CLOSE)[keyof typeof CLOSE];
 
-/** What the client has sent. A message comes in pieces, and the last one may be empty. */
+/** An event from the client. A message comes in pieces, and the last one may be empty. */
 export type SocketEvent =
   | { readonly type: 'data'; readonly bytes: Uint8Array; readonly isLast: boolean }
   | { readonly type: 'ping'; readonly bytes: Uint8Array }

@@ -7,7 +7,7 @@ export const LOCAL_FILE = 'local.json';
 /** Entries that are examined for a nested member. The warning is best effort. */
 const LOOKS_MAX = 32;
 
-/** What a directory holds. */
+/** The kind of data in a directory. */
 export type Layout = 'restoring' | 'member' | 'etcd' | 'local';
 
 /** The entry that marks each layout. The first match counts. */

@@ -10,7 +10,7 @@ import { findFreePorts } from '../cluster/index.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
 
-/* What `doctor`, `status` and the probes say about a cluster with a history. */
+/* Tests `doctor`, `status` and the probes on clusters that were recovered, restored or grown. */
 
 const SOON = { timeout: 10_000 };
 

@@ -30,7 +30,7 @@ export interface Stages {
   run(call: Call, bytes: Uint8Array | null): void;
 }
 
-/** What the audit log will say about a request, besides its caller and its outcome. */
+/** The audit level and target of a request. The record adds its caller and its outcome. */
 export interface Note {
   readonly level: AuditLevel | null;
   readonly target: string;

@@ -9,7 +9,7 @@ import { utf8Bytes } from '../../lib/index.ts';
 import { tempDirectory } from '../../store/testing/index.ts';
 import { b64, type TestMember, testMember } from './testing/member.ts';
 
-/* What one door promises, all doors keep. */
+/* All doors follow the same rules for messages, tokens and the audit log. */
 
 async function rootOf(member: TestMember): Promise<string> {
   const { body } = await member.json('auth/authenticate', { name: 'root', password: 'secret' });

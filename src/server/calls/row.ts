@@ -15,7 +15,7 @@ import type { Scope } from './scope.ts';
  */
 export type Need = 'open' | 'login' | 'own' | 'keys' | 'root';
 
-/** What the pipeline has to know about a method. */
+/** A method's rules for the pipeline: login, audit, routes and limits. */
 export interface Rules<Request> {
   readonly need: Need;
   /** The lowest level of the audit log that records it. Null: not even its refusals. */
