@@ -1,15 +1,4 @@
-import { setMaxListeners } from 'node:events';
-import type { RequestListener } from 'node:http';
 import { encodeMembers, type MemberStatus } from '../api/index.ts';
-import { alarmNames } from '../etcd/index.ts';
-import {
-  createGateway,
-  http2Exchange,
-  nodeExchange,
-  serveWebSocket,
-  type UpgradeRequest,
-} from '../gateway/index.ts';
-import { Budget, createGrpcServer } from '../grpc/index.ts';
 import {
   type Address,
   type Io,
@@ -27,24 +16,17 @@ import { type Engines, lmdbEngines, memoryEngines } from '../store/index.ts';
 import type { PeerTransport } from '../transport/index.ts';
 import { type Audit, openAudit } from './access/audit.ts';
 import { readRootHash } from './access/first-root.ts';
-import { type Access, openLogin, startAccess } from './access/start.ts';
-import { containedClock, Defects } from './calls/defects.ts';
-import { heldBytesMax } from './calls/limits.ts';
-import { type Calls, openCalls } from './calls/open.ts';
+import { startAccess } from './access/start.ts';
+import { Defects } from './calls/defects.ts';
 import { Closers } from './closers.ts';
 import { readConfig, type ServerConfig } from './config.ts';
-import { type Dashboard, openDashboard } from './dashboard/open.ts';
+import { openDashboard } from './dashboard/open.ts';
 import { Timeline } from './dashboard/timeline.ts';
-import { allowOrigins, forHost } from './doors/browsers.ts';
-import { connectionsMaxOf, readDescriptors } from './doors/descriptors.ts';
-import { type Door, type DoorOptions, openDoor } from './doors/door.ts';
-import { createHttpHandler, type HealthTally, type HttpHandlerOptions } from './doors/http.ts';
-import { readProbe } from './doors/readiness.ts';
-import { certificateEnds, openSecured, type SecuredPorts, tlsOf } from './doors/secured-ports.ts';
+import { openDoors } from './doors/open-doors.ts';
+import { openSecured, type SecuredPorts } from './doors/secured-ports.ts';
 import { type ServiceLimits, serviceLimits } from './doors/service-limits.ts';
 import { resolveTls } from './doors/tls.ts';
 import { refuseForeignData } from './foreign-data.ts';
-import { DOOR_LIMITS } from './limits.ts';
 import type { Member } from './member/member.ts';
 import { askLinks, askPeerForMembers, openPeerTransport } from './member/peer-links.ts';
 import { reportWaiting } from './member/waiting.ts';
@@ -53,9 +35,7 @@ import { findInCluster } from './membership/join-existing.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { keepMembership, MembersNote } from './membership/members-file.ts';
 import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
-import { openMetricsDoors } from './metrics/doors.ts';
-import { createMetrics, type MetricSources } from './metrics/metrics.ts';
-import { type PeerSources, watchPeers } from './metrics/peers.ts';
+import { watchPeers } from './metrics/peers.ts';
 import { timedDisk } from './metrics/timed-disk.ts';
 import { warnOfServerOptions } from './option-names.ts';
 import type { ServerOptions } from './options.ts';
@@ -64,7 +44,6 @@ import { forceNewCluster } from './recovery/force-new-cluster.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 import { segmentBytesOf } from './upkeep/disk-space.ts';
 import { formatUrl } from './url.ts';
-import { VERSION } from './version.ts';
 
 /** A running member. */
 export interface Server {
@@ -318,167 +297,4 @@ async function checkPorts(places: readonly Address[]): Promise<void> {
 /** Where peers are served: the transport tells the first place's picked port. */
 function peerUrlsOf(config: ServerConfig, { address }: PeerTransport): readonly string[] {
   return config.listenPeers.map((place, i) => formatUrl(i > 0 ? place : { ...place, ...address }));
-}
-
-interface DoorParts
-  extends Pick<Parts, 'config' | 'io' | 'closers' | 'diskTimes' | 'limits' | 'audit'> {
-  readonly watched: Omit<PeerSources, 'traffic' | 'connected'>;
-  readonly secured: SecuredPorts;
-  readonly member: Member;
-  readonly access: Access;
-  readonly dashboard: Dashboard;
-  /** Client URLs of all members. Returns a new array after a change. */
-  readonly memberUrls: () => readonly string[];
-  /** Null while there is none. */
-  readonly links: () => PeerTransport | null;
-  readonly defects: Defects;
-}
-
-/** The client ports. */
-interface Doors {
-  /** Where they really listen. */
-  readonly urls: readonly string[];
-  /** Takes no more connections, and lets the calls under way finish, for a time. */
-  drain(): Promise<void>;
-}
-
-async function openDoors(parts: DoorParts): Promise<Doors> {
-  const { config, secured, io, closers, member, dashboard } = parts;
-  const onDefect = parts.defects.report;
-  const clock = containedClock(io.clock, onDefect);
-  const login = openLogin({ member, io, tokens: config.access.tokens });
-  const calls = openCalls({
-    ...parts,
-    limits: parts.limits.etcd,
-    login,
-    isSettled: parts.access.isSettled,
-    tokenTtlMs: config.access.tokens.ttlMs,
-    sampled: dashboard.sampled,
-    pages: dashboard.pages,
-    onDefect,
-  });
-  const held = new Budget(heldBytesMax());
-  const health: HealthTally = { successes: 0, failures: 0 };
-  const live = { health, calls: () => grpc.tallies, heldBytes: () => held.used };
-  const pages: HttpHandlerOptions = {
-    ...probeSources(member),
-    health,
-    version: VERSION,
-    metrics: createMetrics({ ...metricSources(parts, calls), ...live }),
-    onDefect,
-  };
-  const gateway = createGateway({ methods: calls.json, clock, onDefect });
-  const handle = allowOrigins(config.corsOrigins, createHttpHandler({ ...pages, gateway }));
-  // The dashboard comes first, so that `--cors` does not open it to other sites.
-  const withPage = dashboard.door(calls.page, handle);
-  const grpc = createGrpcServer({
-    methods: calls.grpc,
-    limits: parts.limits.grpc,
-    held,
-    log: io.log,
-    clock,
-    onOther: (stream) => withPage(http2Exchange(stream)),
-    onDefect,
-  });
-  closers.add(() => grpc.close());
-  const stopping = new AbortController();
-  setMaxListeners(0, stopping.signal);
-  const host = { clock, held, stopping: stopping.signal, onDefect };
-  const { hostWhitelist } = config;
-  const http: RequestListener = (request, response) =>
-    forHost(hostWhitelist, request, withPage)(nodeExchange(request, response, host));
-  const webSocket = (upgrade: UpgradeRequest): void =>
-    serveWebSocket(upgrade, forHost(hostWhitelist, upgrade.request, handle), host);
-  const limits = { connectionsMax: await connectionsMax(config, io) };
-  const options = { grpc, http, webSocket, log: io.log, limits, onDefect };
-  const { doors, urls } = await openPlaces(parts, options);
-  const metricsParts = { ...parts, host, onDefect };
-  await openMetricsDoors({ ...metricsParts, tlsOf: (place) => tlsOf(place, secured) }, pages);
-  const drain = async (): Promise<void> => {
-    const drained = doors.map((door) => door.drain());
-    member.dismissFollowers();
-    login.close();
-    stopping.abort();
-    await Promise.all([grpc.close(), ...drained]);
-  };
-  return { urls, drain };
-}
-
-/** Sources that `/health` and `/readyz` read. */
-function probeSources(member: Member) {
-  const { etcd } = member;
-  const isOwnVote = ({ memberId, role }: Members['members'][number]): boolean =>
-    memberId === etcd.memberId && role === 'voter';
-  return {
-    status: () => member.status(),
-    alarms: () => alarmNames(etcd),
-    read: readProbe(member.service),
-    hasVote: () => member.members.members.some(isOwnVote),
-  };
-}
-
-/** Sources that a scrape reads. */
-function metricSources(
-  { config, io, secured, member, links, watched, diskTimes, defects }: DoorParts,
-  calls: Calls,
-): Omit<MetricSources, 'health' | 'calls' | 'heldBytes'> {
-  return {
-    watchers: calls.watchers,
-    refusedByLimit: calls.usage.refusals,
-    deferredByLimit: () => calls.usage.deferrals,
-    defects: () => defects.count,
-    diskTimes,
-    status: () => member.status(),
-    parked: () => member.parked,
-    wallMs: () => io.clock.wallMs(),
-    roomBytes: () => member.roomBytes,
-    leaderChanges: () => member.leaderChanges,
-    failures: member.failures,
-    lateHeartbeats: () => member.lateHeartbeats,
-    peers: {
-      ...watched,
-      traffic: () => links()?.metrics ?? null,
-      connected: () => links()?.connectedPeers() ?? [],
-    },
-    etcd: member.etcd,
-    keys: () => member.keys,
-    quotaBytes: config.quotaBytes,
-    disagreeingMembers: () => member.disagreeing.length,
-    isApart: () => member.isApart,
-    scrubs: () => member.scrubs,
-    certificateEnds: () => certificateEnds(secured),
-  };
-}
-
-/** Opens all client ports. Returns the URLs that may be advertised. */
-async function openPlaces(
-  { config, secured, closers }: DoorParts,
-  options: Omit<DoorOptions, 'listen' | 'tls'>,
-): Promise<{ readonly doors: readonly Door[]; readonly urls: readonly string[] }> {
-  const doors: Door[] = [];
-  for (const listen of [...config.listenClients, ...config.listenMore]) {
-    const door = await openDoor({ ...options, listen, tls: tlsOf(listen, secured) });
-    closers.add(() => door.close());
-    doors.push(door);
-  }
-  const urls = config.listenClients.map((place, at) =>
-    formatUrl({ ...place, ...doors[at]?.address }),
-  );
-  return { doors, urls };
-}
-
-/** The connection limit of each client port, which leaves the member enough descriptors. */
-async function connectionsMax(
-  { listenClients, listenMore }: ServerConfig,
-  { log }: Io,
-): Promise<number> {
-  const descriptors = await readDescriptors();
-  const max = connectionsMaxOf(descriptors, listenClients.length + listenMore.length);
-  if (max < DOOR_LIMITS.connectionsMax) {
-    log.info('the open file limit restricts the number of clients: raise it (ulimit -n)', {
-      openFilesMax: descriptors.max,
-      connectionsMax: max,
-    });
-  }
-  return max;
 }

@@ -1,0 +1,206 @@
+import { setMaxListeners } from 'node:events';
+import type { RequestListener } from 'node:http';
+import { alarmNames } from '../../etcd/index.ts';
+import {
+  createGateway,
+  http2Exchange,
+  nodeExchange,
+  serveWebSocket,
+  type UpgradeRequest,
+} from '../../gateway/index.ts';
+import { Budget, createGrpcServer } from '../../grpc/index.ts';
+import type { Io } from '../../io/index.ts';
+import type { Members } from '../../kv/index.ts';
+import type { PeerTransport } from '../../transport/index.ts';
+import type { Audit } from '../access/audit.ts';
+import { type Access, openLogin } from '../access/start.ts';
+import { containedClock, type Defects } from '../calls/defects.ts';
+import { heldBytesMax } from '../calls/limits.ts';
+import { type Calls, openCalls } from '../calls/open.ts';
+import type { Closers } from '../closers.ts';
+import type { ServerConfig } from '../config.ts';
+import type { Dashboard } from '../dashboard/open.ts';
+import { DOOR_LIMITS } from '../limits.ts';
+import type { Member } from '../member/member.ts';
+import type { DiskTimes } from '../metrics/disk.ts';
+import { openMetricsDoors } from '../metrics/doors.ts';
+import { createMetrics, type MetricSources } from '../metrics/metrics.ts';
+import type { PeerSources } from '../metrics/peers.ts';
+import { formatUrl } from '../url.ts';
+import { VERSION } from '../version.ts';
+import { allowOrigins, forHost } from './browsers.ts';
+import { connectionsMaxOf, readDescriptors } from './descriptors.ts';
+import { type Door, type DoorOptions, openDoor } from './door.ts';
+import { createHttpHandler, type HealthTally, type HttpHandlerOptions } from './http.ts';
+import { readProbe } from './readiness.ts';
+import { certificateEnds, type SecuredPorts, tlsOf } from './secured-ports.ts';
+import type { ServiceLimits } from './service-limits.ts';
+
+interface DoorParts {
+  readonly config: ServerConfig;
+  readonly io: Io;
+  readonly closers: Closers;
+  readonly diskTimes: DiskTimes;
+  readonly limits: ServiceLimits;
+  readonly audit: Audit;
+  readonly watched: Omit<PeerSources, 'traffic' | 'connected'>;
+  readonly secured: SecuredPorts;
+  readonly member: Member;
+  readonly access: Access;
+  readonly dashboard: Dashboard;
+  /** Client URLs of all members. Returns a new array after a change. */
+  readonly memberUrls: () => readonly string[];
+  /** Null while there is none. */
+  readonly links: () => PeerTransport | null;
+  readonly defects: Defects;
+}
+
+/** The client ports. */
+interface Doors {
+  /** Where they really listen. */
+  readonly urls: readonly string[];
+  /** Takes no more connections, and lets the calls under way finish, for a time. */
+  drain(): Promise<void>;
+}
+
+/** Opens the client ports and the ports for metrics. */
+export async function openDoors(parts: DoorParts): Promise<Doors> {
+  const { config, secured, io, closers, member, dashboard } = parts;
+  const onDefect = parts.defects.report;
+  const clock = containedClock(io.clock, onDefect);
+  const login = openLogin({ member, io, tokens: config.access.tokens });
+  const calls = openCalls({
+    ...parts,
+    limits: parts.limits.etcd,
+    login,
+    isSettled: parts.access.isSettled,
+    tokenTtlMs: config.access.tokens.ttlMs,
+    sampled: dashboard.sampled,
+    pages: dashboard.pages,
+    onDefect,
+  });
+  const held = new Budget(heldBytesMax());
+  const health: HealthTally = { successes: 0, failures: 0 };
+  const live = { health, calls: () => grpc.tallies, heldBytes: () => held.used };
+  const pages: HttpHandlerOptions = {
+    ...probeSources(member),
+    health,
+    version: VERSION,
+    metrics: createMetrics({ ...metricSources(parts, calls), ...live }),
+    onDefect,
+  };
+  const gateway = createGateway({ methods: calls.json, clock, onDefect });
+  const handle = allowOrigins(config.corsOrigins, createHttpHandler({ ...pages, gateway }));
+  // The dashboard comes first, so that `--cors` does not open it to other sites.
+  const withPage = dashboard.door(calls.page, handle);
+  const grpc = createGrpcServer({
+    methods: calls.grpc,
+    limits: parts.limits.grpc,
+    held,
+    log: io.log,
+    clock,
+    onOther: (stream) => withPage(http2Exchange(stream)),
+    onDefect,
+  });
+  closers.add(() => grpc.close());
+  const stopping = new AbortController();
+  setMaxListeners(0, stopping.signal);
+  const host = { clock, held, stopping: stopping.signal, onDefect };
+  const { hostWhitelist } = config;
+  const http: RequestListener = (request, response) =>
+    forHost(hostWhitelist, request, withPage)(nodeExchange(request, response, host));
+  const webSocket = (upgrade: UpgradeRequest): void =>
+    serveWebSocket(upgrade, forHost(hostWhitelist, upgrade.request, handle), host);
+  const limits = { connectionsMax: await connectionsMax(config, io) };
+  const options = { grpc, http, webSocket, log: io.log, limits, onDefect };
+  const { doors, urls } = await openPlaces(parts, options);
+  const metricsParts = { ...parts, host, onDefect };
+  await openMetricsDoors({ ...metricsParts, tlsOf: (place) => tlsOf(place, secured) }, pages);
+  const drain = async (): Promise<void> => {
+    const drained = doors.map((door) => door.drain());
+    member.dismissFollowers();
+    login.close();
+    stopping.abort();
+    await Promise.all([grpc.close(), ...drained]);
+  };
+  return { urls, drain };
+}
+
+/** Sources that `/health` and `/readyz` read. */
+function probeSources(member: Member) {
+  const { etcd } = member;
+  const isOwnVote = ({ memberId, role }: Members['members'][number]): boolean =>
+    memberId === etcd.memberId && role === 'voter';
+  return {
+    status: () => member.status(),
+    alarms: () => alarmNames(etcd),
+    read: readProbe(member.service),
+    hasVote: () => member.members.members.some(isOwnVote),
+  };
+}
+
+/** Sources that a scrape reads. */
+function metricSources(
+  { config, io, secured, member, links, watched, diskTimes, defects }: DoorParts,
+  calls: Calls,
+): Omit<MetricSources, 'health' | 'calls' | 'heldBytes'> {
+  return {
+    watchers: calls.watchers,
+    refusedByLimit: calls.usage.refusals,
+    deferredByLimit: () => calls.usage.deferrals,
+    defects: () => defects.count,
+    diskTimes,
+    status: () => member.status(),
+    parked: () => member.parked,
+    wallMs: () => io.clock.wallMs(),
+    roomBytes: () => member.roomBytes,
+    leaderChanges: () => member.leaderChanges,
+    failures: member.failures,
+    lateHeartbeats: () => member.lateHeartbeats,
+    peers: {
+      ...watched,
+      traffic: () => links()?.metrics ?? null,
+      connected: () => links()?.connectedPeers() ?? [],
+    },
+    etcd: member.etcd,
+    keys: () => member.keys,
+    quotaBytes: config.quotaBytes,
+    disagreeingMembers: () => member.disagreeing.length,
+    isApart: () => member.isApart,
+    scrubs: () => member.scrubs,
+    certificateEnds: () => certificateEnds(secured),
+  };
+}
+
+/** Opens all client ports. Returns the URLs that may be advertised. */
+async function openPlaces(
+  { config, secured, closers }: DoorParts,
+  options: Omit<DoorOptions, 'listen' | 'tls'>,
+): Promise<{ readonly doors: readonly Door[]; readonly urls: readonly string[] }> {
+  const doors: Door[] = [];
+  for (const listen of [...config.listenClients, ...config.listenMore]) {
+    const door = await openDoor({ ...options, listen, tls: tlsOf(listen, secured) });
+    closers.add(() => door.close());
+    doors.push(door);
+  }
+  const urls = config.listenClients.map((place, at) =>
+    formatUrl({ ...place, ...doors[at]?.address }),
+  );
+  return { doors, urls };
+}
+
+/** The connection limit of each client port, which leaves the member enough descriptors. */
+async function connectionsMax(
+  { listenClients, listenMore }: ServerConfig,
+  { log }: Io,
+): Promise<number> {
+  const descriptors = await readDescriptors();
+  const max = connectionsMaxOf(descriptors, listenClients.length + listenMore.length);
+  if (max < DOOR_LIMITS.connectionsMax) {
+    log.info('the open file limit restricts the number of clients: raise it (ulimit -n)', {
+      openFilesMax: descriptors.max,
+      connectionsMax: max,
+    });
+  }
+  return max;
+}
