@@ -15,6 +15,7 @@ export const ADVICE = {
     "on a new machine, run 'quorate serve --name NEW --data-dir DIR --join {url} --replace {name}'",
   removeMember: "run 'quorate member remove {name}'",
   updateAddress: "run 'quorate member update {name} --peer-urls {url}'",
+  moveFirst: 'correct the URL, or restart {name} at the new address first',
   listAddresses: 'restart each member with the peer URLs of today in --initial-cluster',
   recover: "stop {name}, run 'quorate recover --data-dir {directory}' there, and start it again",
   saveLife: "save the data of {names} with 'quorate snapshot save FILE --local'",

@@ -85,6 +85,7 @@ export type ProblemKind =
   | 'member-unreachable'
   | 'no-leader'
   | 'no-link'
+  | 'address-changed'
   | 'member-behind'
   | 'states-differ'
   | 'versions'

@@ -5,10 +5,12 @@
  *   examination.ts     the facts, and the form of a problem
  *   cluster-rules.ts   rules about the whole cluster
  *   lives.ts           finds a cluster that has split
+ *   addresses.ts       finds members that run at another address than recorded
  *   machine-rules.ts   rules about single members
  *   thresholds.ts      where a problem begins
  *   page.ts            fetches a page of a member; metrics.ts parses `/metrics`
  */
+import { withAddresses } from './addresses.ts';
 import { CLUSTER_RULES } from './cluster-rules.ts';
 import type { Examination, Problem } from './examination.ts';
 import { lives } from './lives.ts';
@@ -24,5 +26,6 @@ export function problemsOf(examination: Examination): readonly Problem[] {
   const split = lives(examination);
   // The rules about one cluster would blame the network for a split.
   const rules = split.length > 0 ? MACHINE_RULES : [...CLUSTER_RULES, ...MACHINE_RULES];
-  return [...split, ...rules.flatMap((rule) => rule(examination))];
+  const found = rules.flatMap((rule) => rule(examination));
+  return split.length > 0 ? [...split, ...found] : withAddresses(examination, found);
 }

@@ -92,6 +92,55 @@ function problem(...members: readonly (Present | Missing)[]): Problem {
 const b = present('b');
 const c = present('c');
 
+describe('a member at another peer address than recorded', () => {
+  const runsAt = (name: string): string =>
+    `quorate_peer_url_unrecorded{url="http://new-${name}:2380"} 1\n`;
+  const misses = (...names: string[]): string =>
+    names.map((name) => `etcd_network_active_peers{Remote="${name}"} 0\n`).join('');
+  const movedC = present('c', { metrics: runsAt('c') });
+  const alone = { leader: null, role: 'follower' } as const;
+
+  test.each([
+    ['do not reach it', misses('c')],
+    ['reach it by their flags', 'quorate_peer_reached_elsewhere{Remote="c"} 1\n'],
+  ])('needs an update if the others %s', (_, metrics) => {
+    expect(problem(present('a', { metrics }), present('b', { metrics }), movedC)).toEqual({
+      kind: 'address-changed',
+      members: ['c'],
+      text:
+        'Member c runs at http://new-c:2380, but the cluster has recorded ' +
+        'http://c.example:2380.',
+      next: "Run 'quorate member update c --peer-urls http://new-c:2380'.",
+    });
+  });
+
+  test('is no problem behind a proxy at the recorded address', () => {
+    expect(judge(examination([present('a'), b, movedC]))).toEqual([]);
+    expect(problem(present('a'), present('b', { metrics: misses('c') }), movedC).kind).toBe(
+      'no-link',
+    );
+  });
+
+  test('explains why no member leads, and the firewall is not blamed', () => {
+    const names = ['a', 'b', 'c'];
+    const all = names.map((name) => {
+      const metrics = runsAt(name) + misses(...names.filter((other) => other !== name));
+      return present(name, { metrics, status: alone });
+    });
+    expect(problem(...all)).toMatchObject({
+      kind: 'address-changed',
+      members: names,
+      next: 'Restart each member with the peer URLs of today in --initial-cluster.',
+    });
+  });
+
+  test('comes first if the others are not found either', () => {
+    const a = present('a', { metrics: runsAt('a'), status: alone });
+    const [first] = judge(examination([a, missing('b'), missing('c')]));
+    expect(first?.next).toContain('--initial-cluster');
+  });
+});
+
 describe('a healthy cluster', () => {
   test('has no problem, and is summed up in one line', () => {
     const facts = examination([present('a'), b, c]);

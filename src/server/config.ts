@@ -5,6 +5,7 @@ import type { CompactionLimits, ReplicaTiming } from '../replica/index.ts';
 import type { Peer } from '../transport/index.ts';
 import { readWalOwner, type WalIdentity } from '../wal/index.ts';
 import { type AccessConfig, accessWarnings, resolveAccess } from './access/token-settings.ts';
+import { listedPlaces, namedPeerUrls } from './membership/listed-addresses.ts';
 import { readMembership } from './membership/members-file.ts';
 import {
   type ConfiguredMember,
@@ -42,6 +43,8 @@ export interface ServerConfig {
   readonly advertiseClientUrls: readonly string[] | null;
   /** At least one. */
   readonly listenPeers: readonly Place[];
+  /** This member's peer URLs according to its flags, which may be out of date; maybe none. */
+  readonly namedPeerUrls: readonly string[];
   readonly peers: readonly Peer[];
   /** The address at which to dial a member. @throws ConfigError for an unusable URL. */
   readonly peerOf: (member: Omit<ConfiguredMember, 'role'>) => Peer;
@@ -123,6 +126,7 @@ export function resolveConfig(
     hostWhitelist: options.hostWhitelist ?? ['*'],
     advertiseClientUrls: options.advertiseClientUrls ?? null,
     listenPeers,
+    namedPeerUrls: namedPeerUrls(options, name),
     peers: members
       .filter((member) => member.memberId !== memberId)
       .map((member) => peerOf(options, member, localhost)),
@@ -284,7 +288,12 @@ function peerOf(
     bindAddress(parseUrl('--initial-cluster', url), localhost),
   );
   const [address, ...alsoAt] = urls as [Place, ...Place[]];
-  return alsoAt.length === 0 ? { memberId, address } : { memberId, address, alsoAt };
+  const maybeAt = listedPlaces(options, member).map((place) => bindAddress(place, localhost));
+  return {
+    ...{ memberId, address },
+    ...(alsoAt.length > 0 && { alsoAt }),
+    ...(maybeAt.length > 0 && { maybeAt }),
+  };
 }
 
 function isVoter({ role = 'voter' }: ConfiguredMember): boolean {

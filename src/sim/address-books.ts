@@ -4,10 +4,12 @@ import type { Peer } from '../transport/index.ts';
 interface Book {
   /** Null: it finds everybody. */
   readonly peers: ReadonlyMap<MemberId, string> | null;
+  /** Addresses that it has looked up, and dials besides the recorded ones. */
+  readonly heard: ReadonlyMap<MemberId, string>;
   readonly removed: ReadonlySet<MemberId>;
 }
 
-const EVERYBODY: Book = { peers: null, removed: new Set() };
+const EVERYBODY: Book = { peers: null, heard: new Map(), removed: new Set() };
 
 /**
  * Real member addresses, and each member's view of them. Two members are linked if one dials the
@@ -25,20 +27,34 @@ export class AddressBooks {
     );
   }
 
-  /** Updates a member's view. Removals are permanent. */
+  /** Updates a member's view. Removals are permanent. A new record ends what it has heard. */
   note(endpoint: object, peers: readonly Peer[], removed: readonly MemberId[]): void {
-    const before = this.#bookOf(endpoint).removed;
+    const before = this.#bookOf(endpoint);
+    const now = new Map(peers.map(({ memberId, address }) => [memberId, placeOf(address)]));
     this.#books.set(endpoint, {
-      peers: new Map(peers.map(({ memberId, address }) => [memberId, placeOf(address)])),
-      removed: new Set([...before, ...removed]),
+      peers: now,
+      heard: new Map([...before.heard].filter(([id]) => now.get(id) === before.peers?.get(id))),
+      removed: new Set([...before.removed, ...removed]),
     });
   }
 
-  /** Copies some addresses from one member's view into another's. */
-  copy(ids: readonly MemberId[], from: object, to: object): void {
-    const { peers, removed } = this.#bookOf(to);
-    const told = [...(this.#bookOf(from).peers ?? [])].filter(([id]) => ids.includes(id));
-    if (peers !== null) this.#books.set(to, { peers: new Map([...peers, ...told]), removed });
+  /** The members for which it has an address. */
+  peersOf(endpoint: object): readonly MemberId[] {
+    return [...(this.#bookOf(endpoint).peers?.keys() ?? [])];
+  }
+
+  /** Adds the addresses that `from` has recorded for some members to the view of `to`. */
+  tell(ids: readonly MemberId[], from: object, to: object): void {
+    const book = this.#bookOf(to);
+    const told = [...(this.#bookOf(from).peers ?? [])].filter(
+      ([id, place]) => ids.includes(id) && place !== book.peers?.get(id),
+    );
+    this.#books.set(to, { ...book, heard: new Map([...book.heard, ...told]) });
+  }
+
+  /** Whether the member really listens at the address. */
+  isAt({ memberId, address }: Peer): boolean {
+    return this.#places.get(memberId)?.includes(placeOf(address)) === true;
   }
 
   turnsAway(endpoint: object, id: MemberId): boolean {
@@ -46,8 +62,9 @@ export class AddressBooks {
   }
 
   finds(endpoint: object, id: MemberId): boolean {
-    const { peers } = this.#bookOf(endpoint);
-    return peers === null || this.#places.get(id)?.includes(peers.get(id) ?? '') === true;
+    const { peers, heard } = this.#bookOf(endpoint);
+    const isDialled = (place: string): boolean => [peers?.get(id), heard.get(id)].includes(place);
+    return peers === null || this.#places.get(id)?.some(isDialled) === true;
   }
 
   #bookOf(endpoint: object): Book {

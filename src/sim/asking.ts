@@ -45,7 +45,6 @@ export function askLinks(
     return {
       send: (messages) => transport.send(messages),
       lineageOf: (peer) => transport.lineageOf(peer),
-      lookUp: (silent, at) => network.lookUp(id, silent, at),
       close: async () => {
         network.detach(id, endpoint);
         closed();

@@ -11,6 +11,7 @@ import {
   type Lineage,
   type MemberInfo,
   type Peer,
+  TRANSPORT_LIMITS,
   type Transport,
   type TransportHandlers,
 } from '../transport/index.ts';
@@ -74,6 +75,7 @@ interface Heard {
 const UNREACHABLE_EVERY_MS = 1_000;
 /** Redial interval after a peer closed the connection. */
 const CALLS_EVERY_MS = 1_000;
+const CALLS_PER_LOOKUP = TRANSPORT_LIMITS.lookUpIntervalMs / CALLS_EVERY_MS;
 
 /** Messages between members: as bytes, at most as reliable as the plan says. */
 export class PeerNetwork {
@@ -119,16 +121,17 @@ export class PeerNetwork {
     this.#callAgain(id, endpoint);
   }
 
-  /** A removed member learns of its removal from the peers that it dials. */
-  #callAgain(id: MemberId, endpoint: PeerEndpoint): void {
+  /** From the peers that it dials, a member learns new addresses, and of its own removal. */
+  #callAgain(id: MemberId, endpoint: PeerEndpoint, calls = 1): void {
     this.#world.after(CALLS_EVERY_MS, '', () => {
       const { process, handlers } = endpoint;
       if (!process.alive || this.#endpoints.get(id) !== endpoint) return;
+      if (calls % CALLS_PER_LOOKUP === 0) this.#lookUp(id, endpoint, calls / CALLS_PER_LOOKUP);
       const isTold = [...this.#endpoints].some(([peer, other]) => {
         const isCut = this.#link(id, peer).isCut || this.#link(peer, id).isCut;
         return !isCut && other.process.alive && this.books.turnsAway(other, id);
       });
-      if (!isTold) return this.#callAgain(id, endpoint);
+      if (!isTold) return this.#callAgain(id, endpoint, calls + 1);
       const when = { kind: 'io', delayUs: 0, label: 'told that it was removed' } as const;
       this.#world.schedule(process, when, () => handlers.onRemoved?.());
     });
@@ -198,6 +201,7 @@ export class PeerNetwork {
         endpoint.handlers.onUnreachable(to),
       );
     };
+    const others = (): MemberId[] => [...this.#members.keys()].filter((peer) => peer !== id);
     return {
       address: { host: this.#members.get(id) ?? '', port: 2 },
       send: (messages) => {
@@ -210,19 +214,43 @@ export class PeerNetwork {
       setLineage: (lineage) => {
         if (process.alive) this.#lineages.set(id, lineage);
       },
-      connectedPeers: () =>
-        [...this.#members.keys()].filter((peer) => peer !== id && this.#isConnected(id, peer)),
+      connectedPeers: () => others().filter((peer) => this.#isConnected(id, peer)),
+      dialledPeers: () => others().filter((peer) => this.#isDialled(id, peer)),
+      callingPeers: () => others().filter((peer) => this.#isDialled(peer, id)),
+      probe: (peer, done) => {
+        const when = { kind: 'io', delayUs: 4_000 * this.quality.latencyMs, label: '' } as const;
+        this.#world.schedule(process, when, () => done(this.#answers(id, peer)));
+      },
       setPeers: (peers, removed = []) => this.books.note(endpoint, peers, removed),
       close: () => Promise.resolve(),
     };
   }
 
-  /** `from` asks `at` for addresses. It needs a connection of its own for that. */
-  lookUp(from: MemberId, wanted: readonly MemberId[], at: MemberId): void {
-    const [asker, teller] = [this.#endpoints.get(from), this.#endpoints.get(at)];
-    if (asker === undefined || teller === undefined || teller.asks === true) return;
-    const isReached = this.#isConnected(from, at) && this.#isConnected(at, from);
-    if (isReached && this.books.finds(asker, at)) this.books.copy(wanted, teller, asker);
+  /** A member asks the peers that it has dialled, in turn, for the addresses of the others. */
+  #lookUp(id: MemberId, asker: PeerEndpoint, round: number): void {
+    const peers = this.books.peersOf(asker);
+    const dialled = peers.filter((peer) => this.#isDialled(id, peer));
+    const teller = this.#endpoints.get(dialled[round % dialled.length] ?? id);
+    if (teller === undefined || teller === asker || teller.asks === true) return;
+    const silent = peers.filter((peer) => !dialled.includes(peer));
+    this.books.tell(silent, teller, asker);
+  }
+
+  #isDialled(from: MemberId, to: MemberId): boolean {
+    const caller = this.#endpoints.get(from);
+    const isLinked = this.#isConnected(from, to) && this.#isConnected(to, from);
+    return isLinked && caller !== undefined && this.books.finds(caller, to);
+  }
+
+  /** Whether a handshake with the member at this address would succeed now. */
+  #answers(id: MemberId, peer: Peer): boolean {
+    const { memberId } = peer;
+    const other = this.#endpoints.get(memberId);
+    if (other?.process.alive !== true || !this.books.isAt(peer)) return false;
+    if (memberId === id) return true;
+    if (this.#link(id, memberId).isCut || this.#link(memberId, id).isCut) return false;
+    const conflict = conflictBetween(this.#lineageOf(id), this.#lineageOf(memberId));
+    return conflict === null && !this.books.turnsAway(other, id);
   }
 
   #isConnected(from: MemberId, to: MemberId): boolean {

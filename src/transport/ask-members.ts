@@ -10,6 +10,8 @@ export interface AskMembersOptions {
   readonly address: Address;
   /** For connection and answer together. */
   readonly timeoutMs: number;
+  /** Hangs up, which rejects. */
+  readonly signal?: AbortSignal;
 }
 
 /**
@@ -18,7 +20,7 @@ export interface AskMembersOptions {
  * @throws Error (rejects) with the reason, in a few words.
  */
 export function askMembers(options: AskMembersOptions): Promise<Uint8Array> {
-  const { network, clock, address, timeoutMs } = options;
+  const { network, clock, address, timeoutMs, signal } = options;
   const connection = network.connect(address);
   const reader = new FrameReader(WIRE_LIMITS.handshakeBytesMax);
   return new Promise<Uint8Array>((resolve, reject) => {
@@ -26,6 +28,7 @@ export function askMembers(options: AskMembersOptions): Promise<Uint8Array> {
       reject(new Error(`no answer within ${timeoutMs} ms`));
       connection.destroy();
     });
+    signal?.addEventListener('abort', () => connection.destroy(), { once: true });
     connection.start({
       onOpen: () => {
         connection.write(new FrameWriter().handshake({ kind: 'askMembers' }));

@@ -119,7 +119,7 @@ describe('a dead link', () => {
     const [one] = await world.pair();
     world.network.powerOff(host(2n));
     world.clock.advance(FOUND_MS);
-    expect(one.transport.connectedPeers()).toEqual([]);
+    expect(one.transport.dialledPeers()).toEqual([]);
     expect(one.unreachable).toEqual([2n]);
     await world.close(one);
     world.clock.advance(10);

@@ -140,9 +140,12 @@ export function answerHello(hello: Hello, self: Speaker, standing: Standing): We
   // Only a caller with data of this very cluster is told so, because it then stops for good.
   if (standing === 'removed') return reject('removedMember', 'you were removed from the cluster');
   if (standing === 'crowded') return reject('unknownMember', 'I do not know you');
+  return welcomeOf(self, hello.from, version);
+}
+
+export function welcomeOf(self: Speaker, to: MemberId, version: number = VERSIONS.max): Welcome {
   const { clusterId, memberId: from, incarnation, info, lineage } = self;
-  const identity = { clusterId, from, to: hello.from, incarnation, info, lineage };
-  return { kind: 'welcome', version, ...identity };
+  return { kind: 'welcome', version, clusterId, from, to, incarnation, info, lineage };
 }
 
 /** Formats a life for display. */

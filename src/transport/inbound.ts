@@ -1,8 +1,16 @@
 import type { Connection } from '../io/index.ts';
+import { assert } from '../lib/index.ts';
 import { idText, type TransportContext } from './context.ts';
 import type { Frame } from './frame.ts';
 import { type CloseReason, FramedConnection } from './framed.ts';
-import { type Hello, lifeText, REJECT_ADVICE, type Reject, type Welcome } from './handshake.ts';
+import {
+  type Hello,
+  lifeText,
+  REJECT_ADVICE,
+  type Reject,
+  type Welcome,
+  welcomeOf,
+} from './handshake.ts';
 import type { Lineage } from './lineage.ts';
 import { laneOf, SendQueue, type SendResult } from './send-queue.ts';
 import type { PeerMessage } from './types.ts';
@@ -31,16 +39,18 @@ export interface InboundEvents {
 export class Inbound {
   /** The caller's hello; null until it arrives. */
   hello: Hello | null = null;
+  readonly connection: Connection;
   readonly #context: TransportContext;
   readonly #events: InboundEvents;
   readonly #framed: FramedConnection;
   #state: 'greeting' | 'open' | 'rejected' = 'greeting';
-  /** Answers to a guest; null until the first. */
+  /** Messages to the caller; null until the first. */
   #queue: SendQueue | null = null;
 
   constructor(context: TransportContext, connection: Connection, events: InboundEvents) {
     this.#context = context;
     this.#events = events;
+    this.connection = connection;
     this.#framed = new FramedConnection(context, connection, {
       onOpen: () => {},
       onFrame: (frame) => this.#handleFrame(frame),
@@ -58,13 +68,19 @@ export class Inbound {
     return this.#state === 'open' && !this.#framed.closed;
   }
 
+  /** Messages were sent to the caller, so some may be lost with this connection. */
+  get hasCarried(): boolean {
+    return this.#queue !== null;
+  }
+
   start(): void {
     this.#framed.start();
   }
 
-  /** Queues an answer to a guest; `flush` sends. */
+  /** Queues a message to the caller; `flush` sends. */
   push(message: PeerMessage): SendResult {
-    this.#queue ??= new SendQueue(this.#context, 'control');
+    assert(this.hello !== null, 'message to a caller before its hello');
+    this.#queue ??= new SendQueue(this.#context, this.hello.lane);
     return this.#queue.push(message);
   }
 
@@ -72,7 +88,7 @@ export class Inbound {
     this.#queue?.flush(this.#framed);
   }
 
-  /** Sends a new lineage to a guest. Peers get it on the outbound connection. */
+  /** Sends a new lineage to a caller that is not dialled. */
   tell(lineage: Lineage): void {
     if (this.open)
       this.#framed.write(this.#context.writer.handshake({ kind: 'lineage', lineage }), 1);
@@ -89,12 +105,7 @@ export class Inbound {
 
   #handleFrame(frame: Frame): void {
     if (this.#state === 'greeting' && frame.kind === 'hello') return this.#handleHello(frame);
-    const members = frame.kind === 'askMembers' ? this.#events.members() : null;
-    if (this.#state === 'greeting' && members !== null) {
-      // The caller closes the connection.
-      this.#state = 'rejected';
-      return this.#framed.write(this.#context.writer.handshake({ kind: 'members', members }), 1);
-    }
+    if (this.#state === 'greeting' && frame.kind === 'askMembers') return this.#tellMembers();
     if (this.#state === 'open' && frame.kind === 'message' && this.hello !== null) {
       if (laneOf(frame.message) !== this.hello.lane) {
         return this.#framed.refuse('message on the wrong lane');
@@ -107,7 +118,22 @@ export class Inbound {
     this.#framed.refuse(`${frame.kind} while ${this.#state}`);
   }
 
+  #tellMembers(): void {
+    const members = this.#events.members();
+    this.#state = 'rejected';
+    if (members === null) return this.close({ kind: 'rejected', text: 'no member list here' });
+    // The caller closes the connection.
+    this.#framed.write(this.#context.writer.handshake({ kind: 'members', members }), 1);
+  }
+
   #handleHello(hello: Hello): void {
+    const { self, writer } = this.#context;
+    const isOwn = hello.from === self.memberId && hello.incarnation === self.incarnation;
+    if (isOwn && hello.to === self.memberId) {
+      // This process probes an address of its own, and closes the connection.
+      this.#state = 'rejected';
+      return this.#framed.write(writer.handshake(welcomeOf(self, self.memberId)), 1);
+    }
     this.hello = hello;
     const answer = this.#events.onHello(hello);
     this.#framed.write(this.#context.writer.handshake(answer), 1);

@@ -34,6 +34,8 @@ export interface TransportLimits {
   readonly backoffMinMs: number;
   /** Longest wait between two attempts. */
   readonly backoffMaxMs: number;
+  /** Time between two lookups of the addresses of silent peers, and the longest wait for one. */
+  readonly lookUpIntervalMs: number;
   /** `onUnreachable` is called at most this often for one peer. */
   readonly unreachableIntervalMs: number;
   /** Accepted connections with an unfinished handshake. Beyond this, the oldest is closed. */
@@ -60,6 +62,7 @@ export const TRANSPORT_LIMITS: TransportLimits = {
   linkTimeoutMs: 1000,
   backoffMinMs: 50,
   backoffMaxMs: 1000,
+  lookUpIntervalMs: 2000,
   unreachableIntervalMs: 1000,
   pendingConnectionsMax: 64,
   guestsMax: 16,

@@ -6,8 +6,9 @@ import type { Hello, Lane } from './handshake.ts';
 import type { Inbound } from './inbound.ts';
 import { conflictBetween, type Lineage } from './lineage.ts';
 import { Outbound } from './outbound.ts';
+import { Places } from './places.ts';
 import type { Sender } from './send-queue.ts';
-import type { MemberInfo, PeerMessage } from './types.ts';
+import type { MemberInfo, Peer, PeerMessage } from './types.ts';
 
 const LANES: readonly Lane[] = ['control', 'append', 'bulk'];
 
@@ -18,11 +19,14 @@ export interface MemberEvents {
   onLost(): void;
   /** It says that this member was removed from the cluster. */
   onRemoved(): void;
+  /** Whether the connection's certificate covers the recorded host of another peer. */
+  isOfAnother(connection: Connection): boolean;
 }
 
 /**
  * Another member, with one inbound and one outbound connection per lane. A peer has an address and
- * is dialled there. A guest has none, so it is answered on its own control connection.
+ * is dialled there. While that fails, messages take the connections that the peer opened. A guest
+ * has no address to prove, so it is only answered on its own control connection.
  */
 export class Member {
   readonly memberId: MemberId;
@@ -34,14 +38,15 @@ export class Member {
   lossUnreported = false;
   readonly #context: TransportContext;
   readonly #events: MemberEvents;
-  /** Where it is called; empty for a guest. */
-  #addresses: readonly Address[] = [];
+  readonly #places = new Places();
   readonly #outbound = new Map<Lane, Outbound>();
   readonly #inbound = new Map<Lane, Inbound>();
   /** The process last met; null before. */
   #incarnation: bigint | null = null;
   /** When `onUnreachable` was last called for it; null before. */
   #reportedMs: number | null = null;
+  /** Ticks for which it has answered our call without calling us. */
+  #uncalledTicks = 0;
 
   constructor(context: TransportContext, memberId: MemberId, events: MemberEvents) {
     this.#context = context;
@@ -50,12 +55,18 @@ export class Member {
   }
 
   get isGuest(): boolean {
-    return this.#addresses.length === 0;
+    return this.#places.isEmpty;
   }
 
   /** Whether the caller may be this member. A peer has to prove that it is at its host. */
   isProvedBy(connection: Connection): boolean {
-    return this.isGuest || this.#addresses.some(({ host }) => connection.provesHost(host));
+    if (this.isGuest || this.isRecordedFor(connection)) return true;
+    return this.#places.mayBeFor(connection) && !this.#events.isOfAnother(connection);
+  }
+
+  /** Whether the connection's certificate covers one of its recorded hosts. */
+  isRecordedFor(connection: Connection): boolean {
+    return this.#places.isRecordedFor(connection);
   }
 
   /** It has a connection to us. */
@@ -63,24 +74,56 @@ export class Member {
     return this.#inbound.size > 0;
   }
 
-  /** We have a connection to it that takes control messages. */
+  /** It is a peer, and control messages reach it on a connection of either side. */
   get connected(): boolean {
-    return this.#outbound.get('control')?.open === true;
+    return !this.isGuest && this.#isOpen('control');
+  }
+
+  /** It is a peer, and has a control connection to us. */
+  get isCalling(): boolean {
+    return !this.isGuest && this.#inbound.has('control');
+  }
+
+  /** Where it answered our call; null while it has not. */
+  get dialledAt(): Address | null {
+    const outbound = this.#outbound.get('control');
+    return outbound?.open === true ? outbound.address : null;
+  }
+
+  /** It answered our call at an address that is not recorded. */
+  get isStray(): boolean {
+    return this.dialledAt !== null && !this.#places.isRecorded(this.dialledAt);
   }
 
   /** Makes it a peer that is called at these addresses; does nothing when it already is. */
-  callAt(addresses: readonly Address[]): void {
-    if (sameAddresses(addresses, this.#addresses)) return;
-    this.#addresses = addresses;
+  callAt(peer: Peer): void {
+    const wasGuest = this.isGuest;
+    if (!this.#places.set(peer)) return;
+    this.#dial();
+    if (!wasGuest) return;
+    // A guest proved no host, and a peer may be sent the log.
+    for (const inbound of this.#inbound.values()) {
+      if (this.isProvedBy(inbound.connection)) continue;
+      inbound.close({ kind: 'rejected', text: 'the certificate does not cover its address' });
+    }
+  }
+
+  /** Another member has these addresses for it. They are tried too, if it is a silent peer. */
+  hearOf(peer: Peer): void {
+    if (!this.isGuest && this.dialledAt === null && this.#places.hear(peer)) this.#dial();
+  }
+
+  #dial(): void {
     for (const lane of LANES) {
       this.#outbound.get(lane)?.close({ kind: 'replaced', text: 'the peer has a new address' });
-      const target = { memberId: this.memberId, addresses, lane };
+      const target = { memberId: this.memberId, addresses: this.#places.all, lane };
       const outbound: Outbound = new Outbound(this.#context, target, {
+        mayAnswer: (address, connection) =>
+          this.#places.isRecorded(address) || this.isProvedBy(connection),
         onWelcome: (welcome) => {
           this.#meet(welcome);
           if (lane === 'control') outbound.tellLineage();
-          // A late report of a mended link would start an election against a healthy leader.
-          if (this.connected && this.#outbound.get('append')?.open) this.lossUnreported = false;
+          this.#forgetLoss();
         },
         onUnfit: (welcome) => this.refuse(welcome.lineage),
         onMessage: this.#events.onMessage,
@@ -99,7 +142,21 @@ export class Member {
     this.#inbound.set(hello.lane, inbound);
     this.#meet(hello);
     older?.close({ kind: 'replaced', text: 'the peer opened another' });
+    for (const message of this.#outbound.get(hello.lane)?.takeWaiting() ?? []) {
+      inbound.push(message);
+    }
+    inbound.flush();
+    this.#forgetLoss();
     for (const outbound of this.#outbound.values()) outbound.wake();
+  }
+
+  /** A late report of a mended link would start an election against a healthy leader. */
+  #forgetLoss(): void {
+    if (this.connected && this.#isOpen('append')) this.lossUnreported = false;
+  }
+
+  #isOpen(lane: Lane): boolean {
+    return this.#outbound.get(lane)?.open === true || this.#inbound.has(lane);
   }
 
   get lineage(): Lineage | null {
@@ -122,7 +179,7 @@ export class Member {
   tellLineage(): void {
     if (this.#lineage === null || this.#lineage.levelMax === 1) return;
     this.#outbound.get('control')?.tellLineage();
-    if (this.isGuest) this.#inbound.get('control')?.tell(this.#context.self.lineage);
+    if (this.dialledAt === null) this.#inbound.get('control')?.tell(this.#context.self.lineage);
   }
 
   /** Cuts all connections if the two members do not belong to one cluster any more. */
@@ -136,18 +193,27 @@ export class Member {
 
   /** Forgets a connection that has closed. */
   release(inbound: Inbound): void {
-    for (const [lane, held] of this.#inbound) if (held === inbound) this.#inbound.delete(lane);
+    for (const [lane, held] of this.#inbound) {
+      if (held !== inbound) continue;
+      this.#inbound.delete(lane);
+      if (inbound.hasCarried && !this.isGuest && !this.#isOpen(lane)) this.#events.onLost();
+    }
   }
 
   /** Where messages to it go; null when there is no such way. */
   sender(lane: Lane): Sender | null {
-    if (!this.isGuest) return this.#outbound.get(lane) ?? null;
-    return lane === 'control' ? (this.#inbound.get('control') ?? null) : null;
+    if (this.isGuest && lane !== 'control') return null;
+    const outbound = this.#outbound.get(lane) ?? null;
+    return outbound?.open === true ? outbound : (this.#inbound.get(lane) ?? outbound);
   }
 
   tick(silentTicksMax: number): void {
     for (const outbound of this.#outbound.values()) outbound.tick(silentTicksMax);
     for (const inbound of this.#inbound.values()) inbound.tick(silentTicksMax);
+    const isUncalled = this.dialledAt !== null && !this.isCalling;
+    this.#uncalledTicks = isUncalled ? this.#uncalledTicks + 1 : 0;
+    // A peer that cannot dial this member needs a connection of ours to send a snapshot.
+    if (this.#uncalledTicks > silentTicksMax) this.#outbound.get('bulk')?.hold();
   }
 
   /** True when a loss is to be reported now; it then counts as reported. */
@@ -180,9 +246,4 @@ export class Member {
       inbound.close({ kind: 'replaced', text: 'the peer was restarted' });
     }
   }
-}
-
-function sameAddresses(some: readonly Address[], others: readonly Address[]): boolean {
-  if (some.length !== others.length) return false;
-  return some.every(({ host, port }, i) => host === others[i]?.host && port === others[i]?.port);
 }

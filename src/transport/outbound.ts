@@ -1,4 +1,4 @@
-import type { Address, Timer } from '../io/index.ts';
+import type { Address, Connection, Timer } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { idText, type TransportContext } from './context.ts';
@@ -21,6 +21,8 @@ const UNREACHED = 'peer cannot be reached';
 
 /** Events of an outbound connection. */
 export interface OutboundEvents {
+  /** Whether the listener that answers at this address may be the peer. */
+  mayAnswer(address: Address, connection: Connection): boolean;
   onWelcome(welcome: Welcome): void;
   /** The peer does not fit: it belongs to another life, or to a build that is too old. */
   onUnfit(welcome: Welcome): void;
@@ -84,6 +86,22 @@ export class Outbound {
     return this.#state === 'open';
   }
 
+  /** The address in use, or the next one to try. */
+  get address(): Address {
+    return this.#addresses[this.#attempt % this.#addresses.length] as Address;
+  }
+
+  /** Opens the bulk lane without a message, and keeps it open for `bulkIdleMs`. */
+  hold(): void {
+    if (this.#state === 'idle') this.#dial();
+    this.#idleTicks = 0;
+  }
+
+  /** Gives up the messages that wait for a connection, so that they can take another one. */
+  takeWaiting(): readonly PeerMessage[] {
+    return this.open ? [] : this.#queue.takeAll();
+  }
+
   /** Ends a wait: there is reason to believe that the peer answers now. */
   wake(): void {
     if (this.#state !== 'waiting') return;
@@ -97,8 +115,12 @@ export class Outbound {
     this.#state = 'dialling';
     this.#idleTicks = 0;
     const { network, writer } = this.#context;
-    const framed = new FramedConnection(this.#context, network.connect(this.#address()), {
+    const connection = network.connect(this.address);
+    const framed = new FramedConnection(this.#context, connection, {
       onOpen: () => {
+        if (!this.#events.mayAnswer(this.address, connection)) {
+          return framed.close({ kind: 'ended', text: 'the certificate is that of another member' });
+        }
         const { self } = this.#context;
         this.#told = self.lineage;
         framed.write(writer.handshake(helloOf(self, this.memberId, this.lane)), 1);
@@ -117,8 +139,7 @@ export class Outbound {
    * again, and the peer was up a moment ago. Forwarded commands are left to their sender.
    */
   push(message: PeerMessage): SendResult {
-    if (this.#state === 'idle') this.#dial();
-    this.#idleTicks = 0;
+    this.hold();
     if (this.#state === 'open') return this.#queue.push(message);
     if (message.type === 'forwardReply' && this.#state !== 'closed') {
       this.wake();
@@ -257,12 +278,8 @@ export class Outbound {
     return whole * (0.5 + this.#context.random.uint32() / 2 ** 33);
   }
 
-  #address(): Address {
-    return this.#addresses[this.#attempt % this.#addresses.length] as Address;
-  }
-
   #where(): { peer: string; lane: Lane; address: string } {
-    const { host, port } = this.#address();
+    const { host, port } = this.address;
     return { peer: idText(this.memberId), lane: this.lane, address: `${host}:${port}` };
   }
 }

@@ -93,6 +93,12 @@ export class SendQueue {
     this.#bytes = 0;
   }
 
+  /** Empties the queue, and returns the messages in order. */
+  takeAll(): readonly PeerMessage[] {
+    this.#bytes = 0;
+    return this.#messages.splice(0);
+  }
+
   /** Drops all but answers to forwarded commands. Returns the number dropped. */
   lose(): number {
     const kept = this.#messages.filter(({ type }) => type === 'forwardReply');

@@ -15,8 +15,10 @@ import {
 import { Inbound } from './inbound.ts';
 import { REMOVED_MEMBERS_MAX, withLimits } from './limits.ts';
 import { type Lineage, sameLineage } from './lineage.ts';
+import { AddressLookup } from './lookup.ts';
 import { Member } from './member.ts';
 import type { TransportMetrics } from './metrics.ts';
+import { Probes } from './probes.ts';
 import { laneOf, type Sender, type SendResult } from './send-queue.ts';
 import type {
   BulkMessage,
@@ -54,6 +56,8 @@ class NetworkTransport implements PeerTransport {
   readonly #pending = new Set<Inbound>();
   /** In the order of the addresses given; empty before `open`. */
   readonly #listeners: Listener[] = [];
+  readonly #lookup: AddressLookup | null;
+  readonly #probes: Probes;
   #tickTimer: Timer | null = null;
   #closed = false;
   #released: Promise<void> | null = null;
@@ -66,6 +70,9 @@ class NetworkTransport implements PeerTransport {
     checkInfo(options.self.info);
     this.#context = new TransportContext(options, limits);
     this.#handlers = options.handlers;
+    const { peersIn } = options;
+    this.#lookup = peersIn ? new AddressLookup(this.#context, () => this.#members, peersIn) : null;
+    this.#probes = new Probes(this.#context);
     this.#silentTicksMax = Math.ceil(limits.linkTimeoutMs / limits.keepAliveMs);
   }
 
@@ -145,7 +152,28 @@ class NetworkTransport implements PeerTransport {
   }
 
   connectedPeers(): readonly MemberId[] {
-    return [...this.#members.values()].filter((m) => m.connected).map((m) => m.memberId);
+    return this.#idsOf((member) => member.connected);
+  }
+
+  dialledPeers(): readonly MemberId[] {
+    return this.#idsOf((member) => member.dialledAt !== null);
+  }
+
+  callingPeers(): readonly MemberId[] {
+    return this.#idsOf((member) => member.isCalling);
+  }
+
+  strayPeers(): readonly MemberId[] {
+    return this.#idsOf((member) => member.isStray);
+  }
+
+  #idsOf(isWanted: (member: Member) => boolean): readonly MemberId[] {
+    return [...this.#members.values()].filter(isWanted).map(({ memberId }) => memberId);
+  }
+
+  probe(peer: Peer, done: (isReached: boolean) => void): void {
+    if (this.#closed) this.#context.clock.defer(() => done(false));
+    else this.#probes.start(peer, done);
   }
 
   setPeers(peers: readonly Peer[], removed: readonly MemberId[] = []): void {
@@ -158,9 +186,9 @@ class NetworkTransport implements PeerTransport {
       const isGone = !kept.has(member.memberId) && !this.#leaving.has(member.memberId);
       if (!member.isGuest && isGone) this.#cut(member);
     }
-    for (const { memberId, address, alsoAt = [] } of others) {
-      this.#removed.delete(memberId);
-      this.#memberOf(memberId).callAt([address, ...alsoAt]);
+    for (const peer of others) {
+      this.#removed.delete(peer.memberId);
+      this.#memberOf(peer.memberId).callAt(peer);
     }
   }
 
@@ -172,6 +200,8 @@ class NetworkTransport implements PeerTransport {
   async #shutDown(): Promise<void> {
     this.#closed = true;
     this.#tickTimer?.cancel();
+    this.#lookup?.close();
+    this.#probes.close(SHUT_DOWN);
     for (const inbound of this.#pending) inbound.close(SHUT_DOWN);
     for (const member of this.#members.values()) member.close(SHUT_DOWN);
     this.#members.clear();
@@ -232,6 +262,8 @@ class NetworkTransport implements PeerTransport {
       onMessage: (message) => this.#receive(memberId, message),
       onLost: () => this.#unreachable(member),
       onRemoved: () => this.#handlers.onRemoved?.(),
+      isOfAnother: (connection) =>
+        this.#idsOf((other) => other !== member && other.isRecordedFor(connection)).length > 0,
     });
     const ascending = [...this.#members, [memberId, member] as const];
     ascending.sort(([a], [b]) => (a < b ? -1 : 1));
@@ -343,6 +375,8 @@ class NetworkTransport implements PeerTransport {
   #tick(): void {
     for (const inbound of this.#pending) inbound.tick(this.#silentTicksMax);
     for (const member of this.#members.values()) member.tick(this.#silentTicksMax);
+    this.#probes.tick(this.#silentTicksMax);
+    this.#lookup?.tick();
     this.#report();
     this.#sendAway();
     if (!this.#closed) this.#armTick();

@@ -11,6 +11,11 @@ export interface Peer {
   readonly address: Address;
   /** Further addresses of it, tried in turn while it does not answer. Default none. */
   readonly alsoAt?: readonly Address[];
+  /**
+   * Addresses that the cluster has not recorded, tried after the others. The certificate of another
+   * peer is never accepted for them. Default none.
+   */
+  readonly maybeAt?: readonly Address[];
 }
 
 /** A member's self-description, sent when a connection opens; plain text, bounded. */
@@ -137,8 +142,17 @@ export interface Transport {
    * closed, and both sides refuse new ones.
    */
   setLineage(lineage: Lineage): void;
-  /** Peers with an established outgoing control connection, ascending. */
+  /** Peers with an established control connection, whoever dialled it; ascending. */
   connectedPeers(): readonly MemberId[];
+  /** The connected peers that answered a call of this member, ascending. */
+  dialledPeers(): readonly MemberId[];
+  /** The connected peers that have called this member, ascending. */
+  callingPeers(): readonly MemberId[];
+  /**
+   * Finds out whether the member, which may be this one, answers at `address` or `alsoAt`. Calls
+   * `done` once, from a later turn. It gives up after `linkTimeoutMs` of silence.
+   */
+  probe(peer: Peer, done: (isReached: boolean) => void): void;
   /**
    * Replaces the set of peers: connects new ones, disconnects missing ones, and redials changed
    * addresses. This member's own entry is skipped. Call it when a configuration is applied, because
@@ -155,6 +169,8 @@ export interface Transport {
 export interface PeerTransport extends Transport {
   /** Live counters. */
   readonly metrics: TransportMetrics;
+  /** The dialled peers that answered at an address that the cluster has not recorded. */
+  strayPeers(): readonly MemberId[];
 }
 
 /** The transport's events; set once when it is opened. Never called from inside `send`. */
@@ -190,6 +206,11 @@ export interface TransportOptions {
   /** This member's lineage until `setLineage` is called. Default: FIRST_LINEAGE. */
   readonly lineage?: Lineage;
   readonly peers: readonly Peer[];
+  /**
+   * Decodes a peer's member list, in which the addresses of silent peers are looked up. It may
+   * throw. Default: nothing is looked up.
+   */
+  readonly peersIn?: (members: Uint8Array) => readonly Peer[];
   readonly limits?: Partial<TransportLimits>;
   readonly handlers: TransportHandlers;
 }

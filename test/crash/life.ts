@@ -137,6 +137,9 @@ export class Life {
       lineageOf: () => null,
       setLineage() {},
       connectedPeers: () => [],
+      dialledPeers: () => [],
+      callingPeers: () => [],
+      probe: (_, done) => queueMicrotask(() => done(false)),
       setPeers() {},
       close: () => Promise.resolve(),
     };

@@ -340,6 +340,7 @@ export class KvLab {
   #transport(id: MemberId, process: LabProcess): Transport {
     const isConnected = (to: MemberId): boolean =>
       to !== id && this.network.isOpen(id, to) && this.#at(to).member !== null;
+    const linked = (): MemberId[] => this.#machines.map((each) => each.id).filter(isConnected);
     return {
       address: { host: this.#at(id).host, port: 2 },
       send: (messages) => {
@@ -352,8 +353,8 @@ export class KvLab {
       }),
       lineageOf: () => null,
       setLineage() {},
-      connectedPeers: () =>
-        this.#machines.map((machine) => machine.id).filter((peer) => isConnected(peer)),
+      ...{ connectedPeers: linked, dialledPeers: linked, callingPeers: linked },
+      probe: ({ memberId }, done) => process.clock.defer(() => done(isConnected(memberId))),
       setPeers: () => {},
       close: () => Promise.resolve(),
     };

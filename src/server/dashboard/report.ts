@@ -1,6 +1,7 @@
 import { encodeStatus } from '../../api/index.ts';
 import type { Base64, TimelineEvent } from '../../dashboard/index.ts';
 import { certificateEnds } from '../doors/secured-ports.ts';
+import { unrecordedUrls } from '../membership/unrecorded-urls.ts';
 import { type MemberActivity, residentBytes } from './activity.ts';
 import type { Sources } from './open.ts';
 
@@ -47,7 +48,7 @@ export function reportOf(sources: Sources, known: AlreadyKnown): Report {
   };
 }
 
-function metricsOf({ member, diskTimes, secured, links, io }: Sources): string {
+function metricsOf({ member, diskTimes, secured, links, io, config }: Sources): string {
   const { usedBytes, quotaBytes } = member.etcd.usage();
   const { median, longest } = diskTimes.recentWrites.read();
   const values: Record<string, number | null> = {
@@ -64,10 +65,16 @@ function metricsOf({ member, diskTimes, secured, links, io }: Sources): string {
     values[`quorate_tls_certificate_expires_seconds{port="${port}"}`] = expiresMs / 1000;
   }
   // Only broken links are listed, because a link to a frozen member stays open for a while.
-  const linked = [member.etcd.memberId, ...(links()?.connectedPeers() ?? [])];
+  const linked = [member.etcd.memberId, ...(links()?.dialledPeers() ?? [])];
   for (const { memberId } of member.members.members) {
     if (linked.includes(memberId)) continue;
     values[`etcd_network_active_peers{Remote="${memberId.toString(16)}"}`] = 0;
+  }
+  for (const memberId of links()?.strayPeers() ?? []) {
+    values[`quorate_peer_reached_elsewhere{Remote="${memberId.toString(16)}"}`] = 1;
+  }
+  for (const url of unrecordedUrls(config, member.members.members)) {
+    values[`quorate_peer_url_unrecorded{url="${url}"}`] = 1;
   }
   const lines = Object.entries(values).filter(([, value]) => value !== null);
   return lines.map((line) => line.join(' ')).join('\n');

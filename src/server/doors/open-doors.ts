@@ -22,10 +22,11 @@ import type { ServerConfig } from '../config.ts';
 import type { Dashboard } from '../dashboard/open.ts';
 import { DOOR_LIMITS } from '../limits.ts';
 import type { Member } from '../member/member.ts';
+import { unrecordedUrls } from '../membership/unrecorded-urls.ts';
 import type { DiskTimes } from '../metrics/disk.ts';
 import { openMetricsDoors } from '../metrics/doors.ts';
 import { createMetrics, type MetricSources } from '../metrics/metrics.ts';
-import type { PeerSources } from '../metrics/peers.ts';
+import type { WatchedPeers } from '../metrics/peers.ts';
 import { formatUrl } from '../url.ts';
 import { VERSION } from '../version.ts';
 import { allowOrigins, forHost } from './browsers.ts';
@@ -43,7 +44,7 @@ interface DoorParts {
   readonly diskTimes: DiskTimes;
   readonly limits: ServiceLimits;
   readonly audit: Audit;
-  readonly watched: Omit<PeerSources, 'traffic' | 'connected'>;
+  readonly watched: WatchedPeers;
   readonly secured: SecuredPorts;
   readonly member: Member;
   readonly access: Access;
@@ -160,7 +161,9 @@ function metricSources(
     peers: {
       ...watched,
       traffic: () => links()?.metrics ?? null,
-      connected: () => links()?.connectedPeers() ?? [],
+      connected: () => links()?.dialledPeers() ?? [],
+      strays: () => links()?.strayPeers() ?? [],
+      unrecordedUrls: () => unrecordedUrls(config, member.members.members),
     },
     etcd: member.etcd,
     keys: () => member.keys,

@@ -26,6 +26,7 @@ export interface MemberOptions {
         | 'members'
         | 'voters'
         | 'peerOf'
+        | 'listenPeers'
         | 'isStrictReconfig'
         | 'scrubIntervalMs'
         | 'access'

@@ -1,6 +1,7 @@
 import { MEMBERS_LEVEL } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Transport } from '../../transport/index.ts';
+import { addressTrial } from '../membership/address-trial.ts';
 import { MemberChanges } from '../membership/member-changes.ts';
 import type { Roster } from '../membership/roster.ts';
 import type { MemberOptions } from './member-options.ts';
@@ -40,6 +41,7 @@ export function openChanges(parts: ChangesParts): MemberChanges {
       id === config.memberId
         ? { name: config.name, clientUrls: clientUrls() }
         : (transport()?.peerInfo(id) ?? null),
+    trial: addressTrial(config, transport),
     progressOf: (id) => replica.progressOf(id),
     commitIndex: () => replica.status().commitIndex,
     propose: (command, done) => replica.propose(command, done),

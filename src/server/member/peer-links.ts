@@ -7,7 +7,6 @@ import {
   tlsNetwork,
 } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
-import type { MemberId } from '../../raft/index.ts';
 import {
   askMembers,
   type Lineage,
@@ -24,31 +23,14 @@ const ASKED_WITHIN_MS = 3_000;
 
 /** Links at the peer address, for a member that must ask the others before it opens. */
 export function askLinks(parts: PeerParts): OpenAskLink {
-  const { config, io } = parts;
   return async (onMessage, lineage, onRemoved) => {
     const transport = await openPeerTransport(
       { ...parts, clientUrls: [], lineage },
       { onMessage, onBulk: () => {}, onUnreachable: () => {}, onRemoved },
     );
-    const peers = new Map(config.peers.map((peer) => [peer.memberId, peer]));
-    const lookUp = async (silent: readonly MemberId[], at: MemberId): Promise<void> => {
-      const address = peers.get(at)?.address;
-      if (address === undefined) return;
-      const { clusterId, members } = decodeMembers(await askPeerForMembers(parts, address));
-      if (clusterId !== config.clusterId) return;
-      for (const member of members) {
-        if (silent.includes(member.memberId)) peers.set(member.memberId, config.peerOf(member));
-      }
-      transport.setPeers([...peers.values()]);
-    };
     return {
       send: (messages) => transport.send(messages),
       lineageOf: (memberId) => transport.lineageOf(memberId),
-      lookUp(silent, at) {
-        lookUp(silent, at).catch((error: unknown) => {
-          io.log.debug('address lookup failed; retrying', { error: String(error) });
-        });
-      },
       close: () => transport.close(),
     };
   };
@@ -95,6 +77,10 @@ export function openPeerTransport(
     },
     lineage,
     peers: config.peers,
+    peersIn: (list) => {
+      const { clusterId, members } = decodeMembers(list);
+      return clusterId === config.clusterId ? members.map(config.peerOf) : [];
+    },
     // A link that is silent for two election timeouts is as good as dead.
     limits: {
       linkTimeoutMs: 2 * config.timing.electionTimeoutMs,

@@ -6,6 +6,7 @@ import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
 import { MemberChanges, type MemberChangesParts } from './member-changes.ts';
 
 const LEADER = 1n;
+const UNTRIED = { isCalling: () => true, answersCallers: () => true, provesHosts: false };
 
 /** Three voters, of which the first leads; `connected` is who can be reached now. */
 function partsOf(clock: VirtualClock, connected: ReadonlySet<MemberId>): MemberChangesParts {
@@ -37,6 +38,7 @@ function partsOf(clock: VirtualClock, connected: ReadonlySet<MemberId>): MemberC
     first: () => members,
     infoOf: () => null,
     isConnected: (id) => connected.has(id),
+    trial: { ...UNTRIED, isDialled: (id) => connected.has(id), probe: unexpected },
     progressOf: () => null,
     commitIndex: () => 1,
     propose: unexpected,

@@ -18,6 +18,7 @@ import type { ConfChange, MemberId, MemberProgress, ProposeRefusal } from '../..
 import type { ProposeDone, ProposeOutcome } from '../../replica/index.ts';
 import type { MemberInfo } from '../../transport/index.ts';
 import type { AttemptDone } from '../member/forwarder.ts';
+import { type AddressTrial, mustTry, unansweredText } from './address-trial.ts';
 import { CatchUp } from './catch-up.ts';
 import { newMemberId } from './ids.ts';
 import { refusalOfChange, type Standing } from './member-checks.ts';
@@ -61,6 +62,7 @@ export interface MemberChangesParts {
   /** The member's last report; null if there was none. */
   readonly infoOf: (id: MemberId) => MemberInfo | null;
   readonly isConnected: (id: MemberId) => boolean;
+  readonly trial: AddressTrial;
   readonly progressOf: (id: MemberId) => MemberProgress | null;
   readonly commitIndex: () => number;
   readonly propose: (command: Uint8Array, done: ProposeDone) => void;
@@ -75,6 +77,8 @@ interface Waiting {
   readonly request: MemberRequest;
   readonly done: AttemptDone;
   readonly deadlineMs: number;
+  /** Whether the member answered at the new address of an update; absent until that was tried. */
+  isReached?: boolean;
 }
 
 /** Maintains the member records and executes change requests while this member leads. */
@@ -285,6 +289,11 @@ export class MemberChanges {
     const refused = refusalOfChange(request, id, this.#standing(known));
     if (refused !== null) return done(refusal(refused.reason, refused.text));
     const member = known.members.find((each) => each.memberId === id);
+    if (request.type === 'update' && member !== undefined && waiting.isReached !== true) {
+      const moved = { ...member, peerUrls: request.peerUrls };
+      if (waiting.isReached === false) return done(refusal('unhealthy', unansweredText(moved)));
+      if (mustTry(moved, known, this.#parts)) return this.#try(waiting, moved);
+    }
     const isPromoted = request.type === 'promote' && member !== undefined;
     const replaced = isPromoted ? replacedBy(member, known.members) : null;
     if ((request.type === 'remove' ? id : replaced) === memberId) {
@@ -301,6 +310,16 @@ export class MemberChanges {
       );
     });
     if (problem !== null) this.#retry(waiting, problem);
+  }
+
+  /** The request keeps its turn, and is decided again with the result. */
+  #try(waiting: Waiting, moved: MemberRecord): void {
+    this.#isBusy = true;
+    this.#waiting.unshift(waiting);
+    this.#parts.trial.probe(moved, (isReached) => {
+      waiting.isReached = isReached;
+      this.#free();
+    });
   }
 
   /** The core does not take the change now. */

@@ -29,9 +29,18 @@ describe('once a member has data,', () => {
       [/^--initial-cluster-token: 't2' is ignored .*'t1' counts$/],
     ],
     [
-      'with other members',
-      { ...FIRST, initialCluster: CLUSTER.slice(0, 1) },
-      [/^--initial-cluster: 'a=http:\/\/127.0.0.1:1' is ignored .*,b=http:.* counts$/],
+      'with a member that is none',
+      { ...FIRST, initialCluster: [...CLUSTER, { name: 'x', peerUrls: ['http://x:1'] }] },
+      [/^--initial-cluster: 'x=http:\/\/x:1' is ignored .*,b=http:.* counts$/],
+    ],
+    ['with the founder of a grown cluster', { ...FIRST, initialCluster: CLUSTER.slice(0, 1) }, []],
+    [
+      'with new addresses for all',
+      {
+        name: 'a',
+        initialCluster: CLUSTER.map(({ name }) => ({ name, peerUrls: [`http://${name}:1`] })),
+      },
+      [/: 'a=http:..a:1' is ignored /, /: 'b=http:..b:1,c=http:..c:1' is dialled only if the rec/],
     ],
     [
       'with another address of its own',
@@ -44,8 +53,8 @@ describe('once a member has data,', () => {
     ],
     [
       'with flags that make no cluster',
-      { name: 'a', initialCluster: CLUSTER.slice(1) },
-      [/^--initial-cluster: /],
+      { name: 'a', initialCluster: [{ name: 'b', peerUrls: ['nowhere'] }] },
+      [/^--initial-cluster: 'b=nowhere' is ignored /],
     ],
     ['under another name', { name: 'z' }, [/^--name: 'a' is called 'z' from now on$/]],
   ];

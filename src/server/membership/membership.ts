@@ -9,6 +9,7 @@ import {
 } from '../options.ts';
 import { maybeSamePlace, parseUrl } from '../url.ts';
 import { initialIds } from './ids.ts';
+import { listedWarnings } from './listed-addresses.ts';
 
 /*
  * Determines the members. At the first start they come from the flags, and the ids are derived from
@@ -265,7 +266,10 @@ function keepStored(
     peerUrls: member.peerUrls.map((url) => withScheme(url, isTls ? 'https' : 'http')),
   }));
   const membership = { ...noted, members };
-  return { membership, warnings: differences(options, membership) };
+  return {
+    membership,
+    warnings: [...listedWarnings(options, membership), ...differences(options, membership)],
+  };
 }
 
 /** The error must not suggest an empty directory, because that would be another member. */
@@ -287,7 +291,6 @@ function withScheme(url: string, scheme: string): string {
 function differences(options: ServerOptions, { memberId, members, token }: Membership): string[] {
   const self = members.find((member) => member.memberId === memberId);
   const given: [flag: string, value: string | undefined, counts: string | null | undefined][] = [
-    ['--initial-cluster', listed(options.initialCluster), listed(members)],
     ['--initial-cluster-token', options.initialClusterToken, token],
     [
       '--initial-advertise-peer-urls',
@@ -312,11 +315,6 @@ function unnoted(options: ServerOptions): string[] {
     `${flags}: ignored because this member has data and was created with other values; ` +
       'it stays the only member of its cluster',
   ];
-}
-
-/** In the format of `--initial-cluster`, sorted. */
-function listed(members: readonly InitialMember[] | undefined): string | undefined {
-  return sorted(members?.flatMap(({ name, peerUrls }) => peerUrls.map((url) => `${name}=${url}`)));
 }
 
 function sorted(texts: readonly string[] | undefined): string | undefined {

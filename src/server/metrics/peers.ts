@@ -9,8 +9,12 @@ export interface PeerSources {
   readonly traffic: () => Pick<TransportMetrics, 'bytesSent' | 'bytesReceived'> | null;
   /** All other members. */
   readonly peers: () => readonly MemberId[];
-  /** Members to which there is a link now. */
+  /** Members that have answered a call of this one, so that a one-way link shows. */
   readonly connected: () => readonly MemberId[];
+  /** The connected members that answered at an address that is not recorded. */
+  readonly strays: () => readonly MemberId[];
+  /** This member's peer URLs, if it seems to run elsewhere than recorded. */
+  readonly unrecordedUrls: () => readonly string[];
   /** How often messages to a member were lost, by its id. */
   readonly sendFailures: ReadonlyMap<MemberId, number>;
   readonly roundTrips: Histogram;
@@ -19,7 +23,14 @@ export interface PeerSources {
 export function registerPeers(
   registry: Registry,
   memberId: MemberId,
-  { sendFailures, roundTrips, peers, connected }: Omit<PeerSources, 'traffic'>,
+  {
+    sendFailures,
+    roundTrips,
+    peers,
+    connected,
+    strays,
+    unrecordedUrls,
+  }: Omit<PeerSources, 'traffic'>,
 ): void {
   registry.registerMetric(roundTrips);
   new Gauge({
@@ -36,6 +47,26 @@ export function registerPeers(
       }
     },
   });
+  new Gauge({
+    name: 'quorate_peer_reached_elsewhere',
+    help: '1 while the member is reached at another address than its recorded one.',
+    labelNames: ['Remote'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const id of strays()) this.set({ Remote: id.toString(16) }, 1);
+    },
+  });
+  new Gauge({
+    name: 'quorate_peer_url_unrecorded',
+    help: '1 for each peer URL of this member, if it does not seem to listen at a recorded one.',
+    labelNames: ['url'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const url of unrecordedUrls()) this.set({ url }, 1);
+    },
+  });
   new Counter({
     name: 'etcd_network_peer_sent_failures_total',
     help: 'Times that messages to a member were lost; at most one a second is counted.',
@@ -48,7 +79,7 @@ export function registerPeers(
   });
 }
 
-export interface WatchedPeers extends Omit<PeerSources, 'traffic' | 'connected'> {
+export interface WatchedPeers extends Pick<PeerSources, 'peers' | 'sendFailures' | 'roundTrips'> {
   /** The given handlers, wrapped with counters. */
   readonly handlers: TransportHandlers;
   close(): void;

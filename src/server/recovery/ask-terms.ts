@@ -26,8 +26,6 @@ import { ConfigError } from '../options.ts';
 const ASK_EVERY_MS = 100;
 /** How long links stay open so that other asking members get the last question, milliseconds. */
 const LINGER_MS = 50;
-/** Between two lookups of the addresses of silent members, milliseconds. */
-const LOOK_UP_EVERY_MS = 2_000;
 /** Between two log lines about members that have not answered, milliseconds. */
 const REPORT_EVERY_MS = 10_000;
 
@@ -42,8 +40,6 @@ export interface AskLink {
   send(messages: readonly Message[]): void;
   /** The lineage that the member last reported; null before that. Absent: never known. */
   lineageOf?(memberId: MemberId): Lineage | null;
-  /** Asks the running member `at` for the addresses of `silent`, and dials those from then on. */
-  lookUp?(silent: readonly MemberId[], at: MemberId): void;
   close(): Promise<void>;
 }
 
@@ -125,7 +121,6 @@ class Asking<T> {
   readonly #verdict = deferred<T>();
   readonly #startMs: number;
   #reportedMs: number;
-  #rounds = 0;
   #link: AskLink | null = null;
   /** Runs from a first verdict until its confirmation. */
   #linger: Timer | null = null;
@@ -148,7 +143,6 @@ class Asking<T> {
     const round = (): void => {
       timer = clock.setTimer(ASK_EVERY_MS, round);
       this.#askAll();
-      this.#lookUp();
       this.#report();
       this.#check();
     };
@@ -240,17 +234,6 @@ class Asking<T> {
     if (theirs === undefined) return false;
     const { voters } = this.#options;
     return theirs.length !== voters.length || !theirs.every((each) => voters.includes(each));
-  }
-
-  /** Two members that both moved and lost their disks know only each other's old addresses. */
-  #lookUp(): void {
-    const lookups = (++this.#rounds * ASK_EVERY_MS) / LOOK_UP_EVERY_MS;
-    if (!Number.isInteger(lookups)) return;
-    const { others } = this.#options;
-    const silent = others.filter((id) => !this.#answers.has(id));
-    const running = others.filter((id) => this.#answers.get(id)?.type === 'runs');
-    const at = running[lookups % running.length];
-    if (at !== undefined && silent.length > 0) this.#link?.lookUp?.(silent, at);
   }
 
   #report(): void {

@@ -55,6 +55,9 @@ function sending(transport: Transport, change: Change): Transport {
     lineageOf: (memberId) => transport.lineageOf(memberId),
     setLineage: (lineage) => transport.setLineage(lineage),
     connectedPeers: () => transport.connectedPeers(),
+    dialledPeers: () => transport.dialledPeers(),
+    callingPeers: () => transport.callingPeers(),
+    probe: (peer, done) => transport.probe(peer, done),
     setPeers: (peers) => transport.setPeers(peers),
     close: () => transport.close(),
   };

@@ -8,6 +8,7 @@ import { FIRST_LINEAGE, type Lineage } from '../lineage.ts';
 import { openTransport } from '../transport.ts';
 import type {
   BulkMessage,
+  Peer,
   PeerMessage,
   PeerTransport,
   SnapshotChunk,
@@ -89,6 +90,7 @@ export class World {
       lineage?: Lineage;
       handlers?: Partial<TransportHandlers>;
       alsoListen?: readonly Address[];
+      peersIn?: () => readonly Peer[];
     } = {},
   ): Promise<Member> {
     const received: Message[] = [];
@@ -104,6 +106,7 @@ export class World {
       self: { ...this.self(id), ...changes.self },
       lineage: changes.lineage ?? FIRST_LINEAGE,
       peers: peers.map((memberId) => ({ memberId, address: this.address(memberId) })),
+      ...(changes.peersIn && { peersIn: changes.peersIn }),
       limits: changes.limits ?? {},
       handlers: {
         onMessage: (message) => received.push(message),
