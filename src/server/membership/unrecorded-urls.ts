@@ -15,12 +15,13 @@ type Interfaces = ReturnType<typeof networkInterfaces>;
 export function unrecordedUrls(
   { memberId, listenPeers, namedPeerUrls }: Own,
   members: readonly Pick<MemberRecord, 'memberId' | 'peerUrls'>[],
-  interfacesOf: () => Interfaces = networkInterfaces,
+  interfacesOf: () => Interfaces | null = visibleInterfaces,
 ): readonly string[] {
   const listeners = listenPeers.filter(({ port }) => port !== 0);
   const record = members.find((member) => member.memberId === memberId);
   if (record === undefined || listeners.length === 0) return [];
   const interfaces = listeners.some(({ host }) => isAnyHost(host)) ? interfacesOf() : {};
+  if (interfaces === null) return [];
   const mayLeadHere = (place: Place): boolean =>
     listeners.some((listener) => mayLead(place, listener, interfaces));
   const recorded = record.peerUrls.map(placeOf);
@@ -48,4 +49,14 @@ function mayLead(place: Place, listener: Place, interfaces: Interfaces): boolean
 
 function placeOf(url: string): Place {
   return parseUrl('--initial-advertise-peer-urls', url);
+}
+
+/** Null in a sandbox that hides them. A scrape must not fail there. */
+function visibleInterfaces(): Interfaces | null {
+  try {
+    return networkInterfaces();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ERR_SYSTEM_ERROR') return null;
+    throw error;
+  }
 }
