@@ -1,6 +1,7 @@
 # Three members on Kubernetes. Build the image with the Dockerfile beside this file and name it below.
 # Clients call http://quorate:2379. There is no access control: add a NetworkPolicy, or TLS
-# (docs/TLS.md).
+# (docs/TLS.md). To grow, raise `replicas` and change nothing else. To shrink, see "In containers"
+# in docs/OPERATING.md.
 apiVersion: v1
 kind: Service
 metadata:
@@ -69,6 +70,8 @@ spec:
             - --listen-peer-urls=http://0.0.0.0:2380
             - --initial-advertise-peer-urls=http://$(NAME).quorate-members:2380
             - --initial-cluster=quorate-0=http://quorate-0.quorate-members:2380,quorate-1=http://quorate-1.quorate-members:2380,quorate-2=http://quorate-2.quorate-members:2380
+            # A pod with an empty volume first looks for the running cluster, and joins it.
+            - --join=http://quorate:2379
             - --listen-metrics-urls=http://0.0.0.0:2381
           env:
             - name: NAME

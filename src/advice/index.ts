@@ -9,6 +9,7 @@ export const ADVICE = {
   startAgain: 'start this member again, which then fetches the data of the others',
   startOthers: 'start {names}, or replace them if their machines are lost',
   addJoin: 'start this member with --join {url}',
+  addReplace: 'add --replace {name}',
   addLogin: 'add --join-user and --join-password-file of a user with the role root',
   startEmpty: "move '{directory}' away, and start this member with --join {url}",
   replaceMember:

@@ -1,8 +1,11 @@
+import { advise, sentence } from '../advice/index.ts';
 import { oneLine } from '../lib/index.ts';
 import {
   counted,
   type Examination,
   ended,
+  isSuspended,
+  joinUrlOf,
   linkOf,
   listed,
   type Missing,
@@ -60,15 +63,18 @@ function missingMembers({ present, missing }: Examination): readonly Problem[] {
     text: `Member ${member.name} runs, but does not answer${silenceOf(member)}`,
     next: 'Check its --advertise-client-urls, and the firewall between here and its client port.',
   }));
-  if (running < majority) return [majorityLost(lost, { running, voters, majority }), ...problems];
+  const counts = { running, voters, majority };
+  if (running < majority) return [majorityLost(lost, present, counts), ...problems];
   const spare = running - majority;
-  return [...lost.map((member) => lostMember(member, spare)), ...problems];
+  return [...lost.map((member) => lostMember(member, spare, joinUrlOf(present))), ...problems];
 }
 
 function majorityLost(
   lost: readonly Missing[],
+  present: readonly Present[],
   { running, voters, majority }: Readonly<Record<'running' | 'voters' | 'majority', number>>,
 ): Problem {
+  const name = bestOf(present)?.name ?? 'a survivor';
   const reasons = lost.map(({ name, reason }) => `${name}: ${reason}`).join('; ');
   return {
     kind: 'majority-lost',
@@ -77,13 +83,18 @@ function majorityLost(
       `Only ${running} of ${voters} voting members ${running === 1 ? 'runs' : 'run'}. ` +
       `The cluster takes no writes until ${majority} do (${reasons}).`,
     next:
-      'Start the missing members with the data that they have. Only if their disks are lost, run ' +
-      '`quorate recover --data-dir DIR` on one that is left.',
+      `${lost.map((each) => sentence(advise('startMember', each))).join(' ')} Only if the data ` +
+      `of the majority is lost, ${advise('recover', { name, directory: 'DIR' })}.`,
   };
 }
 
-function lostMember(member: Missing, spare: number): Problem {
-  if (member.role === 'joining') return neverStarted(member);
+/** The member that has applied the most. */
+function bestOf(present: readonly Present[]): Present | undefined {
+  return present.toSorted((a, b) => b.status.appliedIndex - a.status.appliedIndex)[0];
+}
+
+function lostMember(member: Missing, spare: number, url: string): Problem {
+  if (member.role === 'joining') return neverStarted(member, url);
   const { name, role } = member;
   const effect =
     role !== 'voter'
@@ -96,19 +107,19 @@ function lostMember(member: Missing, spare: number): Problem {
     members: [name],
     text: `Member ${name} does not answer${silenceOf(member)} ${effect}.`,
     next:
-      'Start it again with its data. If its machine or disk is lost, start a new member: ' +
-      `\`quorate serve --name NEW --data-dir DIR --join URL --replace ${name}\`.`,
+      `${sentence(advise('startMember', { name }))} If it runs, its log says why it waits. ` +
+      `If its machine is lost: ${advise('replaceMember', { name, url })}.`,
   };
 }
 
-function neverStarted({ name, peerUrls }: Missing): Problem {
+function neverStarted({ name, peerUrls }: Missing, url: string): Problem {
   return {
     kind: 'member-missing',
     members: [name],
     text: `Member ${name} was added, and gets its vote when it runs. It does not answer yet.`,
     next:
-      `Start it at ${listed(peerUrls.map(oneLine))} with \`quorate serve --join URL\`, ` +
-      `or take it out again: \`quorate member remove ${name}\`.`,
+      `At ${listed(peerUrls.map(oneLine))}, ${advise('addJoin', { url })}. To take it out again, ` +
+      `${advise('removeMember', { name })}.`,
   };
 }
 
@@ -122,7 +133,8 @@ function leadership({ present, missing }: Examination): readonly Problem[] {
   // A missing majority is already reported, and explains the missing leader.
   if (voters.length * 2 <= all) return [];
   const leaderless = present.filter(({ status }) => status.leader === null);
-  if (leaderless.length === 0) return [];
+  // The rule about lives explains why a suspended member reports no leader.
+  if (leaderless.length === 0 || leaderless.some(isSuspended)) return [];
   const members = leaderless.map(({ name }) => name);
   const isGeneral = leaderless.length === present.length;
   return [
@@ -211,16 +223,33 @@ function versions({ present }: Examination): readonly Problem[] {
           `The cluster stays at feature level ${level}, because of ${oneLine(awaited.join('; '))}.`,
         ]),
   ];
+  const older = olderOf(present, awaited).map(({ name }) => name);
+  const next =
+    older.length === 0
+      ? 'Start, replace or remove the members that it waits for.'
+      : sentence(advise('upgrade', { names: listed(older) }));
   return [
     {
       kind: 'versions',
       members: [],
       text: texts.join(' '),
       next:
-        'Upgrade these members one by one, or start them. The level then rises by itself; until ' +
-        'then each member can go back to the build before.',
+        `${next} The level then rises by itself; until then each member can go back to the ` +
+        'build before.',
     },
   ];
+}
+
+/** The members that run an older build than others, or that the leader finds too old. */
+function olderOf(present: readonly Present[], awaited: readonly string[]): readonly Present[] {
+  const compare = ({ status: a }: Present, { status: b }: Present): number =>
+    a.version.localeCompare(b.version, 'en', { numeric: true }) ||
+    Number(a.level !== undefined) - Number(b.level !== undefined);
+  return present.filter(
+    (one) =>
+      present.some((other) => compare(one, other) < 0) ||
+      awaited.some((line) => line.startsWith(`${one.name}: its build`)),
+  );
 }
 
 /** The first release reports no feature level, and shares its version with later builds. */

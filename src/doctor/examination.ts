@@ -107,6 +107,16 @@ export function linkOf({ metrics }: Present, id: string): boolean | null {
   return value === null ? null : value === 1;
 }
 
+/** Whether a member serves no client, because an older cluster lists it. */
+export function isSuspended({ metrics }: Present): boolean {
+  return metrics?.value('quorate_life_suspended') === 1;
+}
+
+/** A value for `--join`: the endpoint of a member that knows a leader. */
+export function joinUrlOf(present: readonly Present[]): string {
+  return present.find(({ status }) => status.leader !== null)?.endpoint ?? 'URL';
+}
+
 /** `a`, `a and b`, `a, b and c`. */
 export function listed(words: readonly string[]): string {
   const last = words.at(-1) ?? '';

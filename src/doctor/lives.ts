@@ -1,4 +1,13 @@
-import { type Examination, linkOf, listed, type Present, type Problem } from './examination.ts';
+import { advise } from '../advice/index.ts';
+import {
+  type Examination,
+  isSuspended,
+  joinUrlOf,
+  linkOf,
+  listed,
+  type Present,
+  type Problem,
+} from './examination.ts';
 
 /** Members of different lives refuse each other, so each group is a cluster of its own. */
 export function lives({ present }: Examination): readonly Problem[] {
@@ -9,11 +18,11 @@ export function lives({ present }: Examination): readonly Problem[] {
   const groups = ids.map((life) => living.filter(({ status }) => status.life === life));
   // A member that lags may still report an earlier life, but it is linked to the others.
   const apart = groups.filter((one) => !groups.some((other) => follows(one, other)));
-  if (apart.length < 2) return [];
+  if (apart.length < 2) return suspended(present);
   const leading = apart.filter((group) => group.some(({ status }) => status.leader !== null));
   const texts = apart.map((group) => {
     const life = group[0]?.status.life?.slice(0, 8) ?? 'new';
-    return `${listed(group.map(({ name }) => name).sort())} (${life})`;
+    return `${namesOf(group)} (${life})`;
   });
   return [
     {
@@ -23,12 +32,47 @@ export function lives({ present }: Examination): readonly Problem[] {
         'The members hold different lives of this cluster, and refuse each other: ' +
         `${texts.join('; ')}. Some were restored, recovered or begun anew without the others.` +
         (leading.length > 1 ? ' Two clusters take writes now.' : ''),
-      next:
-        'Choose the life that goes on. Save the state of the other members ' +
-        '(`quorate snapshot save FILE --local --endpoints URL`), stop them, and move their data ' +
-        'directories away. Then see "Two lives" in docs/OPERATING.md.',
+      next: choicesOf(apart, leading),
     },
   ];
+}
+
+type Group = readonly Present[];
+
+/** A life with a leader is the usual one to keep. A suspended life began by mistake. */
+function choicesOf(groups: readonly Group[], leading: readonly Group[]): string {
+  const older = groups.filter((group) => !group.some(isSuspended));
+  const kept = [leading, older, groups].find((choices) => choices.length > 0) ?? [];
+  const choices = kept.map((group) => {
+    const others = groups.filter((each) => each !== group).flat();
+    return `To keep the life of ${namesOf(group)}, ${dropping(others, joinUrlOf(group))}.`;
+  });
+  return choices.join(' ');
+}
+
+/** For suspended members whose older cluster is not among those examined. */
+function suspended(present: readonly Present[]): readonly Problem[] {
+  const members = present.filter(isSuspended);
+  if (members.length === 0) return [];
+  return [
+    {
+      kind: 'two-lives',
+      members: members.map(({ name }) => name),
+      text:
+        `${namesOf(members)} began a new cluster, but members of an older one list ` +
+        `${members.length === 1 ? 'it' : 'them'}. No client is served there while those call.`,
+      next: `To keep the older cluster, ${dropping(present, 'URL')}. Otherwise stop its members.`,
+    },
+  ];
+}
+
+function dropping(members: Group, url: string): string {
+  const names = namesOf(members);
+  return `${advise('saveLife', { names })}, then ${advise('dropLife', { names, url })}`;
+}
+
+function namesOf(members: Group): string {
+  return listed(members.map(({ name }) => name).sort());
 }
 
 /** A new or restored member reports no life yet. An empty one that waits belongs to none. */

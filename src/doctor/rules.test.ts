@@ -136,7 +136,9 @@ describe('a missing member', () => {
     const lost = problem(present('a', { status: { leader: null } }), missing('b'), missing('c'));
     expect(lost).toMatchObject({ kind: 'majority-lost', members: ['b', 'c'] });
     expect(lost.text).toContain('Only 1 of 3 voting members runs. The cluster takes no writes');
-    expect(lost.next).toMatch(/^Start the missing members.*Only if their disks are lost/);
+    expect(lost.next).toMatch(
+      /^Start b again.* Only if the data .* is lost, stop a, run 'quorate rec/,
+    );
   });
 
   test('to which another one has a link runs, and only its client port is out of reach', () => {

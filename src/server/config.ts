@@ -8,8 +8,6 @@ import { type AccessConfig, accessWarnings, resolveAccess } from './access/token
 import { readMembership } from './membership/members-file.ts';
 import {
   type ConfiguredMember,
-  findsItself,
-  joins,
   type Membership,
   type StoredMembership,
   settleMembership,
@@ -26,8 +24,10 @@ export interface ServerConfig {
   readonly memberId: MemberId;
   /** Null: everything in memory. `readConfig` makes the path canonical. */
   readonly dataDir: string | null;
-  /** A cluster must first add this member and assign its ids. Until then they are 0. */
-  readonly mustJoin: boolean;
+  /** The directory is empty, so the ids may still change. They are 0 if the flags give none. */
+  readonly isEmpty: boolean;
+  /** The members come from the records of a cluster that has run, and not from flags. */
+  readonly isRecorded: boolean;
   readonly mayCreateLog: boolean;
   readonly listenClients: readonly Place[];
   /** More client addresses, which are not advertised. */
@@ -110,7 +110,8 @@ export function resolveConfig(
     clusterId,
     memberId,
     dataDir: resolveDataDir(options, name),
-    mustJoin: stored === null && joined === null && (joins(options) || findsItself(options)),
+    isEmpty: stored === null && joined === null,
+    isRecorded: membership.firstVoters !== undefined,
     mayCreateLog: joined !== null || (options.initialClusterState ?? 'new') === 'new',
     listenClients: listenPlaces(
       '--listen-client-urls',

@@ -1,3 +1,4 @@
+import { advise, sentence } from '../advice/index.ts';
 import type { Clock, Log, Timer } from '../io/index.ts';
 import { equalBytes } from '../lib/index.ts';
 import type { MemberId } from '../raft/index.ts';
@@ -141,7 +142,7 @@ export class Divergence {
       new StoreError(
         'CORRUPT',
         `this member's state at entry ${index} differs from that of ${same} others, so it stops. ` +
-          'Start it again: it will discard this state and fetch theirs',
+          sentence(advise('startAgain', {})),
       ),
     );
   }

@@ -1,3 +1,4 @@
+import { advise } from '../advice/index.ts';
 import { type Disk, DiskError, type Io } from '../io/index.ts';
 import { ConfigError } from './options.ts';
 import { RESTORE_MARK } from './snapshots/restore-folder.ts';
@@ -30,9 +31,7 @@ export async function layoutOf(disk: Disk, directory: string): Promise<Layout | 
 /** The error for a command that cannot use this layout. It names the command that can. */
 export function wrongLayout(layout: Layout, directory: string): ConfigError {
   const lines: Record<Layout, string> = {
-    restoring:
-      `--data-dir: '${directory}' has an unfinished restore: ` +
-      "run 'quorate snapshot restore' again",
+    restoring: `--data-dir: '${directory}' has an unfinished restore: ${advise('restoreAgain', {})}`,
     member:
       `--data-dir: '${directory}' holds the data of one member: ` +
       `run 'quorate serve --data-dir ${directory}'`,

@@ -121,8 +121,9 @@ export interface ServerOptions {
   /** Whether the cluster is being formed now [--initial-cluster-state, "new"]. */
   readonly initialClusterState?: 'new' | 'existing';
   /**
-   * Client URLs of a cluster to join if this member's directory is empty. The `initial…` options
-   * are then ignored [--join, none].
+   * Client URLs of a cluster to join if this member's directory is empty. A member that has lost
+   * its disk takes its old place. With `initialCluster`, a member that finds no cluster there founds
+   * that one [--join, none].
    */
   readonly join?: readonly string[];
   /**

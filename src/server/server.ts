@@ -28,18 +28,20 @@ import { type ServiceLimits, serviceLimits } from './doors/service-limits.ts';
 import { resolveTls } from './doors/tls.ts';
 import { refuseForeignData } from './foreign-data.ts';
 import type { Member } from './member/member.ts';
-import { askLinks, askPeerForMembers, openPeerTransport } from './member/peer-links.ts';
+import { EmptyLifeError } from './member/older-life.ts';
+import { askLinks, type OnCaller, openPeerTransport } from './member/peer-links.ts';
 import { reportWaiting } from './member/waiting.ts';
-import { joinCluster } from './membership/join.ts';
-import { findInCluster } from './membership/join-existing.ts';
+import { askCaller, startEmpty } from './membership/empty-start.ts';
 import { JoinProgress } from './membership/join-progress.ts';
-import { keepMembership, MembersNote } from './membership/members-file.ts';
+import { MembersNote } from './membership/members-file.ts';
+import { findsItself } from './membership/membership.ts';
 import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
 import { watchPeers } from './metrics/peers.ts';
 import { timedDisk } from './metrics/timed-disk.ts';
 import { warnOfServerOptions } from './option-names.ts';
 import type { ServerOptions } from './options.ts';
 import { dialableUrls } from './own-address.ts';
+import { discardLife } from './recovery/discard.ts';
 import { forceNewCluster } from './recovery/force-new-cluster.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 import { segmentBytesOf } from './upkeep/disk-space.ts';
@@ -111,13 +113,13 @@ export async function startServer(options: ServerOptions = {}): Promise<Server> 
     await checkPlaces(config, io);
     const secured = await openSecured({ tls, io, closers });
     const rootHash = await readRootHash(options.initialRootHashFile);
-    // Joining comes last, because it makes this member known to the others.
-    const known = config.mustJoin ? await joined(options, { config, secured, io }) : config;
-    const decided = await maybeAlone(options, { config: known, secured, io });
+    const decided = await maybeAlone(options, { config, secured, io });
     const audit = await openAudit(options.auditLog, options.auditLogLevel, io);
     closers.add(() => audit.close());
     const parts = { audit, config: decided, secured, io, closers, choices, limits, rootHash };
-    return await openServer({ ...parts, options, timeline, diskTimes: times });
+    const all = { ...parts, options, timeline, diskTimes: times };
+    // Joining comes last, because it makes this member known to the others.
+    return await (config.isEmpty ? openEmpty(all) : openServer(all));
   } catch (error) {
     await closers.close();
     throw error;
@@ -132,7 +134,9 @@ interface Parts {
   readonly io: Io;
   readonly closers: Closers;
   /** For this start alone. */
-  readonly choices: Pick<OpenMemberOptions, 'truncateDamagedLog' | 'signal'>;
+  readonly choices: Pick<OpenMemberOptions, 'truncateDamagedLog' | 'signal'> & {
+    readonly onCaller?: OnCaller;
+  };
   readonly limits: ServiceLimits;
   readonly audit: Audit;
   /** bcrypt hash for the first user; null: a new cluster has no users. */
@@ -144,27 +148,23 @@ interface Parts {
 async function checkPlaces(config: ServerConfig, io: Io): Promise<void> {
   if (config.dataDir !== null) await refuseForeignData(io, config.dataDir);
   await checkPorts([...config.listenClients, ...config.listenMore, ...config.listenMetrics]);
-  if (config.mustJoin) await checkPorts(config.listenPeers);
+  if (config.isEmpty) await checkPorts(config.listenPeers);
 }
 
-async function joined(
-  options: ServerOptions,
-  { config, secured, io }: Pick<Parts, 'config' | 'secured' | 'io'>,
-): Promise<ServerConfig> {
-  const { disk, log } = io;
-  const { dataDir, membership: listed, peers } = config;
-  const ask = (address: Address): Promise<Uint8Array> =>
-    askPeerForMembers({ config, secured, io }, address);
-  const membership =
-    options.join === undefined
-      ? await findInCluster({ listed, peers, ask, log })
-      : await joinCluster(options, log);
-  if (dataDir !== null) {
-    // If this start is interrupted before there is a log, the next one resumes from here.
-    await disk.makeDirectory(dataDir);
-    await keepMembership(disk, dataDir, membership);
+function openEmpty(parts: Parts): Promise<Server> {
+  const { options, io, choices } = parts;
+  // Without other members to ask, the directory must hold a log.
+  if (
+    options.initialClusterState === 'existing' &&
+    options.join === undefined &&
+    !findsItself(options)
+  ) {
+    return openServer(parts);
   }
-  return await readConfig(options, disk, membership);
+  return startEmpty(parts, async ({ membership, ...asking }) => {
+    const config = await readConfig(options, io.disk, membership);
+    return await openServer({ ...parts, config, choices: { ...choices, ...asking } });
+  });
 }
 
 async function maybeAlone(
@@ -179,7 +179,9 @@ async function maybeAlone(
 async function openServer(parts: Parts): Promise<Server> {
   const { config, secured, io, closers } = parts;
   const stopped = deferred<Error | null>();
+  let failure: Error | null = null;
   const fail = (error: Error): void => {
+    failure ??= error;
     stopped.resolve(error);
     closers.close().catch((cause: Error) => {
       io.log.error(`closing after a failure failed too: ${cause.message}`);
@@ -191,10 +193,11 @@ async function openServer(parts: Parts): Promise<Server> {
   const { onMembers, memberUrls } = membersTold(note, parts);
   const defects = new Defects(io, fail);
   const onDefect = defects.report;
-  const member = await openMember(
-    { ...memberOptions(parts), clientUrls, onMembers, onDefect },
-    fail,
-  );
+  const opening = { ...memberOptions(parts), clientUrls, onMembers, onDefect };
+  const member = await openMember(opening, fail);
+  closers.add(async () => {
+    if (failure instanceof EmptyLifeError) await discardLife(opening, failure.membership);
+  });
   closers.add(() => note.close());
   closers.add(() => member.close());
   await note.begin();
@@ -244,11 +247,13 @@ async function openServer(parts: Parts): Promise<Server> {
   };
 }
 
-function memberOptions({ config, secured, io, choices, diskTimes }: Parts) {
+function memberOptions(parts: Parts) {
+  const { config, io, choices, diskTimes } = parts;
   const engines: Engines = config.dataDir === null ? memoryEngines() : lmdbEngines();
   return {
     ...{ config, io, engines, ...choices },
-    openLink: askLinks({ config, secured, io }),
+    openLink: askLinks(parts, choices.onCaller),
+    askCaller: askCaller.bind(null, parts),
     timers: stateTimers(diskTimes),
     walLimits: { segmentBytes: segmentBytesOf(config.compaction.bytesMax) },
   };

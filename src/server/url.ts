@@ -74,6 +74,20 @@ export function maybeSamePlace(a: Place, b: Place): boolean {
   return isIP(left) === 0 || isIP(right) === 0;
 }
 
+/** Whether two URLs certainly name one port, whatever their schemes. False for invalid ones. */
+export function isSameUrl(a: string, b: string): boolean {
+  const keyOf = (url: string): string => {
+    const { host, port } = bindAddress(parseUrl('', url), '127.0.0.1');
+    return `${plainHost(host)} ${port}`;
+  };
+  try {
+    return keyOf(a) === keyOf(b);
+  } catch (cause) {
+    if (cause instanceof ConfigError) return false;
+    throw cause;
+  }
+}
+
 /** One spelling for each address, and names in lower case. */
 function plainHost(host: string): string {
   if (isIPv6(host) && !host.includes('%')) return new URL(`http://[${host}]`).hostname.slice(1, -1);

@@ -31,5 +31,5 @@ test('a member tells who the members are, and nothing is logged', async () => {
 
 test('a member that does not tell it hangs up', async () => {
   const { result } = await ask({});
-  expect(result).toMatch(/is its build an older one\?$/);
+  expect(result).toMatch(/^it hung up/);
 });

@@ -47,7 +47,7 @@ export function askMembers(options: AskMembersOptions): Promise<Uint8Array> {
       onDrain: () => {},
       onClose: (error) => {
         timer.cancel();
-        reject(new Error(error?.message ?? 'it hung up: is its build an older one?'));
+        reject(new Error(error?.message ?? 'it hung up: it is starting, or its build is older'));
       },
     });
   });

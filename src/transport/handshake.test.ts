@@ -144,7 +144,8 @@ test('handshake frames come back as they were sent', () => {
 });
 
 test('fields that a later version appends are skipped', () => {
-  expect(decode(Uint8Array.of(...encode(HELLO), 1, 2, 3))).toEqual(HELLO);
+  const hello = { ...HELLO, info: { ...HELLO.info, peerUrls: ['http://a:2380'] } };
+  expect(decode(Uint8Array.of(...encode(hello), 1, 2, 3))).toEqual(hello);
 });
 
 test('a handshake frame cut short anywhere is refused', () => {

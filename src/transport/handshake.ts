@@ -179,9 +179,8 @@ export const REJECT_ADVICE: Readonly<Record<RejectCode, string>> = {
   wrongCertificate:
     'the certificate of the caller must cover the host of its peer address, and does not',
   wrongLife:
-    'both members keep their data. Decide which data count: save them there with ' +
-    '`quorate snapshot save --local` and restore that file on all members; or move the directory ' +
-    'of the other member away and start it with an empty one',
+    "both members keep their data. Run 'quorate doctor' with the endpoints of both: it says how " +
+    'to keep one life',
 };
 
 function reject(code: RejectCode, text: string): Reject {
@@ -273,9 +272,20 @@ function encodeIdentity(writer: ByteWriter, identity: Identity): void {
   writer.u64(identity.to);
   writer.u64(identity.incarnation);
   writer.bytes(utf8Bytes(identity.info.name));
-  writer.varint(identity.info.clientUrls.length);
-  for (const url of identity.info.clientUrls) writer.bytes(utf8Bytes(url));
+  encodeUrls(writer, identity.info.clientUrls);
   encodeLineage(writer, identity.lineage);
+  if (identity.info.peerUrls !== undefined) encodeUrls(writer, identity.info.peerUrls);
+}
+
+function encodeUrls(writer: ByteWriter, urls: readonly string[]): void {
+  writer.varint(urls.length);
+  for (const url of urls) writer.bytes(utf8Bytes(url));
+}
+
+function decodeUrls(reader: ByteReader): string[] {
+  const count = reader.count(1);
+  if (count > WIRE_LIMITS.urlsMax) throw new DecodeError(`${count} URLs`, reader.offset);
+  return Array.from({ length: count }, () => text(reader, 'urlBytesMax'));
 }
 
 function decodeIdentity(reader: ByteReader): Identity {
@@ -283,12 +293,11 @@ function decodeIdentity(reader: ByteReader): Identity {
   if (ids.from === 0n || ids.to === 0n) throw new DecodeError('member id 0', reader.offset);
   const incarnation = reader.u64();
   const name = text(reader, 'nameBytesMax');
-  const count = reader.count(1);
-  if (count > WIRE_LIMITS.urlsMax) throw new DecodeError(`${count} URLs`, reader.offset);
-  const clientUrls = Array.from({ length: count }, () => text(reader, 'urlBytesMax'));
+  const clientUrls = decodeUrls(reader);
   // Frames of the first builds end here.
   const lineage = reader.remaining === 0 ? FIRST_LINEAGE : decodeLineage(reader);
-  return { ...ids, incarnation, info: { name, clientUrls }, lineage };
+  const more = reader.remaining === 0 ? {} : { peerUrls: decodeUrls(reader) };
+  return { ...ids, incarnation, info: { name, clientUrls, ...more }, lineage };
 }
 
 /** @throws RangeError when the info exceeds the limits of the wire or holds control characters. */
@@ -305,6 +314,7 @@ export function checkInfo(info: MemberInfo): void {
     throw new RangeError(`more than ${WIRE_LIMITS.urlsMax} client URLs`);
   }
   for (const url of info.clientUrls) check(url, 'client URL', WIRE_LIMITS.urlBytesMax);
+  for (const url of info.peerUrls ?? []) check(url, 'peer URL', WIRE_LIMITS.urlBytesMax);
 }
 
 function text(

@@ -89,10 +89,11 @@ export class Inbound {
 
   #handleFrame(frame: Frame): void {
     if (this.#state === 'greeting' && frame.kind === 'hello') return this.#handleHello(frame);
-    const members = frame.kind === 'askMembers' ? this.#events.members() : null;
-    if (this.#state === 'greeting' && members !== null) {
-      // The caller closes the connection.
+    if (this.#state === 'greeting' && frame.kind === 'askMembers') {
       this.#state = 'rejected';
+      const members = this.#events.members();
+      if (members === null) return this.close({ kind: 'rejected', text: 'no list of members' });
+      // The caller closes the connection.
       return this.#framed.write(this.#context.writer.handshake({ kind: 'members', members }), 1);
     }
     if (this.#state === 'open' && frame.kind === 'message' && this.hello !== null) {

@@ -11,7 +11,7 @@
  */
 export { askMembers } from './ask-members.ts';
 export { decodeBulkMessage, encodeBulkMessage } from './bulk-codec.ts';
-export { TRANSPORT_LIMITS } from './limits.ts';
+export { CALLED_WITHIN_MS, TRANSPORT_LIMITS } from './limits.ts';
 export {
   conflictBetween,
   FIRST_LINEAGE,
@@ -19,9 +19,11 @@ export {
 } from './lineage.ts';
 export { decodeMessage, encodeMessage } from './message-codec.ts';
 export type { TransportMetrics } from './metrics.ts';
+export { overhear } from './overhear.ts';
 export { openTransport } from './transport.ts';
 export type {
   BulkMessage,
+  Caller,
   Forward,
   ForwardAnswer,
   ForwardReply,

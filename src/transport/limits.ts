@@ -114,3 +114,6 @@ export function withLimits(changes: Partial<TransportLimits>): TransportLimits {
   }
   return limits;
 }
+
+/** A running member dials a silent peer at least once in this time: its backoff, and a margin. */
+export const CALLED_WITHIN_MS = TRANSPORT_LIMITS.backoffMaxMs + 250;

@@ -9,6 +9,7 @@ import {
   checkInfo,
   type Hello,
   type Reject,
+  type RejectCode,
   type Standing,
   type Welcome,
 } from './handshake.ts';
@@ -203,6 +204,10 @@ class NetworkTransport implements PeerTransport {
     if (answer.kind === 'reject' && (answer.code === 'wrongLife' || answer.code === 'version')) {
       if (standing === 'known') this.#members.get(hello.from)?.refuse(hello.lineage);
     }
+    if (hello.lane === 'control') {
+      const isRefused = answer.kind === 'reject' && OF_OTHER_CLUSTER.includes(answer.code);
+      this.#handlers.onCaller?.(hello, isRefused);
+    }
     return answer;
   }
 
@@ -348,6 +353,8 @@ class NetworkTransport implements PeerTransport {
     if (!this.#closed) this.#armTick();
   }
 }
+
+const OF_OTHER_CLUSTER: readonly RejectCode[] = ['wrongCluster', 'wrongMember', 'wrongLife'];
 
 const SHUT_DOWN: CloseReason = { kind: 'shutdown', text: 'shut down' };
 

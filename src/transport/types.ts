@@ -18,6 +18,18 @@ export interface MemberInfo {
   readonly name: string;
   /** URLs under which clients reach it. */
   readonly clientUrls: readonly string[];
+  /** URLs under which peers reach it. Absent for older builds. */
+  readonly peerUrls?: readonly string[];
+}
+
+/** A member that dialled this one's peer port, whether or not it was let in. */
+export interface Caller {
+  readonly clusterId: bigint;
+  readonly from: MemberId;
+  /** The member that it expects at this address. */
+  readonly to: MemberId;
+  readonly info: MemberInfo;
+  readonly lineage: Lineage;
 }
 
 /** The identity that this process shows its peers. */
@@ -169,6 +181,8 @@ export interface TransportHandlers {
   onUnreachable(memberId: MemberId): void;
   /** A peer says that this member was removed from the cluster. Default: it is only logged. */
   onRemoved?(): void;
+  /** A member has opened a control connection. `isRefused`: it does not belong to this cluster. */
+  onCaller?(caller: Caller, isRefused: boolean): void;
   /**
    * The member list for a joining member, in the owner's encoding; at most 16 KiB. Default: no list
    * is given out.

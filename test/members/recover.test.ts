@@ -91,8 +91,8 @@ test('serve --force-new-cluster does the same, and nothing more at the next star
   expect((await c.process.status()).life).toBe(life);
   const told = cluster.lines('c').filter((line) => line.includes('--force-new-cluster'));
   expect(told).toEqual([
-    'warn --force-new-cluster: a cluster of its own now; leave the flag out from now on',
-    expect.stringMatching(/^warn --force-new-cluster: ignored, .*quorate recover --data-dir /),
+    expect.stringMatching(/^warn --force-new-cluster: a cluster of its own now/),
+    expect.stringMatching(/^warn --force-new-cluster: ignored, .*quorate recover/),
   ]);
 
   await cluster.join('d');

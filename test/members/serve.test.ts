@@ -91,12 +91,10 @@ test('a member that cannot be added gets one line, and nothing changes', async (
     const given = { name: 'x', dataDir, ...own, join: [a.clientUrl], ...options };
     return await startServer(given).then(() => 'started', String);
   };
-  const list = [{ name: 'x', peerUrls: [spare.peerUrl] }];
   const cases: [options: ServerOptions, line: string][] = [
     [{ name: 'a' }, "ConfigError: --join: the cluster has a member 'a' already: give this one an"],
     [{ replace: 'z' }, "ConfigError: --replace: there is no member 'z', only a"],
     [{ join: ['a b'] }, 'ConfigError: --join: endpoint "a b": expected host:port'],
-    [{ initialCluster: list }, 'ConfigError: --join: --initial-cluster begins a new'],
     [{ listenPeerUrls: ['http://127.0.0.1:0'] }, "ConfigError: --listen-peer-urls: 'http://127"],
     [{ join: [spare.clientUrl] }, "JoinError: --join: 'x' was not added: 127.0.0.1:"],
     [{ join: [a.peerUrl] }, "JoinError: --join: 'x' was not added: 127.0.0.1:"],
@@ -139,5 +137,8 @@ test('a member that was removed while it was down hears of it, with its data or 
     await c.process.start().catch(() => {});
     expect(await exited).toEqual({ code: 0, signal: null });
   }
-  expect(cluster.lines('c').filter((line) => REMOVED.test(line))).toHaveLength(2);
+  expect(cluster.lines('c').filter((line) => REMOVED.test(line))).toHaveLength(1);
+  expect(cluster.lines('c').at(-1)).toMatch(
+    /'c' is no voter of it: start this member with --join h/,
+  );
 });

@@ -74,14 +74,17 @@ peer-transport-security:
   key-file: ${file('peerKey')}
   trusted-ca-file: ${file('peerCa')}
 
-# For the first start.
+# For a start with an empty data directory: the first one, or one after a lost disk.
 ${beginning}
 `;
 }
 
-function firstStart({ members, peerPort, token }: ClusterPlan, rootHashFile: string): string {
+function firstStart(cluster: ClusterPlan, rootHashFile: string): string {
+  const { members, clientPort, peerPort, token } = cluster;
+  const join = members.map(({ hosts }) => urlOf(hosts[0], clientPort));
   const named = members.map(({ name, hosts }) => `${name}=${urlOf(hosts[0], peerPort)}`);
-  return `initial-cluster: ${quoted(named.join(','))}
+  return `join: ${quoted(join.join(','))}
+initial-cluster: ${quoted(named.join(','))}
 initial-cluster-token: ${quoted(token)}
 initial-root-hash-file: ${rootHashFile}`;
 }

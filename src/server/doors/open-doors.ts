@@ -167,6 +167,7 @@ function metricSources(
     quotaBytes: config.quotaBytes,
     disagreeingMembers: () => member.disagreeing.length,
     isApart: () => member.isApart,
+    isSuspended: () => member.isSuspended,
     scrubs: () => member.scrubs,
     certificateEnds: () => certificateEnds(secured),
   };

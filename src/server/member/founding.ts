@@ -211,7 +211,7 @@ export function mayJoinAnyLife(
   if (rejoinFloorTerm !== null) return true;
   // An added member's log starts with a configuration that does not include it.
   if (!voters.includes(memberId)) return durableIndex === 0;
-  return voters.length < 3 && hardState === null && entries.length === 0;
+  return voters.length === 2 && hardState === null && entries.length === 0;
 }
 
 /**

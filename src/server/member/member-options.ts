@@ -1,8 +1,9 @@
-import type { MemberRecord } from '../../api/index.ts';
+import type { KnownMembers, MemberRecord } from '../../api/index.ts';
 import type { Io } from '../../io/index.ts';
 import type { Members } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Engines } from '../../store/index.ts';
+import type { Caller } from '../../transport/index.ts';
 import { openWal, type Wal, type WalLimits } from '../../wal/index.ts';
 import type { ServerConfig } from '../config.ts';
 import { SERVER_DEFAULTS } from '../options.ts';
@@ -27,6 +28,7 @@ export interface MemberOptions {
         | 'voters'
         | 'peerOf'
         | 'isStrictReconfig'
+        | 'isRecorded'
         | 'scrubIntervalMs'
         | 'access'
       >
@@ -38,6 +40,8 @@ export interface MemberOptions {
   readonly clientUrls: () => readonly string[];
   /** Called when the members or their addresses change. */
   readonly onMembers?: (members: Members) => void;
+  /** The members that a caller of another cluster knows; null if it does not tell. */
+  readonly askCaller?: (caller: Caller) => Promise<KnownMembers | null>;
   /** Default WAL_LIMITS. */
   readonly walLimits?: Partial<WalLimits>;
   /** Default: nothing of the state is timed. */

@@ -14,15 +14,20 @@ export interface MemberStatusParts {
   readonly hintOf: (leader: MemberId) => LeaderHint;
   /** The members that delay raising the feature level. */
   readonly awaited: readonly Awaited[];
+  /** It reports no leader, so that clerks do not take its life for the current one. */
+  readonly isSuspended: boolean;
   readonly nameOf: (memberId: MemberId) => string;
 }
+
+const LEADERLESS = { role: 'follower', leader: null } as const;
 
 /** How a member sees itself, now. */
 export function memberStatus(parts: MemberStatusParts): MemberStatus {
   const { config, state, logBytes, awaited, hintOf, nameOf } = parts;
   const { clusterId, memberId, name } = config;
   const { machine, appliedTerm, appliedIndex } = state;
-  const { role, term, leader, commitIndex } = parts.replica.status();
+  const { term, commitIndex, ...soft } = parts.replica.status();
+  const { role, leader } = parts.isSuspended ? LEADERLESS : soft;
   return {
     clusterId,
     memberId,

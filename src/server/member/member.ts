@@ -38,6 +38,7 @@ import {
 } from './member-options.ts';
 import { MemberSnapshots } from './member-snapshots.ts';
 import { memberStatus } from './member-status.ts';
+import { OlderLife } from './older-life.ts';
 import { openChanges } from './open-changes.ts';
 import {
   createForwarder,
@@ -69,6 +70,7 @@ export class Member implements SnapshotSource {
   readonly #housekeeping: Housekeeping;
   readonly #divergence: Divergence;
   readonly #founding: Founding;
+  readonly #olderLife: OlderLife;
   readonly #roster: Roster;
   readonly #changes: MemberChanges;
   readonly #snapshots: MemberSnapshots;
@@ -125,6 +127,7 @@ export class Member implements SnapshotSource {
     this.#housekeeping = this.#openHousekeeping();
     this.#roster = this.#openRoster();
     this.#founding = this.#openFounding();
+    this.#olderLife = this.#openOlderLife();
     this.#threads = new MemberThreads(state, io.log, config.access?.passwordCost);
     const parts = this.#serviceParts();
     const feed = new MemberFeed(parts);
@@ -157,6 +160,7 @@ export class Member implements SnapshotSource {
       onBulk: (message) => receiveBulk(message, bulkParts),
       onUnreachable: (memberId) => this.#replica.reportUnreachable(memberId),
       onRemoved: () => this.#removed(0),
+      onCaller: (caller, isRefused) => isRefused && this.#olderLife.hear(caller),
     };
     this.#lookAgain();
   }
@@ -167,6 +171,7 @@ export class Member implements SnapshotSource {
       this.#founding.look();
       this.#changes.look();
       this.#lookAgain();
+      this.#olderLife.look();
     });
   }
 
@@ -241,6 +246,18 @@ export class Member implements SnapshotSource {
     });
   }
 
+  #openOlderLife(): OlderLife {
+    const { config, io, askCaller = async () => null } = this.#options;
+    return new OlderLife({
+      ...{ ...io, ...config, askCaller },
+      machine: () => this.#state.machine,
+      members: () => this.#roster.members,
+      hasGreeted: (id) => (this.#transport?.peerInfo(id) ?? null) !== null,
+      isIdle: () => this.parked === 0,
+      onEmpty: this.#stopFor,
+    });
+  }
+
   /** The state is damaged, and no later start may use it. */
   #stopDamaged(finding: StoreError): void {
     this.#state.reportDamage(finding);
@@ -258,7 +275,8 @@ export class Member implements SnapshotSource {
       held: this.held,
       machine: () => this.#state.machine,
       hintOf: (leader) => this.#hintOf(leader),
-      isApart: () => this.#founding.isApart,
+      isApart: () => this.isApart,
+      isSuspended: () => this.isSuspended,
       status: () => this.status(),
       isOpen: () => this.#closing === null,
       refusalOf: (command) =>
@@ -346,7 +364,12 @@ export class Member implements SnapshotSource {
 
   /** Whether a peer reported data of another life. */
   get isApart(): boolean {
-    return this.#founding.isApart;
+    return this.isSuspended || this.#founding.isApart;
+  }
+
+  /** Whether it serves no client, because an older cluster lists it. */
+  get isSuspended(): boolean {
+    return this.#olderLife.isSuspended;
   }
 
   /** Resolves when a leader is known for the first time. */
@@ -403,6 +426,7 @@ export class Member implements SnapshotSource {
       logBytes: this.#wal.sizeBytes,
       hintOf: (leader) => this.#hintOf(leader),
       awaited: this.#founding.awaited,
+      isSuspended: this.isSuspended,
       nameOf: (memberId) => this.#roster.nameOf(memberId),
     });
   }

@@ -10,6 +10,7 @@ import { assert } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import {
   askMembers,
+  type Caller,
   type Lineage,
   openTransport,
   type PeerTransport,
@@ -22,13 +23,15 @@ import type { OpenAskLink } from '../recovery/ask-terms.ts';
 /** How long a member may take to list the members, milliseconds. */
 const ASKED_WITHIN_MS = 3_000;
 
+export type OnCaller = (caller: Caller, isRefused: boolean) => void;
+
 /** Links at the peer address, for a member that must ask the others before it opens. */
-export function askLinks(parts: PeerParts): OpenAskLink {
+export function askLinks(parts: PeerParts, onCaller: OnCaller = () => {}): OpenAskLink {
   const { config, io } = parts;
   return async (onMessage, lineage, onRemoved) => {
     const transport = await openPeerTransport(
       { ...parts, clientUrls: [], lineage },
-      { onMessage, onBulk: () => {}, onUnreachable: () => {}, onRemoved },
+      { onMessage, onBulk: () => {}, onUnreachable: () => {}, onRemoved, onCaller },
     );
     const peers = new Map(config.peers.map((peer) => [peer.memberId, peer]));
     const lookUp = async (silent: readonly MemberId[], at: MemberId): Promise<void> => {
@@ -80,6 +83,7 @@ export function openPeerTransport(
 ): Promise<PeerTransport> {
   const [listen, ...alsoListen] = config.listenPeers;
   assert(listen !== undefined, 'nowhere to listen for peers');
+  const self = config.members.find(({ memberId }) => memberId === config.memberId);
   return openTransport({
     network: networkOf(secured, io),
     clock: io.clock,
@@ -91,7 +95,7 @@ export function openPeerTransport(
       clusterId: config.clusterId,
       memberId: config.memberId,
       incarnation: new DataView(io.random.bytes(8).buffer).getBigUint64(0),
-      info: { name: config.name, clientUrls },
+      info: { name: config.name, clientUrls, peerUrls: self?.peerUrls.slice(0, 1) ?? [] },
     },
     lineage,
     peers: config.peers,
@@ -105,7 +109,7 @@ export function openPeerTransport(
 }
 
 /** The network for peers: plain, or TLS with the peer certificates. */
-function networkOf({ peer }: SecuredPorts, io: Io): Network {
+export function networkOf({ peer }: SecuredPorts, io: Io): Network {
   return peer === null ? io.network : peerNetwork(peer, io);
 }
 

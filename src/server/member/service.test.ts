@@ -39,6 +39,7 @@ function doors({ leads = true } = {}) {
     held: replica,
     machine: () => machine,
     hintOf: (memberId) => ({ memberId, clientUrls: [] }),
+    isSuspended: () => false,
     isApart: () => false,
     status: testStatus,
     isOpen: () => true,

@@ -38,6 +38,8 @@ export interface ServiceParts {
   readonly isOpen: () => boolean;
   /** Other members refuse this one, because its data belong to another life of the cluster. */
   readonly isApart: () => boolean;
+  /** An older cluster lists this member, so it answers as if it had no leader. */
+  readonly isSuspended: () => boolean;
   /** The answer to a command that must not enter the log now; null for one that may. */
   readonly refusalOf: (command: Uint8Array) => Uint8Array | null;
   /** Reports a bug in a query, or throws it to stop the member. */
@@ -85,6 +87,8 @@ function isOfEtcd(command: Uint8Array): boolean {
   return isAlarmCommand(command) || isAuthCommand(command);
 }
 
+const NO_LEADER = { type: 'notLeader', leader: null } as const;
+
 const WITHDRAWN = encodeAnswer({
   type: 'error',
   code: 'CANCELLED_NOT_APPLIED',
@@ -113,6 +117,7 @@ export function createService(
     failed: (error) => failureOf(error, parts),
     refusalOf: (caller, range) => machine().refusalOf(caller, { read: range }),
     confirm(done) {
+      if (parts.isSuspended()) return done(encodeRefusal(NO_LEADER, 'read', parts));
       replica.readBarrier((outcome) => {
         done(outcome.type === 'confirmed' ? null : encodeRefusal(outcome, 'read', parts));
       });
@@ -170,7 +175,7 @@ export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): For
     execute: executorOf(parts, { isBarred: isInternal, refuse }),
     read: readerOf(parts, refuse),
     refusals: {
-      noLeader: encoded({ type: 'notLeader', leader: null }),
+      noLeader: encoded(NO_LEADER),
       leadershipLost: encoded({ type: 'leadershipLost', leader: null }),
       timeout: encoded({ type: 'timeout' }),
       overloaded: encoded({ type: 'overloaded' }),
@@ -193,6 +198,7 @@ function executorOf<Refused>(
     if (refusesOversized(command, done, execute)) return;
     const inner = innerOf(command);
     if (inner === null || isBarred(inner)) return done(NOT_A_COMMAND);
+    if (parts.isSuspended()) return done(encodeRefusal(NO_LEADER, 'command', parts));
     if (isMemberRequest(inner)) {
       const notLeader = { type: 'notLeader', leader: replica.status().leader } as const;
       return parts.changeMembers(command, (answer) => done(answer ?? refuse(notLeader)));
@@ -225,6 +231,7 @@ function readerOf<Refused>(
       if (!parts.isOpen()) return done(refuse({ type: 'stopped' }));
       return done(answerTo(query));
     }
+    if (parts.isSuspended()) return done(encodeRefusal(NO_LEADER, 'read', parts));
     replica.readBarrier((outcome) => {
       if (outcome.type === 'confirmed') return done(answerTo(query));
       countReadFailure(parts.failures, outcome);

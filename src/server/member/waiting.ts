@@ -1,3 +1,4 @@
+import { advise } from '../../advice/index.ts';
 import type { Clock, Log } from '../../io/index.ts';
 import type { ConfiguredMember } from '../membership/membership.ts';
 
@@ -39,8 +40,13 @@ export function reportWaiting(parts: WaitingParts): () => void {
     log.warn('waiting: no other member answers, and none calls this one', {
       awaited: others().map(({ name, peerUrls }) => `${name}=${peerUrls.join(',')}`),
       advice:
-        'start them. If the cluster runs without this member, it was removed while it was down: ' +
-        `move '${dataDir ?? 'its data'}' away, and start a new one (quorate serve --join URL)`,
+        `${advise('startOthers', {
+          names: others()
+            .map(({ name }) => name)
+            .join(', '),
+        })}. ` +
+        'If the cluster runs without this member, it was removed while it was down: ' +
+        advise('startEmpty', { directory: dataDir ?? 'DIR', url: 'URL' }),
     });
   };
   let timer = clock.setTimer(LOOK_MS, look);

@@ -1,3 +1,4 @@
+import { advise } from '../../advice/index.ts';
 import { decodeMembers, type KnownMembers, type MemberRecord } from '../../api/index.ts';
 import type { Log } from '../../io/index.ts';
 import { DecodeError } from '../../lib/index.ts';
@@ -13,6 +14,7 @@ import { type Membership, maybeSame } from './membership.ts';
  */
 
 const STATE = '--initial-cluster-state existing';
+const ADD_JOIN = advise('addJoin', { url: 'URL' });
 
 export interface ExistingParts {
   /** From `--initial-cluster`. These ids are not the cluster's real ones. */
@@ -33,11 +35,14 @@ export async function findInCluster(parts: ExistingParts): Promise<Membership> {
   const known = await askPeers(parts);
   const own = listed.members.find((member) => member.memberId === listed.memberId);
   const { name = '', peerUrls = [] } = own ?? {};
-  const self = known.members.find((member) => maybeSame(member.peerUrls, peerUrls));
+  // Two host names may be the same machine, so an equal URL has to come first.
+  const self =
+    known.members.find((member) => String(member.peerUrls) === String(peerUrls)) ??
+    known.members.find((member) => maybeSame(member.peerUrls, peerUrls));
   if (self === undefined) {
     throw new ConfigError(
       `${STATE}: no member was added with the peer URL ${peerUrls}: run ` +
-        `'quorate member add ${name} --peer-urls ${peerUrls}' first, or start with --join URL`,
+        `'quorate member add ${name} --peer-urls ${peerUrls}' first, or ${ADD_JOIN}`,
     );
   }
   checkList(listed, known);
@@ -74,12 +79,11 @@ function checkList(listed: Membership, { members }: KnownMembers): void {
 }
 
 /** The member's promises were lost with its data. */
-function ranBefore({ name, memberId }: MemberRecord, wanted: string): ConfigError {
+function ranBefore({ name }: MemberRecord, wanted: string): ConfigError {
   const called = name || wanted;
   return new ConfigError(
     `${STATE}: '${called}' has run in this cluster, and its data directory is empty: correct ` +
-      `--data-dir; or, if the disk is lost, remove member ${memberId.toString(16)} and add it ` +
-      `again, or start with --join URL --replace ${called}`,
+      `--data-dir; or, if the disk is lost, ${ADD_JOIN}`,
   );
 }
 

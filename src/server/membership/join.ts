@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { advise } from '../../advice/index.ts';
 import type { MemberRecord } from '../../api/index.ts';
 import {
   type ClerkTls,
@@ -21,6 +22,9 @@ import { type Membership, ownPeerUrls } from './membership.ts';
  * started, it receives the data through the log or as a snapshot.
  */
 
+/** The answer of client ports. `locked`: a cluster runs there, but wants a login. */
+export type JoinAnswer = ClusterMembers | 'locked' | null;
+
 /** The cluster cannot be asked, or does not take this member now. */
 export class JoinError extends Error {
   constructor(message: string, cause?: KvError) {
@@ -32,21 +36,22 @@ export class JoinError extends Error {
 /** Longer than a member takes to refuse a change. */
 const ANSWERS_WITHIN_MS = 10_000;
 
+/** A look for the cluster must not hold up a new one for long. */
+const LOOK_WITHIN_MS = 3_000;
+
 /** Advice for errors that kept the request from reaching the cluster. */
 const ADVICE: Partial<Record<ErrorCode, string>> = {
   UNREACHABLE: 'name the client URL of a member that runs',
-  LOGIN_REQUIRED: 'name a user with the role root: --join-user, --join-password-file',
-  PERMISSION_DENIED: 'name a user with the role root: --join-user, --join-password-file',
+  LOGIN_REQUIRED: advise('addLogin', {}),
+  PERMISSION_DENIED: advise('addLogin', {}),
   BAD_PEER: 'name the client URL of a member, not its peer URL',
 };
 
 /** @throws ConfigError, JoinError with one line: why it was not added. Nothing has changed then. */
 export async function joinCluster(options: ServerOptions, log: Log): Promise<Membership> {
   const name = options.name ?? SERVER_DEFAULTS.name;
-  const tls = await tlsOf(options);
   const endpoints = options.join ?? [];
-  const auth = options.joinAuth && new Login(options.joinAuth);
-  const asking = { endpoints, tls, auth, timeoutMs: ANSWERS_WITHIN_MS };
+  const asking = { ...(await credentialsOf(options)), endpoints, timeoutMs: ANSWERS_WITHIN_MS };
   log.info(`joining: asking ${endpoints.join(', ')} for the members of the cluster`);
   try {
     const known = await fetchMembers(asking);
@@ -70,6 +75,28 @@ export async function joinCluster(options: ServerOptions, log: Log): Promise<Mem
   }
 }
 
+/** The members according to the first of these client ports that answers. */
+export async function askClientPorts(
+  options: ServerOptions,
+  endpoints: readonly string[],
+): Promise<JoinAnswer> {
+  try {
+    const asking = { ...(await credentialsOf(options)), endpoints, timeoutMs: LOOK_WITHIN_MS };
+    return await fetchMembers(asking);
+  } catch (error) {
+    if (!(error instanceof KvError)) throw error;
+    return OF_LOGIN.includes(error.code) ? 'locked' : null;
+  }
+}
+
+const OF_LOGIN: readonly ErrorCode[] = ['LOGIN_REQUIRED', 'PERMISSION_DENIED'];
+
+async function credentialsOf(
+  options: ServerOptions,
+): Promise<Pick<MembersOptions, 'tls' | 'auth'>> {
+  return { tls: await tlsOf(options), auth: options.joinAuth && new Login(options.joinAuth) };
+}
+
 interface Self {
   readonly name: string;
   readonly peerUrls: readonly string[];
@@ -89,7 +116,7 @@ async function addSelf(
   if (known.members.some((member) => member.name === name && isOther(member))) {
     throw new ConfigError(
       `--join: the cluster has a member '${name}' already: give this one another --name, or ` +
-        `add --replace ${name} if that one has lost its disk`,
+        `${advise('addReplace', { name })} if that one has lost its disk`,
     );
   }
   // The earlier attempt may have had log entries or even a vote. This directory is empty, so the

@@ -30,7 +30,7 @@ export async function readMembership(
   disk: Disk,
   directory: string,
 ): Promise<StoredMembership | null> {
-  const noted = await readFile(disk, directory);
+  const noted = await readNote(disk, directory);
   const owner = await readWalOwner(disk, directory);
   if (owner === null) {
     // The log is lost or damaged. A state beside it shows that the member has data.
@@ -47,7 +47,8 @@ function fromNote(noted: Membership): StoredMembership {
   return { clusterId, memberId, noted, isAlone: members.length === 1 };
 }
 
-async function hasState(disk: Disk, directory: string): Promise<boolean> {
+/** Whether a state was ever created in the directory. */
+export async function hasState(disk: Disk, directory: string): Promise<boolean> {
   try {
     return (await disk.list(`${directory}/state`)).includes('CURRENT');
   } catch (error) {
@@ -155,8 +156,8 @@ async function readText(disk: Disk, directory: string): Promise<string | null> {
   }
 }
 
-/** Null if the file is missing or damaged. */
-async function readFile(disk: Disk, directory: string): Promise<Membership | null> {
+/** The content of the file; null if it is missing or damaged. */
+export async function readNote(disk: Disk, directory: string): Promise<Membership | null> {
   try {
     return decode((await readText(disk, directory)) ?? '');
   } catch (error) {

@@ -75,7 +75,7 @@ export function settleMembership(
   if (joined !== null) return { name: named, membership: joined, warnings: [] };
   if (stored === null) {
     const membership = joins(options)
-      ? undecided(options, named)
+      ? (foundingBesideJoin(options, named) ?? undecided(options, named))
       : initialMembership(options, named);
     return { name: named, membership, warnings: [] };
   }
@@ -91,31 +91,38 @@ export function settleMembership(
 }
 
 /**
- * Whether a member with an empty directory is added to a cluster that runs.
+ * Whether a member with an empty directory may ask a running cluster to add it.
  * @throws ConfigError for options that contradict each other.
  */
-export function joins({
-  join,
-  replace,
-  joinAsLearner = false,
-  initialCluster,
-}: ServerOptions): boolean {
+function joins({ join, replace, joinAsLearner = false }: ServerOptions): boolean {
   if (join === undefined) {
     if (replace === undefined && !joinAsLearner) return false;
     const option = replace === undefined ? '--learner' : '--replace';
     throw new ConfigError(`${option}: goes with --join URL, which names a member of the cluster`);
   }
   for (const url of join) checkEndpoint(url);
-  if (initialCluster === undefined) return true;
-  throw new ConfigError(
-    '--join: --initial-cluster begins a new cluster, and --join adds to one that runs: ' +
-      'leave one of them out',
-  );
+  return true;
+}
+
+/** The cluster to found if none answers at `--join`; null if this member can only be added. */
+function foundingBesideJoin(options: ServerOptions, name: string): Membership | null {
+  const { initialCluster, initialClusterState, replace, joinAsLearner } = options;
+  if (initialCluster === undefined) return null;
+  checkMembers('--initial-cluster', initialCluster);
+  const isAdded = initialClusterState === 'existing' || replace !== undefined || joinAsLearner;
+  // A later member is not in the list, and one that has moved is there with its old URL.
+  return isAdded === true ? null : attemptInitial(options, name);
 }
 
 /** Whether this new member was already added, and asks the listed members for its id. */
-export function findsItself({ initialClusterState, initialCluster = [] }: ServerOptions): boolean {
-  return initialClusterState === 'existing' && initialCluster.length > 1;
+export function findsItself(options: ServerOptions): boolean {
+  const { initialClusterState, initialCluster = [], join } = options;
+  return initialClusterState === 'existing' && initialCluster.length > 1 && join === undefined;
+}
+
+/** Whether the ids are still to be assigned by a running cluster. */
+export function isUndecided({ memberId }: Membership): boolean {
+  return memberId === UNDECIDED;
 }
 
 function checkEndpoint(url: string): void {
@@ -249,9 +256,9 @@ function keepStored(
       warnings: unnoted(options),
     };
   }
-  const other = noted.members.find((member) => member.name === name);
-  if (other !== undefined && other.memberId !== memberId) {
-    const own = noted.members.find(isMember(noted))?.name;
+  const own = noted.members.find(isMember(noted))?.name;
+  // A successor shares the name of the member that it replaces, until that one has left.
+  if (own !== name && noted.members.some((member) => member.name === name)) {
     throw new ConfigError(
       `--name: '${name}' is another member of this cluster, and the data directory belongs to ` +
         `'${own}': correct --data-dir or --name`,

@@ -1,15 +1,22 @@
+import { advise } from '../../advice/index.ts';
 import { encodeMemberReply, encodeMemberRequest } from '../../api/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 
 /** This member was removed from its cluster; its data are of no use to it any more. */
 export class MemberRemovedError extends Error {
   constructor(name: string, directory: string | null) {
-    const where = directory === null ? '' : ` To use this machine again, move '${directory}' away`;
-    const again = where === '' ? '' : ' and start a new member there (quorate serve --join URL)';
-    super(
-      `'${name}' was removed from the cluster and cannot come back with its data.${where}${again}`,
-    );
+    const next = directory && advise('startEmpty', { directory, url: 'URL' });
+    const again = next === null ? '' : ` To use this machine again, ${next}`;
+    super(`'${name}' was removed from the cluster and cannot come back with its data.${again}`);
     this.name = 'MemberRemovedError';
+  }
+
+  /** For a member that has no data. `url`: client URLs of the cluster. */
+  static ofEmpty(name: string, url: string): MemberRemovedError {
+    const error = new MemberRemovedError(name, null);
+    const next = advise('addJoin', { url });
+    error.message = `the cluster of these flags runs, and '${name}' is no voter of it: ${next}`;
+    return error;
   }
 }
 

@@ -41,6 +41,8 @@ export interface MetricSources {
   readonly disagreeingMembers: () => number;
   /** Whether a peer reported data of another life of the cluster. */
   readonly isApart: () => boolean;
+  /** Whether it serves no client, because an older cluster lists it. */
+  readonly isSuspended: () => boolean;
   /** Leader changes seen. */
   readonly leaderChanges: () => number;
   /** Counted at this member since its start. */
@@ -147,6 +149,7 @@ function ownGauges(sources: MetricSources): Readings {
     ['quorate_peers_connected', 'Established links to peers.', () => peers.connected().length],
     ['quorate_members_disagreeing', 'Members whose state differs.', disagreeingMembers],
     ['quorate_other_life_seen', '1 while a peer holds another life.', () => +sources.isApart()],
+    ['quorate_life_suspended', '1 while an older cluster lists it.', () => +sources.isSuspended()],
     ['quorate_state_scrubs', 'Times that all stored rows were verified since the start.', scrubs],
     ['quorate_clock_seconds', "The machine's clock, since 1970.", () => wallMs() / 1000],
     [

@@ -1,4 +1,5 @@
-import type { Clock, Log, Timer } from '../../io/index.ts';
+import { advise } from '../../advice/index.ts';
+import type { Clock, Log, LogFields, Timer } from '../../io/index.ts';
 import { deferred } from '../../lib/index.ts';
 import type { MemberId, Message, PreVote } from '../../raft/index.ts';
 import type { Lineage } from '../../transport/index.ts';
@@ -31,10 +32,16 @@ const LOOK_UP_EVERY_MS = 2_000;
 /** Between two log lines about members that have not answered, milliseconds. */
 const REPORT_EVERY_MS = 10_000;
 
-const OTHER_VOTERS =
-  'the members of the cluster have changed since this one was made, and its directory is new or ' +
-  'damaged, so it cannot go on as the same member: move the directory away, and start a new ' +
-  'member in its place (--join URL --replace NAME)';
+/** The member may have made promises to voters that it does not know. */
+export class OtherVotersError extends ConfigError {
+  constructor(directory: string | null) {
+    super(
+      'the members of the cluster have changed since this one was made, and its directory is new ' +
+        'or damaged, so it cannot go on as the same member: ' +
+        advise('startEmpty', { directory: directory ?? 'DIR', url: 'URL' }),
+    );
+  }
+}
 
 /** Links to the other members, used before the replica exists. */
 export interface AskLink {
@@ -84,6 +91,8 @@ export interface AskOptions {
   readonly name: string;
   readonly directory: string | null;
   readonly others: readonly MemberId[];
+  /** Names a member in log lines. Default: its id. */
+  readonly nameOf?: (memberId: MemberId) => string | undefined;
   /** The voters, as far as this member knows. */
   readonly voters: readonly MemberId[];
   /** This member's directory is empty; false: it has been in use. */
@@ -213,12 +222,13 @@ class Asking<T> {
    */
   #hearStranger({ type }: Message): void {
     const leads = type === 'heartbeat' || type === 'appendEntries' || type === 'installSnapshot';
-    if (leads || this.#options.isNew) this.#verdict.reject(new ConfigError(OTHER_VOTERS));
+    const { isNew, directory } = this.#options;
+    if (leads || isNew) this.#verdict.reject(new OtherVotersError(directory));
   }
 
   #check(): void {
     if ([...this.#answers.keys()].some((id) => this.#knowsOtherVoters(id))) {
-      return this.#verdict.reject(new ConfigError(OTHER_VOTERS));
+      return this.#verdict.reject(new OtherVotersError(this.#options.directory));
     }
     if (this.#isOver || this.#linger !== null || this.#decideNow() === null) return;
     this.#askAll();
@@ -258,14 +268,26 @@ class Asking<T> {
     const nowMs = clock.nowMs();
     if (nowMs - this.#reportedMs < REPORT_EVERY_MS) return;
     this.#reportedMs = nowMs;
-    log.warn('still waiting for the terms of the other members', {
-      running: idsOf(others.filter((id) => this.#answers.get(id)?.type === 'runs')),
-      waitingToo: idsOf(others.filter((id) => this.#answers.get(id)?.type === 'asks')),
-      silent: idsOf(others.filter((id) => !this.#answers.has(id))),
-    });
+    const { nameOf } = this.#options;
+    const namesOf = (type: Answer['type'] | undefined): string[] =>
+      others
+        .filter((id) => this.#answers.get(id)?.type === type)
+        .map((id) => nameOf?.(id) || id.toString(16));
+    const found = {
+      running: namesOf('runs'),
+      waitingToo: namesOf('asks'),
+      silent: namesOf(undefined),
+    };
+    log.warn('still waiting for the terms of the other members', { ...found, ...adviceOf(found) });
   }
 }
 
-function idsOf(members: readonly MemberId[]): string[] {
-  return members.map((id) => id.toString(16));
+function adviceOf(found: Readonly<Record<'running' | 'silent', readonly string[]>>): LogFields {
+  const [survivor] = found.running;
+  if (found.silent.length > 0) {
+    return { advice: advise('startOthers', { names: found.silent.join(', ') }) };
+  }
+  if (survivor === undefined) return {};
+  const next = advise('recover', { name: survivor, directory: 'DIR' });
+  return { advice: `the majority has lost its data: ${next}` };
 }

@@ -1,3 +1,4 @@
+import { advise } from '../../advice/index.ts';
 import type { Disk, Io } from '../../io/index.ts';
 import type { ServerConfig } from '../config.ts';
 import { readMembership } from '../membership/members-file.ts';
@@ -15,6 +16,7 @@ import { type OpenedSurvivor, openOwnSurvivor } from './recover.ts';
 /** An empty file. It records that the directory was started with the flag. */
 const FORCED_FILE = 'FORCED';
 const FLAG = '--force-new-cluster';
+const LEAVE_OUT = advise('leaveOutFlag', { flag: FLAG });
 
 export interface ForceParts {
   readonly config: ServerConfig;
@@ -36,8 +38,8 @@ export async function forceNewCluster(parts: ForceParts): Promise<boolean> {
   await disk.makeDirectory(dataDir);
   if ((await disk.list(dataDir)).includes(FORCED_FILE)) {
     log.warn(
-      `${FLAG}: ignored, because it acts only once: leave the flag out. If the majority is lost ` +
-        `again, stop this member and run 'quorate recover --data-dir ${dataDir}'`,
+      `${FLAG}: ignored, because it acts only once: ${LEAVE_OUT}. If the majority is lost again, ` +
+        "use 'quorate recover'",
     );
     return false;
   }
@@ -53,17 +55,17 @@ async function force(parts: ForceParts, dataDir: string): Promise<boolean> {
   try {
     const { others, revision, keys, lastTerm, lastIndex, written, doubts } = opened.survivor;
     if (others.length === 0) {
-      log.warn(`${FLAG}: this is the only member already: leave the flag out`);
+      log.warn(`${FLAG}: this is the only member already: ${LEAVE_OUT}`);
       return false;
     }
     if (await majorityAnswers(parts, opened)) {
       throw new ConfigError(
-        `${FLAG}: refused, because a majority of the cluster answers: leave the flag out. To ` +
-          `split this member off on purpose, run 'quorate recover --data-dir ${dataDir}'`,
+        `${FLAG}: refused, because a majority of the cluster answers: ${LEAVE_OUT}. To split it ` +
+          "off on purpose, use 'quorate recover'",
       );
     }
     await opened.recover();
-    log.warn(`${FLAG}: a cluster of its own now; leave the flag out from now on`, {
+    log.warn(`${FLAG}: a cluster of its own now. From now on, ${LEAVE_OUT}`, {
       ...{ revision, keys, doubts },
       ...{ lastTerm, lastIndex, written: written.toISOString() },
       neverStartAgain: others,

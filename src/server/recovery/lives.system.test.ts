@@ -83,10 +83,17 @@ describe('a member with the last copy of the data keeps them', () => {
     await cluster.append('new');
     await cluster.start('a');
     await expect.poll(() => refusals('a').length, { timeout: 10_000 }).toBe(1);
-    await cluster.use((clerk) => clerk.put('more', 'x'), ['b', 'c']);
+    // The new cluster serves no client while the older member calls.
+    await expect.poll(() => cluster.servers.get('b')?.status().leader).toBeNull();
+    await expect.poll(() => cluster.servers.get('c')?.status().leader).toBeNull();
     expect(lifeOf('a')).toBe(life);
     expect([await localValue('a', 'k'), await localValue('b', 'k')]).toEqual(['old', 'new']);
     expect(cluster.servers.get('b')?.status().life).toBe(null);
+    await cluster.stop('a');
+    await wipe('a');
+    await cluster.start('a');
+    await cluster.append('+chosen');
+    expect(await cluster.read()).toBe('new+chosen');
   });
 
   test('when the two others were restored from an older backup', async () => {

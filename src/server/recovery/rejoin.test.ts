@@ -4,6 +4,7 @@ import { memoryDisk, silentLog } from '../../io/index.ts';
 import type { Message } from '../../raft/index.ts';
 import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
 import { memoryEngines } from '../../store/index.ts';
+import { CALLED_WITHIN_MS } from '../../transport/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
 import { openMember } from './rejoin.ts';
 
@@ -65,7 +66,7 @@ function startEmpty() {
 
 test('a term heard just after "the cluster is new" makes the member wait for a floor', async () => {
   const { seen, pass, asks, runs, close } = startEmpty();
-  await pass(300);
+  await pass(CALLED_WITHIN_MS + 100);
   expect(seen.isAsking).toBe(true);
   asks(2n);
   await pass(10);
@@ -84,6 +85,9 @@ test('a majority that starts together begins a new cluster without a floor', asy
   await pass(300);
   asks(2n);
   await pass(200);
+  // A member that was added later may still call.
+  expect(seen.isOpen).toBe(false);
+  await pass(CALLED_WITHIN_MS);
   expect(seen).toMatchObject({ isOpen: true, floors: [] });
   await close();
 });

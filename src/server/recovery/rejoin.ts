@@ -1,7 +1,9 @@
+import { advise } from '../../advice/index.ts';
 import type { ClusterState } from '../../kv/index.ts';
 import type { ConfState, Entry, MemberId } from '../../raft/index.ts';
 import { decodeBatch, type StatePosition } from '../../replica/index.ts';
 import { resetState, StoreError } from '../../store/index.ts';
+import { CALLED_WITHIN_MS } from '../../transport/index.ts';
 import {
   type FreshLog,
   hasWal,
@@ -16,6 +18,8 @@ import { lineageOf } from '../member/founding.ts';
 import { Member } from '../member/member.ts';
 import type { MemberOptions } from '../member/member-options.ts';
 import { MemberState, type MemberStateOptions } from '../member/state.ts';
+import { hasState } from '../membership/members-file.ts';
+import { REJOIN_MEMBERS_MIN } from '../membership/place.ts';
 import { ConfigError } from '../options.ts';
 import { type Answers, askTerms, type Decide, type OpenAskLink } from './ask-terms.ts';
 import { emptyStartOf, floorOf, hasHistory, majorityOf } from './floor.ts';
@@ -23,9 +27,6 @@ import { emptyStartOf, floorOf, hasHistory, majorityOf } from './floor.ts';
 /*
  * A member that may have lost what it promised: docs/decisions/0007 has the rule and its proof.
  */
-
-/** The smallest cluster in which the others can replace one member's lost data. */
-const REJOIN_MEMBERS_MIN = 3;
 
 /** Extra options for opening a member whose directory is new or damaged. */
 export interface OpenMemberOptions extends MemberOptions {
@@ -68,33 +69,62 @@ function isDamage(error: unknown): error is Damage {
 async function beginLog(options: OpenMemberOptions): Promise<void> {
   const { config, io } = options;
   if (await hasWal(walPlace(options))) return;
-  const state = await keptState(options);
-  // A state without a log is damage, because the directory has been used.
-  if (state === null || state.position.index > 0) return;
+  // A member that only waits creates no state, so its directory is still empty at the next start.
+  if (await hasState(io.disk, directoryOf(options))) {
+    const state = await keptState(options);
+    // A state without a log is damage, because the directory has been used.
+    if (state === null || state.position.index > 0) return;
+  }
   if (!config.mayCreateLog) {
     throw new ConfigError(
       `--initial-cluster-state: is 'existing' but '${directoryOf(options)}' holds no log: ` +
         "start a new cluster with 'new', or name the directory of this member",
     );
   }
+  const floorTerm = await (config.isRecorded === true ? floorOfListed : floorOfFounder)(options);
+  if (floorTerm === null) return;
+  await replaceLog(options, freshLog(options, { floorTerm, state: null }));
+  io.log.warn('coming back with an empty directory; no vote until caught up in a later term', {
+    floorTerm,
+  });
+}
+
+/** For a member of a cluster that has run. Null if it has promised nothing, because it is new. */
+async function floorOfListed(options: OpenMemberOptions): Promise<number | null> {
+  const { config } = options;
+  if (!votersOf(config).includes(config.memberId)) return null;
   const membersMax = membersMaxOf(options);
-  // A newly added member has promised nothing.
+  if (membersMax < REJOIN_MEMBERS_MIN) {
+    const directory = directoryOf(options);
+    const next =
+      membersMax === 1
+        ? advise('restoreBackup', {})
+        : advise('startEmpty', { directory, url: 'URL' });
+    throw new ConfigError(`--data-dir: the member in '${directory}' has lost its log: ${next}`);
+  }
+  // The log starts with the first voters, so this member must never take the cluster for new.
+  return await ask(options, { isNew: false, state: null }, (answers) =>
+    floorOf(answers, { membersMax, needsAll: true }),
+  );
+}
+
+/** For a member that knows only its flags. Null if it has promised nothing. */
+async function floorOfFounder(options: OpenMemberOptions): Promise<number | null> {
+  const { config } = options;
+  const membersMax = membersMaxOf(options);
   const isAdded = !config.confState.voters.includes(config.memberId);
-  if (isAdded || membersMax < REJOIN_MEMBERS_MIN) return;
-  const graceMs = config.timing.electionTimeoutMs / 2;
+  if (isAdded || membersMax < REJOIN_MEMBERS_MIN) return null;
+  // Members that were added later are not in the flags, and need this time to call.
+  const graceMs = Math.max(CALLED_WITHIN_MS, config.timing.electionTimeoutMs / 2);
   let isReported = false;
-  const { floorTerm } = await ask(options, { isNew: true, state }, (answers, elapsedMs) => {
+  const { floorTerm } = await ask(options, { isNew: true, state: null }, (answers, elapsedMs) => {
     if (!isReported && hasHistory(answers)) {
       isReported = true;
       reportHistory(options, answers);
     }
     return emptyStartOf(answers, { membersMax, isLate: elapsedMs >= graceMs });
   });
-  if (floorTerm === null) return;
-  await replaceLog(options, freshLog(options, { floorTerm, state: state.position }));
-  io.log.warn('coming back with an empty directory; no vote until caught up in a later term', {
-    floorTerm,
-  });
+  return floorTerm;
 }
 
 function reportHistory({ config, io }: OpenMemberOptions, answers: Answers): void {
@@ -119,7 +149,8 @@ function ask<T>(
   const { clock, log } = io;
   const isEmpty = state === null || state.position.index === 0;
   const lineage = lineageOf(state?.cluster ?? { level: 1, life: null }, isEmpty);
-  const self = { memberId, name: config.name, directory: config.dataDir };
+  const nameOf = (id: MemberId) => config.members?.find((each) => each.memberId === id)?.name;
+  const self = { memberId, name: config.name, directory: config.dataDir, nameOf };
   return askTerms(
     { ...self, openLink, clock, log, others, voters, isNew, lineage, signal },
     decide,
@@ -140,7 +171,8 @@ async function heal(options: OpenMemberOptions, damage: Damage): Promise<void> {
   const membersMax = membersMaxOf(options);
   if (membersMax >= REJOIN_MEMBERS_MIN) return await rejoin(options, state);
   if (membersMax > 1 || options.truncateDamagedLog !== true || state === null) {
-    throw refusal(damage, { isAlone: membersMax === 1, isStateGood: state !== null });
+    const directory = directoryOf(options);
+    throw refusal(damage, { directory, isAlone: membersMax === 1, isStateGood: state !== null });
   }
   await truncate(options, state.position);
 }
@@ -181,11 +213,15 @@ function freshLog(
 
 function refusal(
   damage: Damage,
-  { isAlone, isStateGood }: { isAlone: boolean; isStateGood: boolean },
+  {
+    directory,
+    isAlone,
+    isStateGood,
+  }: { directory: string; isAlone: boolean; isStateGood: boolean },
 ): Damage {
-  let advice =
-    'move the directory away and start with an empty one; the other member brings it up to date';
-  if (isAlone) advice = 'restore the member from its backup';
+  let advice = isAlone
+    ? advise('restoreBackup', {})
+    : advise('startEmpty', { directory, url: 'URL' });
   if (isAlone && isStateGood) {
     advice += ', or start once with --truncate-damaged-log to discard the log after the damage';
   }

@@ -1,0 +1,163 @@
+import { advise } from '../../advice/index.ts';
+import type { KnownMembers, MemberRecord } from '../../api/index.ts';
+import type { Clock, Log } from '../../io/index.ts';
+import type { KvStateMachine } from '../../kv/index.ts';
+import type { MemberId } from '../../raft/index.ts';
+import type { Caller } from '../../transport/index.ts';
+import type { Membership } from '../membership/membership.ts';
+import { membershipIn, recordOf } from '../membership/place.ts';
+
+/*
+ * A member founded a cluster from an empty directory, and an older cluster calls that lists it. So
+ * it has lost its disk, and must not serve an empty store beside the real one (decision 0015).
+ */
+
+/** The member stays suspended this long after a call, so also while the callers restart. */
+const SUSPENDED_MS = 30_000;
+/** Time between two questions to a caller. */
+const ASK_EVERY_MS = 2_000;
+const REPORT_EVERY_MS = 60_000;
+/** The revision of a store without writes. */
+const FIRST_REVISION = 1;
+/** The revision of access control after `--initial-root-hash-file` has made the first user. */
+const FIRST_ROOT_REVISION = 4;
+
+/** The member has stopped, and its empty life is to be discarded. */
+export class EmptyLifeError extends Error {
+  /** Its place in the older cluster; null if the caller did not tell. */
+  readonly membership: Membership | null;
+
+  constructor(caller: string, membership: Membership | null) {
+    super(
+      `'${caller}' of an older cluster lists this member, so its disk was lost. No client has ` +
+        `written since, and the empty data is discarded: ${advise('startAgain', {})}`,
+    );
+    this.name = 'EmptyLifeError';
+    this.membership = membership;
+  }
+}
+
+export interface OlderLifeParts {
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly clusterId: bigint;
+  readonly memberId: MemberId;
+  readonly machine: () => Pick<KvStateMachine, 'life' | 'members' | 'revision' | 'leases' | 'auth'>;
+  /** The members of this member's own life. */
+  readonly members: () => readonly MemberRecord[];
+  /** Whether a handshake with that member has succeeded since the start. */
+  readonly hasGreeted: (memberId: MemberId) => boolean;
+  /** No command waits for its outcome. */
+  readonly isIdle: () => boolean;
+  readonly askCaller: (caller: Caller) => Promise<KnownMembers | null>;
+  /** Stops the member. */
+  readonly onEmpty: (error: EmptyLifeError) => void;
+}
+
+interface Claim {
+  readonly caller: Caller;
+  readonly membership: Membership | null;
+  readonly atMs: number;
+}
+
+/** Judges the refused callers of a running member. */
+export class OlderLife {
+  readonly #parts: OlderLifeParts;
+  #claim: Claim | null = null;
+  #askedMs: number | null = null;
+  #reportedMs: number | null = null;
+
+  constructor(parts: OlderLifeParts) {
+    this.#parts = parts;
+  }
+
+  /** The member serves no client, as if it had no leader. */
+  get isSuspended(): boolean {
+    return this.#claim !== null;
+  }
+
+  /** A member of another cluster or life has called. */
+  hear(caller: Caller): void {
+    const { clock, clusterId, memberId, askCaller, log } = this.#parts;
+    if (!this.#mayBeOlder(caller)) return;
+    const atMs = clock.nowMs();
+    const isByOwnId = caller.clusterId === clusterId && caller.to === memberId;
+    if (isByOwnId) this.#claim = { caller, membership: this.#claim?.membership ?? null, atMs };
+    if (this.#askedMs !== null && atMs - this.#askedMs < ASK_EVERY_MS) return;
+    this.#askedMs = atMs;
+    // With other ids, only the caller's list shows that it did not dial a wrong address.
+    askCaller(caller).then(
+      (known) => {
+        const membership = known?.clusterId === caller.clusterId ? this.#placeIn(known) : null;
+        if (membership !== null) this.#claim = { caller, membership, atMs };
+      },
+      (error: unknown) => log.debug('a caller could not be asked', { reason: String(error) }),
+    );
+  }
+
+  /** Called periodically. */
+  look(): void {
+    const { clock, log, onEmpty } = this.#parts;
+    if (this.#claim === null) return;
+    const { caller, membership, atMs } = this.#claim;
+    const nowMs = clock.nowMs();
+    // A caller that was emptied has become a member of this life.
+    if (nowMs - atMs >= SUSPENDED_MS || this.#parts.hasGreeted(caller.from)) {
+      this.#claim = null;
+      this.#reportedMs = null;
+      return log.warn('the older cluster has stopped calling, so this member serves again');
+    }
+    if (!this.#isEmpty()) return this.#report(caller, nowMs);
+    // The caller's list may still be on its way.
+    if (membership === null && nowMs - (this.#askedMs ?? 0) < ASK_EVERY_MS / 2) return;
+    if (this.#parts.isIdle()) onEmpty(new EmptyLifeError(caller.info.name, membership));
+  }
+
+  /** False if this member's life was made on purpose, or if the caller has left that life. */
+  #mayBeOlder({ clusterId, from, lineage }: Caller): boolean {
+    const { machine, members, hasGreeted } = this.#parts;
+    const { life, members: recorded } = machine();
+    if (lineage.life === null || lineage.life.isProvisional) return false;
+    if (life !== null && (life.isProvisional || life.previous !== null)) return false;
+    const { members: now = [], firstVoters = [], removed = [] } = recorded ?? {};
+    if (removed.length > 0 || now.length > firstVoters.length) return false;
+    if (clusterId !== this.#parts.clusterId) return true;
+    const record = members().find(({ memberId }) => memberId === from);
+    return !hasGreeted(from) && (record?.clientUrls.length ?? 0) === 0;
+  }
+
+  #placeIn(known: KnownMembers): Membership | null {
+    const self = this.#parts.members().find(({ memberId }) => memberId === this.#parts.memberId);
+    const record = self === undefined ? null : recordOf({ ...self, founding: null }, known);
+    return record === null ? null : membershipIn(known, record.memberId);
+  }
+
+  /** Only a sole member knows that no write exists that it has not seen. */
+  #isEmpty(): boolean {
+    const { revision, leases, auth } = this.#parts.machine();
+    const usersMax = auth.state.enabled ? FIRST_ROOT_REVISION : FIRST_REVISION;
+    const isUnwritten =
+      revision === FIRST_REVISION && leases === 0 && auth.state.revision <= usersMax;
+    return isUnwritten && this.#parts.members().length === 1;
+  }
+
+  #report({ info }: Caller, nowMs: number): void {
+    if (this.#reportedMs !== null && nowMs - this.#reportedMs < REPORT_EVERY_MS) return;
+    this.#reportedMs = nowMs;
+    const names = this.#parts
+      .members()
+      .filter(({ name }) => name !== info.name)
+      .map(({ name }) => name)
+      .join(', ');
+    const url = info.clientUrls[0] ?? 'URL';
+    this.#parts.log.error(
+      `alarm: this member began a new cluster, but '${info.name}' of an older one lists it. ` +
+        'It serves no client while that one calls',
+      {
+        advice:
+          `if the older cluster is the right one, ${advise('saveLife', { names })}, then ` +
+          `${advise('dropLife', { names, url })}. Otherwise stop its members`,
+      },
+    );
+  }
+}

@@ -1,0 +1,253 @@
+import { writeFile } from 'node:fs/promises';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { changeMembers, fetchSnapshot } from '../../client/index.ts';
+import { silentLog, systemDisk } from '../../io/index.ts';
+import { newRootPassword, openSurvivor, restoreMember, type ServerOptions } from '../index.ts';
+import { Machines } from '../testing/machines.ts';
+
+let machines: Machines;
+beforeEach(async () => {
+  machines = await Machines.open();
+});
+afterEach(() => machines.close());
+
+const put = (at: string, value: string) => machines.use([at], (clerk) => clerk.put('k', value));
+const idOf = (name: string) => machines.servers.get(name)?.memberId ?? 0n;
+const joinA = (): ServerOptions => ({ join: machines.urls('a') });
+
+/** Reads at that member alone. */
+async function valueAt(name: string): Promise<string | null> {
+  const body = JSON.stringify({ key: btoa('k') });
+  const answer = await fetch(`${machines.clientUrl(name)}/v3/kv/range`, { method: 'POST', body });
+  const { kvs: [first] = [] } = (await answer.json()) as { kvs?: { value: string }[] };
+  return first === undefined ? null : atob(first.value);
+}
+
+async function holds(name: string, value: string): Promise<void> {
+  await expect.poll(() => valueAt(name), { timeout: 20_000 }).toBe(value);
+}
+
+/** `a` starts alone, and the others join it. */
+async function grow(...others: string[]): Promise<void> {
+  await machines.start('a');
+  await put('a', 'precious');
+  for (const name of others) await machines.start(name, joinA());
+  await machines.haveVoters('a', ...others);
+}
+
+async function remove(name: string): Promise<void> {
+  const change = { type: 'remove', memberId: idOf(name) } as const;
+  await changeMembers({ endpoints: machines.urls('a') }, change);
+}
+
+async function recover(name: string): Promise<void> {
+  await machines.stop(name);
+  const dataDir = `${machines.root}/${name}`;
+  const opened = await openSurvivor({ dataDir, disk: systemDisk, log: silentLog });
+  await opened.recover();
+  await opened.close();
+}
+
+describe('the first member of a grown cluster loses its disk', () => {
+  test('and returns with its first flags, because the others call it', async () => {
+    await grow('b', 'c');
+    const before = idOf('a');
+    await machines.loseDisk('a');
+    const a = await machines.start('a');
+    expect(a.memberId).toBe(before);
+    await holds('a', 'precious');
+    // It has its vote again.
+    await machines.stop('b');
+    await put('a', 'later');
+  });
+
+  test('and founds no cluster at a later start, once it has heard of the others', async () => {
+    await grow('b', 'c');
+    await machines.loseDisk('a');
+    await machines.stop('c');
+    void machines.start('a');
+    await machines.says('a', /a cluster lists this member/);
+    await machines.stop('a', 'b');
+    const started = machines.start('a');
+    await machines.says('a', /belongs to a cluster that does not answer/);
+    await Promise.all([started, machines.start('b'), machines.start('c')]);
+    await holds('a', 'precious');
+  });
+
+  test('and discards the empty cluster that it began while the others were down', async () => {
+    await grow('b', 'c');
+    await machines.stop('b', 'c');
+    await machines.loseDisk('a');
+    const { stopped } = await machines.start('a');
+    await Promise.all([machines.start('b'), machines.start('c')]);
+    expect((await stopped)?.message).toMatch(/discarded: start this member again/);
+    await machines.stop('a');
+    await machines.start('a');
+    await holds('a', 'precious');
+  });
+
+  test('and keeps what clients wrote meanwhile, but serves nobody', async () => {
+    await grow('b', 'c');
+    await machines.stop('b', 'c');
+    await machines.loseDisk('a');
+    await machines.start('a');
+    await put('a', 'stray');
+    await Promise.all([machines.start('b'), machines.start('c')]);
+    await machines.says('a', /alarm: this member began a new cluster.*snapshot save.*--join http/);
+    expect((await fetch(`${machines.clientUrl('a')}/readyz`)).status).toBe(503);
+    expect(await valueAt('a')).toBeNull();
+    const body = JSON.stringify({ key: btoa('k') });
+    const written = await fetch(`${machines.clientUrl('a')}/v3/kv/put`, { method: 'POST', body });
+    expect(written.status).toBe(503);
+    expect(await machines.use(['a', 'b', 'c'], (clerk) => clerk.get('k'))).toBe('precious');
+    const local = await machines.use(['a'], (clerk) => clerk.get('k', { serializable: true }));
+    expect(local).toBe('stray');
+  });
+
+  test('and names the way back if the only other voter has no majority', async () => {
+    await grow('b');
+    await machines.loseDisk('a');
+    const started = machines.start('a', {
+      initialCluster: machines.listed('a'),
+      join: machines.urls('b'),
+    });
+    await machines.says('a', /no majority without it: stop b, run 'quorate recover/);
+    await recover('b');
+    await Promise.all([machines.start('b'), started]);
+    await machines.haveVoters('a', 'b');
+    await holds('a', 'precious');
+  });
+
+  test('and founds nothing beside the restored cluster, which has other ids', async () => {
+    await machines.start('a');
+    await put('a', 'precious');
+    const file = `${machines.root}/backup`;
+    const chunks: Uint8Array[] = [];
+    for await (const { data } of fetchSnapshot({ endpoints: machines.urls('a') }))
+      chunks.push(data.slice());
+    await writeFile(file, chunks);
+    await machines.loseDisk('a');
+    const initialCluster = machines.listed('a', 'b', 'c');
+    for (const { name } of initialCluster) {
+      await restoreMember({
+        file,
+        member: { name, dataDir: `${machines.root}/${name}`, initialCluster },
+      });
+    }
+    await Promise.all(initialCluster.map(({ name }) => machines.start(name)));
+    await machines.haveVoters('a', 'b', 'c');
+    await machines.loseDisk('a');
+    void machines.start('a');
+    await machines.says('a', /the flags describe another one.*start this member with --join http/);
+    await machines.stop('a');
+    await machines.start('a', { join: machines.urls('b') });
+    await holds('a', 'precious');
+  });
+});
+
+test('a cluster that was grown on purpose ignores a member of an earlier one', async () => {
+  await grow('b');
+  await machines.stop('b');
+  await machines.loseDisk('a');
+  await grow('c');
+  await machines.start('b');
+  await machines.says('a', /another life of this cluster/);
+  await put('a', 'goes on');
+  expect(machines.servers.get('a')?.status().leader).not.toBeNull();
+});
+
+describe('one configuration', () => {
+  const same = (): ServerOptions => ({
+    initialCluster: machines.listed('a', 'b', 'c'),
+    join: machines.urls('a', 'b', 'c'),
+  });
+  const startAll = (...names: string[]) =>
+    Promise.all(names.map((name) => machines.start(name, same())));
+
+  test('founds a cluster, grows it, shrinks it and grows it again', async () => {
+    // The fourth member starts before there is a cluster.
+    await startAll('d', 'a', 'b', 'c');
+    await put('a', 'precious');
+    await startAll('e');
+    await machines.haveVoters('a', 'b', 'c', 'd', 'e');
+    for (const name of ['e', 'd', 'c']) await remove(name);
+    await machines.loseDisk('c', 'd', 'e');
+    await startAll('c');
+    await machines.haveVoters('a', 'b', 'c');
+    await holds('c', 'precious');
+  });
+
+  test('replaces a lost disk, also while another member is down', async () => {
+    await startAll('a', 'b', 'c', 'd', 'e');
+    await machines.haveVoters('a', 'b', 'c', 'd', 'e');
+    await put('a', 'precious');
+    const before = idOf('b');
+    await machines.stop('e');
+    await machines.loseDisk('b');
+    await startAll('b');
+    expect(idOf('b')).not.toBe(before);
+    await holds('b', 'precious');
+  });
+
+  test('brings a member back without a login, under its old id', async () => {
+    const { hash, password } = await newRootPassword();
+    const initialRootHashFile = `${machines.root}/root.hash`;
+    await writeFile(initialRootHashFile, hash);
+    const locked = { ...same(), initialRootHashFile };
+    await Promise.all(['a', 'b', 'c'].map((name) => machines.start(name, locked)));
+    await expect(machines.start('d', locked)).rejects.toThrow(/add --join-user and --join-pass/);
+    await machines.start('d', { ...joinA(), joinAuth: { user: 'root', password } });
+    await machines.says('d', /has its vote/);
+    for (const [name, options] of [
+      ['d', joinA()],
+      ['a', locked],
+    ] as const) {
+      const before = idOf(name);
+      await machines.loseDisk(name);
+      const { memberId, ready } = await machines.start(name, options);
+      await ready;
+      expect(memberId).toBe(before);
+    }
+  });
+
+  test('does not let a copy take the place of a member that runs', async () => {
+    await startAll('a', 'b', 'c');
+    await machines.haveVoters('a', 'b', 'c');
+    const copy = { ...same(), name: 'c', initialAdvertisePeerUrls: [machines.peerUrl('c')] };
+    await expect(machines.start('d', copy)).rejects.toThrow(/member 'c' runs already/);
+  });
+});
+
+test('a member that replaced another returns with --replace still in its flags', async () => {
+  await grow('b', 'c');
+  await machines.stop('c');
+  const options = { ...joinA(), replace: 'c' };
+  await machines.start('d', options);
+  await machines.haveVoters('a', 'b', 'd');
+  await machines.loseDisk('d');
+  await machines.start('d', options);
+  await holds('d', 'precious');
+});
+
+test('a member restarts while it replaces one of its own name', async () => {
+  await grow('b', 'c');
+  await machines.loseDisk('c');
+  // Nobody listens at this URL yet, so the replacement cannot finish.
+  const options = { ...joinA(), replace: 'c', initialAdvertisePeerUrls: [machines.peerUrl('d')] };
+  const { memberId } = await machines.start('c', options);
+  await machines.stop('c');
+  const again = await machines.start('c', { ...options, listenPeerUrls: [machines.peerUrl('d')] });
+  expect(again.memberId).toBe(memberId);
+  await machines.haveVoters('a', 'b', 'c');
+});
+
+test('an empty founder returns to a cluster whose members have changed', async () => {
+  const founding = { initialCluster: machines.listed('a', 'b', 'c') };
+  await Promise.all(['a', 'b', 'c'].map((name) => machines.start(name, founding)));
+  await put('a', 'precious');
+  await machines.start('d', joinA());
+  await machines.haveVoters('a', 'b', 'c', 'd');
+  await machines.loseDisk('b');
+  await machines.start('b', founding);
+  await holds('b', 'precious');
+});

@@ -1,0 +1,310 @@
+import { advise } from '../../advice/index.ts';
+import type { KnownMembers, MemberRecord } from '../../api/index.ts';
+import type { Clock, Log, Timer } from '../../io/index.ts';
+import { CALLED_WITHIN_MS, type Caller } from '../../transport/index.ts';
+import { ConfigError } from '../options.ts';
+import { OtherVotersError } from '../recovery/ask-terms.ts';
+import { type JoinAnswer, JoinError } from './join.ts';
+import type { Membership } from './membership.ts';
+import {
+  isOwnCluster,
+  joinUrlIn,
+  mayFound,
+  type Plan,
+  planIn,
+  REJOIN_MEMBERS_MIN,
+  recordOf,
+  type Seeker,
+} from './place.ts';
+import { MemberRemovedError } from './removed.ts';
+
+/*
+ * A member with an empty directory looks for its cluster before it founds one.
+ *
+ *   look ──► plan ──► found | join | return ──► open
+ *     ▲       │ wait                             │ the cluster has changed meanwhile
+ *     └───────┴──────────────────────────────────┘
+ */
+
+/** Time between two looks, milliseconds. */
+const LOOK_EVERY_MS = 1_000;
+/** Time between two equal lines about a wait, milliseconds. */
+const REPORT_EVERY_MS = 30_000;
+/** Callers that are remembered. A cluster has fewer members. */
+const CALLERS_MAX = 16;
+
+/** How a member is opened. The signal and the handler apply while it asks for terms. */
+export interface Opening {
+  readonly membership: Membership;
+  readonly signal: AbortSignal;
+  readonly onCaller: (caller: Caller, isRefused: boolean) => void;
+}
+
+export interface SeekParts<T> {
+  readonly seeker: Seeker;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly signal: AbortSignal | undefined;
+  /** A member that finds no cluster and may found none waits. False: it tries to join, and fails. */
+  readonly isPatient: boolean;
+  /** Asks the `--join` URLs for the members. */
+  readonly askJoin: () => Promise<JoinAnswer>;
+  /** Asks a peer port for the members; null if it does not tell. */
+  readonly askPeer: (peerUrl: string) => Promise<KnownMembers | null>;
+  /** Asks a caller for the members; null if it does not tell. */
+  readonly askCaller: (caller: Caller) => Promise<KnownMembers | null>;
+  /** Listens at the peer port until the result is called. Null if no cluster can know that port. */
+  readonly overhear: ((onCaller: (caller: Caller) => void) => Promise<() => Promise<void>>) | null;
+  /** Gets this member added. @throws JoinError, ConfigError */
+  readonly join: (known: KnownMembers | null, self: MemberRecord | null) => Promise<Membership>;
+  /** Notes the cluster in the directory, so that a later start founds no other. */
+  readonly note: (membership: Membership) => Promise<void>;
+  readonly open: (opening: Opening) => Promise<T>;
+}
+
+/**
+ * Finds the place of a member with an empty directory, and opens it there.
+ * @throws ConfigError, JoinError, MemberRemovedError; the signal's reason; the errors of `open`.
+ */
+export function seek<T>(parts: SeekParts<T>): Promise<T> {
+  return new Search(parts).run();
+}
+
+/** The cluster changed while the member asked for terms. */
+class OutdatedPlan extends Error {}
+
+class Search<T> {
+  readonly #parts: SeekParts<T>;
+  readonly #callers = new Map<string, Caller>();
+  #seeker: Seeker;
+  /** A cluster with this member's ids exists, although none of its members may answer now. */
+  #isExpected = false;
+  #isLocked = false;
+  #mayReplace = true;
+  #reported: { readonly line: string; readonly atMs: number } | null = null;
+
+  constructor(parts: SeekParts<T>) {
+    this.#parts = parts;
+    this.#seeker = parts.seeker;
+  }
+
+  async run(): Promise<T> {
+    for (let round = 0; ; round++) {
+      if (round > 1) await this.#pause(LOOK_EVERY_MS);
+      const known = await this.#find(round === 0);
+      const plan = known === null ? this.#planAlone() : this.#planIn(known);
+      const membership = await this.#prepare(plan, known);
+      const opened = membership === null ? null : await this.#open(membership, plan);
+      if (opened !== null) return opened.result;
+    }
+  }
+
+  async #find(isFirst: boolean): Promise<KnownMembers | null> {
+    const { founding, mayJoin } = this.#seeker;
+    // Such a founder hears its callers while it asks for terms.
+    const asks =
+      isFirst && mayFound(this.#seeker) && (founding?.members.length ?? 0) >= REJOIN_MEMBERS_MIN;
+    if (asks && !mayJoin) return null;
+    const known = await this.#look();
+    const { overhear } = this.#parts;
+    if (known !== null || asks || overhear === null) return known;
+    const stop = await overhear((caller) => this.#hear(caller));
+    try {
+      await this.#pause(CALLED_WITHIN_MS);
+    } finally {
+      await stop();
+    }
+    return this.#callers.size === 0 ? null : await this.#look();
+  }
+
+  #hear(caller: Caller): void {
+    const { clusterId, from } = caller;
+    const { founding } = this.#seeker;
+    if (this.#callers.size < CALLERS_MAX) this.#callers.set(`${clusterId} ${from}`, caller);
+    const isFounder = founding?.members.some(({ memberId }) => memberId === from) === true;
+    if (clusterId === founding?.clusterId && !isFounder) this.#isExpected = true;
+  }
+
+  /** The members of this member's cluster; null if none of them answers. */
+  async #look(): Promise<KnownMembers | null> {
+    const { askJoin, askPeer, askCaller, signal } = this.#parts;
+    const seeker = this.#seeker;
+    const peerUrls = [seeker.noted, seeker.founding].flatMap((listed) =>
+      (listed?.members ?? []).flatMap((each) => (each.name === seeker.name ? [] : each.peerUrls)),
+    );
+    const asked = [
+      ...[...this.#callers.values()].map(askCaller),
+      ...[...new Set(peerUrls)].map(askPeer),
+    ];
+    const joined = seeker.mayJoin ? await askJoin() : null;
+    this.#isLocked = joined === 'locked';
+    if (joined !== null && joined !== 'locked') return joined;
+    const lists = (await Promise.all(asked)).filter((known) => known !== null);
+    signal?.throwIfAborted();
+    // An address in the flags may belong to an unrelated cluster by now.
+    return (
+      lists.find((known) => recordOf(seeker, known) !== null) ??
+      lists.find(({ clusterId }) => isOwnCluster(seeker, clusterId)) ??
+      null
+    );
+  }
+
+  #planIn(known: KnownMembers): Plan {
+    return planIn(known, this.#seeker, this.#mayReplace);
+  }
+
+  /** The plan if no cluster was found. */
+  #planAlone(): Plan {
+    const { noted, mayJoin } = this.#seeker;
+    if (this.#isLocked) return { type: 'join', self: null };
+    if (mayFound(this.#seeker) && !this.#isExpected) return { type: 'found' };
+    const isMember = this.#isExpected || noted !== null;
+    if (mayJoin && !isMember && !this.#parts.isPatient) return { type: 'join', self: null };
+    const line = isMember
+      ? 'this member belongs to a cluster that does not answer. If that cluster runs, ' +
+        `${advise('addJoin', { url: 'URL' })}. To begin a new one, stop its members and empty ` +
+        'this directory'
+      : 'no member answers at the URLs of --join, and these flags found no cluster';
+    return { type: 'wait', line, membership: null };
+  }
+
+  /** The membership to open the member with; null: look again. */
+  async #prepare(plan: Plan, known: KnownMembers | null): Promise<Membership | null> {
+    const { name, founding } = this.#seeker;
+    switch (plan.type) {
+      case 'found':
+        return founding;
+      case 'unlisted':
+        throw MemberRemovedError.ofEmpty(name, known === null ? 'URL' : joinUrlIn(known, null));
+      case 'wait':
+        this.#report(plan.line);
+        if (plan.membership !== null) await this.#note(plan.membership);
+        return null;
+      case 'return':
+        await this.#refuseTwin(plan.membership);
+        this.#report('this directory is empty, and a cluster lists this member');
+        return await this.#note(plan.membership);
+      case 'join':
+        return await this.#join(known, plan.self);
+    }
+  }
+
+  async #join(known: KnownMembers | null, self: MemberRecord | null): Promise<Membership | null> {
+    const { join, log } = this.#parts;
+    if (known !== null && self !== null) await this.#refuseTwin({ ...known, ...self });
+    try {
+      return await this.#note(await join(known, self));
+    } catch (error) {
+      if (!(error instanceof JoinError) || self?.role !== 'voter') throw error;
+      // The old id needs neither a login nor a leader.
+      log.info('joining: no new id was given, so this member keeps its old one', {
+        reason: error.message,
+      });
+      this.#mayReplace = false;
+      return null;
+    }
+  }
+
+  /** A copy of a running member's configuration must not take that member's place. */
+  async #refuseTwin(own: Pick<Membership, 'clusterId' | 'memberId' | 'members'>): Promise<void> {
+    const self = own.members.find(({ memberId }) => memberId === own.memberId);
+    for (const url of self?.peerUrls ?? []) {
+      if ((await this.#parts.askPeer(url))?.clusterId !== own.clusterId) continue;
+      throw new ConfigError(
+        `--name: member '${this.#seeker.name}' runs already, at ${url}: give this one another ` +
+          '--name and peer URL',
+      );
+    }
+  }
+
+  async #note(membership: Membership): Promise<Membership> {
+    await this.#parts.note(membership);
+    this.#seeker = { ...this.#seeker, noted: membership };
+    return membership;
+  }
+
+  /** Null if the plan became outdated before the member had a log. */
+  async #open(membership: Membership, plan: Plan): Promise<{ readonly result: T } | null> {
+    const { open, signal } = this.#parts;
+    const outdated = new AbortController();
+    const watch = this.#watch(plan, outdated);
+    try {
+      const result = await open({
+        membership,
+        signal: signal === undefined ? outdated.signal : AbortSignal.any([signal, outdated.signal]),
+        onCaller: (caller, isRefused) => {
+          this.#hear(caller);
+          if (isRefused) watch.look();
+        },
+      });
+      return { result };
+    } catch (error) {
+      if (error instanceof OutdatedPlan) return null;
+      if (!(error instanceof OtherVotersError || error instanceof MemberRemovedError)) throw error;
+      this.#isExpected = true;
+      return null;
+    } finally {
+      watch.stop();
+    }
+  }
+
+  /** Keeps looking while the member asks for terms, and aborts if another plan is better. */
+  #watch(plan: Plan, outdated: AbortController): { look(): void; stop(): void } {
+    const { clock } = this.#parts;
+    let isLooking = false;
+    let timer: Timer | null = null;
+    const judge = (known: KnownMembers | null): void => {
+      isLooking = false;
+      if (known === null || keyOf(this.#planIn(known)) === keyOf(plan)) return;
+      outdated.abort(new OutdatedPlan());
+    };
+    const look = (): void => {
+      // A member that was just added asks for no terms.
+      if (isLooking || plan.type === 'join') return;
+      isLooking = true;
+      this.#look().then(judge, (error: unknown) => outdated.abort(error));
+    };
+    const again = (): void => {
+      timer = clock.setTimer(LOOK_EVERY_MS, () => {
+        look();
+        again();
+      });
+    };
+    if (this.#seeker.mayJoin || plan.type === 'return') again();
+    return { look, stop: () => timer?.cancel() };
+  }
+
+  #report(line: string): void {
+    const { clock, log } = this.#parts;
+    const atMs = clock.nowMs();
+    if (this.#reported?.line === line && atMs - this.#reported.atMs < REPORT_EVERY_MS) return;
+    this.#reported = { line, atMs };
+    log.warn(`waiting: ${line}`);
+  }
+
+  /** @throws the signal's reason. */
+  async #pause(ms: number): Promise<void> {
+    const { clock, signal } = this.#parts;
+    signal?.throwIfAborted();
+    await new Promise<void>((resolve) => {
+      const end = (): void => {
+        timer.cancel();
+        signal?.removeEventListener('abort', end);
+        resolve();
+      };
+      const timer = clock.setTimer(ms, end);
+      signal?.addEventListener('abort', end);
+    });
+    signal?.throwIfAborted();
+  }
+}
+
+/** Equal for plans that lead to the same member with the same voters. */
+function keyOf(plan: Plan): string {
+  if (plan.type !== 'return') return plan.type;
+  const { memberId, members } = plan.membership;
+  return String([
+    memberId,
+    ...members.flatMap((each) => (each.role === 'voter' ? each.memberId : [])),
+  ]);
+}
