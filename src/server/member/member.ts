@@ -250,7 +250,7 @@ export class Member implements SnapshotSource {
     const { config, io, askCaller = async () => null } = this.#options;
     return new OlderLife({
       ...{ ...io, ...config, askCaller },
-      machine: () => this.#state.machine,
+      state: this.#state,
       members: () => this.#roster.members,
       hasGreeted: (id) => (this.#transport?.peerInfo(id) ?? null) !== null,
       isIdle: () => this.parked === 0,

@@ -42,7 +42,9 @@ export interface OlderLifeParts {
   readonly log: Log;
   readonly clusterId: bigint;
   readonly memberId: MemberId;
-  readonly machine: () => Pick<KvStateMachine, 'life' | 'members' | 'revision' | 'leases' | 'auth'>;
+  readonly state: {
+    readonly machine: Pick<KvStateMachine, 'life' | 'members' | 'revision' | 'leases' | 'auth'>;
+  };
   /** The members of this member's own life. */
   readonly members: () => readonly MemberRecord[];
   /** Whether a handshake with that member has succeeded since the start. */
@@ -115,8 +117,8 @@ export class OlderLife {
 
   /** False if this member's life was made on purpose, or if the caller has left that life. */
   #mayBeOlder({ clusterId, from, lineage }: Caller): boolean {
-    const { machine, members, hasGreeted } = this.#parts;
-    const { life, members: recorded } = machine();
+    const { state, members, hasGreeted } = this.#parts;
+    const { life, members: recorded } = state.machine;
     if (lineage.life === null || lineage.life.isProvisional) return false;
     if (life !== null && (life.isProvisional || life.previous !== null)) return false;
     const { members: now = [], firstVoters = [], removed = [] } = recorded ?? {};
@@ -134,7 +136,7 @@ export class OlderLife {
 
   /** Only a sole member knows that no write exists that it has not seen. */
   #isEmpty(): boolean {
-    const { revision, leases, auth } = this.#parts.machine();
+    const { revision, leases, auth } = this.#parts.state.machine;
     const usersMax = auth.state.enabled ? FIRST_ROOT_REVISION : FIRST_REVISION;
     const isUnwritten =
       revision === FIRST_REVISION && leases === 0 && auth.state.revision <= usersMax;
