@@ -28,6 +28,7 @@ const LIVES: readonly (readonly Chapter[])[] = [
     { heading: INTRODUCTION },
     { heading: 'Upgrade' },
     { heading: 'One member is lost', before: () => machines.lose(C, { withData: false }) },
+    { heading: 'One member is lost', before: () => machines.lose(C, { withData: true }) },
     { heading: 'Monitoring' },
     {
       heading: 'Replace a member',
@@ -36,14 +37,13 @@ const LIVES: readonly (readonly Chapter[])[] = [
     },
   ],
   [{ heading: 'Restore a backup' }, { heading: 'Grow from three members to five' }],
-  [{ heading: 'Move a member', members: ['a', 'c', 'd'] }],
+  [{ heading: 'Move a member' }],
   [
     {
       heading: 'The majority is lost',
       before: async () => {
         for (const host of [B, C]) await machines.lose(host, { withData: true });
       },
-      members: ['a', 'b2', 'c2'],
     },
   ],
 ];
@@ -100,7 +100,7 @@ async function healthyMembers(): Promise<readonly string[]> {
 
 test('each section with commands has its place in a life', () => {
   const headings = SECTIONS.filter(({ blocks }) => blocks.length > 0).map(({ heading }) => heading);
-  const run = [START, ...LIVES.flat().map(({ heading }) => heading)];
+  const run = [...new Set([START, ...LIVES.flat().map(({ heading }) => heading)])];
   expect(run.toSorted()).toEqual(headings.toSorted());
 });
 

@@ -59,6 +59,7 @@ export class Machines {
   readonly #machines: ReadonlyMap<string, Machine>;
   /** Variables set by `export`. */
   readonly #environment: Record<string, string> = {};
+  #isFounded = false;
 
   private constructor(root: string, machines: ReadonlyMap<string, Machine>) {
     this.#root = root;
@@ -100,6 +101,7 @@ export class Machines {
         return answer?.status === 200 ? true : null;
       });
       machine.isReady = true;
+      this.#isFounded = true;
     }
   }
 
@@ -132,7 +134,7 @@ export class Machines {
       if (verb === undefined) machine.serve = mapped;
       this.#start(machine);
       // Members of a new cluster need each other.
-      if (!isJoint && !command.includes('--initial-cluster ')) await this.ready();
+      if (!isJoint && this.#isFounded) await this.ready();
       return null;
     }
     const [, variable, value = ''] = /^export (\w+)=(.*)$/.exec(mapped) ?? [];
@@ -160,7 +162,7 @@ export class Machines {
       ],
       {
         stdio: ['ignore', log, log],
-        env: { PATH: process.env['PATH'] },
+        env: { ...this.#environment, PATH: process.env['PATH'] },
       },
     );
     closeSync(log);
