@@ -170,6 +170,7 @@ function metricSources(
     quotaBytes: config.quotaBytes,
     disagreeingMembers: () => member.disagreeing.length,
     isApart: () => member.isApart,
+    isSuspended: () => member.isSuspended,
     scrubs: () => member.scrubs,
     certificateEnds: () => certificateEnds(secured),
   };

@@ -9,6 +9,7 @@ import {
 import { assert } from '../../lib/index.ts';
 import {
   askMembers,
+  type Caller,
   type Lineage,
   openTransport,
   type PeerTransport,
@@ -21,12 +22,14 @@ import type { OpenAskLink } from '../recovery/ask-terms.ts';
 /** How long a member may take to list the members, milliseconds. */
 const ASKED_WITHIN_MS = 3_000;
 
+export type OnCaller = (caller: Caller, isRefused: boolean) => void;
+
 /** Links at the peer address, for a member that must ask the others before it opens. */
-export function askLinks(parts: PeerParts): OpenAskLink {
+export function askLinks(parts: PeerParts, onCaller: OnCaller = () => {}): OpenAskLink {
   return async (onMessage, lineage, onRemoved) => {
     const transport = await openPeerTransport(
       { ...parts, clientUrls: [], lineage },
-      { onMessage, onBulk: () => {}, onUnreachable: () => {}, onRemoved },
+      { onMessage, onBulk: () => {}, onUnreachable: () => {}, onRemoved, onCaller },
     );
     return {
       send: (messages) => transport.send(messages),
@@ -62,6 +65,7 @@ export function openPeerTransport(
 ): Promise<PeerTransport> {
   const [listen, ...alsoListen] = config.listenPeers;
   assert(listen !== undefined, 'nowhere to listen for peers');
+  const self = config.members.find(({ memberId }) => memberId === config.memberId);
   return openTransport({
     network: networkOf(secured, io),
     clock: io.clock,
@@ -73,7 +77,7 @@ export function openPeerTransport(
       clusterId: config.clusterId,
       memberId: config.memberId,
       incarnation: new DataView(io.random.bytes(8).buffer).getBigUint64(0),
-      info: { name: config.name, clientUrls },
+      info: { name: config.name, clientUrls, peerUrls: self?.peerUrls.slice(0, 1) ?? [] },
     },
     lineage,
     peers: config.peers,
@@ -91,7 +95,7 @@ export function openPeerTransport(
 }
 
 /** The network for peers: plain, or TLS with the peer certificates. */
-function networkOf({ peer }: SecuredPorts, io: Io): Network {
+export function networkOf({ peer }: SecuredPorts, io: Io): Network {
   return peer === null ? io.network : peerNetwork(peer, io);
 }
 
