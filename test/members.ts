@@ -24,11 +24,15 @@ export class Members {
     }));
   }
 
-  /** Starts members m1, m2, …, all with these options. */
-  static async start(count: number, options: Partial<ServerOptions> = {}): Promise<Members> {
+  /** Starts members m1, m2, …, all with these options. Those beyond `started` stay down. */
+  static async start(
+    count: number,
+    options: Partial<ServerOptions> = {},
+    started = count,
+  ): Promise<Members> {
     const root = await mkdtemp(join(tmpdir(), 'quorate-members-'));
     const members = new Members(root, await findFreePorts(count), options);
-    await Promise.all(members.#cluster.map(({ name }) => members.start(name)));
+    await Promise.all(members.#cluster.slice(0, started).map(({ name }) => members.start(name)));
     return members;
   }
 

@@ -18,6 +18,7 @@ class Scene {
   readonly told: Lineage[] = [];
   readonly lines: string[] = [];
   leads = true;
+  givenUp: bigint[] = [];
   readonly founding: Founding;
 
   constructor(machine: ClusterState = BLANK) {
@@ -33,6 +34,7 @@ class Scene {
       isEmpty: false,
       leads: () => this.leads,
       lineageOf: (id) => this.peers.get(id) ?? null,
+      givenUp: () => this.givenUp,
       tell: (lineage) => this.told.push(lineage),
       propose: (command, done) => {
         this.proposed.push(hex(command));
@@ -100,8 +102,8 @@ test('nothing rises beside a member of the first builds; the status says why', (
   scene.peers.set(2n, FIRST_LINEAGE);
   expect(scene.next()).toEqual([]);
   expect(scene.founding.awaited).toEqual([
-    { memberId: 2n, reason: 'its build knows level 1 only: upgrade it' },
-    { memberId: 3n, reason: 'not seen since this leader started' },
+    { memberId: 2n, cause: 'build', reason: 'its build knows level 1 only: upgrade it' },
+    { memberId: 3n, cause: 'unseen', reason: 'not seen since this leader started' },
   ]);
   scene.clock.advance(600_000);
   scene.founding.look();
@@ -123,6 +125,19 @@ test('the first leader of a restored cluster replaces its life at once', () => {
   scene = new Scene({ level: 2, life: { ...LIFE, isProvisional: true } });
   scene.founding.leadershipChanged();
   expect(scene.proposed).toHaveLength(1);
+});
+
+test('members that were given up are skipped for level 2, but never for the life', () => {
+  scene = new Scene();
+  scene.peers.set(2n, FIRST_LINEAGE);
+  scene.givenUp = [3n];
+  expect(scene.next()).toEqual([]);
+  scene.givenUp = [2n, 3n];
+  const toSecond = hex(encodeClusterCommand({ level: 2, life: null, isProvisional: false }));
+  expect(scene.next()).toEqual([toSecond]);
+  scene.apply({ level: 2, life: null });
+  expect(scene.next()).toEqual([]);
+  expect(scene.founding.awaited.map(({ cause }) => cause)).toEqual(['build', 'unseen']);
 });
 
 test('followers propose nothing', () => {

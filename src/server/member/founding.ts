@@ -5,6 +5,7 @@ import {
   type ClusterState,
   encodeClusterCommand,
   LEVEL_MAX,
+  MEMBERS_LEVEL,
 } from '../../kv/index.ts';
 import { hex } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
@@ -22,6 +23,9 @@ import type { WalRecovery } from '../../wal/index.ts';
  *
  * The first step is a step of its own, so that a member without a life and with data is known to
  * belong to the cluster: it has reached level 2.
+ *
+ * The first step skips missing voters that an operator removes or replaces. The second step never
+ * does: it waits until they have left.
  */
 
 /** A wait is logged after this long, milliseconds. */
@@ -34,8 +38,16 @@ const LIFE_BYTES = 16;
 /** A voter that delays the next step. */
 export interface Awaited {
   readonly memberId: MemberId;
+  /** `build`: it is too old. `level`: it has not reached the cluster's. `life`: it has another. */
+  readonly cause: 'unseen' | 'build' | 'level' | 'life';
   readonly reason: string;
 }
+
+type Delay = Omit<Awaited, 'memberId'>;
+
+const UNSEEN: Delay = { cause: 'unseen', reason: 'not seen since this leader started' };
+const BEHIND: Delay = { cause: 'level', reason: 'has not reached level 2 yet' };
+const APART: Delay = { cause: 'life', reason: 'its data belong to another life of the cluster' };
 
 export interface FoundingParts {
   readonly clock: Clock;
@@ -54,6 +66,8 @@ export interface FoundingParts {
   readonly leads: () => boolean;
   /** The lineage that a peer last reported; null before the first contact. */
   readonly lineageOf: (memberId: MemberId) => Lineage | null;
+  /** Missing members that an operator is removing or replacing now. */
+  readonly givenUp: () => readonly MemberId[];
   /** Sends this member's lineage to all peers. */
   readonly tell: (lineage: Lineage) => void;
   /** Puts the command into the log. `done` is called once, however it ends. */
@@ -143,38 +157,43 @@ export class Founding {
 
   /** The next command for the cluster; null: nothing to do, or somebody is awaited. */
   #next(): ClusterCommand | null {
-    const { state, random } = this.#parts;
+    const { state, random, givenUp } = this.#parts;
     const { level, life } = state.machine;
     const newLife = (): string => hex(random.bytes(LIFE_BYTES));
     this.#awaited = [];
     // Only members that were restored from the same snapshot, or are empty, have come this far.
     if (life?.isProvisional === true) return { level, life: newLife(), isProvisional: false };
     if (life === null && level > 1) {
-      this.#await((lineage) => (lineage.level > 1 ? null : 'has not reached level 2 yet'));
+      this.#await((lineage) => (lineage.level > 1 ? null : BEHIND));
       return this.#awaited.length > 0 ? null : { level, life: newLife(), isProvisional: false };
     }
     if (level >= LEVEL_MAX) return null;
     let next = LEVEL_MAX;
-    this.#await(({ levelMax }) => {
-      next = Math.min(next, levelMax);
-      return levelMax > level ? null : `its build knows level ${levelMax} only: upgrade it`;
+    this.#await((lineage) => {
+      next = Math.min(next, lineage.levelMax);
+      return lineage.levelMax > level ? null : tooOld(lineage);
     });
-    return this.#awaited.length > 0 ? null : { level: next, life: null, isProvisional: false };
+    if (this.#awaited.length === 0) return { level: next, life: null, isProvisional: false };
+    if (level >= MEMBERS_LEVEL) return null;
+    // The lowest level that allows the change admits the most builds, if the member returns.
+    const isExcused = this.#awaited.every(({ memberId }) => givenUp().includes(memberId));
+    return isExcused ? { level: MEMBERS_LEVEL, life: null, isProvisional: false } : null;
   }
 
   /** Notes the voters that are not ready yet. */
-  #await(problemOf: (lineage: Lineage) => string | null): void {
+  #await(problemOf: (lineage: Lineage) => Delay | null): void {
     const { others, lineageOf } = this.#parts;
     this.#awaited = others().flatMap((memberId) => {
       const lineage = lineageOf(memberId);
-      const reason =
-        lineage === null
-          ? 'not seen since this leader started'
-          : conflictBetween(this.lineage, lineage) !== null
-            ? 'its data belong to another life of the cluster'
-            : problemOf(lineage);
-      return reason === null ? [] : [{ memberId, reason }];
+      const delay = lineage === null ? UNSEEN : (this.#conflictWith(lineage) ?? problemOf(lineage));
+      return delay === null ? [] : [{ memberId, ...delay }];
     });
+  }
+
+  #conflictWith(lineage: Lineage): Delay | null {
+    const conflict = conflictBetween(this.lineage, lineage);
+    if (conflict === null) return null;
+    return conflict === 'level' && lineage.life === null ? tooOld(lineage) : APART;
   }
 
   #reportWait(): void {
@@ -193,6 +212,10 @@ export class Founding {
       waitsFor: this.#awaited.map(({ memberId, reason }) => `${memberId.toString(16)}: ${reason}`),
     });
   }
+}
+
+function tooOld({ levelMax }: Lineage): Delay {
+  return { cause: 'build', reason: `its build knows level ${levelMax} only: upgrade it` };
 }
 
 /**

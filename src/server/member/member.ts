@@ -133,6 +133,7 @@ export class Member implements SnapshotSource {
       transport: () => this.#transport,
       isConnected: (id) => this.#isConnected(id),
       handOver: () => this.handOver(),
+      awaited: () => this.#founding.awaited,
     });
     this.#service = createService(parts, { feed, clock: io.clock });
     this.#forwarder = this.#createForwarder(parts);
@@ -236,6 +237,7 @@ export class Member implements SnapshotSource {
       }),
       leads: () => this.#replica.status().role === 'leader',
       lineageOf: (id) => this.#transport?.lineageOf(id) ?? null,
+      givenUp: () => this.#changes.givenUp,
       tell: (lineage) => this.#transport?.setLineage(lineage),
       propose: (command, done) => this.#replica.proposeToNewerBuilds(command, done),
     });

@@ -1,8 +1,8 @@
-import { MEMBERS_LEVEL } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Transport } from '../../transport/index.ts';
 import { MemberChanges } from '../membership/member-changes.ts';
 import type { Roster } from '../membership/roster.ts';
+import type { Awaited } from './founding.ts';
 import type { MemberOptions } from './member-options.ts';
 import { encodeRefusal, type ServiceParts } from './service.ts';
 import type { MemberState } from './state.ts';
@@ -16,6 +16,7 @@ interface ChangesParts {
   readonly transport: () => Transport | null;
   readonly isConnected: (memberId: MemberId) => boolean;
   readonly handOver: () => Promise<void>;
+  readonly awaited: () => readonly Awaited[];
 }
 
 /** Connects the decisions about membership to a member's replica, state and links. */
@@ -29,10 +30,8 @@ export function openChanges(parts: ChangesParts): MemberChanges {
     isStrict: config.isStrictReconfig ?? true,
     requestTimeoutMs: config.timing.requestTimeoutMs,
     mayDecide: () => leads() && state.appliedTerm === replica.status().term,
-    isReady: () => {
-      const { level, life } = state.machine;
-      return level >= MEMBERS_LEVEL && life !== null && !life.isProvisional;
-    },
+    cluster: () => state.machine,
+    awaited: parts.awaited,
     refusalOf: (caller) => state.machine.refusalOf(caller, 'root'),
     known: () => state.machine.members,
     first: () => roster.members,

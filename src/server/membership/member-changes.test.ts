@@ -1,8 +1,14 @@
 import { expect, test } from 'vitest';
-import { decodeMemberReply, encodeMemberRequest, type MemberRecord } from '../../api/index.ts';
+import {
+  decodeMemberReply,
+  encodeMemberRequest,
+  type MemberRecord,
+  type MemberRequest,
+} from '../../api/index.ts';
 import { silentLog } from '../../io/index.ts';
 import type { MemberId, MemberProgress } from '../../raft/index.ts';
 import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
+import type { Awaited } from '../member/founding.ts';
 import { MemberChanges, type MemberChangesParts } from './member-changes.ts';
 
 const LEADER = 1n;
@@ -31,7 +37,8 @@ function partsOf(clock: VirtualClock, connected: ReadonlySet<MemberId>): MemberC
     requestTimeoutMs: 1_000,
     mayDecide: () => true,
     leads: () => true,
-    isReady: () => true,
+    cluster: () => ({ level: 2, life: { id: 'a', previous: null, isProvisional: false } }),
+    awaited: () => [],
     refusalOf: () => null,
     known: () => ({ firstVoters: [LEADER, 2n, 3n], members, removed: [] }),
     first: () => members,
@@ -93,4 +100,69 @@ test.each([
     clock.advance(200);
   }
   expect(promotedAt).toEqual([commits.length - 1]);
+});
+
+/** A cluster at level 1 whose leader waits for m2 and m3. Quorums are not checked. */
+function unfounded(causeOfSecond: Awaited['cause'], connected = new Set<MemberId>()) {
+  const clock = new VirtualClock();
+  const changes = new MemberChanges({
+    ...partsOf(clock, connected),
+    isStrict: false,
+    cluster: () => ({ level: 1, life: null }),
+    known: () => null,
+    awaited: () => [
+      { memberId: 2n, cause: causeOfSecond, reason: '' },
+      { memberId: 3n, cause: 'unseen', reason: '' },
+    ],
+  });
+  /** Returns the members that were given up while the request waited, and its refusal. */
+  const ask = (request: MemberRequest) => {
+    let text = '';
+    changes.request(encodeMemberRequest(request), (bytes) => {
+      const reply = bytes && decodeMemberReply(bytes);
+      if (reply?.type === 'refused') text = reply.text;
+    });
+    const { givenUp } = changes;
+    clock.advance(2_000);
+    changes.look();
+    return { givenUp, text };
+  };
+  return { clock, changes, ask };
+}
+
+test('a named member is given up only while a request waits, and for ten minutes', () => {
+  const { clock, changes, ask } = unfounded('unseen');
+  expect(ask({ type: 'remove', memberId: 2n }).text).toMatch(/yet: m3 is missing: .* of m2 within/);
+  expect(changes.givenUp).toEqual([]);
+  expect(ask({ type: 'remove', memberId: 3n }).givenUp).toEqual([2n, 3n]);
+  clock.advance(600_000);
+  expect(ask({ type: 'remove', memberId: 3n }).givenUp).toEqual([3n]);
+});
+
+test('a replacement that fails its checks names nobody', () => {
+  const { ask } = unfounded('unseen');
+  const peerUrls = ['http://m1:2380'];
+  expect(ask({ type: 'add', name: 'd', peerUrls, isLearner: false, replaces: 2n })).toEqual({
+    givenUp: [],
+    text: 'http://m1:2380 belongs to m1',
+  });
+  expect(ask({ type: 'remove', memberId: 3n }).givenUp).toEqual([3n]);
+});
+
+test('a member on an older build is given up only when it is not connected', () => {
+  const connected = new Set([2n]);
+  const { ask } = unfounded('build', connected);
+  expect(ask({ type: 'remove', memberId: 2n })).toEqual({
+    givenUp: [],
+    text: expect.stringContaining('m2 runs an older build: upgrade m2'),
+  });
+  connected.clear();
+  expect(ask({ type: 'remove', memberId: 2n }).givenUp).toEqual([2n]);
+});
+
+test('a member with data of another life is never given up', () => {
+  expect(unfounded('life').ask({ type: 'remove', memberId: 2n })).toEqual({
+    givenUp: [],
+    text: expect.stringContaining('m2 has data of another life'),
+  });
 });

@@ -12,15 +12,17 @@ import {
   type MemberRequest,
 } from '../../api/index.ts';
 import type { Clock, Log } from '../../io/index.ts';
-import type { Members } from '../../kv/index.ts';
+import { type ClusterState, MEMBERS_LEVEL, type Members } from '../../kv/index.ts';
 import { DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
 import type { ConfChange, MemberId, MemberProgress, ProposeRefusal } from '../../raft/index.ts';
 import type { ProposeDone, ProposeOutcome } from '../../replica/index.ts';
 import type { MemberInfo } from '../../transport/index.ts';
 import type { AttemptDone } from '../member/forwarder.ts';
+import type { Awaited } from '../member/founding.ts';
 import { CatchUp } from './catch-up.ts';
 import { newMemberId } from './ids.ts';
-import { refusalOfChange, type Standing } from './member-checks.ts';
+import { type Refused, refusalOfChange, type Standing } from './member-checks.ts';
+import { MissingFounders } from './missing-founders.ts';
 
 /*
  * The leader's part in membership changes. It handles one at a time, so a decision based on the
@@ -36,6 +38,8 @@ const CONNECTED_MS = 5_000;
 /** Time between two checks for work, with and without a change in progress. */
 const LOOK_MS = 50;
 const REST_MS = 250;
+/** A request waits this long for the first members, which may be starting. */
+const FOUNDERS_MS = 2_000;
 /** Requests that wait for their turn. */
 const WAITING_MAX = 64;
 /** The part of the log that a learner must have before somebody promotes it by hand. */
@@ -51,8 +55,9 @@ export interface MemberChangesParts {
   /** This member leads and has applied an entry of its own term, so no older one is pending. */
   readonly mayDecide: () => boolean;
   readonly leads: () => boolean;
-  /** All members support membership changes, and the cluster has its life. */
-  readonly isReady: () => boolean;
+  readonly cluster: () => ClusterState;
+  /** The members that delay the level or the life. */
+  readonly awaited: () => readonly Awaited[];
   /** Why the caller may not change the members; null: allowed. */
   readonly refusalOf: (caller: Caller | null | undefined) => KvError | null;
   readonly known: () => Members | null;
@@ -74,6 +79,7 @@ export interface MemberChangesParts {
 interface Waiting {
   readonly request: MemberRequest;
   readonly done: AttemptDone;
+  readonly sinceMs: number;
   readonly deadlineMs: number;
 }
 
@@ -85,10 +91,12 @@ export class MemberChanges {
   /** Since when a member is connected without a break. */
   readonly #connectedMs = new Map<MemberId, number>();
   readonly #catchUp: CatchUp;
+  readonly #missing: MissingFounders;
 
   constructor(parts: MemberChangesParts) {
     this.#parts = parts;
     this.#catchUp = new CatchUp(parts);
+    this.#missing = new MissingFounders(parts);
   }
 
   /**
@@ -106,8 +114,16 @@ export class MemberChanges {
     const request = decoded(command);
     if (request === null) return done(refusal('invalidUrls', 'not a request'));
     if (this.#waiting.length >= WAITING_MAX) return done(refusal('changing', 'too many requests'));
-    this.#waiting.push({ request, done, deadlineMs: clock.nowMs() + requestTimeoutMs });
+    const sinceMs = clock.nowMs();
+    this.#waiting.push({ request, done, sinceMs, deadlineMs: sinceMs + requestTimeoutMs });
     this.#next();
+  }
+
+  /** Missing members for which the level need not wait. Empty unless a request waits for that. */
+  get givenUp(): readonly MemberId[] {
+    const { named } = this.#missing;
+    const leavers = this.#waiting.map(({ request }) => this.#missing.leaverOf(request));
+    return named.some((id) => leavers.includes(id)) ? named : [];
   }
 
   /** Milliseconds until the next `look`. A complete cluster with nothing to change rests longer. */
@@ -153,8 +169,10 @@ export class MemberChanges {
   /** The next thing to do, unless one is under way. */
   #next(): void {
     if (this.#isBusy) return;
-    const { mayDecide, isReady, known } = this.#parts;
-    if (!mayDecide() || !isReady()) return this.#refuseOverdue();
+    const { mayDecide, known } = this.#parts;
+    if (!mayDecide()) return this.#refuse((waiting) => this.#refusalIfOverdue(waiting));
+    if (!this.#isReady()) this.#refuse((waiting) => this.#refusalBeforeLife(waiting));
+    if (!this.#isReady()) return;
     const present = known();
     if (present === null) return this.#found();
     const waiting = this.#waiting.shift();
@@ -163,14 +181,41 @@ export class MemberChanges {
     this.#promoteReady(present);
   }
 
-  #refuseOverdue(): void {
-    const nowMs = this.#parts.clock.nowMs();
-    const isOver = ({ deadlineMs }: Waiting): boolean => nowMs >= deadlineMs;
-    const overdue = this.#waiting.filter(isOver);
-    this.#waiting = this.#waiting.filter((each) => !isOver(each));
-    for (const { done } of overdue) {
-      done(refusal('levelTooLow', 'not all members run a build that can change them: upgrade'));
+  /** Changes wait for the cluster's life, unless a missing member has to leave before it. */
+  #isReady(): boolean {
+    const { level, life } = this.#parts.cluster();
+    if (level < MEMBERS_LEVEL) return false;
+    if (life !== null) return !life.isProvisional;
+    return this.#parts.known() !== null || this.givenUp.length > 0;
+  }
+
+  #refuse(refusalOf: (waiting: Waiting) => Refused): void {
+    const judged = this.#waiting.map((waiting) => ({ waiting, refused: refusalOf(waiting) }));
+    this.#waiting = judged.filter(({ refused }) => refused === null).map(({ waiting }) => waiting);
+    for (const { waiting, refused } of judged) {
+      if (refused !== null) waiting.done(refusal(refused.reason, refused.text));
     }
+  }
+
+  #refusalIfOverdue({ deadlineMs }: Waiting): Refused {
+    if (this.#parts.clock.nowMs() < deadlineMs) return null;
+    return { reason: 'changing', text: 'the leader is not ready yet: ask again later' };
+  }
+
+  /** Also names the missing member that the request removes or replaces, if the checks allow it. */
+  #refusalBeforeLife(waiting: Waiting): Refused {
+    const { clock, first } = this.#parts;
+    const { request, sinceMs, deadlineMs } = waiting;
+    const leaver = this.#missing.leaverOf(request);
+    if (leaver !== null) {
+      const known = { members: first(), removed: [], firstVoters: [] };
+      const id = request.type === 'add' ? newIdOf(request, clock.wallMs(), known) : leaver;
+      const refused = refusalOfChange(request, id, this.#standing(known));
+      if (refused !== null) return refused;
+      this.#missing.name(leaver);
+    }
+    if (clock.nowMs() < Math.min(sinceMs + FOUNDERS_MS, deadlineMs)) return null;
+    return this.#missing.refusalOf(request) ?? this.#refusalIfOverdue(waiting);
   }
 
   // ── records ──────────────────────────────────────────────────────────────────────────────────
