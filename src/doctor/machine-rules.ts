@@ -1,3 +1,4 @@
+import { advise, sentence } from '../advice/index.ts';
 import { states } from './cluster-rules.ts';
 import {
   counted,
@@ -29,9 +30,9 @@ export const MACHINE_RULES: readonly Rule[] = [
 const DAY_MS = 86_400_000;
 
 /** There is no danger if the state reaches its quota before it fills the disk. */
-function room({ present }: Examination): readonly Problem[] {
-  return present.flatMap((member) => {
-    const roomBytes = member.metrics?.value('quorate_disk_room_bytes') ?? Number.POSITIVE_INFINITY;
+function room(examination: Examination): readonly Problem[] {
+  return examination.present.flatMap((member) => {
+    const roomBytes = roomOf(member);
     if (roomBytes >= Math.min(DISK_ROOM_BYTES_MIN, quotaOf(member).leftBytes)) return [];
     const { name } = member;
     const isFull = roomBytes === 0;
@@ -39,13 +40,30 @@ function room({ present }: Examination): readonly Problem[] {
       kind: isFull ? ('disk-full' as const) : ('disk-filling' as const),
       members: [name],
       text: isFull
-        ? `The disk of ${name} is full: it refuses writes that add data.`
-        : `The disk of ${name} takes only ${sizeOf(roomBytes)} more before writes are refused.`,
+        ? `The disk of ${name} is full. ${effectOfFullDisks(examination, name)}`
+        : `The disk of ${name} takes only ${sizeOf(roomBytes)} more before it is full.`,
       next:
-        'Make the disk larger, or delete other files on it. `quorate compact REVISION` ' +
+        `${sentence(advise('makeRoom', { name }))} \`quorate compact REVISION\` ` +
         "forgets old versions of keys, and makes room within the member's files.",
     };
   });
+}
+
+function roomOf({ metrics }: Present): number {
+  return metrics?.value('quorate_disk_room_bytes') ?? Number.POSITIVE_INFINITY;
+}
+
+/** New data needs a leader and a majority of voters with room. Older builds do not hand over. */
+function effectOfFullDisks({ present, missing }: Examination, name: string): string {
+  const voters = [...present, ...missing].filter(({ role }) => role === 'voter');
+  const able = present.filter((member) => member.role === 'voter' && roomOf(member) > 0);
+  if (able.length * 2 <= voters.length) {
+    return 'Writes that add data are refused until a majority of the voters runs and has room.';
+  }
+  const leader = present.find((member) => member.status.role === 'leader' && roomOf(member) === 0);
+  return leader === undefined
+    ? `Writes go on at the other members, and ${name} may fall behind.`
+    : `Writes that add data are refused while ${leader.name} leads.`;
 }
 
 /** All members hold the same state, so this is one problem. */

@@ -16,6 +16,7 @@ const IS_PROVISIONAL = 2;
 const HAS_PREVIOUS = 4;
 const IS_EMPTY = 8;
 const HAS_VOTERS = 16;
+const LACKS_ROOM = 32;
 
 /** A member's description of the cluster that its data belongs to. */
 export interface Lineage {
@@ -32,6 +33,8 @@ export interface Lineage {
    * configuration includes the old voters. Absent if not reported.
    */
   readonly voters?: readonly bigint[] | undefined;
+  /** Its disk is full. Absent if it has room, or if its build does not report that. */
+  readonly lacksRoom?: boolean;
 }
 
 export interface LineageLife {
@@ -74,6 +77,7 @@ export function sameLineage(a: Lineage, b: Lineage): boolean {
     a.levelMax === b.levelMax &&
     a.level === b.level &&
     a.isEmpty === b.isEmpty &&
+    (a.lacksRoom === true) === (b.lacksRoom === true) &&
     a.life?.id === b.life?.id &&
     a.life?.isProvisional === b.life?.isProvisional &&
     String(a.voters) === String(b.voters)
@@ -90,7 +94,8 @@ export function encodeLineage(writer: ByteWriter, lineage: Lineage): void {
       : HAS_LIFE |
         (life.isProvisional ? IS_PROVISIONAL : 0) |
         (life.previous === null ? 0 : HAS_PREVIOUS);
-  writer.u8(ofLife | (isEmpty ? IS_EMPTY : 0) | (voters === undefined ? 0 : HAS_VOTERS));
+  const ofDisk = (isEmpty ? IS_EMPTY : 0) | (lineage.lacksRoom === true ? LACKS_ROOM : 0);
+  writer.u8(ofLife | ofDisk | (voters === undefined ? 0 : HAS_VOTERS));
   if (life !== null) writer.raw(lifeBytes(life.id));
   if (life !== null && life.previous !== null) writer.raw(lifeBytes(life.previous));
   if (voters === undefined) return;
@@ -106,9 +111,10 @@ export function decodeLineage(reader: ByteReader): Lineage {
   const flags = reader.u8();
   const isEmpty = (flags & IS_EMPTY) !== 0;
   const life = (flags & HAS_LIFE) === 0 ? null : readLife(reader, flags);
-  if ((flags & HAS_VOTERS) === 0) return { levelMax, level, life, isEmpty };
+  const room = (flags & LACKS_ROOM) === 0 ? {} : { lacksRoom: true };
+  if ((flags & HAS_VOTERS) === 0) return { levelMax, level, life, isEmpty, ...room };
   const voters = Array.from({ length: reader.count(8) }, () => reader.u64());
-  return { levelMax, level, life, isEmpty, voters };
+  return { levelMax, level, life, isEmpty, voters, ...room };
 }
 
 function readLife(reader: ByteReader, flags: number): LineageLife {

@@ -11,8 +11,7 @@ import { decoded, mayAddData, mayChangeData, type Quota } from '../upkeep/quota.
 
 const FULL = refusal(
   'NO_SPACE',
-  'database space exceeded: delete keys and compact, raise --quota-backend-bytes, or make room ' +
-    'on the disk',
+  'database space exceeded: delete keys and compact, or raise --quota-backend-bytes',
 );
 
 /** An alarm that was raised by hand must be disarmed by hand. */
@@ -35,6 +34,8 @@ function refusal(code: ErrorCode, message: string): Uint8Array {
 /** The conditions that decide whether a command may enter the log. */
 interface Admission {
   readonly quota: Quota;
+  /** The answer to new data while too many disks are full. */
+  readonly diskRefusal?: Uint8Array | null;
   readonly alarms: readonly Alarm[];
   /** Feature level of the cluster. */
   readonly level: number;
@@ -48,7 +49,7 @@ interface Admission {
  */
 export function refusalOf(
   command: Uint8Array,
-  { quota, alarms, level, leads }: Admission,
+  { quota, diskRefusal = null, alarms, level, leads }: Admission,
 ): Uint8Array | null {
   const early = level < STEPS_LEVEL ? decoded(command) : null;
   if (early !== null && needsStepsLevel(early) && leads()) return TOO_NEW;
@@ -57,5 +58,6 @@ export function refusalOf(
     if (isRaised('corrupt') && mayChangeData(command)) return RAISED.corrupt;
     if (isRaised('noSpace') && mayAddData(command)) return RAISED.noSpace;
   }
+  if (diskRefusal !== null && mayAddData(command)) return diskRefusal;
   return quota.refuses(command) ? FULL : null;
 }

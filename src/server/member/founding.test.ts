@@ -32,6 +32,7 @@ class Scene {
       others: () => [2n, 3n],
       voters: () => [1n, 2n, 3n],
       isEmpty: false,
+      isDiskFull: () => false,
       leads: () => this.leads,
       lineageOf: (id) => this.peers.get(id) ?? null,
       givenUp: () => this.givenUp,

@@ -64,6 +64,7 @@ export interface FoundingParts {
   /** The member had no data when it started, and may join every life. */
   readonly isEmpty: boolean;
   readonly leads: () => boolean;
+  readonly isDiskFull: () => boolean;
   /** The lineage that a peer last reported; null before the first contact. */
   readonly lineageOf: (memberId: MemberId) => Lineage | null;
   /** Missing members that an operator is removing or replacing now. */
@@ -95,8 +96,9 @@ export class Founding {
 
   /** The lineage of this member's data. */
   get lineage(): Lineage {
-    const { isEmpty, voters } = this.#parts;
-    return { ...lineageOf(this.#told, isEmpty), voters: voters() };
+    const { isEmpty, voters, isDiskFull } = this.#parts;
+    const room = isDiskFull() ? { lacksRoom: true } : {};
+    return { ...lineageOf(this.#told, isEmpty), voters: voters(), ...room };
   }
 
   /** The voters for which the next step waits; empty on followers, and when all is done. */
@@ -128,8 +130,8 @@ export class Founding {
     });
   }
 
-  /** The set of voters has changed. */
-  votersChanged(): void {
+  /** The set of voters has changed, or whether the disk is full. */
+  tellPeers(): void {
     this.#parts.tell(this.lineage);
   }
 

@@ -21,6 +21,7 @@ import { MemberRemovedError, removalOf } from '../membership/removed.ts';
 import { Roster } from '../membership/roster.ts';
 import type { OpenedSnapshot, SnapshotSource } from '../snapshots/service.ts';
 import { Housekeeping } from '../upkeep/housekeeping.ts';
+import { Room } from '../upkeep/room.ts';
 import { refusalOf } from './admission.ts';
 import { receiveBulk } from './bulk.ts';
 import { etcdMember } from './etcd-member.ts';
@@ -67,6 +68,7 @@ export class Member implements SnapshotSource {
   readonly #replica: Replica;
   readonly #state: MemberState;
   readonly #housekeeping: Housekeeping;
+  readonly #room: Room;
   readonly #divergence: Divergence;
   readonly #founding: Founding;
   readonly #roster: Roster;
@@ -117,7 +119,7 @@ export class Member implements SnapshotSource {
       timing: config.timing,
       compaction: config.compaction ?? {},
       onChange: (status) => this.#reportChange(status),
-      onConfiguration: () => this.#founding.votersChanged(),
+      onConfiguration: () => this.#founding.tellPeers(),
       onFailure,
     });
     this.held = new HeldCommands(this.#replica, io.clock);
@@ -125,6 +127,7 @@ export class Member implements SnapshotSource {
     this.#housekeeping = this.#openHousekeeping();
     this.#roster = this.#openRoster();
     this.#founding = this.#openFounding();
+    this.#room = this.#openRoom();
     this.#threads = new MemberThreads(state, io.log, config.access?.passwordCost);
     const parts = this.#serviceParts();
     const feed = new MemberFeed(parts);
@@ -167,6 +170,7 @@ export class Member implements SnapshotSource {
     this.#look = this.#options.io.clock.setTimer(this.#changes.lookAfterMs, () => {
       this.#founding.look();
       this.#changes.look();
+      this.#room.look();
       this.#lookAgain();
     });
   }
@@ -194,9 +198,27 @@ export class Member implements SnapshotSource {
       state: this.#state,
       ...boundsOf(config),
       onDamage: (finding) => this.#stopDamaged(finding),
+      onRoomChange: () => {
+        this.#founding.tellPeers();
+        this.#room.look();
+      },
       leads: () => this.#replica.status().role === 'leader',
       logTimeMs: () => this.#replica.logTimeMs(),
       execute: (command, reply) => this.service.execute(command, reply),
+    });
+  }
+
+  #openRoom(): Room {
+    const { config, io } = this.#options;
+    return new Room({
+      ...{ ...io, ...config.timing, memberId: config.memberId },
+      leads: () => this.#replica.status().role === 'leader',
+      confState: () => this.#replica.confState,
+      isDiskFull: () => this.#state.lacksRoom,
+      lineageOf: (id) => this.#transport?.lineageOf(id) ?? null,
+      isConnected: (id) => this.#isConnected(id),
+      nameOf: (id) => this.#roster.nameOf(id),
+      handOver: (mayLead) => this.handOver(mayLead),
     });
   }
 
@@ -237,6 +259,7 @@ export class Member implements SnapshotSource {
       }),
       leads: () => this.#replica.status().role === 'leader',
       lineageOf: (id) => this.#transport?.lineageOf(id) ?? null,
+      isDiskFull: () => this.#state.lacksRoom,
       givenUp: () => this.#changes.givenUp,
       tell: (lineage) => this.#transport?.setLineage(lineage),
       propose: (command, done) => this.#replica.proposeToNewerBuilds(command, done),
@@ -266,6 +289,7 @@ export class Member implements SnapshotSource {
       refusalOf: (command) =>
         refusalOf(command, {
           quota: this.#housekeeping.quota,
+          diskRefusal: this.#room.refusal,
           alarms: this.#state.machine.alarms,
           level: this.#state.machine.level,
           leads: () => this.#replica.status().role === 'leader',
@@ -300,7 +324,7 @@ export class Member implements SnapshotSource {
       state: this.#state,
       threads: this.#threads,
       quotaBytes: config.quotaBytes ?? 0,
-      isOutOfSpace: () => this.#housekeeping.quota.isFull,
+      isOutOfSpace: () => this.#housekeeping.isOutOfSpace,
       disagreeing: () => this.disagreeing,
       openDatabase: (asked) => this.#snapshots.openDatabase(asked),
       clientUrls,
@@ -414,12 +438,12 @@ export class Member implements SnapshotSource {
   }
 
   /** Lets another member lead before this one goes; see `handOver`. */
-  handOver(): Promise<void> {
+  handOver(mayLead: (id: MemberId) => boolean = () => true): Promise<void> {
     const { config, io } = this.#options;
     this.#handingOver ??= handOver({
       ...config,
       clock: io.clock,
-      successors: () => this.#replica.successors,
+      successors: () => this.#room.ranked(this.#replica.successors).filter(mayLead),
       isConnected: (id) => this.#isConnected(id),
       leader: () => this.#replica.status().leader,
       transferTo: (heir) => this.#replica.transferLeadership(heir),
@@ -474,6 +498,7 @@ export class Member implements SnapshotSource {
     if (status.leader !== null) this.#ready.resolve();
     this.#forwarder.leaderChanged();
     this.#founding.leadershipChanged();
+    this.#room.look();
     if (status.leader === this.#leader) return;
     this.#leader = status.leader;
     if (status.leader !== null) this.#leaderChanges++;

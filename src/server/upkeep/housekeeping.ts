@@ -35,6 +35,8 @@ export interface HousekeepingParts {
   readonly scrubIntervalMs: number;
   /** The state is damaged: the member has to stop. */
   readonly onDamage: (finding: StoreError) => void;
+  /** The disk became full, or has room again. */
+  readonly onRoomChange: () => void;
   readonly leads: () => boolean;
   /** Log time now, milliseconds. */
   readonly logTimeMs: () => number;
@@ -84,9 +86,10 @@ export class Housekeeping {
       onChange: () => {
         state.lacksRoom = this.#space.isFull;
         this.#lookAtQuota();
+        parts.onRoomChange();
       },
     });
-    this.quota = new Quota({ quotaBytes, log, usedBytes, isDiskFull: () => this.#space.isFull });
+    this.quota = new Quota({ quotaBytes, log, usedBytes });
     this.#autoCompaction = this.#createAutoCompaction();
     state.onFlushed = () => {
       this.#flushedBytes = state.store.usage().usedBytes;
@@ -125,6 +128,11 @@ export class Housekeeping {
   /** Completed scrubs that found no damage. */
   get scrubs(): number {
     return this.#scrub.passes;
+  }
+
+  /** The state has reached its quota, or the disk is full. */
+  get isOutOfSpace(): boolean {
+    return this.quota.isFull || this.#space.isFull;
   }
 
   /** See `DiskSpace.roomBytes`. */
@@ -166,7 +174,7 @@ export class Housekeeping {
     this.quota.look();
     const { compacting, compactRevision } = state.machine;
     const hasFreed = !compacting && compactRevision !== this.#flushedCompaction;
-    if (!(this.quota.isFull || hasFreed) || this.#closed) return;
+    if (!(this.isOutOfSpace || hasFreed) || this.#closed) return;
     if (this.#flushTimer !== null || this.#isFlushing) return;
     this.#flushTimer = clock.setTimer(FREED_LOOK_MS, () => {
       this.#flushTimer = null;

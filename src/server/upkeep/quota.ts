@@ -13,15 +13,13 @@ export interface QuotaParts {
   readonly quotaBytes: number;
   /** Bytes that it takes now, with those that wait for a flush. Asked whenever it has changed. */
   readonly usedBytes: () => number;
-  /** Whether the disk is full, whatever the quota says. Default: it never is. */
-  readonly isDiskFull?: () => boolean;
   readonly log: Log;
 }
 
 /**
- * Keeps a growing state from filling the disk. At the quota or on a full disk, commands that may
- * add data are refused before they enter the log. Reads, deletes and compaction continue, and
- * writes resume when there is room. This is etcd's NOSPACE alarm, but it clears itself.
+ * Keeps a growing state from filling the disk. At the quota, commands that may add data are refused
+ * before they enter the log. Reads, deletes and compaction continue, and writes resume when there
+ * is room. This is etcd's NOSPACE alarm, but it clears itself.
  */
 export class Quota {
   readonly #parts: QuotaParts;
@@ -33,7 +31,7 @@ export class Quota {
   }
 
   get isFull(): boolean {
-    return this.#level === 'full' || this.#parts.isDiskFull?.() === true;
+    return this.#level === 'full';
   }
 
   get isNearlyReached(): boolean {

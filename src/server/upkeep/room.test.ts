@@ -1,0 +1,71 @@
+import { expect, test } from 'vitest';
+import { decodeAnswer } from '../../api/index.ts';
+import { silentLog } from '../../io/index.ts';
+import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
+import { Room } from './room.ts';
+
+/** Member 1 leads. Each letter is a voter: r has room, f is full, o is an older build, - is down. */
+function scene(disks: string, outgoingVoters: readonly bigint[] = []) {
+  const clock = new VirtualClock();
+  const ids = [...disks].map((_, at) => BigInt(at + 1));
+  const diskOf = (id: bigint): string => disks.charAt(Number(id) - 1);
+  const state = { leads: true, heirs: [] as bigint[][] };
+  const room: Room = new Room({
+    memberId: 1n,
+    clock,
+    log: silentLog,
+    electionTimeoutMs: 1_000,
+    leads: () => state.leads,
+    confState: () => ({ voters: ids, outgoingVoters }),
+    isDiskFull: () => diskOf(1n) === 'f',
+    lineageOf: (id) => ({ levelMax: diskOf(id) === 'o' ? 2 : 3, lacksRoom: diskOf(id) === 'f' }),
+    isConnected: (id) => diskOf(id) !== '-',
+    nameOf: (id) => `m${id}`,
+    handOver: async (mayLead) => void state.heirs.push(room.ranked(ids).filter(mayLead)),
+  });
+  room.look();
+  return { clock, room, state };
+}
+
+test.each(['r', 'rrr', 'rfr', 'rfo', 'r--', 'rffrr'])(
+  'new data is taken with disks %s',
+  (disks) => {
+    const { room, state } = scene(disks);
+    expect([room.refusal, state.heirs]).toEqual([null, []]);
+  },
+);
+
+test.each(['f', 'fr', 'ffr', 'rff', 'rf-', 'fr-', 'fffrr'])(
+  'new data is refused, and the leader stays, with disks %s',
+  (disks) => {
+    const { room, state } = scene(disks);
+    expect(room.refusal && decodeAnswer(room.refusal)).toMatchObject({ code: 'NO_SPACE' });
+    expect(state.heirs).toEqual([]);
+  },
+);
+
+test('a joint configuration needs room in both quorums', () => {
+  expect(scene('rffrr', [1n, 2n, 3n]).room.refusal).not.toBeNull();
+});
+
+test('a full leader hands over to voters with room, and tries older builds last', () => {
+  const { room, state } = scene('fofrr');
+  expect([room.refusal, state.heirs]).toEqual([null, [[4n, 5n, 2n]]]);
+});
+
+test('a leader that could not hand over refuses new data until its next attempt', async () => {
+  const { clock, room, state } = scene('frr');
+  await Promise.resolve();
+  room.look();
+  expect([room.refusal === null, state.heirs.length]).toEqual([false, 1]);
+  clock.advance(5_000);
+  room.look();
+  expect([room.refusal === null, state.heirs.length]).toEqual([true, 2]);
+});
+
+test('a full follower refuses nothing, so that its clients reach the leader', () => {
+  const { room, state } = scene('fff');
+  state.leads = false;
+  room.look();
+  expect(room.refusal).toBeNull();
+});

@@ -1,0 +1,110 @@
+import { advise } from '../../advice/index.ts';
+import { encodeAnswer } from '../../api/index.ts';
+import type { Clock, Log } from '../../io/index.ts';
+import type { ConfState, MemberId } from '../../raft/index.ts';
+import type { Lineage } from '../../transport/index.ts';
+
+/*
+ * Decides what a leader does about full disks (docs/STORAGE.md, "A full disk"). New data needs a
+ * quorum of connected voters with room. Without one, it would use up the reserves of the full
+ * members, and deletes and compaction would lose their quorum too.
+ *
+ *   no such quorum                    refuse new data, and keep the lead
+ *   such a quorum, own disk is full   hand over to a voter with room
+ *
+ * Leadership moves only from a full disk to one with room, so it does not move back.
+ */
+
+/** A hand-over holds up all commands. After a failed one, wait this many election timeouts. */
+const PAUSE_TIMEOUTS = 5;
+/** Builds report their room from this feature level on. */
+const REPORTING_LEVEL = 3;
+
+export interface RoomParts {
+  readonly memberId: MemberId;
+  readonly clock: Clock;
+  readonly log: Log;
+  readonly electionTimeoutMs: number;
+  readonly leads: () => boolean;
+  readonly confState: () => Pick<ConfState, 'voters' | 'outgoingVoters'>;
+  /** Whether this member's own disk is full. */
+  readonly isDiskFull: () => boolean;
+  /** A peer's last report; null before the first contact. */
+  readonly lineageOf: (id: MemberId) => Pick<Lineage, 'levelMax' | 'lacksRoom'> | null;
+  readonly isConnected: (id: MemberId) => boolean;
+  readonly nameOf: (id: MemberId) => string;
+  /** Resolves when another member leads, or none can. */
+  readonly handOver: (mayLead: (id: MemberId) => boolean) => Promise<void>;
+}
+
+/** Keeps writes going while a quorum has room on its disks, and refuses them otherwise. */
+export class Room {
+  readonly #parts: RoomParts;
+  #refusal: Uint8Array | null = null;
+  #isHandingOver = false;
+  /** The end of the pause after a failed hand-over; null if there is none. */
+  #pausedUntilMs: number | null = null;
+
+  constructor(parts: RoomParts) {
+    this.#parts = parts;
+  }
+
+  /** The answer to commands that may add data; null if they may run. Always null on a follower. */
+  get refusal(): Uint8Array | null {
+    return this.#refusal;
+  }
+
+  /** Sorts successors: with room, then older builds, then full. Equal ones keep their order. */
+  ranked(successors: readonly MemberId[]): readonly MemberId[] {
+    const rankOf = (id: MemberId): number => {
+      if (this.#isFull(id)) return 2;
+      return (this.#parts.lineageOf(id)?.levelMax ?? 1) < REPORTING_LEVEL ? 1 : 0;
+    };
+    return successors.toSorted((a, b) => rankOf(a) - rankOf(b));
+  }
+
+  /** Called periodically, and when the leader or the own disk's room changes. */
+  look(): void {
+    const { clock, confState, leads, isDiskFull } = this.#parts;
+    this.#refusal = null;
+    if (!leads()) {
+      this.#pausedUntilMs = null;
+      return;
+    }
+    const { voters, outgoingVoters } = confState();
+    const full = [...new Set([...voters, ...outgoingVoters])].filter((id) => this.#isFull(id));
+    if (full.length === 0) return;
+    const isPaused = this.#pausedUntilMs !== null && clock.nowMs() < this.#pausedUntilMs;
+    const hasQuorum = this.#hasQuorum(voters) && this.#hasQuorum(outgoingVoters);
+    if (!hasQuorum || (isDiskFull() && isPaused)) this.#refusal = this.#refusalFor(full);
+    else if (isDiskFull() && !this.#isHandingOver) void this.#handOver();
+  }
+
+  #isFull(id: MemberId): boolean {
+    const { memberId, isDiskFull, lineageOf } = this.#parts;
+    return id === memberId ? isDiskFull() : lineageOf(id)?.lacksRoom === true;
+  }
+
+  #hasQuorum(voters: readonly MemberId[]): boolean {
+    const { memberId, isConnected } = this.#parts;
+    const able = voters.filter((id) => !this.#isFull(id) && (id === memberId || isConnected(id)));
+    return voters.length === 0 || able.length * 2 > voters.length;
+  }
+
+  #refusalFor(full: readonly MemberId[]): Uint8Array {
+    const name = full.map(this.#parts.nameOf).sort().join(' and of ');
+    const makeRoom = advise('makeRoom', { name });
+    const message = `database space exceeded: delete keys and compact, or ${makeRoom}`;
+    return encodeAnswer({ type: 'error', code: 'NO_SPACE', message, leader: null });
+  }
+
+  async #handOver(): Promise<void> {
+    const { clock, log, electionTimeoutMs, handOver } = this.#parts;
+    log.info('the disk is full: handing the leadership to a member with room');
+    this.#isHandingOver = true;
+    await handOver((id) => !this.#isFull(id));
+    this.#isHandingOver = false;
+    // The next check ends this pause if another member leads.
+    this.#pausedUntilMs = clock.nowMs() + PAUSE_TIMEOUTS * electionTimeoutMs;
+  }
+}
