@@ -1,14 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import type { MemberRecord } from '../client/index.ts';
-import {
-  memberJson,
-  memberLine,
-  memberOf,
-  memberText,
-  peerUrlsOf,
-  startCommand,
-} from './member-words.ts';
+import { memberJson, memberLine, memberOf, memberText, peerUrlsOf } from './member-words.ts';
 import { run } from './program.ts';
+import { startCommand } from './start-command.ts';
 import { TestHost } from './testing/host.ts';
 
 const M1: MemberRecord = {
@@ -76,10 +70,12 @@ describe('a member', () => {
 });
 
 describe('the command that starts a new member', () => {
+  const OPEN = { needsLogin: false, needsCertificate: false, user: 'root' };
+
   test('names the client port below its peer port, and where the cluster is', () => {
     const d = { name: 'd', peerUrls: ['http://10.0.0.4:2380'], role: 'joining' } as const;
-    expect(startCommand(d, [M1, ADDED])).toBe(
-      'quorate serve --name d --listen-peer-urls http://10.0.0.4:2380 ' +
+    expect(startCommand({ ...d, replaces: null }, [M1, ADDED], OPEN)).toBe(
+      'quorate serve --name d --data-dir d.quorate --listen-peer-urls http://10.0.0.4:2380 ' +
         '--listen-client-urls http://10.0.0.4:2379 --join http://10.0.0.1:2379',
     );
   });
@@ -87,9 +83,15 @@ describe('the command that starts a new member', () => {
   test('speaks TLS to clients if the others do, says --learner, and quotes for a shell', () => {
     const secure = { ...M1, clientUrls: ['https://10.0.0.1:2379'] };
     const learner = { name: "d'or$", peerUrls: ['https://[::1]:2380'], role: 'learner' } as const;
-    expect(startCommand(learner, [secure])).toBe(
-      "quorate serve --name 'd'\\''or$' --listen-peer-urls 'https://[::1]:2380' " +
-        "--listen-client-urls 'https://[::1]:2379' --join https://10.0.0.1:2379 --learner",
+    const demands = { needsLogin: true, needsCertificate: true, user: 'ann' };
+    expect(startCommand({ ...learner, replaces: 0xabn }, [secure], demands)).toBe(
+      "quorate serve --name 'd'\\''or$' --data-dir 'd'\\''or$.quorate' " +
+        "--listen-peer-urls 'https://[::1]:2380' --listen-client-urls 'https://[::1]:2379' " +
+        '--peer-cert-file PEER_CERT_FILE --peer-key-file PEER_KEY_FILE ' +
+        '--peer-trusted-ca-file PEER_CA_FILE ' +
+        '--cert-file CERT_FILE --key-file KEY_FILE --trusted-ca-file CA_FILE ' +
+        '--join https://10.0.0.1:2379 --join-user ann --join-password-file PASSWORD_FILE ' +
+        '--replace ab --learner',
     );
   });
 });

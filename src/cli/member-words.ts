@@ -1,5 +1,4 @@
 import { type ClusterMembers, type MemberRecord, parseEndpoint } from '../client/index.ts';
-import { quoted } from './client-command.ts';
 import { CliError, EXIT, oneLine, usageError } from './exit.ts';
 import { id } from './output.ts';
 
@@ -75,29 +74,4 @@ export function memberJson(member: MemberRecord): object {
     role: ROLE_WORDS[role],
     ...(replaces === null ? {} : { replaces: id(replaces) }),
   };
-}
-
-/**
- * The command that starts a member that was just added. Its client port is the one below its peer
- * port, as etcd and `quorate local` have them.
- */
-export function startCommand(
-  { name, peerUrls, role }: Pick<MemberRecord, 'name' | 'peerUrls' | 'role'>,
-  others: readonly MemberRecord[],
-): string {
-  const join = others.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
-  const isTls = join.some((url) => url.startsWith('https:'));
-  const clientUrls = peerUrls.map((url) => {
-    const { host, port } = parseEndpoint(url);
-    const place = `${host.includes(':') ? `[${host}]` : host}:${Math.max(1, port - 1)}`;
-    return `${isTls ? 'https' : 'http'}://${place}`;
-  });
-  const flags = {
-    name,
-    'listen-peer-urls': peerUrls.join(','),
-    'listen-client-urls': clientUrls.join(','),
-    join: join.join(','),
-  };
-  const words = Object.entries(flags).map(([flag, value]) => `--${flag} ${quoted(value)}`);
-  return ['quorate serve', ...words, ...(role === 'learner' ? ['--learner'] : [])].join(' ');
 }

@@ -7,19 +7,13 @@ import {
   type MemberRecord,
   type MembersOptions,
 } from '../client/index.ts';
-import { type ClientFlags, clientCommand } from './client-command.ts';
+import { type ClientFlags, clientCommand, settingOf } from './client-command.ts';
 import { EXIT, type ExitCode, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 import { asked, changed, membersOptions } from './member-call.ts';
-import {
-  memberJson,
-  memberLine,
-  memberOf,
-  memberText,
-  peerUrlsOf,
-  startCommand,
-} from './member-words.ts';
+import { memberJson, memberLine, memberOf, memberText, peerUrlsOf } from './member-words.ts';
 import { id } from './output.ts';
+import { demandsOf, startCommand } from './start-command.ts';
 import { noSubcommand } from './subcommands.ts';
 
 const HELP = `
@@ -33,6 +27,7 @@ Examples:
 
 const ADD_HELP = `
 Prints the command that starts the new member. It gets its vote by itself when it has caught up.
+With TLS or a login, replace the words that end in _FILE by files on the new member's machine.
 
 Example:
   quorate member add d --peer-urls http://10.0.0.4:2380`;
@@ -96,7 +91,8 @@ function addCommand(host: Host, finish: Finish): Command {
       const memberId = await changed(() => changeMembers(options, change));
       const role = isLearner ? 'learner' : 'joining';
       const member = { memberId, name, peerUrls, clientUrls: [], role, replaces } as const;
-      const start = startCommand(member, known.members);
+      const user = settingOf(flags.user, 'user', host).text?.split(':')[0] || 'root';
+      const start = startCommand(member, known.members, { ...(await demandsOf(options)), user });
       await host.out(
         flags.writeOut === 'json'
           ? json({ member: memberJson(member), start })

@@ -82,7 +82,9 @@ describe('quorate member', () => {
       await says(`member add d --learner --peer-urls ${peerUrl}`)
     ).split('\n');
     expect(said).toMatch(/^d \([0-9a-f]+\) was added; start it with an empty data directory:$/);
-    expect(start).toMatch(`quorate serve --name d --listen-peer-urls ${peerUrl} `);
+    expect(start).toMatch(
+      `quorate serve --name d --data-dir d.quorate --listen-peer-urls ${peerUrl} `,
+    );
     expect(start).toMatch(/ --join '?http:\S+ --learner$/);
     expect(await says('member list')).toMatch(/name=d {2}role=learner .* {2}clients=-\n/);
     expect(await refusal('move-leader d')).toMatch(
