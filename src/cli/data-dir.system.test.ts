@@ -1,4 +1,6 @@
+import { spawnSync } from 'node:child_process';
 import {
+  chmodSync,
   chownSync,
   mkdirSync,
   mkdtempSync,
@@ -15,7 +17,7 @@ import { startServer } from '../server/index.ts';
 import { EXIT } from './exit.ts';
 import { gatherSettings } from './gather-settings.ts';
 import { startFailure } from './start-failure.ts';
-import { quorate } from './testing/process.ts';
+import { quorate, quorateCommand } from './testing/process.ts';
 
 const ANY = ['http://127.0.0.1:0'];
 const LISTEN = { listenClientUrls: ANY, listenPeerUrls: ANY };
@@ -82,6 +84,50 @@ describe.runIf(process.geteuid?.() === 0)('root leaves all files to the owner', 
     const { code } = await quorate(['snapshot', 'restore', file, '--data-dir', dataDir]);
     expect([code, foreign()]).toEqual([EXIT.ok, []]);
   });
+});
+
+describe.runIf(process.geteuid?.() === 0)('a member refuses to start after root left', () => {
+  /** Runs a member as the service's user, until it exits. */
+  function refusal(): string {
+    const [program = '', ...first] = quorateCommand();
+    const urls = ['--listen-client-urls', ...ANY, '--listen-peer-urls', ...ANY];
+    const args = [...first, 'serve', '--data-dir', dataDir, ...urls];
+    const options = { uid: NOBODY, gid: NOBODY, env: {}, timeout: 20_000 };
+    const { status, stderr } = spawnSync(program, args, { ...options, encoding: 'utf8' });
+    expect(status, stderr).toBeGreaterThan(0);
+    return stderr.trimEnd().split('\n').at(-1) ?? '';
+  }
+
+  beforeEach(() => chmodSync(root, 0o755));
+
+  test('any one of its files, and names the chown that cures it', async () => {
+    await makeMember(dataDir);
+    mkdirSync(join(dataDir, 'RESTORING'), { mode: 0o700 });
+    const paths = [dataDir, ...pathsIn(dataDir)];
+    let cure = '';
+    for (const path of paths) {
+      for (const each of paths) chownSync(each, each === path ? 0 : NOBODY, NOBODY);
+      const line = refusal();
+      expect(line).toContain(`'${path}' belongs to another user`);
+      cure = /chown -R .*$/.exec(line)?.[0] ?? '';
+    }
+    expect([dataDir, ...pathsIn(dataDir)]).toEqual(paths);
+    expect(spawnSync('sh', ['-c', cure]).status).toBe(0);
+    expect(refusal()).toContain('has an unfinished restore');
+  });
+
+  test('an unfinished restore beside its empty directory', () => {
+    mkdirSync(join(`${dataDir}.part`, 'RESTORING'), { recursive: true, mode: 0o700 });
+    mkdirSync(dataDir, { mode: 0o700 });
+    chownSync(dataDir, NOBODY, NOBODY);
+    expect(refusal()).toContain("run the same 'quorate snapshot restore' again");
+    expect(readdirSync(dataDir)).toEqual([]);
+  });
+});
+
+test('a member does not start empty beside an unfinished restore of its directory', async () => {
+  mkdirSync(join(`${dataDir}.part`, 'RESTORING'), { recursive: true });
+  await expect(startServer({ dataDir, ...LISTEN })).rejects.toThrow('is an unfinished restore');
 });
 
 describe('a data directory from an environment file', () => {

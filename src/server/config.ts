@@ -233,7 +233,7 @@ function checkCount(option: string, value: number, min: number): void {
 }
 
 /** Null: everything in memory. */
-export function resolveDataDir(options: ServerOptions, name: string): string | null {
+export export function resolveDataDir(options: ServerOptions, name: string): string | null {
   const { dataDir } = options;
   if (dataDir === undefined) return `${name}${DEFAULT_ENDING}`;
   if (typeof dataDir !== 'string') return null;

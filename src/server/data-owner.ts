@@ -1,10 +1,79 @@
 import { constants, type Stats } from 'node:fs';
-import { type FileHandle, lstat, open, readdir, stat } from 'node:fs/promises';
-import { MEMBERS_FILE } from './membership/members-file.ts';
+import { access, type FileHandle, lstat, open, readdir, stat } from 'node:fs/promises';
+import { userInfo } from 'node:os';
+import { DiskError } from '../io/index.ts';
+import { resolveDataDir } from './config.ts';
+import { SERVER_DEFAULTS, type ServerOptions } from './options.ts';
 
-/** The entries of a data directory that an offline command may create. */
-const OUR_NAMES: readonly string[] = ['LOCK', MEMBERS_FILE, 'state', 'wal'];
+/** The entries of a data directory that a member or an offline command writes. */
+const OUR_NAME = /^(FORCED|LOCK|MEMBERS|RESTORING|TIMELINE|state|wal)(\.new)?$/;
 const ROOT = 0;
+
+/**
+ * Refuses a start if a file of the member belongs to another user and cannot be used. Without this
+ * check, the member would notice some files only much later, or take them for damaged.
+ * @throws DiskError with one line that names the cure; the system's error.
+ */
+export async function refuseOthersFiles(options: ServerOptions): Promise<void> {
+  const dataDir = resolveDataDir(options, options.name ?? SERVER_DEFAULTS.name);
+  const uid = process.geteuid?.() ?? ROOT;
+  if (dataDir === null || uid === ROOT) return;
+  const path = await firstDenied(dataDir, uid, (name) => OUR_NAME.test(name));
+  if (path === null) return;
+  const message =
+    `EACCES: '${path}' belongs to another user: if this is the right directory, ` +
+    `run as root: chown -R ${nameOfUser(uid)} ${forShell(dataDir)}`;
+  throw new DiskError('EACCES', path, { message });
+}
+
+/** The first path at or below this one that another user owns and this one cannot use. */
+async function firstDenied(
+  path: string,
+  uid: number,
+  isOurs: (name: string) => boolean = () => true,
+): Promise<string | null> {
+  try {
+    const found = await stat(path);
+    if (found.uid !== uid && !(await isUsable(path, found))) return path;
+    for (const name of found.isDirectory() ? (await readdir(path)).filter(isOurs) : []) {
+      const denied = await firstDenied(`${path}/${name}`, uid);
+      if (denied !== null) return denied;
+    }
+  } catch (error) {
+    // The start creates a missing directory, and reports these other problems itself.
+    if (!['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'].includes(codeOf(error))) throw error;
+  }
+  return null;
+}
+
+async function isUsable(path: string, found: Stats): Promise<boolean> {
+  const { R_OK, W_OK, X_OK } = constants;
+  try {
+    await access(path, R_OK | W_OK | (found.isDirectory() ? X_OK : 0));
+    return true;
+  } catch (error) {
+    // A read-only file system, for example, is no matter of owners.
+    return codeOf(error) !== 'EACCES';
+  }
+}
+
+function codeOf(error: unknown): string {
+  return error instanceof Error && 'code' in error ? String(error.code) : '';
+}
+
+/** A user in a container may have only a number. */
+function nameOfUser(uid: number): string {
+  try {
+    return forShell(userInfo().username);
+  } catch (error) {
+    if (codeOf(error) !== 'ERR_SYSTEM_ERROR') throw error;
+    return String(uid);
+  }
+}
+
+function forShell(word: string): string {
+  return /^[\w./@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
 
 /**
  * Gives the files that root created to the owner of the data directory. Otherwise the member, which
@@ -15,7 +84,7 @@ export async function returnToOwner(dataDir: string): Promise<void> {
   if (process.geteuid?.() !== ROOT) return;
   const owner = await stat(dataDir);
   if (owner.uid === ROOT) return;
-  const names = (await readdir(dataDir)).filter((name) => OUR_NAMES.includes(name));
+  const names = (await readdir(dataDir)).filter((name) => OUR_NAME.test(name));
   for (const name of names) await give(`${dataDir}/${name}`, owner);
 }
 

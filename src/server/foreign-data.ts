@@ -1,6 +1,7 @@
+import { advise } from '../advice/index.ts';
 import { type Disk, DiskError, type Io } from '../io/index.ts';
 import { ConfigError } from './options.ts';
-import { RESTORE_MARK } from './snapshots/restore-folder.ts';
+import { partOf, RESTORE_MARK } from './snapshots/restore-folder.ts';
 
 /** The file in which `quorate local` keeps the ports of its members. */
 export const LOCAL_FILE = 'local.json';
@@ -58,12 +59,30 @@ export async function refuseForeignData(
   const layout = await layoutOf(disk, directory);
   if (layout === 'member') return;
   if (layout !== null) throw wrongLayout(layout, directory);
+  await refuseUnfinishedRestore(disk, directory);
   const nested = await nestedMember(disk, directory);
   if (nested === null) return;
   // Only a warning, because old data on a mounted volume is often moved aside into a folder.
   log.warn(
     `--data-dir: '${directory}' is taken for empty, but '${nested}' holds a member: ` +
       'to use that data, stop this member and name that directory',
+  );
+}
+
+/** An interrupted restore of a new directory leaves its data beside that directory. */
+async function refuseUnfinishedRestore(disk: Disk, directory: string): Promise<void> {
+  const part = partOf(directory.replace(/\/+$/, ''));
+  try {
+    if ((await layoutOf(disk, part)) === null) return;
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error;
+    if (error.code === 'ENOTDIR' || error.code === 'ENAMETOOLONG') return;
+    // Only root can look into the remains of its restore.
+    if (error.code !== 'EACCES') throw error;
+  }
+  throw new ConfigError(
+    `--data-dir: '${directory}' is empty, and '${part}' is an unfinished restore: ` +
+      `${advise('restoreAgain', {})}, or remove that folder`,
   );
 }
 

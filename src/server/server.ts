@@ -22,6 +22,7 @@ import { Closers } from './closers.ts';
 import { readConfig, type ServerConfig } from './config.ts';
 import { openDashboard } from './dashboard/open.ts';
 import { Timeline } from './dashboard/timeline.ts';
+import { refuseOthersFiles } from './data-owner.ts';
 import { openDoors } from './doors/open-doors.ts';
 import { openSecured, type SecuredPorts } from './doors/secured-ports.ts';
 import { type ServiceLimits, serviceLimits } from './doors/service-limits.ts';
@@ -86,6 +87,7 @@ export async function startServer(options: ServerOptions = {}): Promise<Server> 
     random: systemRandom,
     ...options.io,
   };
+  await refuseOthersFiles(options);
   const config = await readConfig(options, given.disk);
   const tls = resolveTls(options, config);
   for (const warning of config.warnings) given.log.warn(warning);

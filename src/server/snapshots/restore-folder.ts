@@ -132,7 +132,8 @@ async function foreignIn(path: string): Promise<string | null> {
   return names.length === 0 || names.includes(RESTORE_MARK) ? null : 'data of a member';
 }
 
-function partOf(directory: string): string {
+/** The place where a directory that does not exist yet is built. */
+export function partOf(directory: string): string {
   return `${directory}.part`;
 }
 
