@@ -31,9 +31,7 @@ export async function layoutOf(disk: Disk, directory: string): Promise<Layout | 
 /** The error for a command that cannot use this layout. It names the command that can. */
 export function wrongLayout(layout: Layout, directory: string): ConfigError {
   const lines: Record<Layout, string> = {
-    restoring:
-      `--data-dir: '${directory}' has an unfinished restore: ` +
-      "run 'quorate snapshot restore' again",
+    restoring: `--data-dir: '${directory}' has an unfinished restore: ${advise('restoreAgain', {})}`,
     member:
       `--data-dir: '${directory}' holds the data of one member: ` +
       `run 'quorate serve --data-dir ${directory}'`,

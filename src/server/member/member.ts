@@ -39,6 +39,7 @@ import {
 } from './member-options.ts';
 import { MemberSnapshots } from './member-snapshots.ts';
 import { memberStatus } from './member-status.ts';
+import { OlderLife } from './older-life.ts';
 import { openChanges } from './open-changes.ts';
 import {
   createForwarder,
@@ -71,6 +72,7 @@ export class Member implements SnapshotSource {
   readonly #room: Room;
   readonly #divergence: Divergence;
   readonly #founding: Founding;
+  readonly #olderLife: OlderLife;
   readonly #roster: Roster;
   readonly #changes: MemberChanges;
   readonly #snapshots: MemberSnapshots;
@@ -128,6 +130,7 @@ export class Member implements SnapshotSource {
     this.#roster = this.#openRoster();
     this.#founding = this.#openFounding();
     this.#room = this.#openRoom();
+    this.#olderLife = this.#openOlderLife();
     this.#threads = new MemberThreads(state, io.log, config.access?.passwordCost);
     const parts = this.#serviceParts();
     const feed = new MemberFeed(parts);
@@ -161,6 +164,7 @@ export class Member implements SnapshotSource {
       onBulk: (message) => receiveBulk(message, bulkParts),
       onUnreachable: (memberId) => this.#replica.reportUnreachable(memberId),
       onRemoved: () => this.#removed(0),
+      onCaller: (caller, isRefused) => isRefused && this.#olderLife.hear(caller),
     };
     this.#lookAgain();
   }
@@ -172,6 +176,7 @@ export class Member implements SnapshotSource {
       this.#changes.look();
       this.#room.look();
       this.#lookAgain();
+      this.#olderLife.look();
     });
   }
 
@@ -266,6 +271,18 @@ export class Member implements SnapshotSource {
     });
   }
 
+  #openOlderLife(): OlderLife {
+    const { config, io, askCaller = async () => null } = this.#options;
+    return new OlderLife({
+      ...{ ...io, ...config, askCaller },
+      state: this.#state,
+      members: () => this.#roster.members,
+      hasGreeted: (id) => (this.#transport?.peerInfo(id) ?? null) !== null,
+      isIdle: () => this.parked === 0,
+      onEmpty: this.#stopFor,
+    });
+  }
+
   /** The state is damaged, and no later start may use it. */
   #stopDamaged(finding: StoreError): void {
     this.#state.reportDamage(finding);
@@ -283,7 +300,8 @@ export class Member implements SnapshotSource {
       held: this.held,
       machine: () => this.#state.machine,
       hintOf: (leader) => this.#hintOf(leader),
-      isApart: () => this.#founding.isApart,
+      isApart: () => this.isApart,
+      isSuspended: () => this.isSuspended,
       status: () => this.status(),
       isOpen: () => this.#closing === null,
       refusalOf: (command) =>
@@ -372,7 +390,12 @@ export class Member implements SnapshotSource {
 
   /** Whether a peer reported data of another life. */
   get isApart(): boolean {
-    return this.#founding.isApart;
+    return this.isSuspended || this.#founding.isApart;
+  }
+
+  /** Whether it serves no client, because an older cluster lists it. */
+  get isSuspended(): boolean {
+    return this.#olderLife.isSuspended;
   }
 
   /** Resolves when a leader is known for the first time. */
@@ -429,6 +452,7 @@ export class Member implements SnapshotSource {
       logBytes: this.#wal.sizeBytes,
       hintOf: (leader) => this.#hintOf(leader),
       awaited: this.#founding.awaited,
+      isSuspended: this.isSuspended,
       nameOf: (memberId) => this.#roster.nameOf(memberId),
     });
   }
