@@ -108,7 +108,7 @@ describe.runIf(process.geteuid?.() === 0)('a member refuses to start after root 
     for (const path of paths) {
       for (const each of paths) chownSync(each, each === path ? 0 : NOBODY, NOBODY);
       const line = refusal();
-      expect(line).toContain(`'${path}' belongs to another user`);
+      expect(line, path).toMatch(/^error: --data-dir: .*: chown -R [^A-Z ]+ \S+$/);
       cure = /chown -R .*$/.exec(line)?.[0] ?? '';
     }
     expect([dataDir, ...pathsIn(dataDir)]).toEqual(paths);

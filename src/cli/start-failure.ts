@@ -1,5 +1,5 @@
 import { DiskError } from '../io/index.ts';
-import { ConfigError } from '../server/index.ts';
+import { ConfigError, ownerAdvice } from '../server/index.ts';
 import { CliError, EXIT, oneLine } from './exit.ts';
 import type { ServeSettings } from './serve-flags.ts';
 import { type ResolvedSettings, withSource } from './serve-settings.ts';
@@ -46,7 +46,7 @@ function lineOf(error: unknown, settings: ServeSettings): string {
   // LMDB opens its files itself, so their errors are no DiskErrors.
   const denied = chain.find((each) => 'code' in each && each.code === 'EACCES');
   if (denied !== undefined && chain[0]?.name === 'StoreError') {
-    return `--data-dir: ${denied.message}: ${ownerAdvice(settings)}`;
+    return `--data-dir: ${denied.message}: ${ownerAdvice(directoryOf(settings))}`;
   }
   // Errors of our own are complete: what, where, what to do.
   return oneLine(chain[0]?.message ?? String(error));
@@ -79,17 +79,14 @@ function directoryLine(error: DiskError, settings: ServeSettings): string {
     error.cause === undefined && error.code !== 'ELOCKED'
       ? undefined
       : error.code === 'EACCES' || error.code === 'EPERM'
-        ? ownerAdvice(settings)
+        ? ownerAdvice(directoryOf(settings))
         : DIRECTORY_ADVICE[error.code];
   const line = `--data-dir: ${oneLine(error.message)}`;
   return advice === undefined ? line : `${line}: ${advice}`;
 }
 
-function ownerAdvice({ 'data-dir': directory = 'DIR' }: ServeSettings): string {
-  return (
-    'if this is the right directory, give it to the user that runs this member (mode 0700): ' +
-    `chown -R USER ${directory}`
-  );
+function directoryOf(settings: ServeSettings): string {
+  return settings['data-dir'] ?? 'DIR';
 }
 
 function isListenError(error: Error): error is ListenError {

@@ -20,10 +20,16 @@ export async function refuseOthersFiles(options: ServerOptions): Promise<void> {
   if (dataDir === null || uid === ROOT) return;
   const path = await firstDenied(dataDir, uid, (name) => OUR_NAME.test(name));
   if (path === null) return;
-  const message =
-    `EACCES: '${path}' belongs to another user: if this is the right directory, ` +
-    `run as root: chown -R ${nameOfUser(uid)} ${forShell(dataDir)}`;
+  const message = `EACCES: '${path}' belongs to another user: ${ownerAdvice(dataDir)}`;
   throw new DiskError('EACCES', path, { message });
+}
+
+/** The cure for a data directory that this process may not use. It ends with a command. */
+export function ownerAdvice(dataDir: string): string {
+  return (
+    'if this is the right directory, give it to the user that runs this member (mode 0700): ' +
+    `chown -R ${nameOfUser()} ${forShell(dataDir)}`
+  );
 }
 
 /** The first path at or below this one that another user owns and this one cannot use. */
@@ -62,12 +68,12 @@ function codeOf(error: unknown): string {
 }
 
 /** A user in a container may have only a number. */
-function nameOfUser(uid: number): string {
+function nameOfUser(): string {
   try {
     return forShell(userInfo().username);
   } catch (error) {
     if (codeOf(error) !== 'ERR_SYSTEM_ERROR') throw error;
-    return String(uid);
+    return String(process.geteuid?.());
   }
 }
 

@@ -20,6 +20,7 @@ export { serviceOf } from './access/caller-service.ts';
 export { newRootPassword } from './access/root-password.ts';
 export { checkOptions } from './check-options.ts';
 export { hasData } from './config.ts';
+export { ownerAdvice } from './data-owner.ts';
 export { ExecuteSession } from './doors/execute-session.ts';
 export { LOCAL_FILE, layoutOf, wrongLayout } from './foreign-data.ts';
 export { Member } from './member/member.ts';
