@@ -42,6 +42,7 @@ function execute(command: Uint8Array): Uint8Array {
 
 function keepHouse(autoCompaction: AutoCompactionPolicy | null): void {
   housekeeping = new Housekeeping({
+    onRoomChange: () => {},
     clock,
     log: { ...silentLog, warn: (message) => void warnings.push(message) },
     random: seededRandom(1),

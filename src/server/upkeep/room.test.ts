@@ -4,7 +4,7 @@ import { silentLog } from '../../io/index.ts';
 import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
 import { Room } from './room.ts';
 
-/** Member 1 leads. Each letter is a voter: r has room, f is full, o is an older build, - is down. */
+/** Member 1 leads. A letter is a voter: r has room, f is full, o is an older build, - is down. */
 function scene(disks: string, outgoingVoters: readonly bigint[] = []) {
   const clock = new VirtualClock();
   const ids = [...disks].map((_, at) => BigInt(at + 1));
