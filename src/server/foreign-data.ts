@@ -8,6 +8,8 @@ export const LOCAL_FILE = 'local.json';
 /** Entries that are examined for a nested member. The warning is best effort. */
 const LOOKS_MAX = 32;
 
+const RESTORE_AGAIN = advise('restoreAgain', {});
+
 /** The kind of data in a directory. */
 export type Layout = 'restoring' | 'member' | 'etcd' | 'local';
 
@@ -31,7 +33,7 @@ export async function layoutOf(disk: Disk, directory: string): Promise<Layout | 
 /** The error for a command that cannot use this layout. It names the command that can. */
 export function wrongLayout(layout: Layout, directory: string): ConfigError {
   const lines: Record<Layout, string> = {
-    restoring: `--data-dir: '${directory}' has an unfinished restore: ${advise('restoreAgain', {})}`,
+    restoring: `--data-dir: '${directory}' has an unfinished restore: ${RESTORE_AGAIN}`,
     member:
       `--data-dir: '${directory}' holds the data of one member: ` +
       `run 'quorate serve --data-dir ${directory}'`,
@@ -80,7 +82,7 @@ async function refuseUnfinishedRestore(disk: Disk, directory: string): Promise<v
   }
   throw new ConfigError(
     `--data-dir: '${directory}' is empty, and '${part}' is an unfinished restore: ` +
-      `${advise('restoreAgain', {})}, or remove that folder`,
+      `${RESTORE_AGAIN}, or remove that folder`,
   );
 }
 

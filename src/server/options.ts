@@ -122,8 +122,8 @@ export interface ServerOptions {
   readonly initialClusterState?: 'new' | 'existing';
   /**
    * Client URLs of a cluster to join if this member's directory is empty. A member that has lost
-   * its disk takes its old place. With `initialCluster`, a member that finds no cluster there founds
-   * that one [--join, none].
+   * its disk takes its old place. With `initialCluster`, a member that finds no cluster there
+   * founds that one [--join, none].
    */
   readonly join?: readonly string[];
   /**

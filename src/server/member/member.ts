@@ -9,37 +9,27 @@ import type { EtcdMember } from '../../etcd/index.ts';
 import type { Timer } from '../../io/index.ts';
 import type { OperationTally } from '../../kv/index.ts';
 import { deferred, rethrow } from '../../lib/index.ts';
-import { type MemberId, membersOf, votersOf } from '../../raft/index.ts';
+import type { MemberId } from '../../raft/index.ts';
 import { Replica, type ReplicaStatus } from '../../replica/index.ts';
 import type { StoreError } from '../../store/index.ts';
 import type { Lineage, Transport, TransportHandlers } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
 import { accessView } from '../access/view.ts';
-import { Divergence } from '../divergence.ts';
 import type { MemberChanges } from '../membership/member-changes.ts';
 import { MemberRemovedError, removalOf } from '../membership/removed.ts';
 import { Roster } from '../membership/roster.ts';
 import type { OpenedSnapshot, SnapshotSource } from '../snapshots/service.ts';
-import { Housekeeping } from '../upkeep/housekeeping.ts';
-import { Room } from '../upkeep/room.ts';
 import { refusalOf } from './admission.ts';
 import { receiveBulk } from './bulk.ts';
+import { Duties } from './duties.ts';
 import { etcdMember } from './etcd-member.ts';
 import { MemberFeed } from './feed.ts';
 import type { Forwarder } from './forwarder.ts';
-import { Founding, mayJoinAnyLife } from './founding.ts';
 import { handOver } from './hand-over.ts';
 import { HeldCommands } from './held-commands.ts';
-import {
-  boundsOf,
-  directoryOf,
-  firstRecords,
-  type MemberOptions,
-  openLog,
-} from './member-options.ts';
+import { directoryOf, firstRecords, type MemberOptions, openLog } from './member-options.ts';
 import { MemberSnapshots } from './member-snapshots.ts';
 import { memberStatus } from './member-status.ts';
-import { OlderLife } from './older-life.ts';
 import { openChanges } from './open-changes.ts';
 import {
   createForwarder,
@@ -68,11 +58,7 @@ export class Member implements SnapshotSource {
   readonly #wal: Wal;
   readonly #replica: Replica;
   readonly #state: MemberState;
-  readonly #housekeeping: Housekeeping;
-  readonly #room: Room;
-  readonly #divergence: Divergence;
-  readonly #founding: Founding;
-  readonly #olderLife: OlderLife;
+  readonly #duties: Duties;
   readonly #roster: Roster;
   readonly #changes: MemberChanges;
   readonly #snapshots: MemberSnapshots;
@@ -121,16 +107,12 @@ export class Member implements SnapshotSource {
       timing: config.timing,
       compaction: config.compaction ?? {},
       onChange: (status) => this.#reportChange(status),
-      onConfiguration: () => this.#founding.tellPeers(),
+      onConfiguration: () => this.#duties.founding.tellPeers(),
       onFailure,
     });
     this.held = new HeldCommands(this.#replica, io.clock);
-    this.#divergence = this.#openDivergence();
-    this.#housekeeping = this.#openHousekeeping();
     this.#roster = this.#openRoster();
-    this.#founding = this.#openFounding();
-    this.#room = this.#openRoom();
-    this.#olderLife = this.#openOlderLife();
+    this.#duties = this.#openDuties();
     this.#threads = new MemberThreads(state, io.log, config.access?.passwordCost);
     const parts = this.#serviceParts();
     const feed = new MemberFeed(parts);
@@ -139,7 +121,7 @@ export class Member implements SnapshotSource {
       transport: () => this.#transport,
       isConnected: (id) => this.#isConnected(id),
       handOver: () => this.handOver(),
-      awaited: () => this.#founding.awaited,
+      awaited: () => this.#duties.founding.awaited,
     });
     this.#service = createService(parts, { feed, clock: io.clock });
     this.#forwarder = this.#createForwarder(parts);
@@ -151,79 +133,45 @@ export class Member implements SnapshotSource {
     this.etcd = this.#etcdMember(parts, feed);
     this.access = accessView(state, () => this.#replica.logTimeMs());
     state.onApplied = (index) => {
-      this.#housekeeping.afterApply();
-      this.#divergence.applied(index);
-      this.#founding.afterApply();
+      this.#duties.applied(index);
       this.#roster.afterApply();
       feed.applied();
       this.#forwarder.applied(index);
     };
-    const bulkParts = { ...parts, divergence: this.#divergence, forwarder: this.#forwarder };
+    const bulkParts = { ...parts, divergence: this.#duties.divergence, forwarder: this.#forwarder };
     this.handlers = {
       onMessage: (message) => this.#replica.step(message),
       onBulk: (message) => receiveBulk(message, bulkParts),
       onUnreachable: (memberId) => this.#replica.reportUnreachable(memberId),
       onRemoved: () => this.#removed(0),
-      onCaller: (caller, isRefused) => isRefused && this.#olderLife.hear(caller),
+      onCaller: (caller, isRefused) => isRefused && this.#duties.olderLife.hear(caller),
     };
     this.#lookAgain();
   }
 
-  /** Schedules a leader's background work. */
+  /** Schedules the background work. */
   #lookAgain(): void {
     this.#look = this.#options.io.clock.setTimer(this.#changes.lookAfterMs, () => {
-      this.#founding.look();
       this.#changes.look();
-      this.#room.look();
       this.#lookAgain();
-      this.#olderLife.look();
+      this.#duties.look();
     });
   }
 
-  #openDivergence(): Divergence {
-    const { config, io } = this.#options;
-    const replica = this.#replica;
-    return new Divergence({
-      memberId: config.memberId,
-      get voters() {
-        return replica.confState.voters;
-      },
-      clock: io.clock,
-      log: io.log,
-      stateHash: () => this.#state.machine.stateHash(),
-      send: (message) => this.#transport?.sendBulk(message),
-      onDiverged: (finding) => this.#stopDamaged(finding),
-    });
-  }
-
-  #openHousekeeping(): Housekeeping {
-    const { config, io } = this.#options;
-    return new Housekeeping({
-      ...io,
+  #openDuties(): Duties {
+    return new Duties({
+      options: this.#options,
       state: this.#state,
-      ...boundsOf(config),
-      onDamage: (finding) => this.#stopDamaged(finding),
-      onRoomChange: () => {
-        this.#founding.tellPeers();
-        this.#room.look();
-      },
-      leads: () => this.#replica.status().role === 'leader',
-      logTimeMs: () => this.#replica.logTimeMs(),
-      execute: (command, reply) => this.service.execute(command, reply),
-    });
-  }
-
-  #openRoom(): Room {
-    const { config, io } = this.#options;
-    return new Room({
-      ...{ ...io, ...config.timing, memberId: config.memberId },
-      leads: () => this.#replica.status().role === 'leader',
-      confState: () => this.#replica.confState,
-      isDiskFull: () => this.#state.lacksRoom,
-      lineageOf: (id) => this.#transport?.lineageOf(id) ?? null,
+      recovery: this.#wal.recovery,
+      replica: this.#replica,
+      roster: this.#roster,
+      transport: () => this.#transport,
       isConnected: (id) => this.#isConnected(id),
-      nameOf: (id) => this.#roster.nameOf(id),
+      givenUp: () => this.#changes.givenUp,
+      execute: (command, reply) => this.service.execute(command, reply),
       handOver: (mayLead) => this.handOver(mayLead),
+      onDamage: (finding) => this.#stopDamaged(finding),
+      onEmptyLife: this.#stopFor,
     });
   }
 
@@ -246,40 +194,6 @@ export class Member implements SnapshotSource {
     this.#forwarder.settle(...removalOf(config.memberId));
     this.#leaving = io.clock.setTimer(afterMs, () => {
       this.#onRemoved(new MemberRemovedError(config.name, config.dataDir));
-    });
-  }
-
-  #openFounding(): Founding {
-    const { config, io } = this.#options;
-    const { memberId } = config;
-    const replica = this.#replica;
-    return new Founding({
-      ...io,
-      state: this.#state,
-      others: () => membersOf(replica.confState).filter((id) => id !== memberId),
-      voters: () => votersOf(replica.confState),
-      isEmpty: mayJoinAnyLife(this.#wal.recovery, {
-        memberId,
-        durableIndex: this.#state.durable.index,
-      }),
-      leads: () => this.#replica.status().role === 'leader',
-      lineageOf: (id) => this.#transport?.lineageOf(id) ?? null,
-      isDiskFull: () => this.#state.lacksRoom,
-      givenUp: () => this.#changes.givenUp,
-      tell: (lineage) => this.#transport?.setLineage(lineage),
-      propose: (command, done) => this.#replica.proposeToNewerBuilds(command, done),
-    });
-  }
-
-  #openOlderLife(): OlderLife {
-    const { config, io, askCaller = async () => null } = this.#options;
-    return new OlderLife({
-      ...{ ...io, ...config, askCaller },
-      state: this.#state,
-      members: () => this.#roster.members,
-      hasGreeted: (id) => (this.#transport?.peerInfo(id) ?? null) !== null,
-      isIdle: () => this.parked === 0,
-      onEmpty: this.#stopFor,
     });
   }
 
@@ -306,8 +220,8 @@ export class Member implements SnapshotSource {
       isOpen: () => this.#closing === null,
       refusalOf: (command) =>
         refusalOf(command, {
-          quota: this.#housekeeping.quota,
-          diskRefusal: this.#room.refusal,
+          quota: this.#duties.housekeeping.quota,
+          diskRefusal: this.#duties.room.refusal,
           alarms: this.#state.machine.alarms,
           level: this.#state.machine.level,
           leads: () => this.#replica.status().role === 'leader',
@@ -342,7 +256,7 @@ export class Member implements SnapshotSource {
       state: this.#state,
       threads: this.#threads,
       quotaBytes: config.quotaBytes ?? 0,
-      isOutOfSpace: () => this.#housekeeping.isOutOfSpace,
+      isOutOfSpace: () => this.#duties.housekeeping.isOutOfSpace,
       disagreeing: () => this.disagreeing,
       openDatabase: (asked) => this.#snapshots.openDatabase(asked),
       clientUrls,
@@ -385,17 +299,17 @@ export class Member implements SnapshotSource {
 
   /** The lineage of the member's data, which the transport reports to peers. */
   get lineage(): Lineage {
-    return this.#founding.lineage;
+    return this.#duties.founding.lineage;
   }
 
   /** Whether a peer reported data of another life. */
   get isApart(): boolean {
-    return this.isSuspended || this.#founding.isApart;
+    return this.isSuspended || this.#duties.founding.isApart;
   }
 
   /** Whether it serves no client, because an older cluster lists it. */
   get isSuspended(): boolean {
-    return this.#olderLife.isSuspended;
+    return this.#duties.olderLife.isSuspended;
   }
 
   /** Resolves when a leader is known for the first time. */
@@ -426,17 +340,17 @@ export class Member implements SnapshotSource {
 
   /** Members whose state was not this one's when they were last compared. */
   get disagreeing(): readonly MemberId[] {
-    return this.#divergence.disagreeing;
+    return this.#duties.divergence.disagreeing;
   }
 
   /** Completed scrubs that found no damage. */
   get scrubs(): number {
-    return this.#housekeeping.scrubs;
+    return this.#duties.housekeeping.scrubs;
   }
 
   /** Bytes that the disk takes before writes stop; null if unknown. */
   get roomBytes(): number | null {
-    return this.#housekeeping.roomBytes;
+    return this.#duties.housekeeping.roomBytes;
   }
 
   /** Index of the last entry whose effect survives a crash without the log. */
@@ -451,7 +365,7 @@ export class Member implements SnapshotSource {
       state: this.#state,
       logBytes: this.#wal.sizeBytes,
       hintOf: (leader) => this.#hintOf(leader),
-      awaited: this.#founding.awaited,
+      awaited: this.#duties.founding.awaited,
       isSuspended: this.isSuspended,
       nameOf: (memberId) => this.#roster.nameOf(memberId),
     });
@@ -467,7 +381,7 @@ export class Member implements SnapshotSource {
     this.#handingOver ??= handOver({
       ...config,
       clock: io.clock,
-      successors: () => this.#room.ranked(this.#replica.successors).filter(mayLead),
+      successors: () => this.#duties.room.ranked(this.#replica.successors).filter(mayLead),
       isConnected: (id) => this.#isConnected(id),
       leader: () => this.#replica.status().leader,
       transferTo: (heir) => this.#replica.transferLeadership(heir),
@@ -499,9 +413,8 @@ export class Member implements SnapshotSource {
   async #close(): Promise<void> {
     this.#look?.cancel();
     this.#leaving?.cancel();
-    this.#housekeeping.close();
+    this.#duties.close();
     this.#changes.close();
-    this.#divergence.close();
     this.#threads.close();
     this.held.close();
     this.#forwarder.close();
@@ -521,8 +434,7 @@ export class Member implements SnapshotSource {
     const { log } = this.#options.io;
     if (status.leader !== null) this.#ready.resolve();
     this.#forwarder.leaderChanged();
-    this.#founding.leadershipChanged();
-    this.#room.look();
+    this.#duties.leadershipChanged();
     if (status.leader === this.#leader) return;
     this.#leader = status.leader;
     if (status.leader !== null) this.#leaderChanges++;

@@ -45,7 +45,7 @@ export interface SeekParts<T> {
   readonly clock: Clock;
   readonly log: Log;
   readonly signal: AbortSignal | undefined;
-  /** A member that finds no cluster and may found none waits. False: it tries to join, and fails. */
+  /** Whether it waits if it finds no cluster and may found none. Otherwise its join fails. */
   readonly isPatient: boolean;
   /** Asks the `--join` URLs for the members. */
   readonly askJoin: () => Promise<JoinAnswer>;

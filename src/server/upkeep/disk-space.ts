@@ -111,7 +111,7 @@ export class DiskSpace {
     else this.#level = usableBytes < WARN * reserveBytes ? 'warned' : 'room';
     if (this.#level === was) return usableBytes;
     if (this.#level === 'full') {
-      log.error('the disk is full: new data is refused; make room or compact', fields);
+      log.error('the disk is full: make room or compact', fields);
     } else if (was === 'full') log.info('the disk has room again: writes go on', fields);
     else if (this.#level === 'warned') log.warn('the disk is nearly full: make room', fields);
     if (this.isFull !== (was === 'full')) onChange();

@@ -83,9 +83,9 @@ export const LIFE_BUGS: readonly Bug[] = [
       },
       // Three members with three different states have no majority.
       {
-        file: 'server/member/member.js',
-        find: 'stateHash: () => this.#state.machine.stateHash(),',
-        put: 'stateHash: () => String(config.memberId).repeat(32),',
+        file: 'server/member/duties.js',
+        find: 'stateHash: () => state.machine.stateHash(),',
+        put: 'stateHash: () => String(parts.options.config.memberId).repeat(32),',
       },
     ],
   },
