@@ -9,7 +9,7 @@ const LONG = ['src/sim/*.test.ts', 'test/**/*.test.ts'] as const;
  * when their file or folder is named, in CI, and with `npm run test:all`.
  */
 const WIDE = [
-  'test/{access,conformance,crash,disk-faults,examples,lab,members,recipes}/*.test.ts',
+  'test/{access,conformance,crash,disk-faults,examples,lab,members,operator,recipes}/*.test.ts',
   'test/{divergence,login,quota,replica,tls,tokens}.test.ts',
   'test/operating/{access,commands}.test.ts',
   'test/kill/{lossy*,power-cut}.test.ts',

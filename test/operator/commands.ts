@@ -1,0 +1,72 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { text } from 'node:stream/consumers';
+import { setTimeout } from 'node:timers/promises';
+import { run } from '../../src/cli/program.ts';
+import { TestHost } from '../../src/cli/testing/host.ts';
+import type { Problem } from '../../src/doctor/index.ts';
+import type { Common, Machine } from './machine.ts';
+
+/** How a command ended. */
+export interface Said {
+  /** Null if it was killed. */
+  readonly code: number | null;
+  readonly output: string;
+  readonly errors: string;
+}
+
+/** What `quorate doctor -w json` prints. */
+export interface Diagnosis {
+  readonly problems: readonly Problem[];
+  readonly members: readonly { readonly name: string; readonly role: string }[];
+}
+
+/** The operator's terminal. */
+export class Commands {
+  readonly #common: Common;
+  /** Access control is on, so commands log in. */
+  logsIn = false;
+
+  constructor(common: Common) {
+    this.#common = common;
+  }
+
+  /** Runs a client command. It runs in this process, because a start would cost more than it. */
+  async ask(machines: readonly Machine[], args: readonly string[]): Promise<Said> {
+    const endpoints = machines.map(({ address }) => address.clientUrl).join(',');
+    const login = ['--user', 'root', '--password-file', this.#common.passwordFile];
+    const host = new TestHost();
+    const code = await run(
+      [...args, '--endpoints', endpoints, ...(this.logsIn ? login : [])],
+      host,
+    );
+    return { code, output: host.output, errors: host.errors.join('\n') };
+  }
+
+  async doctor(machines: readonly Machine[]): Promise<Diagnosis> {
+    const { output, errors } = await this.ask(machines, [
+      'doctor',
+      '-w',
+      'json',
+      '--timeout',
+      '2s',
+    ]);
+    if (output !== '') return JSON.parse(output) as Diagnosis;
+    return { problems: [{ kind: 'no-answer', members: [], text: errors, next: '' }], members: [] };
+  }
+
+  /** Runs a command on a machine's disk, as a process. It is killed once `isDue` holds. */
+  async onDisk(args: readonly string[], isDue?: () => boolean): Promise<Said> {
+    const { volumes, mains } = this.#common;
+    const [program = '', ...rest] = volumes.inside([process.execPath, mains.present, ...args]);
+    const env = { PATH: process.env['PATH'] };
+    const child = spawn(program, rest, { stdio: ['ignore', 'pipe', 'pipe'], env, timeout: 60_000 });
+    const ended = Promise.all([text(child.stdout), text(child.stderr), once(child, 'close')]);
+    while (isDue !== undefined && child.exitCode === null && child.signalCode === null) {
+      if (isDue()) child.kill('SIGKILL');
+      await setTimeout(1);
+    }
+    const [output, errors] = await ended;
+    return { code: child.exitCode, output, errors };
+  }
+}

@@ -1,0 +1,67 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, expect, inject, test, vi } from 'vitest';
+import { buildReleased, copyPresent } from '../upgrade/released-build.ts';
+import { ADVICE_IDS } from './heard.ts';
+import type { Build } from './machine.ts';
+import { Tally } from './tally.ts';
+import { CAN_FILL } from './volumes.ts';
+import { playYear, STEPS } from './year.ts';
+
+/*
+ * Each seed plays a year of operation on real processes: docs/TESTING.md has the rules.
+ *
+ *   year.ts                                   begins a year, draws its steps, checks the data
+ *   planned-steps.ts, losses.ts, lives.ts     the steps; interrupt.ts kills in their middle
+ *   operator.ts                               reads logs and doctor until the cluster is healthy
+ *   heard.ts, actions.ts, procedures.ts       find advice, and carry it out
+ *   clients.ts, door.ts, ledger.ts            write at every address, and note who acknowledged
+ *   site.ts, machine.ts, disk.ts, volumes.ts  the machines
+ */
+
+const SEEDS = seedsOf(process.env['SEEDS'] ?? '1-3');
+/** From this many seeds on, every piece of advice must have been carried out. */
+const CAMPAIGN_SEEDS = 100;
+const RELEASE = 'fcca8c8';
+const YEAR_MS_MAX = 600_000;
+
+vi.setConfig({ maxConcurrency: Number(process.env['PARALLEL'] ?? 2) });
+
+const directory = mkdtempSync(join(tmpdir(), 'quorate-builds-'));
+const present = copyPresent(inject('quorateMain'), directory);
+const tally = new Tally({ steps: Object.keys(STEPS), advice: ADVICE_IDS });
+let released: Promise<string> | null = null;
+
+afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+/** `7`, `1-100` or `3,8,20-25`. */
+function seedsOf(text: string): number[] {
+  return text.split(',').flatMap((part) => {
+    const [, first, last = first] = /^(\d+)(?:-(\d+))?$/.exec(part) ?? [];
+    const length = Number(last) - Number(first) + 1;
+    if (!(length > 0)) throw new Error(`SEEDS: '${part}' is no seed, and no range such as 1-100`);
+    return Array.from({ length }, (_, at) => Number(first) + at);
+  });
+}
+
+async function mainOf(build: Build): Promise<string> {
+  if (build === 'present') return present;
+  released ??= buildReleased(RELEASE, directory);
+  return await released;
+}
+
+test.concurrent.for(SEEDS)(
+  'seed %i: an operator who follows the advice keeps one cluster with all its writes',
+  { timeout: YEAR_MS_MAX },
+  async (seed) => {
+    const story = await playYear({ seed, mainOf, tally });
+    if (SEEDS.length === 1) process.stdout.write(`${story}\n`);
+  },
+);
+
+test(`in ${CAMPAIGN_SEEDS} seeds, every piece of advice is carried out`, () => {
+  process.stdout.write(`\n${tally}\n\n`);
+  const missed = tally.never('advice').filter((id) => CAN_FILL || id !== 'makeRoom');
+  if (SEEDS.length >= CAMPAIGN_SEEDS) expect(missed).toEqual([]);
+});
