@@ -11,6 +11,8 @@ export interface Scene {
   readonly site: Site;
   /** The member that printed it; null for doctor. */
   readonly speaker: Machine | null;
+  /** The members that doctor's problem is about. */
+  readonly about: readonly Machine[];
   /** Nothing has happened for some seconds, so the cluster will not mend itself. */
   readonly isStuck: boolean;
 }
@@ -37,8 +39,15 @@ const ACTIONS: { readonly [Id in AdviceId]: Action<Id> } = {
     };
   },
 
-  addJoin: ({ url }, { site, speaker }) =>
-    speaker && (() => page.restart(site, speaker, joining(site, speaker, url))),
+  addJoin: ({ url }, { site, speaker, about }) => {
+    const machine = speaker ?? about.find(({ run, isGone }) => run === null && !isGone);
+    return machine ? () => page.restart(site, machine, joining(site, machine, url)) : null;
+  },
+
+  addReplace: ({ name }, { site, speaker }) => {
+    if (speaker === null || site.named(name).some(({ hasCopy }) => hasCopy)) return null;
+    return () => page.restart(site, speaker, { ...speaker.unit, replace: name });
+  },
 
   addLogin: (_words, { site, speaker }) => {
     if (speaker === null || speaker.unit.hasLogin) return null;

@@ -38,6 +38,17 @@ export const LOSSES = {
     },
   },
 
+  'lose a disk and an address': {
+    weight: from(3, 3),
+    async play(site) {
+      const machine = await aMember(site);
+      await loseDisk(site, machine);
+      await site.move(machine);
+      page.start(site, machine, site.joiningUnit(machine));
+      await maybeInterrupt(site, machine);
+    },
+  },
+
   'lose a disk while another member is down': {
     weight: from(3, 5),
     async play(site) {

@@ -89,7 +89,7 @@ function fromMembers(site: Site): Move | null {
     const hasEnded = speaker.hasEndedByItself;
     const complaints = speaker.complaints();
     for (const message of complaints) {
-      const move = movesIn(message, { site, speaker, isStuck: false })[0];
+      const move = movesIn(message, { site, speaker, about: [], isStuck: false })[0];
       if (move !== undefined) return move;
     }
     const [last = ''] = complaints;
@@ -101,8 +101,9 @@ function fromMembers(site: Site): Move | null {
 }
 
 function fromDoctor(site: Site, { problems }: Diagnosis, isStuck: boolean): Move | null {
-  for (const { kind, text, next } of problems) {
-    const moves = movesIn(`${text} ${next}`, { site, speaker: null, isStuck });
+  for (const { kind, members, text, next } of problems) {
+    const about = site.named(members.join());
+    const moves = movesIn(`${text} ${next}`, { site, speaker: null, about, isStuck });
     // Both repair a lost machine, so the operator is free to choose.
     const either = moves.filter(({ id }) => id === 'replaceMember' || id === 'removeMember');
     if (either.length === 2) return site.dice.pick(either);

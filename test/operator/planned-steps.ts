@@ -1,6 +1,6 @@
 import { killAndStart, maybeInterrupt } from './interrupt.ts';
 import { loseMachine } from './losses.ts';
-import { type Machine, newAddress } from './machine.ts';
+import type { Machine } from './machine.ts';
 import * as page from './procedures.ts';
 import type { Site } from './site.ts';
 import { aMember, from, type Step } from './step.ts';
@@ -16,6 +16,16 @@ export const PLANNED_STEPS = {
       const machine = await site.newMachine();
       page.start(site, machine, site.joiningUnit(machine));
       await maybeInterrupt(site, machine);
+    },
+  },
+
+  'grow by member add': {
+    weight: ({ members }) => (members.length < MEMBERS_MAX ? 3 : 0),
+    async play(site) {
+      const machine = await site.newMachine();
+      const { name, address } = machine;
+      await page.command(site, ['member', 'add', name, '--peer-urls', address.peerUrl]);
+      if (site.dice.chance(0.5)) await loseMachine(site, machine);
     },
   },
 
@@ -52,7 +62,7 @@ export const PLANNED_STEPS = {
     weight: from(1, 4),
     async play(site) {
       const machine = await aMember(site);
-      await move(site, machine);
+      await site.move(machine);
       page.start(site, machine);
       await maybeInterrupt(site, machine);
       // Otherwise the operator forgets the second half of the procedure, and doctor has to tell.
@@ -66,7 +76,7 @@ export const PLANNED_STEPS = {
   'move all addresses': {
     weight: from(2, 3),
     async play(site) {
-      await Promise.all(site.members.map((machine) => move(site, machine)));
+      await Promise.all(site.members.map((machine) => site.move(machine)));
       for (const machine of site.members) page.start(site, machine);
       await maybeInterrupt(site, site.dice.pick(site.members));
     },
@@ -109,10 +119,4 @@ async function remove(site: Site, machine: Machine): Promise<void> {
     isInterrupted && killAndStart(site, victim),
   ]);
   await site.until(`the removed ${machine.name} ends`, () => !machine.runs);
-}
-
-async function move(site: Site, machine: Machine): Promise<void> {
-  await machine.stop();
-  machine.address = await newAddress();
-  site.clients.add(machine);
 }

@@ -72,6 +72,13 @@ export class Site {
     return machine;
   }
 
+  /** Stops a member, and gives its machine a new address. Clients keep calling the old one too. */
+  async move(machine: Machine): Promise<void> {
+    await machine.stop();
+    machine.address = await newAddress();
+    this.clients.add(machine);
+  }
+
   /** The operator no longer wants this machine as a member. */
   dismiss(machine: Machine): void {
     this.members = this.members.filter((each) => each !== machine);
