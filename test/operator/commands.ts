@@ -1,11 +1,17 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { dirname, join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
-import { run } from '../../src/cli/program.ts';
+import { inject } from 'vitest';
 import { TestHost } from '../../src/cli/testing/host.ts';
 import type { Problem } from '../../src/doctor/index.ts';
 import type { Common, Machine } from './machine.ts';
+
+// The compiled program loads much faster than its source.
+const { run }: typeof import('../../src/cli/program.ts') = await import(
+  join(dirname(inject('quorateMain')), 'program.js')
+);
 
 /** How a command ended. */
 export interface Said {
