@@ -55,16 +55,28 @@ test('doctor names the split if old members return after a recovery', async () =
   expect(await problems(['b', 'c', 'a'])).toMatchObject([split]);
 });
 
-test('doctor does not blame the network for a member that was restored alone', async () => {
+/** Restores `c` as one of these members, while the others run. */
+async function restoreC(initialCluster: DiskCluster['members']): Promise<void> {
   const file = join(root, 'backup');
   const chunks: Uint8Array[] = [];
   for await (const { data } of fetchSnapshot({ endpoints: urlOf('a') })) chunks.push(data.slice());
   await writeFile(file, chunks);
   await cluster.stop('c');
   await rm(cluster.directory('c'), { recursive: true });
-  const member = { name: 'c', dataDir: cluster.directory('c'), initialCluster: cluster.members };
+  const member = { name: 'c', dataDir: cluster.directory('c'), initialCluster };
   await restoreMember({ file, member });
   await cluster.start('c');
+}
+
+test('doctor names the split if a restore has changed the id of the cluster', async () => {
+  await restoreC(cluster.members.filter(({ name }) => name === 'c'));
+  const split = { kind: 'two-lives', text: expect.stringContaining('Two clusters take writes') };
+  await expect.poll(() => problems(['a', 'b', 'c']), SOON).toMatchObject([split]);
+  expect(await problems(['c', 'b', 'a'])).toMatchObject([split]);
+});
+
+test('doctor does not blame the network for a member that was restored alone', async () => {
+  await restoreC(cluster.members);
   const text = expect.stringMatching(/(?=.* a and b \(\w{8}\))(?=.* c \(new\)).* others\.$/);
   await expect.poll(() => problems(['a', 'b', 'c']), SOON).toMatchObject([{ text }]);
 });

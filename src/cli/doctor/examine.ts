@@ -38,14 +38,16 @@ export async function examine(options: ExamineOptions): Promise<Examination> {
   const answers = asked.filter((each): each is Answer => 'status' in each);
   const silent = asked.filter((each): each is Stray => 'reason' in each);
   const clusterId = answers[0]?.status.clusterId;
-  const own = answers.filter(({ status }) => status.clusterId === clusterId);
-  const strays = answers
-    .filter(({ status }) => status.clusterId !== clusterId)
+  const first = answers.filter(({ status }) => status.clusterId === clusterId);
+  const { members: listed, unlisted } = await findMembers(first, options);
+  const others = answers.filter((each) => !first.includes(each));
+  const own = [...first, ...(await relativesOf(listed, others, options))];
+  const strays = others
+    .filter((each) => !own.includes(each))
     .map(({ endpoint, status }) => ({
       endpoint,
       reason: `it belongs to another cluster, ${id(status.clusterId)}`,
     }));
-  const { members: listed, unlisted } = await findMembers(own, options);
   const isListed = ({ status }: Answer): boolean => listed.some(isMemberOf(status));
   const lives = new Set(own.filter(isListed).map(({ status }) => status.life));
   const removed = own.filter((each) => !isListed(each) && lives.has(each.status.life));
@@ -67,6 +69,24 @@ export async function examine(options: ExamineOptions): Promise<Examination> {
     unlisted,
     nowMs: Date.now(),
   };
+}
+
+/**
+ * The answers of other clusters that have a member with the name and peer URL of a listed one. They
+ * are another life, because a restore with other members or another token changes the cluster's id.
+ */
+async function relativesOf(
+  listed: readonly Listed[],
+  others: readonly Answer[],
+  options: PageOptions,
+): Promise<readonly Answer[]> {
+  const isShared = ({ name, peerUrls }: Listed): boolean =>
+    listed.some((one) => one.name === name && one.peerUrls.some((url) => peerUrls.includes(url)));
+  const lists = await Promise.all(others.map((each) => findMembers([each], options)));
+  // Unrelated sole members often have the default name and peer URL.
+  const isRelated = (members: readonly Listed[] = []): boolean =>
+    members.length + listed.length > 2 && members.some(isShared);
+  return others.filter((_, at) => isRelated(lists[at]?.members));
 }
 
 function isMemberOf({ memberId }: MemberStatus): (member: Listed) => boolean {
