@@ -8,7 +8,7 @@ import { clusterText, type Unit } from './unit.ts';
 
 /** Refusals that pass by themselves. The page says to retry them. */
 export const PASSING =
-  /seconds ago|outcome unknown|no leader|not the leader|leadership|in progress|try again|timed out/i;
+  /seconds ago|outcome unknown|no leader|not the leader|leadership|in progress|try again|in time/i;
 const RETRY_MS = 250;
 
 /** Starts a member with its unit file, or with a new one. */
