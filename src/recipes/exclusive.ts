@@ -66,16 +66,18 @@ export async function lead(
   const { signal, value = `${hostname()}:${process.pid}` } = options;
   const what = `leader of ${JSON.stringify(name)}`;
   for (;;) {
+    let workSignal: AbortSignal | null = null;
     try {
       const { key, lease, fencingToken } = await clerk.elect(name, value, queueOptions(options));
       const hold = { what, key, value, lease, fencingToken };
       return await holding(clerk, hold, signal, async (held) => {
+        workSignal = held.signal;
         await work(held);
         held.signal.throwIfAborted();
       });
     } catch (error) {
       if (signal?.aborted === true) return;
-      if (!isInterruption(error)) throw error;
+      if (!isInterruption(error, workSignal)) throw error;
     }
     await sleep(RECIPE_LIMITS.campaignPauseMs);
   }

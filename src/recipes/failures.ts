@@ -5,17 +5,19 @@ export function hasCode(error: unknown, ...codes: readonly ErrorCode[]): error i
   return error instanceof KvError && codes.includes(error.code);
 }
 
-/** True if a lease or session ended during a pause or an outage. A new attempt can succeed. */
-export function isInterruption(error: unknown): error is KvError {
+/** True if any lease has ended. It may be a recipe's lease, or one that the work uses. */
+export function isLeaseEnd(error: unknown): error is KvError {
   if (hasCode(error, 'CANCELLED_UNKNOWN')) return hasCode(error.cause, 'LEASE_LOST');
-  return hasCode(
-    error,
-    'LEASE_LOST',
-    'LEASE_NOT_FOUND',
-    'SESSION_EXPIRED',
-    'SESSION_UNKNOWN',
-    'SESSION_LOST_UNKNOWN',
-  );
+  return hasCode(error, 'LEASE_LOST', 'LEASE_NOT_FOUND');
+}
+
+/**
+ * True if a pause or an outage ended the session or the recipe's lease. A new attempt can succeed.
+ * `work` is the signal of the work that failed, or null if the work had not begun.
+ */
+export function isInterruption(error: unknown, work: AbortSignal | null): error is KvError {
+  if (isLeaseEnd(error)) return work === null || work.aborted;
+  return hasCode(error, 'SESSION_EXPIRED', 'SESSION_UNKNOWN', 'SESSION_LOST_UNKNOWN');
 }
 
 /** The first line of an error's message. */

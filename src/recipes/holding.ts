@@ -1,7 +1,7 @@
 import { KvError } from '../api/index.ts';
 import type { CallOptions, Clerk, Condition, Lease, Transaction } from '../client/index.ts';
 import { LEASE_TTL, type Rules, SIGNAL } from './arguments.ts';
-import { hasCode } from './failures.ts';
+import { hasCode, isLeaseEnd } from './failures.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
 /** Options of every recipe that holds a key on a lease. */
@@ -88,6 +88,8 @@ export async function holding<T>(
     const condition = { key, createRevision: fencingToken };
     return await work({ signal, fencingToken, condition, atomically });
   } catch (error) {
+    // One pause can end several leases. The fence tells whether this hold is among them.
+    if (isLeaseEnd(error) && !signal.aborted) await atomically(() => {});
     return explain(error);
   } finally {
     for (const source of sources) source.removeEventListener('abort', forward);

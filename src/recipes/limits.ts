@@ -11,7 +11,7 @@ export const RECIPE_LIMITS = {
   keepMsMax: 36_500 * 24 * 60 * 60_000,
   /** Bytes of a name or key. The rest of a store key is left for prefixes. */
   nameBytesMax: 1_024,
-  /** Attempts of one `once` call. Work that blocks the event loop must not repeat forever. */
+  /** Attempts of a `once` call or a due time. Work that always loses its lease must end. */
   attemptsMax: 5,
   /** Pause before a former leader campaigns again. */
   campaignPauseMs: 100,

@@ -43,11 +43,16 @@ export async function once<T>(
     keepMs: options.keepMs ?? RECIPE_LIMITS.keepMs,
   };
   for (let attempts = 1; ; attempts++) {
+    let workSignal: AbortSignal | null = null;
+    const attempt = (run: Run): T | Promise<T> => {
+      workSignal = run.signal;
+      return work(run);
+    };
     try {
-      return (await answerOf(clerk, task, work, signal)) as T;
+      return (await answerOf(clerk, task, attempt, signal)) as T;
     } catch (cause) {
       signal?.throwIfAborted();
-      if (!isInterruption(cause)) throw cause;
+      if (!isInterruption(cause, workSignal)) throw cause;
       if (attempts < RECIPE_LIMITS.attemptsMax) continue;
       const said = `${task.what}: interrupted ${attempts} times; raise leaseTtlMs and call again`;
       throw new KvError(cause.outcome === 'unknown' ? cause.code : 'LEASE_LOST', said, { cause });

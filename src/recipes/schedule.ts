@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Cron } from 'croner';
 import { KvError } from '../api/index.ts';
 import type { Clerk, Transaction } from '../client/index.ts';
 import {
@@ -34,10 +35,23 @@ export interface ScheduledRun extends Run {
 }
 
 interface Job {
-  /** Holds the due time of the last finished run, as ISO text. */
-  readonly key: string;
+  /** Holds the due time of the last finished run as ISO text, or the pattern's start if later. */
+  readonly lastKey: string;
+  /** Holds the pattern in force, as JSON. Release 0.1.0 did not store it. */
+  readonly patternKey: string;
+  readonly pattern: string;
   readonly work: (run: ScheduledRun) => unknown;
   readonly onError: NonNullable<ScheduleOptions['onError']>;
+  readonly catchUp: NonNullable<ScheduleOptions['catchUp']>;
+  /** The due time that this process began last, and how often it began it. */
+  begun: { readonly dueMs: number; readonly count: number } | null;
+}
+
+/** The state that a leader finds. */
+interface Found {
+  readonly last: Date;
+  /** The stored pattern, if it differs from the job's. */
+  readonly former: Cron | null;
 }
 
 const RULES: Rules<ScheduleOptions> = {
@@ -67,48 +81,106 @@ export async function schedule(
   check('schedule: cron', cron, { ...STRING, expected: 'a pattern such as "0 3 * * *"' });
   check('schedule: work', work, FUNCTION);
   checkOptions('schedule', options, RULES);
-  const times = parseCron(cron, options.timezone ?? 'UTC');
+  const { timezone = 'UTC', catchUp = 'latest' } = options;
+  const times = parseCron(cron, timezone);
   const prefix = `schedule/${segment(name)}/`;
   const report: Job['onError'] = (error, dueAt) =>
     warn(`schedule ${JSON.stringify(name)}: the run of ${dueAt.toISOString()} failed`, error);
-  const job = { key: `${prefix}last`, work, onError: options.onError ?? report };
+  const job: Job = {
+    lastKey: `${prefix}last`,
+    patternKey: `${prefix}pattern`,
+    pattern: JSON.stringify({ cron, timezone }),
+    work,
+    onError: options.onError ?? report,
+    catchUp,
+    begun: null,
+  };
   const runAll = async (held: Held): Promise<void> => {
-    let last = await held.atomically((tx) => lastOrNow(tx, job.key));
+    let last = await takeOver(held, job);
     for (let first = times.nextRun(last); first !== null; first = times.nextRun(last)) {
       await sleepUntil(first, held.signal);
-      last = options.catchUp === 'all' ? first : latestDue(times, { first, now: new Date() });
-      await runOne(held, job, last);
+      last = await runOverdue(held, job, times, { first, now: new Date() });
     }
   };
   await lead(clerk, `${prefix}leader`, runAll, options);
 }
 
-/** A new schedule stores its start, so that even its first run is made up after an outage. */
-async function lastOrNow(tx: Transaction, key: string): Promise<Date> {
-  const stored = await tx.get(key);
-  const last = stored === null ? new Date() : new Date(stored);
-  if (stored === null) tx.put(key, last.toISOString());
-  else if (last.toJSON() !== stored) {
-    const said = `the key ${JSON.stringify(key)} holds no ISO time; delete it, or use another name`;
-    throw new KvError('INVALID_ARGUMENT', `schedule: ${said}`);
+/**
+ * Returns the time after which the job's pattern counts. A changed pattern begins now, because its
+ * earlier times were never due. The overdue runs of the former pattern are made first.
+ */
+async function takeOver(held: Held, job: Job): Promise<Date> {
+  const now = new Date();
+  const { last, former } = await held.atomically((tx) => readOrStart(tx, job, now));
+  if (former === null) return last;
+  let first = former.nextRun(last);
+  while (first !== null && first <= now) {
+    first = former.nextRun(await runOverdue(held, job, former, { first, now }));
   }
-  return last;
+  const start = last > now ? last : now;
+  await held.atomically((tx) => {
+    tx.put(job.lastKey, start.toISOString());
+    tx.put(job.patternKey, job.pattern);
+  });
+  return start;
 }
 
-async function runOne(held: Held, { key, work, onError }: Job, dueAt: Date): Promise<void> {
-  const { atomically, signal, fencingToken } = held;
-  const finish = (tx: Transaction): void => tx.put(key, dueAt.toISOString());
+/** A new schedule stores its start, so that even its first run is made up after an outage. */
+async function readOrStart(tx: Transaction, job: Job, now: Date): Promise<Found> {
+  const [time, pattern] = await Promise.all([tx.get(job.lastKey), tx.get(job.patternKey)]);
+  const last = time === null ? now : new Date(time);
+  if (time === null) tx.put(job.lastKey, last.toISOString());
+  else if (last.toJSON() !== time) throw foreignKey(job.lastKey, 'ISO time');
+  if (pattern === null) tx.put(job.patternKey, job.pattern);
+  if (pattern === null || pattern === job.pattern) return { last, former: null };
   try {
+    const { cron, timezone } = JSON.parse(pattern);
+    return { last, former: parseCron(cron, timezone) };
+  } catch (cause) {
+    throw foreignKey(job.patternKey, 'pattern', { cause });
+  }
+}
+
+function foreignKey(key: string, expected: string, options: ErrorOptions = {}): KvError {
+  const said = `the key ${JSON.stringify(key)} holds no ${expected}`;
+  const advice = 'delete it, or use another name';
+  return new KvError('INVALID_ARGUMENT', `schedule: ${said}; ${advice}`, options);
+}
+
+/** Makes one of the runs from `first` to `now`, and returns its due time. */
+async function runOverdue(
+  { atomically, signal, fencingToken }: Held,
+  job: Job,
+  times: Cron,
+  overdue: { first: Date; now: Date },
+): Promise<Date> {
+  const { work, onError } = job;
+  const dueAt = job.catchUp === 'all' ? overdue.first : latestDue(times, overdue);
+  const finish = (tx: Transaction): void => tx.put(job.lastKey, dueAt.toISOString());
+  try {
+    countAttempt(job, dueAt.getTime());
     await atomically(async (tx) => {
       await work({ tx, signal, fencingToken, dueAt: new Date(dueAt) });
       finish(tx);
     });
   } catch (error) {
-    // The next leader repeats an interrupted run.
-    if (signal.aborted || isInterruption(error)) throw error;
+    // The next leader repeats an interrupted run. The fence throws if the leadership is lost.
+    if (signal.aborted || isInterruption(error, signal)) throw error;
+    await atomically(() => {});
     await onError(error, new Date(dueAt));
     await atomically(finish);
   }
+  return dueAt;
+}
+
+/** Work that blocks the event loop loses the leadership in every attempt. */
+function countAttempt(job: Job, dueMs: number): void {
+  const count = job.begun?.dueMs === dueMs ? job.begun.count : 0;
+  if (count === RECIPE_LIMITS.attemptsMax) {
+    const said = `the run was interrupted ${count} times, and is skipped; raise leaseTtlMs`;
+    throw new KvError('LEASE_LOST', `schedule: ${said}`);
+  }
+  job.begun = { dueMs, count: count + 1 };
 }
 
 async function sleepUntil(time: Date, signal: AbortSignal): Promise<void> {

@@ -1,5 +1,6 @@
 import { RateLimiterMemory, RateLimiterRes, RateLimiterUnion } from 'rate-limiter-flexible';
 import { afterEach, describe, expect, test, vi } from 'vitest';
+import type { Clerk } from '../../src/client/index.ts';
 import { deferred, Prng } from '../../src/lib/index.ts';
 import {
   type Held,
@@ -8,6 +9,7 @@ import {
   type Run,
   rateLimiter,
   type ScheduledRun,
+  type ScheduleOptions,
   schedule,
   semaphore,
   whileLeader,
@@ -127,6 +129,14 @@ describe('withLock and whileLeader', () => {
   });
 });
 
+test.each([once, whileLeader])("%o rejects with the error of the work's own lease", async (run) => {
+  const clerk = newClerk();
+  const work = vi.fn(() => clerk.leases.keepAlive(12_345n));
+  const call = run(clerk, 'name', work, { signal: AbortSignal.timeout(10_000) });
+  await expect(call).rejects.toMatchObject({ code: 'LEASE_NOT_FOUND' });
+  expect(work).toHaveBeenCalledOnce();
+});
+
 describe('schedule', () => {
   const THREE_YEARS = '0 0 0 1 1 * 2001-2003';
   const overdue = async () => {
@@ -159,6 +169,55 @@ describe('schedule', () => {
     expect(years).toEqual([2001, 2001, 2002, 2003]);
     expect(await clerk.get('log')).toBe('2001;2003;');
     expect(onError.mock.calls).toEqual([[new Error('bug'), new Date('2002-01-01')]]);
+  });
+
+  test.each<[string, (clerk: Clerk, run: ScheduledRun) => unknown]>([
+    ['in the work', (clerk) => clerk.leases.keepAlive(12_345n)],
+    ['in the commit', (_, { tx }) => tx.put('status', 'fresh', { lease: 12_345n })],
+  ])("a job's own lease that is missing %s fails the run once", async (_, job) => {
+    const clerk = await overdue();
+    const work = vi.fn((run: ScheduledRun) => job(clerk, run));
+    const onError = vi.fn();
+    const signal = AbortSignal.timeout(10_000);
+    await schedule(clerk, 's', THREE_YEARS, work, { catchUp: 'all', onError, signal });
+    expect(work).toHaveBeenCalledTimes(3);
+    expect(onError.mock.calls.map(([{ code }]) => code)).toEqual(Array(3).fill('LEASE_NOT_FOUND'));
+  });
+
+  test('a run that always loses the leadership fails after five attempts', async () => {
+    const clerk = await overdue();
+    const work = vi.fn(() => expire(clerk, 'schedule/s/leader/'));
+    const onError = vi.fn();
+    await schedule(clerk, 's', THREE_YEARS, work, { onError, signal: AbortSignal.timeout(10_000) });
+    expect(work).toHaveBeenCalledTimes(5);
+    expect(onError.mock.calls).toMatchObject([[LOST, new Date('2003-01-01')]]);
+  });
+
+  /** Deploys a job at a time, and returns the due times that it then runs. */
+  async function runsAt(clerk: Clerk, now: string, cron: string, options: ScheduleOptions) {
+    vi.useFakeTimers({ toFake: ['Date'], now: new Date(now) });
+    const times: string[] = [];
+    const work = ({ dueAt }: ScheduledRun) => times.push(dueAt.toISOString().slice(0, 13));
+    await schedule(clerk, 's', cron, work, options);
+    return times;
+  }
+
+  test.each(['latest', 'all'] as const)('a new pattern has no past (%s)', async (catchUp) => {
+    const clerk = await overdue();
+    const options = { catchUp };
+    await runsAt(clerk, '2001-01-01T04:00Z', '0 0 3 1 1 * 2001', options);
+    expect(await runsAt(clerk, '2001-01-01T09:00Z', '0 0 5-8 1 1 * 2001', options)).toEqual([]);
+    const moved = { catchUp, timezone: 'America/New_York' };
+    expect(await runsAt(clerk, '2001-01-01T20:00Z', '0 0 5-8 1 1 * 2001', moved)).toEqual([]);
+  });
+
+  test('a run that the old pattern missed is made before the new pattern begins', async () => {
+    const clerk = await overdue();
+    await clerk.put('schedule/s/pattern', '{"cron":"0 3 1 1 *","timezone":"UTC"}');
+    const times = await runsAt(clerk, '2001-01-01T09:00Z', '0 0 6 1 1 * 2001', {});
+    expect(times).toEqual(['2001-01-01T03']);
+    await clerk.put('schedule/s/pattern', 'daily');
+    await expect(schedule(clerk, 's', '@daily', () => {})).rejects.toThrow('holds no pattern');
   });
 
   test('a new schedule makes no past run, and a signal ends its wait', async () => {
