@@ -1,10 +1,19 @@
+import type { ServerResponse } from 'node:http';
+import { Socket } from 'node:net';
 import type { Clerk } from '../client/index.ts';
-import { deferred, isBytes } from '../lib/index.ts';
-import { CLERK, check } from './arguments.ts';
+import { deferred } from '../lib/index.ts';
+import { type HttpHandler, respondWith } from './http-handler.ts';
 import { needsOnce, respondOnce } from './http-once.ts';
-import { checkHttpOptions, type HttpOnceOptions, type HttpRequest } from './http-request.ts';
-import type { HttpHeaders, HttpResponse } from './http-response.ts';
-import { RECIPE_LIMITS } from './limits.ts';
+import { checkHttpArguments, type HttpOnceOptions, type HttpRequest } from './http-request.ts';
+import {
+  type Handled,
+  type Head,
+  type HttpHeaders,
+  type HttpResponse,
+  responseOf,
+} from './http-response.ts';
+import { overlay } from './overlay.ts';
+import { ResponseBuffer, send } from './response-buffer.ts';
 
 /** The methods of Fastify's reply that the hooks use. */
 interface Reply {
@@ -27,45 +36,78 @@ export interface FastifyOnce {
   readonly onSend: (request: HttpRequest, reply: Reply, payload: unknown, done: SendDone) => void;
 }
 
+/** The handler of a route. Its type leaves the types of the route's parameters and body open. */
+export type FastifyOnceHandler = (request: HttpRequest, reply: Reply) => Promise<unknown>;
+
+/** A response that Fastify has produced, and the two ways to go on with it. */
+interface Sent {
+  readonly read: () => Promise<HttpResponse>;
+  readonly finish: (final: HttpResponse) => void;
+  readonly fail: (error: Error) => void;
+}
+
+const what = 'fastifyOnce';
+
 /**
- * Hooks that give requests with the same `Idempotency-Key` header the same response. Put them after
- * authentication. Handlers get their transaction from `onceOf(request)`.
+ * Gives requests with the same `Idempotency-Key` header the same response. With a handler, the
+ * result is the route's handler. Without one, it is two hooks that go after authentication, and
+ * handlers get their transaction from `onceOf(request)`.
  * @throws KvError INVALID_ARGUMENT
  */
 export function fastifyOnce<R extends HttpRequest = HttpRequest>(
   clerk: Clerk,
   options: HttpOnceOptions<R>,
-): FastifyOnce {
-  const what = 'fastifyOnce';
-  check(`${what}: clerk`, clerk, CLERK);
-  checkHttpOptions(what, options);
-  /** Receivers of the `onSend` call, for requests whose response is not decided yet. */
-  const pending = new WeakMap<object, (payload: unknown, done: SendDone) => void>();
+  handler: HttpHandler<R>,
+): FastifyOnceHandler;
+export function fastifyOnce<R extends HttpRequest = HttpRequest>(
+  clerk: Clerk,
+  options: HttpOnceOptions<R>,
+): FastifyOnce;
+export function fastifyOnce<R extends HttpRequest>(
+  clerk: Clerk,
+  options: HttpOnceOptions<R>,
+  ...wrapped: [] | [HttpHandler<R>]
+): FastifyOnce | FastifyOnceHandler {
+  checkHttpArguments(what, clerk, options, wrapped);
+  const [handler] = wrapped;
+  if (handler === undefined) return hooksOf(clerk, options);
+  return async (request, reply) => {
+    const exchange = { what, request: request as R, options, earlier: headOf(reply).headers };
+    const final = await respondWith(clerk, exchange, handler);
+    setHead(reply, final);
+    // Fastify would give an empty buffer a content type.
+    return final.body.length === 0 ? undefined : final.body;
+  };
+}
+
+function hooksOf<R extends HttpRequest>(clerk: Clerk, options: HttpOnceOptions<R>): FastifyOnce {
+  /** Requests whose response is not decided yet. */
+  const pending = new WeakMap<object, HeldReply>();
 
   async function guard(request: R, reply: Reply, next: (error?: Error) => void): Promise<void> {
-    // Only the first send counts. Fastify sends again if an async handler returns nothing.
-    const sent = deferred<{ head: Head; payload: unknown; done: SendDone }>();
-    pending.set(request, (payload, done) => sent.resolve({ head: headOf(reply), payload, done }));
+    const held = new HeldReply(request, reply);
+    pending.set(request, held);
     let isHandled = false;
-    const handle = async (): Promise<HttpResponse> => {
+    const handle = async (): Promise<Handled> => {
       isHandled = true;
       next();
-      const { head, payload } = await sent.promise;
-      return await responseOf(head, payload);
+      const { read } = await held.sent;
+      return { ...(await read()), hasThrown: hasMetError(reply) };
     };
+    let proceed: () => void;
     try {
-      const earlier = headOf(reply).headers;
-      const final = await respondOnce(clerk, { what, request, options, earlier, handle });
+      const exchange = { what, request, options, earlier: headOf(reply).headers, handle };
+      const final = await respondOnce(clerk, { ...exchange, isRepeatable: false });
       if (!isHandled) reply.send();
-      const { done } = await sent.promise;
-      pending.delete(request);
-      setHead(reply, final);
-      done(null, final.body);
+      const { finish } = await held.sent;
+      proceed = () => finish(final);
     } catch (error) {
-      const fail = isHandled ? (await sent.promise).done : next;
-      pending.delete(request);
-      fail(error as Error);
+      const fail = isHandled ? (await held.sent).fail : next;
+      proceed = () => fail(error as Error);
     }
+    pending.delete(request);
+    held.release();
+    proceed();
   }
 
   return {
@@ -74,14 +116,85 @@ export function fastifyOnce<R extends HttpRequest = HttpRequest>(
       else done();
     },
     onSend(request, _reply, payload, done) {
-      const receive = pending.get(request);
-      if (receive === undefined) done(null, payload);
-      else receive(payload, done);
+      const held = pending.get(request);
+      if (held === undefined) done(null, payload);
+      else held.onSend(payload, done);
     },
   };
 }
 
-type Head = Omit<HttpResponse, 'body'>;
+/** Holds the first response in `onSend`. One that bypasses that hook is held as raw output. */
+class HeldReply {
+  readonly #reply: Reply;
+  readonly #buffer: ResponseBuffer;
+  readonly #restores: readonly (() => void)[];
+  readonly #sent = deferred<Sent>();
+  readonly #released = deferred<void>();
+
+  constructor(request: object, reply: Reply) {
+    const raw = reply.raw as ServerResponse;
+    this.#reply = reply;
+    this.#buffer = new ResponseBuffer(raw);
+    const bypassed = (): void =>
+      this.#sent.resolve({
+        read: () => this.#buffer.ended,
+        finish: (final) => send(raw, final),
+        fail: (error) => raw.destroy(error),
+      });
+    this.#buffer.ended.then(bypassed, bypassed);
+    const { then } = reply as unknown as PromiseLike<void>;
+    const message = (request as { raw: { socket?: Socket } }).raw;
+    this.#restores = [
+      // `await reply` must not resume before the commit, although the reply counts as sent.
+      overlay(reply, {
+        // biome-ignore lint/suspicious/noThenProperty: a reply of Fastify is a thenable
+        then: (...given: Parameters<typeof then>) =>
+          void this.#released.promise.then(() => then.apply(reply, given)),
+      }),
+      // Fastify sends no empty response after a hang-up, so the handler would never seem to end.
+      overlay(request, {
+        get socket() {
+          return message.socket?.destroyed === true ? new Socket() : message.socket;
+        },
+      }),
+      overlay(message, {
+        get aborted() {
+          return false;
+        },
+        set aborted(_) {},
+      }),
+    ];
+  }
+
+  get sent(): Promise<Sent> {
+    return this.#sent.promise;
+  }
+
+  onSend(payload: unknown, done: SendDone): void {
+    const head = headOf(this.#reply);
+    this.#buffer.countAsSent();
+    this.#sent.resolve({
+      read: () => responseOf(head, payload),
+      finish: (final) => {
+        setHead(this.#reply, final);
+        done(null, final.body);
+      },
+      fail: done,
+    });
+  }
+
+  release(): void {
+    this.#buffer.release();
+    for (const restore of this.#restores) restore();
+    this.#released.resolve();
+  }
+}
+
+/** No public property tells that an error handler made the response. */
+function hasMetError(reply: Reply): boolean {
+  const symbols = Object.getOwnPropertySymbols(reply);
+  return symbols.some(({ description }) => description === 'fastify.reply.nextErrorHandler');
+}
 
 function headOf(reply: Reply): Head {
   const copies = Object.entries(reply.getHeaders()).map(([name, value]) => [
@@ -98,26 +211,4 @@ function setHead(reply: Reply, { status, headers }: Head): void {
   }
   for (const [name, value] of Object.entries(headers)) reply.header(name, value);
   reply.statusCode = status;
-}
-
-/** A serialized payload is empty, text, bytes, a stream or a `Response`. */
-async function responseOf(head: Head, payload: unknown): Promise<HttpResponse> {
-  if (payload instanceof Response) {
-    const cookies = [head.headers['set-cookie'] ?? [], payload.headers.getSetCookie()].flat();
-    const headers = {
-      ...head.headers,
-      ...Object.fromEntries(payload.headers),
-      ...(cookies.length > 0 && { 'set-cookie': cookies.map(String) }),
-    };
-    return await responseOf({ status: payload.status, headers }, payload.body);
-  }
-  const source = typeof payload === 'string' || isBytes(payload) ? [payload] : (payload ?? []);
-  const chunks: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const chunk of source as AsyncIterable<string | Uint8Array>) {
-    chunks.push(Buffer.from(chunk));
-    bytes += Buffer.byteLength(chunk);
-    if (bytes > RECIPE_LIMITS.bodyBytesMax) break;
-  }
-  return { ...head, body: Buffer.concat(chunks) };
 }

@@ -1,12 +1,13 @@
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
-import { deferred, unreachable } from '../lib/index.ts';
+import { assert, type Deferred, deferred, unreachable } from '../lib/index.ts';
 import { check, grouped, type Rule } from './arguments.ts';
 import { claim, putAnswer, type Task } from './claim.ts';
 import { hasCode, warn } from './failures.ts';
 import { type Held, type Hold, holding, type Run } from './holding.ts';
-import { type HttpOnceOptions, type HttpRequest, taskOf } from './http-request.ts';
+import { type HttpOnceOptions, type HttpRequest, isRead, taskOf } from './http-request.ts';
 import {
+  type Handled,
   type HttpHeaders,
   type HttpResponse,
   problem,
@@ -24,21 +25,31 @@ export interface Exchange<R> {
   readonly options: HttpOnceOptions<R>;
   /** Response headers that earlier middleware has set. */
   readonly earlier: HttpHeaders;
-  /** Starts the handler, and returns its response without sending it. Called at most once. */
-  readonly handle: () => Promise<HttpResponse>;
+  /** Starts the handler, and returns its response without sending it. */
+  readonly handle: (run: Run) => Promise<Handled>;
+  /** Whether `handle` may be called again. A framework runs its own handlers only once. */
+  readonly isRepeatable: boolean;
 }
 
-const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE'];
+/** Carries the error of a wrapped handler past the recipe's own failures, as its cause. */
+export class HandlerError extends Error {}
+
 /** Client errors that the same request may not get again. They are not stored. */
 const TEMPORARY_STATUSES = [401, 403, 408, 409, 425, 429];
 /** Thrown to leave a transaction without its writes. */
 const ROLLBACK = new Error('the handler responded with an error');
 
-const runs = new WeakMap<object, Run>();
+/** The property of a request that holds its run. All copies of this package share it. */
+const RUN = Symbol.for('quorate.run');
 const GUARDED: Rule = {
   expected: 'a POST, PUT, PATCH or DELETE request that passed expressOnce or fastifyOnce',
-  accepts: (request) => runs.has(request as object),
+  accepts: (request) => runOf(request) !== null,
 };
+
+/** Null if the request is not guarded. */
+export function runOf(request: unknown): Run | null {
+  return Object(request)[RUN] ?? null;
+}
 
 /**
  * The transaction, signal and fencing token of a request. Use `tx` before you respond.
@@ -46,17 +57,17 @@ const GUARDED: Rule = {
  */
 export function onceOf(request: object): Run {
   check('onceOf: request', request, GUARDED);
-  return runs.get(request) as Run;
+  return runOf(request) as Run;
 }
 
 /** False for a read, and for a request that the middleware already guards. */
 export function needsOnce(request: HttpRequest): boolean {
-  return !SAFE_METHODS.includes(request.method) && !runs.has(request);
+  return !isRead(request) && runOf(request) === null;
 }
 
 /**
  * The response to send, with all its headers. A successful one is committed first.
- * @throws errors of the functions in the options.
+ * @throws errors of the functions in the options; the cause of a `HandlerError`.
  */
 export async function respondOnce<R extends HttpRequest>(
   clerk: Clerk,
@@ -83,6 +94,7 @@ export async function respondOnce<R extends HttpRequest>(
         return unreachable(found);
     }
   } catch (error) {
+    if (error instanceof HandlerError) throw error.cause;
     if (hasCode(error, 'CONFLICT')) {
       return complete(problem(409, 'The data changed. Retry with the same Idempotency-Key.'));
     }
@@ -123,28 +135,33 @@ async function handleInTime<R extends HttpRequest>(
 async function handleAndCommit<R extends HttpRequest>(
   { atomically, signal, fencingToken }: Held,
   task: Task,
-  { request, earlier, handle }: Exchange<R>,
+  { request, earlier, handle, isRepeatable }: Exchange<R>,
 ): Promise<HttpResponse> {
-  const handled = deferred<HttpResponse>();
+  let handled: Deferred<Handled> | undefined;
+  signal.addEventListener('abort', () => handled?.reject(signal.reason));
   try {
     return await atomically(async (tx) => {
-      // A framework cannot run a handler twice for one request, so the client has to retry.
-      if (runs.has(request)) throw new KvError('CONFLICT', `${task.what}: a read key changed`);
-      runs.set(request, { tx, signal, fencingToken });
-      signal.addEventListener('abort', () => handled.reject(signal.reason));
-      handle().then(handled.resolve, handled.reject);
+      if (!isRepeatable && runOf(request) !== null) {
+        throw new KvError('CONFLICT', `${task.what}: a read key changed`);
+      }
+      const run: Run = { tx, signal, fencingToken };
+      Object.defineProperty(request, RUN, { value: run, configurable: true });
+      handled = deferred();
+      handle(run).then(handled.resolve, handled.reject);
       const response = await handled.promise;
-      if (response.status >= 400) throw ROLLBACK;
+      if (response.hasThrown || response.status >= 400) throw ROLLBACK;
       putAnswer(tx, task, storedOf(response, earlier));
       return response;
     });
   } catch (error) {
     if (error !== ROLLBACK) throw error;
   }
+  assert(handled !== undefined, 'a rollback without a response');
   const response = await handled.promise;
   // This also refuses a body that the adapter cut off at the limit.
   const stored = storedOf(response, earlier);
-  if (response.status < 500 && !TEMPORARY_STATUSES.includes(response.status)) {
+  const { status } = response;
+  if (status >= 400 && status < 500 && !TEMPORARY_STATUSES.includes(status)) {
     await atomically((tx) => putAnswer(tx, task, stored));
   }
   return response;

@@ -3,12 +3,14 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { isBytes } from '../lib/index.ts';
 import {
   BOOLEAN,
+  CLERK,
   check,
   checkOptions,
   FUNCTION,
   integer,
   KEEP,
   LEASE_TTL,
+  type Rule,
   STRING,
 } from './arguments.ts';
 import type { Task } from './claim.ts';
@@ -23,10 +25,12 @@ export interface HttpRequest {
   readonly body?: unknown;
 }
 
+type UserId = string | number | bigint;
+
 /** Options of `expressOnce` and `fastifyOnce`. */
 export interface HttpOnceOptions<R> {
   /** Returns the id of the authenticated caller, so that no caller gets another one's response. */
-  readonly scope: (request: R) => string | Promise<string>;
+  readonly scope: (request: R) => UserId | Promise<UserId>;
   /** Refuse a request without the header. If false, each such request runs. Default: true. */
   readonly required?: boolean;
   /** Returns text that stands for the request's content. Default: the parsed body. */
@@ -42,9 +46,23 @@ export interface HttpOnceOptions<R> {
 }
 
 const SCOPE = { ...FUNCTION, expected: "a function that returns the id of a request's user" };
+/** The text of a missing id or of an object, alone or after a prefix. All users would share it. */
+const NO_ID = /(^|[^a-z\d])undefined$|(^|[:/|])(null|NaN)$|\[object \w+\]$/;
+const USER_ID: Rule = {
+  expected: "the id of the request's user, as a string or an integer",
+  accepts: (id) =>
+    typeof id === 'string' ? !NO_ID.test(id) : typeof id === 'bigint' || Number.isSafeInteger(id),
+};
+const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS', 'TRACE'];
 
 /** @throws KvError INVALID_ARGUMENT */
-export function checkHttpOptions<R>(what: string, options: HttpOnceOptions<R>): void {
+export function checkHttpArguments<R>(
+  what: string,
+  clerk: unknown,
+  options: HttpOnceOptions<R>,
+  wrapped: readonly unknown[],
+): void {
+  check(`${what}: clerk`, clerk, CLERK);
   checkOptions(what, options ?? {}, {
     scope: SCOPE,
     required: BOOLEAN,
@@ -55,6 +73,12 @@ export function checkHttpOptions<R>(what: string, options: HttpOnceOptions<R>): 
     onError: FUNCTION,
   });
   check(`${what}: scope`, options?.scope, SCOPE);
+  if (wrapped.length > 0) check(`${what}: handler`, wrapped[0], FUNCTION);
+}
+
+/** True for a method that changes nothing, and so needs no key. */
+export function isRead({ method }: HttpRequest): boolean {
+  return SAFE_METHODS.includes(method);
 }
 
 /** The task that a request stands for, or the response that refuses it. */
@@ -64,8 +88,8 @@ export async function taskOf<R extends HttpRequest>(
   options: HttpOnceOptions<R>,
 ): Promise<Task | HttpResponse> {
   const { required = true, keepMs = RECIPE_LIMITS.keepMs } = options;
-  const header = request.headers['idempotency-key'];
-  if (header === undefined && required) {
+  const header = isRead(request) ? undefined : request.headers['idempotency-key'];
+  if (header === undefined && required && !isRead(request)) {
     return problem(
       400,
       'The Idempotency-Key header is missing. Send a unique value, such as a UUID.',
@@ -78,7 +102,7 @@ export async function taskOf<R extends HttpRequest>(
     return problem(400, `The Idempotency-Key header must be one string of ${size}.`);
   }
   const scope = await options.scope(request);
-  check(`${what}: the result of scope`, scope, STRING);
+  check(`${what}: the result of scope`, scope, USER_ID);
   const content = header === undefined ? '' : await contentOf(what, request, options);
   if (content === null) {
     return problem(
@@ -88,7 +112,7 @@ export async function taskOf<R extends HttpRequest>(
   }
   return {
     what: `Idempotency-Key ${JSON.stringify(key)}`,
-    key: `once-http/${hashOf(scope)}/${key}`,
+    key: `once-http/${hashOf(String(scope))}/${key}`,
     fingerprint: hashOf(`${request.method} ${request.originalUrl} ${hashOf(content)}`),
     leaseTtlMs: options.leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs,
     keepMs: header === undefined ? RECIPE_LIMITS.ttlMsMin : keepMs,
@@ -116,8 +140,12 @@ async function contentOf<R extends HttpRequest>(
   const { body, headers } = request;
   if (isBytes(body)) return body;
   if (Symbol.asyncIterator in Object(body)) return null;
-  if (body !== undefined) return JSON.stringify(body, canonical);
-  return Number(headers['content-length']) > 0 || 'transfer-encoding' in headers ? null : '';
+  const hasBytes = Number(headers['content-length']) > 0 || 'transfer-encoding' in headers;
+  if (body === undefined) return hasBytes ? null : '';
+  const text = JSON.stringify(body, canonical);
+  // A parser of Express 4 sets the body to {} when it skips a request of another type.
+  const isSkipped = hasBytes && text === '{}' && Reflect.get(request, 'readableDidRead') === false;
+  return isSkipped ? null : text;
 }
 
 /** Sorts properties, because a client may serialize its retry in another order. */

@@ -1,5 +1,6 @@
 import { STATUS_CODES } from 'node:http';
 import { KvError } from '../api/index.ts';
+import { isBytes } from '../lib/index.ts';
 import { grouped } from './arguments.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
@@ -13,8 +14,16 @@ export interface HttpResponse {
   readonly body: Uint8Array;
 }
 
+/** A response without its body. */
+export type Head = Omit<HttpResponse, 'body'>;
+
+/** The end of a handler. If it has thrown, the response comes from an error handler. */
+export interface Handled extends HttpResponse {
+  readonly hasThrown: boolean;
+}
+
 /** A response as JSON; the body is base64. */
-export type StoredResponse = Omit<HttpResponse, 'body'> & { readonly body: string };
+export type StoredResponse = Head & { readonly body: string };
 
 /** These describe one transmission or hold a secret. */
 const NOT_STORED = [
@@ -58,4 +67,33 @@ export function problem(status: number, detail: string): HttpResponse {
     headers: { 'content-type': 'application/problem+json', ...retry },
     body: Buffer.from(JSON.stringify({ title: STATUS_CODES[status], status, detail })),
   };
+}
+
+/** Unlike `instanceof`, this also accepts the class of a package such as undici. */
+export function isWebResponse(value: unknown): value is Response {
+  return Object.prototype.toString.call(value) === '[object Response]';
+}
+
+/** Reads a payload up to the limit. It is empty, text, bytes, a stream or a `Response`. */
+export async function responseOf(head: Head, payload: unknown): Promise<HttpResponse> {
+  if (isWebResponse(payload)) return await responseOf(headWith(head, payload), payload.body);
+  const source = typeof payload === 'string' || isBytes(payload) ? [payload] : (payload ?? []);
+  const chunks: Uint8Array[] = [];
+  let bytes = 0;
+  for await (const chunk of source as AsyncIterable<string | Uint8Array>) {
+    chunks.push(Buffer.from(chunk));
+    bytes += Buffer.byteLength(chunk);
+    if (bytes > RECIPE_LIMITS.bodyBytesMax) break;
+  }
+  return { ...head, body: Buffer.concat(chunks) };
+}
+
+function headWith(head: Head, { status, headers, url }: Response): Head {
+  const cookies = [head.headers['set-cookie'] ?? [], headers.getSetCookie()].flat();
+  // The result of `fetch` has a decoded body, but the headers of its own transmission.
+  const isStale = (name: string): boolean =>
+    NOT_STORED.includes(name) || name === 'content-encoding';
+  const own = [...headers].filter(([name]) => url === '' || !isStale(name));
+  const joined = cookies.length > 0 && { 'set-cookie': cookies.map(String) };
+  return { status, headers: { ...head.headers, ...Object.fromEntries(own), ...joined } };
 }

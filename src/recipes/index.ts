@@ -4,6 +4,7 @@
  *
  *   once                       one answer for each key            once.ts claim.ts
  *   expressOnce, fastifyOnce   the same for HTTP requests         express.ts fastify.ts http-*.ts
+ *     without a handler        a framework's response is held     response-buffer.ts
  *   whileLeader, withLock      work in one process at a time      exclusive.ts
  *   schedule                   a cron job for the whole cluster   schedule.ts due-times.ts
  *   semaphore                  work in a few processes at a time  semaphore.ts
@@ -15,9 +16,10 @@
  */
 export { type WhileLeaderOptions, whileLeader, withLock } from './exclusive.ts';
 export { type ExpressOnce, expressOnce } from './express.ts';
-export { type FastifyOnce, fastifyOnce } from './fastify.ts';
+export { type FastifyOnce, type FastifyOnceHandler, fastifyOnce } from './fastify.ts';
 export { type FencedFile, fencedFile } from './fenced-file.ts';
 export type { Held, HoldOptions, Run } from './holding.ts';
+export type { HttpHandler } from './http-handler.ts';
 export { onceOf } from './http-once.ts';
 export type { HttpOnceOptions, HttpRequest } from './http-request.ts';
 export { type OnceOptions, once } from './once.ts';

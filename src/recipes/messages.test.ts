@@ -36,6 +36,8 @@ const HTTP = [
     { scope, timeoutMs: 0 },
     { scope, onError: null },
   ),
+  [clerk, { scope }, undefined],
+  [clerk, work, { scope }],
 ];
 const WRONG: Record<keyof typeof recipes, unknown[][]> = {
   once: [

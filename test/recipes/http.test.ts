@@ -1,10 +1,7 @@
-import { once } from 'node:events';
-import type { Server } from 'node:http';
-import type { AddressInfo } from 'node:net';
 import { Readable } from 'node:stream';
-import express from 'express';
+import type express5 from 'express';
 import { type FastifyRequest, fastify } from 'fastify';
-import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { Clerk } from '../../src/client/index.ts';
 import {
   expressOnce,
@@ -14,8 +11,10 @@ import {
   onceOf,
   type Run,
 } from '../../src/recipes/index.ts';
+import { EXPRESSES, type Post, serve } from './http-servers.ts';
 import { expire, untilAborted, untilKeys, useStore } from './store.ts';
 
+type Setup = [clerk: Clerk, handler: Handler, options: Options];
 type Options = Partial<HttpOnceOptions<HttpRequest>>;
 /** Returns the status. */
 type Handler = (run: Run) => number | Promise<number>;
@@ -25,21 +24,22 @@ const HEADERS = { location: '/orders/1', 'set-cookie': 'visit=1' };
 const BYTES = Buffer.from([0, 255, 128]);
 const stream = (count: string) => Readable.from([BYTES, Buffer.alloc(Number(count))]);
 
-async function serveExpress(clerk: Clerk, handler: Handler, options: Options): Promise<Server> {
+function serveExpress(
+  express: typeof express5,
+  ...[clerk, handler, options]: Setup
+): Promise<Post> {
   const app = express();
   let count = 0;
-  const scope = (request: express.Request) => request.get('user') ?? '';
+  const scope = (request: express5.Request) => request.get('user') ?? '';
   app.use(express.json(), (_request, response, next) => {
     response.set('request-id', String(++count));
     next();
   });
   app.use(expressOnce(clerk, { scope, ...options }));
   app.get('/', (_request, response) => response.send('read'));
-  app.post('/', async (request, response) => {
-    response
-      .status(await handler(onceOf(request)))
-      .set(HEADERS)
-      .json({ count });
+  app.post('/', (request, response, next) => {
+    const respond = (status: number) => response.status(status).set(HEADERS).json({ count });
+    Promise.resolve(handler(onceOf(request))).then(respond, next);
   });
   app.post('/stream/:count', expressOnce(clerk, { scope }), (request, response) => {
     stream(request.params.count).pipe(response.writeHead(200, HEADERS));
@@ -47,12 +47,10 @@ async function serveExpress(clerk: Clerk, handler: Handler, options: Options): P
   app.post('/other', (_request, response) => {
     response.writeHead(200, 'Fine', Object.entries(HEADERS).flat()).end('00ff80', 'hex');
   });
-  const server = app.listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  return server;
+  return serve(app);
 }
 
-async function serveFastify(clerk: Clerk, handler: Handler, options: Options): Promise<Server> {
+function serveFastify(...[clerk, handler, options]: Setup): Promise<Post> {
   const app = fastify();
   let count = 0;
   const scope = (request: FastifyRequest) => String(request.headers['user'] ?? '');
@@ -60,7 +58,7 @@ async function serveFastify(clerk: Clerk, handler: Handler, options: Options): P
   app.addContentTypeParser('text/csv', (_request, _body, done) => done(null));
   app.addHook('onRequest', async (_request, reply) => void reply.header('request-id', ++count));
   app.get('/', hooks, () => 'read');
-  // This handler does not return its reply, so Fastify sends a second, empty one.
+  // This handler does not return its reply, so Fastify must see that the reply was sent.
   app.post('/', hooks, async (request, reply) => {
     reply
       .code(await handler(onceOf(request)))
@@ -74,14 +72,45 @@ async function serveFastify(clerk: Clerk, handler: Handler, options: Options): P
     group.addHook('preHandler', hooks.preHandler).addHook('onSend', hooks.onSend);
     group.post('/other', () => new Response(BYTES, { headers: HEADERS }));
   });
-  await app.listen({ port: 0, host: '127.0.0.1' });
-  return app.server;
+  return serve(app);
 }
 
-describe.each([
-  ['Express', serveExpress],
-  ['Fastify', serveFastify],
-])('%s', (_name, serve) => {
+/** The same routes, each as a wrapped handler. */
+function serveWrapped(
+  express: typeof express5 | null,
+  ...[clerk, handler, given]: Setup
+): Promise<Post> {
+  let count = 0;
+  const options = { scope: ({ headers }: HttpRequest) => String(headers['user'] ?? ''), ...given };
+  const route = async ({ method, originalUrl }: HttpRequest, run: Run): Promise<Response> => {
+    if (method === 'GET') return new Response('read');
+    const [, name, size = '0'] = originalUrl.split('/');
+    if (name === 'other') return new Response(BYTES, { headers: HEADERS });
+    if (name === 'stream') return new Response(Readable.toWeb(stream(size)), { headers: HEADERS });
+    const status = await handler(run);
+    if (status === 204) return new Response(null, { status });
+    const headers = { ...HEADERS, 'content-type': 'application/json; charset=utf-8' };
+    return Response.json({ count }, { status, headers });
+  };
+  if (express !== null) {
+    const app = express().use(express.json(), (_request, response, next) => {
+      response.set('request-id', String(++count));
+      next();
+    });
+    return serve(app.use(expressOnce(clerk, options, route)));
+  }
+  const app = fastify();
+  app.addContentTypeParser('text/csv', (_request, _body, done) => done(null));
+  app.addHook('onRequest', async (_request, reply) => void reply.header('request-id', ++count));
+  return serve(app.all('*', fastifyOnce(clerk, options, route)));
+}
+
+const FORMS = [...EXPRESSES, ['Fastify', null] as const].flatMap(([name, express]) => [
+  { name, form: 'wrapped', open: serveWrapped.bind(null, express) },
+  { name, form: 'middleware', open: express ? serveExpress.bind(null, express) : serveFastify },
+]);
+
+describe.each(FORMS)('$name, $form', ({ form, open }) => {
   async function start(options: Options = {}) {
     const clerk = newClerk();
     const handler = vi.fn<Handler>(() => 201);
@@ -90,24 +119,7 @@ describe.each([
       run.tx.put('orders', String(Number(await run.tx.get('orders')) + 1));
       return await handler(run);
     };
-    const server = await serve(clerk, order, { onError, ...options });
-    onTestFinished(() => server.close().closeAllConnections());
-    const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const post = async (key: string | null, init: RequestInit = {}, path = '/') => {
-      const headers = {
-        'content-type': 'application/json',
-        ...(key !== null && { 'idempotency-key': key }),
-        ...(init.headers as object),
-      };
-      const got = await fetch(url + path, {
-        method: 'POST',
-        body: '{"a":1,"b":2}',
-        ...init,
-        headers,
-      });
-      const body = Buffer.from(await got.arrayBuffer());
-      return { status: got.status, headers: Object.fromEntries(got.headers), body };
-    };
+    const post = await open(clerk, order, { onError, ...options });
     return { clerk, handler, onError, post };
   }
 
@@ -151,9 +163,38 @@ describe.each([
   });
 
   test('a scope that names no user fails the request', async () => {
-    const { post, handler } = await start({ scope: () => undefined as never });
-    expect((await post('k')).status).toBe(500);
+    const scope = vi.fn();
+    const { post, handler } = await start({ scope });
+    const texts = ['undefined', 'null', 'NaN', 'user:undefined', 'acme/null', String({})];
+    for (const id of [undefined, null, Number.NaN, {}, ...texts]) {
+      scope.mockReturnValue(id);
+      expect((await post('k')).status).toBe(500);
+    }
     expect(handler).not.toHaveBeenCalled();
+    for (const id of ['7', 7, 7n, 'dev-null', 'undefined@example.com']) {
+      scope.mockReturnValue(id);
+      expect((await post('k')).status).toBe(201);
+    }
+    expect(handler).toHaveBeenCalledTimes(3);
+  });
+
+  test('an empty object and a missing body count as parsed', async () => {
+    const { post } = await start();
+    expect((await post('a', { body: '{}' })).status).toBe(201);
+    const headers = { 'content-type': 'text/plain' };
+    expect((await post('b', { body: null, headers })).status).toBe(201);
+  });
+
+  test('after a conflict, a wrapped handler runs again and middleware asks for a retry', async () => {
+    const { clerk, post, handler } = await start();
+    handler.mockImplementationOnce(() => clerk.put('orders', '10').then(() => 202));
+    if (form === 'middleware') {
+      const refused = await post('k');
+      expect(refused).toMatchObject({ status: 409, headers: { 'retry-after': '1' } });
+      expect(refused.headers).not.toHaveProperty('location');
+    }
+    expect((await post('k')).status).toBe(201);
+    expect(await clerk.get('orders')).toBe('11');
   });
 
   test('a client that hung up gets 409 while the handler runs, then the response', async () => {
@@ -184,14 +225,11 @@ describe.each([
   test('a response that was not committed never reaches the client', async () => {
     const { clerk, post, handler, onError } = await start();
     handler.mockImplementationOnce(() => expire(clerk, 'once-http/').then(() => 201));
-    handler.mockImplementationOnce(() => clerk.put('orders', '10').then(() => 201));
-    for (const status of [503, 409]) {
-      const refused = await post('k');
-      expect([refused.status, JSON.parse(String(refused.body)).status]).toEqual([status, status]);
-      expect(refused.headers).not.toHaveProperty('location');
-    }
+    const refused = await post('k');
+    expect([refused.status, JSON.parse(String(refused.body)).status]).toEqual([503, 503]);
+    expect(refused.headers).not.toHaveProperty('location');
     expect((await post('k')).status).toBe(201);
-    expect(await clerk.get('orders')).toBe('11');
+    expect(await clerk.get('orders')).toBe('1');
     expect(onError.mock.calls.map(([error]) => error.code)).toEqual(['LEASE_LOST']);
   });
 

@@ -1,0 +1,48 @@
+/*
+ * Express shows a handler's error only to later layers, and an error handler may respond with
+ * status 200. So the middleware form observes errors in the two methods that run a layer. They are
+ * wrapped once for each copy of Express, and change nothing for requests without an observer.
+ */
+
+type Observer = (isFailing: boolean) => void;
+type Next = (error?: unknown) => void;
+
+interface Router {
+  readonly stack?: readonly object[];
+}
+
+/** The names in Express 4, then those in Express 5. */
+const METHODS = ['handle_request', 'handle_error', 'handleRequest', 'handleError'];
+
+const observers = new WeakMap<object, Observer>();
+const wrappedPrototypes = new WeakSet<object>();
+
+/** Tells the observer when an error begins to pass through the layers, and when it is dismissed. */
+export function observeErrors(request: object, observer: Observer): void {
+  observers.set(request, observer);
+  const { app } = request as { app?: { _router?: Router; router?: Router } };
+  // Express 4 throws if `router` is read.
+  const layer = (app?._router ?? app?.router)?.stack?.[0];
+  if (layer === undefined) return;
+  const prototype = Object.getPrototypeOf(layer);
+  if (wrappedPrototypes.has(prototype)) return;
+  wrappedPrototypes.add(prototype);
+  for (const name of METHODS) {
+    if (typeof prototype[name] === 'function') prototype[name] = observed(prototype[name]);
+  }
+}
+
+/** The arguments are `request, response, next`, after the error if there is one. */
+function observed(method: (...given: unknown[]) => unknown): typeof method {
+  return function (this: unknown, ...given) {
+    const observer = observers.get(given.at(-3) as object);
+    if (observer === undefined) return method.apply(this, given);
+    if (given.length === 4) observer(true);
+    const next = given.pop() as Next;
+    const observedNext: Next = (error) => {
+      observer(Boolean(error) && error !== 'route' && error !== 'router');
+      next(error);
+    };
+    return method.call(this, ...given, observedNext);
+  };
+}

@@ -1,0 +1,45 @@
+import type { Clerk } from '../client/index.ts';
+import { check, type Rule } from './arguments.ts';
+import type { Run } from './holding.ts';
+import { type Exchange, HandlerError, respondOnce, runOf } from './http-once.ts';
+import type { HttpRequest } from './http-request.ts';
+import { type HttpResponse, isWebResponse, responseOf } from './http-response.ts';
+
+/**
+ * Handles a request in a transaction. It runs again after a conflict. If it throws, nothing is
+ * committed and the framework's error handler gets the error.
+ */
+export type HttpHandler<R = HttpRequest> = (request: R, run: Run) => Response | Promise<Response>;
+
+const RESPONSE: Rule = {
+  expected: 'a Response, such as Response.json(value)',
+  accepts: (value) => isWebResponse(value) && value.type !== 'error',
+};
+
+/**
+ * The response to send for a wrapped handler.
+ * @throws errors of the handler and of the functions in the options.
+ */
+export async function respondWith<R extends HttpRequest>(
+  clerk: Clerk,
+  exchange: Omit<Exchange<R>, 'handle' | 'isRepeatable'>,
+  handler: HttpHandler<R>,
+): Promise<HttpResponse> {
+  const { what, request, earlier } = exchange;
+  const respond = async (run: Run): Promise<HttpResponse> => {
+    const result = await handler(request, run);
+    check(`${what}: the result of the handler`, result, RESPONSE);
+    return await responseOf({ status: result.status, headers: earlier }, result);
+  };
+  // Middleware earlier in the route may already hold the key.
+  const outer = runOf(request);
+  if (outer !== null) return await respond(outer);
+  const handle: Exchange<R>['handle'] = async (run) => {
+    try {
+      return { ...(await respond(run)), hasThrown: false };
+    } catch (cause) {
+      throw new HandlerError('the handler failed', { cause });
+    }
+  };
+  return await respondOnce(clerk, { ...exchange, handle, isRepeatable: true });
+}
