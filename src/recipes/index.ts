@@ -9,6 +9,7 @@
  *   schedule                   a cron job for the whole cluster   schedule.ts due-times.ts
  *   semaphore                  work in a few processes at a time  semaphore.ts
  *   rateLimiter                a store for rate-limiter-flexible  rate-limiter.ts rate-windows.ts
+ *   sessionStore               a store for express-session        session-store.ts
  *   fencedFile                 a file that refuses old holders    fenced-file.ts
  *
  * A process may work while it holds a key on a lease. It can pause for longer than the lease lives,
@@ -31,3 +32,4 @@ export {
 } from './rate-limiter.ts';
 export { type ScheduledRun, type ScheduleOptions, schedule } from './schedule.ts';
 export { type SemaphoreOptions, semaphore } from './semaphore.ts';
+export { type SessionStoreOptions, sessionStore } from './session-store.ts';

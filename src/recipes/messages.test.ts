@@ -78,6 +78,11 @@ const WRONG: Record<keyof typeof recipes, unknown[][]> = {
       { insuranceLimiter: {} },
     ),
   ],
+  sessionStore: [
+    ...after([], undefined, promise, { client: clerk }),
+    ...after([clerk], undefined, work, { ttlMs: 5_000 }),
+    ...after([clerk, { Store: Object }], 60, { ttl: 60 }, { ttlMs: 60 }, { prefix: 'a' }),
+  ],
   fencedFile: [
     ...after([], undefined, '', 3, clerk),
     ...after(['file'], undefined, 0, 1.5, '7', 7n, {}),
