@@ -40,14 +40,14 @@ export function compile({
 }
 
 function outputOf(outDir: string, name: string): string {
-  return join(outDir, name.replace(/\.ts$/, '.js'));
+  return join(outDir, name.replace(/ts$/, 'js'));
 }
 
 function sourcesOf(folder: string): string[] {
   const isShipped = (name: string): boolean =>
     !name.endsWith('.test.ts') && !name.split('/').includes('testing');
   const names = readdirSync(folder, { recursive: true, encoding: 'utf8' });
-  return names.filter((name) => name.endsWith('.ts') && isShipped(name));
+  return names.filter((name) => /\.c?ts$/.test(name) && isShipped(name));
 }
 
 function optionsOf(file: string): ts.CompilerOptions {

@@ -1,3 +1,5 @@
+import { recognizeCopies } from '../lib/index.ts';
+
 /**
  * Whether a failed command took effect.
  * - `notApplied`: this request did not apply it and never will.
@@ -208,6 +210,10 @@ export class KvError extends Error {
     return ERRORS[this.code].outcome;
   }
 }
+recognizeCopies(KvError, 'KvError', (value) => {
+  const { name, code } = value as Partial<KvError>;
+  return value instanceof Error && name === 'KvError' && Object.hasOwn(ERRORS, String(code));
+});
 
 const CODE_BY_NUMBER: ReadonlyMap<number, ErrorCode> = new Map(
   Object.entries(ERRORS).map(([code, row]) => [row.number, code as ErrorCode]),

@@ -1,5 +1,6 @@
 import { KvError } from '../api/index.ts';
 import type { Clock } from '../io/index.ts';
+import { recognizeCopies } from '../lib/index.ts';
 import { authenticate, type LoginWait } from './authenticate.ts';
 import { type ClerkAuth, checkAuth, readSecret, type Secret, tokenOf } from './credentials.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
@@ -139,6 +140,7 @@ export class Login {
     }
   }
 }
+recognizeCopies(Login, 'Login');
 
 /** Converts the `auth` option to a `Login`. An existing `Login` is shared. */
 export function loginOf(auth: ClerkAuth | Login | undefined): Login | null {

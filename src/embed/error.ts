@@ -1,4 +1,5 @@
 import { inspect } from 'node:util';
+import { recognizeCopies } from '../lib/index.ts';
 
 /** Why a call failed; docs/EMBEDDING.md has the table. */
 export type ReplicaErrorCode =
@@ -26,6 +27,7 @@ export class ReplicaError extends Error {
     this.outcome = options.outcome ?? 'notApplied';
   }
 }
+recognizeCopies(ReplicaError, 'ReplicaError');
 
 /** A wrong argument, short enough for one line. */
 export function shown(value: unknown): string {

@@ -1,3 +1,5 @@
+import { recognizeCopies } from '../lib/index.ts';
+
 /** A write got no answer. If its outcome is unknown, it may still run, before any later write. */
 export class ExactlyOnceError extends Error {
   /** Whether the write took effect. `unknown` means at most once. */
@@ -12,3 +14,4 @@ export class ExactlyOnceError extends Error {
     this.outcome = outcome;
   }
 }
+recognizeCopies(ExactlyOnceError, 'ExactlyOnceError');

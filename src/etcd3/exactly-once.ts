@@ -31,8 +31,8 @@ export async function withExactlyOnce(etcd: Etcd3, options: ExactlyOnceOptions):
   }
   // All calls go through the pool. It is protected, but part of the published types.
   const pool = etcd['pool'];
-  if (POOLS.has(pool)) throw new Error('this client already has a session');
-  POOLS.add(pool);
+  if (HAS_SESSION in pool) throw new Error('this client already has a session');
+  Object.defineProperty(pool, HAS_SESSION, { value: true });
   const writer = new SessionWriter(pool, options);
   const { exec } = pool;
   await writer.open();
@@ -44,8 +44,8 @@ export async function withExactlyOnce(etcd: Etcd3, options: ExactlyOnceOptions):
   return etcd;
 }
 
-/** Pools that already have a session. A write can belong to only one. */
-const POOLS = new WeakSet<Pool>();
+/** Marks a pool for all copies of this package. A write can belong to only one session. */
+const HAS_SESSION = Symbol.for('quorate.hasSession');
 
 const WRITES: ReadonlySet<string> = new Set([
   'KV.put',

@@ -255,7 +255,8 @@ function nativeLocks(path: string): NativeLocks {
   const name = 'fs-native-extensions';
   const file = `${name}/prebuilds/${process.platform}-${process.arch}/${name}.node`;
   try {
-    return createRequire(import.meta.url)(file);
+    // Webpack warns about a direct call, also in applications that use only the client.
+    return Reflect.apply(createRequire, undefined, [import.meta.url])(file);
   } catch (cause) {
     throw new DiskError('ENOSYS', path, {
       message: `${name} can't be loaded: files can't be locked on this platform`,

@@ -16,6 +16,7 @@ export {
   hex,
   isBytes,
 } from './bytes.ts';
+export { recognizeCopies } from './copies.ts';
 export { type Deferred, deferred } from './deferred.ts';
 export { IntMap } from './int-map.ts';
 export { oneLine } from './one-line.ts';

@@ -1,4 +1,3 @@
-import { createRequire } from 'node:module';
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
 import {
@@ -12,6 +11,7 @@ import {
   STRING,
   withMethod,
 } from './arguments.ts';
+import * as commonJs from './rate-library.cts';
 import {
   addToWindow,
   deleteWindow,
@@ -142,16 +142,8 @@ export function rateLimiter(clerk: Clerk, options: RateLimiterOptions): RateLimi
 }
 
 function loadLibrary(): Library {
-  const load = createRequire(import.meta.url);
-  try {
-    return {
-      // The main entry does not export the base class of stores.
-      Store: load('rate-limiter-flexible/lib/RateLimiterStoreAbstract.js'),
-      Result: load('rate-limiter-flexible/lib/RateLimiterRes.js'),
-    };
-  } catch (cause) {
-    if ((cause as NodeJS.ErrnoException).code !== 'MODULE_NOT_FOUND') throw cause;
-    const said = 'rateLimiter: a package is missing; run npm install rate-limiter-flexible';
-    throw new KvError('INVALID_ARGUMENT', said, { cause });
-  }
+  const loaded: Library | { missing: unknown } = Object(commonJs).loadClasses();
+  if (!('missing' in loaded)) return loaded;
+  const said = 'rateLimiter: a package is missing; run npm install rate-limiter-flexible';
+  throw new KvError('INVALID_ARGUMENT', said, { cause: loaded.missing });
 }

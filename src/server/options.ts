@@ -1,5 +1,6 @@
 import type { ClerkAuth } from '../client/index.ts';
 import type { Io, Log } from '../io/index.ts';
+import { recognizeCopies } from '../lib/index.ts';
 import type { AuditLevel, AuditOutput } from './access/audit.ts';
 
 /** One of the cluster's initial members (etcd: one item of --initial-cluster). */
@@ -270,3 +271,4 @@ export class ConfigError extends Error {
     this.name = 'ConfigError';
   }
 }
+recognizeCopies(ConfigError, 'ConfigError');

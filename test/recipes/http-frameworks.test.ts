@@ -140,7 +140,10 @@ describe.each(EXPRESSES)('%s', (_name, express) => {
       'throws after some output',
       (request, response) => response.write('a') && debitAndThrow(request),
     ],
-    ['passes an error on', (_request, _response, next) => setImmediate(next, new Error('bug'))],
+    [
+      'passes an error on',
+      (_request, _response, next) => setImmediate(() => next(new Error('bug'))),
+    ],
     ['sends a missing file', (_request, response) => response.sendFile('/missing/file')],
   ])('a handler that %s commits nothing, whatever the status', async (_, handler) => {
     const clerk = newClerk();

@@ -1,5 +1,6 @@
 import { advise } from '../../advice/index.ts';
 import { encodeMemberReply, encodeMemberRequest } from '../../api/index.ts';
+import { recognizeCopies } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 
 /** This member was removed from its cluster; its data are of no use to it any more. */
@@ -19,6 +20,7 @@ export class MemberRemovedError extends Error {
     return error;
   }
 }
+recognizeCopies(MemberRemovedError, 'MemberRemovedError');
 
 /** The request to remove a member, and its reply on success. */
 export function removalOf(memberId: MemberId): readonly [request: Uint8Array, reply: Uint8Array] {

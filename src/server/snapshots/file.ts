@@ -1,5 +1,6 @@
 import { open } from 'node:fs/promises';
 import { StateCensus } from '../../kv/index.ts';
+import { recognizeCopies } from '../../lib/index.ts';
 import { SnapshotParser } from '../../store/index.ts';
 import { decodeSnapshotMeta, isStateOf, type KvSnapshotMeta } from './meta.ts';
 
@@ -15,6 +16,7 @@ export class SnapshotError extends Error {
     this.name = 'SnapshotError';
   }
 }
+recognizeCopies(SnapshotError, 'SnapshotError');
 
 /** A summary of a verified snapshot. */
 export interface SnapshotSummary extends KvSnapshotMeta {

@@ -1,0 +1,105 @@
+import { execFile } from 'node:child_process';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { createRequire } from 'node:module';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import express from 'express';
+import { build } from 'rolldown';
+import { describe, expect, inject, onTestFinished, test, vi } from 'vitest';
+import { Clerk, KvError, Login } from '../../src/client/index.ts';
+import { expressOnce, onceOf } from '../../src/recipes/index.ts';
+import { startServer } from '../../src/server/index.ts';
+import { serve } from './http-servers.ts';
+import { expire } from './store.ts';
+
+const require = createRequire(import.meta.url);
+const entryOf = (folder: string) => join(inject('quorateMain'), '../..', folder, 'index.js');
+
+async function startMember(): Promise<readonly string[]> {
+  const urls = { listenClientUrls: ['http://127.0.0.1:0'], listenPeerUrls: ['http://127.0.0.1:0'] };
+  const server = await startServer({ dataDir: { memory: true }, ...urls });
+  onTestFinished(() => server.close());
+  return server.clientUrls;
+}
+
+const application = () => `
+  import { Clerk } from ${JSON.stringify(entryOf('client'))};
+  import { once, rateLimiter, schedule } from ${JSON.stringify(entryOf('recipes'))};
+  import { RateLimiterRes } from ${JSON.stringify(require.resolve('rate-limiter-flexible'))};
+  async function main(store) {
+    const clerk = await Clerk.connect({ endpoints: process.argv[2], store, requestTimeoutMs: 20000 });
+    await schedule(clerk, 'past', '0 0 0 1 1 * 2001', () => {});
+    const limiter = rateLimiter(clerk, { points: 0, duration: 5 });
+    const refusal = await limiter.consume('ann').catch((error) => error);
+    console.log(await once(clerk, 'key', () => 'answer'), refusal instanceof RateLimiterRes);
+    await clerk.close();
+  }
+  main('quorate').then(() => main('etcd'));`;
+
+test.each([
+  ['esm', 'mjs'],
+  ['cjs', 'cjs'],
+] as const)('a minified %s bundle runs without node_modules', async (format, extension) => {
+  const folder = await mkdtemp(join(tmpdir(), 'quorate-bundle-'));
+  onTestFinished(() => rm(folder, { recursive: true, force: true }));
+  const [input, file] = [join(folder, 'source.mjs'), join(folder, `bundle.${extension}`)];
+  await writeFile(input, application());
+  const output = { file, format, minify: true, codeSplitting: false };
+  await build({ input, platform: 'node', logLevel: 'silent', output });
+  const words = [file, ...(await startMember())];
+  const { stdout } = await promisify(execFile)(process.execPath, words, { env: {} });
+  expect(stdout).toBe('answer true\n'.repeat(2));
+});
+
+describe('with a second copy of the package', () => {
+  const client: typeof import('../../src/client/index.ts') = require(entryOf('client'));
+  const recipes: typeof import('../../src/recipes/index.ts') = require(entryOf('recipes'));
+
+  async function connect(): Promise<Clerk> {
+    const auth = new client.Login({ user: 'ann', password: 'unused' });
+    expect(auth).toBeInstanceOf(Login);
+    const endpoints = await startMember();
+    const clerk = await Clerk.connect({ endpoints, auth, requestTimeoutMs: 20_000 });
+    onTestFinished(() => clerk.close());
+    return clerk;
+  }
+
+  test.each(['client', 'server', 'embed', 'etcd3'])('%s shares its errors', async (folder) => {
+    const [own, other] = [await import(`../../src/${folder}/index.ts`), require(entryOf(folder))];
+    const names = Object.keys(own).filter((name) => name.endsWith('Error'));
+    expect(names).not.toEqual([]);
+    for (const name of names) {
+      expect(other[name]).not.toBe(own[name]);
+      expect(Object.create(other[name].prototype)).toBeInstanceOf(own[name]);
+      expect(Object.assign(new Error(), { name })).not.toBeInstanceOf(own[name]);
+    }
+  });
+
+  test('an error of release 0.1.0 is a KvError', () => {
+    expect(Object.assign(new Error(), { name: 'KvError', code: 'CLOSED' })).toBeInstanceOf(KvError);
+  });
+
+  test("a recipe understands the errors of the other copy's clerk", async () => {
+    const clerk = await connect();
+    const work = vi.fn<() => unknown>(() => 'second');
+    work.mockImplementationOnce(async () => {
+      await expire(clerk, 'once/');
+      await clerk.leases.keepAlive(12_345n);
+    });
+    expect(await recipes.once(clerk, 'key', work)).toBe('second');
+  });
+
+  test("a handler finds the transaction of the other copy's middleware", async () => {
+    const clerk = await connect();
+    const options = { scope: () => 'ann' };
+    const guards = [recipes.expressOnce(clerk, options), expressOnce(clerk, options)];
+    const app = express().use(express.json(), guards);
+    app.use((request, response) => {
+      onceOf(request).tx.put('order', 'book');
+      response.end();
+    });
+    expect((await (await serve(app))('k')).status).toBe(200);
+    expect(await clerk.get('order')).toBe('book');
+  });
+});
