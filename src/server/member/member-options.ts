@@ -27,6 +27,7 @@ export interface MemberOptions {
         | 'members'
         | 'voters'
         | 'peerOf'
+        | 'listenPeers'
         | 'isStrictReconfig'
         | 'isRecorded'
         | 'scrubIntervalMs'
