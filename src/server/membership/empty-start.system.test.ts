@@ -229,6 +229,12 @@ test('a member that replaced another returns with --replace still in its flags',
   await holds('d', 'precious');
 });
 
+test('a member that is not listed is told to leave out a stale --replace', async () => {
+  await grow();
+  const started = machines.start('b', { ...joinA(), replace: 'c' });
+  await expect(started).rejects.toThrow(/no member 'c'.*start this member without --replace/);
+});
+
 test('a member restarts while it replaces one of its own name', async () => {
   await grow('b', 'c');
   await machines.loseDisk('c');

@@ -150,7 +150,10 @@ function replacedBy(
   const attempt = members.find((member) => isAttempt(member, name, peerUrls));
   if (attempt !== undefined && attempt.clientUrls.length === 0) return null;
   const names = others.map((member) => member.name || member.memberId.toString(16)).join(', ');
-  throw new ConfigError(`--replace: there is no member '${wanted}', only ${names}`);
+  throw new ConfigError(
+    `--replace: there is no member '${wanted}', only ${names}. If it has left already, ` +
+      advise('leaveOutFlag', { flag: '--replace' }),
+  );
 }
 
 /**
