@@ -257,3 +257,20 @@ test('an empty founder returns to a cluster whose members have changed', async (
   await machines.start('b', founding);
   await holds('b', 'precious');
 });
+
+test('two empty founders found nothing beside the third, which has a new id', async () => {
+  const founding = { initialCluster: machines.listed('a', 'b', 'c') };
+  await Promise.all(['a', 'b', 'c'].map((name) => machines.start(name, founding)));
+  await machines.haveVoters('a', 'b', 'c');
+  const before = idOf('c');
+  await machines.loseDisk('c');
+  await machines.start('c', { ...founding, ...joinA() });
+  await machines.haveVoters('a', 'b', 'c');
+  expect(idOf('c')).not.toBe(before);
+  await machines.loseDisk('a', 'b');
+  await recover('c');
+  await machines.start('c');
+  const starts = ['a', 'b'].map((name) => machines.start(name, founding).then(() => '', String));
+  for (const said of await Promise.all(starts))
+    expect(said).toMatch(/start this member with --join/);
+});

@@ -100,11 +100,10 @@ class Search<T> {
   }
 
   async #find(isFirst: boolean): Promise<KnownMembers | null> {
-    const { founding, mayJoin } = this.#seeker;
+    const { founding } = this.#seeker;
     // Such a founder hears its callers while it asks for terms.
     const asks =
       isFirst && mayFound(this.#seeker) && (founding?.members.length ?? 0) >= REJOIN_MEMBERS_MIN;
-    if (asks && !mayJoin) return null;
     const known = await this.#look();
     const { overhear } = this.#parts;
     if (known !== null || asks || overhear === null) return known;
@@ -270,7 +269,7 @@ class Search<T> {
         again();
       });
     };
-    if (this.#seeker.mayJoin || plan.type === 'return') again();
+    again();
     return { look, stop: () => timer?.cancel() };
   }
 
