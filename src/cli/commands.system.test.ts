@@ -68,7 +68,7 @@ describe('a command', () => {
       'basic/a\n',
     );
     expect(await says(['range', 'basic/', '--prefix', '--count-only'])).toBe('2\n');
-    expect(await says(['del', 'basic/', '--prefix'])).toBe('2\n');
+    expect((await at(['del', 'basic/', '--prefix'], '')).stdout.toString()).toBe('2\n');
     expect(await says(['del', 'basic/a'])).toBe('0\n');
   });
 

@@ -1,13 +1,15 @@
 import type { Command } from 'commander';
 import { argumentBytes, keyBytes } from './bytes-input.ts';
 import { type WriteFlags, write, writeCommand } from './client-command.ts';
-import { type ExitCode, usageError } from './exit.ts';
+import { confirm } from './confirm.ts';
+import { CliError, EXIT, type ExitCode, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 import { formatResult } from './output.ts';
+import { isTerminal } from './password-input.ts';
 import { spanOf } from './span.ts';
 
 const EXAMPLES = `
-Prints how many keys were deleted.
+Prints how many keys were deleted. For a range, it names the revision before on standard error.
 
 Examples:
   quorate del greeting
@@ -16,6 +18,7 @@ Examples:
 
 interface DelFlags extends WriteFlags {
   readonly prefix?: true;
+  readonly yes?: true;
 }
 
 /** `quorate del KEY [RANGE_END]`. */
@@ -24,6 +27,7 @@ export function delCommand(host: Host, finish: (code: ExitCode) => void): Comman
     .argument('<key>')
     .argument('[range_end]', 'delete from <key> up to here, this key not included')
     .option('--prefix', 'delete all keys that begin with <key>')
+    .option('--yes', 'delete all keys without asking on a terminal')
     .addHelpText('after', EXAMPLES)
     .action(async (key: string, rangeEnd: string | undefined, flags: DelFlags) => {
       const prefix = flags.prefix === true;
@@ -34,9 +38,19 @@ export function delCommand(host: Host, finish: (code: ExitCode) => void): Comman
         prefix,
         fromKey: false,
       });
+      const asks = prefix && key === '' && flags.yes !== true && isTerminal(host.stdin);
+      if (asks && !(await confirm('The prefix is empty. Delete ALL keys?', host))) {
+        throw new CliError(EXIT.failed, 'not confirmed; nothing was deleted');
+      }
       finish(
         await write(flags, host, async (clerk, options) => {
           const outcome = await clerk.delete(span, { ...options, as: 'bytes' });
+          if ((prefix || rangeEnd !== undefined) && outcome.deleted > 0) {
+            const before = outcome.revision - 1;
+            host.err(
+              `revision before: ${before} (quorate range --rev ${before} reads the old keys)`,
+            );
+          }
           return formatResult({ type: 'delete', ...outcome }, flags.writeOut);
         }),
       );

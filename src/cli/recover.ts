@@ -1,10 +1,11 @@
-import { createInterface } from 'node:readline/promises';
 import { Command, Option } from 'commander';
 import type { Survivor } from '../server/index.ts';
+import { confirm } from './confirm.ts';
 import { withMeantDataDir } from './data-dir.ts';
 import { EXIT, type ExitCode, oneLine, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 import { id } from './output.ts';
+import { isTerminal } from './password-input.ts';
 import { SERVE_FLAGS } from './serve-flags.ts';
 import { resolveSettings } from './serve-settings.ts';
 import { startFailure } from './start-failure.ts';
@@ -108,19 +109,8 @@ function done({ dataDir }: Survivor): string {
 
 /** @throws CliError where nobody can answer. */
 async function isConfirmed({ name }: Survivor, host: Host): Promise<boolean> {
-  const { stdin, signal } = host;
-  if (!('isTTY' in stdin) || stdin.isTTY !== true) {
+  if (!isTerminal(host.stdin)) {
     throw usageError('--yes: is needed without a terminal; nothing was changed');
   }
-  const reader = createInterface({ input: stdin, output: process.stderr });
-  try {
-    const question = `Make '${oneLine(name)}' a cluster of its own? Write yes: `;
-    return (await reader.question(question, { signal })).trim().toLowerCase() === 'yes';
-  } catch (error) {
-    // Ctrl-C, or the end of the input.
-    if (error instanceof Error && error.name === 'AbortError') return false;
-    throw error;
-  } finally {
-    reader.close();
-  }
+  return await confirm(`Make '${oneLine(name)}' a cluster of its own?`, host);
 }

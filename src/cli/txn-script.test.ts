@@ -78,6 +78,21 @@ describe('a transaction script', () => {
     );
   });
 
+  test('may end its lines with CR alone, also those of comments', () => {
+    expect(parsed('# update\r\rput a b\r')).toEqual(parsed('\nput a b'));
+  });
+
+  test('takes a word for a flag unless it is quoted, follows -- or is a number', () => {
+    expect(parsed('\ndel a --from-key\ndel "--prefix"\nput -- a --b\nput a -5')).toMatchObject({
+      success: [
+        { delete: { from: 'a' } },
+        { delete: '--prefix' },
+        { value: '--b' },
+        { value: '-5' },
+      ],
+    });
+  });
+
   test.each([
     ['values("a") = "1"', 1, 'a compare is'],
     ['value("a") == "1"', 1, 'a compare is'],
@@ -90,6 +105,8 @@ describe('a transaction script', () => {
     ['\nput a', 2, 'put takes a key and a value'],
     ['\nput a b c', 2, 'put takes a key and a value'],
     ['\nput "" b', 2, 'the key is empty'],
+    ['\ndel a --prev-kv', 2, 'del has no flag --prev-kv'],
+    ['\nput a --ignore-value', 2, 'put has no flag --ignore-value'],
     ['\nget', 2, 'get takes KEY'],
     ['\ndel a b --prefix', 2, 'del takes KEY'],
     ['\nput a "b', 2, 'closing quote is missing'],

@@ -21,7 +21,7 @@ export function parseTxnScript(text: string): TxnRequest {
   const compares: Condition[] = [];
   const success: Step[] = [];
   const failure: Step[] = [];
-  const lines = text.replace(/\s+$/, '').split(/\r?\n/);
+  const lines = text.replace(/\s+$/, '').split(/\r\n?|\n/);
   let paragraph = 0;
   lines.forEach((line, at) => {
     if (line.startsWith('#')) return;
@@ -70,8 +70,9 @@ function parseCondition(line: string): Condition {
 }
 
 function parseStep(line: string): Step {
-  const [verbBytes, ...words] = splitWords(line);
-  const verb = Buffer.from(verbBytes ?? []).toString();
+  const [first, ...rest] = splitWords(line);
+  const verb = Buffer.from(first?.bytes ?? []).toString();
+  const { words, flags } = withFlags(verb, rest);
   switch (verb) {
     case 'put': {
       const [key, value] = keyAndValue(verb, words);
@@ -82,9 +83,9 @@ function parseStep(line: string): Step {
       return { append: key, value };
     }
     case 'get':
-      return { range: spanOfWords(verb, words) };
+      return { range: spanOfWords(verb, words, flags) };
     case 'del':
-      return { delete: spanOfWords(verb, words) };
+      return { delete: spanOfWords(verb, words, flags) };
     default:
       throw new Error(`'${verb}' is not one of put, append, get, del`);
   }
@@ -98,14 +99,29 @@ function keyAndValue(verb: string, words: readonly Uint8Array[]): [Uint8Array, U
   return [nonEmpty(first), value];
 }
 
-function spanOfWords(verb: string, words: readonly Uint8Array[]): Span {
-  const isPrefix = (word: Uint8Array): boolean => Buffer.from(word).toString() === '--prefix';
-  const [key, end, ...more] = words.filter((word) => !isPrefix(word));
-  const prefix = words.some(isPrefix);
-  if (key === undefined || more.length > 0 || (prefix && end !== undefined)) {
-    throw new Error(`${verb} takes KEY, or KEY END, or KEY --prefix`);
+/** Separates flags from keys and values. A flag that is taken for a key would change other keys. */
+function withFlags(verb: string, given: readonly Word[]): { words: Uint8Array[]; flags: string[] } {
+  const known = verb === 'get' || verb === 'del' ? ['--prefix', '--from-key'] : [];
+  const words: Uint8Array[] = [];
+  const flags: string[] = [];
+  let takesFlags = true;
+  for (const { bytes, isBare } of given) {
+    const text = Buffer.from(bytes).toString();
+    if (!takesFlags || !isBare || !/^(--|-[a-z]$)/.test(text)) words.push(bytes);
+    else if (text === '--') takesFlags = false;
+    else if (known.includes(text)) flags.push(text);
+    else throw new Error(`${verb} has no flag ${text}; put a key or value in double quotes`);
   }
-  return spanOf({ key: prefix ? key : nonEmpty(key), end: end ?? null, prefix, fromKey: false });
+  return { words, flags };
+}
+
+function spanOfWords(verb: string, words: readonly Uint8Array[], flags: readonly string[]): Span {
+  const [key, end = null] = words;
+  if (key === undefined || words.length + new Set(flags).size > 2) {
+    throw new Error(`${verb} takes KEY, KEY END, KEY --prefix or KEY --from-key`);
+  }
+  const [prefix, fromKey] = [flags.includes('--prefix'), flags.includes('--from-key')];
+  return spanOf({ key: flags.length > 0 ? key : nonEmpty(key), end, prefix, fromKey });
 }
 
 function nonEmpty(key: Uint8Array): Uint8Array {
@@ -123,18 +139,25 @@ function count(bytes: Uint8Array): number {
 function onlyWord(text: string): Uint8Array {
   const [word, ...more] = splitWords(text);
   if (word === undefined || more.length > 0) throw new Error(CONDITION_FORM);
-  return word;
+  return word.bytes;
+}
+
+interface Word {
+  readonly bytes: Uint8Array;
+  /** It has no quotes, so it may be a flag. */
+  readonly isBare: boolean;
 }
 
 /** The words of a line: bare, or in double quotes with escapes. */
-function splitWords(line: string): Uint8Array[] {
-  const words: Uint8Array[] = [];
+function splitWords(line: string): Word[] {
+  const words: Word[] = [];
   let rest = line.trim();
   while (rest !== '') {
     const word = /^"((?:[^"\\]|\\.)*)"(?=\s|$)|^[^"\s]+(?=\s|$)/.exec(rest);
     if (word === null)
       throw new Error(`a word or a closing quote is missing at: ${rest.slice(0, 40)}`);
-    words.push(word[1] === undefined ? Buffer.from(word[0]) : unescaped(word[1]));
+    const bytes = word[1] === undefined ? Buffer.from(word[0]) : unescaped(word[1]);
+    words.push({ bytes, isBare: word[1] === undefined });
     rest = rest.slice(word[0].length).trimStart();
   }
   return words;

@@ -21,7 +21,8 @@ them hold, what to do otherwise. It is etcdctl's form; # begins a comment.
   del greeting
 
 Compares: value, version, create, mod with =, !=, <, >. Requests: put, append, get, del (KEY,
-KEY END or KEY --prefix). In double quotes \\n \\r \\t \\\\ \\" and \\xNN are understood.
+KEY END, KEY --prefix or KEY --from-key). Other flags are refused.
+In double quotes \\n \\r \\t \\\\ \\" and \\xNN are understood.
 Prints SUCCESS or FAILURE (which paragraph ran) and the answers.
 
 Example:

@@ -26,7 +26,7 @@ import { acquireLock, Lock, type LockOptions } from './lock.ts';
 import { loginOf } from './login.ts';
 import { namespaced } from './namespace.ts';
 import type { OpenedSession } from './opening.ts';
-import { refuseOf, warnOf } from './option-names.ts';
+import { refuseOf, screenOf } from './option-names.ts';
 import { type ClerkOptions, checkOptions } from './options.ts';
 import {
   deleteOf,
@@ -134,7 +134,7 @@ export class Clerk {
     value: Input<A>,
     options: PrevOptions<A> & Expiring = {},
   ): Promise<PutOutcome<A>> {
-    warnOf('put', options);
+    screenOf('put', options);
     const put = putOf(key, value, options, writingOf(this.#core, options));
     const { seq, answer } = await this.#core.write('put', put, options);
     const { revision, prevKv } = expectType(answer, 'put', wanted('put', options));
@@ -198,7 +198,7 @@ export class Clerk {
 
   /** Adds to the end of a key's value; on a missing key it acts like `put`. */
   async append(key: Bytes, value: Bytes, options: WriteOptions = {}): Promise<AppendOutcome> {
-    warnOf('append', options);
+    screenOf('append', options);
     const operation = { key: bytesOf(key, 'key'), value: bytesOf(value, 'value') };
     const written = await this.#core.write('append', { type: 'append', ...operation }, options);
     const result = expectType(written.answer, 'append', wanted('append', options));
@@ -210,7 +210,7 @@ export class Clerk {
     span: Span,
     options: PrevOptions<A> = {},
   ): Promise<DeleteOutcome<A>> {
-    warnOf('delete', options);
+    screenOf('delete', options);
     const operation = deleteOf(span, options.prevKv ?? false);
     const written = await this.#core.write('delete', operation, options);
     const { revision, deleted, prevKvs } = expectType(
@@ -227,7 +227,7 @@ export class Clerk {
     request: TxnRequest<Input<A>>,
     options: WriteOptions & Format<A> = {},
   ): Promise<TxnOutcome<A>> {
-    warnOf('txn', options);
+    screenOf('txn', options);
     const txn = txnOf(request, writingOf(this.#core, options));
     const written = await this.#core.write('txn', txn, options);
     const result = expectType(written.answer, 'txn', wanted('txn', options));
@@ -243,7 +243,7 @@ export class Clerk {
    *   is above the newest.
    */
   async compact(revision: number, options: WriteOptions = {}): Promise<CompactOutcome> {
-    warnOf('compact', options);
+    screenOf('compact', options);
     integer(revision, 'revision', 1);
     const written = await this.#core.write('compact', { type: 'compact', revision }, options);
     const result = expectType(written.answer, 'compact', wanted('compact', options));
@@ -276,7 +276,7 @@ export class Clerk {
     span: Span,
     options: ReadOptions<A> & RangeOptions = {},
   ): Promise<RangeOutcome<A>> {
-    warnOf('range', options);
+    screenOf('range', options);
     const query = { serializable: options.serializable ?? false, query: rangeOf(span, options) };
     const answer = await this.#core.ask('range', query, options);
     const result = expectType(answer, 'range', wanted('range', {}));
@@ -323,7 +323,7 @@ export class Clerk {
     seq: number,
     options: CallOptions & { readonly sessionId?: number } = {},
   ): Promise<Resolution> {
-    warnOf('resolve', options);
+    screenOf('resolve', options);
     integer(seq, 'seq', 1);
     const ownId = this.#core.session?.id;
     const sessionId = options.sessionId ?? ownId;
@@ -349,9 +349,12 @@ export class Clerk {
    * is known. The watch sees every change that is acknowledged after that.
    * @throws KvError as a read.
    */
-  watch<A extends ValueAs = 'text'>(span: Span, options: WatchOptions<A> = {}): Promise<Watch<A>> {
-    warnOf('watch', options);
-    return openWatch(this.#core, span, options);
+  async watch<A extends ValueAs = 'text'>(
+    span: Span,
+    options: WatchOptions<A> = {},
+  ): Promise<Watch<A>> {
+    screenOf('watch', options);
+    return await openWatch(this.#core, span, options);
   }
 
   /** Single lease commands, by lease id. */
@@ -370,9 +373,9 @@ export class Clerk {
    * `a/b`.
    * @throws KvError LEASE_LOST if the lease ends; CANCELLED_* if the signal aborts.
    */
-  lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    warnOf('lock', options);
-    return acquireLock(this, name, options);
+  async lock(name: string, options: LockOptions = {}): Promise<Lock> {
+    screenOf('lock', options);
+    return await acquireLock(this, name, options);
   }
 
   /** Takes a lock if nobody holds it or waits for it; null otherwise. */
@@ -385,9 +388,9 @@ export class Clerk {
    * Campaigns in an election until this clerk leads: see `Leadership`. It proclaims `value`.
    * @throws KvError as `lock`.
    */
-  elect(name: string, value: Bytes, options: ElectOptions = {}): Promise<Leadership> {
-    warnOf('elect', options);
-    return campaign(this, { name, value }, options);
+  async elect(name: string, value: Bytes, options: ElectOptions = {}): Promise<Leadership> {
+    screenOf('elect', options);
+    return await campaign(this, { name, value }, options);
   }
 
   /** Yields an election's leader and its value, now and on each change. Stop with `break`. */
@@ -395,13 +398,13 @@ export class Clerk {
     name: string,
     options: ObserveOptions<A> = {},
   ): AsyncGenerator<Entry<A>, void, undefined> {
-    warnOf('observe', options);
+    screenOf('observe', options);
     return observeLeaders(this, name, options);
   }
 
   /** The status of the member at `endpoint`, or of the connected one. */
   async status(endpoint: string | null = null, options: CallOptions = {}): Promise<MemberStatus> {
-    warnOf('status', options);
+    screenOf('status', options);
     const parsed = endpoint === null ? null : this.#core.endpointOf(endpoint);
     return await this.#core.status(parsed, options);
   }
@@ -422,7 +425,7 @@ export class Clerk {
     key: Bytes,
     options: ReadOptions<ValueAs> & Pick<RangeOptions, 'revision'>,
   ): Promise<KeyValue | null> {
-    warnOf('get', options);
+    screenOf('get', options);
     const { revision, serializable = false } = options;
     const range = rangeOf(bytesOf(key, 'key'), revision === undefined ? {} : { revision });
     const answer = await this.#core.ask('get', { serializable, query: range }, options);
@@ -435,8 +438,8 @@ export class Clerk {
  * @throws KvError as `Clerk.connect`.
  */
 export async function createClerk(options: ClerkOptions, io: ClerkIo): Promise<Clerk> {
-  warnOf('Clerk.connect', options);
-  warnOf('Clerk.connect, tls', options.tls ?? {});
+  screenOf('Clerk.connect', options);
+  screenOf('Clerk.connect, tls', options.tls ?? {});
   const checked = checkOptions(options);
   const { signal } = options;
   const core = new ClerkCore(checked, io);

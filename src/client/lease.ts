@@ -4,7 +4,7 @@ import { expectObject } from './arguments.ts';
 import type { CallOptions, Core } from './core.ts';
 import { withJson } from './json-ids.ts';
 import { CLERK_LIMITS } from './limits.ts';
-import { warnOf } from './option-names.ts';
+import { screenOf } from './option-names.ts';
 import { integer, leaseId } from './request.ts';
 import { expectType } from './result.ts';
 import { type As, type Out, outOf } from './text.ts';
@@ -57,7 +57,7 @@ export class Leases {
    */
   async grant(options: GrantOptions): Promise<GrantOutcome> {
     expectObject(options, 'lease grant, options such as { ttlMs: 10000 }');
-    warnOf('lease grant', options);
+    screenOf('lease grant', options);
     const id = leaseId(options.id ?? randomLeaseId(this.#core.random));
     const ttlMs = integer(options.ttlMs, 'ttlMs', 1);
     const operation = { type: 'leaseGrant', lease: id, ttlMs } as const;
@@ -71,7 +71,7 @@ export class Leases {
    * @throws KvError LEASE_NOT_FOUND.
    */
   async keepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
-    warnOf('lease keep-alive', options);
+    screenOf('lease keep-alive', options);
     const what = 'lease keep-alive';
     const operation = { type: 'leaseKeepAlive', lease: leaseId(id) } as const;
     const answer = await this.#core.repeat(what, operation, options);
@@ -83,7 +83,7 @@ export class Leases {
    * @throws KvError LEASE_NOT_FOUND.
    */
   async revoke(id: bigint, options: CallOptions = {}): Promise<RevokeOutcome> {
-    warnOf('lease revoke', options);
+    screenOf('lease revoke', options);
     const operation = { type: 'leaseRevoke', lease: leaseId(id) } as const;
     const { answer } = await this.#core.write('lease revoke', operation, options);
     const revoked = expectType(answer, 'leaseRevoke', { what: 'lease revoke', repeatedSeq: null });
@@ -95,7 +95,7 @@ export class Leases {
     id: bigint,
     options: CallOptions & { readonly keys?: boolean; readonly as?: A } = {},
   ): Promise<LeaseStatus<A> | null> {
-    warnOf('lease time to live', options);
+    screenOf('lease time to live', options);
     const what = 'lease time to live';
     const { keys = false, as = 'text' as A } = options;
     const query = { type: 'leaseTimeToLive', lease: leaseId(id), keys } as const;
@@ -113,7 +113,7 @@ export class Leases {
 
   /** Ids of all leases, ascending. */
   async list(options: CallOptions = {}): Promise<readonly bigint[]> {
-    warnOf('lease list', options);
+    screenOf('lease list', options);
     const query = { serializable: false, query: { type: 'leases' } } as const;
     const answer = await this.#core.ask('lease list', query, options);
     const { leases } = expectType(answer, 'leases', { what: 'lease list', repeatedSeq: null });

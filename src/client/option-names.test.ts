@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import type { Clerk } from './clerk.ts';
 import { fetchMembers } from './members.ts';
 import { MachineWorld } from './testing/machine-world.ts';
 import { limitUser } from './user-limits.ts';
@@ -15,22 +16,70 @@ afterEach(() => vi.restoreAllMocks());
 test('an unknown option is named once, with the closest known one, and ignored', async () => {
   const world = new MachineWorld();
   const clerk = await world.clerk({ requestTimeoutMS: 1_000 } as object);
-  const etcds = Object.fromEntries(['if', 'then'].map((word) => [word, []]));
   for (let time = 0; time < 2; time++) {
     await world.run(clerk.put('k', 'v', { prevKV: true } as object));
-    await world.run(clerk.txn(etcds));
-    await world.run(clerk.range({ prefix: 'k', end: 'l' } as { prefix: string }));
-    await world.run(clerk.get('k', { consistency: 'stale' } as object));
-    await world.run(clerk.txn({ success: [{ put: 'k', value: 'v', ttl: 5 } as never] }));
+    await world.run(clerk.range({ prefix: 'k', label: 'l' } as { prefix: string }));
+    await world.run(clerk.get('k', { ttlMs: 5 } as object));
+    await world.run(clerk.txn({ success: [{ put: 'k', value: 'v', note: 5 } as never] }));
   }
   expect(warnings.map((said) => said.replace('; it is ignored', ''))).toEqual([
     'Clerk.connect: unknown option "requestTimeoutMS" (did you mean "requestTimeoutMs"?)',
     'put: unknown option "prevKV" (did you mean "prevKv"?)',
-    'txn, request: unknown option "if" (did you mean "compares"?)',
-    'txn, request: unknown option "then" (did you mean "success"?)',
-    'span: unknown option "end" (known are prefix, from, to)',
-    expect.stringMatching(/^get: unknown option "consistency" \(known are signal, /),
-    expect.stringMatching(/^txn, put: unknown option "ttl" /),
+    'span: unknown option "label" (known are prefix, from, to)',
+    expect.stringMatching(/^get: unknown option "ttlMs" \(known are signal, /),
+    expect.stringMatching(/^txn, put: unknown option "note" /),
+  ]);
+});
+
+test.each<[string, (clerk: Clerk, odd: never) => Promise<unknown>, string]>([
+  [
+    'put',
+    (clerk, odd) => clerk.put('k', 'v', odd),
+    'ttl TTL expiresIn EX NX ifAbsent leaseId laese',
+  ],
+  ['append', (clerk, odd) => clerk.append('k', 'v', odd), 'ttlMs lease'],
+  ['delete', (clerk, odd) => clerk.delete('k', odd), 'limit prevValue dryRun if_version'],
+  [
+    'span',
+    (clerk, odd) => clerk.delete(Object.assign({ from: 'a' }, odd)),
+    'end rangeEnd lt limit',
+  ],
+  ['txn, request', (clerk, odd) => clerk.txn(odd), 'compare comapres if then else sucess'],
+  [
+    'txn, put',
+    (clerk, odd) => clerk.txn({ success: [Object.assign({ put: 'k', value: '' }, odd)] }),
+    'ttl delete',
+  ],
+  [
+    'txn, condition',
+    (clerk, odd) => clerk.txn({ compares: [Object.assign({ key: 'k', version: 1 }, odd)] }),
+    'op mod_revision',
+  ],
+  ['get', (clerk, odd) => clerk.get('k', odd), 'rev'],
+  ['watch', (clerk, odd) => clerk.watch('k', odd), 'startRevision'],
+  ['lock', (clerk, odd) => clerk.lock('l', odd), 'ttl'],
+])('%s refuses what looks like a guard, a bound or an expiry', async (what, call, names) => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk();
+  for (const name of names.split(' ')) {
+    const { code, message } = await world.refusal(call(clerk, { [name]: 1 } as never));
+    expect(`${code} ${message}`).toContain(`INVALID_ARGUMENT ${what}: unknown option "${name}"`);
+  }
+  expect(clerk.session).toBeNull();
+  expect(warnings).toEqual([]);
+});
+
+test('a value that JSON changes is named once', async () => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk();
+  const harmless = { at: new Date(), gone: undefined, user: new (class User {})(), none: null };
+  for (const value of [harmless, { a: [new Map()] }, new Map(), new Set(), [Number.NaN]]) {
+    await world.run(clerk.put('k', value, { as: 'json' }));
+  }
+  expect(warnings.map((said) => /bring back (.*):/.exec(said)?.[1])).toEqual([
+    'an instance of Map',
+    'an instance of Set',
+    'NaN',
   ]);
 });
 

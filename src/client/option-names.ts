@@ -1,5 +1,5 @@
 import { KvError } from '../api/index.ts';
-import { type OptionNames, unknownOptions, warnOfUnknown } from '../io/index.ts';
+import { type OptionNames, screenOptions, unknownOptions } from '../io/index.ts';
 import { expected, expectObject, expectSignal } from './arguments.ts';
 import type { AtomicOptions, UpdateOptions } from './atomically.ts';
 import type { PrevOptions, ReadOptions } from './clerk.ts';
@@ -146,17 +146,64 @@ export function refuseOf(what: keyof typeof STRICT, given: object): void {
   if (!FORMATS.includes(as)) throw expected('as', "'text', 'bytes' or 'json'", as);
 }
 
-/** Option names that etcd's own clients use. */
+/** Option names that other clients use. */
 const MEANINGS = new Map([
   ['if', 'compares'],
   ['then', 'success'],
   ['else', 'failure'],
+  ['end', 'to'],
+  ['start', 'from'],
 ]);
 
-/** Only warns about ignored options, so that programs for the released build keep working. */
-export function warnOf(what: keyof typeof KNOWN, given: unknown): void {
+const GUARDS =
+  'if|unless|when|where|compares?|conditions?|guards?|expect(ed)?|match|filter|only|exists?|' +
+  'absent|nx|xx|cas|version|overwrite|ignore|dry|seq|prev (value|index)|then|else|success|failure';
+const REVISIONS = 'rev|revision';
+const BOUNDS =
+  `${REVISIONS}|prefix|range|from|to|start|end|since|until|before|after|[gl]te?|limit|offset|` +
+  'count|^(min|max)$';
+const EXPIRIES = 'ttl(ms)?|expir[a-z]*|ex|px|max age|lease';
+/** A step with two of these would run only one. */
+const STEPS = 'put|append|delete|txn|increment|move';
+
+function anyOf(...words: readonly string[]): RegExp {
+  return new RegExp(`\\b(${words.join('|')})\\b`);
+}
+
+const IN_WRITE = anyOf(GUARDS, BOUNDS, EXPIRIES);
+const IN_STEP = anyOf(GUARDS, BOUNDS, EXPIRIES, STEPS);
+
+/** Words of unknown options that a function refuses, because it would do more than was asked. */
+const RISKY: Partial<Record<keyof typeof KNOWN, RegExp>> = {
+  put: IN_WRITE,
+  append: IN_WRITE,
+  delete: IN_WRITE,
+  txn: IN_WRITE,
+  compact: anyOf(GUARDS, BOUNDS),
+  'txn, request': IN_WRITE,
+  'txn, put': IN_STEP,
+  'txn, append': IN_STEP,
+  'txn, delete': IN_STEP,
+  'txn, txn': IN_STEP,
+  'txn, range': anyOf(BOUNDS, STEPS),
+  'txn, condition': anyOf(GUARDS, BOUNDS, 'value|lease|is|not|op|operator|relation|result'),
+  span: anyOf(GUARDS, BOUNDS, 'key'),
+  get: anyOf(REVISIONS),
+  range: anyOf(BOUNDS),
+  watch: anyOf(BOUNDS),
+  'lease grant': anyOf(EXPIRIES),
+  lock: anyOf(EXPIRIES),
+  elect: anyOf(EXPIRIES),
+};
+
+/**
+ * Only warns about harmless unknown options, so that programs for the released build keep working.
+ * @throws KvError INVALID_ARGUMENT for one that looks like a guard, a bound or an expiry.
+ */
+export function screenOf(what: keyof typeof KNOWN, given: unknown): void {
   if (given === null) expectObject(given, `${what}, options`);
-  warnOfUnknown(what, given, KNOWN[what], MEANINGS);
+  const said = screenOptions(what, given, KNOWN[what], { meanings: MEANINGS, risky: RISKY[what] });
+  if (said !== null) throw new KvError('INVALID_ARGUMENT', said);
 }
 
 /**

@@ -15,15 +15,18 @@ import {
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
-import { equalBytes, isBytes } from '../lib/index.ts';
+import { compareBytes, equalBytes, isBytes } from '../lib/index.ts';
 import { expected, expectObject } from './arguments.ts';
-import { refuseOf, warnOf } from './option-names.ts';
+import { refuseOf, screenOf } from './option-names.ts';
 import { type Bytes, bytesOf, type ValueAs, valueBytes } from './text.ts';
 
-/** One key, all keys with a prefix (the empty one: every key), or `from` ≤ key < `to`. */
+/**
+ * One key, all keys with a prefix (the empty one: every key), or `from` ≤ key < `to`. Bounds beside
+ * a prefix are whole keys, and narrow it.
+ */
 export type Span =
   | Bytes
-  | { readonly prefix: Bytes }
+  | { readonly prefix: Bytes; readonly from?: Bytes; readonly to?: Bytes }
   | {
       readonly from: Bytes;
       /** Without it: no upper bound. */
@@ -125,14 +128,27 @@ export interface TxnRequest<V = Bytes> {
 export function keyRangeOf(span: Span): KeyRange {
   if (typeof span === 'string' || isBytes(span)) return singleKey(bytesOf(span, 'key'));
   if (typeof span === 'object' && span !== null) {
-    warnOf('span', span);
-    if ('prefix' in span) return prefixRange(bytesOf(span.prefix, 'prefix'));
-    if ('from' in span) {
-      const to = span.to === undefined ? null : bytesOf(span.to, 'to');
-      return { from: bytesOf(span.from, 'from'), to };
+    screenOf('span', span);
+    const to = span.to === undefined ? null : bytesOf(span.to, 'to');
+    if ('prefix' in span) {
+      const all = prefixRange(bytesOf(span.prefix, 'prefix'));
+      const from = span.from === undefined ? all.from : bytesOf(span.from, 'from');
+      return narrowed(all, { from, to });
     }
+    if ('from' in span) return { from: bytesOf(span.from, 'from'), to };
   }
   throw expected('span', 'a key, { prefix } or { from, to }', span);
+}
+
+/** The keys that are in both ranges. An empty result begins where `all` does. */
+function narrowed(all: KeyRange, bounds: KeyRange): KeyRange {
+  const from = compareBytes(bounds.from, all.from) > 0 ? bounds.from : all.from;
+  const to = bounds.to !== null && isBelow(bounds.to, all.to) ? bounds.to : all.to;
+  return isBelow(from, to) ? { from, to } : { from: all.from, to: all.from };
+}
+
+function isBelow(key: Uint8Array, end: Uint8Array | null): boolean {
+  return end === null || compareBytes(key, end) < 0;
 }
 
 /** @throws KvError INVALID_ARGUMENT */
@@ -175,7 +191,9 @@ export function incrementOf(key: Bytes, fields: IncrementFields, writing: Writin
 /** @throws KvError INVALID_ARGUMENT */
 export function moveOf(span: Span, to: Bytes, { limit = 1, strip, lease }: MoveFields): Move {
   const range = keyRangeOf(span);
-  const prefix = strip === undefined ? range.from : bytesOf(strip, 'strip');
+  const named =
+    strip === undefined && typeof span === 'object' && 'prefix' in span ? span.prefix : strip;
+  const prefix = named === undefined ? range.from : bytesOf(named, 'strip');
   if (!equalBytes(prefix, range.from.subarray(0, prefix.length))) {
     throw expected('strip', 'a prefix of all keys of the span', strip);
   }
@@ -248,10 +266,10 @@ export function txnOf(request: TxnRequest<unknown>, writing: Writing): Txn {
     const said = `txn: expected { compares, success, failure }, got ${request}`;
     throw new KvError('INVALID_ARGUMENT', said);
   }
-  warnOf('txn, request', request);
+  screenOf('txn, request', request);
   return {
     type: 'txn',
-    compares: listOf(request.compares, 'compares').map((each) => compareOf(each, writing.as)),
+    compares: listOf(request.compares, 'compares').flatMap((each) => comparesOf(each, writing.as)),
     success: listOf(request.success, 'success').map((step) => stepOf(step, writing)),
     failure: listOf(request.failure, 'failure').map((step) => stepOf(step, writing)),
   };
@@ -281,7 +299,7 @@ const STEPS = ['put', 'append', 'delete', 'range', 'txn'] as const;
 
 function stepOf(step: Step<unknown>, writing: Writing): TxnOperation {
   const kind = STEPS.find((each) => each in step);
-  if (kind !== undefined) warnOf(`txn, ${kind}`, step);
+  if (kind !== undefined) screenOf(`txn, ${kind}`, step);
   if ('put' in step) return putOf(step.put, step.value, step, writing);
   if ('append' in step) {
     const key = bytesOf(step.append, 'key');
@@ -304,38 +322,41 @@ function stepOf(step: Step<unknown>, writing: Writing): TxnOperation {
   );
 }
 
-function compareOf(condition: Condition<unknown>, as: ValueAs): Compare {
-  warnOf('txn, condition', condition);
+const OPERANDS = [
+  'value',
+  'version',
+  'createRevision',
+  'modRevision',
+  'lease',
+  'unchangedSince',
+] as const;
+
+/** One compare for each operand, so that none is dropped. */
+function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[] {
+  screenOf('txn, condition', condition);
   const range = keyRangeOf(condition.key);
   const relation = condition.is ?? 'equal';
   if (!['equal', 'notEqual', 'greater', 'less'].includes(relation)) {
     throw expected('a condition\'s "is"', 'equal, notEqual, greater or less', relation);
   }
-  return { range, relation, operand: operandOf(condition, as) };
+  const targets = OPERANDS.filter((target) => target in condition);
+  if (targets.length === 0) {
+    const said =
+      'a condition needs a value, version, createRevision, modRevision, lease or unchangedSince';
+    throw new KvError('INVALID_ARGUMENT', said);
+  }
+  return targets
+    .filter((target, at) => at === 0 || Reflect.get(condition, target) !== undefined)
+    .map((target) => ({ range, relation, operand: operandOf(condition, target, as) }));
 }
 
-function operandOf(condition: Condition<unknown>, as: ValueAs): Compare['operand'] {
-  if ('value' in condition) return { target: 'value', value: valueBytes(condition.value, as) };
-  if ('version' in condition) {
-    return { target: 'version', value: integer(condition.version, 'version', 0) };
-  }
-  if ('createRevision' in condition) {
-    const value = integer(condition.createRevision, 'createRevision', 0);
-    return { target: 'createRevision', value };
-  }
-  if ('modRevision' in condition) {
-    const value = integer(condition.modRevision, 'modRevision', 0);
-    return { target: 'modRevision', value };
-  }
-  if ('lease' in condition) {
-    const { lease } = condition;
-    return { target: 'lease', value: lease === 0n ? lease : leaseId(lease) };
-  }
-  if ('unchangedSince' in condition) {
-    const value = integer(condition.unchangedSince, 'unchangedSince', 1);
-    return { target: 'unchangedSince', value };
-  }
-  const said =
-    'a condition needs a value, version, createRevision, modRevision, lease or unchangedSince';
-  throw new KvError('INVALID_ARGUMENT', said);
+function operandOf(
+  condition: object,
+  target: (typeof OPERANDS)[number],
+  as: ValueAs,
+): Compare['operand'] {
+  const given = Reflect.get(condition, target);
+  if (target === 'value') return { target, value: valueBytes(given, as) };
+  if (target === 'lease') return { target, value: given === 0n ? given : leaseId(given) };
+  return { target, value: integer(given, target, target === 'unchangedSince' ? 1 : 0) };
 }

@@ -16,7 +16,7 @@ import { Leavable } from './leavable.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { type Login, loginOf } from './login.ts';
 import { callMember, type MemberCall } from './member-call.ts';
-import { warnOf } from './option-names.ts';
+import { screenOf } from './option-names.ts';
 import { checkOptions } from './options.ts';
 import { Silence } from './silence.ts';
 import { SnapshotLength } from './snapshot-length.ts';
@@ -52,7 +52,7 @@ export interface FetchSnapshotOptions {
 export function fetchSnapshot(
   options: FetchSnapshotOptions,
 ): AsyncGenerator<SnapshotChunk, void, undefined> {
-  warnOf('fetchSnapshot', options);
+  screenOf('fetchSnapshot', options);
   return new Leavable(async function* (leaving) {
     expectObject(options, 'options');
     expectSignal(options.signal);

@@ -1,5 +1,6 @@
 import { type KeyValue, KvError } from '../api/index.ts';
-import { briefCopy, isBytes } from '../lib/index.ts';
+import { warnOnce } from '../io/index.ts';
+import { briefCopy, isBytes, jsonLossOf } from '../lib/index.ts';
 import { expected } from './arguments.ts';
 import { keyText } from './clarify.ts';
 
@@ -87,13 +88,29 @@ export function valueBytes(value: unknown, as: ValueAs, what = 'value'): Uint8Ar
   let json: string | undefined;
   try {
     // A forgotten await would store "{}".
-    json = value instanceof Promise ? undefined : JSON.stringify(value);
+    json = value instanceof Promise ? undefined : JSON.stringify(value, warnOfLoss);
   } catch (cause) {
     const said = `${what}: JSON cannot hold it: look for a bigint or a cycle`;
     throw new KvError('INVALID_ARGUMENT', said, { cause });
   }
   if (json === undefined) throw expected(what, 'a value that JSON can hold', value);
   return encoder.encode(json);
+}
+
+/**
+ * Sees each value after its `toJSON`. Objects that only lose their class are common, and keep
+ * their fields. The warning names no field, because names may be data.
+ */
+function warnOfLoss(_name: string, value: unknown): unknown {
+  const losesContent =
+    typeof value === 'number' ||
+    (typeof value === 'object' && Object.prototype.toString.call(value) !== '[object Object]');
+  const lost = losesContent ? jsonLossOf(value) : null;
+  if (lost !== null) {
+    const advice = 'convert it to plain objects, arrays, strings or finite numbers';
+    warnOnce('QUORATE_LOSSY_JSON', `as: 'json' does not bring back ${lost}: ${advice}`);
+  }
+  return value;
 }
 
 /**

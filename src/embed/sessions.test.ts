@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { hex } from '../lib/index.ts';
 import { Calls } from './calls.ts';
 import { Commands } from './commands.ts';
-import { encodeRequest, SessionMachine } from './sessions.ts';
+import { encodeRequest, encodeState, SessionMachine } from './sessions.ts';
 import { List } from './testing/cluster.ts';
 import { decodeValue, encodeValue } from './values.ts';
 
@@ -93,4 +93,16 @@ test('a call above the limit of pending bytes is refused until another one ends'
   expect(() => calls.begin('execute', {}, 1)).toThrow('268,435,456 bytes may be pending');
   first.end(() => null);
   calls.begin('execute', {}, 1).end(() => null);
+});
+
+test('a state comes back with its missing prototypes and negative zeros, and is still JSON', () => {
+  const users = Object.assign(Object.create(null), { b: {}, 7: [0, -0, Object.create(null)] });
+  const state = { plain: {}, gone: undefined, users, last: [{}, 0] };
+  const bytes = encodeState({ apply() {}, save: () => state, restore() {} });
+  const restored = decodeValue(bytes) as typeof state;
+  const objects = [restored.plain, restored.users, restored.users.b, restored.users[7][2]];
+  expect(objects.map((each) => 'constructor' in each)).toEqual([true, false, true, false]);
+  expect(restored).toEqual(state);
+  const asOlderBuilds = JSON.parse(Buffer.from(bytes.subarray(1)).toString());
+  expect(asOlderBuilds).toEqual(JSON.parse(JSON.stringify(state)));
 });

@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter, DecodeError, EMPTY_BYTES, utf8Bytes } from '../
 import type { SimpleMachine } from '../replica/index.ts';
 import { reasonOf } from './error.ts';
 import type { AppliedAt, Machine } from './types.ts';
-import { decodeValue, encodeAnswer, encodeValue, textOf } from './values.ts';
+import { decodeValue, encodeAnswer, encodeExactly, textOf } from './values.ts';
 
 /*
  * Each start of a member is a session with one request in flight (thesis §6.3). So the state needs
@@ -125,7 +125,7 @@ export class SessionMachine implements SimpleMachine {
 export function encodeState(machine: Machine): Uint8Array {
   const state = machine.save();
   if (state === undefined) throw new TypeError('it returned undefined: return the whole state');
-  return encodeValue('the state', state, null);
+  return encodeExactly('the state', state);
 }
 
 export function encodeRequest({ member, session, replaces, seq, commands }: Request): Uint8Array {

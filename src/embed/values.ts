@@ -1,9 +1,10 @@
-import { concatBytes, DecodeError, isBytes } from '../lib/index.ts';
+import { concatBytes, DecodeError, isBytes, jsonLossOf } from '../lib/index.ts';
 import { grouped, ReplicaError, reasonOf, shown } from './error.ts';
 import { EMBED_LIMITS } from './limits.ts';
+import { applyMarks, marksOf } from './marks.ts';
 
 /*
- *   value := 0 (undefined) | 1 JSON text | 2 bytes | 3 text (why an answer could not be encoded)
+ *   value := 0 (undefined) | 1 JSON text, marks | 2 bytes | 3 text (why an answer could not be encoded)
  *
  * V8's serializer would take more types, but an older Node.js cannot read a newer one's output.
  */
@@ -26,6 +27,13 @@ export function encodeValue(what: string, value: unknown, bytesMax: number | nul
   return concatBytes([Uint8Array.of(isBytes(value) ? BYTES : JSON_TEXT), body]);
 }
 
+/** A state comes back exactly, or a restarted member would differ from the others. @throws Error */
+export function encodeExactly(what: string, value: unknown): Uint8Array {
+  const bytes = encodeValue(what, value, null);
+  const marks = bytes[0] === JSON_TEXT ? marksOf(value) : '';
+  return marks === '' ? bytes : concatBytes([bytes, Buffer.from(marks)]);
+}
+
 /** A bad answer does not harm the state, so only its caller gets an error. */
 export function encodeAnswer(answer: unknown): Uint8Array {
   try {
@@ -41,8 +49,10 @@ export function decodeValue(bytes: Uint8Array): unknown {
   switch (bytes[0]) {
     case NOTHING:
       return undefined;
-    case JSON_TEXT:
-      return JSON.parse(textOf(body));
+    case JSON_TEXT: {
+      const text = textOf(body);
+      return applyMarks(JSON.parse(text), text.slice(text.trimEnd().length));
+    }
     case BYTES:
       return new Uint8Array(body);
     case INVALID_ANSWER: {
@@ -72,18 +82,7 @@ function jsonOf(what: string, value: unknown): string {
 function refuseLoss(this: Record<string, unknown>, key: string): unknown {
   const value = this[key];
   if (value === undefined && !Array.isArray(this)) return value;
-  const lost = lossOf(value);
+  const lost = jsonLossOf(value);
   if (lost === null) return value;
   throw new TypeError(key === '' ? lost : `${lost} at ${shown(key)}`);
-}
-
-/** Names a value that JSON cannot hold; null for all others. */
-function lossOf(value: unknown): string | null {
-  if (value === null || Array.isArray(value) || Number.isFinite(value)) return null;
-  if (typeof value === 'string' || typeof value === 'boolean') return null;
-  if (typeof value !== 'object') return shown(value);
-  // Plain objects of another realm have another `Object.prototype`.
-  const prototype = Object.getPrototypeOf(value);
-  if (prototype === null || Object.getPrototypeOf(prototype) === null) return null;
-  return `an instance of ${prototype.constructor?.name}`;
 }

@@ -3,44 +3,69 @@ import { suggest } from '../lib/index.ts';
 /** All options of a function, by name: the compiler refuses a list that lacks one. */
 export type OptionNames<T> = Readonly<Record<keyof T, true>>;
 
+/** How to judge the unknown options of one function. */
+export interface OptionRules {
+  /** Maps words that resemble no option to the intended one. */
+  readonly meanings?: ReadonlyMap<string, string>;
+  /** Matches names that must not be ignored. It sees `ttlMs` and `TTL_MS` as `ttl ms`. */
+  readonly risky?: RegExp | undefined;
+}
+
 /** Warnings that are remembered; made-up names must not fill the memory. */
 const TOLD_MAX = 1_000;
 const told = new Set<string>();
 
+/** Prints a process warning, once for each text. */
+export function warnOnce(code: string, said: string): void {
+  if (told.has(said) || told.size === TOLD_MAX) return;
+  told.add(said);
+  process.emitWarning(said, { type: 'QuorateWarning', code });
+}
+
 /**
- * Warns once about each unknown option. An error would stop programs that work today. `meanings`
- * maps words that resemble no option to the intended one.
+ * Returns the message for an unknown option that is risky, or is a misspelling of a risky one.
+ * Otherwise it warns and returns null, because an error would stop programs that work today.
  */
-export function warnOfUnknown(
+export function screenOptions(
   what: string,
   given: unknown,
   known: object,
-  meanings: ReadonlyMap<string, string> = new Map(),
-): void {
-  for (const unknown of unknownOptions(given, known, meanings)) {
-    const said = `${what}: ${unknown}; it is ignored`;
-    if (told.has(said) || told.size === TOLD_MAX) continue;
-    told.add(said);
-    process.emitWarning(said, { type: 'QuorateWarning', code: 'QUORATE_UNKNOWN_OPTION' });
-  }
+  { meanings, risky }: OptionRules,
+): string | null {
+  const unknown = unknownNames(given, known);
+  if (unknown.length === 0) return null;
+  const said = (name: string): string => `${what}: ${describe(name, known, meanings)}`;
+  const isRisky = (name: string): boolean => risky?.test(wordsOf(name)) === true;
+  const refused = unknown.find(
+    (name) => isRisky(name) || isRisky(suggest(name, Object.keys(known)) ?? ''),
+  );
+  if (refused !== undefined) return said(refused);
+  for (const name of unknown) warnOnce('QUORATE_UNKNOWN_OPTION', `${said(name)}; it is ignored`);
+  return null;
 }
 
 /** A message for each unknown option, with the closest known one. */
-export function unknownOptions(
-  given: unknown,
-  known: object,
-  meanings: ReadonlyMap<string, string> = new Map(),
-): readonly string[] {
+export function unknownOptions(given: unknown, known: object): readonly string[] {
+  return unknownNames(given, known).map((name) => describe(name, known));
+}
+
+function unknownNames(given: unknown, known: object): readonly string[] {
   if (typeof given !== 'object' || given === null) return [];
-  const unknown = Object.keys(given).filter((name) => !Object.hasOwn(known, name));
-  return unknown
-    .filter((name) => Reflect.get(given, name) !== undefined)
-    .map((name) => {
-      const names = Object.keys(known);
-      const meant = meanings.get(name) ?? closest(name, names);
-      const hint = meant === null ? `known are ${names.join(', ')}` : `did you mean "${meant}"?`;
-      return `unknown option ${JSON.stringify(name)} (${hint})`;
-    });
+  return Object.keys(given).filter(
+    (name) => !Object.hasOwn(known, name) && Reflect.get(given, name) !== undefined,
+  );
+}
+
+function describe(name: string, known: object, meanings?: OptionRules['meanings']): string {
+  const names = Object.keys(known);
+  const usual = meanings?.get(name);
+  const meant = usual !== undefined && names.includes(usual) ? usual : closest(name, names);
+  const hint = meant === null ? `known are ${names.join(', ')}` : `did you mean "${meant}"?`;
+  return `unknown option ${JSON.stringify(name)} (${hint})`;
+}
+
+function wordsOf(name: string): string {
+  return name.replaceAll(/(?<=[a-z])(?=[A-Z])|[_-]/g, ' ').toLowerCase();
 }
 
 /** Also matches an option that only adds a unit, such as `ttlMs` for `ttl`. */

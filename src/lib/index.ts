@@ -18,6 +18,7 @@ export {
 } from './bytes.ts';
 export { type Deferred, deferred } from './deferred.ts';
 export { IntMap } from './int-map.ts';
+export { jsonLossOf } from './json-loss.ts';
 export { oneLine } from './one-line.ts';
 export type { KeySpan, OrderedStore, RangeSpan, StoreEntry } from './ordered-store.ts';
 export { Prng } from './prng.ts';

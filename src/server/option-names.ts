@@ -1,98 +1,176 @@
-import { type OptionNames, warnOfUnknown } from '../io/index.ts';
-import type {
-  ClientTlsOptions,
-  PeerTlsOptions,
-  ServerOptions,
-  TlsProtocolOptions,
+import { screenOptions } from '../io/index.ts';
+import {
+  type ClientTlsOptions,
+  ConfigError,
+  type InitialMember,
+  type PeerTlsOptions,
+  type ServerOptions,
+  type TlsProtocolOptions,
 } from './options.ts';
 
-const SERVER: OptionNames<ServerOptions> = {
-  name: true,
-  dataDir: true,
-  listenClientUrls: true,
-  advertiseClientUrls: true,
-  listenClientHttpUrls: true,
-  listenMetricsUrls: true,
-  corsOrigins: true,
-  hostWhitelist: true,
-  dashboard: true,
-  listenPeerUrls: true,
-  initialAdvertisePeerUrls: true,
-  initialCluster: true,
-  initialClusterState: true,
-  join: true,
-  joinAuth: true,
-  replace: true,
-  joinAsLearner: true,
-  forceNewCluster: true,
-  initialClusterToken: true,
-  initialRootHashFile: true,
-  strictReconfigCheck: true,
-  heartbeatIntervalMs: true,
-  electionTimeoutMs: true,
-  requestTimeoutMs: true,
-  snapshotCount: true,
-  maxLogBytes: true,
-  quotaBackendBytes: true,
-  maxRequestBytes: true,
-  maxTxnOps: true,
-  watchProgressNotifyIntervalMs: true,
-  maxConcurrentStreams: true,
-  grpcKeepaliveIntervalMs: true,
-  grpcKeepaliveTimeoutMs: true,
-  autoCompactionMode: true,
-  autoCompactionRetention: true,
-  corruptCheckTimeMs: true,
-  peerDial: true,
-  authToken: true,
-  authTokenTtlMs: true,
-  bcryptCost: true,
-  clientTls: true,
-  peerTls: true,
-  tlsProtocol: true,
-  truncateDamagedLog: true,
-  signal: true,
-  auditLog: true,
-  auditLogLevel: true,
-  log: true,
-  io: true,
+/** The first three may also be given as text, as they come from the environment. */
+type Shape = 'list' | 'number' | 'flag' | 'other';
+
+/** All options by name: the compiler refuses a table that lacks one. */
+type Shapes<T> = Readonly<Record<keyof T, Shape>>;
+
+const SERVER: Shapes<ServerOptions> = {
+  name: 'other',
+  dataDir: 'other',
+  listenClientUrls: 'list',
+  advertiseClientUrls: 'list',
+  listenClientHttpUrls: 'list',
+  listenMetricsUrls: 'list',
+  corsOrigins: 'list',
+  hostWhitelist: 'list',
+  dashboard: 'flag',
+  listenPeerUrls: 'list',
+  initialAdvertisePeerUrls: 'list',
+  initialCluster: 'other',
+  initialClusterState: 'other',
+  join: 'list',
+  joinAuth: 'other',
+  replace: 'other',
+  joinAsLearner: 'flag',
+  forceNewCluster: 'flag',
+  initialClusterToken: 'other',
+  initialRootHashFile: 'other',
+  strictReconfigCheck: 'flag',
+  heartbeatIntervalMs: 'number',
+  electionTimeoutMs: 'number',
+  requestTimeoutMs: 'number',
+  snapshotCount: 'number',
+  maxLogBytes: 'number',
+  quotaBackendBytes: 'number',
+  maxRequestBytes: 'number',
+  maxTxnOps: 'number',
+  watchProgressNotifyIntervalMs: 'number',
+  maxConcurrentStreams: 'number',
+  grpcKeepaliveIntervalMs: 'number',
+  grpcKeepaliveTimeoutMs: 'number',
+  autoCompactionMode: 'other',
+  autoCompactionRetention: 'number',
+  corruptCheckTimeMs: 'number',
+  peerDial: 'other',
+  authToken: 'other',
+  authTokenTtlMs: 'number',
+  bcryptCost: 'number',
+  clientTls: 'other',
+  peerTls: 'other',
+  tlsProtocol: 'other',
+  truncateDamagedLog: 'flag',
+  signal: 'other',
+  auditLog: 'other',
+  auditLogLevel: 'other',
+  log: 'other',
+  io: 'other',
 };
 
-const CLIENT_TLS: OptionNames<ClientTlsOptions> = {
-  certFile: true,
-  keyFile: true,
-  auto: true,
-  autoValidityDays: true,
-  clientCertAuth: true,
-  trustedCaFile: true,
-  certOptional: true,
-  crlFile: true,
-  allowedHostnames: true,
+const CLIENT_TLS: Shapes<ClientTlsOptions> = {
+  certFile: 'other',
+  keyFile: 'other',
+  auto: 'flag',
+  autoValidityDays: 'number',
+  clientCertAuth: 'flag',
+  trustedCaFile: 'other',
+  certOptional: 'flag',
+  crlFile: 'other',
+  allowedHostnames: 'list',
 };
 
-const PEER_TLS: OptionNames<PeerTlsOptions> = {
-  certFile: true,
-  keyFile: true,
-  auto: true,
-  clientCertFile: true,
-  clientKeyFile: true,
-  trustedCaFile: true,
-  crlFile: true,
-  allowedCommonNames: true,
-  allowedHostnames: true,
-  skipHostProof: true,
+const PEER_TLS: Shapes<PeerTlsOptions> = {
+  certFile: 'other',
+  keyFile: 'other',
+  auto: 'flag',
+  clientCertFile: 'other',
+  clientKeyFile: 'other',
+  trustedCaFile: 'other',
+  crlFile: 'other',
+  allowedCommonNames: 'list',
+  allowedHostnames: 'list',
+  skipHostProof: 'flag',
 };
 
-const TLS_PROTOCOL: OptionNames<TlsProtocolOptions> = {
-  cipherSuites: true,
-  minVersion: true,
-  maxVersion: true,
+const TLS_PROTOCOL: Shapes<TlsProtocolOptions> = {
+  cipherSuites: 'list',
+  minVersion: 'other',
+  maxVersion: 'other',
 };
 
-/** Only warns of options that `startServer` ignores, so programs that pass one keep running. */
-export function warnOfServerOptions(options: ServerOptions): void {
-  warnOfUnknown('startServer', options, SERVER);
-  warnOfUnknown('startServer, clientTls', options.clientTls, CLIENT_TLS);
-  warnOfUnknown('startServer, peerTls', options.peerTls, PEER_TLS);
-  warnOfUnknown('startServer, tlsProtocol', options.tlsProtocol, TLS_PROTOCOL);
+const MEANINGS = new Map([
+  ['members', 'initialCluster'],
+  ['peers', 'initialCluster'],
+  ['tls', 'clientTls'],
+]);
+
+/** Without these, a member would form a cluster of its own, store elsewhere, or be unprotected. */
+const RISKY_IN_SERVER =
+  /^(members|peers|nodes|cluster|initial cluster|join|auth|data ?dir\w*)$|\b(tls|ssl|cert|quota|root|whitelist)\b/;
+const RISKY_IN_TLS = /\b(ca|crl|allowed|request cert|reject|ciphers?|version)\b/;
+const RISKY_IN_CLIENT_TLS = new RegExp(`${RISKY_IN_TLS.source}|\\bauth\\b`);
+
+/**
+ * The options as they were meant. Harmless unknown options only cause a warning, so programs that
+ * pass one keep running.
+ * @throws ConfigError for a value of the wrong shape, or an unknown option that must not be ignored.
+ */
+export function meantOptions(given: ServerOptions): ServerOptions {
+  const options = shaped('startServer', given, SERVER, RISKY_IN_SERVER);
+  const { dataDir, initialCluster, clientTls, peerTls, tlsProtocol } = options;
+  if (dataDir != null && typeof dataDir !== 'string' && dataDir.memory !== true) {
+    throw wrongShape('startServer: dataDir', 'a path as a string, or { memory: true }');
+  }
+  const isMember = (member: InitialMember): boolean => Array.isArray(member?.peerUrls);
+  if (
+    initialCluster != null &&
+    !(Array.isArray(initialCluster) && initialCluster.every(isMember))
+  ) {
+    throw wrongShape('startServer: initialCluster', "[{ name, peerUrls: ['http://HOST:PORT'] }]");
+  }
+  return {
+    ...options,
+    ...(clientTls && {
+      clientTls: shaped('startServer, clientTls', clientTls, CLIENT_TLS, RISKY_IN_CLIENT_TLS),
+    }),
+    ...(peerTls && { peerTls: shaped('startServer, peerTls', peerTls, PEER_TLS, RISKY_IN_TLS) }),
+    ...(tlsProtocol && {
+      tlsProtocol: shaped('startServer, tlsProtocol', tlsProtocol, TLS_PROTOCOL, RISKY_IN_TLS),
+    }),
+  };
+}
+
+function shaped<T extends object>(what: string, given: T, shapes: Shapes<T>, risky: RegExp): T {
+  if (typeof given !== 'object' || given === null) throw wrongShape(what, 'an object of options');
+  const refusal = screenOptions(what, given, shapes, { meanings: MEANINGS, risky });
+  if (refusal !== null) throw new ConfigError(refusal);
+  const entries = Object.entries<Shape>(shapes).flatMap(([name, shape]) => {
+    const value: unknown = Reflect.get(given, name);
+    if (value === undefined) return [];
+    return [[name, value === null ? value : inShape(`${what}: ${name}`, value, shape)]];
+  });
+  return Object.fromEntries(entries);
+}
+
+function inShape(what: string, value: unknown, shape: Shape): unknown {
+  switch (shape) {
+    case 'list':
+      if (typeof value === 'string') return value.split(/[,\s]+/).filter((item) => item !== '');
+      if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value;
+      throw wrongShape(what, 'a list of strings, or one string with commas');
+    case 'number':
+      if (typeof value === 'number') return value;
+      if (typeof value === 'string' && /^-?\d+$/.test(value)) return Number(value);
+      throw wrongShape(what, 'a number without a unit');
+    case 'flag':
+      if (typeof value !== 'string') return value;
+      if (/^(true|1|false|0|)$/i.test(value)) return /^(true|1)$/i.test(value);
+      throw wrongShape(what, 'true or false');
+    case 'other':
+      return value;
+  }
+}
+
+/** Does not show the value, because it may hold a secret. */
+function wrongShape(what: string, wanted: string): ConfigError {
+  return new ConfigError(`${what}: expected ${wanted}`);
 }

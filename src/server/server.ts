@@ -37,7 +37,7 @@ import { keepMembership, MembersNote } from './membership/members-file.ts';
 import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
 import { watchPeers } from './metrics/peers.ts';
 import { timedDisk } from './metrics/timed-disk.ts';
-import { warnOfServerOptions } from './option-names.ts';
+import { meantOptions } from './option-names.ts';
 import type { ServerOptions } from './options.ts';
 import { dialableUrls } from './own-address.ts';
 import { forceNewCluster } from './recovery/force-new-cluster.ts';
@@ -76,8 +76,8 @@ export interface Server {
  * @throws ConfigError, WalError, StoreError, the signal's reason, or an Error whose `code` is
  *   EADDRINUSE etc., each with one clear line.
  */
-export async function startServer(options: ServerOptions = {}): Promise<Server> {
-  warnOfServerOptions(options);
+export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
+  const options = meantOptions(wanted);
   const given: Io = {
     clock: systemClock,
     disk: typeof options.dataDir === 'object' ? memoryDisk() : systemDisk,

@@ -47,6 +47,29 @@ export function keyCases(store: () => Store): void {
     expect((await clerk.get('large')) === large).toBe(true);
   });
 
+  test('bounds narrow a prefix', async () => {
+    const clerk = await connect(store());
+    await fill(clerk, { a: '', 'l/1': '', 'l/2': '', 'l/3': '', z: '' });
+    const keysOf = async (bounds: { from?: string; to?: string }) =>
+      (await clerk.range({ prefix: 'l/', ...bounds })).entries.map(({ key }) => key).join();
+    expect(await keysOf({ from: 'l/2' })).toBe('l/2,l/3');
+    expect(await keysOf({ from: 'a', to: 'zz' })).toBe('l/1,l/2,l/3');
+    for (const none of [{ from: 'm' }, { to: 'b' }, { to: '' }])
+      expect(await keysOf(none)).toBe('');
+    expect((await clerk.delete({ prefix: '', to: '' })).deleted).toBe(0);
+    await clerk.delete({ prefix: 'l/', to: 'l/2' });
+    await clerk.move({ prefix: 'l/', from: 'l/3' }, 'm/');
+    expect(Object.keys(await contentOf(clerk))).toEqual(['a', 'l/2', 'm/3', 'z']);
+  });
+
+  test('a condition with two operands needs both', async () => {
+    const clerk = await connect(store());
+    await clerk.put('k', 'a');
+    const holds = async (version: number) =>
+      (await clerk.txn({ compares: [{ key: 'k', value: 'a', version }] })).succeeded;
+    expect([await holds(1), await holds(2)]).toEqual([true, false]);
+  });
+
   test('range sorts, limits and counts', async () => {
     const clerk = await connect(store());
     await fill(clerk, { a: '2', b: '3' });
