@@ -1,3 +1,5 @@
+import { errorFields } from '../lib/index.ts';
+
 /**
  * Whether a failed command took effect.
  * - `notApplied`: this request did not apply it and never will.
@@ -186,6 +188,8 @@ export type ErrorCode = keyof typeof ERRORS;
 /** A request that was refused or whose outcome is not known; `outcome` says whether it happened. */
 export class KvError extends Error {
   readonly code: ErrorCode;
+  /** Whether the command happened. */
+  readonly outcome: Outcome;
   /** With COMPACTED the oldest revision that can still be read; else null. */
   readonly compactRevision: number | null;
 
@@ -200,12 +204,12 @@ export class KvError extends Error {
     super(message, options);
     this.name = 'KvError';
     this.code = code;
+    this.outcome = ERRORS[code].outcome;
     this.compactRevision = compactRevision;
   }
 
-  /** Whether the command happened. */
-  get outcome(): Outcome {
-    return ERRORS[this.code].outcome;
+  toJSON(): Record<string, unknown> {
+    return errorFields(this);
   }
 }
 

@@ -2,6 +2,7 @@ import { readFile } from 'node:fs/promises';
 import { Command, Option } from 'commander';
 import { API_LIMITS, KvError } from '../api/index.ts';
 import { Clerk, type ClerkTls, type Login } from '../client/index.ts';
+import { withoutLogin } from '../lib/index.ts';
 import { parseDurationMs } from './duration.ts';
 import { CliError, EXIT, type ExitCode, oneLine, reasonOf, usageError } from './exit.ts';
 import type { Host } from './host.ts';
@@ -150,6 +151,9 @@ export async function write(
 /** The endpoints meant by flag or variable, in order. */
 export function endpointsOf(flags: ClientFlags, host: Host): string[] {
   const { text, source } = settingOf(flags.endpoints, 'endpoints', host);
+  if (text?.includes('@')) {
+    throw usageError(`${source}: '${oneLine(withoutLogin(text))}' has a login; use --user instead`);
+  }
   const items = (text ?? DEFAULT_ENDPOINT).split(',').map((each) => each.trim());
   const endpoints = items.filter((each) => each !== '');
   if (endpoints.length > 0) return endpoints;

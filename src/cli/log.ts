@@ -1,14 +1,11 @@
 import { createRequire } from 'node:module';
 import { isatty } from 'node:tty';
-import { type Logger, pino } from 'pino';
-import type { Log, LogFields } from '../io/index.ts';
+import { pino } from 'pino';
+import { adaptedLog, type Log } from '../io/index.ts';
 import { LogSink } from './log-sink.ts';
 
 export type LogLevel = 'debug' | 'info' | 'warn' | 'error';
 export type LogFormat = 'json' | 'pretty';
-
-/** Bounds of one line, so that one request cannot fill the log. */
-const LIMITS = { textCharsMax: 2_000, itemsMax: 64, depthMax: 4 } as const;
 
 /** A log that can be flushed before exit. */
 export interface ProcessLog extends Log {
@@ -47,7 +44,7 @@ export function processLog(options: {
     },
   );
   return {
-    ...logOf(logger),
+    ...adaptedLog(logger),
     async flush(timeoutMs) {
       await Promise.all([...outputs, ...others].map(({ sink }) => sink.flush(timeoutMs)));
     },
@@ -73,15 +70,6 @@ function openOutput({ fd, format = isatty(fd) ? 'pretty' : 'json' }: LogOutput):
   return { sink: new LogSink(fd, lossLine), write };
 }
 
-function logOf(logger: Logger): Log {
-  return {
-    debug: (message, fields) => logger.debug(toPlain(fields), message),
-    info: (message, fields) => logger.info(toPlain(fields), message),
-    warn: (message, fields) => logger.warn(toPlain(fields), message),
-    error: (message, fields) => logger.error(toPlain(fields), message),
-  };
-}
-
 function prettyLines(fd: number): (line: string) => string {
   // Loaded on demand, because a service logs JSON.
   const { prettyFactory }: typeof import('pino-pretty') = createRequire(import.meta.url)(
@@ -93,52 +81,4 @@ function prettyLines(fd: number): (line: string) => string {
     singleLine: true,
   });
   return (line) => pretty(line);
-}
-
-function toPlain(fields: LogFields | undefined): Record<string, unknown> {
-  const plain: Record<string, unknown> = {};
-  for (const [name, value] of Object.entries(fields ?? {})) plain[name] = plainValue(value, 0);
-  return plain;
-}
-
-/** Converts `value` for JSON: 64-bit ids and bytes in hexadecimal, errors with their causes. */
-export function plainValue(value: unknown, depth: number): unknown {
-  switch (typeof value) {
-    case 'bigint':
-      return value.toString(16);
-    case 'string':
-      return cut(value);
-    case 'function':
-    case 'symbol':
-      return cut(String(value));
-    case 'object':
-      return value === null ? null : plainObject(value, depth);
-    default:
-      return value;
-  }
-}
-
-function plainObject(value: object, depth: number): unknown {
-  if (depth >= LIMITS.depthMax) return '…';
-  if (value instanceof Uint8Array) {
-    return cut(Buffer.from(value.subarray(0, LIMITS.textCharsMax)).toString('hex'));
-  }
-  if (value instanceof Error) {
-    const code = 'code' in value ? { code: plainValue(value.code, depth + 1) } : {};
-    const cause = value.cause === undefined ? {} : { cause: plainValue(value.cause, depth + 1) };
-    return { message: cut(value.message), ...code, ...cause, stack: cut(value.stack ?? '') };
-  }
-  if (Array.isArray(value) || value instanceof Set) {
-    return [...value].slice(0, LIMITS.itemsMax).map((item) => plainValue(item, depth + 1));
-  }
-  const entries = value instanceof Map ? [...value] : Object.entries(value);
-  return Object.fromEntries(
-    entries
-      .slice(0, LIMITS.itemsMax)
-      .map(([name, item]) => [String(plainValue(name, depth + 1)), plainValue(item, depth + 1)]),
-  );
-}
-
-function cut(text: string): string {
-  return text.length <= LIMITS.textCharsMax ? text : `${text.slice(0, LIMITS.textCharsMax)}…`;
 }

@@ -1,4 +1,5 @@
 import { KvError } from '../api/index.ts';
+import { withoutLogin } from '../lib/index.ts';
 
 /* Argument checks for untyped callers. */
 
@@ -11,7 +12,8 @@ export function expected(what: string, wanted: string, given: unknown): KvError 
 
 /** Formats a value for a message. Objects are only named, because they may hold secrets. */
 export function shown(value: unknown): string {
-  if (typeof value === 'string') return JSON.stringify(value.slice(0, SHOWN_CHARACTERS_MAX));
+  if (typeof value === 'string')
+    return JSON.stringify(withoutLogin(value).slice(0, SHOWN_CHARACTERS_MAX));
   if (typeof value === 'bigint') return `${value}n`;
   if (typeof value === 'function') return 'a function';
   if (typeof value !== 'object' || value === null) return String(value);

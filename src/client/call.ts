@@ -1,5 +1,5 @@
 import type { KvError } from '../api/index.ts';
-import type { Clock } from '../io/index.ts';
+import { type Clock, onAbort } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
 import { SharedDeadline } from './deadline.ts';
 
@@ -22,6 +22,7 @@ export class Call<T> {
   readonly promise: Promise<T>;
   readonly timeoutMs: number;
   readonly #signal: AbortSignal | undefined;
+  readonly #forgetSignal: (() => void) | undefined;
   readonly #deadline: SharedDeadline;
   readonly #place: number;
   readonly #onGiveUp: (reason: GiveUpReason) => KvError;
@@ -40,7 +41,7 @@ export class Call<T> {
     this.#signal = patience.signal;
     this.#deadline = SharedDeadline.after(patience.clock, patience.timeoutMs);
     this.#place = this.#deadline.join(this);
-    this.#signal?.addEventListener('abort', this.#onAbort);
+    this.#forgetSignal = this.#signal && onAbort(this.#signal, () => this.giveUp('abort'));
   }
 
   /** The caller has its answer, or stopped waiting. */
@@ -66,13 +67,11 @@ export class Call<T> {
     if (this.#end()) this.#reject(this.#onGiveUp(reason));
   }
 
-  readonly #onAbort = (): void => this.giveUp('abort');
-
   #end(): boolean {
     if (this.#settled) return false;
     this.#settled = true;
     this.#deadline.leave(this.#place);
-    this.#signal?.removeEventListener('abort', this.#onAbort);
+    this.#forgetSignal?.();
     return true;
   }
 }

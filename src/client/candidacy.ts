@@ -2,7 +2,7 @@ import { KvError } from '../api/index.ts';
 import { expected, expectSignal } from './arguments.ts';
 import { keyText } from './clarify.ts';
 import type { Clerk } from './clerk.ts';
-import type { CallOptions } from './core.ts';
+import type { CallOptions, Core } from './core.ts';
 import { eitherOf } from './either-signal.ts';
 import type { Lease } from './lease.ts';
 import { CLERK_LIMITS } from './limits.ts';
@@ -32,6 +32,12 @@ export interface CandidacyOptions {
   readonly lease?: Lease;
   /** Cancels the wait, and has no effect afterwards. Default: wait indefinitely. */
   readonly signal?: AbortSignal;
+}
+
+/** A clerk, and the core below it. */
+export interface Candidate {
+  readonly clerk: Clerk;
+  readonly core: Core;
 }
 
 /** A candidate and the queue that it enters. */
@@ -86,7 +92,7 @@ export class Candidacy {
       entrance: Entrance,
       createRevision: number,
     ) => T,
-    clerk: Clerk,
+    { clerk, core }: Candidate,
     { name, value }: { readonly name: string; readonly value: Bytes },
     options: CandidacyOptions,
   ): Promise<T> {
@@ -104,7 +110,8 @@ export class Candidacy {
       isTaken = createRevision === null;
       if (createRevision === null) throw takenError(entrance);
       const candidacy = new this(entrance, createRevision);
-      await candidacy.#awaitTurn(patience);
+      const ask = (): Promise<void> => candidacy.#awaitTurn(patience);
+      await core.waiters.inTurn({ name, createRevision }, either.signal, ask);
       return candidacy;
     } catch (error) {
       await withdraw(entrance, isTaken);
@@ -179,7 +186,7 @@ export class Candidacy {
 
   async #awaitTurn(patience: Patience): Promise<void> {
     const last = {
-      limit: 2,
+      limit: 3,
       sortBy: 'createRevision',
       descending: true,
       maxCreateRevision: this.fencingToken,
@@ -190,11 +197,11 @@ export class Candidacy {
     let isSearched = false;
     for (;;) {
       const { revision, entries } = await this.#clerk.range({ prefix: `${this.name}/` }, last);
-      const [own, ahead] = entries;
+      const [own, ahead, further] = entries;
       if (own?.createRevision !== this.fencingToken) throw this.#lost();
       if (ahead === undefined) return;
       if (ahead.lease === undefined) throw blockedError(this.name, ahead.key);
-      if (!isSearched) await this.#refuseBlockers(patience);
+      if (!isSearched && further !== undefined) await this.#refuseBlockers(patience);
       isSearched = true;
       await this.#deletionOf(ahead.key, revision + 1, patience.signal);
     }

@@ -9,6 +9,7 @@ import {
   type Updater,
   update,
 } from './atomically.ts';
+import type { Candidate } from './candidacy.ts';
 import { type CallOptions, ClerkCore, type ClerkIo, type Core } from './core.ts';
 import { dialer } from './dial.ts';
 import {
@@ -375,13 +376,13 @@ export class Clerk {
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
     screenOf('lock', options);
-    return await acquireLock(this, name, options);
+    return await acquireLock(this.#candidate, name, options);
   }
 
   /** Takes a lock if nobody holds it or waits for it; null otherwise. */
   async tryLock(name: string, options: LockOptions & CallOptions = {}): Promise<Lock | null> {
     refuseOf('tryLock', options);
-    return await Lock.take(this, name, options);
+    return await Lock.take(this.#candidate.clerk, name, options);
   }
 
   /**
@@ -390,7 +391,7 @@ export class Clerk {
    */
   async elect(name: string, value: Bytes, options: ElectOptions = {}): Promise<Leadership> {
     screenOf('elect', options);
-    return await campaign(this, { name, value }, options);
+    return await campaign(this.#candidate, { name, value }, options);
   }
 
   /** Yields an election's leader and its value, now and on each change. Stop with `break`. */
@@ -399,7 +400,7 @@ export class Clerk {
     options: ObserveOptions<A> = {},
   ): AsyncGenerator<Entry<A>, void, undefined> {
     screenOf('observe', options);
-    return observeLeaders(this, name, options);
+    return observeLeaders(this.#candidate, name, options);
   }
 
   /** The status of the member at `endpoint`, or of the connected one. */
@@ -419,6 +420,10 @@ export class Clerk {
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
+  }
+
+  get #candidate(): Candidate {
+    return { clerk: this, core: this.#core };
   }
 
   async #getOne(

@@ -31,7 +31,9 @@ import { integer } from './request.ts';
 import type { Resolution } from './result.ts';
 import { Roster } from './roster.ts';
 import { ClientSession } from './session.ts';
+import { Suspensions } from './suspensions.ts';
 import { measured } from './telemetry.ts';
+import { Waiters } from './waiters.ts';
 import type { Written } from './write-queue.ts';
 
 /** A clerk's clock, randomness and channels. */
@@ -56,6 +58,8 @@ export type Core = Omit<ClerkCore, 'open'>;
 export class ClerkCore {
   readonly events: Listeners<ClerkEvents>;
   readonly expiries: Expiries;
+  readonly suspensions: Suspensions;
+  readonly waiters = new Waiters();
   readonly #options: CheckedOptions;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -63,6 +67,8 @@ export class ClerkCore {
   readonly #link: Link;
   readonly #session: ClientSession;
   readonly #reads: Reads;
+  /** Kept separate, because a lease is lost if its keep-alive waits behind other calls. */
+  readonly #keepAlives: Reads;
   /** Long polls, kept separate so that they do not delay other reads. */
   readonly #polls: Reads;
   /** Called when the clerk is closed. */
@@ -79,6 +85,7 @@ export class ClerkCore {
     const channels = new ObservedChannels(io.channels, trouble);
     this.events = channels.listeners;
     this.expiries = new Expiries(this, options.requestTimeoutMs);
+    this.suspensions = new Suspensions(clock);
     this.#options = options;
     this.#clock = clock;
     this.#random = random;
@@ -88,6 +95,7 @@ export class ClerkCore {
     const withdraw = (id: number) => this.#link.withdraw(id);
     const asking = { trouble, withdraw };
     this.#reads = new Reads({ ...asking, inFlightMax: readsInFlightMax, urgency: 'caller' });
+    this.#keepAlives = new Reads({ ...asking, inFlightMax: readsInFlightMax, urgency: 'caller' });
     this.#polls = new Reads({ ...asking, inFlightMax: pollsInFlightMax, urgency: 'background' });
     const { endpoints, discover } = options;
     this.#link = new Link({
@@ -95,7 +103,7 @@ export class ClerkCore {
       random,
       channels,
       roster: new Roster({ endpoints, discover, random }),
-      sources: [this.#session, this.#reads, this.#polls],
+      sources: [this.#keepAlives, this.#session, this.#reads, this.#polls],
       onReplaced: (error) => this.#replaced(error),
       onDenied: (error) => this.#denied(error),
     });
@@ -160,13 +168,13 @@ export class ClerkCore {
     return await answerTo(answer);
   }
 
-  /** Executes an idempotent operation, without a seq. */
+  /** Executes a keep-alive, which is idempotent and needs no seq. It overtakes all other calls. */
   async repeat(what: string, operation: Operation, options: CallOptions): Promise<Answer> {
     const patience = this.#patience(what, options);
     refuse(what, validateOperation(operation));
     const command = encodeCommand({ type: 'operation', session: null, operation });
     const body = { type: 'command', command } as const;
-    const answer = this.#reads.ask({ what, body, local: false, executed: null }, patience);
+    const answer = this.#keepAlives.ask({ what, body, local: false, executed: null }, patience);
     this.#link.wake();
     return await answerTo(answer, (message) => clarify(message, operation));
   }
@@ -177,6 +185,10 @@ export class ClerkCore {
 
   get random(): Random {
     return this.#random;
+  }
+
+  get isClosed(): boolean {
+    return this.#closing !== null;
   }
 
   /** Calls `run` when the clerk is closed. Returns a function that unsubscribes. */
@@ -208,6 +220,7 @@ export class ClerkCore {
   /** Rejects all pending calls, because no member accepts the login. */
   #denied(error: KvError): void {
     this.#session.denyAll(error);
+    this.#keepAlives.rejectAll(error);
     this.#reads.rejectAll(error);
     this.#polls.rejectAll(error);
   }
@@ -310,6 +323,7 @@ export class ClerkCore {
 
   async #close(): Promise<void> {
     for (const run of [...this.#closers]) run();
+    this.#keepAlives.giveUpAll('closed');
     this.#reads.giveUpAll('closed');
     this.#polls.giveUpAll('closed');
     this.#session.giveUpAll('closed');

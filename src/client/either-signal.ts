@@ -1,3 +1,5 @@
+import { onAbort } from '../io/index.ts';
+
 /** A signal that follows others until it is released. */
 export interface EitherSignal {
   readonly signal: AbortSignal;
@@ -9,12 +11,12 @@ export function eitherOf(...signals: readonly (AbortSignal | undefined)[]): Eith
   const given = signals.filter((signal) => signal !== undefined);
   const either = new AbortController();
   const abort = (): void => either.abort(given.find(({ aborted }) => aborted)?.reason);
-  for (const signal of given) signal.addEventListener('abort', abort);
+  const forgets = given.map((signal) => onAbort(signal, abort));
   if (given.some(({ aborted }) => aborted)) abort();
   return {
     signal: either.signal,
     release() {
-      for (const signal of given) signal.removeEventListener('abort', abort);
+      for (const forget of forgets) forget();
     },
   };
 }

@@ -1,6 +1,6 @@
 import { KvError } from '../api/index.ts';
 import { expectSignal } from './arguments.ts';
-import { Candidacy, type CandidacyOptions, checkQueueName } from './candidacy.ts';
+import { Candidacy, type CandidacyOptions, type Candidate, checkQueueName } from './candidacy.ts';
 import type { Clerk } from './clerk.ts';
 import { eitherOf } from './either-signal.ts';
 import { Leavable } from './leavable.ts';
@@ -39,19 +39,19 @@ export class Leadership extends Candidacy {
 
 /** Campaigns until it leads. @throws KvError as `Candidacy.reach`. */
 export async function campaign(
-  clerk: Clerk,
+  candidate: Candidate,
   { name, value }: { readonly name: string; readonly value: Bytes },
   options: ElectOptions,
 ): Promise<Leadership> {
-  return await Leadership.reach(clerk, { name, value }, options);
+  return await Leadership.reach(candidate, { name, value }, options);
 }
 
 /**
  * Yields the leader and its value, now and on each change. Skips leaders that came and went between
- * two reads. Yields nothing while there is no leader.
+ * two reads. Yields nothing while there is no leader. Ends when the clerk is closed.
  */
 export function observeLeaders<A extends ValueAs>(
-  clerk: Clerk,
+  { clerk, core }: Candidate,
   name: string,
   { signal, as }: ObserveOptions<A>,
 ): AsyncGenerator<Entry<A>, void, undefined> {
@@ -62,6 +62,8 @@ export function observeLeaders<A extends ValueAs>(
     const calls = { signal: either.signal, ...(as === undefined ? {} : { as }) };
     try {
       yield* follow(clerk, name, calls);
+    } catch (error) {
+      if (!core.isClosed) throw error;
     } finally {
       either.release();
     }

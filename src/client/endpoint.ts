@@ -1,4 +1,5 @@
 import { KvError } from '../api/index.ts';
+import { withoutLogin } from '../lib/index.ts';
 import { expected } from './arguments.ts';
 
 /** A member's client address. */
@@ -21,6 +22,7 @@ const URL_OF_IT = /^http(s?):\/\/(.*?)\/?$/is;
  * @throws KvError INVALID_ARGUMENT that names what is wrong, in one line.
  */
 export function parseEndpoint(text: string, bareTls = false): Endpoint {
+  refuseLogin(String(text));
   const [, secure, rest] = URL_OF_IT.exec(text) ?? [];
   const match = HOST_PORT.exec(rest ?? text);
   const host = match?.[1] ?? match?.[2];
@@ -37,6 +39,13 @@ export function parseEndpoint(text: string, bareTls = false): Endpoint {
   if (URL.canParse(`http://${authorityOf(endpoint)}`)) return endpoint;
   const said = `${quote(host)} is neither a host name nor an IP address`;
   throw new KvError('INVALID_ARGUMENT', `endpoint ${quote(text)}: ${said}`);
+}
+
+/** @throws KvError INVALID_ARGUMENT, without the password, if the text has a login. */
+export function refuseLogin(text: string): void {
+  if (!text.includes('@')) return;
+  const said = 'expected no login here: use the option auth, or the flag --user';
+  throw new KvError('INVALID_ARGUMENT', `endpoint ${quote(withoutLogin(text))}: ${said}`);
 }
 
 /** The endpoint of a member's advertised URL; null when this client cannot use it. */

@@ -1,5 +1,5 @@
 import { KvError, type Range } from '../api/index.ts';
-import type { Timer } from '../io/index.ts';
+import { onAbort, type Timer } from '../io/index.ts';
 import type { CallOptions, Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { Listeners } from './listeners.ts';
@@ -159,7 +159,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
     const { signal } = this.#closing;
     const close = (): void => void this.close();
     const forget = this.#core.onClose(close);
-    userSignal?.addEventListener('abort', close);
+    const forgetSignal = onAbort(userSignal, close);
     if (userSignal?.aborted === true) close();
     let mustLoad = false;
     while (!signal.aborted) {
@@ -179,7 +179,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
       }
     }
     forget();
-    userSignal?.removeEventListener('abort', close);
+    forgetSignal();
   }
 
   async #load(options: CallOptions): Promise<void> {

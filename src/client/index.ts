@@ -16,6 +16,7 @@
  *   Watch        a cursor in the history                         watch.ts
  *   Leases, Lease   by id; held and kept alive                   lease.ts
  *   Lock, Leadership   a queue of leased keys, as in etcd        lock.ts election.ts candidacy.ts
+ *   Waiters, Suspensions   one asker per queue; a machine's sleep   waiters.ts suspensions.ts
  *   fetchSnapshot   a member's whole state as a stream           snapshot.ts
  *   fetchMembers, changeMembers, moveLeader   membership         members.ts unary.ts
  *   Login, MemberCall   one login token for all calls            login.ts member-call.ts

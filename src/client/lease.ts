@@ -140,8 +140,9 @@ type State = 'alive' | 'lost' | 'over';
  * expired from then on, even if the cluster has not ended it yet.
  *
  * The remaining time is measured on the local clock from when a keep-alive was sent. So it is never
- * overestimated, unless clocks run at different speeds. A process can still pause between checking
- * the signal and acting; see `Lock.fencingToken`.
+ * overestimated, unless clocks run at different speeds. After a suspension of the machine, the
+ * cluster must confirm the lease at once. A process can still pause between checking the signal and
+ * acting; see `Lock.fencingToken`.
  */
 export class Lease {
   readonly id: bigint;
@@ -152,6 +153,9 @@ export class Lease {
   readonly #lost = new AbortController();
   readonly #forgetClosing: () => void;
   readonly #forgetReplacement: () => void;
+  readonly #forgetSuspensions: () => void;
+  /** Counts the keep-alives. Only the answer to the latest one is used. */
+  #renewals = 0;
   /** Earliest possible expiry, in milliseconds on the local clock. */
   #aliveUntilMs: number;
   #timer: Timer;
@@ -170,6 +174,7 @@ export class Lease {
     this.#leases = leases;
     this.#aliveUntilMs = granted.sentMs + granted.ttlMs;
     this.#timer = this.#renewLater(granted.sentMs);
+    this.#forgetSuspensions = core.suspensions.on((sleptMs) => this.#wake(sleptMs));
     this.#forgetClosing = core.onClose(() => {
       this.#lose(new KvError('CLOSED', `${this.#name}: the clerk that kept it alive was closed`));
     });
@@ -226,19 +231,31 @@ export class Lease {
   #renewLater(sentMs: number): Timer {
     const dueMs = sentMs + this.ttlMs / CLERK_LIMITS.keepAlivesPerLife;
     const delayMs = Math.max(0, Math.floor(dueMs - this.#core.clock.nowMs()));
-    return this.#core.clock.setTimer(delayMs, () => {
-      this.#renew().catch((error: unknown) => {
-        if (!(error instanceof KvError)) throw error;
-        this.#lose(this.#lossBy(error));
-      });
+    return this.#core.clock.setTimer(delayMs, () => this.#renewNow());
+  }
+
+  /** The lease is not given up unasked, because the wall clock may only have been set forward. */
+  #wake(sleptMs: number): void {
+    const askedUntilMs = this.#core.clock.nowMs() + CLERK_LIMITS.wakingMs;
+    const untilMs = Math.max(this.#aliveUntilMs - sleptMs, askedUntilMs);
+    this.#aliveUntilMs = Math.min(this.#aliveUntilMs, untilMs);
+    this.#timer.cancel();
+    this.#renewNow();
+  }
+
+  #renewNow(): void {
+    const renewal = ++this.#renewals;
+    this.#renew(renewal).catch((error: unknown) => {
+      if (!(error instanceof KvError)) throw error;
+      if (renewal === this.#renewals) this.#lose(this.#lossBy(error));
     });
   }
 
   /** The clerk retries while the lease has time left. */
-  async #renew(): Promise<void> {
+  async #renew(renewal: number): Promise<void> {
     const sentMs = this.#core.clock.nowMs();
     const ttlMs = await this.#leases.keepAlive(this.id, { timeoutMs: this.#restMs(sentMs) });
-    if (this.#state !== 'alive') return;
+    if (this.#state !== 'alive' || renewal !== this.#renewals) return;
     this.#aliveUntilMs = sentMs + ttlMs;
     // The process may have paused since then, for longer than the time to live.
     this.#restMs(this.#core.clock.nowMs());
@@ -271,6 +288,7 @@ export class Lease {
     this.#timer.cancel();
     this.#forgetClosing();
     this.#forgetReplacement();
+    this.#forgetSuspensions();
   }
 }
 
@@ -279,10 +297,11 @@ export class Lease {
  * @throws KvError as `Leases.grant`; LEASE_LOST when the answer took longer than the lease lived.
  */
 export async function holdLease(core: Core, leases: Leases, options: GrantOptions): Promise<Lease> {
-  const askedMs = core.clock.nowMs();
+  const [askedMs, askedWallMs] = [core.clock.nowMs(), core.clock.wallMs()];
   const { id, ttlMs } = await leases.grant(options);
   const sentMs = core.clock.nowMs();
-  if (sentMs - askedMs < ttlMs / CLERK_LIMITS.keepAlivesPerLife) {
+  const tookMs = Math.max(sentMs - askedMs, core.clock.wallMs() - askedWallMs);
+  if (tookMs < ttlMs / CLERK_LIMITS.keepAlivesPerLife) {
     return new Lease(core, leases, { id, ttlMs, sentMs: askedMs });
   }
   // After an outage the remaining time is unknown, so renew the lease.

@@ -32,6 +32,10 @@ export const CLERK_LIMITS = {
   watchWaitMs: 5_000,
   /** Keep-alives per time to live. A held lease survives the loss of all but one. */
   keepAlivesPerLife: 3,
+  /** While it holds leases, a clerk looks this often whether its machine was suspended. */
+  suspensionCheckMs: 250,
+  /** After a suspension, the cluster has this long to confirm a lease that may have expired. */
+  wakingMs: 500,
   /** Default time to live of the lease for a lock or election, as in etcd. */
   leaseTtlMs: 60_000,
   /** With caller-chosen seqs, this many answers stay unacknowledged for retries. */

@@ -1,6 +1,5 @@
 import { EMPTY_BYTES } from '../lib/index.ts';
-import { Candidacy, type CandidacyOptions } from './candidacy.ts';
-import type { Clerk } from './clerk.ts';
+import { Candidacy, type CandidacyOptions, type Candidate } from './candidacy.ts';
 
 /** Options of `clerk.lock`. */
 export type LockOptions = CandidacyOptions;
@@ -24,6 +23,10 @@ export class Lock extends Candidacy {
 }
 
 /** Waits for a lock. @throws KvError as `Candidacy.reach`. */
-export async function acquireLock(clerk: Clerk, name: string, options: LockOptions): Promise<Lock> {
-  return await Lock.reach(clerk, { name, value: EMPTY_BYTES }, options);
+export async function acquireLock(
+  candidate: Candidate,
+  name: string,
+  options: LockOptions,
+): Promise<Lock> {
+  return await Lock.reach(candidate, { name, value: EMPTY_BYTES }, options);
 }

@@ -20,11 +20,15 @@ import { type Core, refuse } from './core.ts';
 /** The same connection and session, with `prefix` added to each key sent and cut from answers. */
 export function namespaced(core: Core, prefix: Uint8Array): Core {
   const keys = new Prefixer(prefix);
-  const { clock, random, events, expiries } = core;
+  const { clock, random, events, expiries, suspensions } = core;
   return {
-    ...{ clock, random, events, expiries },
+    ...{ clock, random, events, expiries, suspensions },
+    waiters: core.waiters.within(prefix),
     get session() {
       return core.session;
+    },
+    get isClosed() {
+      return core.isClosed;
     },
     get replacement() {
       return core.replacement;

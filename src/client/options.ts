@@ -1,8 +1,8 @@
 import { API_LIMITS, KvError } from '../api/index.ts';
-import { expected, expectSignal } from './arguments.ts';
+import { expected, expectSignal, shown } from './arguments.ts';
 import type { ClerkAuth } from './credentials.ts';
 import type { ClerkTls } from './dial.ts';
-import { type Endpoint, endpointText, parseEndpoint } from './endpoint.ts';
+import { type Endpoint, endpointText, parseEndpoint, refuseLogin } from './endpoint.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { Login } from './login.ts';
 import type { SessionOptions } from './opening.ts';
@@ -59,7 +59,7 @@ export interface CheckedOptions {
 /** @throws KvError INVALID_ARGUMENT that names the option and what is wrong, in one line. */
 export function checkOptions(options: ClerkOptions): CheckedOptions {
   if (typeof options !== 'object' || options === null) {
-    const said = `expected options such as { endpoints: '127.0.0.1:2379' }, got ${options}`;
+    const said = `expected options such as { endpoints: '127.0.0.1:2379' }, got ${shown(options)}`;
     throw new KvError('INVALID_ARGUMENT', said);
   }
   expectSignal(options.signal);
@@ -99,8 +99,11 @@ function checkEndpoints(given: string | readonly string[], bareTls: boolean): En
   const isText = (text: unknown): boolean => typeof text === 'string';
   if (!isText(given) && !(Array.isArray(given) && given.every(isText))) {
     const said = "expected members' client addresses, such as '127.0.0.1:2379' or a list of them";
-    throw new KvError('INVALID_ARGUMENT', `endpoints: ${said}, got ${JSON.stringify(given)}`);
+    const got = Array.isArray(given) ? `[${given.map(shown).join()}]` : shown(given);
+    throw new KvError('INVALID_ARGUMENT', `endpoints: ${said}, got ${got}`);
   }
+  // Before the split, because a password may hold a comma.
+  refuseLogin(String(given));
   // Ignore extra commas, as etcd's clients do.
   const list = typeof given === 'string' ? given.split(',').filter((text) => text.trim()) : given;
   const texts = list.map((text) => text.trim());

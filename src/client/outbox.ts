@@ -9,6 +9,7 @@ const WITHDRAWAL = { type: 'withdrawal' } as const;
 /** Pulls requests from their sources, batches them into messages, and tracks those in flight. */
 export class Outbox {
   readonly #onWaiting: () => void;
+  /** The first one always goes first. The others take turns on a full channel. */
   readonly #sources: readonly Source[];
   readonly #inFlight = new IntMap<Outgoing>();
   /** Requests in flight that the member must answer without waiting. */
@@ -16,7 +17,7 @@ export class Outbox {
   #lastId = 0;
   /** Ids of cancelled requests that the member has not been told about yet. */
   #withdrawn: number[] = [];
-  /** The source to ask first. Rotates whenever the channel is full. */
+  /** Which of the others to ask first. Rotates whenever the channel is full. */
   #firstSource = 0;
 
   /** `onWaiting`: an answer is due from now on. */
@@ -76,8 +77,8 @@ export class Outbox {
     let batchBytes = 0;
     while (!(probing && this.#promptCount > 0)) {
       if ((channel.unsentBytes ?? 0) >= CLERK_LIMITS.unsentBytesMax) {
-        // Sources take turns, so that many writes on a slow link do not block a keep-alive.
-        this.#firstSource = (this.#firstSource + 1) % this.#sources.length;
+        // Sources take turns, so that many writes on a slow link do not block the reads.
+        this.#firstSource = (this.#firstSource + 1) % (this.#sources.length - 1);
         break;
       }
       const outgoing = this.#nextOutgoing();
@@ -115,7 +116,8 @@ export class Outbox {
   #nextOutgoing(): Outgoing | null {
     const { length } = this.#sources;
     for (let at = 0; at < length; at++) {
-      const source = this.#sources[(this.#firstSource + at) % length] as Source;
+      const index = at === 0 ? 0 : 1 + ((this.#firstSource + at - 1) % (length - 1));
+      const source = this.#sources[index] as Source;
       const outgoing = source.next();
       if (outgoing !== null) return outgoing;
     }

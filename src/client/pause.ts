@@ -1,3 +1,4 @@
+import { onAbort } from '../io/index.ts';
 import type { Core } from './core.ts';
 
 /** Waits on the clerk's clock. Resolves early if the signal aborts or the clerk closes. */
@@ -6,11 +7,11 @@ export function pause(core: Core, delayMs: number, signal: AbortSignal | undefin
     const end = (): void => {
       timer.cancel();
       forget();
-      signal?.removeEventListener('abort', end);
+      forgetSignal();
       resolve();
     };
     const timer = core.clock.setTimer(signal?.aborted === true ? 0 : delayMs, end);
     const forget = core.onClose(end);
-    signal?.addEventListener('abort', end);
+    const forgetSignal = onAbort(signal, end);
   });
 }

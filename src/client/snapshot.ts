@@ -4,7 +4,7 @@ import {
   KvError,
   type SnapshotChunk,
 } from '../api/index.ts';
-import { type Clock, systemClock } from '../io/index.ts';
+import { type Clock, onAbort, systemClock } from '../io/index.ts';
 import { DecodeError } from '../lib/index.ts';
 import { expectObject, expectSignal } from './arguments.ts';
 import type { ClerkAuth } from './credentials.ts';
@@ -160,11 +160,11 @@ class Incoming {
     if (signal?.aborted === true) cancel();
     if (this.#waiting.length === 0 && this.#end === null) {
       this.#silence.listen();
-      signal?.addEventListener('abort', cancel);
+      const forgetSignal = onAbort(signal, cancel);
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
-      signal?.removeEventListener('abort', cancel);
+      forgetSignal();
       this.#silence.stop();
     }
     const chunk = signal?.aborted === true ? undefined : this.#waiting.shift();

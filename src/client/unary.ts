@@ -1,5 +1,5 @@
 import { ERRORS, KvError } from '../api/index.ts';
-import { systemClock } from '../io/index.ts';
+import { onAbort, systemClock } from '../io/index.ts';
 import { DecodeError } from '../lib/index.ts';
 import type { ClerkAuth } from './credentials.ts';
 import { type ClerkTls, type Dial, dialer } from './dial.ts';
@@ -119,7 +119,7 @@ function askOne(
     let answer: Uint8Array | null = null;
     const end = (error: KvError | null): void => {
       silence.stop();
-      signal?.removeEventListener('abort', cancel);
+      forgetSignal();
       call.close();
       if (error === null && answer !== null) resolve(answer);
       else reject(error ?? new KvError('BAD_PEER', `${place}: no answer`));
@@ -145,7 +145,7 @@ function askOne(
       },
     };
     const call = callMember(endpoint, path, { clock: systemClock, dial, login }, handlers);
-    signal?.addEventListener('abort', cancel);
+    const forgetSignal = onAbort(signal, cancel);
     silence.listen();
     call.send(request);
     call.endSending();

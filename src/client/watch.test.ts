@@ -298,7 +298,7 @@ describe('a watch', () => {
     const waiting = later(watch.next());
     await world.clock.advance(50);
     await world.run(clerk.close());
-    expect(await world.refusal(waiting)).toMatchObject({ code: 'CLOSED' });
+    expect(await world.run(waiting)).toEqual({ done: true, value: undefined });
     await world.clock.advance(20_000);
     expect(world.clock.timerCount).toBe(0);
     expect(await world.refusal(clerk.watch('a'))).toMatchObject({ code: 'CLOSED' });

@@ -5,6 +5,7 @@ import {
   KvError,
   validateQuery,
 } from '../api/index.ts';
+import { onAbort } from '../io/index.ts';
 import { expectSignal } from './arguments.ts';
 import { type CallOptions, type Core, refuse } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
@@ -47,13 +48,12 @@ export interface WatchBatch<A extends ValueAs = 'text'> {
 /**
  * Delivers every change of a span once, in order, across reconnects and leader changes, without a
  * deadline. A watch is only a cursor in the history. It fetches batches on demand, so a slow reader
- * costs no memory. Stop it with `break`.
+ * costs no memory. Stop it with `break`. Closing the clerk ends it too, without an error.
  *
  * Iteration can throw these KvErrors:
  * - COMPACTED: the history is gone. `compactRevision` is the oldest revision to watch from.
  * - CLUSTER_REPLACED: the cluster was restored or recreated.
  * - CANCELLED_NOT_APPLIED: the signal aborted.
- * - CLOSED: the clerk was closed.
  */
 export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<WatchBatch<A>> {
   readonly #core: Core;
@@ -109,7 +109,7 @@ export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<
   async *#run(): AsyncGenerator<WatchBatch<A>, undefined, undefined> {
     const { signal, progress = false } = this.#options;
     const callOff = (): void => this.#ending.abort(signal?.reason);
-    signal?.addEventListener('abort', callOff);
+    const forgetSignal = onAbort(signal, callOff);
     if (signal?.aborted === true) callOff();
     try {
       for (;;) {
@@ -117,10 +117,10 @@ export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<
         if (batch.events.length > 0 || progress) yield batch;
       }
     } catch (error) {
-      if (this.#isLeft) return undefined;
+      if (this.#isLeft || this.#core.isClosed) return undefined;
       throw error;
     } finally {
-      signal?.removeEventListener('abort', callOff);
+      forgetSignal();
     }
   }
 

@@ -1,4 +1,4 @@
-import { systemClock as clock } from '../io/index.ts';
+import { systemClock as clock, onAbort } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
 import { grouped, ReplicaError, type ReplicaErrorCode } from './error.ts';
 import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
@@ -26,8 +26,6 @@ interface Failure {
 /** The pending calls of a member. Each one ends by its deadline. */
 export class Calls {
   readonly #pending = new Set<Call>();
-  /** One listener per signal, because Node warns of more than ten. */
-  readonly #bySignal = new Map<AbortSignal, { calls: Set<Call>; abort: () => void }>();
   readonly #diagnose: () => string;
   #bytes = 0;
   #stop: Failure | null = null;
@@ -61,7 +59,7 @@ export class Calls {
       const reason = `no answer within ${grouped(timeoutMs)} ms (${this.#diagnose()})`;
       fail(call, { code: 'TIMEOUT', reason });
     });
-    const unwatch = signal === undefined ? null : this.#watch(signal, call);
+    const unwatch = signal && onAbort(signal, () => fail(call, cancelled(signal)));
     this.#pending.add(call);
     this.#bytes += bytes;
     return call;
@@ -86,28 +84,6 @@ export class Calls {
     if (this.#pending.size < callsMax && this.#bytes + bytes <= callBytesMax) return null;
     const limit = `${grouped(callsMax)} calls or ${grouped(callBytesMax)} bytes`;
     return { code: 'OVERLOADED', reason: `at most ${limit} may be pending: await some first` };
-  }
-
-  /** Returns the function that ends the watch. */
-  #watch(signal: AbortSignal, call: Call): () => void {
-    const { calls, abort } = this.#bySignal.get(signal) ?? this.#listen(signal);
-    calls.add(call);
-    return () => {
-      calls.delete(call);
-      if (calls.size > 0) return;
-      signal.removeEventListener('abort', abort);
-      this.#bySignal.delete(signal);
-    };
-  }
-
-  #listen(signal: AbortSignal): { calls: Set<Call>; abort: () => void } {
-    const calls = new Set<Call>();
-    const abort = (): void => {
-      for (const call of calls) fail(call, cancelled(signal));
-    };
-    signal.addEventListener('abort', abort);
-    this.#bySignal.set(signal, { calls, abort });
-    return { calls, abort };
   }
 }
 

@@ -1,4 +1,5 @@
 import { inspect } from 'node:util';
+import { errorFields } from '../lib/index.ts';
 
 /** Why a call failed; docs/EMBEDDING.md has the table. */
 export type ReplicaErrorCode =
@@ -24,6 +25,10 @@ export class ReplicaError extends Error {
     this.name = 'ReplicaError';
     this.code = code;
     this.outcome = options.outcome ?? 'notApplied';
+  }
+
+  toJSON(): Record<string, unknown> {
+    return errorFields(this);
   }
 }
 

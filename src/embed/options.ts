@@ -3,6 +3,7 @@ import { inspect } from 'node:util';
 import { isAsyncFunction } from 'node:util/types';
 import {
   type Address,
+  adaptedLog,
   type Log,
   type LogFields,
   type OptionNames,
@@ -83,7 +84,7 @@ export async function readConfig(options: StartReplicaOptions): Promise<Config> 
       requestTimeoutMs: 10 * electionTimeoutMs,
     },
     snapshotCount: options.snapshotCount ?? EMBED_DEFAULTS.snapshotCount,
-    log: options.log ?? standardErrorLog(own.name),
+    log: adaptedLog(options.log ?? standardErrorLog(own.name)),
   };
 }
 

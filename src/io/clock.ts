@@ -1,4 +1,9 @@
 import { performance } from 'node:perf_hooks';
+import timers from 'node:timers';
+
+// Kept from the start, because the fake timers of an application's tests would stop every call.
+const { setTimeout, clearTimeout, setImmediate, clearImmediate } = timers;
+const { now: wallMs } = Date;
 
 /** A timer that can be cancelled. Cancelling it twice, or after it fired, does nothing. */
 export interface Timer {
@@ -26,7 +31,7 @@ const LATE_MS = 100;
  */
 export const systemClock: Clock = {
   nowMs: () => performance.now(),
-  wallMs: () => Date.now(),
+  wallMs,
   setTimer(delayMs, run) {
     const dueMs = performance.now() + delayMs;
     let late: NodeJS.Immediate | undefined;

@@ -1,4 +1,5 @@
 import { type Server, Socket } from 'node:net';
+import { systemClock } from './clock.ts';
 import type { Address, Connection, ConnectionHandlers, Listener } from './network.ts';
 
 /** One socket, plain or TLS. Events that come before `start` are kept for it. */
@@ -30,7 +31,7 @@ export class SocketConnection implements Connection {
     const socket = this.#socket;
     this.#handlers = handlers;
     if (socket.closed) {
-      setImmediate(() => handlers.onClose(this.#error));
+      systemClock.defer(() => handlers.onClose(this.#error));
       return;
     }
     socket.on(this.#kind.openEvent, () => handlers.onOpen?.());

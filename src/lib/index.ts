@@ -17,6 +17,7 @@ export {
   isBytes,
 } from './bytes.ts';
 export { type Deferred, deferred } from './deferred.ts';
+export { errorFields } from './error-fields.ts';
 export { IntMap } from './int-map.ts';
 export { jsonLossOf } from './json-loss.ts';
 export { oneLine } from './one-line.ts';
@@ -27,4 +28,5 @@ export * from './proto-table.ts';
 export { ByteReader, DecodeError } from './reader.ts';
 export { suggest } from './suggest.ts';
 export { utf8Bytes, utf8String } from './utf8.ts';
+export { withoutLogin } from './without-login.ts';
 export { ByteWriter } from './writer.ts';

@@ -1,4 +1,4 @@
-import { screenOptions } from '../io/index.ts';
+import { adaptedLog, screenOptions } from '../io/index.ts';
 import {
   type ClientTlsOptions,
   ConfigError,
@@ -129,6 +129,7 @@ export function meantOptions(given: ServerOptions): ServerOptions {
   }
   return {
     ...options,
+    ...(options.log && { log: adaptedLog(options.log) }),
     ...(clientTls && {
       clientTls: shaped('startServer, clientTls', clientTls, CLIENT_TLS, RISKY_IN_CLIENT_TLS),
     }),
@@ -154,7 +155,7 @@ function shaped<T extends object>(what: string, given: T, shapes: Shapes<T>, ris
 function inShape(what: string, value: unknown, shape: Shape): unknown {
   switch (shape) {
     case 'list':
-      if (typeof value === 'string') return value.split(/[,\s]+/).filter((item) => item !== '');
+      if (typeof value === 'string') return itemsOf(value);
       if (Array.isArray(value) && value.every((item) => typeof item === 'string')) return value;
       throw wrongShape(what, 'a list of strings, or one string with commas');
     case 'number':
@@ -168,6 +169,11 @@ function inShape(what: string, value: unknown, shape: Shape): unknown {
     case 'other':
       return value;
   }
+}
+
+/** A URL with a login stays whole, so that its refusal can hide a password with a comma. */
+function itemsOf(text: string): string[] {
+  return text.includes('@') ? [text] : text.split(/[,\s]+/).filter((item) => item !== '');
 }
 
 /** Does not show the value, because it may hold a secret. */

@@ -1,5 +1,6 @@
 import { isIP, isIPv6 } from 'node:net';
 import type { Address } from '../io/index.ts';
+import { withoutLogin } from '../lib/index.ts';
 import { ConfigError } from './options.ts';
 
 const PORT_MAX = 65_535;
@@ -15,6 +16,9 @@ export interface Place extends Address {
  * @throws ConfigError naming the option and what is wrong with the URL.
  */
 export function parseUrl(option: string, text: string): Place {
+  if (String(text).includes('@')) {
+    throw new ConfigError(`${option}: '${withoutLogin(text)}' has a login: write http://HOST:PORT`);
+  }
   const match = /^(?<scheme>[a-z][a-z0-9+.-]*):\/\/(?<rest>.*)$/i.exec(text);
   const scheme = match?.groups?.['scheme']?.toLowerCase();
   if (scheme === undefined) {

@@ -11,6 +11,8 @@ interface Due {
 
 /** A clock that stands still until a test moves it. */
 export class FakeClock implements Clock {
+  /** Raise it to play a suspension, or a wall clock that is set forward. */
+  wallLeadMs = 0;
   #nowMs = 0;
   readonly #timers = new Set<Due>();
   /** The same timers and cancelled ones by time; each list in the order of setting. */
@@ -24,7 +26,7 @@ export class FakeClock implements Clock {
   }
 
   wallMs(): number {
-    return this.#nowMs;
+    return this.#nowMs + this.wallLeadMs;
   }
 
   /** Timers that are set and have not fired. */

@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import { GrpcError } from '../../grpc/index.ts';
 import { type Deferred, deferred } from '../../lib/index.ts';
+import { startThread } from '../start-thread.ts';
 import { loadBcrypt } from './bcrypt.ts';
 import { stopped, tooCostly } from './login-errors.ts';
 
@@ -76,7 +77,7 @@ export class PasswordThread {
   }
 
   #start(): Worker {
-    const worker = new Worker(this.#options.program);
+    const worker = startThread(this.#options.program);
     // An ended thread can still deliver events. They must not settle the next task.
     worker.on('message', (reply: PasswordReply) => {
       if (this.#worker !== worker) void worker.terminate();

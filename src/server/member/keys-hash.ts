@@ -1,10 +1,11 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { Worker } from 'node:worker_threads';
+import type { Worker } from 'node:worker_threads';
 import type { HistorySpan } from '../../etcd/index.ts';
 import type { Log } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import type { EngineImage, PageTree } from '../../store/index.ts';
+import { startThread } from '../start-thread.ts';
 import type { MemberState } from './state.ts';
 
 /** The thread's input. */
@@ -89,7 +90,7 @@ export class KeysHasher {
 
   #run(task: KeysHashTask): Promise<number> {
     return new Promise((resolve, reject) => {
-      const worker = new Worker(this.#program, { workerData: task });
+      const worker = startThread(this.#program, task);
       this.#workers.add(worker);
       worker.once('message', resolve);
       worker.once('error', reject);
