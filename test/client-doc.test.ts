@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { compileFunction } from 'node:vm';
+import ts from 'typescript';
 import { expect, test } from 'vitest';
 import * as quorate from '../src/client/index.ts';
 import { startServer } from '../src/server/index.ts';
@@ -15,13 +16,18 @@ test('the examples of docs/CLIENT.md give the results that stand beside them', a
   });
   // test/login.test.ts runs the rest.
   const page = PAGE.slice(0, PAGE.indexOf('\n## Log in'));
-  const code = Array.from(page.matchAll(/```js\n(.*?)```/gs), ([, block]) => block)
+  const code = Array.from(page.matchAll(/```[jt]s\n(.*?)```/gs), ([, block]) => block)
     .join('\n')
     .replaceAll(/^import (.*) from 'quorate';$/gm, 'const $1 = quorate;')
     .replaceAll('127.0.0.1:2379', member.clientUrls.join())
     .replaceAll(/^(.*); \/\/ → (.*)$/gm, 'expect([$1]).toMatchObject([$2]);');
   expect.assertions(PAGE.split('// →').length - 1);
-  const run = compileFunction(`return (async () => {${code}})()`, ['quorate', 'expect', 'console']);
+  const script = ts.transpile(code, { target: ts.ScriptTarget.ES2022 });
+  const run = compileFunction(`return (async () => {${script}})()`, [
+    'quorate',
+    'expect',
+    'console',
+  ]);
   await run(quorate, expect, { log: () => undefined });
 });
 

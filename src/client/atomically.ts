@@ -6,7 +6,16 @@ import { type CallOptions, type Core, refuse } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { refuseOf } from './option-names.ts';
 import { pause } from './pause.ts';
-import { deleteOf, type Expiring, integer, putOf, rangeOf, type Span } from './request.ts';
+import {
+  deleteOf,
+  type Expiring,
+  type IncrementFields,
+  incrementOf,
+  integer,
+  putOf,
+  rangeOf,
+  type Span,
+} from './request.ts';
 import { expectType } from './result.ts';
 import {
   type Bytes,
@@ -14,6 +23,7 @@ import {
   type Format,
   formatOf,
   type Input,
+  type JsonOptions,
   type Out,
   outOf,
   type Value,
@@ -43,25 +53,27 @@ export type Updater<A extends ValueAs> = (
 ) => Input<A> | null | Promise<Input<A> | null>;
 
 /** Reads see one revision and this transaction's own writes. Writes take effect together. */
-export interface Transaction {
-  get<A extends ValueAs = 'text'>(key: Bytes, options?: Format<A>): Promise<Value<A> | null>;
+export interface Transaction<D extends ValueAs = 'text'> {
+  get<A extends ValueAs = D>(key: Bytes, options?: Format<A>): Promise<Value<A> | null>;
+  /** The JSON value of a key as a `T`, which is not checked. */
+  get<T>(key: Bytes, ...options: JsonOptions<D, unknown>): Promise<T | null>;
   /** The keys of a span in order, any number of them. */
-  range<A extends ValueAs = 'text'>(
+  range<A extends ValueAs = D>(
     span: Span,
     options?: Format<A> & { readonly limit?: number },
   ): Promise<{ readonly key: Out<A>; readonly value: Value<A> }[]>;
-  put<A extends ValueAs = 'text'>(
-    key: Bytes,
-    value: Input<A>,
-    options?: Format<A> & Expiring,
-  ): void;
+  put<A extends ValueAs = D>(key: Bytes, value: Input<A>, options?: Format<A> & Expiring): void;
   delete(span: Span): void;
+  /** As `clerk.increment`. It does not read the key, so it causes no conflict. */
+  increment(key: Bytes, options?: IncrementFields): void;
+  /** As `clerk.append`. It does not read the key, so it causes no conflict. */
+  append(key: Bytes, value: Bytes): void;
 }
 
 /** See `clerk.atomically`. */
-export async function atomically<T>(
+export async function atomically<T, D extends ValueAs>(
   core: Core,
-  work: (tx: Transaction) => T | Promise<T>,
+  work: (tx: Transaction<D>) => T | Promise<T>,
   options: AtomicOptions,
 ): Promise<T> {
   refuseOf('atomically', options);
@@ -81,7 +93,11 @@ export async function atomically<T>(
   return result;
 }
 
-function transactionOf(core: Core, open: () => Attempt, calls: CallOptions): Transaction {
+function transactionOf<D extends ValueAs>(
+  core: Core,
+  open: () => Attempt,
+  calls: CallOptions,
+): Transaction<D> {
   const checkRoom = (what: string): void => {
     const { txnOperationsMax } = API_LIMITS;
     if (open().writes <= txnOperationsMax) return;
@@ -89,14 +105,14 @@ function transactionOf(core: Core, open: () => Attempt, calls: CallOptions): Tra
     throw new KvError('INVALID_ARGUMENT', said);
   };
   return {
-    async get(key, options = {}) {
+    async get(key: Bytes, options: Format<ValueAs> = {}) {
       refuseOf('tx.get', options);
       const [row] = await open().read(rangeOf(bytesOf(key, 'key'), {}));
-      return row === undefined ? null : valueFrom(row, formatOf(options));
+      return row === undefined ? null : valueFrom(row, formatOf(core, options));
     },
     async range(span, options = {}) {
       refuseOf('tx.range', options);
-      const as = formatOf(options);
+      const as = formatOf(core, options);
       const rows = await open().read(rangeOf(span, options));
       return rows.map((row) => ({ key: outOf(row.key, as, 'the key'), value: valueFrom(row, as) }));
     },
@@ -110,6 +126,15 @@ function transactionOf(core: Core, open: () => Attempt, calls: CallOptions): Tra
       refuse('tx.delete', validateOperation(operation));
       open().delete(operation.range);
       checkRoom('tx.delete');
+    },
+    increment(key, options = {}) {
+      refuseOf('tx.increment', options);
+      open().change(incrementOf(key, options, writingOf(core, calls)));
+      checkRoom('tx.increment');
+    },
+    append(key, value) {
+      open().change({ type: 'append', key: bytesOf(key, 'key'), value: bytesOf(value, 'value') });
+      checkRoom('tx.append');
     },
   };
 }
@@ -126,7 +151,7 @@ export async function update<A extends ValueAs>(
   const read = rangeOf(bytesOf(key, 'key'), {});
   const { result, revision } = await untilCommitted(core, 'update', options, async (attempt) => {
     const [row] = await attempt.read(read);
-    const value = await change(row === undefined ? null : valueFrom(row, formatOf(options)));
+    const value = await change(row === undefined ? null : valueFrom(row, formatOf(core, options)));
     if (value === undefined) {
       throw expected('update', 'the function to return the new value, or null to delete', value);
     }

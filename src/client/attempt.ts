@@ -1,10 +1,14 @@
 import {
   API_LIMITS,
+  type Append,
   type Compare,
+  type Increment,
+  incremented,
   isInside,
   isSingleKey,
   type KeyRange,
   type KeyValue,
+  KvError,
   keyAfter,
   type Put,
   type Range,
@@ -12,12 +16,16 @@ import {
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
-import { bytesKey, compareBytes } from '../lib/index.ts';
+import { bytesKey, compareBytes, concatBytes, EMPTY_BYTES } from '../lib/index.ts';
+import { keyText } from './clarify.ts';
 import type { CallOptions, Core } from './core.ts';
 import { pagesOf } from './scan.ts';
 
 /** A stored key, or one that this attempt has put. */
 export type Row = Pick<KeyValue, 'key' | 'value' | 'lease'>;
+
+/** A write whose result depends on the stored value. */
+type Change = Increment | Append;
 
 /**
  * One try of an optimistic transaction. It reads at one revision and keeps its writes in memory.
@@ -34,6 +42,8 @@ export class Attempt {
   readonly #conditions: Compare[] = [];
   readonly #keysRead = new Set<string>();
   readonly #puts = new Map<string, Put>();
+  /** Only for keys that this attempt has neither put nor deleted. */
+  readonly #changes = new Map<string, Change>();
   readonly #deleted: KeyRange[] = [];
 
   constructor(core: Core, what: string, options: CallOptions) {
@@ -56,11 +66,13 @@ export class Attempt {
   async read(range: Range): Promise<Row[]> {
     const own = [...this.#puts.values()].filter(({ key }) => isInside(key, range.range));
     const hidden = [...this.#deleted, ...own.map(({ key }) => singleKey(key))];
+    const changes = [...this.#changes.values()].filter(({ key }) => isInside(key, range.range));
     try {
       if (this.#firstRead !== null) await this.#firstRead;
       const reading = this.#readStored(range, hidden);
       this.#firstRead ??= reading;
-      const rows = [...(await reading), ...own].sort((a, b) => compareBytes(a.key, b.key));
+      const stored = withChanges(await reading, changes);
+      const rows = [...stored, ...own].sort((a, b) => compareBytes(a.key, b.key));
       return rows.slice(0, range.limit ?? rows.length);
     } catch (error) {
       this.#failure ??= { error };
@@ -69,17 +81,34 @@ export class Attempt {
   }
 
   put(put: Put): void {
+    this.#changes.delete(bytesKey(put.key));
     this.#puts.set(bytesKey(put.key), put);
   }
 
+  /**
+   * Joins the change with earlier writes, because a command may write each key only once.
+   * @throws KvError as the change would; INVALID_ARGUMENT if they cannot be joined.
+   */
+  change(change: Change): void {
+    const name = bytesKey(change.key);
+    const put = this.#puts.get(name);
+    if (put !== undefined || this.#deleted.some((range) => isInside(change.key, range))) {
+      this.put({ type: 'put', prevKv: false, ...put, ...changed(put, change) });
+    } else {
+      this.#changes.set(name, merged(this.#changes.get(name), change));
+    }
+  }
+
   delete(range: KeyRange): void {
-    for (const [name, { key }] of this.#puts) if (isInside(key, range)) this.#puts.delete(name);
+    for (const writes of [this.#puts, this.#changes]) {
+      for (const [name, { key }] of writes) if (isInside(key, range)) writes.delete(name);
+    }
     this.#deleted.push(range);
   }
 
-  /** Number of puts and deletes so far. */
+  /** Number of writes so far. */
   get writes(): number {
-    return this.#puts.size + this.#deleted.length;
+    return this.#puts.size + this.#changes.size + this.#deleted.length;
   }
 
   /** The command that commits this attempt. */
@@ -89,7 +118,12 @@ export class Attempt {
       .flatMap((range) => without(range, puts))
       .map((range): TxnOperation => ({ type: 'delete', range, prevKv: false }));
     const compares = this.#revision === null ? [] : fitted(this.#conditions, this.#revision);
-    return { type: 'txn', compares, success: [...deletes, ...puts], failure: [] };
+    return {
+      type: 'txn',
+      compares,
+      success: [...deletes, ...puts, ...this.#changes.values()],
+      failure: [],
+    };
   }
 
   async #readStored(asked: Range, hidden: readonly KeyRange[]): Promise<KeyValue[]> {
@@ -121,6 +155,40 @@ export class Attempt {
     this.#keysRead.add(bytesKey(range.from));
     this.#conditions.push({ range, relation: 'equal', operand: { target: 'modRevision', value } });
   }
+}
+
+/** The row that a change makes of an earlier one. @throws KvError as the change would. */
+function changed(before: Row | undefined, change: Change): Row {
+  const { key } = change;
+  if (change.type === 'append') {
+    return { ...before, key, value: concatBytes([before?.value ?? EMPTY_BYTES, change.value]) };
+  }
+  const value = incremented(before?.value ?? null, change.by).bytes;
+  const { lease } = before ?? change;
+  return { key, value, ...(lease !== undefined && { lease }) };
+}
+
+function withChanges(rows: readonly Row[], changes: readonly Change[]): Iterable<Row> {
+  if (changes.length === 0) return rows;
+  const byName = new Map(rows.map((row) => [bytesKey(row.key), row]));
+  for (const change of changes) {
+    const name = bytesKey(change.key);
+    byName.set(name, changed(byName.get(name), change));
+  }
+  return byName.values();
+}
+
+function merged(first: Change | undefined, next: Change): Change {
+  if (first === undefined) return next;
+  if (first.type === 'append' && next.type === 'append') {
+    return { ...first, value: concatBytes([first.value, next.value]) };
+  }
+  if (first.type === 'increment' && next.type === 'increment') {
+    const by = first.by + next.by;
+    if (Number.isSafeInteger(by)) return { ...first, by };
+  }
+  const said = `cannot follow the ${first.type} of ${keyText(next.key)}: use tx.get and tx.put`;
+  throw new KvError('INVALID_ARGUMENT', `tx.${next.type}: ${said}`);
 }
 
 function unchanged(range: KeyRange, value: number): Compare {

@@ -1,5 +1,6 @@
-import { decodeAnswer, type KeyValue, KvError, type MemberStatus } from '../api/index.ts';
+import { KvError, type MemberStatus } from '../api/index.ts';
 import { systemClock, systemRandom } from '../io/index.ts';
+import { EMPTY_BYTES } from '../lib/index.ts';
 import {
   type AtomicOptions,
   atomically,
@@ -29,31 +30,18 @@ import { namespaced } from './namespace.ts';
 import type { OpenedSession } from './opening.ts';
 import { refuseOf, screenOf } from './option-names.ts';
 import { type ClerkOptions, checkOptions } from './options.ts';
-import {
-  deleteOf,
-  type Expiring,
-  integer,
-  putOf,
-  type RangeOptions,
-  rangeOf,
-  type Span,
-  type TxnRequest,
-  txnOf,
-} from './request.ts';
+import type { GetOptions, ReadOptions } from './queries.ts';
+import * as queries from './queries.ts';
+import type { Expiring, RangeOptions, Span, TxnRequest } from './request.ts';
 import {
   type AppendOutcome,
-  afterWrite,
   type CompactOutcome,
   type DeleteOutcome,
   type Entry,
   entryOf,
-  expectType,
   type PutOutcome,
   type RangeOutcome,
   type Resolution,
-  rangeOutcomeOf,
-  resolutionOf,
-  stepOutcomeOf,
   type TxnOutcome,
 } from './result.ts';
 import { type ScanOptions, scan } from './scan.ts';
@@ -63,28 +51,15 @@ import {
   type Format,
   formatOf,
   type Input,
+  type Json,
+  type JsonOptions,
   type Value,
   type ValueAs,
   valueFrom,
 } from './text.ts';
 import { openWatch, type Watch, type WatchOptions } from './watch.ts';
+import type { PrevOptions, WriteOptions } from './writes.ts';
 import * as writes from './writes.ts';
-import { type WriteOptions, wanted, writingOf } from './writes.ts';
-
-/** Options of writes that can return previous values. */
-export interface PrevOptions<A extends ValueAs> extends WriteOptions, Format<A> {
-  /** Return the previous entries. Default: false. */
-  readonly prevKv?: boolean;
-}
-
-/** Options of every read. */
-export interface ReadOptions<A extends ValueAs> extends CallOptions, Format<A> {
-  /**
-   * Let any member answer from its local state. This is faster and works without a majority, but
-   * may be stale. Default: false (linearizable).
-   */
-  readonly serializable?: boolean;
-}
 
 /**
  * A client of a cluster. Each command runs exactly once. One clerk's commands run in call order,
@@ -93,8 +68,10 @@ export interface ReadOptions<A extends ValueAs> extends CallOptions, Format<A> {
  *
  * A read sees every write, by any client, that was acknowledged before the read was called. It may
  * run before or after pending writes, so await the writes that it must see.
+ *
+ * `D` is the format of calls that name none.
  */
-export class Clerk {
+export class Clerk<D extends ValueAs = 'text'> {
   readonly #core: Core;
   readonly #leases: Leases;
 
@@ -110,7 +87,7 @@ export class Clerk {
    * @throws KvError INVALID_ARGUMENT for invalid options; LOGIN_REQUIRED if the cluster rejects the
    *   user or password; DEADLINE_* or CANCELLED_* if the session did not open in time.
    */
-  static async connect(options: ClerkOptions): Promise<Clerk> {
+  static async connect<D extends ValueAs = 'text'>(options: ClerkOptions<D>): Promise<Clerk<D>> {
     checkOptions(options);
     const system = { clock: systemClock, random: systemRandom };
     const [dial, login] = [dialer(options.tls), loginOf(options.auth)];
@@ -129,22 +106,30 @@ export class Clerk {
     return this.#core.session;
   }
 
+  /** The format of calls that name none. */
+  get format(): D {
+    return this.#core.as as D;
+  }
+
+  /**
+   * Resolves when the cluster serves this clerk. Call it at the start to fail early.
+   * @throws KvError LOGIN_REQUIRED; DEADLINE_NOT_APPLIED, which names the connection's problem.
+   */
+  ready(options: CallOptions = {}): Promise<void> {
+    return queries.ready(this.#core, options);
+  }
+
   /** Sets a key. */
-  async put<A extends ValueAs = 'text'>(
+  put<A extends ValueAs = D>(
     key: Bytes,
     value: Input<A>,
     options: PrevOptions<A> & Expiring = {},
   ): Promise<PutOutcome<A>> {
-    screenOf('put', options);
-    const put = putOf(key, value, options, writingOf(this.#core, options));
-    const { seq, answer } = await this.#core.write('put', put, options);
-    const { revision, prevKv } = expectType(answer, 'put', wanted('put', options));
-    const prev = prevKv && afterWrite('put', () => entryOf(prevKv, formatOf(options)));
-    return { seq, revision, prev };
+    return writes.put(this.#core, { key, value }, options);
   }
 
   /** Sets a key unless it exists. */
-  putIfAbsent<A extends ValueAs = 'text'>(
+  putIfAbsent<A extends ValueAs = D>(
     key: Bytes,
     value: Input<A>,
     options: writes.SetOptions<A> = {},
@@ -153,7 +138,7 @@ export class Clerk {
   }
 
   /** Sets a key if it holds the bytes of `expected` (null: it is missing). Its lease stays. */
-  compareAndSet<A extends ValueAs = 'text'>(
+  compareAndSet<A extends ValueAs = D>(
     key: Bytes,
     expected: Input<A> | null,
     value: Input<A>,
@@ -167,8 +152,13 @@ export class Clerk {
     return writes.increment(this.#core, key, options);
   }
 
+  /** Gives an existing key a new time to live, and keeps its value. Watches see a put. */
+  touch(key: Bytes, ttlMs: number, options: CallOptions = {}): Promise<writes.TouchOutcome> {
+    return writes.touch(this.#core, { key, ttlMs }, options);
+  }
+
   /** Moves the first keys of a span under the prefix `to`. Skips a key whose new name exists. */
-  move<A extends ValueAs = 'text'>(
+  move<A extends ValueAs = D>(
     span: Span,
     to: Bytes,
     options: writes.MoveOptions<A> = {},
@@ -177,7 +167,7 @@ export class Clerk {
   }
 
   /** Replaces a value with the result of `change`. Retries as `atomically` does. */
-  update<A extends ValueAs = 'text'>(
+  update<A extends ValueAs = D>(
     key: Bytes,
     change: Updater<A>,
     options: UpdateOptions<A> = {},
@@ -191,51 +181,31 @@ export class Clerk {
    * @throws KvError CONFLICT after `retryForMs`.
    */
   atomically<T>(
-    work: (tx: Transaction) => T | Promise<T>,
+    work: (tx: Transaction<D>) => T | Promise<T>,
     options: AtomicOptions = {},
   ): Promise<T> {
     return atomically(this.#core, work, options);
   }
 
   /** Adds to the end of a key's value; on a missing key it acts like `put`. */
-  async append(key: Bytes, value: Bytes, options: WriteOptions = {}): Promise<AppendOutcome> {
-    screenOf('append', options);
-    const operation = { key: bytesOf(key, 'key'), value: bytesOf(value, 'value') };
-    const written = await this.#core.write('append', { type: 'append', ...operation }, options);
-    const result = expectType(written.answer, 'append', wanted('append', options));
-    return { seq: written.seq, revision: result.revision, valueBytes: result.valueBytes };
+  append(key: Bytes, value: Bytes, options: WriteOptions = {}): Promise<AppendOutcome> {
+    return writes.append(this.#core, { key, value }, options);
   }
 
   /** Deletes a key, or all keys of a span. */
-  async delete<A extends ValueAs = 'text'>(
+  delete<A extends ValueAs = D>(
     span: Span,
     options: PrevOptions<A> = {},
   ): Promise<DeleteOutcome<A>> {
-    screenOf('delete', options);
-    const operation = deleteOf(span, options.prevKv ?? false);
-    const written = await this.#core.write('delete', operation, options);
-    const { revision, deleted, prevKvs } = expectType(
-      written.answer,
-      'delete',
-      wanted('delete', options),
-    );
-    const prev = afterWrite('delete', () => prevKvs.map((kv) => entryOf(kv, formatOf(options))));
-    return { seq: written.seq, revision, deleted, prev };
+    return writes.deleteSpan(this.#core, span, options);
   }
 
   /** Checks conditions and runs one of two lists of steps, all in one revision. */
-  async txn<A extends ValueAs = 'text'>(
+  txn<A extends ValueAs = D>(
     request: TxnRequest<Input<A>>,
     options: WriteOptions & Format<A> = {},
   ): Promise<TxnOutcome<A>> {
-    screenOf('txn', options);
-    const txn = txnOf(request, writingOf(this.#core, options));
-    const written = await this.#core.write('txn', txn, options);
-    const result = expectType(written.answer, 'txn', wanted('txn', options));
-    const as = formatOf(options);
-    const results = afterWrite('txn', () => result.results.map((one) => stepOutcomeOf(one, as)));
-    const { revision, succeeded } = result;
-    return { seq: written.seq, revision, succeeded, results };
+    return writes.txn(this.#core, request, options);
   }
 
   /**
@@ -243,49 +213,59 @@ export class Clerk {
    * @throws KvError COMPACTED if it is not above the last compacted revision; FUTURE_REVISION if it
    *   is above the newest.
    */
-  async compact(revision: number, options: WriteOptions = {}): Promise<CompactOutcome> {
-    screenOf('compact', options);
-    integer(revision, 'revision', 1);
-    const written = await this.#core.write('compact', { type: 'compact', revision }, options);
-    const result = expectType(written.answer, 'compact', wanted('compact', options));
-    return { seq: written.seq, revision: result.revision };
+  compact(revision: number, options: WriteOptions = {}): Promise<CompactOutcome> {
+    return writes.compact(this.#core, revision, options);
   }
 
   /**
-   * The value of a key; null when there is none. Text unless `{ as: 'bytes' }` is asked for.
+   * The value of a key; null when there is none.
    * @throws KvError INVALID_ARGUMENT when text is wanted and the value is not UTF-8.
    */
-  async get<A extends ValueAs = 'text'>(
-    key: Bytes,
-    options: ReadOptions<A> & Pick<RangeOptions, 'revision'> = {},
-  ): Promise<Value<A> | null> {
-    const kv = await this.#getOne(key, options);
-    return kv === null ? null : valueFrom(kv, formatOf(options));
+  get<A extends ValueAs = D>(key: Bytes, options?: GetOptions<A>): Promise<Value<A> | null>;
+  /** The JSON value of a key as a `T`, which is not checked. */
+  get<T>(key: Bytes, ...options: JsonOptions<D, GetOptions<'json'>>): Promise<T | null>;
+  async get(key: Bytes, options: GetOptions<ValueAs> = {}): Promise<unknown> {
+    const kv = await queries.getOne(this.#core, key, options);
+    return kv === null ? null : valueFrom(kv, formatOf(this.#core, options));
+  }
+
+  /** The values of any number of keys at one revision, in order; null for a missing key. */
+  getMany<A extends ValueAs = D>(
+    keys: readonly Bytes[],
+    options?: GetOptions<A>,
+  ): Promise<(Value<A> | null)[]>;
+  getMany<T>(
+    keys: readonly Bytes[],
+    ...options: JsonOptions<D, GetOptions<'json'>>
+  ): Promise<(T | null)[]>;
+  getMany(keys: readonly Bytes[], options: GetOptions<ValueAs> = {}): Promise<unknown[]> {
+    return queries.getMany(this.#core, keys, options);
+  }
+
+  /** Milliseconds until a key expires. Infinity if it never does, and null if it is missing. */
+  ttl(key: Bytes, options: CallOptions = {}): Promise<number | null> {
+    return queries.ttl(this.#core, key, options);
   }
 
   /** A key with its value and revisions; null when there is none. */
-  async getEntry<A extends ValueAs = 'text'>(
+  async getEntry<A extends ValueAs = D>(
     key: Bytes,
-    options: ReadOptions<A> & Pick<RangeOptions, 'revision'> = {},
+    options: GetOptions<A> = {},
   ): Promise<Entry<A> | null> {
-    const kv = await this.#getOne(key, options);
-    return kv === null ? null : entryOf(kv, formatOf(options));
+    const kv = await queries.getOne(this.#core, key, options);
+    return kv === null ? null : entryOf(kv, formatOf(this.#core, options));
   }
 
   /** Reads the keys of a span in the order of their bytes. */
-  async range<A extends ValueAs = 'text'>(
+  range<A extends ValueAs = D>(
     span: Span,
     options: ReadOptions<A> & RangeOptions = {},
   ): Promise<RangeOutcome<A>> {
-    screenOf('range', options);
-    const query = { serializable: options.serializable ?? false, query: rangeOf(span, options) };
-    const answer = await this.#core.ask('range', query, options);
-    const result = expectType(answer, 'range', wanted('range', {}));
-    return rangeOutcomeOf(result, formatOf(options));
+    return queries.range(this.#core, span, options);
   }
 
   /** Reads any number of keys at one revision, page by page. It may be left with `break`. */
-  scan<A extends ValueAs = 'text'>(
+  scan<A extends ValueAs = D>(
     span: Span,
     options: ScanOptions<A> = {},
   ): AsyncGenerator<Entry<A>, void, undefined> {
@@ -293,16 +273,18 @@ export class Clerk {
   }
 
   /** Loads a span into a map that stays up to date: see `LiveMap`. */
-  follow<A extends ValueAs = 'text'>(
-    span: Span,
-    options: FollowOptions<A> = {},
-  ): Promise<LiveMap<A>> {
+  follow<A extends ValueAs = D>(span: Span, options: FollowOptions<A> = {}): Promise<LiveMap<A>> {
     return LiveMap.open(this.#core, span, options);
   }
 
   /** A view in which all keys and lock names have this prefix. Closing it closes this clerk. */
-  within(prefix: Bytes): Clerk {
-    return new Clerk(namespaced(this.#core, bytesOf(prefix, 'prefix')));
+  within<A extends ValueAs = D>(prefix: Bytes, options?: Format<A>): Clerk<A>;
+  /** A view whose values are JSON of type `T`, which is not checked. */
+  within<T>(prefix: Bytes, ...options: JsonOptions<D, unknown>): Clerk<Json<T>>;
+  within(prefix: Bytes, options: Format<ValueAs> = {}): unknown {
+    refuseOf('within', options);
+    const as = formatOf(this.#core, options);
+    return new Clerk(namespaced(this.#core, bytesOf(prefix, 'prefix'), as));
   }
 
   /** Listens to changes of the connection and of the leader. */
@@ -320,29 +302,11 @@ export class Clerk {
    * Looks up the outcome of a command in this or another session. Use it after a rejection with an
    * unknown outcome. If this clerk gave the command up, it waits until the outcome is certain.
    */
-  async resolve(
+  resolve(
     seq: number,
     options: CallOptions & { readonly sessionId?: number } = {},
   ): Promise<Resolution> {
-    screenOf('resolve', options);
-    integer(seq, 'seq', 1);
-    const ownId = this.#core.session?.id;
-    const sessionId = options.sessionId ?? ownId;
-    if (sessionId === undefined) {
-      throw new KvError('INVALID_ARGUMENT', 'resolve: no session is open: name one by sessionId');
-    }
-    integer(sessionId, 'sessionId', 1);
-    if (sessionId === ownId) {
-      const ending = await this.#core.ending(seq, options);
-      if (ending !== null) return ending;
-    }
-    const query = { type: 'resolve', sessionId, seq } as const;
-    const answer = await this.#core.ask('resolve', { serializable: false, query }, options);
-    const { state, answer: kept } = expectType(answer, 'resolve', wanted('resolve', {}));
-    if (state !== 'executed') return { state };
-    if (kept === null)
-      throw new KvError('BAD_PEER', 'resolve: the command ran, but its answer is missing');
-    return resolutionOf(decodeAnswer(kept));
+    return queries.resolve(this.#core, seq, options);
   }
 
   /**
@@ -350,10 +314,7 @@ export class Clerk {
    * is known. The watch sees every change that is acknowledged after that.
    * @throws KvError as a read.
    */
-  async watch<A extends ValueAs = 'text'>(
-    span: Span,
-    options: WatchOptions<A> = {},
-  ): Promise<Watch<A>> {
+  async watch<A extends ValueAs = D>(span: Span, options: WatchOptions<A> = {}): Promise<Watch<A>> {
     screenOf('watch', options);
     return await openWatch(this.#core, span, options);
   }
@@ -422,19 +383,11 @@ export class Clerk {
     return this.close();
   }
 
+  /** Queues hold text, whatever the format of this clerk is. */
   get #candidate(): Candidate {
-    return { clerk: this, core: this.#core };
-  }
-
-  async #getOne(
-    key: Bytes,
-    options: ReadOptions<ValueAs> & Pick<RangeOptions, 'revision'>,
-  ): Promise<KeyValue | null> {
-    screenOf('get', options);
-    const { revision, serializable = false } = options;
-    const range = rangeOf(bytesOf(key, 'key'), revision === undefined ? {} : { revision });
-    const answer = await this.#core.ask('get', { serializable, query: range }, options);
-    return expectType(answer, 'range', wanted('get', {})).kvs[0] ?? null;
+    const core =
+      this.#core.as === 'text' ? this.#core : namespaced(this.#core, EMPTY_BYTES, 'text');
+    return { clerk: new Clerk(core), core };
   }
 }
 
@@ -442,7 +395,10 @@ export class Clerk {
  * Creates a clerk with the given clock, randomness and channels, for production or simulation.
  * @throws KvError as `Clerk.connect`.
  */
-export async function createClerk(options: ClerkOptions, io: ClerkIo): Promise<Clerk> {
+export async function createClerk<D extends ValueAs = 'text'>(
+  options: ClerkOptions<D>,
+  io: ClerkIo,
+): Promise<Clerk<D>> {
   screenOf('Clerk.connect', options);
   screenOf('Clerk.connect, tls', options.tls ?? {});
   const checked = checkOptions(options);

@@ -33,6 +33,7 @@ import { Roster } from './roster.ts';
 import { ClientSession } from './session.ts';
 import { Suspensions } from './suspensions.ts';
 import { measured } from './telemetry.ts';
+import type { ValueAs } from './text.ts';
 import { Waiters } from './waiters.ts';
 import type { Written } from './write-queue.ts';
 
@@ -56,6 +57,8 @@ export type Core = Omit<ClerkCore, 'open'>;
 
 /** The layer below `Clerk`. It takes commands and queries, and returns answers. */
 export class ClerkCore {
+  /** The format of calls that name none. */
+  readonly as: ValueAs;
   readonly events: Listeners<ClerkEvents>;
   readonly expiries: Expiries;
   readonly suspensions: Suspensions;
@@ -83,6 +86,7 @@ export class ClerkCore {
     const { clock, random } = io;
     const trouble = () => this.#link.trouble;
     const channels = new ObservedChannels(io.channels, trouble);
+    this.as = options.as;
     this.events = channels.listeners;
     this.expiries = new Expiries(this, options.requestTimeoutMs);
     this.suspensions = new Suspensions(clock);

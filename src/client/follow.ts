@@ -56,7 +56,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
     this.#core = core;
     this.#range = rangeOf(span, {});
     this.#staleAfterMs = checkTimeout(staleAfterMs, 'staleAfterMs');
-    this.#mirror = new Mirror(formatOf(options), {
+    this.#mirror = new Mirror(formatOf(core, options), {
       changed: (change) => this.#listeners.emit('change', change),
       invalid: (error) => {
         if (this.#listeners.emit('invalid', error)) return;

@@ -3,7 +3,8 @@
  * command exactly once, in call order.
  *
  *   Clerk        text and bytes in, plain results out            clerk.ts request.ts result.ts
- *   increment, move, putIf, ttlMs   one command each             writes.ts expiries.ts
+ *   put, txn, increment, ttlMs, …   one command each             writes.ts expiries.ts
+ *   get, getMany, ttl, ready, …     reads                        queries.ts
  *   atomically, update   optimistic transactions                 atomically.ts attempt.ts
  *   scan, LiveMap   a span in pages; kept up to date             scan.ts follow.ts mirror.ts
  *   within       a prefix on every key                           namespace.ts
@@ -59,12 +60,7 @@ export type {
   Updater,
 } from './atomically.ts';
 export type { ChannelFactory, ChannelHandlers, ClerkChannel, PendingStatus } from './channel.ts';
-export {
-  Clerk,
-  createClerk,
-  type PrevOptions,
-  type ReadOptions,
-} from './clerk.ts';
+export { Clerk, createClerk } from './clerk.ts';
 export type { CallOptions, ClerkIo } from './core.ts';
 export type { ClerkAuth, Secret } from './credentials.ts';
 export type { ClerkTls } from './dial.ts';
@@ -94,6 +90,7 @@ export {
 export type { MapChange } from './mirror.ts';
 export type { OpenedSession } from './opening.ts';
 export type { ClerkOptions } from './options.ts';
+export type { GetOptions, ReadOptions } from './queries.ts';
 export { changeQuota, fetchQuotas } from './quotas.ts';
 export type {
   Condition,
@@ -118,7 +115,7 @@ export type {
 } from './result.ts';
 export type { ScanOptions } from './scan.ts';
 export { type FetchSnapshotOptions, fetchSnapshot, type SnapshotChunk } from './snapshot.ts';
-export type { As, Bytes, Format, Input, Out, Value, ValueAs } from './text.ts';
+export type { As, Bytes, Format, Input, Json, Out, Value, ValueAs } from './text.ts';
 export { fetchUserLimits, limitUser } from './user-limits.ts';
 export type { Watch, WatchBatch, WatchEvent, WatchOptions } from './watch.ts';
 export type {
@@ -126,7 +123,9 @@ export type {
   IncrementOutcome,
   MoveOptions,
   MoveOutcome,
+  PrevOptions,
   SetOptions,
   SetOutcome,
+  TouchOutcome,
   WriteOptions,
 } from './writes.ts';

@@ -44,6 +44,8 @@ export const CLERK_LIMITS = {
   endingsKept: 1_024,
   /** Keys that `scan` asks for at a time. */
   pageKeysMax: 2_000,
+  /** Keys that `getMany` asks for at a time. A transaction has at most 128 steps. */
+  getManyKeysMax: 100,
   /** Default and minimum time without an answer after which a `LiveMap` is stale. */
   staleAfterMs: 10_000,
   staleAfterMsMin: 100,

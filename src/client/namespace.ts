@@ -16,13 +16,14 @@ import {
 import { concatBytes } from '../lib/index.ts';
 import { clarify } from './clarify.ts';
 import { type Core, refuse } from './core.ts';
+import type { ValueAs } from './text.ts';
 
 /** The same connection and session, with `prefix` added to each key sent and cut from answers. */
-export function namespaced(core: Core, prefix: Uint8Array): Core {
+export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
   const keys = new Prefixer(prefix);
   const { clock, random, events, expiries, suspensions } = core;
   return {
-    ...{ clock, random, events, expiries, suspensions },
+    ...{ as, clock, random, events, expiries, suspensions },
     waiters: core.waiters.within(prefix),
     get session() {
       return core.session;

@@ -1,21 +1,21 @@
 import { KvError } from '../api/index.ts';
 import { type OptionNames, screenOptions, unknownOptions } from '../io/index.ts';
-import { expected, expectObject, expectSignal } from './arguments.ts';
+import { expectObject, expectSignal } from './arguments.ts';
 import type { AtomicOptions, UpdateOptions } from './atomically.ts';
-import type { PrevOptions, ReadOptions } from './clerk.ts';
 import type { CallOptions } from './core.ts';
 import type { ClerkTls } from './dial.ts';
 import type { ElectOptions, ObserveOptions } from './election.ts';
 import type { FollowOptions } from './follow.ts';
 import type { GrantOptions } from './lease.ts';
 import type { ClerkOptions } from './options.ts';
+import type { ReadOptions } from './queries.ts';
 import type { Expiring, IncrementFields, MoveFields, RangeOptions, TxnRequest } from './request.ts';
 import type { ScanOptions } from './scan.ts';
 import type { FetchSnapshotOptions } from './snapshot.ts';
-import type { As } from './text.ts';
+import { type As, expectFormat } from './text.ts';
 import type { UnaryOptions } from './unary.ts';
 import type { WatchOptions } from './watch.ts';
-import type { SetOptions, WriteOptions } from './writes.ts';
+import type { PrevOptions, SetOptions, WriteOptions } from './writes.ts';
 
 const CALL: OptionNames<CallOptions> = { signal: true, timeoutMs: true };
 const WRITE: OptionNames<WriteOptions> = { ...CALL, seq: true };
@@ -43,6 +43,7 @@ const CONNECT: OptionNames<ClerkOptions> = {
   sessionTtlMs: true,
   requestTimeoutMs: true,
   discover: true,
+  as: true,
   signal: true,
 };
 const TLS: OptionNames<ClerkTls> = { ca: true, cert: true, key: true, insecureSkipVerify: true };
@@ -115,6 +116,7 @@ const SCAN: OptionNames<ScanOptions<As>> = {
   limit: true,
   revision: true,
   keysOnly: true,
+  descending: true,
 };
 
 /** The same for the clerk's newer functions. */
@@ -128,6 +130,12 @@ const STRICT = {
   'tx.get': { as: true },
   'tx.range': { as: true, limit: true },
   'tx.put': { as: true, ...EXPIRING },
+  'tx.increment': INCREMENT,
+  getMany: { ...READ, revision: true },
+  ttl: CALL,
+  touch: CALL,
+  ready: CALL,
+  within: { as: true },
   'txn, increment': { increment: true, ...INCREMENT },
   'txn, move': { move: true, to: true, ...MOVE },
   scan: SCAN,
@@ -135,15 +143,12 @@ const STRICT = {
   tryLock: { ...ENTER, ...CALL },
 } as const;
 
-const FORMATS: readonly unknown[] = [undefined, 'text', 'bytes', 'json'];
-
 /** @throws KvError INVALID_ARGUMENT for an unknown option or format. */
 export function refuseOf(what: keyof typeof STRICT, given: object): void {
   expectObject(given, `${what}, options`);
   refuseUnknown(`${what}: `, given, STRICT[what]);
   expectSignal(Reflect.get(given, 'signal'));
-  const as: unknown = Reflect.get(given, 'as');
-  if (!FORMATS.includes(as)) throw expected('as', "'text', 'bytes' or 'json'", as);
+  expectFormat(Reflect.get(given, 'as'));
 }
 
 /** Option names that other clients use. */

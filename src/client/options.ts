@@ -6,10 +6,10 @@ import { type Endpoint, endpointText, parseEndpoint, refuseLogin } from './endpo
 import { CLERK_LIMITS } from './limits.ts';
 import type { Login } from './login.ts';
 import type { SessionOptions } from './opening.ts';
-import { bytesOf } from './text.ts';
+import { bytesOf, expectFormat, type ValueAs } from './text.ts';
 
 /** A clerk's connection, login and session options. */
-export interface ClerkOptions {
+export interface ClerkOptions<D extends ValueAs = 'text'> {
   /**
    * Members' client addresses: `host:port`, `[v6]:port`, `http://host:port` or `https://…`; one,
    * several, or several separated by commas (etcd: --endpoints).
@@ -42,6 +42,8 @@ export interface ClerkOptions {
    * addresses are unreachable from here. Default: true.
    */
   readonly discover?: boolean;
+  /** The format of calls that name none. Default: `text`. */
+  readonly as?: D;
   /** Cancels connecting, and has no effect afterwards. */
   readonly signal?: AbortSignal;
 }
@@ -54,15 +56,17 @@ export interface CheckedOptions {
   readonly session: SessionOptions;
   readonly requestTimeoutMs: number;
   readonly discover: boolean;
+  readonly as: ValueAs;
 }
 
 /** @throws KvError INVALID_ARGUMENT that names the option and what is wrong, in one line. */
-export function checkOptions(options: ClerkOptions): CheckedOptions {
+export function checkOptions(options: ClerkOptions<ValueAs>): CheckedOptions {
   if (typeof options !== 'object' || options === null) {
     const said = `expected options such as { endpoints: '127.0.0.1:2379' }, got ${shown(options)}`;
     throw new KvError('INVALID_ARGUMENT', said);
   }
   expectSignal(options.signal);
+  expectFormat(options.as);
   const { store = 'quorate' } = options;
   if (store !== 'quorate' && store !== 'etcd')
     throw expected('store', "'quorate' or 'etcd'", store);
@@ -81,6 +85,7 @@ export function checkOptions(options: ClerkOptions): CheckedOptions {
       'requestTimeoutMs',
     ),
     discover: options.discover ?? true,
+    as: options.as ?? 'text',
   };
 }
 

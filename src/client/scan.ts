@@ -10,7 +10,7 @@ import { type Format, formatOf, type ValueAs } from './text.ts';
 export interface ScanOptions<A extends ValueAs>
   extends CallOptions,
     Format<A>,
-    Pick<RangeOptions, 'limit' | 'revision' | 'keysOnly'> {}
+    Pick<RangeOptions, 'limit' | 'revision' | 'keysOnly' | 'descending'> {}
 
 /** See `clerk.scan`. */
 export async function* scan<A extends ValueAs>(
@@ -19,7 +19,7 @@ export async function* scan<A extends ValueAs>(
   options: ScanOptions<A>,
 ): AsyncGenerator<Entry<A>, void, undefined> {
   refuseOf('scan', options);
-  const as = formatOf(options);
+  const as = formatOf(core, options);
   for await (const { kvs } of pagesOf(core, 'scan', rangeOf(span, options), options)) {
     for (const kv of kvs) yield entryOf(kv, as);
   }
@@ -53,7 +53,10 @@ export async function* pagesOf(
     const last = page.kvs.at(-1);
     if (last === undefined || !page.more) return;
     left -= page.kvs.length;
-    range = { from: keyAfter(last.key), to: range.to };
+    range =
+      whole.order?.descending === true
+        ? { from: range.from, to: last.key }
+        : { from: keyAfter(last.key), to: range.to };
   }
 }
 

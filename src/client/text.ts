@@ -15,15 +15,25 @@ export type ValueAs = As | 'json';
 
 /** The format of keys and values in one call. */
 export interface Format<A extends ValueAs> {
-  /** Default: `text`, which refuses invalid UTF-8. */
+  /** Default: the clerk's format, usually `text`, which refuses invalid UTF-8. */
   readonly as?: A;
 }
 
+/** The format `json` for values of type `T`. It exists only as a type: nothing checks the values. */
+export type Json<T> = 'json' & { readonly holds: T };
+
 /** The type of a value that is read as `A`. */
-export type Value<A extends ValueAs> = { text: Out<A>; bytes: Out<A>; json: unknown }[A];
+export type Value<A extends ValueAs> =
+  A extends Json<infer T> ? T : A extends 'json' ? unknown : Out<A>;
 
 /** The type of a value that is written as `A`. */
-export type Input<A extends ValueAs> = Bytes | (A extends 'json' ? unknown : never);
+export type Input<A extends ValueAs> =
+  A extends Json<infer T> ? T : A extends 'json' ? unknown : Bytes;
+
+/** The options of a typed read. They must ask for JSON, unless that is the default format `D`. */
+export type JsonOptions<D extends ValueAs, O> = D extends 'json'
+  ? [options?: O & Format<'json'>]
+  : [options: O & { readonly as: 'json' }];
 
 /** The type of a key that is read as `A`. */
 export type Out<A extends ValueAs> = A extends 'bytes' ? Uint8Array : string;
@@ -73,9 +83,18 @@ export function outOf(bytes: Uint8Array, as: ValueAs, what: string): Uint8Array 
   }
 }
 
-/** The format that a call asks for. */
-export function formatOf<A extends ValueAs>(options: Format<A>): A {
-  return options.as ?? ('text' as A);
+/** The format that a call asks for, or else the clerk's. */
+export function formatOf<A extends ValueAs>(
+  clerk: { readonly as: ValueAs },
+  options: Format<A>,
+): A {
+  return options.as ?? (clerk.as as A);
+}
+
+/** @throws KvError INVALID_ARGUMENT unless it is a format, or absent. */
+export function expectFormat(as: unknown): void {
+  if (as === undefined || as === 'text' || as === 'bytes' || as === 'json') return;
+  throw expected('as', "'text', 'bytes' or 'json'", as);
 }
 
 /** @throws KvError INVALID_ARGUMENT for a value that the format cannot hold. */

@@ -24,7 +24,7 @@ export interface WatchOptions<A extends ValueAs> extends CallOptions {
   readonly prevKv?: boolean;
   /** Also yield an empty batch every few seconds while nothing changes. */
   readonly progress?: boolean;
-  /** Default: `text`, which refuses invalid UTF-8. */
+  /** Default: the clerk's format. */
   readonly as?: A;
 }
 
@@ -142,7 +142,7 @@ export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<
   }
 
   #eventOf({ type, kv, prevKv }: ChangeEvent): WatchEvent<A> {
-    const as = formatOf(this.#options);
+    const as = formatOf(this.#core, this.#options);
     const prev = prevKv === null ? null : entryOf(prevKv, as);
     if (type === 'put') return { type, entry: entryOf(kv, as), prev };
     return { type, key: outOf(kv.key, as, 'the key'), revision: kv.modRevision, prev };

@@ -8,23 +8,38 @@ import {
   type TxnOperation,
 } from '../api/index.ts';
 import type { CallOptions, Core } from './core.ts';
-import { refuseOf } from './option-names.ts';
+import { refuseOf, screenOf } from './option-names.ts';
 import { checkTimeout } from './options.ts';
 import {
+  deleteOf,
   type Expiring,
   type IncrementFields,
   incrementOf,
+  integer,
   type MoveFields,
   moveOf,
   putOf,
   rangeOf,
   type Span,
+  type TxnRequest,
+  txnOf,
   type Writing,
 } from './request.ts';
-import { afterWrite, type Entry, entryOf, expectType } from './result.ts';
-import { type Bytes, type Format, formatOf, type ValueAs, valueBytes } from './text.ts';
+import {
+  type AppendOutcome,
+  afterWrite,
+  type CompactOutcome,
+  type DeleteOutcome,
+  type Entry,
+  entryOf,
+  expectType,
+  type PutOutcome,
+  stepOutcomeOf,
+  type TxnOutcome,
+} from './result.ts';
+import { type Bytes, bytesOf, type Format, formatOf, type ValueAs, valueBytes } from './text.ts';
 
-/* Writes that are one transaction each, so that they run exactly once and in order. */
+/* Writes that are one command each, so that they run exactly once and in order. */
 
 /** Options of every write. */
 export interface WriteOptions extends CallOptions {
@@ -34,6 +49,19 @@ export interface WriteOptions extends CallOptions {
    * OUT_OF_ORDER, which names the next one.
    */
   readonly seq?: number;
+}
+
+/** Options of writes that can return previous values. */
+export interface PrevOptions<A extends ValueAs> extends WriteOptions, Format<A> {
+  /** Return the previous entries. Default: false. */
+  readonly prevKv?: boolean;
+}
+
+export interface TouchOutcome {
+  readonly seq: number;
+  readonly revision: number;
+  /** False if the key is missing. */
+  readonly succeeded: boolean;
 }
 
 export interface IncrementOptions extends WriteOptions, IncrementFields {}
@@ -69,7 +97,7 @@ export interface SetOutcome<A extends ValueAs = 'text'> {
 /** How one call encodes its values and gets leases for `ttlMs`. */
 export function writingOf(core: Core, options: WriteOptions & Format<ValueAs>): Writing {
   return {
-    as: formatOf(options),
+    as: formatOf(core, options),
     leaseFor(ttlMs) {
       const { seq, timeoutMs } = options;
       if (timeoutMs !== undefined) checkTimeout(timeoutMs, 'timeoutMs');
@@ -78,6 +106,107 @@ export function writingOf(core: Core, options: WriteOptions & Format<ValueAs>): 
       throw new KvError('INVALID_ARGUMENT', said);
     },
   };
+}
+
+/** See `clerk.put`. */
+export async function put<A extends ValueAs>(
+  core: Core,
+  { key, value }: { readonly key: Bytes; readonly value: unknown },
+  options: PrevOptions<A> & Expiring,
+): Promise<PutOutcome<A>> {
+  screenOf('put', options);
+  const put = putOf(key, value, options, writingOf(core, options));
+  const { seq, answer } = await core.write('put', put, options);
+  const { revision, prevKv } = expectType(answer, 'put', wanted('put', options));
+  const prev = prevKv && afterWrite('put', () => entryOf(prevKv, formatOf(core, options)));
+  return { seq, revision, prev };
+}
+
+/** See `clerk.append`. */
+export async function append(
+  core: Core,
+  { key, value }: { readonly key: Bytes; readonly value: Bytes },
+  options: WriteOptions,
+): Promise<AppendOutcome> {
+  screenOf('append', options);
+  const operation = { key: bytesOf(key, 'key'), value: bytesOf(value, 'value') };
+  const written = await core.write('append', { type: 'append', ...operation }, options);
+  const result = expectType(written.answer, 'append', wanted('append', options));
+  return { seq: written.seq, revision: result.revision, valueBytes: result.valueBytes };
+}
+
+/** See `clerk.delete`. */
+export async function deleteSpan<A extends ValueAs>(
+  core: Core,
+  span: Span,
+  options: PrevOptions<A>,
+): Promise<DeleteOutcome<A>> {
+  screenOf('delete', options);
+  const operation = deleteOf(span, options.prevKv ?? false);
+  const written = await core.write('delete', operation, options);
+  const { revision, deleted, prevKvs } = expectType(
+    written.answer,
+    'delete',
+    wanted('delete', options),
+  );
+  const prev = afterWrite('delete', () =>
+    prevKvs.map((kv) => entryOf(kv, formatOf(core, options))),
+  );
+  return { seq: written.seq, revision, deleted, prev };
+}
+
+/** See `clerk.txn`. */
+export async function txn<A extends ValueAs>(
+  core: Core,
+  request: TxnRequest<unknown>,
+  options: WriteOptions & Format<A>,
+): Promise<TxnOutcome<A>> {
+  screenOf('txn', options);
+  const txn = txnOf(request, writingOf(core, options));
+  const written = await core.write('txn', txn, options);
+  const result = expectType(written.answer, 'txn', wanted('txn', options));
+  const as = formatOf(core, options);
+  const results = afterWrite('txn', () => result.results.map((one) => stepOutcomeOf(one, as)));
+  const { revision, succeeded } = result;
+  return { seq: written.seq, revision, succeeded, results };
+}
+
+/** See `clerk.compact`. */
+export async function compact(
+  core: Core,
+  revision: number,
+  options: WriteOptions,
+): Promise<CompactOutcome> {
+  screenOf('compact', options);
+  integer(revision, 'revision', 1);
+  const written = await core.write('compact', { type: 'compact', revision }, options);
+  const result = expectType(written.answer, 'compact', wanted('compact', options));
+  return { seq: written.seq, revision: result.revision };
+}
+
+/** See `clerk.touch`. */
+export async function touch(
+  core: Core,
+  { key, ttlMs }: { readonly key: Bytes; readonly ttlMs: number },
+  options: CallOptions,
+): Promise<TouchOutcome> {
+  refuseOf('touch', options);
+  const expiring = { ttlMs: integer(ttlMs, 'ttlMs', 1) };
+  const put = putOf(key, '', expiring, writingOf(core, { ...options, as: 'text' }));
+  const exists: Compare = {
+    range: singleKey(put.key),
+    relation: 'greater',
+    operand: { target: 'version', value: 0 },
+  };
+  const txn: Txn = {
+    type: 'txn',
+    compares: [exists],
+    success: [{ ...put, ignoreValue: true }],
+    failure: [],
+  };
+  const { seq, answer } = await core.write('touch', txn, options);
+  const { revision, succeeded } = expectType(answer, 'txn', wanted('touch', {}));
+  return { seq, revision, succeeded };
 }
 
 /** See `clerk.increment`. */
@@ -102,7 +231,7 @@ export async function move<A extends ValueAs>(
   refuseOf('move', options);
   const { seq, result } = await writeStep(core, moveOf(span, to, options), options);
   const { revision, kvs } = expectType(result, 'move', wanted('move', options));
-  const entries = afterWrite('move', () => kvs.map((kv) => entryOf(kv, formatOf(options))));
+  const entries = afterWrite('move', () => kvs.map((kv) => entryOf(kv, formatOf(core, options))));
   return { seq, revision, entries };
 }
 
@@ -125,7 +254,7 @@ export async function putIf<A extends ValueAs>(
   options: SetOptions<A>,
 ): Promise<SetOutcome<A>> {
   refuseOf(what, options);
-  const as = formatOf(options);
+  const as = formatOf(core, options);
   const operand: Compare['operand'] =
     given.expected === null
       ? { target: 'version', value: 0 }

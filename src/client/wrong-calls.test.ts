@@ -118,6 +118,22 @@ const FUNCTIONS: Readonly<Record<string, readonly (readonly string[])[]>> = {
     ["'text/1'", ...KEY],
     ['{}', ...CALL, "{ as: 'json' }", '{ revision: 99 }'],
   ],
+  'clerk.getMany': [
+    ["['k']", "'k'", ...KEY.map((key) => `[${key}]`)],
+    ['{}', ...STRICT],
+  ],
+  'clerk.ttl': [
+    ["'k'", ...KEY],
+    ['{}', ...STRICT],
+  ],
+  'clerk.touch': [
+    ["'k'", ...KEY],
+    ['5000', ...NUMBER],
+    ['{}', '{ seq: 1 }'],
+  ],
+  'clerk.ready': [
+    ['{}', ...STRICT, '5000', '{ timeoutMs: -1 }', '{ timeoutMs: 1.5 }', '{ retries: 1 }'],
+  ],
   'clerk.getEntry': [
     ["'k'", ...KEY],
     ['{}', ...CALL],
@@ -149,7 +165,10 @@ const FUNCTIONS: Readonly<Record<string, readonly (readonly string[])[]>> = {
       '{ sessionId: 9 }',
     ],
   ],
-  'clerk.within': [["'a/'", ...ODD]],
+  'clerk.within': [
+    ["'a/'", ...ODD],
+    ['{}', "{ as: 'JSON' }"],
+  ],
   'clerk.on': [
     ["'leader'", "'error'", "'connected'", ...NUMBER],
     ['() => {}', ...WORK],
@@ -282,5 +301,5 @@ test('each public function answers ten wrong calls with the recorded words', asy
 test('no method of the clerk that takes arguments is left out', () => {
   const methods = Object.getOwnPropertyNames(quorate.Clerk.prototype);
   const left = methods.filter((name) => !(`clerk.${name}` in FUNCTIONS));
-  expect(left.sort()).toEqual(['close', 'constructor', 'leases', 'session']);
+  expect(left.sort()).toEqual(['close', 'constructor', 'format', 'leases', 'session']);
 });

@@ -3,6 +3,7 @@ import { followingCases } from './following.ts';
 import { keyCases } from './keys.ts';
 import { leaseCases } from './leases.ts';
 import { sessionCases } from './sessions.ts';
+import { shorthandCases } from './shorthands.ts';
 import { connect, EVERYTHING, type Store } from './world.ts';
 
 /** Everything that a `Clerk` promises on any store. Each test starts without keys. */
@@ -20,6 +21,7 @@ export function conformance(
       await (await connect(store)).delete(EVERYTHING);
     });
     describe('keys and transactions', () => keyCases(() => store));
+    describe('shorthands and formats', () => shorthandCases(() => store));
     describe('sessions', () => sessionCases(() => store));
     describe('watches and events', () => followingCases(() => store));
     describe('leases, locks and elections', () => leaseCases(() => store));

@@ -1,0 +1,175 @@
+import { decodeAnswer, type KeyValue, KvError, type Range, type Txn } from '../api/index.ts';
+import { expected } from './arguments.ts';
+import type { CallOptions, Core } from './core.ts';
+import { Leases } from './lease.ts';
+import { CLERK_LIMITS } from './limits.ts';
+import { refuseOf, screenOf } from './option-names.ts';
+import { integer, type RangeOptions, rangeOf, type Span } from './request.ts';
+import {
+  expectType,
+  type RangeOutcome,
+  type Resolution,
+  rangeOutcomeOf,
+  resolutionOf,
+} from './result.ts';
+import {
+  type Bytes,
+  bytesOf,
+  type Format,
+  formatOf,
+  type Value,
+  type ValueAs,
+  valueFrom,
+} from './text.ts';
+import { wanted } from './writes.ts';
+
+/** Options of every read. */
+export interface ReadOptions<A extends ValueAs> extends CallOptions, Format<A> {
+  /**
+   * Let any member answer from its local state. This is faster and works without a majority, but
+   * may be stale. Default: false (linearizable).
+   */
+  readonly serializable?: boolean;
+}
+
+/** Options for reading single keys. */
+export interface GetOptions<A extends ValueAs>
+  extends ReadOptions<A>,
+    Pick<RangeOptions, 'revision'> {}
+
+/** See `clerk.get`. */
+export async function getOne(
+  core: Core,
+  key: Bytes,
+  options: GetOptions<ValueAs>,
+): Promise<KeyValue | null> {
+  screenOf('get', options);
+  const { revision, serializable = false } = options;
+  const range = rangeOf(bytesOf(key, 'key'), revision === undefined ? {} : { revision });
+  const answer = await core.ask('get', { serializable, query: range }, options);
+  return expectType(answer, 'range', wanted('get', {})).kvs[0] ?? null;
+}
+
+/** See `clerk.getMany`. The first request chooses the revision for the others. */
+export async function getMany<A extends ValueAs>(
+  core: Core,
+  keys: readonly Bytes[],
+  options: GetOptions<A>,
+): Promise<(Value<A> | null)[]> {
+  refuseOf('getMany', options);
+  if (!Array.isArray(keys)) throw expected('getMany', 'an array of keys', keys);
+  const ranges = Array.from(keys, (key) => rangeOf(bytesOf(key, 'key'), options));
+  const values: (Value<A> | null)[] = [];
+  let revision = options.revision ?? null;
+  let keysMax: number = CLERK_LIMITS.getManyKeysMax;
+  let cluster = core.replacement;
+  while (values.length < ranges.length) {
+    const next = ranges.slice(values.length, values.length + keysMax);
+    const read = await readTogether(
+      core,
+      next.map((each) => ({ ...each, revision })),
+      options,
+    );
+    if (read === null) {
+      keysMax = Math.ceil(next.length / 4);
+      continue;
+    }
+    if (values.length > 0 && core.replacement !== cluster) throw core.replacement;
+    cluster = core.replacement;
+    revision ??= read.revision;
+    for (const kv of read.kvs) values.push(kv && valueFrom(kv, formatOf(core, options)));
+  }
+  return values;
+}
+
+/** Null if the caller must ask for fewer keys. */
+async function readTogether(
+  core: Core,
+  ranges: readonly Range[],
+  options: ReadOptions<ValueAs>,
+): Promise<{ readonly revision: number; readonly kvs: readonly (KeyValue | null)[] } | null> {
+  const query: Txn = { type: 'txn', compares: [], success: ranges, failure: [] };
+  const { serializable = false } = options;
+  const what = wanted('getMany', {});
+  try {
+    const answer = await core.ask('getMany', { serializable, query }, options);
+    const { revision, results } = expectType(answer, 'txn', what);
+    const kvs = ranges.map(
+      (_, at) => expectType(results[at] ?? answer, 'range', what).kvs[0] ?? null,
+    );
+    return { revision, kvs };
+  } catch (error) {
+    if (error instanceof KvError && error.code === 'TOO_LARGE' && ranges.length > 1) return null;
+    throw error;
+  }
+}
+
+/** See `clerk.ttl`. */
+export async function ttl(core: Core, key: Bytes, options: CallOptions): Promise<number | null> {
+  refuseOf('ttl', options);
+  const query = rangeOf(bytesOf(key, 'key'), { keysOnly: true });
+  let ended: bigint | null = null;
+  for (;;) {
+    const answer = await core.ask('ttl', { serializable: false, query }, options);
+    const [kv] = expectType(answer, 'range', wanted('ttl', {})).kvs;
+    if (kv === undefined) return null;
+    if (kv.lease === undefined) return Number.POSITIVE_INFINITY;
+    if (kv.lease === ended) return 0;
+    const status = await new Leases(core).timeToLive(kv.lease, options);
+    if (status !== null) return status.remainingMs;
+    // The key has ended with its lease, or has got another one meanwhile.
+    ended = kv.lease;
+  }
+}
+
+/** See `clerk.ready`. A read of a key needs a login and a majority, also on etcd. */
+export async function ready(core: Core, options: CallOptions): Promise<void> {
+  refuseOf('ready', options);
+  const query = rangeOf('ready', { countOnly: true });
+  try {
+    await core.ask('ready', { serializable: false, query }, options);
+  } catch (error) {
+    // The cluster knows the user, who need not have a right to this key.
+    if (!(error instanceof KvError && error.code === 'PERMISSION_DENIED')) throw error;
+  }
+}
+
+/** See `clerk.range`. */
+export async function range<A extends ValueAs>(
+  core: Core,
+  span: Span,
+  options: ReadOptions<A> & RangeOptions,
+): Promise<RangeOutcome<A>> {
+  screenOf('range', options);
+  const query = { serializable: options.serializable ?? false, query: rangeOf(span, options) };
+  const answer = await core.ask('range', query, options);
+  const result = expectType(answer, 'range', wanted('range', {}));
+  return rangeOutcomeOf(result, formatOf(core, options));
+}
+
+/** See `clerk.resolve`. */
+export async function resolve(
+  core: Core,
+  seq: number,
+  options: CallOptions & { readonly sessionId?: number },
+): Promise<Resolution> {
+  screenOf('resolve', options);
+  integer(seq, 'seq', 1);
+  const ownId = core.session?.id;
+  const sessionId = options.sessionId ?? ownId;
+  if (sessionId === undefined) {
+    throw new KvError('INVALID_ARGUMENT', 'resolve: no session is open: name one by sessionId');
+  }
+  integer(sessionId, 'sessionId', 1);
+  if (sessionId === ownId) {
+    const ending = await core.ending(seq, options);
+    if (ending !== null) return ending;
+  }
+  const query = { type: 'resolve', sessionId, seq } as const;
+  const answer = await core.ask('resolve', { serializable: false, query }, options);
+  const { state, answer: kept } = expectType(answer, 'resolve', wanted('resolve', {}));
+  if (state !== 'executed') return { state };
+  if (kept === null)
+    throw new KvError('BAD_PEER', 'resolve: the command ran, but its answer is missing');
+  return resolutionOf(decodeAnswer(kept));
+}
