@@ -16,10 +16,17 @@ const MEMBER = { dataDir: { memory: true }, listenClientUrls: ANY, listenPeerUrl
 async function connected(): Promise<Clerk> {
   const server = await startServer(MEMBER);
   onTestFinished(() => server.close());
-  const clerk = await Clerk.connect({ endpoints: server.clientUrls, requestTimeoutMs: 30_000 });
-  onTestFinished(() => clerk.close());
-  return clerk;
+  return await server.clerk({ requestTimeoutMs: 30_000 });
 }
+
+test("a member's own clerks are closed with it", async () => {
+  await using server = await startServer(MEMBER);
+  const clerk = await server.clerk({ as: 'json', requestTimeoutMs: 30_000 });
+  await clerk.put('k', [1]);
+  await server.close();
+  await expect(clerk.get('k')).rejects.toMatchObject({ code: 'CLOSED' });
+  await expect(server.clerk()).rejects.toMatchObject({ code: 'CLOSED' });
+});
 
 test('close() ends the loops over watch and observe, and rejects a waiter for a lock', async () => {
   const clerk = await connected();

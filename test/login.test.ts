@@ -166,6 +166,26 @@ test('doctor sees alarms, and a snapshot is saved, with a login only', async () 
   rmSync(dirname(file), { recursive: true });
 });
 
+test.each(['quorate', 'etcd'] as const)(
+  'ready needs a login, but no rights (%s)',
+  async (store) => {
+    await enable();
+    const ready = async (login: { auth?: { user: string; password: string } }): Promise<void> => {
+      await using clerk = await Clerk.connect({
+        endpoints,
+        store,
+        requestTimeoutMs: 30_000,
+        ...login,
+      });
+      await clerk.ready();
+    };
+    await ready({ auth: { user: 'ann', password: 'first' } });
+    for (const login of [{}, { auth: { user: 'ann', password: 'wrong' } }]) {
+      await expect(ready(login)).rejects.toMatchObject({ code: 'LOGIN_REQUIRED' });
+    }
+  },
+);
+
 test('the example in docs/CLIENT.md logs in', async () => {
   await enable();
   const directory = mkdtempSync(join(tmpdir(), 'quorate-clerk-'));

@@ -19,7 +19,7 @@ export interface Format<A extends ValueAs> {
   readonly as?: A;
 }
 
-/** The format `json` for values of type `T`. It exists only as a type: nothing checks the values. */
+/** The format `json` for values of type `T`. It is only a type: nothing checks the values. */
 export type Json<T> = 'json' & { readonly holds: T };
 
 /** The type of a value that is read as `A`. */

@@ -4,7 +4,7 @@ import { EMBED_LIMITS } from './limits.ts';
 import { applyMarks, marksOf } from './marks.ts';
 
 /*
- *   value := 0 (undefined) | 1 JSON text, marks | 2 bytes | 3 text (why an answer could not be encoded)
+ *   value := 0 (undefined) | 1 JSON text, marks | 2 bytes | 3 text (why an answer is invalid)
  *
  * V8's serializer would take more types, but an older Node.js cannot read a newer one's output.
  */

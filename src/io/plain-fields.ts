@@ -6,7 +6,7 @@ const LIMITS = { textCharsMax: 2_000, itemsMax: 64, depthMax: 4 } as const;
 /** A logger that takes the fields before the message. */
 type FieldsFirst = Record<keyof Log, (fields: object, message: string) => void>;
 
-/** pino takes the fields first, and drops those that follow the message. Other logs stay as given. */
+/** pino takes the fields first, and drops those that follow the message. Other logs are kept. */
 export function adaptedLog(log: Log | FieldsFirst): Log {
   if (!isPino(log)) return log;
   return {

@@ -104,15 +104,17 @@ const MEANINGS = new Map([
 ]);
 
 /** Without these, a member would form a cluster of its own, store elsewhere, or be unprotected. */
-const RISKY_IN_SERVER =
-  /^(members|peers|nodes|cluster|initial cluster|join|auth|data ?dir\w*)$|\b(tls|ssl|cert|quota|root|whitelist)\b/;
+const RISKY_IN_SERVER = new RegExp(
+  '^(members|peers|nodes|cluster|initial cluster|join|auth|data ?dir\\w*)$|' +
+    '\\b(tls|ssl|cert|quota|root|whitelist)\\b',
+);
 const RISKY_IN_TLS = /\b(ca|crl|allowed|request cert|reject|ciphers?|version)\b/;
 const RISKY_IN_CLIENT_TLS = new RegExp(`${RISKY_IN_TLS.source}|\\bauth\\b`);
 
 /**
  * The options as they were meant. Harmless unknown options only cause a warning, so programs that
  * pass one keep running.
- * @throws ConfigError for a value of the wrong shape, or an unknown option that must not be ignored.
+ * @throws ConfigError for a value of the wrong shape, or a risky unknown option.
  */
 export function meantOptions(given: ServerOptions): ServerOptions {
   const options = shaped('startServer', given, SERVER, RISKY_IN_SERVER);

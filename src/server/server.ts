@@ -41,6 +41,7 @@ import { timedDisk } from './metrics/timed-disk.ts';
 import { meantOptions } from './option-names.ts';
 import type { ServerOptions } from './options.ts';
 import { dialableUrls } from './own-address.ts';
+import { type ConnectClerk, ownClerks } from './own-clerks.ts';
 import { discardLife } from './recovery/discard.ts';
 import { forceNewCluster } from './recovery/force-new-cluster.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
@@ -56,6 +57,8 @@ export interface Server {
   /** Where peers really are served. */
   readonly peerUrls: readonly string[];
   status(): MemberStatus;
+  /** Connects a new clerk to this member. It is closed with the member. */
+  readonly clerk: ConnectClerk;
   /** Resolves when a leader is known for the first time. */
   readonly ready: Promise<void>;
   /**
@@ -240,6 +243,7 @@ async function openServer(parts: Parts): Promise<Server> {
     clientUrls: doors.urls,
     peerUrls,
     status: () => member.status(),
+    clerk: ownClerks(doors.urls, closers),
     ready: member.ready,
     stopped: stopped.promise,
     close,

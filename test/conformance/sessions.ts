@@ -142,9 +142,10 @@ export function sessionCases(store: () => Store): void {
 
   test('close ends pending and later calls', async () => {
     const clerk = await connect(store());
-    const pending = codeOf((await clerk.watch('k')).next());
+    const pending = (await clerk.watch('k')).next();
     await clerk.get('k');
     await clerk.close();
-    expect([await pending, await codeOf(clerk.put('k', ''))]).toEqual(['CLOSED', 'CLOSED']);
+    expect((await pending).done).toBe(true);
+    expect(await codeOf(clerk.put('k', ''))).toBe('CLOSED');
   });
 }
