@@ -1,12 +1,14 @@
 import { advise } from '../advice/index.ts';
 import { type Disk, DiskError, type Io } from '../io/index.ts';
 import { ConfigError } from './options.ts';
-import { RESTORE_MARK } from './snapshots/restore-folder.ts';
+import { partOf, RESTORE_MARK } from './snapshots/restore-folder.ts';
 
 /** The file in which `quorate local` keeps the ports of its members. */
 export const LOCAL_FILE = 'local.json';
 /** Entries that are examined for a nested member. The warning is best effort. */
 const LOOKS_MAX = 32;
+
+const RESTORE_AGAIN = advise('restoreAgain', {});
 
 /** The kind of data in a directory. */
 export type Layout = 'restoring' | 'member' | 'etcd' | 'local';
@@ -31,7 +33,7 @@ export async function layoutOf(disk: Disk, directory: string): Promise<Layout | 
 /** The error for a command that cannot use this layout. It names the command that can. */
 export function wrongLayout(layout: Layout, directory: string): ConfigError {
   const lines: Record<Layout, string> = {
-    restoring: `--data-dir: '${directory}' has an unfinished restore: ${advise('restoreAgain', {})}`,
+    restoring: `--data-dir: '${directory}' has an unfinished restore: ${RESTORE_AGAIN}`,
     member:
       `--data-dir: '${directory}' holds the data of one member: ` +
       `run 'quorate serve --data-dir ${directory}'`,
@@ -57,12 +59,30 @@ export async function refuseForeignData(
   const layout = await layoutOf(disk, directory);
   if (layout === 'member') return;
   if (layout !== null) throw wrongLayout(layout, directory);
+  await refuseUnfinishedRestore(disk, directory);
   const nested = await nestedMember(disk, directory);
   if (nested === null) return;
   // Only a warning, because old data on a mounted volume is often moved aside into a folder.
   log.warn(
     `--data-dir: '${directory}' is taken for empty, but '${nested}' holds a member: ` +
       'to use that data, stop this member and name that directory',
+  );
+}
+
+/** An interrupted restore of a new directory leaves its data beside that directory. */
+async function refuseUnfinishedRestore(disk: Disk, directory: string): Promise<void> {
+  const part = partOf(directory.replace(/\/+$/, ''));
+  try {
+    if ((await layoutOf(disk, part)) === null) return;
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error;
+    if (error.code === 'ENOTDIR' || error.code === 'ENAMETOOLONG') return;
+    // Only root can look into the remains of its restore.
+    if (error.code !== 'EACCES') throw error;
+  }
+  throw new ConfigError(
+    `--data-dir: '${directory}' is empty, and '${part}' is an unfinished restore: ` +
+      `${RESTORE_AGAIN}, or remove that folder`,
   );
 }
 

@@ -1,8 +1,9 @@
-import { MEMBERS_LEVEL } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Transport } from '../../transport/index.ts';
+import { addressTrial } from '../membership/address-trial.ts';
 import { MemberChanges } from '../membership/member-changes.ts';
 import type { Roster } from '../membership/roster.ts';
+import type { Awaited } from './founding.ts';
 import type { MemberOptions } from './member-options.ts';
 import { encodeRefusal, type ServiceParts } from './service.ts';
 import type { MemberState } from './state.ts';
@@ -16,6 +17,7 @@ interface ChangesParts {
   readonly transport: () => Transport | null;
   readonly isConnected: (memberId: MemberId) => boolean;
   readonly handOver: () => Promise<void>;
+  readonly awaited: () => readonly Awaited[];
 }
 
 /** Connects the decisions about membership to a member's replica, state and links. */
@@ -29,10 +31,8 @@ export function openChanges(parts: ChangesParts): MemberChanges {
     isStrict: config.isStrictReconfig ?? true,
     requestTimeoutMs: config.timing.requestTimeoutMs,
     mayDecide: () => leads() && state.appliedTerm === replica.status().term,
-    isReady: () => {
-      const { level, life } = state.machine;
-      return level >= MEMBERS_LEVEL && life !== null && !life.isProvisional;
-    },
+    cluster: () => state.machine,
+    awaited: parts.awaited,
     refusalOf: (caller) => state.machine.refusalOf(caller, 'root'),
     known: () => state.machine.members,
     first: () => roster.members,
@@ -40,6 +40,7 @@ export function openChanges(parts: ChangesParts): MemberChanges {
       id === config.memberId
         ? { name: config.name, clientUrls: clientUrls() }
         : (transport()?.peerInfo(id) ?? null),
+    trial: addressTrial(config, transport),
     progressOf: (id) => replica.progressOf(id),
     commitIndex: () => replica.status().commitIndex,
     propose: (command, done) => replica.propose(command, done),
