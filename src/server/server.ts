@@ -225,7 +225,6 @@ async function openServer(parts: Parts): Promise<Server> {
   const members = (): Uint8Array => encodeMembers(member.members);
   transport = await openPeerTransport(reach, { ...watched.handlers, members });
   member.connect(transport);
-  const peerUrls = peerUrlsOf(config, transport);
   reportWaitOf(member, links, parts);
   closers.add(() => (transport as PeerTransport).close());
   // Closed first, so that pending requests are answered while the doors are still open.
@@ -243,7 +242,7 @@ async function openServer(parts: Parts): Promise<Server> {
     memberId: config.memberId,
     clusterId: config.clusterId,
     clientUrls: doors.urls,
-    peerUrls,
+    peerUrls: peerUrlsOf(config, transport),
     status: () => member.status(),
     clerk: ownClerks(doors.urls, closers),
     ready: member.ready,
