@@ -108,7 +108,7 @@ describe('ranges and deletes', () => {
     expect(await world.run(clerk.delete('nothing'))).toMatchObject({ deleted: 0, prev: [] });
     const replaced = await world.run(clerk.put('a', 'new', { prevKv: true }));
     expect(replaced.prev?.value).toBe('=a');
-    const bad = clerk.range({ limit: 1 } as never);
+    const bad = clerk.range({ to: 'b' } as never);
     expect((await world.refusal(bad)).message).toMatch(/expected a key/);
     for (const limit of [0, -1, 1.5, Number.NaN]) {
       const refusal = await world.refusal(clerk.range({ prefix: '' }, { limit }));
