@@ -1,21 +1,21 @@
 import { KvError } from '../api/index.ts';
-import { type OptionNames, unknownOptions, warnOfUnknown } from '../io/index.ts';
-import { expected, expectObject, expectSignal } from './arguments.ts';
+import { type OptionNames, screenOptions, unknownOptions } from '../io/index.ts';
+import { expectObject, expectSignal } from './arguments.ts';
 import type { AtomicOptions, UpdateOptions } from './atomically.ts';
-import type { PrevOptions, ReadOptions } from './clerk.ts';
 import type { CallOptions } from './core.ts';
 import type { ClerkTls } from './dial.ts';
 import type { ElectOptions, ObserveOptions } from './election.ts';
 import type { FollowOptions } from './follow.ts';
 import type { GrantOptions } from './lease.ts';
 import type { ClerkOptions } from './options.ts';
+import type { ReadOptions } from './queries.ts';
 import type { Expiring, IncrementFields, MoveFields, RangeOptions, TxnRequest } from './request.ts';
 import type { ScanOptions } from './scan.ts';
 import type { FetchSnapshotOptions } from './snapshot.ts';
-import type { As } from './text.ts';
+import { type As, expectFormat } from './text.ts';
 import type { UnaryOptions } from './unary.ts';
 import type { WatchOptions } from './watch.ts';
-import type { SetOptions, WriteOptions } from './writes.ts';
+import type { PrevOptions, SetOptions, WriteOptions } from './writes.ts';
 
 const CALL: OptionNames<CallOptions> = { signal: true, timeoutMs: true };
 const WRITE: OptionNames<WriteOptions> = { ...CALL, seq: true };
@@ -43,6 +43,7 @@ const CONNECT: OptionNames<ClerkOptions> = {
   sessionTtlMs: true,
   requestTimeoutMs: true,
   discover: true,
+  as: true,
   signal: true,
 };
 const TLS: OptionNames<ClerkTls> = { ca: true, cert: true, key: true, insecureSkipVerify: true };
@@ -115,6 +116,7 @@ const SCAN: OptionNames<ScanOptions<As>> = {
   limit: true,
   revision: true,
   keysOnly: true,
+  descending: true,
 };
 
 /** The same for the clerk's newer functions. */
@@ -128,6 +130,12 @@ const STRICT = {
   'tx.get': { as: true },
   'tx.range': { as: true, limit: true },
   'tx.put': { as: true, ...EXPIRING },
+  'tx.increment': INCREMENT,
+  getMany: { ...READ, revision: true },
+  ttl: CALL,
+  touch: CALL,
+  ready: CALL,
+  within: { as: true },
   'txn, increment': { increment: true, ...INCREMENT },
   'txn, move': { move: true, to: true, ...MOVE },
   scan: SCAN,
@@ -135,28 +143,72 @@ const STRICT = {
   tryLock: { ...ENTER, ...CALL },
 } as const;
 
-const FORMATS: readonly unknown[] = [undefined, 'text', 'bytes', 'json'];
-
 /** @throws KvError INVALID_ARGUMENT for an unknown option or format. */
 export function refuseOf(what: keyof typeof STRICT, given: object): void {
   expectObject(given, `${what}, options`);
   refuseUnknown(`${what}: `, given, STRICT[what]);
   expectSignal(Reflect.get(given, 'signal'));
-  const as: unknown = Reflect.get(given, 'as');
-  if (!FORMATS.includes(as)) throw expected('as', "'text', 'bytes' or 'json'", as);
+  expectFormat(Reflect.get(given, 'as'));
 }
 
-/** Option names that etcd's own clients use. */
+/** Option names that other clients use. */
 const MEANINGS = new Map([
   ['if', 'compares'],
   ['then', 'success'],
   ['else', 'failure'],
+  ['end', 'to'],
+  ['start', 'from'],
 ]);
 
-/** Only warns about ignored options, so that programs for the released build keep working. */
-export function warnOf(what: keyof typeof KNOWN, given: unknown): void {
+const GUARDS =
+  'if|unless|when|where|compares?|conditions?|guards?|expect(ed)?|match|filter|only|exists?|' +
+  'absent|nx|xx|cas|version|overwrite|ignore|dry|seq|prev (value|index)|then|else|success|failure';
+const REVISIONS = 'rev|revision';
+const BOUNDS =
+  `${REVISIONS}|prefix|range|from|to|start|end|since|until|before|after|[gl]te?|limit|offset|` +
+  'count|^(min|max)$';
+const EXPIRIES = 'ttl(ms)?|expir[a-z]*|ex|px|max age|lease';
+/** A step with two of these would run only one. */
+const STEPS = 'put|append|delete|txn|increment|move';
+
+function anyOf(...words: readonly string[]): RegExp {
+  return new RegExp(`\\b(${words.join('|')})\\b`);
+}
+
+const IN_WRITE = anyOf(GUARDS, BOUNDS, EXPIRIES);
+const IN_STEP = anyOf(GUARDS, BOUNDS, EXPIRIES, STEPS);
+
+/** Words of unknown options that a function refuses, because it would do more than was asked. */
+const RISKY: Partial<Record<keyof typeof KNOWN, RegExp>> = {
+  put: IN_WRITE,
+  append: IN_WRITE,
+  delete: IN_WRITE,
+  txn: IN_WRITE,
+  compact: anyOf(GUARDS, BOUNDS),
+  'txn, request': IN_WRITE,
+  'txn, put': IN_STEP,
+  'txn, append': IN_STEP,
+  'txn, delete': IN_STEP,
+  'txn, txn': IN_STEP,
+  'txn, range': anyOf(BOUNDS, STEPS),
+  'txn, condition': anyOf(GUARDS, BOUNDS, 'value|lease|is|not|op|operator|relation|result'),
+  span: anyOf(GUARDS, BOUNDS, 'key'),
+  get: anyOf(REVISIONS),
+  range: anyOf(BOUNDS),
+  watch: anyOf(BOUNDS),
+  'lease grant': anyOf(EXPIRIES),
+  lock: anyOf(EXPIRIES),
+  elect: anyOf(EXPIRIES),
+};
+
+/**
+ * Only warns about harmless unknown options, so that programs for the released build keep working.
+ * @throws KvError INVALID_ARGUMENT for one that looks like a guard, a bound or an expiry.
+ */
+export function screenOf(what: keyof typeof KNOWN, given: unknown): void {
   if (given === null) expectObject(given, `${what}, options`);
-  warnOfUnknown(what, given, KNOWN[what], MEANINGS);
+  const said = screenOptions(what, given, KNOWN[what], { meanings: MEANINGS, risky: RISKY[what] });
+  if (said !== null) throw new KvError('INVALID_ARGUMENT', said);
 }
 
 /**

@@ -4,7 +4,7 @@ import {
   KvError,
   type SnapshotChunk,
 } from '../api/index.ts';
-import { type Clock, systemClock } from '../io/index.ts';
+import { type Clock, onAbort, systemClock } from '../io/index.ts';
 import { DecodeError } from '../lib/index.ts';
 import { expectObject, expectSignal } from './arguments.ts';
 import type { ClerkAuth } from './credentials.ts';
@@ -16,7 +16,7 @@ import { Leavable } from './leavable.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { type Login, loginOf } from './login.ts';
 import { callMember, type MemberCall } from './member-call.ts';
-import { warnOf } from './option-names.ts';
+import { screenOf } from './option-names.ts';
 import { checkOptions } from './options.ts';
 import { Silence } from './silence.ts';
 import { SnapshotLength } from './snapshot-length.ts';
@@ -52,7 +52,7 @@ export interface FetchSnapshotOptions {
 export function fetchSnapshot(
   options: FetchSnapshotOptions,
 ): AsyncGenerator<SnapshotChunk, void, undefined> {
-  warnOf('fetchSnapshot', options);
+  screenOf('fetchSnapshot', options);
   return new Leavable(async function* (leaving) {
     expectObject(options, 'options');
     expectSignal(options.signal);
@@ -160,11 +160,11 @@ class Incoming {
     if (signal?.aborted === true) cancel();
     if (this.#waiting.length === 0 && this.#end === null) {
       this.#silence.listen();
-      signal?.addEventListener('abort', cancel);
+      const forgetSignal = onAbort(signal, cancel);
       await new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
-      signal?.removeEventListener('abort', cancel);
+      forgetSignal();
       this.#silence.stop();
     }
     const chunk = signal?.aborted === true ? undefined : this.#waiting.shift();
