@@ -14,10 +14,12 @@ import {
   type Rule,
   type Stray,
 } from './examination.ts';
+import { isLocked, lockedMembers } from './locked.ts';
 import { CLOCK_DRIFT_MS_MAX, ENTRIES_BEHIND_MAX } from './thresholds.ts';
 
 /** Rules about the whole cluster, the most serious first. */
 export const CLUSTER_RULES: readonly Rule[] = [
+  lockedMembers,
   wrongEndpoints,
   missingMembers,
   leadership,
@@ -30,7 +32,8 @@ export const CLUSTER_RULES: readonly Rule[] = [
 
 function wrongEndpoints({ strays, present, missing }: Examination): readonly Problem[] {
   const isKnown = present.length + missing.length > 0;
-  return strays.map(({ endpoint, reason, needsLogin }) => ({
+  const wrong = strays.filter((stray) => !isLocked(stray));
+  return wrong.map(({ endpoint, reason, needsLogin }) => ({
     kind: isKnown ? 'wrong-endpoint' : 'no-answer',
     members: [],
     text: isKnown

@@ -52,6 +52,8 @@ export interface Stray {
   readonly reason: string;
   /** A member answered, and refused the caller. */
   readonly needsLogin?: boolean | undefined;
+  /** The metrics of a member that took no login. They need none. */
+  readonly metrics?: Metrics;
 }
 
 /** All that the rules judge. */

@@ -91,6 +91,15 @@ test('doctor asks for a login, and probes need none', async () => {
   expect((await fetch(`${urlOf('b')}/readyz`)).status).toBe(200);
 });
 
+test('doctor advises a recovery although no password can be checked', async () => {
+  await says(['user', 'add', 'root:secret'], ['a']);
+  await says(['auth', 'enable'], ['a']);
+  for (const name of ['b', 'c']) await cluster.stop(name);
+  const advised = [{ kind: 'no-leader', next: expect.stringContaining("'quorate recover") }];
+  const flags = ['--user', 'root:secret', '--timeout', '1s'];
+  await expect.poll(() => problems(['a'], ...flags), SOON).toMatchObject(advised);
+});
+
 test('status asks the members that were not named, if it is told to', async () => {
   const names = async (...flags: string[]): Promise<string[]> =>
     (await says(['status', ...flags], ['b'])).match(/(?<=name=)\w+/g)?.toSorted() ?? [];

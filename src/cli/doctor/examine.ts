@@ -109,8 +109,17 @@ async function ask(endpoint: string, options: ExamineOptions): Promise<Answer | 
   } catch (error) {
     if (!(error instanceof KvError) || error.code === 'INVALID_ARGUMENT') throw error;
     const reason = withoutPlace(oneLine(error.message));
-    return { endpoint, reason, needsLogin: OF_LOGIN.includes(error.code) };
+    const stray = { endpoint, reason, needsLogin: OF_LOGIN.includes(error.code) };
+    return options.auth === undefined ? stray : await withMetrics(stray, options);
   }
+}
+
+async function withMetrics(stray: Stray, options: ExamineOptions): Promise<Stray> {
+  const place = endpointOf(stray.endpoint, options.tls);
+  const [page] = await Promise.allSettled([fetchPage(place, { path: '/metrics' }, options)]);
+  options.signal.throwIfAborted();
+  // The stray's reason already says why nothing answers.
+  return page.status === 'fulfilled' ? { ...stray, metrics: new Metrics(page.value) } : stray;
 }
 
 /** Removes the endpoint and the call, which the surrounding sentence already names. */

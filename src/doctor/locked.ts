@@ -1,0 +1,32 @@
+import { advise, sentence } from '../advice/index.ts';
+import { type Examination, joinUrlOf, listed, type Problem, type Stray } from './examination.ts';
+
+/** Whether a member runs at this endpoint, and only the missing leader keeps a login out. */
+export function isLocked({ metrics }: Stray): boolean {
+  return metrics?.value('quorate_server_has_leader') === 0;
+}
+
+/** A login with a password needs a leader. Without one, only a member's metrics can be read. */
+export function lockedMembers({ strays, present }: Examination): readonly Problem[] {
+  const locked = strays.filter(isLocked);
+  if (locked.length === 0) return [];
+  const names = listed(locked.map(({ endpoint }) => endpoint));
+  const text =
+    `${locked.length === 1 ? 'A member runs' : 'Members run'} at ${names} without a leader, so ` +
+    'no password can be checked there. A login by certificate needs no leader.';
+  if (present.some(({ status }) => status.leader !== null)) {
+    const drop = advise('dropLife', { names, url: joinUrlOf(present) });
+    const next = `The cluster with a leader does not list them. If it is the right one, ${drop}.`;
+    return [{ kind: 'wrong-endpoint', members: [], text, next }];
+  }
+  const hasMoved = locked.some(
+    ({ metrics }) => metrics?.value('quorate_peer_url_unrecorded') === 1,
+  );
+  const next = [
+    ...(hasMoved ? [`If peer addresses have changed, ${advise('listAddresses', {})}.`] : []),
+    sentence(advise('startMember', { name: 'each missing member' })),
+    'Only if the data of the majority is lost,',
+    `${advise('recover', { name: 'a survivor', directory: 'DIR' })}.`,
+  ];
+  return [{ kind: 'no-leader', members: [], text, next: next.join(' ') }];
+}
