@@ -56,6 +56,8 @@ const ACTIONS: { readonly [Id in AdviceId]: Action<Id> } = {
 
   startEmpty: ({ directory, url }, { site, speaker }) => {
     if (speaker === null || !means(directory, speaker)) return null;
+    // A member that waits gives this advice for the case that it was removed.
+    if (speaker.runs && speaker.hasCopy && site.voters.includes(speaker)) return null;
     return () => rejoin(site, [speaker], url);
   },
 

@@ -1,3 +1,5 @@
+import type { Problem } from '../../src/doctor/index.ts';
+import { adviceIn } from './heard.ts';
 import { hasAdvised, kill, loseDisk, loseMachine } from './losses.ts';
 import type { Machine } from './machine.ts';
 import { examine } from './operator.ts';
@@ -106,7 +108,12 @@ async function comeBack(site: Site, machines: readonly Machine[]): Promise<void>
 }
 
 async function splitIsReported(site: Site): Promise<void> {
+  // Members without a leader take no password, so doctor cannot ask for their life. They take no
+  // writes either, and it is enough that doctor says to drop them.
+  const isReport = ({ kind, text, next }: Problem): boolean =>
+    kind === 'two-lives' ||
+    (text.includes('without a leader') && adviceIn(next).some(({ id }) => id === 'dropLife'));
   await site.until('doctor reports two lives', async () =>
-    (await examine(site)).problems.some(({ kind }) => kind === 'two-lives'),
+    (await examine(site)).problems.some(isReport),
   );
 }

@@ -89,10 +89,12 @@ export class Site {
     return this.members.filter(({ serves, era }) => serves && era === this.ledger.era);
   }
 
-  /** The machines that a text names. */
+  /** The machines that a text names, by name or client URL. */
   named(text: string): Machine[] {
-    const words = text.split(/\W+/);
-    return this.machines.filter(({ name }) => words.includes(name));
+    const words = text.split(/[\s,]+/);
+    return this.machines.filter(
+      ({ name, address }) => words.includes(name) || words.includes(address.clientUrl),
+    );
   }
 
   /** The peer URLs of today, by name. */
