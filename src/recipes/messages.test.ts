@@ -36,6 +36,8 @@ const HTTP = [
     { scope, timeoutMs: 0 },
     { scope, onError: null },
   ),
+  [clerk, { scope }, undefined],
+  [clerk, work, { scope }],
 ];
 const WRONG: Record<keyof typeof recipes, unknown[][]> = {
   once: [
@@ -75,6 +77,11 @@ const WRONG: Record<keyof typeof recipes, unknown[][]> = {
       { execEvenly: 1 },
       { insuranceLimiter: {} },
     ),
+  ],
+  sessionStore: [
+    ...after([], undefined, promise, { client: clerk }),
+    ...after([clerk], undefined, work, { ttlMs: 5_000 }),
+    ...after([clerk, { Store: Object }], 60, { ttl: 60 }, { ttlMs: 60 }, { prefix: 'a' }),
   ],
   fencedFile: [
     ...after([], undefined, '', 3, clerk),
