@@ -24,7 +24,12 @@ export { ExecuteSession } from './doors/execute-session.ts';
 export { LOCAL_FILE, layoutOf, wrongLayout } from './foreign-data.ts';
 export { Member } from './member/member.ts';
 export type { MemberOptions } from './member/member-options.ts';
+export { EmptyLifeError } from './member/older-life.ts';
+export { JoinError } from './membership/join.ts';
+export { keepMembership, readNote } from './membership/members-file.ts';
+export type { Membership } from './membership/membership.ts';
 export { MemberRemovedError } from './membership/removed.ts';
+export { type Opening, seek } from './membership/seek.ts';
 export {
   ConfigError,
   type InitialMember,
@@ -33,6 +38,7 @@ export {
   type ServerOptions,
 } from './options.ts';
 export type { AskLink, OpenAskLink } from './recovery/ask-terms.ts';
+export { discardLife } from './recovery/discard.ts';
 export { type OpenedSurvivor, openSurvivor, type Survivor } from './recovery/recover.ts';
 export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 export { type Server, startServer } from './server.ts';

@@ -1,17 +1,22 @@
-import { decodeMemberCommand, type KnownMembers, type MemberRecord } from '../api/index.ts';
+import { decodeMemberCommand } from '../api/index.ts';
+import { assert } from '../lib/index.ts';
 import type { Entry, MemberId } from '../raft/index.ts';
+import type { Membership } from '../server/index.ts';
 import type { ClientDoor } from './client-network.ts';
 import { membersIn } from './configuration.ts';
-import type { MemberParts } from './member-parts.ts';
-import { MembersNote, peerUrlOf } from './members-note.ts';
+import type { Flags, Machine, MemberParts } from './member-parts.ts';
+import { type Known, MembersNote, peerUrlOf } from './members-note.ts';
+import { PeerPlace } from './peer-place.ts';
 import { SimMember } from './sim-member.ts';
 
 /** A newly added member and its machine's settings. */
 export interface Joiner {
   readonly id: MemberId;
   readonly name: string;
-  readonly known: Pick<KnownMembers, 'members' | 'firstVoters'>;
+  readonly known: Known;
 }
+
+type FleetParts = Omit<MemberParts, 'onGivenUp' | 'onNewId'>;
 
 /** The machines of a cluster whose members change. */
 export class Fleet {
@@ -19,7 +24,8 @@ export class Fleet {
   readonly members: SimMember[] = [];
   /** Removed members. */
   readonly former: SimMember[] = [];
-  readonly #parts: Omit<MemberParts, 'onGivenUp'>;
+  readonly #parts: FleetParts;
+  readonly #machines = new Map<MemberId, Machine>();
   readonly #names: Map<MemberId, string>;
   /** Maps each replacement member to the member whose vote it takes over. */
   readonly replacements = new Map<MemberId, MemberId>();
@@ -30,23 +36,41 @@ export class Fleet {
   onGivenUp: (id: MemberId) => void = () => {};
 
   /** `names` holds the initial members. Later members are added to it. */
-  constructor(names: Map<MemberId, string>, parts: Omit<MemberParts, 'onGivenUp'>) {
+  constructor(names: Map<MemberId, string>, parts: FleetParts) {
     this.#names = names;
     this.#parts = parts;
-    this.#first = [...names.values()];
-    const members = [...names].map(([memberId, name]) => recordOf(memberId, name));
-    const flags = { members, firstVoters: [...names.keys()] };
-    for (const [id, name] of names) this.#add({ id, name, known: flags }, false);
+    this.#first = parts.hosts;
+    const { clusterId } = parts.config;
+    const members = [...names].map(([memberId, name]) => {
+      return { memberId, name, peerUrls: [peerUrlOf(name)] };
+    });
+    for (const [id, name] of names) {
+      const founding = { clusterId, memberId: id, token: null, members };
+      this.#add({ id, name, known: founding }, this.#drawFlags(name, founding), null);
+    }
     parts.oracle.commitWatchers.add((entry) => this.#follow(entry));
   }
 
-  /** A new member starts on a new machine. */
-  join(joiner: Joiner): SimMember {
+  /** A new member starts on a new machine, or on that of the member `before`. */
+  join(joiner: Joiner, before: Machine | null = null): SimMember {
+    const member = this.#add(joiner, before?.flags ?? this.#drawFlags(joiner.name, null), before);
     this.#names.set(joiner.id, joiner.name);
-    this.#parts.oracle.join(joiner.id, joiner.name);
-    const member = this.#add(joiner, true);
+    this.#parts.oracle.join(joiner.id, member.label);
     member.start();
     return member;
+  }
+
+  #drawFlags(name: string, founding: Membership | null): Flags {
+    const stream = this.#parts.world.stream(`flags ${name}`);
+    const mayJoin = founding === null || stream.chance(0.5);
+    return { founding, mayJoin, hasLogin: stream.chance(0.5) };
+  }
+
+  #renew(id: MemberId, known: Membership): void {
+    const before = this.#machines.get(id);
+    assert(before !== undefined, 'a new id for an unknown machine');
+    this.#parts.counters.add('sometimes: member replaced itself under a new id');
+    this.join({ id: known.memberId, name: before.name, known }, before);
   }
 
   /**
@@ -58,7 +82,7 @@ export class Fleet {
     const { members, working } = this;
     const isFirst = this.#first.includes(host);
     const isOfUse = working === null || working.some(({ name }) => this.#first.includes(name));
-    const named = isOfUse || !isFirst ? members.find(({ name }) => name === host) : undefined;
+    const named = isOfUse || !isFirst ? members.findLast(({ name }) => name === host) : undefined;
     // Nobody sends clients to a machine that is not ready.
     const { voters } = this.#parts.oracle.configuration;
     const others = (working ?? members).filter(({ id, isGone }) => !isGone && voters.includes(id));
@@ -66,10 +90,17 @@ export class Fleet {
     return (named ?? other)?.door ?? null;
   }
 
-  #add({ id, name, known }: Joiner, isAdded: boolean): SimMember {
-    const machine = { id, name, note: new MembersNote(known), isAdded };
-    const parts = { ...this.#parts, onGivenUp: (gone: MemberId) => this.onGivenUp(gone) };
-    const member = new SimMember(machine, parts);
+  #add({ id, name, known }: Joiner, flags: Flags, before: Machine | null): SimMember {
+    const label = before === null ? name : `${before.label}'`;
+    const place = new PeerPlace({ id, name }, this.#parts.network.books, before?.place ?? null);
+    const isAdded = known.firstVoters !== undefined;
+    const machine = { id, name, label, flags, place, note: new MembersNote(known), isAdded };
+    this.#machines.set(id, machine);
+    const member = new SimMember(machine, {
+      ...this.#parts,
+      onGivenUp: (gone) => this.onGivenUp(gone),
+      onNewId: (gone, membership) => this.#renew(gone, membership),
+    });
     this.members.push(member);
     return member;
   }
@@ -89,9 +120,4 @@ export class Fleet {
       member.leave();
     }
   }
-}
-
-function recordOf(memberId: MemberId, name: string): MemberRecord {
-  const peerUrls = [peerUrlOf(name)];
-  return { memberId, name, peerUrls, clientUrls: [], role: 'voter', replaces: null };
 }

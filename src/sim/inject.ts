@@ -206,10 +206,11 @@ class Injector {
 
   /**
    * True if a majority of the founders would have empty disks. If isolated, they would form a new
-   * cluster (docs/GUARANTEES.md).
+   * cluster (docs/GUARANTEES.md). The operator prevents that for one or two founders (`HeldBack`).
    */
   #wouldBeginAnew(member: SimMember): boolean {
     const { voters } = member.identity.confState;
+    if (voters.length < 3) return false;
     const empty = this.#stage.members.filter(
       (one) => voters.includes(one.id) && (one === member || !one.isHealthy),
     );

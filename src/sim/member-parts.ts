@@ -1,9 +1,12 @@
 import type { MemberId } from '../raft/index.ts';
-import type { MemberOptions } from '../server/index.ts';
+import type { MemberOptions, Membership } from '../server/index.ts';
+import type { ClientNetwork } from './client-network.ts';
 import type { Counters } from './counters.ts';
 import type { MembersNote } from './members-note.ts';
 import type { Oracle } from './oracle.ts';
 import type { PeerNetwork } from './peer-network.ts';
+import type { PeerPlace } from './peer-place.ts';
+import type { PeerPorts } from './peer-ports.ts';
 import type { Planted } from './planted.ts';
 import type { Process } from './process.ts';
 import type { Recording } from './recording.ts';
@@ -16,6 +19,12 @@ export interface MemberParts {
   readonly world: World;
   readonly oracle: Oracle;
   readonly network: PeerNetwork;
+  readonly ports: PeerPorts;
+  readonly clients: ClientNetwork;
+  /** The machines that clients and `--join` know by name. */
+  readonly hosts: readonly string[];
+  /** A founder that lost its disk may begin a second life if it finds no cluster. */
+  readonly mayFoundAgain: boolean;
   readonly counters: Counters;
   readonly planted: Planted;
   readonly recording: Recording | null;
@@ -32,12 +41,27 @@ export interface MemberParts {
   readonly onDied: (process: Process) => void;
   /** A member has lost its disk and can't come back under its id. */
   readonly onGivenUp: (id: MemberId) => void;
+  /** The machine of a member has got a new id from the cluster. */
+  readonly onNewId: (id: MemberId, membership: Membership) => void;
+}
+
+/** A machine's flags, which stay as they were on its first day. */
+export interface Flags {
+  /** The cluster that they found; null for a machine that was added later. */
+  readonly founding: Membership | null;
+  readonly mayJoin: boolean;
+  /** The cluster accepts its request to be added. */
+  readonly hasLogin: boolean;
 }
 
 /** A member's machine and its settings. */
 export interface Machine {
   readonly id: MemberId;
   readonly name: string;
+  /** Its name in traces, which differs for each id that the machine has had. */
+  readonly label: string;
+  readonly flags: Flags;
+  readonly place: PeerPlace;
   readonly note: MembersNote;
   /** True if it was added to a running cluster. */
   readonly isAdded: boolean;

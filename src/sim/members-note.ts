@@ -1,13 +1,13 @@
-import type { KnownMembers, MemberRecord } from '../api/index.ts';
+import type { MemberRecord } from '../api/index.ts';
 import type { Members } from '../kv/index.ts';
 import type { MemberId } from '../raft/index.ts';
-import type { MemberOptions } from '../server/index.ts';
+import type { MemberOptions, Membership } from '../server/index.ts';
 import type { Peer } from '../transport/index.ts';
 import type { Process } from './process.ts';
 import type { World } from './world.ts';
 
 /** The membership that a member needs at startup. */
-type Known = Pick<KnownMembers, 'members' | 'firstVoters'>;
+export type Known = Pick<Membership, 'members' | 'firstVoters'>;
 
 /** Duration of a write, in microseconds. */
 const WRITE_US = 5_000;
@@ -28,6 +28,11 @@ export class MembersNote {
     });
   }
 
+  /** Takes the membership that an empty member has found. */
+  begin(found: Known): void {
+    this.#noted = found.firstVoters === undefined ? null : found;
+  }
+
   /** Replaces the file's contents. Null removes the file. */
   replace(by: Known | null): void {
     this.#noted = by;
@@ -37,10 +42,11 @@ export class MembersNote {
     return this.#noted;
   }
 
-  get config(): Pick<MemberOptions['config'], 'members' | 'voters' | 'peerOf'> {
-    const { members } = this.#noted ?? this.#flags;
-    const voters = members.filter(({ role }) => role === 'voter');
-    return { members, voters: voters.map(({ memberId }) => memberId), peerOf };
+  get config(): Pick<MemberOptions['config'], 'members' | 'voters' | 'peerOf' | 'isRecorded'> {
+    const { members, firstVoters } = this.#noted ?? this.#flags;
+    const voters = members.filter(({ role = 'voter' }) => role === 'voter');
+    const isRecorded = firstVoters !== undefined;
+    return { members, voters: voters.map(({ memberId }) => memberId), peerOf, isRecorded };
   }
 
   /** The peers that a member dials. */

@@ -19,6 +19,8 @@ const PATIENCE_MS = 10_000;
 /** A request of unknown outcome may still take effect for this long. */
 const DOUBT_MS = 30_000;
 const AGAIN_MS = 3_000;
+/** By then the founders usually have a leader. */
+const GROWS_AFTER_MS = 3_000;
 const TRIES_MAX = 10;
 /** Maximum number of members above the initial count. */
 const MORE_MAX = 2;
@@ -47,12 +49,20 @@ export class Operator {
 
   constructor(stage: Stage, later: Later) {
     this.#later = later;
-    const { world, fleet } = stage;
+    const { world, fleet, plan } = stage;
     this.#stage = stage;
     this.#process = world.process('operator', { offsetMs: 0, rate: 1 });
     this.#stream = world.stream('operator');
     this.#machines = fleet.members.length;
     fleet.onGivenUp = (id) => this.#succeed(id);
+    if (plan.founders < plan.members) later(GROWS_AFTER_MS, () => this.#grow());
+  }
+
+  /** Adds one member after the other, until the cluster has its planned size. */
+  #grow(): void {
+    const { members, plan } = this.#stage;
+    if (members.length >= plan.members) return;
+    this.#add(this.#stream, {}, () => this.#later(0, () => this.#grow()));
   }
 
   /** True while a removal may be pending. The other members must then lose no data. */
@@ -217,7 +227,8 @@ export class Operator {
 
   /** Keeps trying to replace a lost member until it is removed. */
   #succeed(id: MemberId): void {
-    const { members, world, counters } = this.#stage;
+    const { members, world, counters, fleet } = this.#stage;
+    const isHeir = (one: SimMember): boolean => !one.isGone && fleet.replacements.get(one.id) === id;
     const look = (): void => {
       if (!members.some((member) => member.id === id)) {
         counters.add('sometimes: member without its disk replaced');
@@ -226,7 +237,7 @@ export class Operator {
       const later: Later = (delayMs, run) => void world.after(delayMs, '', run);
       later(AGAIN_MS, look);
       const successor = this.#successors.get(id);
-      if (successor === null || successor?.isGone === false) return;
+      if (successor === null || successor?.isGone === false || members.some(isHeir)) return;
       this.#successors.set(id, null);
       this.#add(this.#stream, { replaces: id, later }, (member) => {
         if (member === null) this.#successors.delete(id);

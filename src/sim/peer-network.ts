@@ -147,6 +147,10 @@ export class PeerNetwork {
     this.#link(from, to).isCut = false;
   }
 
+  isCut(from: MemberId, to: MemberId): boolean {
+    return this.#link(from, to).isCut;
+  }
+
   /** Some link from or to it is cut. */
   isCutOff(id: MemberId): boolean {
     return [...this.#members.keys()].some(

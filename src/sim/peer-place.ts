@@ -8,13 +8,23 @@ export class PeerPlace {
   readonly #books: AddressBooks;
   /** The newest last. */
   #urls: readonly string[];
-  #moves = 0;
+  #moves: number;
 
-  constructor(member: { readonly id: MemberId; readonly name: string }, books: AddressBooks) {
+  /** `before`: the place of the same machine under its previous id. */
+  constructor(
+    member: { readonly id: MemberId; readonly name: string },
+    books: AddressBooks,
+    before: PeerPlace | null,
+  ) {
     this.#member = member;
     this.#books = books;
-    this.#urls = [peerUrlOf(member.name)];
+    this.#moves = before === null ? 0 : before.#moves;
+    this.#urls = [peerUrlOf(member.name, this.#moves)];
     this.#listen();
+  }
+
+  get urls(): readonly string[] {
+    return this.#urls;
   }
 
   /** True until all peers know the newest address. */

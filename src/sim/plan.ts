@@ -104,6 +104,8 @@ export interface HolderPlan {
 export interface Plan {
   readonly seed: number;
   readonly members: number;
+  /** The first members. The operator adds the others while the run begins. */
+  readonly founders: number;
   readonly timing: ReplicaTiming;
   /** How long faults go on, milliseconds. */
   readonly safetyMs: number;
@@ -138,6 +140,8 @@ export interface Plan {
 /** A caller's overrides of a plan. */
 export interface PlanChanges {
   readonly members?: number;
+  /** Default: all members if their number is given. */
+  readonly founders?: number;
   readonly safetyMs?: number;
   /** Enables exactly these fault classes. */
   readonly faults?: readonly FaultKind[];
@@ -195,6 +199,7 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
   return {
     seed,
     members,
+    founders: drawFounders(new Stream(seed, 'plan founders'), members, changes),
     timing,
     safetyMs,
     peers: drawPeers(new Stream(seed, 'plan peers'), electionTimeoutMs, quiet),
@@ -216,6 +221,12 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
     access: drawAccess(new Stream(seed, 'plan access'), changes.access),
     replacement: drawReplacement(new Stream(seed, 'plan replacement'), changes),
   };
+}
+
+/** One cluster in three is grown from fewer members. */
+function drawFounders(stream: Stream, members: number, changes: PlanChanges): number {
+  const drawn = stream.chance(1 / 3) ? stream.pick([1, 1, 1, 2]) : members;
+  return Math.min(members, changes.founders ?? changes.members ?? drawn);
 }
 
 function drawPeers(stream: Stream, electionTimeoutMs: number, quiet: boolean): LinkQuality {

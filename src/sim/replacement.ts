@@ -68,6 +68,7 @@ function planOf(plan: Plan): Plan {
   return {
     ...plan,
     members: 3,
+    founders: 3,
     peers: { ...peers, loss: 0, duplicate: 0, late: 0, survivesRestart: false },
     clients: { ...clients, mute: 0, breakOnReply: 0, breakOnRequest: 0, noReset: 0 },
     ...{ faults: [], clerks: [], etcdClients: [], watchers: [], holders: [] },

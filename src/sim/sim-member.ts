@@ -1,18 +1,27 @@
 import type { Disk, Log } from '../io/index.ts';
 import type { Members } from '../kv/index.ts';
 import type { MemberId } from '../raft/index.ts';
-import { type Member, MemberRemovedError, openMember } from '../server/index.ts';
+import {
+  discardLife,
+  EmptyLifeError,
+  JoinError,
+  type Member,
+  type MemberOptions,
+  MemberRemovedError,
+  type Opening,
+  openMember,
+} from '../server/index.ts';
 import { FLOODING_USER } from './access/plan.ts';
 import { askLinks } from './asking.ts';
 import type { ClientDoor } from './client-network.ts';
+import { askCaller, HeldBack, NewId, startEmpty } from './empty-start.ts';
 import { Holdings, holdingClock } from './holdings.ts';
-import { keptAnswers } from './kept-answers.ts';
+import { linkPeers, openDoor } from './member-links.ts';
 import type { Death, DiskCopy, Machine, MemberParts } from './member-parts.ts';
 import { Memory } from './memory.ts';
 import type { Shown } from './oracle.ts';
-import { watched } from './patience.ts';
-import type { PeerEndpoint } from './peer-network.ts';
-import { PeerPlace } from './peer-place.ts';
+import type { PeerPlace } from './peer-place.ts';
+import type { Host } from './peer-ports.ts';
 import { type Process, type Skew, settlingClock } from './process.ts';
 import type { Restoration } from './restored-disk.ts';
 import { Device, openDevice } from './sim-disk.ts';
@@ -32,6 +41,8 @@ import { Violation } from './violation.ts';
 const RESTART_MS = 100;
 /** A member is far behind if its state lacks this many committed entries. */
 const LAG_ENTRIES = 20;
+/** The operator replaces a machine after this many starts in which it found no place. */
+const REFUSALS_MAX = 3;
 
 /**
  * A machine with a disk, which usually runs a process with the production `Member`.
@@ -39,11 +50,13 @@ const LAG_ENTRIES = 20;
  *   down ──start──▶ starting ──recovered──▶ up ──crash, exit──▶ down
  *
  * A member with an empty or damaged disk stays `starting` while it queries its peers. If it cannot
- * use its disk, the operator restarts it with an empty one.
+ * use its disk, the operator restarts it with an empty one. If the machine gets a new id, another
+ * `SimMember` takes its name and address.
  */
 export class SimMember {
   readonly id: MemberId;
   readonly name: string;
+  readonly label: string;
   readonly device: Device;
   readonly stateDevice: StateDevice;
   readonly place: PeerPlace;
@@ -72,16 +85,22 @@ export class SimMember {
   readonly #machine: Machine;
   #isGivenUp = false;
   #isRemoved = false;
+  #isWiped = false;
+  #refusals = 0;
+  /** Called when it begins to discard its life. */
+  onDiscard = (): void => {};
+  #closePort = (): void => {};
 
   constructor(machine: Machine, parts: MemberParts) {
     this.#machine = machine;
     this.id = machine.id;
     this.name = machine.name;
-    this.place = new PeerPlace(machine, parts.network.books);
+    this.label = machine.label;
+    this.place = machine.place;
     this.#parts = parts;
-    this.#stream = parts.world.stream(`member ${this.name}`);
-    this.device = new Device(parts.world, this.name, parts.disk);
-    this.stateDevice = new StateDevice(parts.world, this.name, this.device);
+    this.#stream = parts.world.stream(`member ${this.label}`);
+    this.device = new Device(parts.world, this.label, parts.disk);
+    this.stateDevice = new StateDevice(parts.world, this.label, this.device);
     this.#snapshots = this.#watchSnapshots();
     this.#memory = new Memory(this.id, parts);
   }
@@ -130,13 +149,13 @@ export class SimMember {
 
   start(): void {
     if (this.#state !== 'down' || this.#isGivenUp) return;
-    const { world, oracle, network, planted, skewMax } = this.#parts;
+    const { world, oracle, planted, skewMax } = this.#parts;
     this.#incarnation++;
     const skew: Skew = {
       offsetMs: this.#stream.below(1_000_000),
       rate: 1 + this.#stream.between(-skewMax, skewMax),
     };
-    const process = world.process(`${this.name}.${this.#incarnation}`, skew);
+    const process = world.process(`${this.label}.${this.#incarnation}`, skew);
     this.#process = process;
     this.#state = 'starting';
     this.#record('starting', null);
@@ -158,20 +177,68 @@ export class SimMember {
       const when = kind === 'crashBefore' ? 'before' : 'after';
       this.#powerFails(`fault: crash right ${when} a commit`);
     });
-    const { name, id: memberId, dataDir } = this;
-    const { note } = this.#machine;
-    const config = { ...this.#parts.config, ...note.config, name, memberId, dataDir };
-    const peers = note.peersOf(memberId);
-    const clientUrls = (): readonly string[] => [`http://${this.name}:1`];
+    const { id, name, place, dataDir } = this;
+    const { note, flags } = this.#machine;
+    const host = { id, name, place, process };
+    const open = (opening?: Opening): Promise<Member> => {
+      if (opening !== undefined) note.begin(opening.membership);
+      return this.#open(host, { io, engines }, opening);
+    };
     world.movePromises();
-    const walLimits = { segmentBytes: this.#parts.segmentBytes };
-    const openLink = askLinks(this.id, { world, network, process, holdings, peers });
-    const onMembers = (members: Members): void => note.follow(world, process, members);
-    const options = { config, io, engines, clientUrls, walLimits, openLink, onMembers };
-    openMember(options, (error) => this.#exit(process, error)).then(
-      (member) => this.#opened(process, member),
+    const opened = this.#isEmpty
+      ? startEmpty({ host, flags, io, dataDir, isWiped: this.#isWiped, open }, this.#parts)
+      : open();
+    opened.then(
+      (member) => this.#opened(host, member),
       (error: unknown) => this.#exit(process, error),
     );
+  }
+
+  /** As `readMembership` decides it. A member that was just added already knows its place. */
+  get #isEmpty(): boolean {
+    const { isAdded, note } = this.#machine;
+    const has = (end: string): boolean => this.device.image.paths().some((at) => at.endsWith(end));
+    if (has('.wal') || (note.noted !== null && has('/CURRENT'))) return false;
+    return !isAdded || this.#isWiped;
+  }
+
+  #open(host: Host, own: Pick<MemberOptions, 'io' | 'engines'>, opening?: Opening) {
+    const parts = this.#parts;
+    const { process, name, id: memberId } = host;
+    const { note } = this.#machine;
+    const { signal, onCaller = () => {} } = opening ?? {};
+    const asker = { host, holdings: this.#holdings, peers: note.peersOf(memberId), onCaller };
+    const options = {
+      ...{ ...own, signal, openLink: askLinks(asker, parts) },
+      config: { ...parts.config, ...note.config, name, memberId, dataDir: this.dataDir },
+      clientUrls: () => [`http://${name}:1`],
+      walLimits: { segmentBytes: parts.segmentBytes },
+      onMembers: (members: Members) => note.follow(parts.world, process, members),
+      askCaller: askCaller.bind(null, parts, host),
+    };
+    return openMember(options, (error) => {
+      if (error instanceof EmptyLifeError) this.#discard(options, error);
+      else this.#exit(process, error);
+    });
+  }
+
+  /** Ends an unwritten second life as `startServer` does, and starts again. */
+  #discard(options: MemberOptions, { membership }: EmptyLifeError): void {
+    this.#closePort();
+    const work = (member: Member) => member.close().then(() => discardLife(options, membership));
+    this.#operate(work, (process) => {
+      this.#parts.counters.add('sometimes: unwritten life discarded');
+      this.#ended(process, RESTART_MS);
+    });
+    this.#door = null;
+    this.onDiscard();
+  }
+
+  #ended(process: Process, downMs: number): void {
+    this.#checkHoldings();
+    this.#end(process);
+    this.device.afterKill();
+    this.restartAfter(downMs);
   }
 
   #openDisk(process: Process, holdings: Holdings): Disk {
@@ -222,12 +289,7 @@ export class SimMember {
   stop(downMs: number): void {
     const end = (member: Member): Promise<void> => member.handOver().then(() => member.close());
     this.#stopping = this.#process;
-    this.#operate(end, (process) => {
-      this.#checkHoldings();
-      this.#end(process);
-      this.device.afterKill();
-      this.restartAfter(downMs);
-    });
+    this.#operate(end, (process) => this.#ended(process, downMs));
   }
 
   /** Hands leadership over, and goes on. */
@@ -270,8 +332,7 @@ export class SimMember {
     this.device.replace();
     this.stateDevice.replace();
     this.#machine.note.replace(null);
-    // An added member cannot rejoin, because its id belongs to its old disk.
-    if (this.#machine.isAdded) this.#giveUp();
+    this.#isWiped = true;
   }
 
   #giveUp(): void {
@@ -377,43 +438,22 @@ export class SimMember {
     recording?.member({ member: this.name, role, term, fromMs: world.nowMs });
   }
 
-  #opened(process: Process, member: Member): void {
+  #opened(host: Host, member: Member): void {
+    const { process } = host;
     if (!process.alive) return;
-    const { network, oracle, planted, world, names, config } = this.#parts;
+    const { oracle, world } = this.#parts;
     this.stateDevice.opened();
     if (!this.stateDevice.isDamaged) oracle.inUse(this.id);
     this.#member = member;
     member.held.isFlooding = (user) => user === FLOODING_USER;
     this.#state = 'up';
     this.#look(member);
-    const watching = {
-      onCommand: keptAnswers(this.#parts),
-      process,
-      timeoutMs: config.timing.requestTimeoutMs,
-      onSilence: () => {
-        world.stop(
-          new Violation('every request is answered', `${this.name} has forgotten a request`),
-        );
-      },
-    };
-    this.#door = {
-      process,
-      onDefect: (error) => this.#exit(process, error),
-      service: watched(planted.service?.(member.service) ?? member.service, watching),
-      etcd: watched(member.etcd.service, watching),
-      access: member.access,
-    };
-    const heard = this.#snapshots.listening(member.handlers);
-    const handlers = planted.handlers?.(heard) ?? heard;
-    const onDefect = (error: Error): void => this.#exit(process, error);
+    this.#refusals = 0;
+    const opened = { host, member, onDefect: (error: unknown) => this.#exit(process, error) };
+    this.#door = openDoor(opened, this.#parts);
+    const handlers = this.#snapshots.listening(member.handlers);
     const peers = this.#machine.note.peersOf(this.id);
-    const endpoint: PeerEndpoint = { process, handlers, onDefect, peers };
-    network.attach(this.id, endpoint);
-    const transport = network.transport(this.id, endpoint, (peer) => ({
-      name: names.get(peer) ?? '',
-      clientUrls: [`http://${names.get(peer)}:1`],
-    }));
-    member.connect(planted.transport?.(transport) ?? transport);
+    this.#closePort = linkPeers(opened, { handlers, peers }, this.#parts);
     process.afterEvent = () => this.observe();
     world.trace(process.name, 'is up');
     world.guard(() => this.observe());
@@ -425,10 +465,21 @@ export class SimMember {
     const { world, counters } = this.#parts;
     const reason = error instanceof Error ? error : new Error(String(error));
     world.trace(process.name, `exits: ${reason.message}`);
+    const isSeeking = this.#state === 'starting' && this.#isEmpty;
     this.#end(process);
     this.device.afterKill();
-    if (reason instanceof MemberRemovedError) return this.#retire();
-    if (isOfOtherVoters(reason) && !this.isHealthy) return this.#giveUp();
+    if (reason instanceof NewId) {
+      this.#parts.onNewId(this.id, reason.membership);
+      return this.#giveUp();
+    }
+    if (reason instanceof HeldBack) return this.restartAfter(this.#stream.between(100, 3_000));
+    const isRemoval = reason instanceof MemberRemovedError;
+    if (isRemoval && (!isSeeking || this.#isRemoved)) return this.#retire();
+    // A stale list may lack a member that has no data. It tries again.
+    if (isRemoval || reason instanceof JoinError) {
+      if (++this.#refusals >= REFUSALS_MAX) return this.#giveUp();
+      return this.restartAfter(this.#stream.between(100, 3_000));
+    }
     if (this.#isDiskGivenUp(reason)) {
       this.wipe();
       return this.restartAfter(this.#stream.between(100, 3_000));
@@ -453,6 +504,7 @@ export class SimMember {
   /** Whether the operator follows the error's advice and restarts it with an empty disk. */
   #isDiskGivenUp(reason: Error): boolean {
     const { counters } = this.#parts;
+    if (isOfOtherVoters(reason) && !this.isHealthy) return true;
     if (this.stateDevice.isDamaged && isOfDamage(reason)) {
       counters.add('sometimes: damaged state discarded');
       return true;

@@ -13,6 +13,7 @@ import { Matrix } from './matrix.ts';
 import type { MemberParts } from './member-parts.ts';
 import { Oracle } from './oracle.ts';
 import { PeerNetwork } from './peer-network.ts';
+import { PeerPorts } from './peer-ports.ts';
 import type { Plan } from './plan.ts';
 import type { Planted } from './planted.ts';
 import type { Recording } from './recording.ts';
@@ -60,7 +61,7 @@ export function setStage(
     readonly trace: TraceSink | null;
     readonly planted: Planted;
     readonly recording: Recording | null;
-    /** Default: the one that knows all of Raft's promises. */
+    /** Default: the one that knows all of Raft's promises. Any other allows a second life. */
     readonly oracleOf?: (names: ReadonlyMap<MemberId, string>, counters: Counters) => Oracle;
   },
 ): Stage {
@@ -68,8 +69,8 @@ export function setStage(
   const world = new World(plan.seed, trace);
   const counters = new Counters();
   const matrix = new Matrix();
-  const names = new Map<MemberId, string>();
-  for (let i = 1; i <= plan.members; i++) names.set(BigInt(i), `m${i}`);
+  const hosts = Array.from({ length: plan.members }, (_, i) => `m${i + 1}`);
+  const names = new Map(hosts.slice(0, plan.founders).map((name, i) => [BigInt(i + 1), name]));
   const oracle = options.oracleOf?.(names, counters) ?? new Oracle(names, counters);
   const peers = new PeerNetwork({ world, members: names, quality: plan.peers, counters });
   listen(peers, { world, oracle, counters, matrix });
@@ -87,9 +88,8 @@ export function setStage(
   const snapshotWatchers: Stage['snapshotWatchers'] = new Set();
   const fleet = new Fleet(names, {
     ...shared,
-    network: peers,
-    names,
-    config,
+    ...{ network: peers, ports: new PeerPorts(world, peers), clients, names, hosts, config },
+    mayFoundAgain: options.oracleOf !== undefined,
     disk: plan.disk,
     segmentBytes: plan.segmentBytes,
     onSnapshot: (id, phase) => {
@@ -100,7 +100,6 @@ export function setStage(
   countChanges({ oracle, counters, peers, members: fleet.members });
   const history = new History(world, recording);
   const replay = new Replay();
-  const hosts = [...names.values()];
   const access = accessCast(plan, { world, network: clients, replay, counters, hosts });
   execute(replay, { world, oracle, counters, access });
   const endpoints = hosts.map((name) => `${name}:1`);

@@ -1,3 +1,4 @@
+import { DiskError } from '../io/index.ts';
 import { InvariantViolation } from '../lib/index.ts';
 import { StoreError } from '../store/index.ts';
 import { WalError } from '../wal/index.ts';
@@ -13,6 +14,7 @@ const COUNTED: readonly (readonly [words: string, counter: string])[] = [
   ['log segment full', 'log segment full'],
   ['damaged: ', 'damage found'],
   ['is empty but the cluster has a history', 'member found its directory empty'],
+  ['It serves no client', 'second life suspended'],
   ['is cut off', 'torn tail cut off'],
   ['stepping down', 'leader with a stalled disk stepped down'],
 ];
@@ -67,6 +69,7 @@ function isOfStalledDisk({ message }: Error): boolean {
 function isExpected(reason: Error): boolean {
   if (reason.cause instanceof StoreError) return isExpected(reason.cause);
   if (reason instanceof InvariantViolation) return false;
+  if (reason instanceof DiskError) return reason.code === 'EIO' || reason.code === 'ENOSPC';
   if (reason instanceof WalError) return reason.code === 'IO';
   if (reason instanceof StoreError) return reason.code === 'IO' || reason.code === 'FULL';
   return isOfStalledDisk(reason);

@@ -1,0 +1,74 @@
+import type { Member } from '../server/index.ts';
+import type { Peer, Transport, TransportHandlers } from '../transport/index.ts';
+import type { ClientDoor } from './client-network.ts';
+import { keptAnswers } from './kept-answers.ts';
+import type { MemberParts } from './member-parts.ts';
+import { watched } from './patience.ts';
+import type { PeerEndpoint } from './peer-network.ts';
+import type { Host } from './peer-ports.ts';
+import { Violation } from './violation.ts';
+
+/** A member that has just opened. */
+export interface Opened {
+  readonly host: Host;
+  readonly member: Member;
+  readonly onDefect: (error: unknown) => void;
+}
+
+/** The member's client services, which must answer every request. */
+export function openDoor({ host, member, onDefect }: Opened, parts: MemberParts): ClientDoor {
+  const { planted, world, config } = parts;
+  const { process, name } = host;
+  const watching = {
+    onCommand: keptAnswers(parts),
+    process,
+    timeoutMs: config.timing.requestTimeoutMs,
+    onSilence: () => {
+      world.stop(new Violation('every request is answered', `${name} has forgotten a request`));
+    },
+  };
+  return {
+    process,
+    onDefect,
+    service: watched(planted.service?.(member.service) ?? member.service, watching),
+    etcd: watched(member.etcd.service, watching),
+    access: member.access,
+  };
+}
+
+/** Links the member to its peers. The result closes its peer port. */
+export function linkPeers(
+  { host, member, onDefect }: Opened,
+  links: { readonly handlers: TransportHandlers; readonly peers: readonly Peer[] },
+  { network, ports, planted, names, config }: MemberParts,
+): () => void {
+  const { id, process } = host;
+  const handlers = planted.handlers?.(links.handlers) ?? links.handlers;
+  let { peers } = links;
+  const endpoint: PeerEndpoint = { process, handlers, onDefect, peers };
+  network.attach(id, endpoint);
+  const plain = network.transport(id, endpoint, (peer) => ({
+    name: names.get(peer) ?? '',
+    clientUrls: [`http://${names.get(peer)}:1`],
+  }));
+  const transport: Transport = {
+    ...plain,
+    // A peer describes itself in the handshake, so a refused one stays unknown.
+    peerInfo: (peer) => (plain.lineageOf(peer) === null ? null : plain.peerInfo(peer)),
+    setPeers: (now, removed) => {
+      peers = now;
+      plain.setPeers(now, removed);
+    },
+  };
+  member.connect(planted.transport?.(transport) ?? transport);
+  return ports.open({
+    ...host,
+    speaker: {
+      clusterId: config.clusterId,
+      lineage: () => member.lineage,
+      peers: () => peers,
+      members: () => member.members,
+    },
+    onCaller: (caller, isRefused) => member.handlers.onCaller?.(caller, isRefused),
+  });
+}
