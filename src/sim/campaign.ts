@@ -1,6 +1,6 @@
 import { Counters } from './counters.ts';
 import { Matrix } from './matrix.ts';
-import { FAULT_KINDS, type PlanChanges, REPLACEMENTS } from './plan.ts';
+import { FAULT_KINDS, FOUNDER_LOSSES, type PlanChanges, REPLACEMENTS } from './plan.ts';
 import type { Report, Runner } from './runner.ts';
 
 /** The first run and one in this many are run twice. */
@@ -25,6 +25,11 @@ export const MUST_HAPPEN: readonly string[] = [
   'fault: crash right after a commit',
   'fault: disk rolled back',
   ...REPLACEMENTS.map((kind) => `sometimes: cluster replaced under running clerks (${kind})`),
+  ...FOUNDER_LOSSES.map((kind) => `sometimes: founders lost their disks (${kind})`),
+  'sometimes: member replaced itself under a new id',
+  'sometimes: second life suspended',
+  'sometimes: sole founder returned with a fetched member list',
+  'sometimes: unwritten life discarded',
   'sometimes: answered with the kept answer',
   'sometimes: stream at its request limit',
   'sometimes: call ended DEADLINE_NOT_APPLIED',

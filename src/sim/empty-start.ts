@@ -1,10 +1,4 @@
-import {
-  decodeMemberReply,
-  encodeMemberRequest,
-  type KnownMembers,
-  type MemberRecord,
-  type MemberRequest,
-} from '../api/index.ts';
+import type { KnownMembers, MemberRecord, MemberRequest } from '../api/index.ts';
 import type { Io } from '../io/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import {
@@ -21,7 +15,7 @@ import type { Caller } from '../transport/index.ts';
 import type { Flags, MemberParts } from './member-parts.ts';
 import { peerUrlOf } from './members-note.ts';
 import type { Host } from './peer-ports.ts';
-import { callOnce } from './single-calls.ts';
+import { changeOnce } from './single-calls.ts';
 
 /** As in `joinCluster`. */
 const ANSWERS_WITHIN_MS = 10_000;
@@ -176,18 +170,13 @@ class Seeking {
       if (reached.length === 0) return reject(new JoinError('no member answers'));
       const timer = io.clock.setTimer(ANSWERS_WITHIN_MS, () => reject(new JoinError('in doubt')));
       const { name } = host.process.random.pick(reached);
-      callOnce(
-        clients,
-        { client: host.process, place: 'operator', host: name },
-        (service, reply) => service.execute(encodeMemberRequest(request), reply),
-        (how) => {
-          world.movePromises();
-          timer.cancel();
-          const reply = how.type === 'answered' ? decodeMemberReply(how.answer) : null;
-          if (reply?.type === 'changed') resolve(reply.memberId);
-          else reject(new JoinError(reply?.type === 'refused' ? reply.text : 'in doubt'));
-        },
-      );
+      const from = { client: host.process, place: 'operator', host: name };
+      changeOnce(clients, from, request, (reply) => {
+        world.movePromises();
+        timer.cancel();
+        if (reply?.type === 'changed') resolve(reply.memberId);
+        else reject(new JoinError(reply?.type === 'refused' ? reply.text : 'in doubt'));
+      });
     });
   }
 }

@@ -1,16 +1,11 @@
-import {
-  decodeMemberReply,
-  encodeMemberRequest,
-  type MemberReply,
-  type MemberRequest,
-} from '../api/index.ts';
+import type { MemberReply, MemberRequest } from '../api/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { membersIn } from './configuration.ts';
 import { peerUrlOf } from './members-note.ts';
 import type { Process } from './process.ts';
 import { isLastingQuorum } from './quorums.ts';
 import type { SimMember } from './sim-member.ts';
-import { callOnce } from './single-calls.ts';
+import { changeOnce } from './single-calls.ts';
 import type { Stage } from './stage.ts';
 import type { Stream } from './streams.ts';
 
@@ -266,12 +261,7 @@ export class Operator {
     world.after(PATIENCE_MS, '', () => end(null));
     if (asked === null) return;
     if (!asked.isLeader) counters.add('sometimes: membership change sent to a follower');
-    callOnce(
-      clients,
-      { client: this.#process, place: 'operator', host: asked.name },
-      (service, reply) => service.execute(encodeMemberRequest(request), reply),
-      (how) => end(how.type === 'answered' ? decodeMemberReply(how.answer) : null),
-    );
+    changeOnce(clients, { client: this.#process, place: 'operator', host: asked.name }, request, end);
   }
 }
 

@@ -52,6 +52,21 @@ export const REPLACEMENTS = ['disksLost', 'begunAnew', 'restored'] as const;
 
 export type Replacement = (typeof REPLACEMENTS)[number];
 
+/** The state of a grown cluster while its founders start without their disks. */
+export const FOUNDER_LOSSES = [
+  'othersRun',
+  /** They stop as soon as the founders have found them. */
+  'othersStop',
+  /** Only a member runs whose list is from before the cluster grew. */
+  'staleCaller',
+  'othersDown',
+  'othersCutOff',
+  /** They are down until the second life has grown. */
+  'movedOn',
+] as const;
+
+export type FounderLoss = (typeof FOUNDER_LOSSES)[number];
+
 /** One class of faults in a run. */
 export interface FaultPlan {
   readonly kind: FaultKind;
@@ -135,6 +150,8 @@ export interface Plan {
   readonly access: AccessPlan | null;
   /** How another cluster is replaced after this run; null: there is none. */
   readonly replacement: Replacement | null;
+  /** How another cluster loses its founders' disks after this run; null: there is none. */
+  readonly founderLoss: FounderLoss | null;
 }
 
 /** A caller's overrides of a plan. */
@@ -159,6 +176,8 @@ export interface PlanChanges {
   readonly access?: boolean;
   /** How another cluster is replaced after the run; null: not at all. */
   readonly replacement?: Replacement | null;
+  /** How another cluster loses its founders' disks after the run; null: not at all. */
+  readonly founderLoss?: FounderLoss | null;
 }
 
 /** The workload of a watching application. */
@@ -219,7 +238,14 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
     watchers: drawWatchers(new Stream(seed, 'plan watchers'), changes.watchers),
     holders: drawHolders(new Stream(seed, 'plan holders'), changes.holders),
     access: drawAccess(new Stream(seed, 'plan access'), changes.access),
-    replacement: drawReplacement(new Stream(seed, 'plan replacement'), changes),
+    replacement: drawSequel(new Stream(seed, 'plan replacement'), REPLACEMENTS, {
+      changes,
+      wanted: changes.replacement,
+    }),
+    founderLoss: drawSequel(new Stream(seed, 'plan founder loss'), FOUNDER_LOSSES, {
+      changes,
+      wanted: changes.founderLoss,
+    }),
   };
 }
 
@@ -340,9 +366,13 @@ function drawHolders(stream: Stream, wanted?: number): HolderPlan[] {
   }));
 }
 
-/** One run in three has a replacement, unless the plan is customized. */
-function drawReplacement(stream: Stream, changes: PlanChanges): Replacement | null {
-  const drawn = stream.chance(1 / 3) ? stream.pick(REPLACEMENTS) : null;
-  if (changes.replacement !== undefined) return changes.replacement;
+/** One run in three is followed by such a scenario, unless the plan is customized. */
+function drawSequel<T>(
+  stream: Stream,
+  kinds: readonly T[],
+  { changes, wanted }: { readonly changes: PlanChanges; readonly wanted: T | null | undefined },
+): T | null {
+  const drawn = stream.chance(1 / 3) ? stream.pick(kinds) : null;
+  if (wanted !== undefined) return wanted;
   return changes.safetyMs === undefined && changes.faults === undefined ? drawn : null;
 }

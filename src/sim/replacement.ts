@@ -24,6 +24,14 @@ const DOWN_MS = 1_000;
 const LATE_MS_MAX = 15_000;
 const GOES_ON_MS = 25_000;
 const ENDS_WITHIN_MS = 30_000;
+/** A suspension of 30 s ends within this time on the slowest clock. */
+const RESUMES_WITHIN_MS = 45_000;
+
+/** How a scenario after a run is observed. */
+export interface SequelOptions {
+  readonly trace: TraceSink | null;
+  readonly planted: Planted;
+}
 
 /** The result of a run that replaced a cluster. */
 export interface Replaced {
@@ -39,12 +47,9 @@ export interface Replaced {
 export async function replaceCluster(
   plan: Plan,
   kind: Replacement,
-  options: { readonly trace: TraceSink | null; readonly planted: Planted },
+  options: SequelOptions,
 ): Promise<Replaced> {
-  const stage = setStage(planOf(plan), {
-    ...{ ...options, recording: null },
-    oracleOf: (names, counters) => new LifeOracle(names, counters),
-  });
+  const stage = setSequel({ ...plan, members: 3, founders: 3 }, options);
   const { world, counters, members } = stage;
   const tenants = Array.from({ length: TENANTS }, (_, i) => {
     return new Tenant(`t${i + 1}`, { world, network: stage.clients });
@@ -62,13 +67,19 @@ export async function replaceCluster(
   return { stage, failure };
 }
 
-/** A plan with healthy networks and disks, and only tenants as clients. */
+/** The stage for a cluster that may have several lives. */
+export function setSequel(plan: Plan, options: SequelOptions): Stage {
+  return setStage(planOf(plan), {
+    ...{ ...options, recording: null },
+    oracleOf: (names, counters) => new LifeOracle(names, counters),
+  });
+}
+
+/** A plan with healthy networks and disks, and without clients. */
 function planOf(plan: Plan): Plan {
   const { peers, clients } = plan;
   return {
     ...plan,
-    members: 3,
-    founders: 3,
     peers: { ...peers, loss: 0, duplicate: 0, late: 0, survivesRestart: false },
     clients: { ...clients, mute: 0, breakOnReply: 0, breakOnRequest: 0, noReset: 0 },
     ...{ faults: [], clerks: [], etcdClients: [], watchers: [], holders: [] },
@@ -114,7 +125,22 @@ class Succession {
     for (const tenant of this.#tenants) tenant.stop();
     await world.run(ENDS_WITHIN_MS, () => this.#tenants.every(({ isIdle }) => isIdle));
     for (const [i, member] of kept.entries()) this.#checkKept(member, before[i] ?? []);
+    if (this.#kind === 'disksLost') await this.#endSuspension(kept);
     await this.#checkSuccessor(replacedMs);
+  }
+
+  /** The new life must not serve beside a member of the old one. The operator stops that member. */
+  async #endSuspension(kept: readonly SimMember[]): Promise<void> {
+    if (kept.length === 0) return;
+    const { members } = this.#stage;
+    const serving = members.find(({ member }) => member?.status().leader != null);
+    if (serving !== undefined) {
+      throw new Violation('no second life serves beside the first', `${serving.name} has a leader`);
+    }
+    for (const member of kept) member.crash({ type: 'kill' });
+    const isOver = (): boolean => members.every(({ member }) => member?.isSuspended !== true);
+    if (await this.#world.run(RESUMES_WITHIN_MS, isOver)) return;
+    throw new Violation('a suspension ends', 'the calls have ceased');
   }
 
   async #elect(): Promise<void> {
@@ -196,6 +222,9 @@ class Succession {
     const puts = this.#tenants.flatMap((tenant) => tenant.puts.filter(isAfter(replacedMs)));
     const acknowledged = puts.filter(({ ending }) => ending === 'acknowledged');
     const leads = this.#stage.members.some(({ isLeader }) => isLeader);
+    if (!leads && this.#kind === 'restored') {
+      throw new Violation('a leftover member stops no healthy cluster', 'the restored one is idle');
+    }
     if (!leads && acknowledged.length === 0) {
       return this.#stage.counters.add('replaced: nobody leads, and nothing is acknowledged');
     }

@@ -3,11 +3,12 @@ import type { Counters } from './counters.ts';
 import { type FaultRecord, Faults } from './faults.ts';
 import type { History } from './history.ts';
 import { proveLiveness } from './liveness.ts';
+import { loseFounders } from './lost-founders.ts';
 import type { Matrix } from './matrix.ts';
 import { DRIFT_MIN, drawPlan, type Plan, type PlanChanges } from './plan.ts';
 import type { Planted } from './planted.ts';
 import type { Recording } from './recording.ts';
-import { replaceCluster } from './replacement.ts';
+import { type Replaced, replaceCluster, type SequelOptions } from './replacement.ts';
 import { type Stage, setStage } from './stage.ts';
 import { Violation } from './violation.ts';
 import type { TraceSink } from './world.ts';
@@ -96,17 +97,24 @@ export async function simulate(seed: number, options: SimulateOptions = {}): Pro
     traceHash: world.traceHash,
     failure,
   };
-  return failure === null ? await replaced(result, { trace, planted }) : result;
+  return await withSequels(result, { trace, planted });
 }
 
-/** If the plan asks for it, runs a second cluster and replaces it while clerks use it. */
-async function replaced(
-  result: RunResult,
-  options: { readonly trace: TraceSink | null; readonly planted: Planted },
-): Promise<RunResult> {
-  const { plan, counters, traceHash } = result;
-  if (plan.replacement === null) return result;
-  const { stage, failure } = await replaceCluster(plan, plan.replacement, options);
+/** Runs the scenarios of the plan, each with a cluster of its own, until one fails. */
+async function withSequels(first: RunResult, options: SequelOptions): Promise<RunResult> {
+  const { plan } = first;
+  let result = first;
+  if (result.failure === null && plan.replacement !== null) {
+    result = joined(result, await replaceCluster(plan, plan.replacement, options));
+  }
+  if (result.failure === null && plan.founderLoss !== null) {
+    result = joined(result, await loseFounders(plan, plan.founderLoss, options));
+  }
+  return result;
+}
+
+function joined(result: RunResult, { stage, failure }: Replaced): RunResult {
+  const { counters, traceHash } = result;
   const { world } = stage;
   counters.addAll(stage.counters);
   return {

@@ -1,4 +1,11 @@
-import type { KvService, Reply } from '../api/index.ts';
+import {
+  decodeMemberReply,
+  encodeMemberRequest,
+  type KvService,
+  type MemberReply,
+  type MemberRequest,
+  type Reply,
+} from '../api/index.ts';
 import type { ClientNetwork } from './client-network.ts';
 import type { Process } from './process.ts';
 
@@ -10,6 +17,12 @@ export type SingleEnd =
   /** The connection broke, before the member had it or after. */
   | { readonly type: 'broken' };
 
+interface Route {
+  readonly client: Process;
+  readonly place: string;
+  readonly host: string;
+}
+
 /** Requests that arrive between two socket reads are handled in one turn. */
 const READ_EVERY_US = 1_000;
 
@@ -19,7 +32,7 @@ const READ_EVERY_US = 1_000;
  */
 export function callOnce(
   network: ClientNetwork,
-  from: { readonly client: Process; readonly place: string; readonly host: string },
+  from: Route,
   call: (service: KvService, reply: Reply) => void,
   done: (end: SingleEnd) => void,
 ): void {
@@ -50,4 +63,19 @@ export function callOnce(
       }
     });
   });
+}
+
+/** Requests a membership change once. A null reply means an unknown outcome. */
+export function changeOnce(
+  network: ClientNetwork,
+  from: Route,
+  request: MemberRequest,
+  done: (reply: MemberReply | null) => void,
+): void {
+  callOnce(
+    network,
+    from,
+    (service, reply) => service.execute(encodeMemberRequest(request), reply),
+    (how) => done(how.type === 'answered' ? decodeMemberReply(how.answer) : null),
+  );
 }

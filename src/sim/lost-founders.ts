@@ -1,0 +1,300 @@
+import type { MemberReply } from '../api/index.ts';
+import { linksOf } from './links.ts';
+import { readEverything } from './liveness.ts';
+import { peerUrlOf } from './members-note.ts';
+import type { FounderLoss, Plan } from './plan.ts';
+import { type Probed, Probes } from './probes.ts';
+import { type Replaced, type SequelOptions, setSequel } from './replacement.ts';
+import type { SimMember } from './sim-member.ts';
+import { changeOnce } from './single-calls.ts';
+import type { Stage } from './stage.ts';
+import { Stream } from './streams.ts';
+import { Violation } from './violation.ts';
+import type { World } from './world.ts';
+
+/** Timeout of each step in a healthy cluster. */
+const STEP_WITHIN_MS = 60_000;
+/** The founders are alone for this long, which is enough to begin a life. */
+const ALONE_MS = 8_000;
+/** Running members call once a second. The rest is for latencies. */
+const CALLED_WITHIN_MS = 1_200;
+const GOES_ON_MS = 8_000;
+/** Longer than a suspension without further calls. */
+const STAYS_SUSPENDED_MS = 40_000;
+const DISCARD_STEPS = 14;
+
+/** The size of a cluster, and how many of its founders lose their disks. */
+interface Shape {
+  readonly members: number;
+  readonly founders: number;
+  readonly victims: number;
+}
+
+const SOLE: Shape = { members: 3, founders: 1, victims: 1 };
+const SHAPES: readonly Shape[] = [
+  ...[SOLE, SOLE, SOLE],
+  { members: 3, founders: 2, victims: 1 },
+  { members: 5, founders: 2, victims: 2 },
+  { members: 5, founders: 3, victims: 2 },
+];
+
+/** Grows a cluster. Its founders then lose their disks, and start with their original flags. */
+export async function loseFounders(
+  plan: Plan,
+  kind: FounderLoss,
+  options: SequelOptions,
+): Promise<Replaced> {
+  const isSole = kind === 'staleCaller' || kind === 'movedOn';
+  const shape = isSole ? SOLE : new Stream(plan.seed, 'plan lost founders').pick(SHAPES);
+  const stage = setSequel({ ...plan, members: shape.members, founders: shape.founders }, options);
+  const probes = new Probes(stage);
+  let failure: Error | null = null;
+  try {
+    await new Loss(stage, probes, shape).run(kind);
+    stage.counters.add(`sometimes: founders lost their disks (${kind})`);
+  } catch (error) {
+    failure = error instanceof Error ? error : new Error(String(error));
+    stage.world.trace('world', failure.message);
+  }
+  for (const member of stage.members) member.process?.kill();
+  probes.stop();
+  return { stage, failure };
+}
+
+class Loss {
+  readonly #stage: Stage;
+  readonly #world: World;
+  readonly #stream: Stream;
+  readonly #probes: Probes;
+  readonly #shape: Shape;
+  readonly #victims: readonly SimMember[];
+  /** The voters that keep their disks. */
+  readonly #keepers: SimMember[];
+  #firstLife: string | null = null;
+
+  constructor(stage: Stage, probes: Probes, shape: Shape) {
+    this.#stage = stage;
+    this.#world = stage.world;
+    this.#stream = stage.world.stream('lost founders');
+    this.#probes = probes;
+    this.#shape = shape;
+    this.#victims = stage.members.slice(0, shape.victims);
+    this.#keepers = stage.members.slice(shape.victims);
+  }
+
+  async run(kind: FounderLoss): Promise<void> {
+    this.#world.trace('world', `founders lose disks (${kind}): ${JSON.stringify(this.#shape)}`);
+    for (const member of this.#stage.members) member.start();
+    await this.#await('a new cluster gets its life', () => this.#stage.members.every(hasLife));
+    const straggler = kind === 'staleCaller' ? await this.#add('straggler', false) : null;
+    await this.#grow();
+    if (kind === 'movedOn') return await this.#moveOn();
+    if (kind === 'othersDown' || kind === 'othersCutOff') {
+      this.#checkSilence(await this.#loseUnseen(kind));
+    } else {
+      await this.#loseSeen(kind, straggler);
+      this.#checkSilence(null);
+    }
+    await this.#checkData();
+  }
+
+  // ── the first life ───────────────────────────────────────────────────────────────────────────
+
+  async #grow(): Promise<void> {
+    const { members, founders } = this.#shape;
+    for (let i = founders + 1; i <= members; i++) this.#keepers.push(await this.#add(`m${i}`, true));
+    const all = [...this.#victims, ...this.#keepers];
+    let isMarked = false;
+    this.#probes.mark('m1', () => {
+      isMarked = true;
+    });
+    const isComplete = (one: SimMember): boolean => hasLife(one) && votersOf(one) === members;
+    await this.#await('a cluster grows', () => isMarked && all.every(isComplete));
+    this.#firstLife = lifeOf(this.#machineOf('m1'));
+    for (const { name } of all) this.#probes.start(name);
+    await this.#world.run(this.#stream.between(500, 3_000));
+  }
+
+  /** Adds a member to the life of m1. Without links, it keeps the member list of this moment. */
+  async #add(name: string, isLinked: boolean): Promise<SimMember> {
+    const { clients, fleet, peers } = this.#stage;
+    const founder = this.#machineOf('m1');
+    const client = this.#world.process('operator', { offsetMs: 0, rate: 1 });
+    const peerUrls = [peerUrlOf(name)];
+    const request = { type: 'add', name, peerUrls, isLearner: false, replaces: null } as const;
+    const again = (reply: MemberReply | null): void => {
+      if (reply?.type === 'changed') return;
+      changeOnce(clients, { client, place: 'operator', host: 'm1' }, request, again);
+    };
+    again(null);
+    const recordOf = () => founder.member?.members.members.find((one) => one.name === name);
+    await this.#await('a cluster grows', () => recordOf() !== undefined);
+    client.kill();
+    const [id, known] = [recordOf()?.memberId, founder.member?.members];
+    if (id === undefined || known === undefined) throw new Error(`${name} was not added`);
+    const member = fleet.join({ id, name, known });
+    if (isLinked) await this.#await('a cluster grows', () => recordOf()?.role === 'voter');
+    else for (const [from, to] of linksOf(this.#stage, member, 'all')) peers.cut(from.id, to.id);
+    return member;
+  }
+
+  // ── the loss ─────────────────────────────────────────────────────────────────────────────────
+
+  #wipe(): void {
+    for (const victim of this.#victims) {
+      victim.crash({ type: 'kill' });
+      victim.wipe();
+      victim.restartAfter(this.#stream.between(100, 600));
+      victim.onDiscard = () => {
+        if (this.#stream.chance(0.3)) return;
+        victim.device.failAfter('crash', this.#stream.below(DISCARD_STEPS));
+      };
+    }
+  }
+
+  /** A member of the first life can call the founders when they start. */
+  async #loseSeen(kind: FounderLoss, straggler: SimMember | null): Promise<void> {
+    const world = this.#world;
+    const some = this.#stream.shuffled(this.#keepers).slice(0, this.#stream.below(2));
+    kill(straggler === null ? some : this.#keepers);
+    if (straggler !== null) this.#setLinks([straggler], 'restore');
+    this.#wipe();
+    if (kind === 'othersStop') {
+      const hasNoted = ({ device }: SimMember): boolean =>
+        device.image.paths().some((path) => path.endsWith('/MEMBERS'));
+      if (await world.run(ALONE_MS, () => this.#victims.every(hasNoted))) {
+        kill(this.#stage.members);
+        for (const victim of this.#stage.members) {
+          if (!this.#keepers.includes(victim)) victim.restartAfter(100);
+        }
+      }
+    }
+    await world.run(ALONE_MS);
+    for (const keeper of this.#keepers) keeper.start();
+    await this.#awaitReturn();
+  }
+
+  /** No member of the first life can call. Returns the time from which one can. */
+  async #loseUnseen(kind: 'othersDown' | 'othersCutOff'): Promise<number> {
+    const world = this.#world;
+    // This member misses writes and comes back first, so a forgetful voter could elect it.
+    const laggard = this.#stream.pick(this.#keepers);
+    kill([laggard]);
+    await world.run(this.#stream.between(2_000, 4_000));
+    if (kind === 'othersDown') kill(this.#keepers);
+    else this.#setLinks(this.#victims, 'cut');
+    this.#wipe();
+    const lastMoment = ALONE_MS + this.#stream.between(-300, 700);
+    const writesFromMs = world.nowMs + this.#stream.pick([0, lastMoment, Infinity]);
+    const isVictim = (host: string): boolean => this.#victims.some(({ name }) => name === host);
+    this.#probes.mayWrite = (host) => !isVictim(host) || world.nowMs >= writesFromMs;
+    await world.run(ALONE_MS);
+    this.#setLinks(this.#victims, 'restore');
+    laggard.start();
+    await this.#await('members start', () => this.#keepers.some(({ state }) => state === 'up'));
+    const calledFromMs = world.nowMs;
+    await world.run(this.#stream.between(0, GOES_ON_MS));
+    for (const keeper of this.#keepers) keeper.start();
+    await world.run(GOES_ON_MS);
+    const isWritten = this.#victims.some((victim) => this.#isSecondWritten(victim));
+    const { founders, victims } = this.#shape;
+    if (victims * 2 <= founders || (founders === 1 && !isWritten)) await this.#awaitReturn();
+    else if (this.#stream.chance(0.2)) await world.run(STAYS_SUSPENDED_MS);
+    return calledFromMs;
+  }
+
+  /** The second life gets a member of its own, so leftovers of the first must not stop it. */
+  async #moveOn(): Promise<void> {
+    const world = this.#world;
+    kill(this.#keepers);
+    this.#wipe();
+    await this.#await('a new cluster gets its life', () => this.#victims.every(hasLife));
+    await this.#add('newcomer', true);
+    for (const keeper of this.#keepers) keeper.start();
+    await world.run(GOES_ON_MS);
+    const fromMs = world.nowMs;
+    if (await world.run(GOES_ON_MS, () => this.#ofSecondLife.some((one) => one.sentMs > fromMs))) {
+      return;
+    }
+    throw new Violation('a leftover member stops no healthy cluster', 'm1 does not answer');
+  }
+
+  #setLinks(members: readonly SimMember[], how: 'cut' | 'restore'): void {
+    for (const [from, to] of members.flatMap((one) => linksOf(this.#stage, one, 'all'))) {
+      if (members.includes(from) !== members.includes(to)) this.#stage.peers[how](from.id, to.id);
+    }
+  }
+
+  // ── what must be true ────────────────────────────────────────────────────────────────────────
+
+  get #ofSecondLife(): Probed[] {
+    return this.#probes.answered.filter(({ isOfFirstLife }) => !isOfFirstLife);
+  }
+
+  #isSecondWritten(victim: SimMember): boolean {
+    const revision = victim.member?.status().revision ?? 1;
+    return lifeOf(victim) !== this.#firstLife && revision > 1;
+  }
+
+  async #awaitReturn(): Promise<void> {
+    const isBack = ({ name }: SimMember): boolean => {
+      const { id, member } = this.#machineOf(name);
+      const isVoter = member?.lineage.voters?.includes(id) === true;
+      return isVoter && member.lineage.life?.id === this.#firstLife;
+    };
+    await this.#await('a founder without data returns', () => this.#victims.every(isBack));
+  }
+
+  /** @param calledFromMs null if the founders could know of the first life from their start */
+  #checkSilence(calledFromMs: number | null): void {
+    const wrong = this.#ofSecondLife.find(
+      ({ sentMs, listenedMs }) =>
+        calledFromMs === null || Math.min(sentMs - calledFromMs, listenedMs) > CALLED_WITHIN_MS,
+    );
+    if (wrong === undefined) return;
+    const what = `${wrong.host} answered a call of ${Math.round(wrong.sentMs)} ms`;
+    throw new Violation('no second life serves beside the first', what);
+  }
+
+  async #checkData(): Promise<void> {
+    this.#probes.stop();
+    const values = await readEverything(this.#stage, STEP_WITHIN_MS);
+    const stored = this.#victims.map((victim) => victim.everythingStored()).join();
+    for (const { written, isOfFirstLife } of this.#probes.answered) {
+      if (written === null || (isOfFirstLife ? values.has(written) : stored.includes(written))) {
+        continue;
+      }
+      const what = `${written} of the ${isOfFirstLife ? 'first' : 'second'} life is gone`;
+      throw new Violation('no life loses an acknowledged write', what);
+    }
+  }
+
+  async #await(promise: string, isDone: () => boolean): Promise<void> {
+    if (await this.#world.run(STEP_WITHIN_MS, isDone)) return;
+    const states = this.#stage.members.map(({ label, state }) => `${label} is ${state}`);
+    throw new Violation(promise, `not in ${STEP_WITHIN_MS} ms: ${states.join(', ')}`);
+  }
+
+  /** The member that runs on a machine, under its newest id. */
+  #machineOf(host: string): SimMember {
+    const member = this.#stage.members.findLast(({ name }) => name === host);
+    if (member === undefined) throw new Error(`no machine ${host}`);
+    return member;
+  }
+}
+
+function kill(members: readonly SimMember[]): void {
+  for (const member of members) member.crash({ type: 'kill' });
+}
+
+function lifeOf({ member }: SimMember): string | null {
+  return member?.lineage.life?.id ?? null;
+}
+
+function hasLife(member: SimMember): boolean {
+  return lifeOf(member) !== null;
+}
+
+function votersOf({ member }: SimMember): number {
+  return member?.members.members.filter(({ role }) => role === 'voter').length ?? 0;
+}
