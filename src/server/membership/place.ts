@@ -101,6 +101,8 @@ export function joinUrlIn({ members }: KnownMembers, self: MemberId | null): str
 type Listed = Pick<Membership, 'clusterId' | 'members'>;
 
 function isUnchanged(founding: Listed, now: Listed): boolean {
+  // A sole founder asks nobody for terms, so a stale list of a learner must not let it start.
+  if (founding.members.length === 1 && now.members.length > 1) return false;
   const voters = String(votersOf(now));
   return founding.clusterId === now.clusterId && String(votersOf(founding)) === voters;
 }
