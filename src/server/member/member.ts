@@ -22,6 +22,7 @@ import { Roster } from '../membership/roster.ts';
 import type { OpenedSnapshot, SnapshotSource } from '../snapshots/service.ts';
 import { Housekeeping } from '../upkeep/housekeeping.ts';
 import { refusalOf } from './admission.ts';
+import { guardBlankFounder } from './blank-founder.ts';
 import { receiveBulk } from './bulk.ts';
 import { etcdMember } from './etcd-member.ts';
 import { MemberFeed } from './feed.ts';
@@ -154,9 +155,10 @@ export class Member implements SnapshotSource {
       feed.applied();
       this.#forwarder.applied(index);
     };
+    const [transport, onEmpty] = [() => this.#transport, this.#stopFor];
     const bulkParts = { ...parts, divergence: this.#divergence, forwarder: this.#forwarder };
     this.handlers = {
-      onMessage: (message) => this.#replica.step(message),
+      onMessage: guardBlankFounder({ config, replica: this.#replica, transport, onEmpty }),
       onBulk: (message) => receiveBulk(message, bulkParts),
       onUnreachable: (memberId) => this.#replica.reportUnreachable(memberId),
       onRemoved: () => this.#removed(0),

@@ -1,0 +1,36 @@
+import type { Message } from '../../raft/index.ts';
+import type { Replica } from '../../replica/index.ts';
+import type { Transport } from '../../transport/index.ts';
+import type { MemberOptions } from './member-options.ts';
+import { EmptyLifeError } from './older-life.ts';
+
+export interface BlankFounderParts {
+  readonly config: Pick<MemberOptions['config'], 'memberId' | 'confState'>;
+  readonly replica: Pick<Replica, 'step' | 'status'>;
+  readonly transport: () => Pick<Transport, 'lineageOf' | 'peerInfo'> | null;
+  /** Stops the member. */
+  readonly onEmpty: (error: EmptyLifeError) => void;
+}
+
+/**
+ * Returns the handler that passes messages to the replica. One of two founders starts without
+ * asking for terms, which is safe only while both are needed for every decision. If its log is
+ * still blank and a peer has other voters, it has lost its disk and must not vote (decision 0015).
+ */
+export function guardBlankFounder(parts: BlankFounderParts): (message: Message) => void {
+  const { config, replica, transport, onEmpty } = parts;
+  const { voters: first } = config.confState;
+  let isBlank = first.length === 2 && first.includes(config.memberId);
+  let isStopped = false;
+  return (message) => {
+    if (isStopped) return;
+    isBlank &&= replica.status().term === 0;
+    if (!isBlank) return replica.step(message);
+    const voters = transport()?.lineageOf(message.from)?.voters ?? first;
+    const isChanged = voters.length !== 2 || voters.some((id) => !first.includes(id));
+    if (!isChanged || !voters.includes(config.memberId)) return replica.step(message);
+    isStopped = true;
+    const name = transport()?.peerInfo(message.from)?.name ?? message.from.toString(16);
+    onEmpty(new EmptyLifeError(name, null));
+  };
+}
