@@ -104,7 +104,7 @@ export class OlderLife {
     const { caller, membership, atMs } = this.#claim;
     const nowMs = clock.nowMs();
     // A caller that was emptied has become a member of this life.
-    if (nowMs - atMs >= SUSPENDED_MS || this.#parts.hasGreeted(caller.from)) {
+    if (nowMs - atMs >= SUSPENDED_MS || this.#isFellow(caller.from)) {
       this.#claim = null;
       this.#reportedMs = null;
       return log.warn('the older cluster has stopped calling, so this member serves again');
@@ -117,7 +117,7 @@ export class OlderLife {
 
   /** False if this member's life was made on purpose, or if the caller has left that life. */
   #mayBeOlder({ clusterId, from, lineage }: Caller): boolean {
-    const { state, members, hasGreeted } = this.#parts;
+    const { state, members } = this.#parts;
     const { life, members: recorded } = state.machine;
     if (lineage.life === null || lineage.life.isProvisional) return false;
     if (life !== null && (life.isProvisional || life.previous !== null)) return false;
@@ -125,7 +125,13 @@ export class OlderLife {
     if (removed.length > 0 || now.length > firstVoters.length) return false;
     if (clusterId !== this.#parts.clusterId) return true;
     const record = members().find(({ memberId }) => memberId === from);
-    return !hasGreeted(from) && (record?.clientUrls.length ?? 0) === 0;
+    return !this.#isFellow(from) && (record?.clientUrls.length ?? 0) === 0;
+  }
+
+  /** A handshake alone proves nothing, because a cluster without a life lets older members in. */
+  #isFellow(id: MemberId): boolean {
+    const { members, hasGreeted } = this.#parts;
+    return hasGreeted(id) && members().some(({ memberId }) => memberId === id);
   }
 
   #placeIn(known: KnownMembers): Membership | null {

@@ -1,0 +1,40 @@
+import { expect, test } from 'vitest';
+import type { MemberRecord } from '../../api/index.ts';
+import { silentLog, systemClock } from '../../io/index.ts';
+import { OlderLife, type OlderLifeParts } from './older-life.ts';
+
+const lifeOf = (id: string) => ({ id, previous: null, isProvisional: false });
+
+function recordOf(memberId: bigint): MemberRecord {
+  const name = `m${memberId}`;
+  return { memberId, name, peerUrls: [], clientUrls: [], role: 'voter', replaces: null };
+}
+
+/** Whether member 1 of the founders 1 and 2 is suspended by a caller that it has greeted before. */
+function isSuspendedBy(from: bigint): boolean {
+  const machine = {
+    life: lifeOf('new'),
+    members: null,
+    ...{ revision: 5, leases: 0, auth: { state: { enabled: false, revision: 1 } } },
+  } as OlderLifeParts['state']['machine'];
+  const olderLife = new OlderLife({
+    ...{ clock: systemClock, log: silentLog, clusterId: 7n, memberId: 1n, state: { machine } },
+    members: () => [recordOf(1n), recordOf(2n)],
+    hasGreeted: () => true,
+    isIdle: () => true,
+    askCaller: async () => null,
+    onEmpty: (error) => expect.unreachable(error.message),
+  });
+  const lineage = { levelMax: 3, level: 3, life: lifeOf('old'), isEmpty: false };
+  olderLife.hear({ clusterId: 7n, from, to: 1n, info: { name: 'old', clientUrls: [] }, lineage });
+  olderLife.look();
+  return olderLife.isSuspended;
+}
+
+test('a caller that was greeted before this cluster had its life still suspends it', () => {
+  expect(isSuspendedBy(3n)).toBe(true);
+});
+
+test('a caller that has been a member of this life suspends nothing', () => {
+  expect(isSuspendedBy(2n)).toBe(false);
+});
