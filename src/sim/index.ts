@@ -9,7 +9,8 @@
  *   matrix.ts          which calls met which faults
  *   planted.ts, bugs/  planted bugs and their hooks      hunt.ts   searches for each bug
  *   replacement.ts     replaces a whole cluster   tenant-actor.ts   clerks that outlive it
- *   restored-disk.ts, life-oracle.ts   helpers for replacements
+ *   lost-founders.ts   a grown cluster's founders lose their disks   probes.ts   its clients
+ *   restored-disk.ts, life-oracle.ts   helpers for these scenarios
  *   shorten.ts         finds the faults that a failure needs
  *   recording.ts, page/  a run as one HTML page
  *
@@ -18,6 +19,8 @@
  *   peer-network.ts    Raft's messages, as bytes                     client-network.ts   streams
  *   sim-disk.ts        latency, stalls, errors, power cuts, damage   sim-engines.ts   state store
  *   sim-member.ts      a machine with a member   asking.ts   its links while it queries peers
+ *   empty-start.ts     its search for a cluster  member-links.ts   its options, door and links
+ *   peer-ports.ts      calls between peer ports, and the member lists that they tell
  *   fleet.ts           machines of current and former members     operator.ts   changes members
  *   address-books.ts, members-note.ts   each member's view of addresses and membership
  *   utterances.ts      interprets the members' log lines and exit reasons

@@ -102,7 +102,8 @@ class Loss {
 
   async #grow(): Promise<void> {
     const { members, founders } = this.#shape;
-    for (let i = founders + 1; i <= members; i++) this.#keepers.push(await this.#add(`m${i}`, true));
+    for (let i = founders + 1; i <= members; i++)
+      this.#keepers.push(await this.#add(`m${i}`, true));
     const all = [...this.#victims, ...this.#keepers];
     let isMarked = false;
     this.#probes.mark('m1', () => {
@@ -189,6 +190,9 @@ class Loss {
     const isVictim = (host: string): boolean => this.#victims.some(({ name }) => name === host);
     this.#probes.mayWrite = (host) => !isVictim(host) || world.nowMs >= writesFromMs;
     await world.run(ALONE_MS);
+    const { founders, victims } = this.#shape;
+    // Two founders accept any caller until they have their life (decision 0012).
+    if (victims === 2 && founders === 2) await this.#awaitSecondLife();
     this.#setLinks(this.#victims, 'restore');
     laggard.start();
     await this.#await('members start', () => this.#keepers.some(({ state }) => state === 'up'));
@@ -197,7 +201,6 @@ class Loss {
     for (const keeper of this.#keepers) keeper.start();
     await world.run(GOES_ON_MS);
     const isWritten = this.#victims.some((victim) => this.#isSecondWritten(victim));
-    const { founders, victims } = this.#shape;
     if (victims * 2 <= founders || (founders === 1 && !isWritten)) await this.#awaitReturn();
     else if (this.#stream.chance(0.2)) await world.run(STAYS_SUSPENDED_MS);
     return calledFromMs;
@@ -208,7 +211,7 @@ class Loss {
     const world = this.#world;
     kill(this.#keepers);
     this.#wipe();
-    await this.#await('a new cluster gets its life', () => this.#victims.every(hasLife));
+    await this.#awaitSecondLife();
     await this.#add('newcomer', true);
     for (const keeper of this.#keepers) keeper.start();
     await world.run(GOES_ON_MS);
@@ -234,6 +237,10 @@ class Loss {
   #isSecondWritten(victim: SimMember): boolean {
     const revision = victim.member?.status().revision ?? 1;
     return lifeOf(victim) !== this.#firstLife && revision > 1;
+  }
+
+  #awaitSecondLife(): Promise<void> {
+    return this.#await('a new cluster gets its life', () => this.#victims.every(hasLife));
   }
 
   async #awaitReturn(): Promise<void> {

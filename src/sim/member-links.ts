@@ -1,12 +1,42 @@
-import type { Member } from '../server/index.ts';
+import type { Member, MemberOptions, Opening, OpenMemberOptions } from '../server/index.ts';
 import type { Peer, Transport, TransportHandlers } from '../transport/index.ts';
+import { askLinks } from './asking.ts';
 import type { ClientDoor } from './client-network.ts';
+import { askCaller } from './empty-start.ts';
+import type { Holdings } from './holdings.ts';
 import { keptAnswers } from './kept-answers.ts';
 import type { MemberParts } from './member-parts.ts';
+import type { MembersNote } from './members-note.ts';
 import { watched } from './patience.ts';
 import type { PeerEndpoint } from './peer-network.ts';
 import type { Host } from './peer-ports.ts';
 import { Violation } from './violation.ts';
+
+/** A process that is about to open its member. */
+interface Starting extends Pick<MemberOptions, 'io' | 'engines'> {
+  readonly host: Host;
+  readonly holdings: Holdings;
+  readonly note: MembersNote;
+  readonly dataDir: string;
+  /** Absent if the member knew its place without a search. */
+  readonly opening: Opening | undefined;
+}
+
+/** The options that `startServer` would give the member. */
+export function optionsOf(starting: Starting, parts: MemberParts): OpenMemberOptions {
+  const { host, holdings, note, dataDir, io, engines, opening } = starting;
+  const { process, name, id: memberId } = host;
+  const { signal, onCaller = () => {} } = opening ?? {};
+  return {
+    ...{ io, engines, signal },
+    config: { ...parts.config, ...note.config, name, memberId, dataDir },
+    clientUrls: () => [`http://${name}:1`],
+    walLimits: { segmentBytes: parts.segmentBytes },
+    openLink: askLinks({ host, holdings, peers: note.peersOf(memberId), onCaller }, parts),
+    onMembers: (members) => note.follow(parts.world, process, members),
+    askCaller: askCaller.bind(null, parts, host),
+  };
+}
 
 /** A member that has just opened. */
 export interface Opened {

@@ -223,7 +223,8 @@ export class Operator {
   /** Keeps trying to replace a lost member until it is removed. */
   #succeed(id: MemberId): void {
     const { members, world, counters, fleet } = this.#stage;
-    const isHeir = (one: SimMember): boolean => !one.isGone && fleet.replacements.get(one.id) === id;
+    const isHeir = (one: SimMember): boolean =>
+      !one.isGone && fleet.replacements.get(one.id) === id;
     const look = (): void => {
       if (!members.some((member) => member.id === id)) {
         counters.add('sometimes: member without its disk replaced');
@@ -261,7 +262,12 @@ export class Operator {
     world.after(PATIENCE_MS, '', () => end(null));
     if (asked === null) return;
     if (!asked.isLeader) counters.add('sometimes: membership change sent to a follower');
-    changeOnce(clients, { client: this.#process, place: 'operator', host: asked.name }, request, end);
+    changeOnce(
+      clients,
+      { client: this.#process, place: 'operator', host: asked.name },
+      request,
+      end,
+    );
   }
 }
 

@@ -42,3 +42,12 @@ test('a member with a damaged log asks, and comes back', async () => {
 test('clients of etcd have their commands passed on', async () => {
   await happens('sometimes: command forwarded', { ...SHORT, faults: ['transfer', 'kill'] }, [1, 5]);
 });
+
+const GROWN = { members: 3, founders: 1, safetyMs: 25_000, watchers: 0, holders: 0 } as const;
+
+test.each([
+  'sometimes: sole founder returned with a fetched member list',
+  'sometimes: member replaced itself under a new id',
+])('in a grown cluster whose disks are wiped, %s', async (counter) => {
+  await happens(counter, { ...GROWN, access: false, faults: ['wipeDisk'] }, [1, 8]);
+});

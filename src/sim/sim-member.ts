@@ -1,5 +1,4 @@
-import type { Disk, Log } from '../io/index.ts';
-import type { Members } from '../kv/index.ts';
+import type { Disk } from '../io/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import {
   discardLife,
@@ -12,11 +11,11 @@ import {
   openMember,
 } from '../server/index.ts';
 import { FLOODING_USER } from './access/plan.ts';
-import { askLinks } from './asking.ts';
 import type { ClientDoor } from './client-network.ts';
-import { askCaller, HeldBack, NewId, startEmpty } from './empty-start.ts';
+import { HeldBack, NewId, startEmpty } from './empty-start.ts';
 import { Holdings, holdingClock } from './holdings.ts';
-import { linkPeers, openDoor } from './member-links.ts';
+import { Lag } from './lag.ts';
+import { linkPeers, openDoor, optionsOf } from './member-links.ts';
 import type { Death, DiskCopy, Machine, MemberParts } from './member-parts.ts';
 import { Memory } from './memory.ts';
 import type { Shown } from './oracle.ts';
@@ -28,19 +27,11 @@ import { Device, openDevice } from './sim-disk.ts';
 import { type StateDamage, StateDevice } from './sim-engines.ts';
 import { SnapshotWatch } from './snapshot-watch.ts';
 import type { Stream } from './streams.ts';
-import {
-  countersOf,
-  defectOf,
-  isOfDamage,
-  isOfLostEntries,
-  isOfOtherVoters,
-} from './utterances.ts';
+import { defectOf, isOfDamage, isOfLostEntries, isOfOtherVoters, tracedLog } from './utterances.ts';
 import { Violation } from './violation.ts';
 
 /** How long a machine without trouble is down. */
 const RESTART_MS = 100;
-/** A member is far behind if its state lacks this many committed entries. */
-const LAG_ENTRIES = 20;
 /** The operator replaces a machine after this many starts in which it found no place. */
 const REFUSALS_MAX = 3;
 
@@ -75,8 +66,7 @@ export class SimMember {
   /** The process that got an operator command, and the one that was told to stop. */
   #operated: Process | null = null;
   #stopping: Process | null = null;
-  /** The commit index and snapshot count at startup, if it started far behind. Else null. */
-  #behind: { readonly index: number; readonly installed: number } | null = null;
+  #lag: Lag | null = null;
   readonly #memory: Memory;
   /** Never starts again once it is down. */
   #staysDown = false;
@@ -171,7 +161,7 @@ export class SimMember {
       clock: holdingClock(settlingClock(process, world, settles), holdings),
       disk: planted.disk?.(disk, process.clock) ?? disk,
       random: process.random,
-      log: this.#log(process),
+      log: tracedLog(process, this.#parts, (message) => this.#snapshots.line(message)),
     };
     const engines = this.stateDevice.open(process, (kind) => {
       const when = kind === 'crashBefore' ? 'before' : 'after';
@@ -182,7 +172,12 @@ export class SimMember {
     const host = { id, name, place, process };
     const open = (opening?: Opening): Promise<Member> => {
       if (opening !== undefined) note.begin(opening.membership);
-      return this.#open(host, { io, engines }, opening);
+      const own = { host, holdings, note, dataDir, io, engines, opening };
+      const options = optionsOf(own, this.#parts);
+      return openMember(options, (error) => {
+        if (error instanceof EmptyLifeError) this.#discard(options, error);
+        else this.#exit(process, error);
+      });
     };
     world.movePromises();
     const opened = this.#isEmpty
@@ -200,26 +195,6 @@ export class SimMember {
     const has = (end: string): boolean => this.device.image.paths().some((at) => at.endsWith(end));
     if (has('.wal') || (note.noted !== null && has('/CURRENT'))) return false;
     return !isAdded || this.#isWiped;
-  }
-
-  #open(host: Host, own: Pick<MemberOptions, 'io' | 'engines'>, opening?: Opening) {
-    const parts = this.#parts;
-    const { process, name, id: memberId } = host;
-    const { note } = this.#machine;
-    const { signal, onCaller = () => {} } = opening ?? {};
-    const asker = { host, holdings: this.#holdings, peers: note.peersOf(memberId), onCaller };
-    const options = {
-      ...{ ...own, signal, openLink: askLinks(asker, parts) },
-      config: { ...parts.config, ...note.config, name, memberId, dataDir: this.dataDir },
-      clientUrls: () => [`http://${name}:1`],
-      walLimits: { segmentBytes: parts.segmentBytes },
-      onMembers: (members: Members) => note.follow(parts.world, process, members),
-      askCaller: askCaller.bind(null, parts, host),
-    };
-    return openMember(options, (error) => {
-      if (error instanceof EmptyLifeError) this.#discard(options, error);
-      else this.#exit(process, error);
-    });
   }
 
   /** Ends an unwritten second life as `startServer` does, and starts again. */
@@ -409,28 +384,12 @@ export class SimMember {
     this.#parts.oracle.observe(this.id, status, this.#shownBy(member));
     this.#memory.look();
     this.#record(status.role, status.term);
-    if (this.#behind === null || status.appliedIndex < this.#behind.index) return;
-    if (this.#snapshots.installed === this.#behind.installed) {
-      this.#parts.counters.add('sometimes: laggard caught up by the log alone');
-    }
-    this.#behind = null;
+    this.#lag?.look(status.appliedIndex, this.#snapshots.installed);
   }
 
   #shownBy(member: Member): Shown {
     const installed = this.#snapshots.installing ? member.flushedIndex : 0;
     return { installed, voters: () => member.lineage.voters ?? [] };
-  }
-
-  /** Records the state in which an incarnation starts. */
-  #look(member: Member): void {
-    const { oracle, counters } = this.#parts;
-    const { flushedIndex } = member;
-    const { committedIndex } = oracle;
-    const isFar = committedIndex - member.status().appliedIndex >= LAG_ENTRIES;
-    this.#behind = isFar ? { index: committedIndex, installed: 0 } : null;
-    if (flushedIndex > 0 && oracle.lastIndexOf(this.id) <= flushedIndex) {
-      counters.add('sometimes: started from the state, with nothing in the log');
-    }
   }
 
   #record(role: string, term: number | null): void {
@@ -447,7 +406,7 @@ export class SimMember {
     this.#member = member;
     member.held.isFlooding = (user) => user === FLOODING_USER;
     this.#state = 'up';
-    this.#look(member);
+    this.#lag = new Lag(this.id, member, this.#parts);
     this.#refusals = 0;
     const opened = { host, member, onDefect: (error: unknown) => this.#exit(process, error) };
     this.#door = openDoor(opened, this.#parts);
@@ -522,24 +481,10 @@ export class SimMember {
     }
     process.kill();
     this.#snapshots.died((member?.flushedIndex ?? 0) > oracle.lastIndexOf(this.id));
-    this.#behind = null;
     this.#state = 'down';
     this.#record('down', null);
     this.#member = null;
     this.#door = null;
     this.#parts.onDied(process);
-  }
-
-  #log(process: Process): Log {
-    const { world, counters } = this.#parts;
-    const line = (message: string): void => {
-      for (const counter of countersOf(message)) counters.add(counter);
-      if (!process.alive) return;
-      // The partial snapshot is about to be removed.
-      if (message === 'snapshot: given up') world.movePromises();
-      this.#snapshots.line(message);
-      world.trace(process.name, message);
-    };
-    return { debug: line, info: line, warn: line, error: line };
   }
 }

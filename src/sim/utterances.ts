@@ -1,7 +1,9 @@
-import { DiskError } from '../io/index.ts';
+import { DiskError, type Log } from '../io/index.ts';
 import { InvariantViolation } from '../lib/index.ts';
 import { StoreError } from '../store/index.ts';
 import { WalError } from '../wal/index.ts';
+import type { MemberParts } from './member-parts.ts';
+import type { Process } from './process.ts';
 import { Violation } from './violation.ts';
 
 /* Interprets the members' log lines and exit reasons. */
@@ -19,8 +21,25 @@ const COUNTED: readonly (readonly [words: string, counter: string])[] = [
   ['stepping down', 'leader with a stalled disk stepped down'],
 ];
 
+/** A member's log, whose lines are counted, shown to `onLine` and traced. */
+export function tracedLog(
+  process: Process,
+  { world, counters }: Pick<MemberParts, 'world' | 'counters'>,
+  onLine: (message: string) => void,
+): Log {
+  const line = (message: string): void => {
+    for (const counter of countersOf(message)) counters.add(counter);
+    if (!process.alive) return;
+    // The partial snapshot is about to be removed.
+    if (message === 'snapshot: given up') world.movePromises();
+    onLine(message);
+    world.trace(process.name, message);
+  };
+  return { debug: line, info: line, warn: line, error: line };
+}
+
 /** Counters that a line of a member's log adds to. */
-export function countersOf(line: string): string[] {
+function countersOf(line: string): string[] {
   return COUNTED.filter(([words]) => line.includes(words)).map(([, name]) => `sometimes: ${name}`);
 }
 

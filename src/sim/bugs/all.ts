@@ -2,6 +2,7 @@ import { ACCESS_BUGS } from './access.ts';
 import type { Bug } from './bug.ts';
 import { DISK_BUGS } from './disk.ts';
 import { FORWARDING_BUGS } from './forwarding.ts';
+import { FOUNDER_BUGS } from './founders.ts';
 import { INSIDE_BUGS } from './inside.ts';
 import { LIFE_BUGS } from './lives.ts';
 import { LOSS_BUGS } from './losses.ts';
@@ -26,6 +27,7 @@ export const BUGS: readonly Bug[] = [
   ...SNAPSHOT_BUGS,
   ...LOSS_BUGS,
   ...LIFE_BUGS,
+  ...FOUNDER_BUGS,
   ...MACHINE_BUGS,
   ...FORWARDING_BUGS,
   ...SERVICE_BUGS,

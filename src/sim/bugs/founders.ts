@@ -1,0 +1,104 @@
+import type { FounderLoss, PlanChanges } from '../plan.ts';
+import type { Bug } from './bug.ts';
+
+const SEEK = 'server/membership/seek.js';
+const PLACE = 'server/membership/place.js';
+const OLDER_LIFE = 'server/member/older-life.js';
+
+/** A run that is over at once, so that the time goes into the scenario after it. */
+const BRIEF: PlanChanges = { members: 1, safetyMs: 1_000, faults: [], watchers: 0, holders: 0 };
+/** A cluster grown from one founder, whose members lose their disks. */
+const GROWN: PlanChanges = { members: 3, founders: 1, safetyMs: 30_000, faults: ['wipeDisk'] };
+
+function after(founderLoss: FounderLoss): PlanChanges {
+  return { ...BRIEF, founderLoss };
+}
+
+/** Mistakes that turn one cluster into two (decision 0015). Patches, as in inside.ts. */
+export const FOUNDER_BUGS: readonly Bug[] = [
+  {
+    name: 'an empty founder founds without listening for callers',
+    patches: [{ file: SEEK, find: 'known !== null || asks || overhear === null', put: 'true' }],
+    run: after('othersRun'),
+  },
+  {
+    name: 'an empty founder takes a cluster that lists it for new',
+    patches: [{ file: PLACE, find: ' && isUnchanged(founding, known)', put: '' }],
+    run: GROWN,
+  },
+  {
+    name: 'an empty founder trusts a stale list in which it is the only voter',
+    patches: [
+      {
+        file: PLACE,
+        find: 'founding.members.length === 1 && now.members.length > 1',
+        put: 'false',
+      },
+    ],
+    run: after('staleCaller'),
+  },
+  {
+    name: 'an empty founder returns without a floor',
+    patches: [
+      {
+        file: 'server/recovery/rejoin.js',
+        find: 'config.isRecorded === true ? floorOfListed : floorOfFounder',
+        put: 'config.isRecorded === true ? async () => null : floorOfFounder',
+      },
+    ],
+    run: GROWN,
+  },
+  {
+    name: 'an empty founder elects itself, because its new log begins with it as the only voter',
+    patches: [
+      {
+        file: 'raft/election.js',
+        find: 'return rejoinFloorTerm !== null && log.lastTerm <= rejoinFloorTerm;',
+        put: 'return rejoinFloorTerm !== null && log.lastTerm > 0 && log.lastTerm <= rejoinFloorTerm;',
+      },
+    ],
+    run: GROWN,
+  },
+  {
+    name: 'an empty founder ignores the cluster that its directory has noted',
+    patches: [{ file: PLACE, find: 'return noted === null ||', put: 'return true ||' }],
+    run: after('othersStop'),
+  },
+  {
+    name: 'an empty founder of two votes in a cluster that has grown',
+    patches: [{ file: 'server/member/blank-founder.js', find: 'if (!isBlank)', put: 'if (true)' }],
+    run: after('othersDown'),
+  },
+  {
+    name: 'a second life is not suspended',
+    patches: [{ file: OLDER_LIFE, find: 'return this.#claim !== null;', put: 'return false;' }],
+    run: after('othersDown'),
+  },
+  {
+    name: 'a second life is discarded although a client has written',
+    patches: [{ file: OLDER_LIFE, find: 'revision === FIRST_REVISION && ', put: '' }],
+    run: after('othersCutOff'),
+  },
+  {
+    name: 'a second life that has grown is suspended by a leftover member',
+    patches: [
+      {
+        file: OLDER_LIFE,
+        find: 'removed.length > 0 || now.length > firstVoters.length',
+        put: 'false',
+      },
+    ],
+    run: after('movedOn'),
+  },
+  {
+    name: 'a second life from a restore is suspended by a leftover member',
+    patches: [
+      {
+        file: OLDER_LIFE,
+        find: 'life !== null && (life.isProvisional || life.previous !== null)',
+        put: 'false',
+      },
+    ],
+    run: { ...BRIEF, replacement: 'restored' },
+  },
+];

@@ -1,0 +1,22 @@
+import { expect, test, vi } from 'vitest';
+import { loseFounders } from './lost-founders.ts';
+import { drawPlan, FOUNDER_LOSSES, type FounderLoss } from './plan.ts';
+
+/** Runs take processor time, and a machine may have little to spare. */
+vi.setConfig({ testTimeout: 120_000 });
+
+async function run(seed: number, kind: FounderLoss) {
+  const { stage, failure } = await loseFounders(drawPlan(seed), kind, { trace: null, planted: {} });
+  expect(failure, `seed ${seed} with founderLoss ${kind}`).toBeNull();
+  return stage;
+}
+
+test.each(FOUNDER_LOSSES)('a sole founder loses its disk, and nothing breaks: %s', async (kind) => {
+  expect((await run(1, kind)).plan.founders).toBe(1);
+});
+
+test('one of two founders that lost its disk unseen elects no laggard', async () => {
+  const { plan, counters } = await run(6, 'othersDown');
+  expect([plan.founders, plan.members]).toEqual([2, 3]);
+  expect(counters.get('sometimes: founder returned with a fetched member list')).toBe(1);
+});
