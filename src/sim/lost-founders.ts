@@ -171,6 +171,7 @@ class Loss {
       }
     }
     await world.run(ALONE_MS);
+    this.#checkSilence(null);
     for (const keeper of this.#keepers) keeper.start();
     await this.#awaitReturn();
   }

@@ -74,7 +74,7 @@ export function setStage(
   const oracle = options.oracleOf?.(names, counters) ?? new Oracle(names, counters);
   const peers = new PeerNetwork({ world, members: names, quality: plan.peers, counters });
   listen(peers, { world, oracle, counters, matrix });
-  const clients = new ClientNetwork({
+  const clients: ClientNetwork = new ClientNetwork({
     world,
     counters,
     quality: plan.clients,
@@ -86,7 +86,7 @@ export function setStage(
   const config = configOf(plan, [...names.keys()]);
   const shared = { world, oracle, counters, planted, recording, skewMax: plan.skewMax };
   const snapshotWatchers: Stage['snapshotWatchers'] = new Set();
-  const fleet = new Fleet(names, {
+  const fleet: Fleet = new Fleet(names, {
     ...shared,
     ...{ network: peers, ports: new PeerPorts(world, peers), clients, names, hosts, config },
     mayFoundAgain: options.oracleOf !== undefined,
