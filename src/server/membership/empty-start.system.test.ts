@@ -145,6 +145,22 @@ describe('the first member of a grown cluster loses its disk', () => {
   });
 });
 
+test('one of two founders that lost its disk unseen stops before it votes', async () => {
+  const first = { initialCluster: machines.listed('a', 'b') };
+  await Promise.all([machines.start('a', first), machines.start('b', first)]);
+  await put('a', 'precious');
+  await machines.start('c', joinA());
+  await machines.haveVoters('a', 'b', 'c');
+  await machines.stop('b', 'c');
+  await machines.loseDisk('a');
+  const { stopped } = await machines.start('a', first);
+  await Promise.all([machines.start('b', first), machines.start('c')]);
+  expect((await stopped)?.message).toMatch(/discarded: start this member again/);
+  await machines.stop('a');
+  await machines.start('a', first);
+  await holds('a', 'precious');
+});
+
 test('a cluster that was grown on purpose ignores a member of an earlier one', async () => {
   await grow('b');
   await machines.stop('b');
