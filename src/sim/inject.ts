@@ -174,7 +174,7 @@ class Injector {
   /** Something happens to a disk, and the member may forget what it has promised. */
   #loss(kind: DiskLoss, fault: FaultPlan, stream: Stream): Harm | null {
     const downMs = 10 + stream.exponential(fault.durationMs);
-    const member = this.#anyMember(stream);
+    const member = this.#founderOfGrown(stream) ?? this.#anyMember(stream);
     if (member === null || !this.#mayForget(member)) return null;
     if (kind === 'rollBackDisk') {
       // Data from before the cluster had a life would be mistaken for another cluster's.
@@ -191,6 +191,13 @@ class Injector {
     member.restartAfter(downMs);
     const what = `${member.name} is killed, down ${ms(downMs)}; ${where ?? 'nothing to damage'}`;
     return { what, lastsMs: downMs };
+  }
+
+  /** Often picks the first founder of a grown cluster, whose flags describe it least. */
+  #founderOfGrown(stream: Stream): SimMember | null {
+    const { plan, members } = this.#stage;
+    if (plan.founders === plan.members || stream.chance(0.5)) return null;
+    return members.find(({ name, state }) => name === 'm1' && state === 'up') ?? null;
   }
 
   /** As long as a majority keeps what it promised, nothing that was acknowledged may be lost. */

@@ -1,3 +1,4 @@
+import type { MemberId } from '../raft/index.ts';
 import type { Member, MemberOptions, Opening, OpenMemberOptions } from '../server/index.ts';
 import type { Peer, Transport, TransportHandlers } from '../transport/index.ts';
 import { askLinks } from './asking.ts';
@@ -81,10 +82,17 @@ export function linkPeers(
     name: names.get(peer) ?? '',
     clientUrls: [`http://${names.get(peer)}:1`],
   }));
+  const greeted = new Set<MemberId>();
+  const isLinked = (peer: MemberId): boolean =>
+    plain.lineageOf(peer) !== null || plain.connectedPeers().includes(peer);
   const transport: Transport = {
     ...plain,
     // A peer describes itself in the handshake, so a refused one stays unknown.
-    peerInfo: (peer) => (plain.lineageOf(peer) === null ? null : plain.peerInfo(peer)),
+    peerInfo: (peer) => {
+      if (!greeted.has(peer) && !isLinked(peer)) return null;
+      greeted.add(peer);
+      return plain.peerInfo(peer);
+    },
     setPeers: (now, removed) => {
       peers = now;
       plain.setPeers(now, removed);

@@ -382,6 +382,9 @@ export class SimMember {
     if (member === null) return;
     const status = member.status();
     this.#parts.oracle.observe(this.id, status, this.#shownBy(member));
+    if (member.isSuspended && !this.#parts.mayFoundAgain) {
+      throw new Violation('only a second life is suspended', `${this.label} serves no client`);
+    }
     this.#memory.look();
     this.#record(status.role, status.term);
     this.#lag?.look(status.appliedIndex, this.#snapshots.installed);

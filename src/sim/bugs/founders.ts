@@ -54,7 +54,7 @@ export const FOUNDER_BUGS: readonly Bug[] = [
       {
         file: 'raft/election.js',
         find: 'return rejoinFloorTerm !== null && log.lastTerm <= rejoinFloorTerm;',
-        put: 'return rejoinFloorTerm !== null && log.lastTerm > 0 && log.lastTerm <= rejoinFloorTerm;',
+        put: 'return log.lastTerm > 0 && log.lastTerm <= (rejoinFloorTerm ?? 0);',
       },
     ],
     run: GROWN,
