@@ -143,6 +143,7 @@ function openOlderLife(parts: DutyParts): OlderLife {
   return new OlderLife({
     ...commonOf(parts),
     clusterId: options.config.clusterId,
+    isRecorded: options.config.isRecorded === true,
     members: () => roster.members,
     hasGreeted: (id) => (transport()?.peerInfo(id) ?? null) !== null,
     isIdle: () => replica.status().parked === 0,

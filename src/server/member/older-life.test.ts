@@ -11,15 +11,16 @@ function recordOf(memberId: bigint): MemberRecord {
 }
 
 /** Whether member 1 of the founders 1 and 2 is suspended by a caller that it has greeted before. */
-function isSuspendedBy(from: bigint): boolean {
+function isSuspendedBy(from: bigint, { isCatchingUp = false } = {}): boolean {
   const machine = {
-    life: lifeOf('new'),
+    life: isCatchingUp ? null : lifeOf('new'),
     members: null,
     ...{ revision: 5, leases: 0, auth: { state: { enabled: false, revision: 1 } } },
   } as OlderLifeParts['state']['machine'];
   const olderLife = new OlderLife({
     ...{ clock: systemClock, log: silentLog, clusterId: 7n, memberId: 1n, state: { machine } },
     members: () => [recordOf(1n), recordOf(2n)],
+    isRecorded: isCatchingUp,
     hasGreeted: () => true,
     isIdle: () => true,
     askCaller: async () => null,
@@ -37,4 +38,8 @@ test('a caller that was greeted before this cluster had its life still suspends 
 
 test('a caller that has been a member of this life suspends nothing', () => {
   expect(isSuspendedBy(2n)).toBe(false);
+});
+
+test('a member that has joined a cluster and is catching up is never suspended', () => {
+  expect(isSuspendedBy(3n, { isCatchingUp: true })).toBe(false);
 });

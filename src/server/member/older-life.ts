@@ -42,6 +42,8 @@ export interface OlderLifeParts {
   readonly log: Log;
   readonly clusterId: bigint;
   readonly memberId: MemberId;
+  /** Its members come from the records of a cluster that has run. */
+  readonly isRecorded: boolean;
   readonly state: {
     readonly machine: Pick<KvStateMachine, 'life' | 'members' | 'revision' | 'leases' | 'auth'>;
   };
@@ -120,6 +122,8 @@ export class OlderLife {
     const { state, members } = this.#parts;
     const { life, members: recorded } = state.machine;
     if (lineage.life === null || lineage.life.isProvisional) return false;
+    // This member has founded nothing. It is catching up, and the caller dials its former id.
+    if (life === null && this.#parts.isRecorded) return false;
     if (life !== null && (life.isProvisional || life.previous !== null)) return false;
     const { members: now = [], firstVoters = [], removed = [] } = recorded ?? {};
     if (removed.length > 0 || now.length > firstVoters.length) return false;
