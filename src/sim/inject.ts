@@ -174,7 +174,7 @@ class Injector {
   /** Something happens to a disk, and the member may forget what it has promised. */
   #loss(kind: DiskLoss, fault: FaultPlan, stream: Stream): Harm | null {
     const downMs = 10 + stream.exponential(fault.durationMs);
-    const member = this.#anyMember(stream);
+    const member = this.#founderOfGrown(stream) ?? this.#anyMember(stream);
     if (member === null || !this.#mayForget(member)) return null;
     if (kind === 'rollBackDisk') {
       // Data from before the cluster had a life would be mistaken for another cluster's.
@@ -193,6 +193,13 @@ class Injector {
     return { what, lastsMs: downMs };
   }
 
+  /** Often picks the first founder of a grown cluster, whose flags describe it least. */
+  #founderOfGrown(stream: Stream): SimMember | null {
+    const { plan, members } = this.#stage;
+    if (plan.founders === plan.members || stream.chance(0.5)) return null;
+    return members.find(({ name, state }) => name === 'm1' && state === 'up') ?? null;
+  }
+
   /** As long as a majority keeps what it promised, nothing that was acknowledged may be lost. */
   #mayForget(member: SimMember): boolean {
     const { members } = this.#stage;
@@ -206,10 +213,11 @@ class Injector {
 
   /**
    * True if a majority of the founders would have empty disks. If isolated, they would form a new
-   * cluster (docs/GUARANTEES.md).
+   * cluster (docs/GUARANTEES.md). The operator prevents that for one or two founders (`HeldBack`).
    */
   #wouldBeginAnew(member: SimMember): boolean {
     const { voters } = member.identity.confState;
+    if (voters.length < 3) return false;
     const empty = this.#stage.members.filter(
       (one) => voters.includes(one.id) && (one === member || !one.isHealthy),
     );

@@ -52,6 +52,21 @@ export const REPLACEMENTS = ['disksLost', 'begunAnew', 'restored'] as const;
 
 export type Replacement = (typeof REPLACEMENTS)[number];
 
+/** The state of a grown cluster while its founders start without their disks. */
+export const FOUNDER_LOSSES = [
+  'othersRun',
+  /** They stop as soon as the founders have found them. */
+  'othersStop',
+  /** Only a member runs whose list is from before the cluster grew. */
+  'staleCaller',
+  'othersDown',
+  'othersCutOff',
+  /** They are down until the second life has grown. */
+  'movedOn',
+] as const;
+
+export type FounderLoss = (typeof FOUNDER_LOSSES)[number];
+
 /** One class of faults in a run. */
 export interface FaultPlan {
   readonly kind: FaultKind;
@@ -104,6 +119,8 @@ export interface HolderPlan {
 export interface Plan {
   readonly seed: number;
   readonly members: number;
+  /** The first members. The operator adds the others while the run begins. */
+  readonly founders: number;
   readonly timing: ReplicaTiming;
   /** How long faults go on, milliseconds. */
   readonly safetyMs: number;
@@ -133,11 +150,15 @@ export interface Plan {
   readonly access: AccessPlan | null;
   /** How another cluster is replaced after this run; null: there is none. */
   readonly replacement: Replacement | null;
+  /** How another cluster loses its founders' disks after this run; null: there is none. */
+  readonly founderLoss: FounderLoss | null;
 }
 
 /** A caller's overrides of a plan. */
 export interface PlanChanges {
   readonly members?: number;
+  /** Default: all members if their number is given. */
+  readonly founders?: number;
   readonly safetyMs?: number;
   /** Enables exactly these fault classes. */
   readonly faults?: readonly FaultKind[];
@@ -155,6 +176,8 @@ export interface PlanChanges {
   readonly access?: boolean;
   /** How another cluster is replaced after the run; null: not at all. */
   readonly replacement?: Replacement | null;
+  /** How another cluster loses its founders' disks after the run; null: not at all. */
+  readonly founderLoss?: FounderLoss | null;
 }
 
 /** The workload of a watching application. */
@@ -195,6 +218,7 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
   return {
     seed,
     members,
+    founders: drawFounders(new Stream(seed, 'plan founders'), members, changes),
     timing,
     safetyMs,
     peers: drawPeers(new Stream(seed, 'plan peers'), electionTimeoutMs, quiet),
@@ -214,8 +238,21 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
     watchers: drawWatchers(new Stream(seed, 'plan watchers'), changes.watchers),
     holders: drawHolders(new Stream(seed, 'plan holders'), changes.holders),
     access: drawAccess(new Stream(seed, 'plan access'), changes.access),
-    replacement: drawReplacement(new Stream(seed, 'plan replacement'), changes),
+    replacement: drawSequel(new Stream(seed, 'plan replacement'), REPLACEMENTS, {
+      changes,
+      wanted: changes.replacement,
+    }),
+    founderLoss: drawSequel(new Stream(seed, 'plan founder loss'), FOUNDER_LOSSES, {
+      changes,
+      wanted: changes.founderLoss,
+    }),
   };
+}
+
+/** One cluster in three is grown from fewer members. */
+function drawFounders(stream: Stream, members: number, changes: PlanChanges): number {
+  const drawn = stream.chance(1 / 3) ? stream.pick([1, 1, 1, 2]) : members;
+  return Math.min(members, changes.founders ?? changes.members ?? drawn);
 }
 
 function drawPeers(stream: Stream, electionTimeoutMs: number, quiet: boolean): LinkQuality {
@@ -329,9 +366,13 @@ function drawHolders(stream: Stream, wanted?: number): HolderPlan[] {
   }));
 }
 
-/** One run in three has a replacement, unless the plan is customized. */
-function drawReplacement(stream: Stream, changes: PlanChanges): Replacement | null {
-  const drawn = stream.chance(1 / 3) ? stream.pick(REPLACEMENTS) : null;
-  if (changes.replacement !== undefined) return changes.replacement;
+/** One run in three is followed by such a scenario, unless the plan is customized. */
+function drawSequel<T>(
+  stream: Stream,
+  kinds: readonly T[],
+  { changes, wanted }: { readonly changes: PlanChanges; readonly wanted: T | null | undefined },
+): T | null {
+  const drawn = stream.chance(1 / 3) ? stream.pick(kinds) : null;
+  if (wanted !== undefined) return wanted;
   return changes.safetyMs === undefined && changes.faults === undefined ? drawn : null;
 }

@@ -1,37 +1,39 @@
-import type { Disk, Log } from '../io/index.ts';
-import type { Members } from '../kv/index.ts';
+import type { Disk } from '../io/index.ts';
 import type { MemberId } from '../raft/index.ts';
-import { type Member, MemberRemovedError, openMember } from '../server/index.ts';
+import {
+  discardLife,
+  EmptyLifeError,
+  JoinError,
+  type Member,
+  type MemberOptions,
+  MemberRemovedError,
+  type Opening,
+  openMember,
+} from '../server/index.ts';
 import { FLOODING_USER } from './access/plan.ts';
-import { askLinks } from './asking.ts';
 import type { ClientDoor } from './client-network.ts';
+import { HeldBack, NewId, startEmpty } from './empty-start.ts';
 import { Holdings, holdingClock } from './holdings.ts';
-import { keptAnswers } from './kept-answers.ts';
+import { Lag } from './lag.ts';
+import { linkPeers, openDoor, optionsOf } from './member-links.ts';
 import type { Death, DiskCopy, Machine, MemberParts } from './member-parts.ts';
 import { Memory } from './memory.ts';
 import type { Shown } from './oracle.ts';
-import { watched } from './patience.ts';
-import type { PeerEndpoint } from './peer-network.ts';
-import { PeerPlace } from './peer-place.ts';
+import type { PeerPlace } from './peer-place.ts';
+import type { Host } from './peer-ports.ts';
 import { type Process, type Skew, settlingClock } from './process.ts';
 import type { Restoration } from './restored-disk.ts';
 import { Device, openDevice } from './sim-disk.ts';
 import { type StateDamage, StateDevice } from './sim-engines.ts';
 import { SnapshotWatch } from './snapshot-watch.ts';
 import type { Stream } from './streams.ts';
-import {
-  countersOf,
-  defectOf,
-  isOfDamage,
-  isOfLostEntries,
-  isOfOtherVoters,
-} from './utterances.ts';
+import { defectOf, isOfDamage, isOfLostEntries, isOfOtherVoters, tracedLog } from './utterances.ts';
 import { Violation } from './violation.ts';
 
 /** How long a machine without trouble is down. */
 const RESTART_MS = 100;
-/** A member is far behind if its state lacks this many committed entries. */
-const LAG_ENTRIES = 20;
+/** The operator replaces a machine after this many starts in which it found no place. */
+const REFUSALS_MAX = 3;
 
 /**
  * A machine with a disk, which usually runs a process with the production `Member`.
@@ -39,11 +41,13 @@ const LAG_ENTRIES = 20;
  *   down ──start──▶ starting ──recovered──▶ up ──crash, exit──▶ down
  *
  * A member with an empty or damaged disk stays `starting` while it queries its peers. If it cannot
- * use its disk, the operator restarts it with an empty one.
+ * use its disk, the operator restarts it with an empty one. If the machine gets a new id, another
+ * `SimMember` takes its name and address.
  */
 export class SimMember {
   readonly id: MemberId;
   readonly name: string;
+  readonly label: string;
   readonly device: Device;
   readonly stateDevice: StateDevice;
   readonly place: PeerPlace;
@@ -62,8 +66,7 @@ export class SimMember {
   /** The process that got an operator command, and the one that was told to stop. */
   #operated: Process | null = null;
   #stopping: Process | null = null;
-  /** The commit index and snapshot count at startup, if it started far behind. Else null. */
-  #behind: { readonly index: number; readonly installed: number } | null = null;
+  #lag: Lag | null = null;
   readonly #memory: Memory;
   /** Never starts again once it is down. */
   #staysDown = false;
@@ -72,16 +75,22 @@ export class SimMember {
   readonly #machine: Machine;
   #isGivenUp = false;
   #isRemoved = false;
+  #isWiped = false;
+  #refusals = 0;
+  /** Called when it begins to discard its life. */
+  onDiscard = (): void => {};
+  #closePort = (): void => {};
 
   constructor(machine: Machine, parts: MemberParts) {
     this.#machine = machine;
     this.id = machine.id;
     this.name = machine.name;
-    this.place = new PeerPlace(machine, parts.network.books);
+    this.label = machine.label;
+    this.place = machine.place;
     this.#parts = parts;
-    this.#stream = parts.world.stream(`member ${this.name}`);
-    this.device = new Device(parts.world, this.name, parts.disk);
-    this.stateDevice = new StateDevice(parts.world, this.name, this.device);
+    this.#stream = parts.world.stream(`member ${this.label}`);
+    this.device = new Device(parts.world, this.label, parts.disk);
+    this.stateDevice = new StateDevice(parts.world, this.label, this.device);
     this.#snapshots = this.#watchSnapshots();
     this.#memory = new Memory(this.id, parts);
   }
@@ -130,13 +139,13 @@ export class SimMember {
 
   start(): void {
     if (this.#state !== 'down' || this.#isGivenUp) return;
-    const { world, oracle, network, planted, skewMax } = this.#parts;
+    const { world, oracle, planted, skewMax } = this.#parts;
     this.#incarnation++;
     const skew: Skew = {
       offsetMs: this.#stream.below(1_000_000),
       rate: 1 + this.#stream.between(-skewMax, skewMax),
     };
-    const process = world.process(`${this.name}.${this.#incarnation}`, skew);
+    const process = world.process(`${this.label}.${this.#incarnation}`, skew);
     this.#process = process;
     this.#state = 'starting';
     this.#record('starting', null);
@@ -152,26 +161,59 @@ export class SimMember {
       clock: holdingClock(settlingClock(process, world, settles), holdings),
       disk: planted.disk?.(disk, process.clock) ?? disk,
       random: process.random,
-      log: this.#log(process),
+      log: tracedLog(process, this.#parts, (message) => this.#snapshots.line(message)),
     };
     const engines = this.stateDevice.open(process, (kind) => {
       const when = kind === 'crashBefore' ? 'before' : 'after';
       this.#powerFails(`fault: crash right ${when} a commit`);
     });
-    const { name, id: memberId, dataDir } = this;
-    const { note } = this.#machine;
-    const config = { ...this.#parts.config, ...note.config, name, memberId, dataDir };
-    const peers = note.peersOf(memberId);
-    const clientUrls = (): readonly string[] => [`http://${this.name}:1`];
+    const { id, name, place, dataDir } = this;
+    const { note, flags } = this.#machine;
+    const host = { id, name, place, process };
+    const open = (opening?: Opening): Promise<Member> => {
+      if (opening !== undefined) note.begin(opening.membership);
+      const own = { host, holdings, note, dataDir, io, engines, opening };
+      const options = optionsOf(own, this.#parts);
+      return openMember(options, (error) => {
+        if (error instanceof EmptyLifeError) this.#discard(options, error);
+        else this.#exit(process, error);
+      });
+    };
     world.movePromises();
-    const walLimits = { segmentBytes: this.#parts.segmentBytes };
-    const openLink = askLinks(this.id, { world, network, process, holdings, peers });
-    const onMembers = (members: Members): void => note.follow(world, process, members);
-    const options = { config, io, engines, clientUrls, walLimits, openLink, onMembers };
-    openMember(options, (error) => this.#exit(process, error)).then(
-      (member) => this.#opened(process, member),
+    const opened = this.#isEmpty
+      ? startEmpty({ host, flags, io, dataDir, isWiped: this.#isWiped, open }, this.#parts)
+      : open();
+    opened.then(
+      (member) => this.#opened(host, member),
       (error: unknown) => this.#exit(process, error),
     );
+  }
+
+  /** As `readMembership` decides it. A member that was just added already knows its place. */
+  get #isEmpty(): boolean {
+    const { isAdded, note } = this.#machine;
+    const has = (end: string): boolean => this.device.image.paths().some((at) => at.endsWith(end));
+    if (has('.wal') || (note.noted !== null && has('/CURRENT'))) return false;
+    return !isAdded || this.#isWiped;
+  }
+
+  /** Ends an unwritten second life as `startServer` does, and starts again. */
+  #discard(options: MemberOptions, { membership }: EmptyLifeError): void {
+    this.#closePort();
+    const work = (member: Member) => member.close().then(() => discardLife(options, membership));
+    this.#operate(work, (process) => {
+      this.#parts.counters.add('sometimes: unwritten life discarded');
+      this.#ended(process, RESTART_MS);
+    });
+    this.#door = null;
+    this.onDiscard();
+  }
+
+  #ended(process: Process, downMs: number): void {
+    this.#checkHoldings();
+    this.#end(process);
+    this.device.afterKill();
+    this.restartAfter(downMs);
   }
 
   #openDisk(process: Process, holdings: Holdings): Disk {
@@ -222,12 +264,7 @@ export class SimMember {
   stop(downMs: number): void {
     const end = (member: Member): Promise<void> => member.handOver().then(() => member.close());
     this.#stopping = this.#process;
-    this.#operate(end, (process) => {
-      this.#checkHoldings();
-      this.#end(process);
-      this.device.afterKill();
-      this.restartAfter(downMs);
-    });
+    this.#operate(end, (process) => this.#ended(process, downMs));
   }
 
   /** Hands leadership over, and goes on. */
@@ -270,8 +307,7 @@ export class SimMember {
     this.device.replace();
     this.stateDevice.replace();
     this.#machine.note.replace(null);
-    // An added member cannot rejoin, because its id belongs to its old disk.
-    if (this.#machine.isAdded) this.#giveUp();
+    this.#isWiped = true;
   }
 
   #giveUp(): void {
@@ -346,13 +382,12 @@ export class SimMember {
     if (member === null) return;
     const status = member.status();
     this.#parts.oracle.observe(this.id, status, this.#shownBy(member));
+    if (member.isSuspended && !this.#parts.mayFoundAgain) {
+      throw new Violation('only a second life is suspended', `${this.label} serves no client`);
+    }
     this.#memory.look();
     this.#record(status.role, status.term);
-    if (this.#behind === null || status.appliedIndex < this.#behind.index) return;
-    if (this.#snapshots.installed === this.#behind.installed) {
-      this.#parts.counters.add('sometimes: laggard caught up by the log alone');
-    }
-    this.#behind = null;
+    this.#lag?.look(status.appliedIndex, this.#snapshots.installed);
   }
 
   #shownBy(member: Member): Shown {
@@ -360,60 +395,27 @@ export class SimMember {
     return { installed, voters: () => member.lineage.voters ?? [] };
   }
 
-  /** Records the state in which an incarnation starts. */
-  #look(member: Member): void {
-    const { oracle, counters } = this.#parts;
-    const { flushedIndex } = member;
-    const { committedIndex } = oracle;
-    const isFar = committedIndex - member.status().appliedIndex >= LAG_ENTRIES;
-    this.#behind = isFar ? { index: committedIndex, installed: 0 } : null;
-    if (flushedIndex > 0 && oracle.lastIndexOf(this.id) <= flushedIndex) {
-      counters.add('sometimes: started from the state, with nothing in the log');
-    }
-  }
-
   #record(role: string, term: number | null): void {
     const { recording, world } = this.#parts;
     recording?.member({ member: this.name, role, term, fromMs: world.nowMs });
   }
 
-  #opened(process: Process, member: Member): void {
+  #opened(host: Host, member: Member): void {
+    const { process } = host;
     if (!process.alive) return;
-    const { network, oracle, planted, world, names, config } = this.#parts;
+    const { oracle, world } = this.#parts;
     this.stateDevice.opened();
     if (!this.stateDevice.isDamaged) oracle.inUse(this.id);
     this.#member = member;
     member.held.isFlooding = (user) => user === FLOODING_USER;
     this.#state = 'up';
-    this.#look(member);
-    const watching = {
-      onCommand: keptAnswers(this.#parts),
-      process,
-      timeoutMs: config.timing.requestTimeoutMs,
-      onSilence: () => {
-        world.stop(
-          new Violation('every request is answered', `${this.name} has forgotten a request`),
-        );
-      },
-    };
-    this.#door = {
-      process,
-      onDefect: (error) => this.#exit(process, error),
-      service: watched(planted.service?.(member.service) ?? member.service, watching),
-      etcd: watched(member.etcd.service, watching),
-      access: member.access,
-    };
-    const heard = this.#snapshots.listening(member.handlers);
-    const handlers = planted.handlers?.(heard) ?? heard;
-    const onDefect = (error: Error): void => this.#exit(process, error);
+    this.#lag = new Lag(this.id, member, this.#parts);
+    this.#refusals = 0;
+    const opened = { host, member, onDefect: (error: unknown) => this.#exit(process, error) };
+    this.#door = openDoor(opened, this.#parts);
+    const handlers = this.#snapshots.listening(member.handlers);
     const peers = this.#machine.note.peersOf(this.id);
-    const endpoint: PeerEndpoint = { process, handlers, onDefect, peers };
-    network.attach(this.id, endpoint);
-    const transport = network.transport(this.id, endpoint, (peer) => ({
-      name: names.get(peer) ?? '',
-      clientUrls: [`http://${names.get(peer)}:1`],
-    }));
-    member.connect(planted.transport?.(transport) ?? transport);
+    this.#closePort = linkPeers(opened, { handlers, peers }, this.#parts);
     process.afterEvent = () => this.observe();
     world.trace(process.name, 'is up');
     world.guard(() => this.observe());
@@ -425,10 +427,21 @@ export class SimMember {
     const { world, counters } = this.#parts;
     const reason = error instanceof Error ? error : new Error(String(error));
     world.trace(process.name, `exits: ${reason.message}`);
+    const isSeeking = this.#state === 'starting' && this.#isEmpty;
     this.#end(process);
     this.device.afterKill();
-    if (reason instanceof MemberRemovedError) return this.#retire();
-    if (isOfOtherVoters(reason) && !this.isHealthy) return this.#giveUp();
+    if (reason instanceof NewId) {
+      this.#parts.onNewId(this.id, reason.membership);
+      return this.#giveUp();
+    }
+    if (reason instanceof HeldBack) return this.restartAfter(this.#stream.between(100, 3_000));
+    const isRemoval = reason instanceof MemberRemovedError;
+    if (isRemoval && (!isSeeking || this.#isRemoved)) return this.#retire();
+    // A stale list may lack a member that has no data. It tries again.
+    if (isRemoval || reason instanceof JoinError) {
+      if (++this.#refusals >= REFUSALS_MAX) return this.#giveUp();
+      return this.restartAfter(this.#stream.between(100, 3_000));
+    }
     if (this.#isDiskGivenUp(reason)) {
       this.wipe();
       return this.restartAfter(this.#stream.between(100, 3_000));
@@ -453,6 +466,7 @@ export class SimMember {
   /** Whether the operator follows the error's advice and restarts it with an empty disk. */
   #isDiskGivenUp(reason: Error): boolean {
     const { counters } = this.#parts;
+    if (isOfOtherVoters(reason) && !this.isHealthy) return true;
     if (this.stateDevice.isDamaged && isOfDamage(reason)) {
       counters.add('sometimes: damaged state discarded');
       return true;
@@ -470,24 +484,10 @@ export class SimMember {
     }
     process.kill();
     this.#snapshots.died((member?.flushedIndex ?? 0) > oracle.lastIndexOf(this.id));
-    this.#behind = null;
     this.#state = 'down';
     this.#record('down', null);
     this.#member = null;
     this.#door = null;
     this.#parts.onDied(process);
-  }
-
-  #log(process: Process): Log {
-    const { world, counters } = this.#parts;
-    const line = (message: string): void => {
-      for (const counter of countersOf(message)) counters.add(counter);
-      if (!process.alive) return;
-      // The partial snapshot is about to be removed.
-      if (message === 'snapshot: given up') world.movePromises();
-      this.#snapshots.line(message);
-      world.trace(process.name, message);
-    };
-    return { debug: line, info: line, warn: line, error: line };
   }
 }

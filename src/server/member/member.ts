@@ -20,6 +20,7 @@ import { MemberRemovedError, removalOf } from '../membership/removed.ts';
 import { Roster } from '../membership/roster.ts';
 import type { OpenedSnapshot, SnapshotSource } from '../snapshots/service.ts';
 import { refusalOf } from './admission.ts';
+import { guardBlankFounder } from './blank-founder.ts';
 import { receiveBulk } from './bulk.ts';
 import { Duties } from './duties.ts';
 import { etcdMember } from './etcd-member.ts';
@@ -138,9 +139,10 @@ export class Member implements SnapshotSource {
       feed.applied();
       this.#forwarder.applied(index);
     };
+    const [transport, onEmpty] = [() => this.#transport, this.#stopFor];
     const bulkParts = { ...parts, divergence: this.#duties.divergence, forwarder: this.#forwarder };
     this.handlers = {
-      onMessage: (message) => this.#replica.step(message),
+      onMessage: guardBlankFounder({ config, replica: this.#replica, transport, onEmpty }),
       onBulk: (message) => receiveBulk(message, bulkParts),
       onUnreachable: (memberId) => this.#replica.reportUnreachable(memberId),
       onRemoved: () => this.#removed(0),
