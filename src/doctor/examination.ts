@@ -111,7 +111,7 @@ export function linkOf({ metrics }: Present, id: string): boolean | null {
 }
 
 /** Whether a member serves no client, because an older cluster lists it. */
-export function isSuspended({ metrics }: Present): boolean {
+export function isSuspended({ metrics }: Present | Stray): boolean {
   return metrics?.value('quorate_life_suspended') === 1;
 }
 

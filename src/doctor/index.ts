@@ -19,6 +19,7 @@ import { MACHINE_RULES } from './machine-rules.ts';
 
 export { summary } from './cluster-rules.ts';
 export type * from './examination.ts';
+export { isSuspended } from './examination.ts';
 export { Metrics } from './metrics.ts';
 export { fetchPage, type PageOptions } from './page.ts';
 

@@ -1,5 +1,13 @@
 import { advise, sentence } from '../advice/index.ts';
-import { type Examination, joinUrlOf, listed, type Problem, type Stray } from './examination.ts';
+import {
+  type Examination,
+  isSuspended,
+  joinUrlOf,
+  listed,
+  type Present,
+  type Problem,
+  type Stray,
+} from './examination.ts';
 
 /** Whether a member runs at this endpoint, and only the missing leader keeps a login out. */
 export function isLocked({ metrics }: Stray): boolean {
@@ -9,6 +17,21 @@ export function isLocked({ metrics }: Stray): boolean {
 /** A login with a password needs a leader. Without one, only a member's metrics can be read. */
 export function lockedMembers({ strays, present }: Examination): readonly Problem[] {
   const locked = strays.filter(isLocked);
+  const suspended = locked.filter(isSuspended).map(({ endpoint }): Problem => {
+    const words = { names: endpoint, url: joinUrlOf(present) };
+    return {
+      kind: 'two-lives',
+      members: [],
+      text: `The member at ${endpoint} began a new cluster, but an older one lists it.`,
+      next:
+        `To keep the older cluster, ${advise('saveLife', words)}, then ` +
+        `${advise('dropLife', words)}.`,
+    };
+  });
+  return suspended.length > 0 ? suspended : withoutLeader(locked, present);
+}
+
+function withoutLeader(locked: readonly Stray[], present: readonly Present[]): readonly Problem[] {
   if (locked.length === 0) return [];
   const names = listed(locked.map(({ endpoint }) => endpoint));
   const text =

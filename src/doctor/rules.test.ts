@@ -92,6 +92,14 @@ function problem(...members: readonly (Present | Missing)[]): Problem {
 const b = present('b');
 const c = present('c');
 
+test('a suspended member that takes no login is a second life', () => {
+  const metrics = new Metrics('quorate_server_has_leader 0\nquorate_life_suspended 1\n');
+  const strays = [{ endpoint: 'a:2379', reason: 'no leader', metrics }];
+  expect(judge({ ...examination([b, c]), strays })).toMatchObject([
+    { kind: 'two-lives', next: expect.stringContaining('stop a:2379, move their data') },
+  ]);
+});
+
 describe('a member at another peer address than recorded', () => {
   const runsAt = (name: string): string =>
     `quorate_peer_url_unrecorded{url="http://new-${name}:2380"} 1\n`;

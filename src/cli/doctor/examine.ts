@@ -14,7 +14,7 @@ import type {
   Present,
   Stray,
 } from '../../doctor/index.ts';
-import { fetchPage, Metrics, type PageOptions } from '../../doctor/index.ts';
+import { fetchPage, isSuspended, Metrics, type PageOptions } from '../../doctor/index.ts';
 import { oneLine, reasonOf } from '../exit.ts';
 import { id } from '../output.ts';
 import { type ListedMember, listedOf, listMembers } from './member-list.ts';
@@ -64,7 +64,7 @@ export async function examine(options: ExamineOptions): Promise<Examination> {
     strays: [
       ...strays,
       ...removed.map(strayOfRemoved),
-      ...silent.filter(({ endpoint }) => !explained.has(endpoint)),
+      ...silent.filter((each) => !explained.has(each.endpoint) || isSuspended(each)),
     ],
     unlisted,
     nowMs: Date.now(),
