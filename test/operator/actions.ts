@@ -9,7 +9,7 @@ import type { Unit } from './unit.ts';
 /** Where a piece of advice was heard. */
 export interface Scene {
   readonly site: Site;
-  /** The member that printed it; null for doctor. */
+  /** The member that printed it; null for doctor and other commands. */
   readonly speaker: Machine | null;
   /** The members that doctor's problem is about. */
   readonly about: readonly Machine[];
@@ -76,6 +76,16 @@ const ACTIONS: { readonly [Id in AdviceId]: Action<Id> } = {
     if (moved === undefined || !moved.serves) return null;
     const peerUrl = isPlaceholder(url) ? moved.address.peerUrl : url;
     return () => page.command(site, ['member', 'update', name, '--peer-urls', peerUrl]);
+  },
+
+  moveFirst: ({ name }, { site }) => {
+    const machine = site.named(name).find((each) => site.planned.has(each));
+    if (machine === undefined) return null;
+    return async () => {
+      site.refusal = null;
+      await site.move(machine);
+      page.start(site, machine);
+    };
   },
 
   listAddresses: (_words, { site }) => {

@@ -4,7 +4,7 @@ import type { Ledger } from './ledger.ts';
 import type { Machine } from './machine.ts';
 
 /** Time between two writes at one address. */
-const PAUSE_MS = 100;
+const PAUSE_MS = 200;
 /** A leader can fail between a probe and a read, but not this many times in a row. */
 const FALSE_PROBES_MAX = 3;
 

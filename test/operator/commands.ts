@@ -39,13 +39,12 @@ export class Commands {
 
   /** Runs a client command. It runs in this process, because a start would cost more than it. */
   async ask(machines: readonly Machine[], args: readonly string[]): Promise<Said> {
+    // A founder's empty cluster has no users.
+    const logsIn = this.logsIn && machines.some(({ era }) => era !== 'stray');
     const endpoints = machines.map(({ address }) => address.clientUrl).join(',');
     const login = ['--user', 'root', '--password-file', this.#common.passwordFile];
     const host = new TestHost();
-    const code = await run(
-      [...args, '--endpoints', endpoints, ...(this.logsIn ? login : [])],
-      host,
-    );
+    const code = await run([...args, '--endpoints', endpoints, ...(logsIn ? login : [])], host);
     return { code, output: host.output, errors: host.errors.join('\n') };
   }
 

@@ -113,7 +113,12 @@ async function splitIsReported(site: Site): Promise<void> {
   const isReport = ({ kind, text, next }: Problem): boolean =>
     kind === 'two-lives' ||
     (text.includes('without a leader') && adviceIn(next).some(({ id }) => id === 'dropLife'));
-  await site.until('doctor reports two lives', async () =>
-    (await examine(site)).problems.some(isReport),
-  );
+  let told = '';
+  await site.until('doctor reports two lives', async () => {
+    const { problems } = await examine(site);
+    const text = problems.map((problem) => problem.text).join(' ') || 'All is well.';
+    if (text !== told) site.tell(`    doctor: ${text}`);
+    told = text;
+    return problems.some(isReport);
+  });
 }

@@ -56,6 +56,9 @@ export const LOSSES = {
       await kill(site, other);
       await loseDisk(site, machine);
       page.startEmpty(site, machine, machine.units[0]);
+      if (machine.unit.join !== undefined) return;
+      // Doctor would speak first.
+      await site.until(`${machine.name} says what it waits for`, () => hasAdvised(machine));
     },
   },
 

@@ -34,7 +34,7 @@ export async function mend(site: Site, count: (id: AdviceId) => void): Promise<v
     site.checkPromises();
     const idleMs = performance.now() - actedMs;
     if (idleMs > PATIENCE_MS) throw new Error(`no health and no advice:\n${textOf(diagnosis)}`);
-    let move = fromMembers(site);
+    let move = fromRefusal(site) ?? fromMembers(site);
     if (move === null && !site.members.some(isStarting)) {
       diagnosis = await examine(site);
       // A member may have printed something meanwhile.
@@ -83,6 +83,13 @@ function isHealthy(site: Site, { problems, members }: Diagnosis): boolean {
   );
 }
 
+function fromRefusal(site: Site): Move | null {
+  if (site.refusal === null) return null;
+  const [move] = movesIn(site.refusal, { site, speaker: null, about: [], isStuck: false });
+  if (move === undefined) throw new Error(`a command fails without advice: ${site.refusal}`);
+  return move;
+}
+
 function fromMembers(site: Site): Move | null {
   for (const speaker of present(site)) {
     if (speaker.run === null || speaker.run.isStopped) continue;
@@ -117,7 +124,7 @@ function fromDoctor(site: Site, { problems }: Diagnosis, isStuck: boolean): Move
 }
 
 function movesIn(message: string, scene: Scene): Move[] {
-  const reason = `${scene.speaker?.name ?? 'doctor'}: ${message}`;
+  const reason = `${scene.speaker?.name ?? 'quorate'}: ${message}`;
   return adviceIn(message).flatMap((heard) => {
     const work = workOf(heard, scene);
     return work === null ? [] : [{ id: heard.id, reason, work }];

@@ -1,6 +1,6 @@
 import { killAndStart, maybeInterrupt } from './interrupt.ts';
 import { loseMachine } from './losses.ts';
-import type { Machine } from './machine.ts';
+import { type Machine, newAddress } from './machine.ts';
 import * as page from './procedures.ts';
 import type { Site } from './site.ts';
 import { aMember, from, type Step } from './step.ts';
@@ -70,6 +70,19 @@ export const PLANNED_STEPS = {
       await site.until(`${machine.name} serves`, () => machine.serves);
       const { name, address } = machine;
       await page.command(site, ['member', 'update', name, '--peer-urls', address.peerUrl]);
+    },
+  },
+
+  'announce an address before the move': {
+    weight: ({ members, habits }) => (members.length === 2 && habits.isStrict ? 30 : 0),
+    async play(site) {
+      const machine = await aMember(site);
+      const address = await newAddress();
+      site.planned.set(machine, address);
+      const args = ['member', 'update', machine.name, '--peer-urls', address.peerUrl];
+      const { code, errors } = await site.commands.ask(site.serving, args);
+      if (code === 0) throw new Error('an address that the quorum needs was taken without a trial');
+      site.refusal = errors;
     },
   },
 

@@ -4,7 +4,7 @@ import type { Dice } from '../requests/dice.ts';
 import { Clients } from './clients.ts';
 import { Commands } from './commands.ts';
 import { Ledger } from './ledger.ts';
-import { type Build, type Common, Machine, newAddress } from './machine.ts';
+import { type Address, type Build, type Common, Machine, newAddress } from './machine.ts';
 import type { Unit } from './unit.ts';
 
 /** The longest wait for one fact. It is far above the usual times, because machines differ much. */
@@ -16,6 +16,8 @@ export interface Habits {
   /** Every unit has `--initial-cluster` and `--join`. Otherwise each has only one of them. */
   readonly hasOneConfiguration: boolean;
   readonly hasAccessControl: boolean;
+  /** `--strict-reconfig-check` */
+  readonly isStrict: boolean;
 }
 
 export interface Backup {
@@ -44,6 +46,10 @@ export class Site {
   backup: Backup | null = null;
   /** The arguments of restores that were killed. */
   readonly unfinished = new Map<Machine, readonly string[]>();
+  /** The error of a step's command, until the operator has acted on it. */
+  refusal: string | null = null;
+  /** The addresses that members are about to get. */
+  readonly planned = new Map<Machine, Address>();
   /** How often a step was interrupted with `kill -9`. */
   interruptions = 0;
   /** The build that new machines get. */
@@ -75,7 +81,8 @@ export class Site {
   /** Stops a member, and gives its machine a new address. Clients keep calling the old one too. */
   async move(machine: Machine): Promise<void> {
     await machine.stop();
-    machine.address = await newAddress();
+    machine.address = this.planned.get(machine) ?? (await newAddress());
+    this.planned.delete(machine);
     this.clients.add(machine);
   }
 

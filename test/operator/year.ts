@@ -30,7 +30,7 @@ function beginningOf(seed: number) {
     hasAccessControl: dice.chance(0.3),
     lacksFounder: dice.chance(0.25) && size >= 3 && build === 'present',
     // The check makes a removal wait for five seconds.
-    isStrict: dice.chance(0.25),
+    isStrict: dice.chance(0.3),
     // With a short log, members get the state as a stream.
     hasShortLog: dice.chance(0.5),
   };
