@@ -10,7 +10,7 @@ import { PATIENCE_MS, type Site } from './site.ts';
 /** More actions than this after one step mean that the advice leads in a circle. */
 const ACTIONS_MAX = 30;
 /** Time between two looks at the cluster. */
-const LOOK_MS = 150;
+const LOOK_MS = 250;
 /** Doctor is not asked while a member starts, unless that takes longer than this. */
 const STARTING_MS = 4_000;
 /** After this time without an action, the operator takes the last resort. */
