@@ -10,6 +10,9 @@ import { CLERK_LIMITS } from './limits.ts';
 import { Silence } from './silence.ts';
 import { Upload } from './upload.ts';
 
+/** The HTTP/2 error of a member that is starting or stopping (RFC 9113 §7). */
+const REFUSED_STREAM = 7;
+
 /** Allows more than the agreed size, for the server's message framing. */
 const MESSAGE_BYTES_MAX = 2 * API_LIMITS.streamMessageBytesMax;
 /** One PING follows each piece, so this covers 2 MiB in flight. */
@@ -104,7 +107,13 @@ export class GrpcCall {
     this.#stream.on('data', (chunk: Buffer) => this.#onData(chunk));
     this.#stream.on('trailers', (trailers) => this.#onStatus(trailers));
     this.#stream.on('end', () => this.#finish());
-    this.#stream.on('error', (error) => this.#lost(describe(error), error));
+    this.#stream.on('error', (error) => {
+      const isRefused = this.#stream.rstCode === REFUSED_STREAM;
+      this.#lost(
+        isRefused ? 'it takes no calls now; its /readyz says why' : describe(error),
+        error,
+      );
+    });
     this.#stream.on('close', () => this.#lost('the stream was closed'));
     this.#pingTimer = this.#pingLater();
   }

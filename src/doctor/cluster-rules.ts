@@ -50,12 +50,20 @@ function cureOf({ reason, needsLogin }: Omit<Stray, 'endpoint'>): string {
     : 'Check --endpoints, and whether the member runs there; its log says why it stopped.';
 }
 
+const WAITS = 'it waits for the others, with an empty or damaged directory';
+
 /** A member that the others are in touch with runs, but cannot be reached from here. */
 function missingMembers({ present, missing }: Examination): readonly Problem[] {
-  const isLinked = ({ id, isLinked }: Missing): boolean =>
-    isLinked ?? present.some((member) => linkOf(member, id) === true);
+  const waits = ({ id }: Missing): boolean => {
+    const Remote = id.replace(/^0+/, '');
+    return present.some(({ metrics }) => metrics?.value('quorate_peer_waiting', { Remote }) === 1);
+  };
+  const isLinked = (one: Missing): boolean =>
+    !waits(one) && (one.isLinked ?? present.some((member) => linkOf(member, one.id) === true));
   const unreachable = missing.filter(isLinked);
-  const lost = missing.filter((member) => !isLinked(member));
+  const lost = missing
+    .filter((member) => !isLinked(member))
+    .map((member) => (waits(member) ? { ...member, reason: WAITS } : member));
   const voters = [...present, ...missing].filter(({ role }) => role === 'voter').length;
   if (voters === 0) return [];
   const running = voters - lost.filter(({ role }) => role === 'voter').length;
@@ -78,6 +86,9 @@ function majorityLost(
   { running, voters, majority }: Readonly<Record<'running' | 'voters' | 'majority', number>>,
 ): Problem {
   const name = bestOf(present)?.name ?? 'a survivor';
+  const starts = lost
+    .filter(({ reason }) => reason !== WAITS)
+    .map((each) => `${sentence(advise('startMember', each))} `);
   const reasons = lost.map(({ name, reason }) => `${name}: ${reason}`).join('; ');
   return {
     kind: 'majority-lost',
@@ -86,8 +97,8 @@ function majorityLost(
       `Only ${running} of ${voters} voting members ${running === 1 ? 'runs' : 'run'}. ` +
       `The cluster takes no writes until ${majority} do (${reasons}).`,
     next:
-      `${lost.map((each) => sentence(advise('startMember', each))).join(' ')} Only if the data ` +
-      `of the majority is lost, ${advise('recover', { name, directory: 'DIR' })}.`,
+      `${starts.join('')}Only if the data of the majority is lost, ` +
+      `${advise('recover', { name, directory: 'DIR' })}.`,
   };
 }
 

@@ -53,15 +53,29 @@ function choicesOf(groups: readonly Group[], leading: readonly Group[]): string 
 /** For suspended members whose older cluster is not among those examined. */
 function suspended(present: readonly Present[]): readonly Problem[] {
   const members = present.filter(isSuspended);
-  if (members.length === 0) return [];
+  if (members.length === 0) return called(present);
   return [
     {
       kind: 'two-lives',
       members: members.map(({ name }) => name),
       text:
-        `${namesOf(members)} began a new cluster, but members of an older one list ` +
-        `${members.length === 1 ? 'it' : 'them'}. No client is served there while those call.`,
+        `${namesOf(members)} began a new cluster, but members of an older one run. ` +
+        'The new one serves no client meanwhile.',
       next: `To keep the older cluster, ${dropping(present, 'URL')}. Otherwise stop its members.`,
+    },
+  ];
+}
+
+/** For members that are called by another life, which is not among those examined. */
+function called(present: readonly Present[]): readonly Problem[] {
+  const members = present.filter(({ metrics }) => metrics?.value('quorate_other_life_calls') === 1);
+  if (members.length === 0) return [];
+  return [
+    {
+      kind: 'two-lives',
+      members: members.map(({ name }) => name),
+      text: `Members of another life of this cluster run, and call ${namesOf(members)}.`,
+      next: 'The log names them ("another life of this cluster"). Add them to --endpoints.',
     },
   ];
 }

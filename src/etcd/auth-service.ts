@@ -173,7 +173,7 @@ export async function changeAccess(
 function errorIn(answer: Answer): Error {
   if (answer.type !== 'error') return new Error(`the store answered ${answer.type} to a change`);
   if (answer.code !== 'INVALID_ARGUMENT') return errorOf(answer);
-  const text = 'users and roles need a newer version on every member: upgrade them';
+  const text = 'users and roles need feature level 2: start and upgrade all members';
   return etcdError('FAILED_PRECONDITION', text);
 }
 

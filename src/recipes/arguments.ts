@@ -16,7 +16,12 @@ const SHOWN_BYTES_MAX = 60;
 export const FUNCTION = ofType('function', 'a function');
 export const STRING = ofType('string', 'a string');
 export const BOOLEAN = ofType('boolean', 'true or false');
-export const CLERK = withMethod('atomically', 'the result of await Clerk.connect()');
+const ANY_CLERK = withMethod('atomically', 'the result of await Clerk.connect()');
+/** The recipes store text. A clerk of the first releases names no format. */
+const TEXT_FORMAT: Rule = {
+  expected: `"text", as of clerk.within('', { as: 'text' })`,
+  accepts: (format) => format === undefined || format === 'text',
+};
 export const SIGNAL = withMethod('throwIfAborted', 'an AbortSignal');
 export const LEASE_TTL = integer(RECIPE_LIMITS.ttlMsMin, RECIPE_LIMITS.timerMsMax);
 export const KEEP = integer(RECIPE_LIMITS.ttlMsMin, RECIPE_LIMITS.keepMsMax);
@@ -50,6 +55,12 @@ export function withMethod(name: string, expected: string): Rule {
 export function check(what: string, value: unknown, rule: Rule): void {
   if (rule.accepts(value)) return;
   throw new KvError('INVALID_ARGUMENT', `${what}: expected ${rule.expected}, got ${shown(value)}`);
+}
+
+/** @throws KvError INVALID_ARGUMENT */
+export function checkClerk(what: string, clerk: unknown): void {
+  check(`${what}: clerk`, clerk, ANY_CLERK);
+  check(`${what}: clerk.format`, Object(clerk).format, TEXT_FORMAT);
 }
 
 /** @throws KvError INVALID_ARGUMENT for an unknown option or a wrong value. */

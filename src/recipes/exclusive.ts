@@ -1,7 +1,7 @@
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clerk, LockOptions } from '../client/index.ts';
-import { CLERK, check, checkOptions, FUNCTION, NAME, STRING } from './arguments.ts';
+import { check, checkClerk, checkOptions, FUNCTION, NAME, STRING } from './arguments.ts';
 import { isInterruption } from './failures.ts';
 import { type Held, HOLD_RULES, type HoldOptions, holding } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
@@ -23,7 +23,7 @@ export async function withLock<T>(
   work: (held: Held) => T | Promise<T>,
   options: HoldOptions = {},
 ): Promise<T> {
-  check('withLock: clerk', clerk, CLERK);
+  checkClerk('withLock', clerk);
   check('withLock: name', name, NAME);
   check('withLock: work', work, FUNCTION);
   checkOptions('withLock', options, HOLD_RULES);
@@ -49,7 +49,7 @@ export async function whileLeader(
   work: (held: Held) => unknown,
   options: WhileLeaderOptions = {},
 ): Promise<void> {
-  check('whileLeader: clerk', clerk, CLERK);
+  checkClerk('whileLeader', clerk);
   check('whileLeader: name', name, NAME);
   check('whileLeader: work', work, FUNCTION);
   checkOptions('whileLeader', options, { ...HOLD_RULES, value: STRING });

@@ -3,8 +3,8 @@ import type { IncomingHttpHeaders } from 'node:http';
 import { isBytes } from '../lib/index.ts';
 import {
   BOOLEAN,
-  CLERK,
   check,
+  checkClerk,
   checkOptions,
   FUNCTION,
   integer,
@@ -62,7 +62,7 @@ export function checkHttpArguments<R>(
   options: HttpOnceOptions<R>,
   wrapped: readonly unknown[],
 ): void {
-  check(`${what}: clerk`, clerk, CLERK);
+  checkClerk(what, clerk);
   checkOptions(what, options ?? {}, {
     scope: SCOPE,
     required: BOOLEAN,

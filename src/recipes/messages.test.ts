@@ -3,7 +3,7 @@ import { Clerk, KvError } from '../client/index.ts';
 import * as recipes from './index.ts';
 
 /** Every call below is refused before it uses the clerk. */
-const clerk = Clerk.prototype;
+const clerk = Object.create(Clerk.prototype, { format: { value: 'text' } });
 const work = (): void => {};
 const scope = (): string => '';
 const promise = Promise.resolve();
@@ -45,7 +45,11 @@ const WRONG: Record<keyof typeof recipes, unknown[][]> = {
     ...after([clerk, 'key', work], { keepMs: Infinity }, { fingerprint: {} }, { ttlMs: 1 }),
   ],
   withLock: NAMED,
-  whileLeader: [...NAMED, [clerk, 'name', work, { value: 1 }]],
+  whileLeader: [
+    ...NAMED,
+    [Object.create(clerk, { format: { value: 'json' } }), 'name', work],
+    [clerk, 'name', work, { value: 1 }],
+  ],
   semaphore: [...NAMED, ...after([clerk, 'name', work], undefined, { permits: 0 })],
   schedule: [
     ['@daily', work],

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto';
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
 import { unreachable } from '../lib/index.ts';
-import { CLERK, check, checkOptions, FUNCTION, KEEP, NAME, STRING } from './arguments.ts';
+import { check, checkClerk, checkOptions, FUNCTION, KEEP, NAME, STRING } from './arguments.ts';
 import { claim, putAnswer, type Task } from './claim.ts';
 import { hasCode, isInterruption } from './failures.ts';
 import { HOLD_RULES, type HoldOptions, holding, patiently, type Run } from './holding.ts';
@@ -29,7 +29,7 @@ export async function once<T>(
   work: (run: Run) => T | Promise<T>,
   options: OnceOptions = {},
 ): Promise<T> {
-  check('once: clerk', clerk, CLERK);
+  checkClerk('once', clerk);
   check('once: key', key, NAME);
   check('once: work', work, FUNCTION);
   checkOptions('once', options, { ...HOLD_RULES, keepMs: KEEP, fingerprint: STRING });

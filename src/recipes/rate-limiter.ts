@@ -2,8 +2,8 @@ import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
 import {
   BOOLEAN,
-  CLERK,
   check,
+  checkClerk,
   checkOptions,
   integer,
   type Rule,
@@ -111,7 +111,7 @@ const RULES: Rules<RateLimiterOptions> = {
  * @throws KvError INVALID_ARGUMENT for wrong options, or if the library is not installed.
  */
 export function rateLimiter(clerk: Clerk, options: RateLimiterOptions): RateLimiter {
-  check('rateLimiter: clerk', clerk, CLERK);
+  checkClerk('rateLimiter', clerk);
   checkOptions('rateLimiter', options, RULES);
   check('rateLimiter: points', options.points, RULES.points);
   check('rateLimiter: duration', options.duration, RULES.duration);

@@ -3,8 +3,8 @@ import type { Cron } from 'croner';
 import { KvError } from '../api/index.ts';
 import type { Clerk, Transaction } from '../client/index.ts';
 import {
-  CLERK,
   check,
+  checkClerk,
   checkOptions,
   FUNCTION,
   NAME,
@@ -76,7 +76,7 @@ export async function schedule(
   work: (run: ScheduledRun) => unknown,
   options: ScheduleOptions = {},
 ): Promise<void> {
-  check('schedule: clerk', clerk, CLERK);
+  checkClerk('schedule', clerk);
   check('schedule: name', name, NAME);
   check('schedule: cron', cron, { ...STRING, expected: 'a pattern such as "0 3 * * *"' });
   check('schedule: work', work, FUNCTION);

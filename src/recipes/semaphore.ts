@@ -1,6 +1,6 @@
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
-import { CLERK, check, checkOptions, FUNCTION, integer, NAME, segment } from './arguments.ts';
+import { check, checkClerk, checkOptions, FUNCTION, integer, NAME, segment } from './arguments.ts';
 import { hasCode } from './failures.ts';
 import {
   type Held,
@@ -44,7 +44,7 @@ export async function semaphore<T>(
   work: (held: Held) => T | Promise<T>,
   options: SemaphoreOptions,
 ): Promise<T> {
-  check('semaphore: clerk', clerk, CLERK);
+  checkClerk('semaphore', clerk);
   check('semaphore: name', name, NAME);
   check('semaphore: work', work, FUNCTION);
   checkOptions('semaphore', options ?? {}, { ...HOLD_RULES, permits: PERMITS });

@@ -1,6 +1,6 @@
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
-import { CLERK, check, checkOptions, KEEP, withMethod } from './arguments.ts';
+import { check, checkClerk, checkOptions, KEEP, withMethod } from './arguments.ts';
 import { warn } from './failures.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
@@ -35,7 +35,7 @@ export function sessionStore<S extends object>(
   library: { readonly Store: abstract new () => S },
   options: SessionStoreOptions = {},
 ): Required<S> {
-  check('sessionStore: clerk', clerk, CLERK);
+  checkClerk('sessionStore', clerk);
   check('sessionStore: session', library, LIBRARY);
   checkOptions('sessionStore', options, { ttlMs: KEEP });
   const { ttlMs = RECIPE_LIMITS.keepMs } = options;

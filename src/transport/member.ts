@@ -19,6 +19,8 @@ export interface MemberEvents {
   onLost(): void;
   /** It says that this member was removed from the cluster. */
   onRemoved(): void;
+  /** It refuses this member, because it holds another life. */
+  onOtherLife(): void;
   /** Whether the connection's certificate covers the recorded host of another peer. */
   isOfAnother(connection: Connection): boolean;
 }
@@ -130,6 +132,7 @@ export class Member {
         onLineage: (lineage) => this.changeLineage(lineage),
         onLost: this.#events.onLost,
         onRemoved: this.#events.onRemoved,
+        onOtherLife: this.#events.onOtherLife,
       });
       this.#outbound.set(lane, outbound);
       outbound.wake();

@@ -33,6 +33,8 @@ export interface OutboundEvents {
   onLost(): void;
   /** The peer says that this member was removed from the cluster. */
   onRemoved(): void;
+  /** The peer refuses this member, because it holds another life. */
+  onOtherLife(): void;
 }
 
 /**
@@ -240,6 +242,7 @@ export class Outbound {
     }
     framed.close({ kind: 'rejected', text: code });
     if (code === 'removedMember') this.#events.onRemoved();
+    if (code === 'wrongLife') this.#events.onOtherLife();
   }
 
   #lose(reason: CloseReason): void {

@@ -33,6 +33,12 @@ export interface FirstRootParts {
 
 const ROOT_USER = 'root';
 const LOOK_MS = 50;
+/** A wait is logged after this long, and then at this interval. */
+const PATIENCE_MS = 5_000;
+const REPORT_EVERY_MS = 60_000;
+
+/** Why a member refuses clients while `isSettled` is false. */
+export const UNSETTLED = 'the first user is created when all first members have started';
 
 /**
  * The hash in the file; null without a file.
@@ -59,9 +65,11 @@ export class FirstRoot {
   #isSettled = false;
   #timer: Timer | null = null;
   #isClosed = false;
+  #reportMs: number;
 
   constructor(parts: FirstRootParts) {
     this.#parts = parts;
+    this.#reportMs = parts.clock.nowMs() + PATIENCE_MS;
     this.#look();
   }
 
@@ -107,7 +115,15 @@ export class FirstRoot {
 
   #lookLater(): void {
     if (this.#isClosed) return;
-    this.#timer = this.#parts.clock.setTimer(LOOK_MS, () => this.#look());
+    const { clock, log, member } = this.#parts;
+    this.#timer = clock.setTimer(LOOK_MS, () => this.#look());
+    if (clock.nowMs() < this.#reportMs || !member.hasLeader) return;
+    this.#reportMs = clock.nowMs() + REPORT_EVERY_MS;
+    log.warn(`waiting: ${UNSETTLED}, and clients are refused until then`, {
+      advice:
+        'start the missing members. If one will never start, empty the directories of the others ' +
+        'and found the cluster without it',
+    });
   }
 }
 

@@ -38,6 +38,9 @@ export interface PipelineParts {
 /** A user, null if no login is needed, or the refusal of the login. */
 type Login = Caller | null | GrpcError;
 
+/** The methods that probes and `quorate doctor` need. They tell no more than `/metrics`. */
+const BEFORE_FIRST_USER = /^\/(grpc\.health\.|quorate\.v1\.\w+\/Status$)/;
+
 /** Stands for the request while a stream of requests opens. */
 const OPENING = Symbol('opening');
 
@@ -139,9 +142,9 @@ export class Pipeline implements Stages {
 
   // ── login and rights ─────────────────────────────────────────────────────────────────────────
 
-  /** Until a new cluster has its first user, only health checks are served. */
+  /** Until a new cluster has its first user, only health checks and the status are served. */
   #checkSettled({ path }: Row): void {
-    if (!this.#parts.isSettled() && !path.startsWith('/grpc.health.')) throw NOT_SETTLED;
+    if (!this.#parts.isSettled() && !BEFORE_FIRST_USER.test(path)) throw NOT_SETTLED;
   }
 
   #logIn({ row, door }: Call): Login | Promise<Login> {

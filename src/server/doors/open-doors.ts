@@ -13,6 +13,7 @@ import type { Io } from '../../io/index.ts';
 import type { Members } from '../../kv/index.ts';
 import type { PeerTransport } from '../../transport/index.ts';
 import type { Audit } from '../access/audit.ts';
+import { UNSETTLED } from '../access/first-root.ts';
 import { type Access, openLogin } from '../access/start.ts';
 import { containedClock, type Defects } from '../calls/defects.ts';
 import { heldBytesMax } from '../calls/limits.ts';
@@ -84,7 +85,7 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
   const health: HealthTally = { successes: 0, failures: 0 };
   const live = { health, calls: () => grpc.tallies, heldBytes: () => held.used };
   const pages: HttpHandlerOptions = {
-    ...probeSources(member),
+    ...probeSources(member, parts.access),
     health,
     version: VERSION,
     metrics: createMetrics({ ...metricSources(parts, calls), ...live }),
@@ -128,14 +129,15 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
 }
 
 /** Sources that `/health` and `/readyz` read. */
-function probeSources(member: Member) {
+function probeSources(member: Member, { isSettled }: Access) {
   const { etcd } = member;
+  const read = readProbe(member.service);
   const isOwnVote = ({ memberId, role }: Members['members'][number]): boolean =>
     memberId === etcd.memberId && role === 'voter';
   return {
     status: () => member.status(),
     alarms: () => alarmNames(etcd),
-    read: readProbe(member.service),
+    read: async () => (isSettled() ? await read() : UNSETTLED),
     hasVote: () => member.members.members.some(isOwnVote),
   };
 }
@@ -162,6 +164,11 @@ function metricSources(
       ...watched,
       traffic: () => links()?.metrics ?? null,
       connected: () => links()?.dialledPeers() ?? [],
+      // A member names its client URLs once it has opened its log.
+      waiting: () =>
+        (links()?.connectedPeers() ?? []).filter(
+          (id) => links()?.peerInfo(id)?.clientUrls.length === 0,
+        ),
       strays: () => links()?.strayPeers() ?? [],
       unrecordedUrls: () => unrecordedUrls(config, member.members.members),
     },
@@ -171,6 +178,7 @@ function metricSources(
     disagreeingMembers: () => member.disagreeing.length,
     isApart: () => member.isApart,
     isSuspended: () => member.isSuspended,
+    isCalledByOtherLife: () => member.isCalledByOtherLife,
     scrubs: () => member.scrubs,
     certificateEnds: () => certificateEnds(secured),
   };

@@ -140,12 +140,15 @@ export class Member implements SnapshotSource {
       this.#forwarder.applied(index);
     };
     const [transport, onEmpty] = [() => this.#transport, this.#stopFor];
+    const step = guardBlankFounder({ config, replica: this.#replica, transport, onEmpty });
     const bulkParts = { ...parts, divergence: this.#duties.divergence, forwarder: this.#forwarder };
     this.handlers = {
-      onMessage: guardBlankFounder({ config, replica: this.#replica, transport, onEmpty }),
+      // A suspended member must not give its new cluster a majority.
+      onMessage: (message) => !this.isSuspended && step(message),
       onBulk: (message) => receiveBulk(message, bulkParts),
       onUnreachable: (memberId) => this.#replica.reportUnreachable(memberId),
       onRemoved: () => this.#removed(0),
+      onOtherLife: (memberId) => this.#duties.olderLife.refusedBy(memberId),
       onCaller: (caller, isRefused) => isRefused && this.#duties.olderLife.hear(caller),
     };
     this.#lookAgain();
@@ -306,7 +309,12 @@ export class Member implements SnapshotSource {
 
   /** Whether a peer reported data of another life. */
   get isApart(): boolean {
-    return this.isSuspended || this.#duties.founding.isApart;
+    return this.isSuspended || this.isCalledByOtherLife || this.#duties.founding.isApart;
+  }
+
+  /** Whether members of another life run now, and call this one. */
+  get isCalledByOtherLife(): boolean {
+    return this.#duties.olderLife.isCalled;
   }
 
   /** Whether it serves no client, because an older cluster lists it. */

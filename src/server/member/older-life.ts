@@ -16,11 +16,13 @@ import { membershipIn, recordOf } from '../membership/place.ts';
 const SUSPENDED_MS = 30_000;
 /** Time between two questions to a caller. */
 const ASK_EVERY_MS = 2_000;
+/** A running member calls again within this time. */
+const CALLS_WITHIN_MS = 3_000;
 const REPORT_EVERY_MS = 60_000;
 /** The revision of a store without writes. */
 const FIRST_REVISION = 1;
 /** The revision of access control after `--initial-root-hash-file` has made the first user. */
-const FIRST_ROOT_REVISION = 4;
+const FIRST_ROOT_REVISION = 3;
 
 /** The member has stopped, and its empty life is to be discarded. */
 export class EmptyLifeError extends Error {
@@ -59,7 +61,7 @@ export interface OlderLifeParts {
 }
 
 interface Claim {
-  readonly caller: Caller;
+  readonly caller: Pick<Caller, 'from' | 'info'>;
   readonly membership: Membership | null;
   readonly atMs: number;
 }
@@ -69,6 +71,8 @@ export class OlderLife {
   readonly #parts: OlderLifeParts;
   #claim: Claim | null = null;
   #askedMs: number | null = null;
+  /** When a member of another life of this cluster last called. */
+  #calledMs: number | null = null;
   #reportedMs: number | null = null;
 
   constructor(parts: OlderLifeParts) {
@@ -80,12 +84,30 @@ export class OlderLife {
     return this.#claim !== null;
   }
 
+  /** Whether members of another life run, and take this member for one of theirs. */
+  get isCalled(): boolean {
+    return this.#calledMs !== null && this.#parts.clock.nowMs() - this.#calledMs < CALLS_WITHIN_MS;
+  }
+
+  /**
+   * A fellow founder holds another life, and has never been part of this one. A survivor that was
+   * recovered calls nobody, so this is the only sign of it.
+   */
+  refusedBy(from: MemberId): void {
+    const { state, members, isRecorded, clock } = this.#parts;
+    if (state.machine.life !== null || isRecorded || this.#isFellow(from)) return;
+    const name = members().find(({ memberId }) => memberId === from)?.name ?? from.toString(16);
+    const caller = this.#claim?.caller ?? { from, info: { name, clientUrls: [] } };
+    this.#claim = { caller, membership: null, atMs: clock.nowMs() };
+  }
+
   /** A member of another cluster or life has called. */
   hear(caller: Caller): void {
     const { clock, clusterId, memberId, askCaller, log } = this.#parts;
-    if (!this.#mayBeOlder(caller)) return;
     const atMs = clock.nowMs();
     const isByOwnId = caller.clusterId === clusterId && caller.to === memberId;
+    if (isByOwnId) this.#calledMs = atMs;
+    if (!this.#mayBeOlder(caller)) return;
     if (isByOwnId) this.#claim = { caller, membership: this.#claim?.membership ?? null, atMs };
     if (this.#askedMs !== null && atMs - this.#askedMs < ASK_EVERY_MS) return;
     this.#askedMs = atMs;
@@ -153,7 +175,7 @@ export class OlderLife {
     return isUnwritten && this.#parts.members().length === 1;
   }
 
-  #report({ info }: Caller, nowMs: number): void {
+  #report({ info }: Claim['caller'], nowMs: number): void {
     if (this.#reportedMs !== null && nowMs - this.#reportedMs < REPORT_EVERY_MS) return;
     this.#reportedMs = nowMs;
     const names = this.#parts
@@ -163,8 +185,8 @@ export class OlderLife {
       .join(', ');
     const url = info.clientUrls[0] ?? 'URL';
     this.#parts.log.error(
-      `alarm: this member began a new cluster, but '${info.name}' of an older one lists it. ` +
-        'It serves no client while that one calls',
+      `alarm: this member began a new cluster, but '${info.name}' holds an older one. ` +
+        'This member serves no client while that one runs',
       {
         advice:
           `if the older cluster is the right one, ${advise('saveLife', { names })}, then ` +

@@ -45,6 +45,7 @@ export function reportWaiting(parts: WaitingParts): () => void {
             .map(({ name }) => name)
             .join(', '),
         })}. ` +
+        "If the majority is lost for good, use 'quorate recover'. " +
         'If the cluster runs without this member, it was removed while it was down: ' +
         advise('startEmpty', { directory: dataDir ?? 'DIR', url: 'URL' }),
     });

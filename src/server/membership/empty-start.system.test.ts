@@ -1,6 +1,8 @@
 import { writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { changeMembers, fetchSnapshot } from '../../client/index.ts';
+import { run } from '../../cli/program.ts';
+import { TestHost } from '../../cli/testing/host.ts';
+import { changeMembers, fetchMembers, fetchSnapshot } from '../../client/index.ts';
 import { silentLog, systemDisk } from '../../io/index.ts';
 import { newRootPassword, openSurvivor, restoreMember, type ServerOptions } from '../index.ts';
 import { Machines } from '../testing/machines.ts';
@@ -25,6 +27,14 @@ async function valueAt(name: string): Promise<string | null> {
 
 async function holds(name: string, value: string): Promise<void> {
   await expect.poll(() => valueAt(name), { timeout: 20_000 }).toBe(value);
+}
+
+/** Leaves out the disks, which other tests keep busy. */
+async function problemsAt(name: string): Promise<readonly { readonly kind: string }[]> {
+  const host = new TestHost();
+  await run(['doctor', '-w', 'json', '--endpoints', machines.clientUrl(name)], host);
+  const { problems } = JSON.parse(host.output) as { problems: { kind: string }[] };
+  return problems.filter(({ kind }) => !kind.startsWith('disk-'));
 }
 
 /** `a` starts alone, and the others join it. */
@@ -161,6 +171,53 @@ test('one of two founders that lost its disk unseen stops before it votes', asyn
   await holds('a', 'precious');
 });
 
+test('founders that began anew while the survivor was recovered serve nobody', async () => {
+  const first = { initialCluster: machines.listed('a', 'b', 'c') };
+  await Promise.all(['a', 'b', 'c'].map((name) => machines.start(name, first)));
+  await machines.haveVoters('a', 'b', 'c');
+  await put('a', 'precious');
+  await machines.loseDisk('b', 'c');
+  await recover('a');
+  await Promise.all(['b', 'c'].map((name) => machines.start(name, first)));
+  await machines.start('a');
+  for (const name of ['b', 'c']) await machines.says(name, /alarm: this member began a new/);
+  expect((await fetch(`${machines.clientUrl('b')}/readyz`)).status).toBe(503);
+  await holds('a', 'precious');
+  for (const at of ['a', 'b']) {
+    await expect
+      .poll(() => problemsAt(at))
+      .toContainEqual(expect.objectContaining({ kind: 'two-lives' }));
+  }
+});
+
+test('a suspended member gives its new cluster no majority', async () => {
+  const first = { initialCluster: machines.listed('a', 'b', 'c') };
+  await Promise.all(['a', 'b', 'c'].map((name) => machines.start(name, first)));
+  await machines.haveVoters('a', 'b', 'c');
+  await machines.start('d', { ...joinA(), replace: 'c' });
+  await machines.haveVoters('a', 'b', 'd');
+  await machines.stop('a', 'd');
+  await machines.loseDisk('b', 'c');
+  await Promise.all(['b', 'c'].map((name) => machines.start(name, first)));
+  await put('c', 'stray');
+  // The older cluster does not list c, and so never calls it.
+  await Promise.all([machines.start('a'), machines.start('d')]);
+  await machines.says('b', /alarm: this member began a new/);
+  await expect.poll(() => machines.servers.get('c')?.status().leader).toBeNull();
+});
+
+test('doctor advises recover while the majority waits with empty directories', async () => {
+  const first = { initialCluster: machines.listed('a', 'b', 'c') };
+  await Promise.all(['a', 'b', 'c'].map((name) => machines.start(name, first)));
+  await machines.haveVoters('a', 'b', 'c');
+  await machines.loseDisk('b', 'c');
+  for (const name of ['b', 'c']) void machines.start(name, first);
+  const next = expect.stringMatching(/^Only if .* stop a, run 'quorate recover/);
+  await expect
+    .poll(() => problemsAt('a'), { timeout: 20_000 })
+    .toMatchObject([{ kind: 'majority-lost', next }]);
+});
+
 test('a cluster that was grown on purpose ignores a member of an earlier one', async () => {
   await grow('b');
   await machines.stop('b');
@@ -224,6 +281,21 @@ describe('one configuration', () => {
       await ready;
       expect(memberId).toBe(before);
     }
+  });
+
+  test('says why it refuses clients while a founder is missing and logins are on', async () => {
+    const initialRootHashFile = `${machines.root}/root.hash`;
+    await writeFile(initialRootHashFile, (await newRootPassword()).hash);
+    await Promise.all(
+      ['a', 'b'].map((name) => machines.start(name, { ...same(), initialRootHashFile })),
+    );
+    await machines.says('a', /waiting: the first user is created when all first members/);
+    expect(await (await fetch(`${machines.clientUrl('a')}/readyz`)).text()).toMatch(/first user/);
+    await expect(fetchMembers({ endpoints: machines.urls('a') })).rejects.toThrow(/readyz/);
+    await machines.start('c', { ...same(), initialRootHashFile });
+    await expect
+      .poll(async () => (await fetch(`${machines.clientUrl('a')}/readyz`)).status)
+      .toBe(200);
   });
 
   test('does not let a copy take the place of a member that runs', async () => {

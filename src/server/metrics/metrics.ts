@@ -43,6 +43,7 @@ export interface MetricSources {
   readonly isApart: () => boolean;
   /** Whether it serves no client, because an older cluster lists it. */
   readonly isSuspended: () => boolean;
+  readonly isCalledByOtherLife: () => boolean;
   /** Leader changes seen. */
   readonly leaderChanges: () => number;
   /** Counted at this member since its start. */
@@ -150,6 +151,11 @@ function ownGauges(sources: MetricSources): Readings {
     ['quorate_members_disagreeing', 'Members whose state differs.', disagreeingMembers],
     ['quorate_other_life_seen', '1 while a peer holds another life.', () => +sources.isApart()],
     ['quorate_life_suspended', '1 while an older cluster lists it.', () => +sources.isSuspended()],
+    [
+      'quorate_other_life_calls',
+      '1 while another life calls.',
+      () => +sources.isCalledByOtherLife(),
+    ],
     ['quorate_state_scrubs', 'Times that all stored rows were verified since the start.', scrubs],
     ['quorate_clock_seconds', "The machine's clock, since 1970.", () => wallMs() / 1000],
     [

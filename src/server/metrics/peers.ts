@@ -11,6 +11,8 @@ export interface PeerSources {
   readonly peers: () => readonly MemberId[];
   /** Members that have answered a call of this one, so that a one-way link shows. */
   readonly connected: () => readonly MemberId[];
+  /** The connected members that wait for the others, with an empty or damaged directory. */
+  readonly waiting: () => readonly MemberId[];
   /** The connected members that answered at an address that is not recorded. */
   readonly strays: () => readonly MemberId[];
   /** This member's peer URLs, if it seems to run elsewhere than recorded. */
@@ -28,6 +30,7 @@ export function registerPeers(
     roundTrips,
     peers,
     connected,
+    waiting,
     strays,
     unrecordedUrls,
   }: Omit<PeerSources, 'traffic'>,
@@ -47,15 +50,13 @@ export function registerPeers(
       }
     },
   });
-  new Gauge({
+  registerMarks(registry, strays, {
     name: 'quorate_peer_reached_elsewhere',
     help: '1 while the member is reached at another address than its recorded one.',
-    labelNames: ['Remote'],
-    registers: [registry],
-    collect() {
-      this.reset();
-      for (const id of strays()) this.set({ Remote: id.toString(16) }, 1);
-    },
+  });
+  registerMarks(registry, waiting, {
+    name: 'quorate_peer_waiting',
+    help: '1 while the member runs, but waits with an empty or damaged directory.',
   });
   new Gauge({
     name: 'quorate_peer_url_unrecorded',
@@ -75,6 +76,23 @@ export function registerPeers(
     collect() {
       this.reset();
       for (const [id, failures] of sendFailures) this.inc({ To: id.toString(16) }, failures);
+    },
+  });
+}
+
+/** A gauge with a sample for each of these members. */
+function registerMarks(
+  registry: Registry,
+  marked: () => readonly MemberId[],
+  naming: { readonly name: string; readonly help: string },
+): void {
+  new Gauge({
+    ...naming,
+    labelNames: ['Remote'],
+    registers: [registry],
+    collect() {
+      this.reset();
+      for (const id of marked()) this.set({ Remote: id.toString(16) }, 1);
     },
   });
 }
