@@ -43,8 +43,8 @@ describe('quorate sim', () => {
 
   test('fails when a planted bug is not found', async () => {
     const host = new TestHost();
-    // It takes tens of seeds (docs/SIMULATION.md).
-    const command = ['sim', '--planted', 'deposed leader are', '--seeds', '1', '--jobs', '1'];
+    // It takes more than one seed.
+    const command = ['sim', '--planted', 'whose log is behind', '--seeds', '1', '--jobs', '1'];
     expect([await run(command, host), host.errors]).toEqual([EXIT.failed, []]);
     expect(host.output).toContain('NOT FOUND\n\n0 of 1 bugs found');
   });

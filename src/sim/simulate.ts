@@ -1,3 +1,4 @@
+import { crc32 } from 'node:zlib';
 import { checkAppends, checkLinearizable } from '../checker/index.ts';
 import type { Counters } from './counters.ts';
 import { type FaultRecord, Faults } from './faults.ts';
@@ -121,7 +122,9 @@ function joined(result: RunResult, { stage, failure }: Replaced): RunResult {
     ...result,
     virtualMs: result.virtualMs + world.nowMs,
     events: result.events + world.events,
-    traceHash: `${traceHash}${world.traceHash}`,
+    traceHash: crc32(traceHash + world.traceHash)
+      .toString(16)
+      .padStart(8, '0'),
     failure,
   };
 }
