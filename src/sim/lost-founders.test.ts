@@ -20,3 +20,7 @@ test('one of two founders that lost its disk unseen elects no laggard', async ()
   expect([plan.founders, plan.members]).toEqual([2, 3]);
   expect(counters.get('sometimes: founder returned with a fetched member list')).toBe(1);
 });
+
+test('a founder without the login for --join finds its cluster through the callers', async () => {
+  expect((await run(42, 'othersStop')).plan.founders).toBe(3);
+});

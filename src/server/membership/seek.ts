@@ -106,7 +106,8 @@ class Search<T> {
       isFirst && mayFound(this.#seeker) && (founding?.members.length ?? 0) >= REJOIN_MEMBERS_MIN;
     const known = await this.#look();
     const { overhear } = this.#parts;
-    if (known !== null || asks || overhear === null) return known;
+    // A cluster that wants a login is not founded, so only its callers can tell who it lists.
+    if (known !== null || (asks && !this.#isLocked) || overhear === null) return known;
     const stop = await overhear((caller) => this.#hear(caller));
     try {
       await this.#pause(CALLED_WITHIN_MS);

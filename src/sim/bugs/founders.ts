@@ -18,7 +18,7 @@ function after(founderLoss: FounderLoss): PlanChanges {
 export const FOUNDER_BUGS: readonly Bug[] = [
   {
     name: 'an empty founder founds without listening for callers',
-    patches: [{ file: SEEK, find: 'known !== null || asks || overhear === null', put: 'true' }],
+    patches: [{ file: SEEK, find: 'overhear === null', put: 'true' }],
     run: after('othersRun'),
   },
   {
