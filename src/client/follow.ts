@@ -1,5 +1,5 @@
 import { KvError, type Range } from '../api/index.ts';
-import type { Timer } from '../io/index.ts';
+import { onAbort, type Timer } from '../io/index.ts';
 import type { CallOptions, Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { Listeners } from './listeners.ts';
@@ -56,7 +56,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
     this.#core = core;
     this.#range = rangeOf(span, {});
     this.#staleAfterMs = checkTimeout(staleAfterMs, 'staleAfterMs');
-    this.#mirror = new Mirror(formatOf(options), {
+    this.#mirror = new Mirror(formatOf(core, options), {
       changed: (change) => this.#listeners.emit('change', change),
       invalid: (error) => {
         if (this.#listeners.emit('invalid', error)) return;
@@ -159,7 +159,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
     const { signal } = this.#closing;
     const close = (): void => void this.close();
     const forget = this.#core.onClose(close);
-    userSignal?.addEventListener('abort', close);
+    const forgetSignal = onAbort(userSignal, close);
     if (userSignal?.aborted === true) close();
     let mustLoad = false;
     while (!signal.aborted) {
@@ -179,7 +179,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
       }
     }
     forget();
-    userSignal?.removeEventListener('abort', close);
+    forgetSignal();
   }
 
   async #load(options: CallOptions): Promise<void> {

@@ -4,7 +4,7 @@ import { expectObject } from './arguments.ts';
 import type { CallOptions, Core } from './core.ts';
 import { withJson } from './json-ids.ts';
 import { CLERK_LIMITS } from './limits.ts';
-import { warnOf } from './option-names.ts';
+import { screenOf } from './option-names.ts';
 import { integer, leaseId } from './request.ts';
 import { expectType } from './result.ts';
 import { type As, type Out, outOf } from './text.ts';
@@ -57,7 +57,7 @@ export class Leases {
    */
   async grant(options: GrantOptions): Promise<GrantOutcome> {
     expectObject(options, 'lease grant, options such as { ttlMs: 10000 }');
-    warnOf('lease grant', options);
+    screenOf('lease grant', options);
     const id = leaseId(options.id ?? randomLeaseId(this.#core.random));
     const ttlMs = integer(options.ttlMs, 'ttlMs', 1);
     const operation = { type: 'leaseGrant', lease: id, ttlMs } as const;
@@ -71,7 +71,7 @@ export class Leases {
    * @throws KvError LEASE_NOT_FOUND.
    */
   async keepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
-    warnOf('lease keep-alive', options);
+    screenOf('lease keep-alive', options);
     const what = 'lease keep-alive';
     const operation = { type: 'leaseKeepAlive', lease: leaseId(id) } as const;
     const answer = await this.#core.repeat(what, operation, options);
@@ -83,7 +83,7 @@ export class Leases {
    * @throws KvError LEASE_NOT_FOUND.
    */
   async revoke(id: bigint, options: CallOptions = {}): Promise<RevokeOutcome> {
-    warnOf('lease revoke', options);
+    screenOf('lease revoke', options);
     const operation = { type: 'leaseRevoke', lease: leaseId(id) } as const;
     const { answer } = await this.#core.write('lease revoke', operation, options);
     const revoked = expectType(answer, 'leaseRevoke', { what: 'lease revoke', repeatedSeq: null });
@@ -95,7 +95,7 @@ export class Leases {
     id: bigint,
     options: CallOptions & { readonly keys?: boolean; readonly as?: A } = {},
   ): Promise<LeaseStatus<A> | null> {
-    warnOf('lease time to live', options);
+    screenOf('lease time to live', options);
     const what = 'lease time to live';
     const { keys = false, as = 'text' as A } = options;
     const query = { type: 'leaseTimeToLive', lease: leaseId(id), keys } as const;
@@ -113,7 +113,7 @@ export class Leases {
 
   /** Ids of all leases, ascending. */
   async list(options: CallOptions = {}): Promise<readonly bigint[]> {
-    warnOf('lease list', options);
+    screenOf('lease list', options);
     const query = { serializable: false, query: { type: 'leases' } } as const;
     const answer = await this.#core.ask('lease list', query, options);
     const { leases } = expectType(answer, 'leases', { what: 'lease list', repeatedSeq: null });
@@ -140,8 +140,9 @@ type State = 'alive' | 'lost' | 'over';
  * expired from then on, even if the cluster has not ended it yet.
  *
  * The remaining time is measured on the local clock from when a keep-alive was sent. So it is never
- * overestimated, unless clocks run at different speeds. A process can still pause between checking
- * the signal and acting; see `Lock.fencingToken`.
+ * overestimated, unless clocks run at different speeds. After a suspension of the machine, the
+ * cluster must confirm the lease at once. A process can still pause between checking the signal and
+ * acting; see `Lock.fencingToken`.
  */
 export class Lease {
   readonly id: bigint;
@@ -152,6 +153,9 @@ export class Lease {
   readonly #lost = new AbortController();
   readonly #forgetClosing: () => void;
   readonly #forgetReplacement: () => void;
+  readonly #forgetSuspensions: () => void;
+  /** Counts the keep-alives. Only the answer to the latest one is used. */
+  #renewals = 0;
   /** Earliest possible expiry, in milliseconds on the local clock. */
   #aliveUntilMs: number;
   #timer: Timer;
@@ -170,6 +174,7 @@ export class Lease {
     this.#leases = leases;
     this.#aliveUntilMs = granted.sentMs + granted.ttlMs;
     this.#timer = this.#renewLater(granted.sentMs);
+    this.#forgetSuspensions = core.suspensions.on((sleptMs) => this.#wake(sleptMs));
     this.#forgetClosing = core.onClose(() => {
       this.#lose(new KvError('CLOSED', `${this.#name}: the clerk that kept it alive was closed`));
     });
@@ -226,19 +231,31 @@ export class Lease {
   #renewLater(sentMs: number): Timer {
     const dueMs = sentMs + this.ttlMs / CLERK_LIMITS.keepAlivesPerLife;
     const delayMs = Math.max(0, Math.floor(dueMs - this.#core.clock.nowMs()));
-    return this.#core.clock.setTimer(delayMs, () => {
-      this.#renew().catch((error: unknown) => {
-        if (!(error instanceof KvError)) throw error;
-        this.#lose(this.#lossBy(error));
-      });
+    return this.#core.clock.setTimer(delayMs, () => this.#renewNow());
+  }
+
+  /** The lease is not given up unasked, because the wall clock may only have been set forward. */
+  #wake(sleptMs: number): void {
+    const askedUntilMs = this.#core.clock.nowMs() + CLERK_LIMITS.wakingMs;
+    const untilMs = Math.max(this.#aliveUntilMs - sleptMs, askedUntilMs);
+    this.#aliveUntilMs = Math.min(this.#aliveUntilMs, untilMs);
+    this.#timer.cancel();
+    this.#renewNow();
+  }
+
+  #renewNow(): void {
+    const renewal = ++this.#renewals;
+    this.#renew(renewal).catch((error: unknown) => {
+      if (!(error instanceof KvError)) throw error;
+      if (renewal === this.#renewals) this.#lose(this.#lossBy(error));
     });
   }
 
   /** The clerk retries while the lease has time left. */
-  async #renew(): Promise<void> {
+  async #renew(renewal: number): Promise<void> {
     const sentMs = this.#core.clock.nowMs();
     const ttlMs = await this.#leases.keepAlive(this.id, { timeoutMs: this.#restMs(sentMs) });
-    if (this.#state !== 'alive') return;
+    if (this.#state !== 'alive' || renewal !== this.#renewals) return;
     this.#aliveUntilMs = sentMs + ttlMs;
     // The process may have paused since then, for longer than the time to live.
     this.#restMs(this.#core.clock.nowMs());
@@ -271,6 +288,7 @@ export class Lease {
     this.#timer.cancel();
     this.#forgetClosing();
     this.#forgetReplacement();
+    this.#forgetSuspensions();
   }
 }
 
@@ -279,10 +297,11 @@ export class Lease {
  * @throws KvError as `Leases.grant`; LEASE_LOST when the answer took longer than the lease lived.
  */
 export async function holdLease(core: Core, leases: Leases, options: GrantOptions): Promise<Lease> {
-  const askedMs = core.clock.nowMs();
+  const [askedMs, askedWallMs] = [core.clock.nowMs(), core.clock.wallMs()];
   const { id, ttlMs } = await leases.grant(options);
   const sentMs = core.clock.nowMs();
-  if (sentMs - askedMs < ttlMs / CLERK_LIMITS.keepAlivesPerLife) {
+  const tookMs = Math.max(sentMs - askedMs, core.clock.wallMs() - askedWallMs);
+  if (tookMs < ttlMs / CLERK_LIMITS.keepAlivesPerLife) {
     return new Lease(core, leases, { id, ttlMs, sentMs: askedMs });
   }
   // After an outage the remaining time is unknown, so renew the lease.

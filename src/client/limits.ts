@@ -32,6 +32,10 @@ export const CLERK_LIMITS = {
   watchWaitMs: 5_000,
   /** Keep-alives per time to live. A held lease survives the loss of all but one. */
   keepAlivesPerLife: 3,
+  /** While it holds leases, a clerk looks this often whether its machine was suspended. */
+  suspensionCheckMs: 250,
+  /** After a suspension, the cluster has this long to confirm a lease that may have expired. */
+  wakingMs: 500,
   /** Default time to live of the lease for a lock or election, as in etcd. */
   leaseTtlMs: 60_000,
   /** With caller-chosen seqs, this many answers stay unacknowledged for retries. */
@@ -40,6 +44,8 @@ export const CLERK_LIMITS = {
   endingsKept: 1_024,
   /** Keys that `scan` asks for at a time. */
   pageKeysMax: 2_000,
+  /** Keys that `getMany` asks for at a time. A transaction has at most 128 steps. */
+  getManyKeysMax: 100,
   /** Default and minimum time without an answer after which a `LiveMap` is stale. */
   staleAfterMs: 10_000,
   staleAfterMsMin: 100,

@@ -1,5 +1,6 @@
 import { type KeyValue, KvError } from '../api/index.ts';
-import { briefCopy, isBytes } from '../lib/index.ts';
+import { warnOnce } from '../io/index.ts';
+import { briefCopy, isBytes, jsonLossOf } from '../lib/index.ts';
 import { expected } from './arguments.ts';
 import { keyText } from './clarify.ts';
 
@@ -14,15 +15,25 @@ export type ValueAs = As | 'json';
 
 /** The format of keys and values in one call. */
 export interface Format<A extends ValueAs> {
-  /** Default: `text`, which refuses invalid UTF-8. */
+  /** Default: the clerk's format, usually `text`, which refuses invalid UTF-8. */
   readonly as?: A;
 }
 
+/** The format `json` for values of type `T`. It is only a type: nothing checks the values. */
+export type Json<T> = 'json' & { readonly holds: T };
+
 /** The type of a value that is read as `A`. */
-export type Value<A extends ValueAs> = { text: Out<A>; bytes: Out<A>; json: unknown }[A];
+export type Value<A extends ValueAs> =
+  A extends Json<infer T> ? T : A extends 'json' ? unknown : Out<A>;
 
 /** The type of a value that is written as `A`. */
-export type Input<A extends ValueAs> = Bytes | (A extends 'json' ? unknown : never);
+export type Input<A extends ValueAs> =
+  A extends Json<infer T> ? T : A extends 'json' ? unknown : Bytes;
+
+/** The options of a typed read. They must ask for JSON, unless that is the default format `D`. */
+export type JsonOptions<D extends ValueAs, O> = D extends 'json'
+  ? [options?: O & Format<'json'>]
+  : [options: O & { readonly as: 'json' }];
 
 /** The type of a key that is read as `A`. */
 export type Out<A extends ValueAs> = A extends 'bytes' ? Uint8Array : string;
@@ -72,9 +83,18 @@ export function outOf(bytes: Uint8Array, as: ValueAs, what: string): Uint8Array 
   }
 }
 
-/** The format that a call asks for. */
-export function formatOf<A extends ValueAs>(options: Format<A>): A {
-  return options.as ?? ('text' as A);
+/** The format that a call asks for, or else the clerk's. */
+export function formatOf<A extends ValueAs>(
+  clerk: { readonly as: ValueAs },
+  options: Format<A>,
+): A {
+  return options.as ?? (clerk.as as A);
+}
+
+/** @throws KvError INVALID_ARGUMENT unless it is a format, or absent. */
+export function expectFormat(as: unknown): void {
+  if (as === undefined || as === 'text' || as === 'bytes' || as === 'json') return;
+  throw expected('as', "'text', 'bytes' or 'json'", as);
 }
 
 /** @throws KvError INVALID_ARGUMENT for a value that the format cannot hold. */
@@ -87,13 +107,29 @@ export function valueBytes(value: unknown, as: ValueAs, what = 'value'): Uint8Ar
   let json: string | undefined;
   try {
     // A forgotten await would store "{}".
-    json = value instanceof Promise ? undefined : JSON.stringify(value);
+    json = value instanceof Promise ? undefined : JSON.stringify(value, warnOfLoss);
   } catch (cause) {
     const said = `${what}: JSON cannot hold it: look for a bigint or a cycle`;
     throw new KvError('INVALID_ARGUMENT', said, { cause });
   }
   if (json === undefined) throw expected(what, 'a value that JSON can hold', value);
   return encoder.encode(json);
+}
+
+/**
+ * Sees each value after its `toJSON`. Objects that only lose their class are common, and keep
+ * their fields. The warning names no field, because names may be data.
+ */
+function warnOfLoss(_name: string, value: unknown): unknown {
+  const losesContent =
+    typeof value === 'number' ||
+    (typeof value === 'object' && Object.prototype.toString.call(value) !== '[object Object]');
+  const lost = losesContent ? jsonLossOf(value) : null;
+  if (lost !== null) {
+    const advice = 'convert it to plain objects, arrays, strings or finite numbers';
+    warnOnce('QUORATE_LOSSY_JSON', `as: 'json' does not bring back ${lost}: ${advice}`);
+  }
+  return value;
 }
 
 /**

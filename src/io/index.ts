@@ -17,6 +17,8 @@ export { encryptedNetwork } from './encrypted-network.ts';
 export { type Log, type LogFields, silentLog } from './log.ts';
 export { memoryDisk } from './memory-disk.ts';
 export type { Address, Connection, ConnectionHandlers, Listener, Network } from './network.ts';
+export { onAbort } from './on-abort.ts';
+export { adaptedLog, plainValue } from './plain-fields.ts';
 export { type Random, systemRandom } from './random.ts';
 export { RepeatGate } from './repeat-gate.ts';
 export { systemDisk } from './system-disk.ts';
@@ -36,7 +38,7 @@ export { TLS_PROTOCOL, type TlsProtocol, tlsProtocol } from './tls/protocol.ts';
 export { ALL_NAMES, type AllowedNames } from './tls/rules.ts';
 export { keepSelfSigned } from './tls/self-signed.ts';
 export { createTlsServer } from './tls/server.ts';
-export { type OptionNames, unknownOptions, warnOfUnknown } from './unknown-options.ts';
+export { type OptionNames, screenOptions, unknownOptions, warnOnce } from './unknown-options.ts';
 
 /** The outside world, as one value. */
 export interface Io {

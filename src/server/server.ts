@@ -39,9 +39,10 @@ import { findsItself } from './membership/membership.ts';
 import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
 import { watchPeers } from './metrics/peers.ts';
 import { timedDisk } from './metrics/timed-disk.ts';
-import { warnOfServerOptions } from './option-names.ts';
+import { meantOptions } from './option-names.ts';
 import type { ServerOptions } from './options.ts';
 import { dialableUrls } from './own-address.ts';
+import { type ConnectClerk, ownClerks } from './own-clerks.ts';
 import { discardLife } from './recovery/discard.ts';
 import { forceNewCluster } from './recovery/force-new-cluster.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
@@ -57,6 +58,8 @@ export interface Server {
   /** Where peers really are served. */
   readonly peerUrls: readonly string[];
   status(): MemberStatus;
+  /** Connects a new clerk to this member. It is closed with the member. */
+  readonly clerk: ConnectClerk;
   /** Resolves when a leader is known for the first time. */
   readonly ready: Promise<void>;
   /**
@@ -79,8 +82,8 @@ export interface Server {
  * @throws ConfigError, WalError, StoreError, the signal's reason, or an Error whose `code` is
  *   EADDRINUSE etc., each with one clear line.
  */
-export async function startServer(options: ServerOptions = {}): Promise<Server> {
-  warnOfServerOptions(options);
+export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
+  const options = meantOptions(wanted);
   const given: Io = {
     clock: systemClock,
     disk: typeof options.dataDir === 'object' ? memoryDisk() : systemDisk,
@@ -222,7 +225,6 @@ async function openServer(parts: Parts): Promise<Server> {
   const members = (): Uint8Array => encodeMembers(member.members);
   transport = await openPeerTransport(reach, { ...watched.handlers, members });
   member.connect(transport);
-  const peerUrls = peerUrlsOf(config, transport);
   reportWaitOf(member, links, parts);
   closers.add(() => (transport as PeerTransport).close());
   // Closed first, so that pending requests are answered while the doors are still open.
@@ -240,8 +242,9 @@ async function openServer(parts: Parts): Promise<Server> {
     memberId: config.memberId,
     clusterId: config.clusterId,
     clientUrls: doors.urls,
-    peerUrls,
+    peerUrls: peerUrlsOf(config, transport),
     status: () => member.status(),
+    clerk: ownClerks(doors.urls, closers),
     ready: member.ready,
     stopped: stopped.promise,
     close,
