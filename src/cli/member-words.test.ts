@@ -43,6 +43,11 @@ describe('a member', () => {
     expect(memberOf({ ...KNOWN, members: [namesake] }, 'abc')).toBe(namesake);
   });
 
+  test('whose successor has the same name is not guessed', () => {
+    const known = { ...KNOWN, members: [M1, { ...ADDED, name: 'm1' }] };
+    expect(() => memberOf(known, 'm1')).toThrow(/8e9e05c52164694d \(voter\) and abc .*give the id/);
+  });
+
   test('is printed in one line, with etcd’s ids, and - for what is not known yet', () => {
     expect(memberLine(M1)).toBe(
       '8e9e05c52164694d  name=m1  role=voter  peers=http://10.0.0.1:2380  ' +

@@ -8,7 +8,13 @@ const ROLE_WORDS = { voter: 'voter', learner: 'learner', joining: 'starting' } a
 
 /** The member with this name or hexadecimal id. */
 export function memberOf({ members }: ClusterMembers, wanted: string): MemberRecord {
-  const named = members.find(({ name }) => name === wanted && name !== '');
+  const [named, ...namesakes] = members.filter(({ name }) => name === wanted && name !== '');
+  if (named !== undefined && namesakes.length > 0) {
+    const ids = [named, ...namesakes].map(
+      (each) => `${idText(each.memberId)} (${ROLE_WORDS[each.role]})`,
+    );
+    throw usageError(`'${wanted}' is the name of ${ids.join(' and ')}: give the id`);
+  }
   const wantedId = /^[0-9a-f]{1,16}$/i.test(wanted) ? BigInt(`0x${wanted}`) : null;
   const numbered = members.find(({ memberId }) => memberId === wantedId);
   if (named !== undefined && numbered !== undefined && named !== numbered) {

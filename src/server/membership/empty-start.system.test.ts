@@ -335,6 +335,13 @@ test('a member restarts while it replaces one of its own name', async () => {
   await machines.haveVoters('a', 'b', 'c');
 });
 
+test('a late request for a new id is undone when the member runs under its old one', async () => {
+  await grow('b', 'c');
+  const own = { name: 'c', peerUrls: [machines.peerUrl('c')], replaces: idOf('c') };
+  await changeMembers({ endpoints: machines.urls('a') }, { type: 'add', isLearner: false, ...own });
+  await machines.haveVoters('a', 'b', 'c');
+});
+
 test('an empty founder returns to a cluster whose members have changed', async () => {
   const founding = { initialCluster: machines.listed('a', 'b', 'c') };
   await Promise.all(['a', 'b', 'c'].map((name) => machines.start(name, founding)));

@@ -19,6 +19,7 @@ import type { ProposeDone, ProposeOutcome } from '../../replica/index.ts';
 import type { MemberInfo } from '../../transport/index.ts';
 import type { AttemptDone } from '../member/forwarder.ts';
 import type { Awaited } from '../member/founding.ts';
+import { AbandonedSuccessors } from './abandoned.ts';
 import { type AddressTrial, mustTry, unansweredText } from './address-trial.ts';
 import { CatchUp } from './catch-up.ts';
 import { newMemberId } from './ids.ts';
@@ -95,6 +96,7 @@ export class MemberChanges {
   /** Since when a member is connected without a break. */
   readonly #connectedMs = new Map<MemberId, number>();
   readonly #catchUp: CatchUp;
+  readonly #abandoned = new AbandonedSuccessors();
   readonly #missing: MissingFounders;
 
   constructor(parts: MemberChangesParts) {
@@ -182,7 +184,19 @@ export class MemberChanges {
     const waiting = this.#waiting.shift();
     if (waiting !== undefined) return this.#decide(waiting, present);
     if (this.#keepRecords(present) || this.#finishReplacing(present)) return;
-    this.#promoteReady(present);
+    const abandoned = this.#abandonedIn(present);
+    if (abandoned === null) this.#promoteReady(present);
+    else this.#remove(abandoned);
+  }
+
+  #abandonedIn({ members }: Members): MemberId | null {
+    const { memberId, isConnected, clock } = this.#parts;
+    return this.#abandoned.find(members, (id) => id === memberId || isConnected(id), clock.nowMs());
+  }
+
+  #remove(memberId: MemberId): void {
+    const change = { action: 'remove', memberId } as const;
+    this.#change({ type: 'simple', change, context: EMPTY_BYTES }, () => this.#free());
   }
 
   /** Changes wait for the cluster's life, unless a missing member has to leave before it. */
@@ -287,10 +301,7 @@ export class MemberChanges {
     const memberId = successor === undefined ? null : replacedBy(successor, members);
     if (memberId === null) return false;
     if (memberId === this.#parts.memberId) this.#leaveFirst(() => {});
-    else {
-      const change = { action: 'remove', memberId } as const;
-      this.#change({ type: 'simple', change, context: EMPTY_BYTES }, () => this.#free());
-    }
+    else this.#remove(memberId);
     return true;
   }
 
