@@ -2,6 +2,9 @@
 # Clients call http://quorate:2379. There is no access control: add a NetworkPolicy, or TLS
 # (docs/TLS.md). To grow, raise `replicas` and change nothing else. To shrink, see "In containers"
 # in docs/OPERATING.md.
+#
+# If the volumes of a majority are lost: set `replicas` to 0, run `quorate recover --yes --data-dir
+# /var/lib/quorate/data` in a pod that mounts the survivor's claim, and set `replicas` back.
 apiVersion: v1
 kind: Service
 metadata:

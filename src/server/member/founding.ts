@@ -210,7 +210,7 @@ export class Founding {
     if (this.#reportedMs !== null && nowMs - this.#reportedMs < REPORT_EVERY_MS) return;
     this.#reportedMs = nowMs;
     log.info('the cluster keeps its feature level until all its members can follow', {
-      level: state.machine.level,
+      featureLevel: state.machine.level,
       waitsFor: this.#awaited.map(({ memberId, reason }) => `${memberId.toString(16)}: ${reason}`),
     });
   }
