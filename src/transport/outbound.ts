@@ -260,8 +260,11 @@ export class Outbound {
     if (!wasOpen) this.#attempt++;
     const { clock, limits } = this.#context;
     if (wasOpen && clock.nowMs() - this.#openedAtMs >= limits.backoffMaxMs) this.#losses = 0;
-    this.#retry = clock.setTimer(this.#backoffMs(), () => this.wake());
-    this.#losses++;
+    // All addresses are tried in each round, because a returning peer listens only briefly.
+    const isInRound = !wasOpen && this.#attempt % this.#addresses.length !== 0;
+    const delayMs = isInRound ? limits.backoffMinMs : this.#backoffMs();
+    this.#retry = clock.setTimer(delayMs, () => this.wake());
+    if (!isInRound) this.#losses++;
     if (wasOpen || dropped > 0) this.#events.onLost();
   }
 

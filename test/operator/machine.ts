@@ -106,7 +106,11 @@ export class Machine {
         ...['--name', this.name, '--data-dir', this.dataDir, ...tuning, ...this.flags],
         ...['--listen-client-urls', clientUrl, '--listen-peer-urls', peerUrl],
       ],
-      environment: { PATH: process.env['PATH'] },
+      // Starts take most of a year's time. Node 22 and newer can keep their compiled code.
+      environment: {
+        PATH: process.env['PATH'],
+        NODE_COMPILE_CACHE: process.env['NODE_COMPILE_CACHE'],
+      },
       logPath: this.#logPath,
     };
     const run: Run = {

@@ -335,6 +335,22 @@ test('a member restarts while it replaces one of its own name', async () => {
   await machines.haveVoters('a', 'b', 'c');
 });
 
+test('a member finds its cluster through a founder when --join is stale', async () => {
+  await grow('b');
+  const stale = { initialCluster: machines.listed('a', 'b', 'c'), join: machines.urls('e') };
+  await machines.start('c', stale);
+  await machines.haveVoters('a', 'b', 'c');
+});
+
+test('a member tries to join again after the cluster had no leader', async () => {
+  await grow('b');
+  await machines.stop('b');
+  const started = machines.start('c', joinA());
+  await machines.says('c', /joining: trying again/);
+  await Promise.all([machines.start('b'), started]);
+  await machines.haveVoters('a', 'b', 'c');
+});
+
 test('a late request for a new id is undone when the member runs under its old one', async () => {
   await grow('b', 'c');
   const own = { name: 'c', peerUrls: [machines.peerUrl('c')], replaces: idOf('c') };

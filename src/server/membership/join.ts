@@ -25,11 +25,24 @@ import { type Membership, ownPeerUrls } from './membership.ts';
 /** The answer of client ports. `locked`: a cluster runs there, but wants a login. */
 export type JoinAnswer = ClusterMembers | 'locked' | null;
 
+const PASSING: readonly ErrorCode[] = [
+  'UNREACHABLE',
+  'CONNECTION_LOST',
+  'NOT_LEADER',
+  'LEADERSHIP_LOST',
+  'REQUEST_TIMEOUT',
+  'STOPPING',
+];
+
 /** The cluster cannot be asked, or does not take this member now. */
 export class JoinError extends Error {
+  /** A leader change or a lost connection ended the attempt, so another may succeed. */
+  readonly isPassing: boolean;
+
   constructor(message: string, cause?: KvError) {
     super(message, { cause });
     this.name = 'JoinError';
+    this.isPassing = cause !== undefined && PASSING.includes(cause.code);
   }
 }
 
@@ -41,13 +54,13 @@ const LOOK_WITHIN_MS = 3_000;
 
 /** Advice for errors that kept the request from reaching the cluster. */
 const ADVICE: Partial<Record<ErrorCode, string>> = {
-  UNREACHABLE: 'name the client URL of a member that runs',
+  UNREACHABLE: `${advise('addJoin', { url: 'URL' })} of a member that runs`,
   LOGIN_REQUIRED: advise('addLogin', {}),
   PERMISSION_DENIED: advise('addLogin', {}),
   BAD_PEER: 'name the client URL of a member, not its peer URL',
 };
 
-/** @throws ConfigError, JoinError with one line: why it was not added. Nothing has changed then. */
+/** @throws ConfigError, JoinError with one line: why it was not added. */
 export async function joinCluster(options: ServerOptions, log: Log): Promise<Membership> {
   const name = options.name ?? SERVER_DEFAULTS.name;
   const endpoints = options.join ?? [];

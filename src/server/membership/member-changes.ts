@@ -442,15 +442,15 @@ export class MemberChanges {
   }
 }
 
-/** An id by etcd's rule, but never that of a member removed within the same second. */
+/** An id by etcd's rule, but never that of a member that leaves within the same second. */
 function newIdOf(
-  { peerUrls }: Extract<MemberRequest, { type: 'add' }>,
+  { peerUrls, replaces }: Extract<MemberRequest, { type: 'add' }>,
   wallMs: number,
   { removed }: Members,
 ): MemberId {
   for (let seconds = Math.floor(wallMs / 1000); ; seconds++) {
     const id = newMemberId(peerUrls, seconds);
-    if (!removed.includes(id)) return id;
+    if (id !== replaces && !removed.includes(id)) return id;
   }
 }
 

@@ -58,6 +58,13 @@ export function isOwnCluster({ founding, noted }: Seeker, clusterId: bigint): bo
   return clusterId === founding?.clusterId || clusterId === noted?.clusterId;
 }
 
+/** Whether a member of `--initial-cluster` is in this cluster, whatever its id is. */
+export function hasFounder({ founding }: Seeker, known: KnownMembers): boolean {
+  const isListed = (founder: Pick<Seeker, 'name' | 'peerUrls'>): boolean =>
+    recordOf({ ...founder, founding: null }, known) !== null;
+  return founding?.members.some(isListed) ?? false;
+}
+
 /** Whether the directory allows a new cluster: it has never belonged to another one. */
 export function mayFound({ founding, noted }: Seeker): boolean {
   if (founding === null) return false;
@@ -71,6 +78,9 @@ export function mayFound({ founding, noted }: Seeker): boolean {
 export function planIn(known: KnownMembers, seeker: Seeker, mayReplace: boolean): Plan {
   const { founding, mayJoin } = seeker;
   const self = recordOf(seeker, known);
+  if (!mayJoin && !isOwnCluster(seeker, known.clusterId)) {
+    return { type: 'wait', line: otherClusterLine(known, self), membership: null };
+  }
   if (self?.role !== 'voter') return mayJoin ? { type: 'join', self } : { type: 'unlisted' };
   const isFounder = founding?.memberId === self.memberId && isUnchanged(founding, known);
   const isLarge = votersOf(known).length >= REJOIN_MEMBERS_MIN;
@@ -78,9 +88,6 @@ export function planIn(known: KnownMembers, seeker: Seeker, mayReplace: boolean)
   // A new id is safer than the old one, because the old directory may still turn up.
   if (mayJoin && mayReplace && isLarge && (hasRun || !isFounder)) return { type: 'join', self };
   if (isFounder) return { type: 'found' };
-  if (!mayJoin && !isOwnCluster(seeker, known.clusterId)) {
-    return { type: 'wait', line: otherClusterLine(known, self), membership: null };
-  }
   const membership = membershipIn(known, self.memberId);
   if (isLarge) return { type: 'return', membership };
   return { type: 'wait', line: noMajorityLine(known, self), membership };
@@ -113,11 +120,11 @@ function votersOf({ members }: Listed): string[] {
     .sort();
 }
 
-function otherClusterLine(known: KnownMembers, { memberId }: MemberRecord): string {
+function otherClusterLine(known: KnownMembers, self: MemberRecord | null): string {
   return (
-    `a running cluster (${known.clusterId.toString(16)}) lists this member, but the flags ` +
+    `a running cluster (${known.clusterId.toString(16)}) uses these addresses, but the flags ` +
     'describe another one. To begin a new cluster, stop the members of the running one. ' +
-    `Otherwise ${advise('addJoin', { url: joinUrlIn(known, memberId) })}`
+    `Otherwise ${advise('addJoin', { url: joinUrlIn(known, self?.memberId ?? null) })}`
   );
 }
 

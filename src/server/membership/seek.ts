@@ -7,6 +7,7 @@ import { OtherVotersError } from '../recovery/ask-terms.ts';
 import { type JoinAnswer, JoinError } from './join.ts';
 import type { Membership } from './membership.ts';
 import {
+  hasFounder,
   isOwnCluster,
   joinUrlIn,
   mayFound,
@@ -30,6 +31,8 @@ import { MemberRemovedError } from './removed.ts';
 const LOOK_EVERY_MS = 1_000;
 /** Time between two equal lines about a wait, milliseconds. */
 const REPORT_EVERY_MS = 30_000;
+/** Attempts to join that a leader change may end. */
+const JOINS_MAX = 10;
 /** Callers that are remembered. A cluster has fewer members. */
 const CALLERS_MAX = 16;
 
@@ -81,6 +84,7 @@ class Search<T> {
   #isExpected = false;
   #isLocked = false;
   #mayReplace = true;
+  #joins = 0;
   #reported: { readonly line: string; readonly atMs: number } | null = null;
 
   constructor(parts: SeekParts<T>) {
@@ -144,7 +148,7 @@ class Search<T> {
     // An address in the flags may belong to an unrelated cluster by now.
     return (
       lists.find((known) => recordOf(seeker, known) !== null) ??
-      lists.find(({ clusterId }) => isOwnCluster(seeker, clusterId)) ??
+      lists.find((known) => isOwnCluster(seeker, known.clusterId) || hasFounder(seeker, known)) ??
       null
     );
   }
@@ -155,10 +159,11 @@ class Search<T> {
 
   /** The plan if no cluster was found. */
   #planAlone(): Plan {
-    const { noted, mayJoin } = this.#seeker;
+    const { founding, noted, mayJoin } = this.#seeker;
     if (this.#isLocked) return { type: 'join', self: null };
     if (mayFound(this.#seeker) && !this.#isExpected) return { type: 'found' };
-    const isMember = this.#isExpected || noted !== null;
+    const isCalled = founding === null && this.#callers.size > 0;
+    const isMember = this.#isExpected || isCalled || noted !== null;
     if (mayJoin && !isMember && !this.#parts.isPatient) return { type: 'join', self: null };
     const line = isMember
       ? 'this member belongs to a cluster that does not answer. If that cluster runs, ' +
@@ -195,7 +200,15 @@ class Search<T> {
     try {
       return await this.#note(await join(known, self));
     } catch (error) {
-      if (!(error instanceof JoinError) || self?.role !== 'voter') throw error;
+      if (!(error instanceof JoinError)) throw error;
+      if (self?.role !== 'voter') {
+        // An earlier attempt may be committed at any time. Then the next one finds its record.
+        const mayPass = error.isPassing || this.#joins > 0;
+        if (known === null || !mayPass || ++this.#joins >= JOINS_MAX) throw error;
+        log.warn('joining: trying again', { reason: error.message });
+        this.#isExpected = true;
+        return null;
+      }
       // The old id needs neither a login nor a leader.
       log.info('joining: no new id was given, so this member keeps its old one', {
         reason: error.message,
