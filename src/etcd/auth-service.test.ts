@@ -78,7 +78,7 @@ test('while members of the first builds take part, a change says what to do', as
     const grpcCall = { metadata: () => null } as unknown as GrpcCall;
     AUTH.RoleAdd.handle(scope, { name: '' }, grpcCall, { fail: reject } as unknown as GrpcReply);
   }).catch((error: Error) => error.message);
-  expect(refusal).toMatch('upgrade them');
+  expect(refusal).toMatch('start and upgrade all members');
 });
 
 test('authentication cannot be enabled without a user root that has the role root', async () => {

@@ -139,10 +139,19 @@ export class Member implements SnapshotSource {
       feed.applied();
       this.#forwarder.applied(index);
     };
-    const [transport, onEmpty] = [() => this.#transport, this.#stopFor];
-    const step = guardBlankFounder({ config, replica: this.#replica, transport, onEmpty });
+    this.handlers = this.#peerHandlers(parts);
+    this.#lookAgain();
+  }
+
+  #peerHandlers(parts: ServiceParts): TransportHandlers {
+    const step = guardBlankFounder({
+      config: this.#options.config,
+      replica: this.#replica,
+      transport: () => this.#transport,
+      onEmpty: this.#stopFor,
+    });
     const bulkParts = { ...parts, divergence: this.#duties.divergence, forwarder: this.#forwarder };
-    this.handlers = {
+    return {
       // A suspended member must not give its new cluster a majority.
       onMessage: (message) => !this.isSuspended && step(message),
       onBulk: (message) => receiveBulk(message, bulkParts),
@@ -151,7 +160,6 @@ export class Member implements SnapshotSource {
       onOtherLife: (memberId) => this.#duties.olderLife.refusedBy(memberId),
       onCaller: (caller, isRefused) => isRefused && this.#duties.olderLife.hear(caller),
     };
-    this.#lookAgain();
   }
 
   /** Schedules the background work. */
