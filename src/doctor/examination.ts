@@ -1,4 +1,5 @@
 import type { MemberStatus } from '../client/index.ts';
+import { oneLine } from '../lib/index.ts';
 import type { Metrics } from './metrics.ts';
 
 /** A member as the cluster's list has it. */
@@ -117,7 +118,9 @@ export function isSuspended({ metrics }: Present | Stray): boolean {
 
 /** A value for `--join`: the endpoint of a member that knows a leader. */
 export function joinUrlOf(present: readonly Present[]): string {
-  return present.find(({ status }) => status.leader !== null)?.endpoint ?? 'URL';
+  const led = present.find(({ status }) => status.leader !== null);
+  // The dashboard's examination has no endpoints.
+  return led?.endpoint || oneLine(led?.status.leader?.clientUrls[0] ?? 'URL');
 }
 
 /** `a`, `a and b`, `a, b and c`. */

@@ -274,7 +274,8 @@ test('a killed leader is reported, and after its restart its page shows the fail
   await cluster.kill(name);
   await sees(visitor.health, `The page has lost contact with ${name}`);
   await visitor.page.getByRole('link', { name: 'Open m3.' }).click();
-  await sees(visitor.health, new RegExp(`Member ${name} does not answer.* Start it again`));
+  const advice = `Start ${name} again.* --join http\\S+ --replace ${name}`;
+  await sees(visitor.health, new RegExp(`Member ${name} does not answer.* ${advice}`));
   const heir = await leader();
   await Promise.all([visitor.inspect('failure', 'dark'), cluster.restart(name)]);
   await visitor.page.goto(url);
