@@ -22,8 +22,8 @@ beforeEach(async () => {
   cluster = new DiskCluster(root, await findFreePorts(3));
   await cluster.startAll();
   await cluster.append('before');
-  const levels = () => [...cluster.servers.values()].map((server) => server.status().level);
-  await expect.poll(levels, SOON).toEqual([3, 3, 3]);
+  const haveLife = () => [...cluster.servers.values()].every((server) => server.status().life);
+  await expect.poll(haveLife, SOON).toBe(true);
 });
 
 afterEach(async () => {

@@ -2,6 +2,7 @@ import { advise } from '../../advice/index.ts';
 import type { KnownMembers, MemberRecord } from '../../api/index.ts';
 import type { Clock, Log } from '../../io/index.ts';
 import type { KvStateMachine } from '../../kv/index.ts';
+import { recognizeCopies } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Caller } from '../../transport/index.ts';
 import type { Membership } from '../membership/membership.ts';
@@ -38,6 +39,7 @@ export class EmptyLifeError extends Error {
     this.membership = membership;
   }
 }
+recognizeCopies(EmptyLifeError, 'EmptyLifeError');
 
 export interface OlderLifeParts {
   readonly clock: Clock;

@@ -12,6 +12,7 @@ import {
   type MembersOptions,
 } from '../../client/index.ts';
 import type { Log } from '../../io/index.ts';
+import { recognizeCopies } from '../../lib/index.ts';
 import { ConfigError, SERVER_DEFAULTS, type ServerOptions } from '../options.ts';
 import { dialableUrls, isAnyHost, isLoopback } from '../own-address.ts';
 import { parseUrl } from '../url.ts';
@@ -45,6 +46,7 @@ export class JoinError extends Error {
     this.isPassing = cause !== undefined && PASSING.includes(cause.code);
   }
 }
+recognizeCopies(JoinError, 'JoinError');
 
 /** Longer than a member takes to refuse a change. */
 const ANSWERS_WITHIN_MS = 10_000;
