@@ -10,7 +10,8 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const PROGRAM = `
   import { Clerk } from 'quorate';
   import { rateLimiter } from 'quorate/recipes';
-  try { rateLimiter(Clerk.prototype, { points: 1, duration: 1 }); }
+  const clerk = Object.create(Clerk.prototype, { format: { value: 'text' } });
+  try { rateLimiter(clerk, { points: 1, duration: 1 }); }
   catch (error) { console.log(error.message); }`;
 
 test('quorate/recipes loads without development dependencies', async () => {

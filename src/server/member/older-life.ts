@@ -49,7 +49,10 @@ export interface OlderLifeParts {
   /** Its members come from the records of a cluster that has run. */
   readonly isRecorded: boolean;
   readonly state: {
-    readonly machine: Pick<KvStateMachine, 'life' | 'members' | 'revision' | 'leases' | 'auth'>;
+    readonly machine: Pick<
+      KvStateMachine,
+      'level' | 'life' | 'members' | 'revision' | 'leases' | 'auth'
+    >;
   };
   /** The members of this member's own life. */
   readonly members: () => readonly MemberRecord[];
@@ -97,7 +100,8 @@ export class OlderLife {
    */
   refusedBy(from: MemberId): void {
     const { state, members, isRecorded, clock } = this.#parts;
-    if (state.machine.life !== null || isRecorded || this.#isFellow(from)) return;
+    // The level rises only when all founders have met.
+    if (state.machine.level > 1 || isRecorded || this.#isFellow(from)) return;
     const name = members().find(({ memberId }) => memberId === from)?.name ?? from.toString(16);
     const caller = this.#claim?.caller ?? { from, info: { name, clientUrls: [] } };
     this.#claim = { caller, membership: null, atMs: clock.nowMs() };
