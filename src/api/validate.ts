@@ -238,8 +238,8 @@ function writesOf(operations: readonly TxnOperation[]): Writes | null {
     const one = writesOfOne(operation);
     if (one === null || overlap(all, one)) return null;
     for (const [name, key] of one.keys) all.keys.set(name, key);
-    all.deleted.push(...one.deleted);
-    all.filled.push(...one.filled);
+    for (const range of one.deleted) all.deleted.push(range);
+    for (const range of one.filled) all.filled.push(range);
   }
   return all;
 }

@@ -14,7 +14,7 @@ import { idText } from './member-words.ts';
 /** A refused certificate is retried until this timeout. */
 const PROBE_MS = 1_000;
 
-/** What a cluster demands from its clients. */
+/** The credentials that a cluster requires from its clients. */
 export interface Demands {
   readonly needsLogin: boolean;
   readonly needsCertificate: boolean;

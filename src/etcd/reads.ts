@@ -140,7 +140,7 @@ async function txnParts(
   for (const [i, operation] of (succeeded ? txn.success : txn.failure).entries()) {
     const response = await operationParts(context, operation, results[i]);
     if (response === null) return null;
-    parts.push(...nested(RESPONSES, response));
+    for (const part of nested(RESPONSES, response)) parts.push(part);
   }
   return parts;
 }

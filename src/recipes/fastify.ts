@@ -142,6 +142,7 @@ class HeldReply {
         fail: (error) => raw.destroy(error),
       });
     this.#buffer.ended.then(bypassed, bypassed);
+    // Fastify's reply is a thenable, which our own `Reply` type leaves out.
     const { then } = reply as unknown as PromiseLike<void>;
     const message = (request as { raw: { socket?: Socket } }).raw;
     this.#restores = [

@@ -6,7 +6,7 @@
  *   doors/        client ports: HTTP, TLS and the clerk's stream
  *   calls/        the table of all methods, and the pipeline from any door to their handlers
  *   access/       logins, limits per user, the audit log
- *   membership/   the list of members: first start, joining, changes
+ *   membership/   the list of members: an empty member's search for its cluster, joining, changes
  *   recovery/     starting after a lost disk, or after a lost majority
  *   snapshots/    backups, restores and etcd's files
  *   upkeep/       quota, disk space, automatic compaction, scrubbing
