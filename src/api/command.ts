@@ -42,6 +42,11 @@ export interface Put {
   readonly prevKv: boolean;
   /** The key's new lease. If absent, the key is detached from any lease. */
   readonly lease?: bigint;
+  /**
+   * Gives `lease` a fixed end, at least this many milliseconds after the commit, and creates it if
+   * it is missing. No change of leader moves that end. Ignored below feature level 3.
+   */
+  readonly ttlMs?: number;
   /** Keep the current value (`value` is empty). Refused for a missing key. */
   readonly ignoreValue?: true;
   /** Keep the current lease (`lease` is absent). Refused for a missing key. */

@@ -17,6 +17,8 @@ export interface Increment {
   readonly by: number;
   /** Lease of the key if this step creates it. An existing key keeps its own. */
   readonly lease?: bigint;
+  /** As in `Put`. */
+  readonly ttlMs?: number;
 }
 
 export interface IncrementResult {

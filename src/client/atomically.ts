@@ -9,6 +9,7 @@ import { pause } from './pause.ts';
 import {
   deleteOf,
   type Expiring,
+  hasOwnLife,
   type IncrementFields,
   incrementOf,
   integer,
@@ -30,7 +31,6 @@ import {
   type ValueAs,
   valueFrom,
 } from './text.ts';
-import { writingOf } from './writes.ts';
 
 /** Options of `clerk.atomically`. `timeoutMs` applies to each request. */
 export interface AtomicOptions extends CallOptions {
@@ -85,7 +85,7 @@ export async function atomically<T, D extends ValueAs>(
       throw new KvError('INVALID_ARGUMENT', 'tx was used after its function ended: await all work');
     };
     try {
-      return await work(transactionOf(core, open, options));
+      return await work(transactionOf(core, open));
     } finally {
       isOver = true;
     }
@@ -93,11 +93,7 @@ export async function atomically<T, D extends ValueAs>(
   return result;
 }
 
-function transactionOf<D extends ValueAs>(
-  core: Core,
-  open: () => Attempt,
-  calls: CallOptions,
-): Transaction<D> {
+function transactionOf<D extends ValueAs>(core: Core, open: () => Attempt): Transaction<D> {
   const checkRoom = (what: string): void => {
     const { txnOperationsMax } = API_LIMITS;
     if (open().writes <= txnOperationsMax) return;
@@ -118,7 +114,7 @@ function transactionOf<D extends ValueAs>(
     },
     put(key, value, options = {}) {
       refuseOf('tx.put', options);
-      open().put(putOf(key, value, options, writingOf(core, { ...calls, ...options })));
+      open().put(putOf(key, value, options, formatOf(core, options)));
       checkRoom('tx.put');
     },
     delete(span) {
@@ -129,7 +125,7 @@ function transactionOf<D extends ValueAs>(
     },
     increment(key, options = {}) {
       refuseOf('tx.increment', options);
-      open().change(incrementOf(key, options, writingOf(core, calls)));
+      open().change(incrementOf(key, options));
       checkRoom('tx.increment');
     },
     append(key, value) {
@@ -157,8 +153,8 @@ export async function update<A extends ValueAs>(
     }
     if (value === null) attempt.delete(read.range);
     else {
-      const put = putOf(read.range.from, value, options, writingOf(core, options));
-      attempt.put(row?.lease === undefined ? put : { lease: row.lease, ...put });
+      const put = putOf(read.range.from, value, options, formatOf(core, options));
+      attempt.put(row === undefined || hasOwnLife(put) ? put : { ...put, ignoreLease: true });
     }
     return value;
   });

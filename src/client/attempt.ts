@@ -22,7 +22,7 @@ import type { CallOptions, Core } from './core.ts';
 import { pagesOf } from './scan.ts';
 
 /** A stored key, or one that this attempt has put. */
-export type Row = Pick<KeyValue, 'key' | 'value' | 'lease'>;
+export type Row = Pick<KeyValue, 'key' | 'value'>;
 
 /** A write whose result depends on the stored value. */
 type Change = Increment | Append;
@@ -158,14 +158,15 @@ export class Attempt {
 }
 
 /** The row that a change makes of an earlier one. @throws KvError as the change would. */
-function changed(before: Row | undefined, change: Change): Row {
+function changed(before: Row | undefined, change: Change): Row & Pick<Put, 'lease' | 'ttlMs'> {
   const { key } = change;
   if (change.type === 'append') {
     return { ...before, key, value: concatBytes([before?.value ?? EMPTY_BYTES, change.value]) };
   }
   const value = incremented(before?.value ?? null, change.by).bytes;
-  const { lease } = before ?? change;
-  return { key, value, ...(lease !== undefined && { lease }) };
+  if (before !== undefined) return { ...before, value };
+  const { type: _type, by: _by, ...created } = change;
+  return { ...created, value };
 }
 
 function withChanges(rows: readonly Row[], changes: readonly Change[]): Iterable<Row> {

@@ -60,7 +60,7 @@ export class ClerkCore {
   /** The format of calls that name none. */
   readonly as: ValueAs;
   readonly events: Listeners<ClerkEvents>;
-  readonly expiries: Expiries;
+  readonly #expiries: Expiries;
   readonly suspensions: Suspensions;
   readonly waiters = new Waiters();
   readonly #options: CheckedOptions;
@@ -88,7 +88,7 @@ export class ClerkCore {
     const channels = new ObservedChannels(io.channels, trouble);
     this.as = options.as;
     this.events = channels.listeners;
-    this.expiries = new Expiries(this, options.requestTimeoutMs);
+    this.#expiries = new Expiries(this, options.requestTimeoutMs);
     this.suspensions = new Suspensions(clock);
     this.#options = options;
     this.#clock = clock;
@@ -130,12 +130,13 @@ export class ClerkCore {
   /** Executes a command once. Its place in the call order is fixed synchronously. */
   async write(
     what: string,
-    operation: Operation,
+    asked: Operation,
     options: CallOptions & { readonly seq?: number },
   ): Promise<Written> {
     const patience = this.#patience(what, options);
-    const clarified = (message: string): string => clarify(message, operation);
-    refuse(what, validateOperation(operation), clarified);
+    const clarified = (message: string): string => clarify(message, asked);
+    refuse(what, validateOperation(asked), clarified);
+    const operation = this.#expiries.withLeases(asked, options);
     const { seq } = options;
     const written =
       seq === undefined
@@ -146,7 +147,7 @@ export class ClerkCore {
     } catch (error) {
       // A shared lease may be gone, or hold keys that this user may no longer write.
       const code = error instanceof KvError ? error.code : null;
-      if (code === 'LEASE_NOT_FOUND' || code === 'PERMISSION_DENIED') this.expiries.forget();
+      if (code === 'LEASE_NOT_FOUND' || code === 'PERMISSION_DENIED') this.#expiries.forget();
       throw forCaller(error, clarified);
     }
   }
@@ -215,7 +216,7 @@ export class ClerkCore {
   /** Ends everything tied to the old cluster. Unsent requests go to the new one. */
   #replaced(error: KvError): void {
     this.#replacement = error;
-    this.expiries.forget();
+    this.#expiries.forget();
     if (this.#session.opened !== null) this.#session.lose(this.#session.opened, error);
     this.#polls.rejectAll(error);
     for (const run of [...this.#replacementListeners]) run(error);

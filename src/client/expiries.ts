@@ -1,4 +1,4 @@
-import { API_LIMITS, KvError } from '../api/index.ts';
+import { API_LIMITS, KvError, type Operation, type TxnOperation } from '../api/index.ts';
 import type { Core } from './core.ts';
 import { randomLeaseId } from './lease.ts';
 import { CLERK_LIMITS } from './limits.ts';
@@ -13,12 +13,20 @@ interface Shared {
   triedUntilMs: number | null;
 }
 
+interface Call {
+  readonly timeoutMs?: number;
+  readonly seq?: number;
+}
+
 type Granter = Pick<Core, 'clock' | 'random' | 'write'>;
 
 /**
  * Leases for keys with `ttlMs`. Deadlines are rounded up so that keys share leases: one lease for
  * each put would fill the cluster's table of leases. A grant is not awaited. It precedes the write
  * in the session, so the write keeps its place in the order of the calls.
+ *
+ * The write itself names its `ttlMs` too. From feature level 3 on, the cluster then counts that
+ * time from the commit. etcd and older clusters need the grant, and count from there.
  */
 export class Expiries {
   readonly #core: Granter;
@@ -30,8 +38,27 @@ export class Expiries {
     this.#requestTimeoutMs = requestTimeoutMs;
   }
 
+  /**
+   * Gives each step with `ttlMs` its lease. Call it just before the operation is queued.
+   * @throws KvError INVALID_ARGUMENT
+   */
+  withLeases<T extends Operation | TxnOperation>(operation: T, call: Call): T {
+    if (operation.type === 'txn') {
+      const success = operation.success.map((step) => this.withLeases(step, call));
+      const failure = operation.failure.map((step) => this.withLeases(step, call));
+      return { ...operation, success, failure };
+    }
+    if (operation.type !== 'put' && operation.type !== 'increment') return operation;
+    if (operation.ttlMs === undefined) return operation;
+    if (call.seq !== undefined) {
+      const said = 'ttlMs cannot be used with seq, because its lease needs a seq too: pass a lease';
+      throw new KvError('INVALID_ARGUMENT', said);
+    }
+    return { ...operation, lease: this.#leaseFor(operation.ttlMs, call.timeoutMs) };
+  }
+
   /** A lease that lives at least `ttlMs` from now, for a write that waits `timeoutMs`. */
-  leaseFor(ttlMs: number, timeoutMs = this.#requestTimeoutMs): bigint {
+  #leaseFor(ttlMs: number, timeoutMs = this.#requestTimeoutMs): bigint {
     const { expiryStepsPerLife, expiryKeysPerLeaseMax, expiryTtlMsMin } = CLERK_LIMITS;
     const nowMs = this.#core.clock.nowMs();
     const lifeMs = Math.max(ttlMs, expiryTtlMsMin);
@@ -68,7 +95,7 @@ export class Expiries {
         shared.triedUntilMs = null;
       },
       (error: unknown) => {
-        // The writes on this lease fail too, and tell their callers.
+        // The writes on this lease tell their callers if they fail too.
         if (!(error instanceof KvError)) throw error;
         this.#byDeadlineMs.delete(deadlineMs);
       },

@@ -21,9 +21,13 @@ import type { ValueAs } from './text.ts';
 /** The same connection and session, with `prefix` added to each key sent and cut from answers. */
 export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
   const keys = new Prefixer(prefix);
-  const { clock, random, events, expiries, suspensions } = core;
+  const { clock, random, events, suspensions } = core;
   return {
-    ...{ as, clock, random, events, expiries, suspensions },
+    as,
+    clock,
+    random,
+    events,
+    suspensions,
     waiters: core.waiters.within(prefix),
     get session() {
       return core.session;

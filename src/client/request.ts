@@ -100,12 +100,6 @@ export interface MoveFields {
   readonly lease?: bigint;
 }
 
-/** How a call encodes values, and where it gets leases for `ttlMs`. */
-export interface Writing {
-  readonly as: ValueAs;
-  leaseFor(ttlMs: number): bigint;
-}
-
 /** One step of a transaction. */
 export type Step<V = Bytes> =
   | ({ readonly put: Bytes; readonly value: V; readonly prevKv?: boolean } & Expiring)
@@ -170,22 +164,22 @@ export function putOf(
   key: Bytes,
   value: unknown,
   options: { readonly prevKv?: boolean } & Expiring,
-  writing: Writing,
+  as: ValueAs,
 ): Put {
   const put = {
     type: 'put',
     key: bytesOf(key, 'key'),
-    value: valueBytes(value, writing.as),
+    value: valueBytes(value, as),
     prevKv: options.prevKv ?? false,
   } as const;
-  return withLease(put, options, writing);
+  return withLease(put, options);
 }
 
 /** @throws KvError INVALID_ARGUMENT */
-export function incrementOf(key: Bytes, fields: IncrementFields, writing: Writing): Increment {
+export function incrementOf(key: Bytes, fields: IncrementFields): Increment {
   const { by = 1 } = fields;
   if (!Number.isSafeInteger(by)) throw expected('by', 'an integer', by);
-  return withLease({ type: 'increment', key: bytesOf(key, 'key'), by } as const, fields, writing);
+  return withLease({ type: 'increment', key: bytesOf(key, 'key'), by } as const, fields);
 }
 
 /** @throws KvError INVALID_ARGUMENT */
@@ -207,13 +201,19 @@ export function moveOf(span: Span, to: Bytes, { limit = 1, strip, lease }: MoveF
   };
 }
 
-function withLease<T>(step: T, { lease, ttlMs }: Expiring, writing: Writing): T {
+/** A step with `ttlMs` gets its lease when it is written, from `Expiries`. */
+function withLease<T>(step: T, { lease, ttlMs }: Expiring): T {
   if (ttlMs === undefined) return lease === undefined ? step : { ...step, lease: leaseId(lease) };
   if (lease !== undefined) throw new KvError('INVALID_ARGUMENT', 'give lease or ttlMs, not both');
   if (integer(ttlMs, 'ttlMs', 1) > API_LIMITS.leaseTtlMsMax) {
     throw expected('ttlMs', `at most ${API_LIMITS.leaseTtlMsMax}`, ttlMs);
   }
-  return { ...step, lease: writing.leaseFor(ttlMs) };
+  return { ...step, ttlMs };
+}
+
+/** True if the caller gave `lease` or `ttlMs`. */
+export function hasOwnLife({ lease, ttlMs }: Put): boolean {
+  return lease !== undefined || ttlMs !== undefined;
 }
 
 /**
@@ -261,7 +261,7 @@ export function deleteOf(span: Span, prevKv: boolean): Delete {
 }
 
 /** @throws KvError INVALID_ARGUMENT */
-export function txnOf(request: TxnRequest<unknown>, writing: Writing): Txn {
+export function txnOf(request: TxnRequest<unknown>, as: ValueAs): Txn {
   if (typeof request !== 'object' || request === null) {
     const said = `txn: expected { compares, success, failure }, got ${request}`;
     throw new KvError('INVALID_ARGUMENT', said);
@@ -269,9 +269,9 @@ export function txnOf(request: TxnRequest<unknown>, writing: Writing): Txn {
   screenOf('txn, request', request);
   return {
     type: 'txn',
-    compares: listOf(request.compares, 'compares').flatMap((each) => comparesOf(each, writing.as)),
-    success: listOf(request.success, 'success').map((step) => stepOf(step, writing)),
-    failure: listOf(request.failure, 'failure').map((step) => stepOf(step, writing)),
+    compares: listOf(request.compares, 'compares').flatMap((each) => comparesOf(each, as)),
+    success: listOf(request.success, 'success').map((step) => stepOf(step, as)),
+    failure: listOf(request.failure, 'failure').map((step) => stepOf(step, as)),
   };
 }
 
@@ -297,20 +297,20 @@ function optionalInteger(value: number | undefined, what: string, min: number): 
 
 const STEPS = ['put', 'append', 'delete', 'range', 'txn'] as const;
 
-function stepOf(step: Step<unknown>, writing: Writing): TxnOperation {
+function stepOf(step: Step<unknown>, as: ValueAs): TxnOperation {
   const kind = STEPS.find((each) => each in step);
   if (kind !== undefined) screenOf(`txn, ${kind}`, step);
-  if ('put' in step) return putOf(step.put, step.value, step, writing);
+  if ('put' in step) return putOf(step.put, step.value, step, as);
   if ('append' in step) {
     const key = bytesOf(step.append, 'key');
     return { type: 'append', key, value: bytesOf(step.value, 'value') };
   }
   if ('delete' in step) return deleteOf(step.delete, step.prevKv ?? false);
   if ('range' in step) return rangeOf(step.range, step);
-  if ('txn' in step) return txnOf(step.txn, writing);
+  if ('txn' in step) return txnOf(step.txn, as);
   if ('increment' in step) {
     refuseOf('txn, increment', step);
-    return incrementOf(step.increment, step, writing);
+    return incrementOf(step.increment, step);
   }
   if ('move' in step) {
     refuseOf('txn, move', step);

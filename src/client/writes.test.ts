@@ -20,7 +20,7 @@ test('a put with ttlMs keeps its place in the order of the calls', async () => {
   expect(await world.run(clerk.get('k'))).toBe('ab');
 });
 
-test('a shared lease that was revoked by hand fails one put, not all later ones', async () => {
+test('a put with ttlMs succeeds although its shared lease is gone', async () => {
   const world = new MachineWorld();
   const clerk = await world.clerk();
   const put = () => clerk.put('k', 'v', { ttlMs: 3_600_000 });
@@ -28,9 +28,28 @@ test('a shared lease that was revoked by hand fails one put, not all later ones'
   for (const lease of await world.run(clerk.leases.list())) {
     world.change({ type: 'leaseRevoke', lease });
   }
-  expect((await world.refusal(put())).code).toBe('LEASE_NOT_FOUND');
   await world.run(put());
-  expect(await world.run(clerk.get('k'))).toBe('v');
+  expect(await world.run(clerk.ttl('k'))).toBeGreaterThan(3_599_000);
+});
+
+test('in a slow transaction, ttlMs counts from the commit', async () => {
+  const world = new MachineWorld();
+  world.backend.tickFor(60_000);
+  const clerk = await world.clerk();
+  await world.run(
+    clerk.atomically(async (tx) => {
+      tx.put('put', 'v', { ttlMs: 3_000 });
+      tx.increment('counted', { ttlMs: 3_000 });
+      tx.delete('recounted');
+      tx.increment('recounted', { ttlMs: 3_000 });
+      await new Promise<void>((resolve) => world.clock.setTimer(10_000, resolve));
+    }),
+  );
+  const count = async () => (await world.run(clerk.range({ prefix: '' }))).count;
+  await world.clock.advance(2_900);
+  expect(await count()).toBe(3);
+  await world.clock.advance(400);
+  expect(await count()).toBe(0);
 });
 
 test('after a suspend of the machine, a key does not get a lease that has aged', async () => {

@@ -1,7 +1,6 @@
 import {
   type Answer,
   type Compare,
-  KvError,
   type Put,
   singleKey,
   type Txn,
@@ -9,10 +8,10 @@ import {
 } from '../api/index.ts';
 import type { CallOptions, Core } from './core.ts';
 import { refuseOf, screenOf } from './option-names.ts';
-import { checkTimeout } from './options.ts';
 import {
   deleteOf,
   type Expiring,
+  hasOwnLife,
   type IncrementFields,
   incrementOf,
   integer,
@@ -23,7 +22,6 @@ import {
   type Span,
   type TxnRequest,
   txnOf,
-  type Writing,
 } from './request.ts';
 import {
   type AppendOutcome,
@@ -94,20 +92,6 @@ export interface SetOutcome<A extends ValueAs = 'text'> {
   readonly current: Entry<A> | null;
 }
 
-/** How one call encodes its values and gets leases for `ttlMs`. */
-export function writingOf(core: Core, options: WriteOptions & Format<ValueAs>): Writing {
-  return {
-    as: formatOf(core, options),
-    leaseFor(ttlMs) {
-      const { seq, timeoutMs } = options;
-      if (timeoutMs !== undefined) checkTimeout(timeoutMs, 'timeoutMs');
-      if (seq === undefined) return core.expiries.leaseFor(ttlMs, timeoutMs);
-      const said = 'ttlMs cannot be used with seq, because its lease needs a seq too: pass a lease';
-      throw new KvError('INVALID_ARGUMENT', said);
-    },
-  };
-}
-
 /** See `clerk.put`. */
 export async function put<A extends ValueAs>(
   core: Core,
@@ -115,7 +99,7 @@ export async function put<A extends ValueAs>(
   options: PrevOptions<A> & Expiring,
 ): Promise<PutOutcome<A>> {
   screenOf('put', options);
-  const put = putOf(key, value, options, writingOf(core, options));
+  const put = putOf(key, value, options, formatOf(core, options));
   const { seq, answer } = await core.write('put', put, options);
   const { revision, prevKv } = expectType(answer, 'put', wanted('put', options));
   const prev = prevKv && afterWrite('put', () => entryOf(prevKv, formatOf(core, options)));
@@ -162,7 +146,7 @@ export async function txn<A extends ValueAs>(
   options: WriteOptions & Format<A>,
 ): Promise<TxnOutcome<A>> {
   screenOf('txn', options);
-  const txn = txnOf(request, writingOf(core, options));
+  const txn = txnOf(request, formatOf(core, options));
   const written = await core.write('txn', txn, options);
   const result = expectType(written.answer, 'txn', wanted('txn', options));
   const as = formatOf(core, options);
@@ -192,7 +176,7 @@ export async function touch(
 ): Promise<TouchOutcome> {
   refuseOf('touch', options);
   const expiring = { ttlMs: integer(ttlMs, 'ttlMs', 1) };
-  const put = putOf(key, '', expiring, writingOf(core, { ...options, as: 'text' }));
+  const put = putOf(key, '', expiring, 'text');
   const exists: Compare = {
     range: singleKey(put.key),
     relation: 'greater',
@@ -216,7 +200,7 @@ export async function increment(
   options: IncrementOptions,
 ): Promise<IncrementOutcome> {
   refuseOf('increment', options);
-  const step = incrementOf(key, options, writingOf(core, options));
+  const step = incrementOf(key, options);
   const { seq, result } = await writeStep(core, step, options);
   const { revision, value } = expectType(result, 'increment', wanted('increment', options));
   return { seq, revision, value };
@@ -259,8 +243,8 @@ export async function putIf<A extends ValueAs>(
     given.expected === null
       ? { target: 'version', value: 0 }
       : { target: 'value', value: valueBytes(given.expected, as, 'expected value') };
-  const put = putOf(given.key, given.value, options, writingOf(core, options));
-  const keepsLease = given.expected !== null && put.lease === undefined;
+  const put = putOf(given.key, given.value, options, as);
+  const keepsLease = given.expected !== null && !hasOwnLife(put);
   const success: Put[] = [keepsLease ? { ...put, ignoreLease: true } : put];
   const compares: Compare[] = [{ range: singleKey(put.key), relation: 'equal', operand }];
   const txn: Txn = { type: 'txn', compares, success, failure: [rangeOf(put.key, {})] };

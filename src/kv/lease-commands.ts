@@ -1,7 +1,10 @@
-import type { Answer, LeaseOperation } from '../api/index.ts';
+import type { Answer, LeaseOperation, Operation, TxnOperation } from '../api/index.ts';
 import { unreachable } from '../lib/index.ts';
 import type { Leases } from './leases.ts';
 import type { Mvcc } from './mvcc.ts';
+
+/** Feature level from which `ttlMs` in a write counts. */
+const FIXED_LEVEL = 3;
 
 /** A lease ends with its keys, so both change together. */
 export interface LeaseParts {
@@ -26,6 +29,26 @@ export function changeLease(operation: LeaseOperation, parts: LeaseParts): Answe
     }
     default:
       return unreachable(operation);
+  }
+}
+
+/**
+ * Fixes the leases of all writes with `ttlMs`, in every branch. Call it before the operation runs,
+ * because a transaction cannot roll leases back.
+ * @throws KvError LEASES_FULL.
+ */
+export function fixLeases(
+  operation: Operation | TxnOperation,
+  leases: Leases,
+  level: number,
+): void {
+  if (level < FIXED_LEVEL) return;
+  if (operation.type === 'txn') {
+    for (const step of operation.success) fixLeases(step, leases, level);
+    for (const step of operation.failure) fixLeases(step, leases, level);
+  } else if (operation.type === 'put' || operation.type === 'increment') {
+    const { lease, ttlMs } = operation;
+    if (lease !== undefined && ttlMs !== undefined) leases.fix(lease, ttlMs);
   }
 }
 

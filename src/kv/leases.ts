@@ -1,4 +1,5 @@
 import {
+  API_LIMITS,
   KvError,
   type LeaseGrant,
   type LeaseListResult,
@@ -7,12 +8,14 @@ import {
 import { assert, ByteReader, ByteWriter, EMPTY_BYTES } from '../lib/index.ts';
 import { Deadlines } from './deadlines.ts';
 import { LeaseChecks } from './lease-checks.ts';
-import type { KvLimits } from './limits.ts';
+import { type KvLimits, TIME_MARK_LIMITS } from './limits.ts';
 import { attachedKeyOf, attachmentKey, attachmentsOf, leaseKey, leaseOf } from './rows.ts';
 import type { StateTime } from './state-time.ts';
 import type { Tables } from './tables.ts';
 
 const EVERYTHING = { from: new Uint8Array(0), to: null } as const;
+/** Ends the row of a fixed lease. */
+const IS_FIXED = 1;
 
 /** A row of `leases`. */
 interface Lease {
@@ -20,6 +23,8 @@ interface Lease {
   readonly ttlMs: number;
   /** Log time of the grant or the last keep-alive, in milliseconds. */
   readonly renewedMs: number;
+  /** Nobody renews it, so a new term does not restart it. */
+  readonly isFixed: boolean;
 }
 
 type TimeOfLeases = Pick<StateTime, 'logTimeMs' | 'termStart' | 'awaitsTerm'>;
@@ -32,6 +37,8 @@ type TimeOfLeases = Pick<StateTime, 'logTimeMs' | 'termStart' | 'awaitsTerm'>;
  * So every member expires it at the same entry, and no leader decides by its own clock. An answered
  * keep-alive has always taken effect. Clients cannot renew without a leader, so a new term restarts
  * every lease's time to live. That writes no row.
+ *
+ * Nobody renews the lease of a key with `ttlMs`. Such a lease is *fixed*: terms do not affect it.
  */
 export class Leases {
   readonly checks: LeaseChecks;
@@ -41,6 +48,7 @@ export class Leases {
   readonly #leases = new Deadlines<bigint, Lease>((lease) => this.#deadlineOf(lease));
   readonly #row = new ByteWriter();
   readonly #time: TimeOfLeases;
+  #fixedCount = 0;
 
   constructor(options: {
     tables: Tables;
@@ -52,7 +60,9 @@ export class Leases {
     this.#time = options.time;
     this.checks = new LeaseChecks(options.tables, (id) => this.#living(id) !== null);
     for (const { key, value } of options.tables.range('leases', EVERYTHING)) {
-      this.#leases.add(leaseOf(key), readLease(value));
+      const lease = readLease(value);
+      this.#leases.add(leaseOf(key), lease);
+      this.#fixedCount += Number(lease.isFixed);
     }
   }
 
@@ -62,12 +72,18 @@ export class Leases {
   }
 
   /**
-   * Log time (ms) of the next possible expiry; null without leases. Never late, and at most one
-   * time to live early. If a term has yet to start, it is now, because leases restart from there.
+   * Log time (ms) at which the leases need an entry; null without leases. That is the next possible
+   * expiry, or now if a term has yet to start. Fixed leases also need an entry from time to time,
+   * because a restarted member continues from the log time of its last one.
    */
-  get nextDeadlineMs(): number | null {
-    if (this.count > 0 && this.#time.awaitsTerm) return this.#time.logTimeMs;
-    return this.#leases.nextMs;
+  get nextEntryMs(): number | null {
+    const { logTimeMs, awaitsTerm } = this.#time;
+    if (this.count > 0 && awaitsTerm) return logTimeMs;
+    const { nextMs } = this.#leases;
+    if (nextMs === null || this.#fixedCount === 0) return nextMs;
+    const { marksPerLife, pauseMsMin, pauseMsMax } = TIME_MARK_LIMITS;
+    const pauseMs = Math.min(Math.max((nextMs - logTimeMs) / marksPerLife, pauseMsMin), pauseMsMax);
+    return Math.min(nextMs, logTimeMs + Math.ceil(pauseMs));
   }
 
   // ── time ─────────────────────────────────────────────────────────────────────────────────────
@@ -82,8 +98,8 @@ export class Leases {
     return this.#leases.takeDue(this.#time.logTimeMs, level);
   }
 
-  #deadlineOf({ renewedMs, ttlMs }: Lease): number {
-    return Math.max(renewedMs, this.#time.termStart.timeMs) + ttlMs;
+  #deadlineOf({ renewedMs, ttlMs, isFixed }: Lease): number {
+    return (isFixed ? renewedMs : Math.max(renewedMs, this.#time.termStart.timeMs)) + ttlMs;
   }
 
   #isOver(lease: Lease): boolean {
@@ -98,14 +114,30 @@ export class Leases {
    */
   grant({ lease: id, ttlMs: askedMs }: LeaseGrant): number {
     if (this.#leases.get(id) !== null) throw new KvError('LEASE_EXISTS', 'lease already exists');
-    if (this.count >= this.#limits.leasesMax) {
-      throw new KvError('LEASES_FULL', `there are ${this.#limits.leasesMax} leases already`);
-    }
     const ttlMs = Math.max(askedMs, this.#limits.leaseTtlMsMin);
-    const lease = { ttlMs, renewedMs: this.#time.logTimeMs };
-    this.#write(id, lease, null);
-    this.#leases.add(id, lease);
+    this.#add(id, { ttlMs, renewedMs: this.#time.logTimeMs, isFixed: false });
     return ttlMs;
+  }
+
+  /**
+   * Makes the lease a fixed one that lives at least `askedMs` from now. It creates a missing lease,
+   * because the write may have been delayed for longer than its grant lived.
+   * @throws KvError LEASES_FULL.
+   */
+  fix(id: bigint, askedMs: number): void {
+    const nowMs = this.#time.logTimeMs;
+    const lifeMs = Math.min(
+      Math.max(askedMs, this.#limits.leaseTtlMsMin),
+      API_LIMITS.leaseTtlMsMax,
+    );
+    const was = this.#leases.get(id);
+    if (was === null) return this.#add(id, { ttlMs: lifeMs, renewedMs: nowMs, isFixed: true });
+    const livesLongEnough = was.renewedMs + was.ttlMs >= nowMs + lifeMs;
+    if (livesLongEnough && was.isFixed) return;
+    const life = livesLongEnough ? was : { ttlMs: lifeMs, renewedMs: nowMs };
+    const lease = { ...life, isFixed: true };
+    this.#replace(id, lease, was);
+    if (!was.isFixed) this.#leases.hasten(id, this.#deadlineOf(lease));
   }
 
   /**
@@ -113,12 +145,9 @@ export class Leases {
    * @throws KvError LEASE_NOT_FOUND.
    */
   keepAlive(id: bigint): number {
-    const { ttlMs } = this.#find(id);
-    const was = this.#tables.get('leases', leaseKey(id));
-    const lease = { ttlMs, renewedMs: this.#time.logTimeMs };
-    this.#write(id, lease, was);
-    this.#leases.update(id, lease);
-    return ttlMs;
+    const was = this.#find(id);
+    this.#replace(id, { ttlMs: was.ttlMs, renewedMs: this.#time.logTimeMs, isFixed: false }, was);
+    return was.ttlMs;
   }
 
   /** @throws KvError LEASE_NOT_FOUND. */
@@ -132,18 +161,20 @@ export class Leases {
     const row = this.#tables.get('leases', key);
     assert(row !== null, 'no such lease', { id });
     this.#tables.remove('leases', key, row);
+    this.#fixedCount -= Number(this.#leases.get(id)?.isFixed === true);
     this.#leases.delete(id);
   }
 
   /**
    * Remaining time at log time `nowMs`, which may be after the last entry. An overdue lease has 0
-   * left until an entry expires it. While a new term has yet to start, a lease has its full time.
+   * left until an entry expires it. While a new term has yet to start, a lease has its full time,
+   * unless it is fixed.
    * @throws KvError LEASE_NOT_FOUND.
    */
   timeToLive(id: bigint, nowMs: number): Pick<LeaseTimeToLiveResult, 'remainingMs' | 'ttlMs'> {
     const lease = this.#find(id);
     const { ttlMs } = lease;
-    if (this.#time.awaitsTerm) return { remainingMs: ttlMs, ttlMs };
+    if (this.#time.awaitsTerm && !lease.isFixed) return { remainingMs: ttlMs, ttlMs };
     const leftMs = this.#deadlineOf(lease) - Math.max(this.#time.logTimeMs, nowMs);
     return { remainingMs: Math.max(leftMs, 0), ttlMs };
   }
@@ -168,10 +199,26 @@ export class Leases {
     throw new KvError('LEASE_NOT_FOUND', 'requested lease not found');
   }
 
+  #add(id: bigint, lease: Lease): void {
+    if (this.count >= this.#limits.leasesMax) {
+      throw new KvError('LEASES_FULL', `there are ${this.#limits.leasesMax} leases already`);
+    }
+    this.#write(id, lease, null);
+    this.#leases.add(id, lease);
+    this.#fixedCount += Number(lease.isFixed);
+  }
+
+  #replace(id: bigint, lease: Lease, was: Lease): void {
+    this.#write(id, lease, this.#tables.get('leases', leaseKey(id)));
+    this.#leases.update(id, lease);
+    this.#fixedCount += Number(lease.isFixed) - Number(was.isFixed);
+  }
+
   #write(id: bigint, lease: Lease, was: Uint8Array | null): void {
     this.#row.clear();
     this.#row.varint(lease.ttlMs);
     this.#row.varint(lease.renewedMs);
+    if (lease.isFixed) this.#row.varint(IS_FIXED);
     this.#tables.put('leases', leaseKey(id), this.#row.view(), was);
   }
 
@@ -199,6 +246,7 @@ export function readLease(row: Uint8Array): Lease {
   const reader = new ByteReader(row);
   const ttlMs = reader.varint();
   const renewedMs = reader.varint();
+  const isFixed = reader.remaining > 0 && reader.varint() === IS_FIXED;
   reader.end();
-  return { ttlMs, renewedMs };
+  return { ttlMs, renewedMs, isFixed };
 }

@@ -93,6 +93,14 @@ export const KV_LIMITS: KvLimits = {
   compactionBytesPerBatch: 1024 * 1024,
 };
 
+/** Entries that only record the log time, for fixed leases. A restart loses at most one pause. */
+export const TIME_MARK_LIMITS = {
+  /** The pause is the time until the next expiry, divided by this. */
+  marksPerLife: 32,
+  pauseMsMin: 1_000,
+  pauseMsMax: 60_000,
+} as const;
+
 /** Bounds of the checks of a user's rights to leases. They affect only speed. */
 export const LEASE_CHECK_LIMITS = {
   /** Leases with cached verdicts. The cache is cleared when it is full. */

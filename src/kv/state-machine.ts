@@ -43,7 +43,7 @@ import {
 import { Compaction } from './compaction.ts';
 import { Guard, type Sender, type UserRights } from './guard.ts';
 import { answerRow } from './kept-answers.ts';
-import { changeLease, endLease, type LeaseParts } from './lease-commands.ts';
+import { changeLease, endLease, fixLeases, type LeaseParts } from './lease-commands.ts';
 import { Leases } from './leases.ts';
 import { KV_LIMITS, type KvLimits } from './limits.ts';
 import { MEMBERS_LEVEL, MemberRows, type Members } from './members.ts';
@@ -208,12 +208,9 @@ export class KvStateMachine {
     return this.#leases.count;
   }
 
-  /**
-   * Log time (ms) of the next possible lease expiry; null without leases. Only entries expire
-   * leases, so the leader must append one at that time, even an empty one.
-   */
+  /** Log time (ms) at which the leader must append an entry for the leases; null for never. */
   get nextLeaseDeadlineMs(): number | null {
-    return this.#leases.nextDeadlineMs;
+    return this.#leases.nextEntryMs;
   }
 
   /** Number of sessions. */
@@ -408,6 +405,7 @@ export class KvStateMachine {
       refuse(validateOperation(operation));
       this.#guard.demandOperation(rights, operation);
       if (operation.type === 'skip') return { type: 'skip' };
+      fixLeases(operation, this.#leases, this.level);
       this.#mvcc.begin();
       const result = this.#change(operation);
       this.#changes += this.#mvcc.commit();

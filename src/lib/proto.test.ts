@@ -262,3 +262,28 @@ describe('ProtoReader', () => {
     expect(bytes.slice().buffer).not.toBe(bytes.buffer);
   });
 });
+
+test('tolerantUint accepts exactly what an older version skips, and ends at the same byte', () => {
+  const outcome = (bytes: Uint8Array, read: (reader: ProtoReader) => void): unknown => {
+    const reader = new ProtoReader(bytes, 1);
+    try {
+      reader.next();
+      read(reader);
+      return reader.error('').offset;
+    } catch (error) {
+      if (error instanceof DecodeError) return 'refused';
+      throw error;
+    }
+  };
+  const byte = fc.oneof(fc.nat(255), fc.constant(0xff), fc.constant(0x80));
+  const field = fc.tuple(fc.nat(7), fc.array(byte, { maxLength: 14, size: 'max' }));
+  fc.assert(
+    fc.property(field, ([wire, rest]) => {
+      const bytes = Uint8Array.of(8 | wire, ...rest);
+      expect(outcome(bytes, (reader) => reader.tolerantUint())).toBe(
+        outcome(bytes, (reader) => reader.skip()),
+      );
+    }),
+    CHECK,
+  );
+});

@@ -304,6 +304,16 @@ export class ProtoReader {
     return this.#varint();
   }
 
+  /**
+   * An integer in a field that older versions skip. It refuses only what `skip` refuses, so that
+   * all versions accept the same messages. Another type counts as 0, and 2^53 − 1 is the most.
+   */
+  tolerantUint(): number {
+    if (this.#wire === VARINT) return Math.min(Number(this.#varint64()), Number.MAX_SAFE_INTEGER);
+    this.skip();
+    return 0;
+  }
+
   /** All 64 bits of a varint: uint64, and int64 in two's complement. */
   uint64(): bigint {
     this.#expect(VARINT);

@@ -23,6 +23,8 @@ const NAMES = 2;
 /** Changes under one lock, or proclamations of one leader, at most. */
 const ACTS_MAX = 4;
 
+const TASKS = ['renew', 'renew', 'expire', 'hold', 'lock', 'lock', 'elect', 'observe'] as const;
+
 /** Errors that may legitimately end a task. */
 const EXPECTED: readonly string[] = [
   'CLOSED',
@@ -108,7 +110,9 @@ export class HolderActor {
   }
 
   #work(process: Process, clerk: Clerk): Promise<void> {
-    switch (this.#stream.pick(['renew', 'renew', 'hold', 'lock', 'lock', 'elect', 'observe'])) {
+    switch (this.#stream.pick(TASKS)) {
+      case 'expire':
+        return this.#putExpiring(clerk);
       case 'renew':
         return this.#renew(process, clerk);
       case 'hold':
@@ -139,6 +143,13 @@ export class HolderActor {
       if (this.#stream.chance(0.1)) await clerk.leases.list();
     }
     if (this.#stream.chance(0.3)) await clerk.leases.revoke(id);
+  }
+
+  /** Puts keys with `ttlMs`, which share leases. */
+  async #putExpiring(clerk: Clerk): Promise<void> {
+    for (let puts = 1 + this.#stream.below(ACTS_MAX); puts > 0; puts--) {
+      await clerk.put(`l${this.#stream.below(6)}`, this.plan.name, { ttlMs: this.plan.ttlMs });
+    }
   }
 
   /** Has the clerk keep a lease alive. */

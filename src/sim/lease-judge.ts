@@ -24,6 +24,7 @@ interface Held {
  *
  * - It lives for its TTL from the sending of the last answered renewal.
  * - It lives for its TTL from the start of a new leader, because it could not be renewed earlier.
+ *   The lease of a key with `ttlMs` does not.
  * - Its holder learns of the end before another client can take its keys.
  * - Only the head of a queue writes under that queue's condition.
  *
@@ -77,12 +78,13 @@ export class LeaseJudge {
     this.#held.delete(lease);
   }
 
-  #ended(lease: bigint, { how, term, ttlMs }: LeaseEnd): void {
+  #ended(lease: bigint, { how, term, ttlMs, isFixed }: LeaseEnd): void {
     this.#counters.add(`lease: ${how}`);
     if (how === 'revoked') return;
     const { nowMs } = this.#world;
     this.#expiredMs.set(lease, nowMs);
     this.#checkPromise(lease, nowMs);
+    if (isFixed) return this.#counters.add('sometimes: key with ttlMs ended');
     const sinceMs = this.#leadsSinceMs.get(term) ?? 0;
     if (nowMs + ROUNDING_MS < sinceMs + this.#leastMs(ttlMs)) {
       const afterMs = Math.round(nowMs - sinceMs);

@@ -1,3 +1,4 @@
+import type { Operation, TxnOperation } from '../api/index.ts';
 import type { ReplayTime } from './replay-time.ts';
 
 /** Shortest time to live, milliseconds of log time (docs/STATE.md). */
@@ -7,6 +8,8 @@ interface Lease {
   readonly ttlMs: number;
   /** Log time of the grant or of the last keep-alive, milliseconds. */
   renewedMs: number;
+  /** Log time at which it ends whatever terms do; null if it has no such end. */
+  fixedEndMs: number | null;
   /** Keys attached to it. */
   readonly keys: Set<string>;
 }
@@ -17,11 +20,12 @@ export interface LeaseEnd {
   /** The term of the entry that ended it. */
   readonly term: number;
   readonly ttlMs: number;
+  readonly isFixed: boolean;
 }
 
 /**
  * The live leases, by the rule of docs/STATE.md. A lease expires when log time reaches max(last
- * renewal, start of the newest term) + time to live.
+ * renewal, start of the newest term) + time to live, or its fixed end.
  */
 export class ReplayLeases {
   readonly #leases = new Map<bigint, Lease>();
@@ -49,16 +53,30 @@ export class ReplayLeases {
     return this.#leases.has(id);
   }
 
-  /** Time to live, milliseconds. */
-  ttlMsOf(id: bigint): number {
-    return this.#leases.get(id)?.ttlMs ?? 0;
+  lifeOf(id: bigint): Pick<LeaseEnd, 'ttlMs' | 'isFixed'> {
+    const lease = this.#leases.get(id);
+    return { ttlMs: lease?.ttlMs ?? 0, isFixed: (lease?.fixedEndMs ?? null) !== null };
   }
 
   /** An existing id is refused. */
   grant(id: bigint, askedMs: number): void {
     if (this.#leases.has(id)) return;
     const ttlMs = Math.max(askedMs, TTL_MS_MIN);
-    this.#leases.set(id, { ttlMs, renewedMs: this.#timeMs, keys: new Set() });
+    this.#leases.set(id, { ttlMs, renewedMs: this.#timeMs, fixedEndMs: null, keys: new Set() });
+  }
+
+  /** Gives the lease of each write with `ttlMs` a fixed end. The clerks never renew such leases. */
+  fixEnds(operation: Operation | TxnOperation): void {
+    if (operation.type === 'txn') {
+      for (const step of [...operation.success, ...operation.failure]) this.fixEnds(step);
+    }
+    if (operation.type !== 'put' && operation.type !== 'increment') return;
+    if (operation.lease === undefined || operation.ttlMs === undefined) return;
+    this.grant(operation.lease, operation.ttlMs);
+    const lease = this.#leases.get(operation.lease);
+    if (lease === undefined) return;
+    const neededMs = this.#timeMs + Math.max(operation.ttlMs, TTL_MS_MIN);
+    lease.fixedEndMs = Math.max(lease.fixedEndMs ?? lease.renewedMs + lease.ttlMs, neededMs);
   }
 
   keepAlive(id: bigint): void {
@@ -95,7 +113,7 @@ export class ReplayLeases {
     this.#leases.get(id)?.keys.add(key);
   }
 
-  #deadlineOf({ renewedMs, ttlMs }: Lease): number {
-    return Math.max(renewedMs, this.#termStartMs) + ttlMs;
+  #deadlineOf({ renewedMs, ttlMs, fixedEndMs }: Lease): number {
+    return fixedEndMs ?? Math.max(renewedMs, this.#termStartMs) + ttlMs;
   }
 }

@@ -191,6 +191,7 @@ export class Replay {
     }
     if (this.#isAllowed(operation, user)) {
       this.#revealed = [];
+      if (this.level >= 3) this.#leases.fixEnds(operation);
       this.#change(operation, context);
       if (session !== null) this.#sessions.keep(session, this.#revealed);
       return null;
@@ -223,9 +224,9 @@ export class Replay {
     else if (this.#leases.lives(lease)) this.#endLease(lease, { how: 'revoked', term });
   }
 
-  #endLease(lease: bigint, end: Omit<LeaseEnd, 'ttlMs'>): void {
-    const ttlMs = this.#leases.ttlMsOf(lease);
-    for (const watch of this.leaseWatchers) watch(lease, { ...end, ttlMs });
+  #endLease(lease: bigint, end: Pick<LeaseEnd, 'how' | 'term'>): void {
+    const life = this.#leases.lifeOf(lease);
+    for (const watch of this.leaseWatchers) watch(lease, { ...end, ...life });
     this.#inOneRevision(() => {
       for (const key of this.#leases.end(lease)) this.#deleteKey(key);
     });

@@ -10,6 +10,7 @@ import type { Put, Range, RangeOrder, RevisionBounds } from '../command.ts';
 import { keyRange } from '../key-range.ts';
 import type { Increment, Move } from '../steps.ts';
 import {
+  addedUint,
   type Codec,
   choice,
   fixed64,
@@ -30,8 +31,12 @@ export const RANGE: Codec<Range> = { read: readRange, write: writeRange };
 export const APPEND = tagged('append', { key: bytes(1), value: bytes(2) });
 export const DELETE = ranged('delete', { prevKv: flag(3) });
 
-export const INCREMENT: Codec<Increment> = withOptionalLease(
-  tagged('increment', { key: bytes(1), by: signed(2), lease: fixed64(3) }),
+export const INCREMENT: Codec<Increment> = mapped(
+  withOptionalLease(
+    tagged('increment', { key: bytes(1), by: signed(2), lease: fixed64(3), ttlMs: addedUint(4) }),
+  ),
+  ({ ttlMs, ...rest }): Increment => (ttlMs === 0 ? rest : { ...rest, ttlMs }),
+  (step) => ({ ttlMs: 0, ...step }),
 );
 
 export const MOVE: Codec<Move> = withOptionalLease(
@@ -62,6 +67,7 @@ function writePut(writer: ProtoWriter, put: Put): void {
   if (put.lease !== undefined) writer.fixed64(4, put.lease);
   writer.bool(5, put.ignoreValue === true);
   writer.bool(6, put.ignoreLease === true);
+  if (put.ttlMs !== undefined) writer.uint(7, put.ttlMs);
 }
 
 function readPut(reader: ProtoReader): Put {
@@ -71,6 +77,7 @@ function readPut(reader: ProtoReader): Put {
   let lease = 0n;
   let ignoreValue = false;
   let ignoreLease = false;
+  let ttlMs = 0;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -91,15 +98,19 @@ function readPut(reader: ProtoReader): Put {
       case 6:
         ignoreLease = reader.bool();
         break;
+      case 7:
+        ttlMs = reader.tolerantUint();
+        break;
       default:
         reader.skip();
     }
   }
   const put = { type: 'put', key, value, prevKv } as const;
-  if (lease === 0n && !ignoreValue && !ignoreLease) return put;
+  if (lease === 0n && ttlMs === 0 && !ignoreValue && !ignoreLease) return put;
   return {
     ...put,
     ...(lease !== 0n && { lease }),
+    ...(ttlMs !== 0 && { ttlMs }),
     ...(ignoreValue && { ignoreValue }),
     ...(ignoreLease && { ignoreLease }),
   };

@@ -31,6 +31,14 @@ export function uint(number: number): Field<number> {
   });
 }
 
+/** A number that was added after a release. Absent is 0. */
+export function addedUint(number: number): Field<number> {
+  return coded(number, 0, {
+    read: (reader) => reader.tolerantUint(),
+    write: (writer, value) => writer.uintAlways(number, value),
+  });
+}
+
 /** An int64 within ±(2^53 − 1). */
 export function signed(number: number): Field<number> {
   return coded(number, 0, {

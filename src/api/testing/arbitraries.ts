@@ -60,6 +60,8 @@ export const arbKeyValue: fc.Arbitrary<KeyValue> = withSome(
   { lease: arbLease },
 );
 
+const arbTtl = arbUint.filter((ms) => ms > 0);
+
 const arbPut: fc.Arbitrary<Put> = withSome(
   {
     type: fc.constant('put' as const),
@@ -69,6 +71,7 @@ const arbPut: fc.Arbitrary<Put> = withSome(
   },
   {
     lease: arbLease,
+    ttlMs: arbTtl,
     ignoreValue: fc.constant(true as const),
     ignoreLease: fc.constant(true as const),
   },
@@ -132,7 +135,7 @@ const arbStep: fc.Arbitrary<TxnOperation> = fc.oneof(
   arbRangeOperation,
   withSome(
     { type: fc.constant('increment' as const), key: arbBytes, by: fc.maxSafeInteger() },
-    { lease: arbLease },
+    { lease: arbLease, ttlMs: arbTtl },
   ),
   withSome(
     {

@@ -136,6 +136,7 @@ export class HostileInputs {
     return {
       ...{ type: 'put', key: this.#key(), value: this.#value(), prevKv: this.#flag() },
       ...this.#maybeLease(),
+      ...(this.#prng.chance(0.2) && { ttlMs: Math.max(this.#number(50_000), 1) }),
       ...(this.#prng.chance(0.1) && { ignoreValue: true, value: text('') }),
       ...(this.#prng.chance(0.1) && { ignoreLease: true }),
     };

@@ -46,8 +46,8 @@ export interface HousekeepingParts {
 /**
  * A member's background work: it watches quota and disk, and compacts old revisions. Each log entry
  * removes a bounded number of compacted rows, so that all members do the same. If no client writes,
- * the leader appends empty entries until the compaction is done. It also appends one when a lease
- * is due.
+ * the leader appends empty entries until the compaction is done. It also appends one when the
+ * leases need it.
  */
 export class Housekeeping {
   readonly quota: Quota;

@@ -26,6 +26,18 @@ export const LIFE_BUGS: readonly Bug[] = [
     run: { members: 3, faults: ['noLeader'], holders: 2 },
   },
   {
+    name: 'a new leader gives keys with ttlMs their time again',
+    patches: [
+      { file: 'kv/leases.js', find: '(isFixed ? renewedMs :', put: '(false ? renewedMs :' },
+    ],
+    run: { members: 3, faults: ['transfer'], holders: 8 },
+  },
+  {
+    name: 'a delayed write with ttlMs does not prolong its lease',
+    patches: [{ file: 'kv/leases.js', find: '>= nowMs + lifeMs;', put: '>= 0;' }],
+    run: { members: 3, faults: ['transfer'], holders: 8 },
+  },
+  {
     name: 'a new leader does not give leases their time again',
     patches: [
       {
