@@ -1,18 +1,13 @@
 import { parentPort } from 'node:worker_threads';
 import { fastestBcrypt } from './bcrypt.ts';
-import type { PasswordReply, PasswordTask } from './passwords-thread.ts';
+import type { PasswordTask } from './passwords-thread.ts';
 
 /* The thread that `PasswordThread` starts. An exception ends the thread and fails one task. */
 
 const { compareSync, hashSync } = fastestBcrypt();
-reply({ type: 'loaded' });
 
 parentPort?.on('message', ({ password, work }: PasswordTask) => {
   const result =
     work.type === 'hash' ? hashSync(password, work.cost) : compareSync(password, work.hash);
-  reply({ type: 'done', result });
+  parentPort?.postMessage(result);
 });
-
-function reply(message: PasswordReply): void {
-  parentPort?.postMessage(message);
-}

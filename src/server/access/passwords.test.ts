@@ -43,8 +43,7 @@ function programOf(code: string): URL {
   const file = join(directory, 'thread.cjs');
   const text = `
     const port = require('node:worker_threads').parentPort;
-    const done = (result) => port.postMessage({ type: 'done', result });
-    port.postMessage({ type: 'loaded' });
+    const done = (result) => port.postMessage(result);
     port.on('message', ({ password }) => { ${code} });`;
   writeFileSync(file, text);
   return pathToFileURL(file);

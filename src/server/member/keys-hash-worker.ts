@@ -1,4 +1,4 @@
-import { parentPort, workerData } from 'node:worker_threads';
+import { parentPort } from 'node:worker_threads';
 import { crc32c } from '@node-rs/crc32';
 import { hashHistory } from '../../etcd/index.ts';
 import { StateView } from '../../kv/index.ts';
@@ -10,8 +10,9 @@ import type { KeysHashTask } from './keys-hash.ts';
  * native CRC, so a member does not pay for it at its start.
  */
 
-const { tree, span } = workerData as KeysHashTask;
-const engine = await openPageTree(tree);
-const hash = hashHistory(new StateView(engine), span, crc32c);
-await engine.close();
-parentPort?.postMessage(hash);
+parentPort?.once('message', async ({ tree, span }: KeysHashTask) => {
+  const engine = await openPageTree(tree);
+  const hash = hashHistory(new StateView(engine), span, crc32c);
+  await engine.close();
+  parentPort?.postMessage(hash);
+});

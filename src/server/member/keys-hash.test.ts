@@ -58,7 +58,7 @@ test('another thread gives the same hash, with what was not flushed yet', async 
   expect(await hasher.hash({ ...span, compactRevision: 100 })).toBeNull();
   const closed = hasher.hash(span);
   hasher.close();
-  expect([expected, null]).toContain(await closed);
+  expect(await closed).toBeNull();
 });
 
 test('without compiled code it is left to the caller', async () => {

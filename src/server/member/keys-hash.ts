@@ -1,11 +1,10 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import type { Worker } from 'node:worker_threads';
 import type { HistorySpan } from '../../etcd/index.ts';
 import type { Log } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import type { EngineImage, PageTree } from '../../store/index.ts';
-import { startThread } from '../start-thread.ts';
+import { Thread } from '../thread.ts';
 import type { MemberState } from './state.ts';
 
 /** The thread's input. */
@@ -29,7 +28,7 @@ export class KeysHasher {
   readonly #program: URL;
   #last: Promise<unknown> = Promise.resolve();
   readonly #log: Log;
-  readonly #workers = new Set<Worker>();
+  #thread: Thread<KeysHashTask, number> | null = null;
   #isClosed = false;
 
   /** `program`: the thread's script. */
@@ -57,18 +56,18 @@ export class KeysHasher {
 
   close(): void {
     this.#isClosed = true;
-    for (const worker of this.#workers) worker.terminate();
+    this.#thread?.end(new Error('the member has stopped'));
   }
 
   async #hash(span: HistorySpan): Promise<number | null> {
-    if (!existsSync(fileURLToPath(this.#program))) return null;
+    if (this.#isClosed || !existsSync(fileURLToPath(this.#program))) return null;
     const image = await this.#image();
     if (image === null) return null;
     try {
       const { tree, view } = image;
       const { compactRevision, compacting } = new StateView(view).span;
       if (tree === null || compacting || compactRevision !== span.compactRevision) return null;
-      return await this.#run({ tree, span });
+      return this.#isClosed ? null : await this.#run({ tree, span });
     } finally {
       image.close();
     }
@@ -88,16 +87,13 @@ export class KeysHasher {
     return null;
   }
 
-  #run(task: KeysHashTask): Promise<number> {
-    return new Promise((resolve, reject) => {
-      const worker = startThread(this.#program, task);
-      this.#workers.add(worker);
-      worker.once('message', resolve);
-      worker.once('error', reject);
-      worker.once('exit', () => {
-        this.#workers.delete(worker);
-        reject(new Error('the thread that hashes the keys has ended'));
-      });
-    });
+  /** Each task gets a new thread, so that none holds memory in between. */
+  async #run(task: KeysHashTask): Promise<number> {
+    this.#thread = new Thread(this.#program);
+    try {
+      return await this.#thread.run(task);
+    } finally {
+      this.#thread.end(new Error('the hash is done'));
+    }
   }
 }
