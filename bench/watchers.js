@@ -1,11 +1,13 @@
 /*
  * 10,000 watchers, of which 100 do not read. Those watch all keys, each on its own connection. The
  * others watch one prefix each, on 99 connections. The load is 1,000 puts of 256 bytes a second.
+ * A second round replaces them with 9,900 watchers of two clerks.
  * An event's delay counts from the call of its put. See large-member.js for the flags.
  *
  *   npm run bench -- watchers
  */
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Clerk } from '../dist/client/index.js';
 import { WATCH_REQUEST, WATCH_RESPONSE } from '../dist/etcd/messages/watch.js';
 import {
   connect,
@@ -69,7 +71,38 @@ async function measure(member, sessions) {
   return [
     say(`event delay: ${text}`, `p99 ≤ ${GOALS.delayMs} ms`, p99 <= GOALS.delayMs),
     say(`memory: ${grownMb} MB more`, `≤ ${GOALS.memoryMb} MB`, grownMb <= GOALS.memoryMb),
+    await measureClerks(member, names, sessions),
   ];
+}
+
+/** @param {Member} member @param {string[]} names @param {{ destroy(): void }[]} sessions */
+async function measureClerks(member, names, sessions) {
+  for (const session of sessions.splice(0)) session.destroy();
+  const { endpoints } = member.cluster;
+  // One clerk keeps at most 8,192 polls at its member.
+  const clerks = await Promise.all([0, 1].map(() => Clerk.connect({ endpoints })));
+  const delays = [];
+  const read = async (batches) => {
+    for await (const { events } of batches) {
+      for (const { entry } of events) {
+        delays.push(performance.now() - Buffer.from(entry.value).readDoubleLE());
+      }
+    }
+  };
+  const open = (name, n) => clerks[n % 2].watch({ prefix: `${name}/` }, { as: 'bytes' });
+  try {
+    const watches = await Promise.all(names.map(open));
+    const load = sleep(1_000).then(() => putSteadily(member, names));
+    await Promise.race([
+      Promise.all(watches.map(read)),
+      load.then(() => expectAllEvents(() => delays.length)),
+    ]);
+  } finally {
+    await Promise.all(clerks.map((clerk) => clerk.close()));
+  }
+  const { p99, text } = summary(delays);
+  say(`${names.length} watchers of clerks`);
+  return say(`event delay: ${text}`, `p99 ≤ ${GOALS.delayMs} ms`, p99 <= GOALS.delayMs);
 }
 
 /** One put a millisecond, however slow the answers. @param {Member} to @param {string[]} names */

@@ -1,5 +1,5 @@
 import type { ChangeEvent, KeyRange } from '../api/index.ts';
-import type { Follower, WatchHub } from './watch-hub.ts';
+import type { Follower, WatchHub } from '../watch/index.ts';
 
 export interface FollowingOptions {
   readonly range: KeyRange;

@@ -12,8 +12,7 @@
  *   lease-service.ts        leases; keep-alives are answered in order
  *   state-rows.ts  key-bucket.ts   the state's rows, and their form in etcd
  *   hash-kv.ts  database-hash.ts   etcd's hashes of those rows; history-hash.ts: in one pass
- *   watch-hub.ts            wakes readers of the history and shares pages between them
- *   watch-stream.ts         one stream's watchers: cursors in the history, without queues
+ *   watch-stream.ts         one stream's watchers: cursors of the member's hub (../watch)
  *   queue.ts  observer.ts   building blocks of locks and elections
  *   snapshot-*.ts           the state as an etcd file, and that file's contents
  *   *-service.ts            members, maintenance, health; users and roles
@@ -61,5 +60,4 @@ export type { DatabaseFile } from './snapshot-file.ts';
 export type { HistorySpan, StateRows } from './state-rows.ts';
 export { changesSession } from './unary.ts';
 export { ETCD_CLUSTER_VERSION, ETCD_VERSION } from './version.ts';
-export type { WatcherCounts } from './watch-hub.ts';
 export { WATCH } from './watch-stream.ts';

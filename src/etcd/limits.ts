@@ -19,12 +19,6 @@ export const ETCD_LIMITS = {
   readPageBytesMax: 32 * 1024,
   /** Total attempts for a read that compactions interrupt before it answers. */
   readAttemptsMax: 5,
-  /** Changes that a watcher scans per page. */
-  watchPageChangesMax: 500,
-  /** Key and value bytes per page. A single revision may exceed it. */
-  watchPageBytesMax: 256 * 1024,
-  /** Pages read in one turn for up-to-date watchers, and again for lagging ones. */
-  watchPagesPerTurnMax: 16,
   /** Larger answers are split into fragments if the watcher asked for that. */
   watchFragmentBytesMax: 1.5 * 1024 * 1024,
   /** Interval of notifications to an idle watcher with progress_notify. */

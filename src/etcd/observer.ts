@@ -1,6 +1,7 @@
 import { type KeyValue, singleKey } from '../api/index.ts';
 import type { GrpcCall, GrpcStream, StreamEvents } from '../grpc/index.ts';
 import type { Timer } from '../io/index.ts';
+import type { WatchHub } from '../watch/index.ts';
 import { type EtcdContext, headerOf, NO_LEADER, wantsLeader } from './context.ts';
 import { errorOf, etcdError, limitReached } from './errors.ts';
 import { Following, type FollowingOptions } from './following.ts';
@@ -8,7 +9,6 @@ import { keyValueOf } from './kv-translate.ts';
 import { watchLeader } from './leader-watch.ts';
 import { LEADER_REQUEST, LEADER_RESPONSE } from './messages/queue.ts';
 import { Queue } from './queue.ts';
-import type { WatchHub } from './watch-hub.ts';
 
 /** v3electionpb.Election/Observe */
 export const OBSERVE = {

@@ -9,12 +9,12 @@ import {
 } from '../api/index.ts';
 import type { GrpcCall } from '../grpc/index.ts';
 import { concatBytes, utf8Bytes } from '../lib/index.ts';
+import type { WatchHub } from '../watch/index.ts';
 import { CANCELLED, watchCall } from './call-watch.ts';
 import { ask, type EtcdContext, isStatus } from './context.ts';
 import { Following } from './following.ts';
 import { keyTooLong } from './kv-check.ts';
 import { executeRepeatable } from './repeatable.ts';
-import type { WatchHub } from './watch-hub.ts';
 
 /** TTL of the lease granted to a caller that brings none. Matches etcd's sessions. */
 const LEASE_TTL_MS = 60_000;

@@ -56,7 +56,8 @@ class ReadWorld extends WatchWorld {
     const answerFrom = (source: MessageSource): void => {
       this.#collect(source).then(answer, fail);
     };
-    method.handle(etcdScopes(context)(context.member), request, CALL, { answer, answerFrom, fail });
+    const scope = etcdScopes({ ...context, hub: this.hub })(context.member);
+    method.handle(scope, request, CALL, { answer, answerFrom, fail });
     while (bytes === null && failure === null) {
       await new Promise((resolve) => setImmediate(resolve));
       this.onTurn();

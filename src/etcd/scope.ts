@@ -1,8 +1,8 @@
+import type { WatchHub } from '../watch/index.ts';
 import type { EtcdContext, EtcdMember } from './context.ts';
 import { ETCD_LIMITS, type EtcdLimits } from './limits.ts';
 import { Writes } from './session-writes.ts';
 import { WaitingRoom } from './waiting-room.ts';
-import { WatchHub } from './watch-hub.ts';
 
 /** The argument of every handler: one caller's context, and the state that all callers share. */
 export interface EtcdScope extends EtcdContext {
@@ -13,6 +13,7 @@ export interface EtcdScope extends EtcdContext {
 }
 
 export interface EtcdOptions extends Omit<EtcdContext, 'limits'> {
+  readonly hub: WatchHub;
   /** Default ETCD_LIMITS. */
   readonly limits?: Partial<EtcdLimits>;
 }
@@ -20,7 +21,7 @@ export interface EtcdOptions extends Omit<EtcdContext, 'limits'> {
 /** Returns a function that makes the scope of a caller, from that caller's view of the member. */
 export function etcdScopes(options: EtcdOptions): (member: EtcdMember) => EtcdScope {
   const shared: EtcdContext = { ...options, limits: { ...ETCD_LIMITS, ...options.limits } };
-  const hub = new WatchHub(shared);
+  const { hub } = options;
   const room = new WaitingRoom(shared);
   const files = { sending: 0 };
   return (member) => {

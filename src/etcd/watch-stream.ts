@@ -11,6 +11,7 @@ import {
 import type { Timer } from '../io/index.ts';
 import type { Draft } from '../lib/index.ts';
 import { compareBytes } from '../lib/index.ts';
+import type { Follower, WatchHub } from '../watch/index.ts';
 import { type EtcdContext, headerOf, NO_LEADER, wantsLeader } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
 import { keyTooLong } from './kv-check.ts';
@@ -24,7 +25,6 @@ import {
   type WatchResponse,
 } from './messages/watch.ts';
 import { eventsResponse } from './watch-events.ts';
-import type { Follower, WatchHub } from './watch-hub.ts';
 import { NO_WATCH_ID, reasonOf, refusedWatcher } from './watch-refusal.ts';
 
 /** etcdserverpb.Watch/Watch */

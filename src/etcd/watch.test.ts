@@ -4,14 +4,14 @@ import type { Draft } from '../lib/index.ts';
 import { Prng, utf8Bytes } from '../lib/index.ts';
 import { FILTER, WATCH_REQUEST, type WatchCreateRequest } from './messages/watch.ts';
 import { TestStream, WatchWorld } from './testing/world.ts';
-import { WatchHub } from './watch-hub.ts';
 import { WatchStream } from './watch-stream.ts';
 
 const ZERO = new Uint8Array(1);
 const ALL = { key: new Uint8Array(0), range_end: ZERO };
 const ROOMY = { hold: () => true, release() {} };
 
-function open(world: WatchWorld, { wantsLeader = false, hub = new WatchHub(world.context) } = {}) {
+function open(world: WatchWorld, { wantsLeader = false } = {}) {
+  const { hub } = world;
   const stream = new TestStream();
   const watch = new WatchStream(world.context, { hub, stream, wantsLeader, held: ROOMY });
   const send = (request: Parameters<typeof WATCH_REQUEST.encode>[0]): void =>
@@ -48,7 +48,7 @@ test('a watcher is confirmed first, with the revision of now, and then told what
 });
 
 test('history from a revision comes before what is new, without a gap', () => {
-  const world = new WatchWorld({ watchPageChangesMax: 2 });
+  const world = new WatchWorld({}, { pageChangesMax: 2 });
   for (let i = 0; i < 9; i++) world.apply(put('a'));
   const { stream, create } = open(world);
   create({ key: utf8Bytes('a'), start_revision: 4 });
@@ -199,13 +199,13 @@ test.each(Array.from({ length: 40 }, (_, i) => i + 1))(
   'every watcher sees every change once and in order, however slowly it reads (seed %i)',
   (seed) => {
     const random = new Prng(seed);
-    const world = new WatchWorld({
-      watchUnreadBytesMax: 1 + random.below(400),
-      watchPageChangesMax: 1 + random.below(5),
-      watchPagesPerTurnMax: 1 + random.below(3),
-    });
-    const hub = new WatchHub(world.context);
-    const streams = [open(world, { hub }), open(world, { hub })];
+    const world = new WatchWorld(
+      {
+        watchUnreadBytesMax: 1 + random.below(400),
+      },
+      { pageChangesMax: 1 + random.below(5), pagesPerTurnMax: 1 + random.below(3) },
+    );
+    const streams = [open(world), open(world)];
     const key = (): string => KEYS[random.below(KEYS.length)] as string;
     const log: { event: string; key: string; revision: number }[] = [];
     const watchers: { stream: number; id: number; from: number; range: [string, string] }[] = [];

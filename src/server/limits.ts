@@ -37,14 +37,6 @@ export const EXECUTE_LIMITS = {
 
 export type ExecuteLimits = { readonly [Name in keyof typeof EXECUTE_LIMITS]: number };
 
-/** Queries that wait for changes of the history. */
-export const FOLLOW_LIMITS = {
-  /** At one member; more are OVERLOADED. */
-  followersMax: 100_000,
-} as const;
-
-export type FollowLimits = { readonly [Name in keyof typeof FOLLOW_LIMITS]: number };
-
 /** Snapshots that operators fetch. Each one pins the space of rows replaced meanwhile. */
 export const SNAPSHOT_LIMITS = {
   /** Streams of one member at a time. */

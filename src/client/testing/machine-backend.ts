@@ -9,8 +9,9 @@ import {
 } from '../../api/index.ts';
 import type { Clock } from '../../io/index.ts';
 import { KV_LIMITS, type KvLimits, KvStateMachine } from '../../kv/index.ts';
-import { Followers } from '../../server/member/followers.ts';
+import { rethrow } from '../../lib/index.ts';
 import { memoryStore } from '../../store/index.ts';
+import { Polls, WatchHub } from '../../watch/index.ts';
 
 import type { Backend } from './fake-cluster.ts';
 import { refusal } from './fake-store.ts';
@@ -18,7 +19,7 @@ import { refusal } from './fake-store.ts';
 /** How often log time moves by itself, so that leases end, milliseconds. */
 const TICK_MS = 100;
 
-/** The real state machine and the server's followers. Commands apply directly, without a log. */
+/** The real state machine and the server's watch hub. Commands apply directly, without a log. */
 export class MachineBackend implements Backend {
   readonly machine: KvStateMachine;
   /** The refusal for reads that need confirmation. If null, a quorum confirms them. */
@@ -27,7 +28,7 @@ export class MachineBackend implements Backend {
   confirmations = 0;
   /** Queries that came, confirmed or not. */
   queries: Query['query'][] = [];
-  readonly followers: Followers;
+  readonly #polls: Polls;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
   #index = 0;
@@ -38,9 +39,10 @@ export class MachineBackend implements Backend {
       limits: { ...KV_LIMITS, ...limits },
     });
     this.#clock = clock;
-    this.followers = new Followers({
-      feed: this.#feed(),
-      clock,
+    const auth = () => this.machine.auth.state;
+    this.#polls = new Polls({
+      hub: new WatchHub({ feed: this.#feed(), clock, auth, onDefect: rethrow }),
+      failed: rethrow,
       refusalOf: () => null,
       confirm: (done) => {
         this.confirmations++;
@@ -64,7 +66,7 @@ export class MachineBackend implements Backend {
     this.queries.push(query.query);
     const asked = query.query;
     if (asked.type === 'changes' && asked.from !== null && asked.waitMs > 0) {
-      return this.followers.follow({ ...asked, from: asked.from }, reply);
+      return this.#polls.follow({ ...asked, from: asked.from }, reply);
     }
     return void reply(this.machine.query(query));
   }

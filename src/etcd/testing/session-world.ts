@@ -3,7 +3,9 @@ import { encodeAnswer } from '../../api/index.ts';
 import { type GrpcCall, GrpcError, type Handler } from '../../grpc/index.ts';
 import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { KvStateMachine } from '../../kv/index.ts';
+import { rethrow } from '../../lib/index.ts';
 import { memoryStore } from '../../store/index.ts';
+import { WatchHub } from '../../watch/index.ts';
 import type { EtcdMember } from '../context.ts';
 import { KV } from '../kv-service.ts';
 import { LEASE } from '../lease-service.ts';
@@ -97,7 +99,9 @@ export class SessionMember {
       uint32: () => 0,
       bytes: (length: number) => new Uint8Array(length).fill(++this.#nonces),
     };
-    this.#scope = etcdScopes({ member, clock, random, limits })(member);
+    const { feed } = member;
+    const hub = new WatchHub({ feed, clock, auth: () => member.auth, onDefect: rethrow });
+    this.#scope = etcdScopes({ member, hub, clock, random, limits })(member);
   }
 
   async call(

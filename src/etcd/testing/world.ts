@@ -3,8 +3,10 @@ import { encodeCommand, type Operation } from '../../api/index.ts';
 import { GrpcError, type GrpcStream } from '../../grpc/index.ts';
 import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { KvStateMachine, StateView } from '../../kv/index.ts';
+import { rethrow } from '../../lib/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import { fragileStore } from '../../store/testing/index.ts';
+import { WatchHub, type WatchLimits } from '../../watch/index.ts';
 import type { EtcdContext, EtcdMember } from '../context.ts';
 import { ETCD_LIMITS, type EtcdLimits } from '../limits.ts';
 import { WATCH_RESPONSE, type WatchResponse } from '../messages/watch.ts';
@@ -18,11 +20,12 @@ export class WatchWorld {
   /** The machine's rows. */
   readonly rows: StateRows = new StateView(this.#store);
   readonly context: EtcdContext;
+  readonly hub: WatchHub;
   hasLeader = true;
   #index = 0;
   readonly #listeners = new Set<() => void>();
 
-  constructor(limits: Partial<EtcdLimits> = {}) {
+  constructor(limits: Partial<EtcdLimits> = {}, hubLimits: Partial<WatchLimits> = {}) {
     const { machine } = this;
     const feed: StateFeed = {
       get revision() {
@@ -56,6 +59,14 @@ export class WatchWorld {
     } as Partial<EtcdMember> as EtcdMember;
     const random = { uint32: () => 0, bytes: (length: number) => new Uint8Array(length) };
     this.context = { member, clock: this.clock, random, limits: { ...ETCD_LIMITS, ...limits } };
+    const auth = () => member.auth;
+    this.hub = new WatchHub({
+      feed,
+      clock: this.clock,
+      auth,
+      onDefect: rethrow,
+      limits: hubLimits,
+    });
   }
 
   /** The number of change listeners. */

@@ -1,6 +1,6 @@
-import type { WatcherCounts } from '../../etcd/index.ts';
 import type { GatewayMethod } from '../../gateway/index.ts';
 import type { GrpcMethod } from '../../grpc/index.ts';
+import type { WatcherCounts } from '../../watch/index.ts';
 import { noAudit } from '../access/audit.ts';
 import type { Login } from '../access/login.ts';
 import { UserUsage } from '../access/user-usage.ts';

@@ -44,7 +44,8 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
   const { member, io, memberUrls, pages, usage, audit, onDefect } = parts;
   const clock = containedClock(io.clock, onDefect);
   const etcd = withChanges(member.etcd, { feed: containedFeed(member.etcd.feed, onDefect) });
-  const etcdScopeOf = etcdScopes({ ...parts, member: etcd, clock, random: io.random });
+  const { hub } = member;
+  const etcdScopeOf = etcdScopes({ ...parts, member: etcd, hub, clock, random: io.random });
   const snapshots = new SnapshotStreams({ clock, log: io.log, source: member, onDamage: onDefect });
   const shared = { cluster: member, access: member.access, memberUrls, pages, snapshots };
   const make = (caller: Caller | null): Scope => {

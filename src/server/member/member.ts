@@ -14,6 +14,7 @@ import { Replica, type ReplicaStatus } from '../../replica/index.ts';
 import type { StoreError } from '../../store/index.ts';
 import type { Lineage, Transport, TransportHandlers } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
+import type { WatchHub } from '../../watch/index.ts';
 import { accessView } from '../access/view.ts';
 import type { MemberChanges } from '../membership/member-changes.ts';
 import { MemberRemovedError, removalOf } from '../membership/removed.ts';
@@ -41,6 +42,7 @@ import {
 } from './service.ts';
 import { MemberState } from './state.ts';
 import { MemberThreads } from './threads.ts';
+import { openWatchHub } from './watch-hub.ts';
 
 /**
  * One member without its doors: log, replica, state machine and service. `startServer` puts sockets
@@ -53,6 +55,8 @@ export class Member implements SnapshotSource {
   readonly access: AccessView;
   /** Clients' commands on their way into the log. */
   readonly held: HeldCommands;
+  /** Serves the watchers of all doors. */
+  readonly hub: WatchHub;
   /** For the transport to call. */
   readonly handlers: TransportHandlers;
   readonly #options: MemberOptions;
@@ -124,7 +128,8 @@ export class Member implements SnapshotSource {
       handOver: () => this.handOver(),
       awaited: () => this.#duties.founding.awaited,
     });
-    this.#service = createService(parts, { feed, clock: io.clock });
+    this.hub = openWatchHub(state, feed, options);
+    this.#service = createService(parts, this.hub);
     this.#forwarder = this.#createForwarder(parts);
     this.#snapshots = new MemberSnapshots({
       ...{ options, state, replica: this.#replica },
@@ -437,6 +442,7 @@ export class Member implements SnapshotSource {
     this.held.close();
     this.#forwarder.close();
     this.#service.close();
+    this.hub.close();
     await this.#replica.close();
     await this.#handingOver;
     await this.#state.close();

@@ -15,6 +15,7 @@ import { HostileInputs } from '../../kv/testing/hostile-inputs.ts';
 import { Prng, rethrow } from '../../lib/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { memoryStore } from '../../store/index.ts';
+import { WatchHub } from '../../watch/index.ts';
 import { testStatus } from '../testing/service.ts';
 import { createForwarder, createService, type ServiceParts } from './service.ts';
 
@@ -68,7 +69,8 @@ function doors({ leads = true } = {}) {
     isConnected: () => true,
     appliedIndex: () => 0,
   });
-  const service = createService(parts, { feed, clock });
+  const hub = new WatchHub({ feed, clock, auth: () => machine.auth.state, onDefect: rethrow });
+  const service = createService(parts, hub);
   return { proposed, forwarded, service, forwarder, clock, machine };
 }
 

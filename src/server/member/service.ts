@@ -1,4 +1,5 @@
 import {
+  type Changes,
   type ErrorCode,
   type ErrorResult,
   encodeAnswer,
@@ -11,15 +12,13 @@ import {
   type MemberStatus,
   type Query,
   type Reply,
-  type StateFeed,
   validateQuery,
 } from '../../api/index.ts';
-import type { Clock } from '../../io/index.ts';
 import { isClusterCommand, type KvStateMachine } from '../../kv/index.ts';
 import { unreachable } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Refusal, Replica } from '../../replica/index.ts';
-import { Followers, type WaitingQuery } from './followers.ts';
+import { Polls, type WaitingQuery, type WatchHub } from '../../watch/index.ts';
 import { type AttemptDone, Forwarder, type ForwarderParts } from './forwarder.ts';
 import type { HeldCommands } from './held-commands.ts';
 import { innerOf, refusesOversized } from './oversized.ts';
@@ -104,16 +103,12 @@ export interface MemberService extends KvService {
 
 /**
  * Commands go through the log. Linearizable queries wait for a read barrier, and other queries read
- * local state. Queries that wait for changes follow the feed.
+ * local state. Queries that wait for changes are cursors of the hub.
  */
-export function createService(
-  parts: ServiceParts,
-  { feed, clock }: { readonly feed: StateFeed; readonly clock: Clock },
-): MemberService {
+export function createService(parts: ServiceParts, hub: WatchHub): MemberService {
   const { replica, machine } = parts;
-  const followers = new Followers({
-    feed,
-    clock,
+  const polls = new Polls({
+    hub,
     failed: (error) => failureOf(error, parts),
     refusalOf: (caller, range) => machine().refusalOf(caller, { read: range }),
     confirm(done) {
@@ -136,12 +131,13 @@ export function createService(
       refuse: (refusal) => encodeRefusal(refusal, 'command', parts),
     }),
     read(query: Query, reply: Reply) {
-      if (isWaiting(query)) return followers.follow(query.query, reply, query.caller);
+      if (isWaiting(query)) return polls.follow(query.query, reply, query.caller);
+      if (isOpening(query)) polls.expect(query.query.range, query.caller);
       read(query, reply);
       return undefined;
     },
     status: parts.status,
-    close: () => followers.close(),
+    close: () => polls.close(),
   };
 }
 
@@ -150,6 +146,12 @@ function isWaiting(query: Query): query is Query & { readonly query: WaitingQuer
   const { serializable, query: asked } = query;
   if (serializable || asked.type !== 'changes' || asked.from === null) return false;
   return asked.waitMs > 0 && validateQuery(query) === null;
+}
+
+/** A watch first asks for the newest revision. */
+function isOpening(query: Query): query is Query & { readonly query: Changes } {
+  const asked = query.query;
+  return asked.type === 'changes' && asked.from === null && validateQuery(query) === null;
 }
 
 /** Dependencies for forwarding commands. */

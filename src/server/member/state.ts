@@ -96,6 +96,8 @@ export class MemberState implements StateMachine {
   lacksRoom = false;
   /** Optional timers for metrics. */
   timers: StateTimers | null = null;
+  /** Called before every batch. */
+  onApplying: ((commands: readonly Uint8Array[]) => void) | null = null;
   /** Called after every batch, and after a snapshot is installed. */
   onApplied: ((index: number) => void) | null = null;
   /** Called whenever more has become durable. */
@@ -158,6 +160,7 @@ export class MemberState implements StateMachine {
   }
 
   apply({ index, term, timeMs, commands, confState, context }: CommandBatch): Uint8Array[] {
+    this.onApplying?.(commands);
     const ended = this.timers?.apply();
     const conf = confState === null ? null : encoded(confState);
     const isChange = confState !== null && context !== undefined;

@@ -1,12 +1,8 @@
 import { Counter, Gauge, Registry } from 'prom-client';
 import { LIMIT_NAMES, type LimitName, type MemberStatus } from '../../api/index.ts';
-import {
-  ETCD_CLUSTER_VERSION,
-  ETCD_VERSION,
-  type EtcdMember,
-  type WatcherCounts,
-} from '../../etcd/index.ts';
+import { ETCD_CLUSTER_VERSION, ETCD_VERSION, type EtcdMember } from '../../etcd/index.ts';
 import type { MethodTally } from '../../grpc/index.ts';
+import type { WatcherCounts } from '../../watch/index.ts';
 import type { HealthTally } from '../doors/http.ts';
 import type { Member } from '../member/member.ts';
 import { type DiskTimes, registerDisk } from './disk.ts';

@@ -44,11 +44,15 @@ export const WATCH_BUGS: readonly Bug[] = [
     name: 'progress reports are not confirmed',
     patches: [
       {
-        file: 'server/member/followers.js',
+        file: 'watch/polls.js',
         find: 'this.#parts.confirm((refusal) => {',
         put: '((done) => done(null))((refusal) => {',
       },
     ],
+  },
+  {
+    name: 'a range is remembered as quiet after it has changed',
+    patches: [{ file: 'watch/hub.js', find: 'this.#quiet.see(page.events);', put: '' }],
   },
   {
     name: 'watches read the old state after a snapshot was installed',

@@ -4,10 +4,13 @@ import {
   type ChangesPage,
   type KeyRange,
   KvError,
+  type StateFeed,
 } from '../api/index.ts';
-import type { Timer } from '../io/index.ts';
-import type { EtcdContext } from './context.ts';
-import { type RangeGroup, RangeIndex } from './watch-index.ts';
+import type { Clock, Timer } from '../io/index.ts';
+import { compareBytes } from '../lib/index.ts';
+import { WATCH_LIMITS, type WatchLimits } from './limits.ts';
+import { QuietRanges } from './quiet-ranges.ts';
+import { type RangeGroup, RangeIndex } from './range-index.ts';
 
 /** Delay before retrying followers that a slow client blocks. */
 const LATER_MS = 50;
@@ -20,6 +23,18 @@ const REST_MS_MAX = 10;
 
 const EVERYTHING: KeyRange = { from: new Uint8Array(0), to: null };
 
+/** Dependencies of the hub. */
+export interface WatchHubParts {
+  readonly feed: StateFeed;
+  readonly clock: Clock;
+  /** Returns a new object after each change to users, roles or permissions. */
+  readonly auth: () => AuthState;
+  /** Takes an exception that belongs to no follower. */
+  readonly onDefect: (error: unknown) => void;
+  /** Default WATCH_LIMITS. */
+  readonly limits?: Partial<WatchLimits>;
+}
+
 /** A reader that follows the history. Its methods may add and remove followers. */
 export interface Follower {
   readonly range: KeyRange;
@@ -31,7 +46,7 @@ export interface Follower {
   onEvents(events: readonly ChangeEvent[], revision: number): void;
   /** Its next changes were compacted. The hub has removed it. */
   onCompacted(compactRevision: number): void;
-  /** `onEvents` has thrown. The hub has removed it, and serves the others. */
+  /** `onEvents` or the read of its page has thrown. The hub has removed it, and serves the others. */
   onFailure(error: unknown): void;
   /** Users, roles or permissions have changed. Called before any further event. */
   onRightsChanged?(): void;
@@ -60,13 +75,23 @@ interface Cursor {
   next: number;
 }
 
+/** The exception of a read. */
+interface Failure {
+  readonly error: unknown;
+}
+
 /**
  * Hands the history to its followers. Nothing is queued: a follower is a cursor that advances when
  * its client can accept more. Live followers share one read, and a change costs nothing for those
  * that do not watch its key. Lagging followers share pages too, if they are close to each other.
  */
 export class WatchHub {
-  readonly #context: EtcdContext;
+  readonly feed: StateFeed;
+  /** Exceptions in its timers go to `onDefect`. */
+  readonly clock: Pick<Clock, 'setTimer' | 'defer' | 'nowMs'>;
+  readonly limits: WatchLimits;
+  readonly #parts: WatchHubParts;
+  readonly #quiet: QuietRanges;
   readonly #cursors = new Map<Follower, Cursor>();
   readonly #index = new RangeIndex<Cursor>();
   /** In round-robin order. */
@@ -80,34 +105,40 @@ export class WatchHub {
   /** The auth state that all followers were last checked against. */
   #checked: AuthState | null = null;
   #isScheduled = false;
+  #isClosed = false;
+  /** True if the next page for lagging followers goes to the one that lags most. */
+  #isTurnOfLast = false;
   /** When the last turn ended with pages left to read; null if it left none. */
   #pausedMs: number | null = null;
   /** True if a blocked follower may accept events again. */
   #mayResume = false;
   #later: Timer | null = null;
   #rest: Timer | null = null;
+  /** Null while the hub has no reason to read the history. */
   #unsubscribe: (() => void) | null = null;
 
-  constructor(context: EtcdContext) {
-    this.#context = context;
+  constructor(parts: WatchHubParts) {
+    const { clock } = parts;
+    this.#parts = parts;
+    this.feed = parts.feed;
+    this.clock = {
+      nowMs: () => clock.nowMs(),
+      setTimer: (delayMs, run) => clock.setTimer(delayMs, () => this.#contained(run)),
+      defer: (run) => clock.defer(() => this.#contained(run)),
+    };
+    this.limits = { ...WATCH_LIMITS, ...parts.limits };
+    this.#quiet = new QuietRanges(this.limits);
   }
 
   /** The follower gets the changes from revision `from` on, never during this call. */
   add(follower: Follower, from: number): void {
-    const { feed, auth } = this.#context.member;
-    if (this.#unsubscribe === null) {
-      this.#revision = feed.revision;
-      this.#checked = auth;
-      this.#unsubscribe = feed.onApplied(() => {
-        if (this.#rest === null && feed.revision > this.#revision) this.#schedule();
-      });
-    }
+    this.#start();
     const cursor: Cursor = { follower, range: follower.range, state: 'live', next: from };
     this.#cursors.set(follower, cursor);
     this.#index.add(cursor);
     if (follower.prevKv) this.#prevKvs++;
     this.#moveTo(cursor, from);
-    if (from <= feed.revision) this.#schedule();
+    if (cursor.state === 'lagging') this.#schedule();
   }
 
   /** Safe to call twice. */
@@ -118,28 +149,66 @@ export class WatchHub {
     this.#index.remove(cursor);
     if (follower.prevKv) this.#prevKvs--;
     this.#become(cursor, 'removed');
-    if (this.#cursors.size > 0) return;
-    this.#later?.cancel();
-    this.#later = null;
-    this.#rest?.cancel();
-    this.#rest = null;
-    this.#unsubscribe?.();
-    this.#unsubscribe = null;
+    this.#maybeStop();
+  }
+
+  /**
+   * Remembers for a while that the range has no change from revision `from` up to `revision`. The
+   * caller must know that, and must not change the range's bytes.
+   */
+  noteQuiet(range: KeyRange, from: number): void {
+    this.#start();
+    this.#quiet.note(range, { from, nowMs: this.clock.nowMs() });
+  }
+
+  /** The first revision at or after `from` that may have changed the range. Reads nothing. */
+  skipQuiet(range: KeyRange, from: number): number {
+    return this.#quiet.skip(range, { from, unread: this.#revision + 1 });
+  }
+
+  /** Serves the live followers now. Call it before the history that they need is compacted. */
+  catchUp(): void {
+    this.#contained(() => {
+      this.#checkRights();
+      while (this.hasNews) this.#serveLive();
+    });
+  }
+
+  /** Stops reading, before the state closes. Followers are not told. Safe to call twice. */
+  close(): void {
+    this.#isClosed = true;
+    this.#stop();
+  }
+
+  /** The revision that live followers have reached. Valid while there is a follower. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** True if there are new changes that the hub has yet to read. */
+  get hasNews(): boolean {
+    return this.#unsubscribe !== null && this.feed.revision > this.#revision;
   }
 
   /** True if all followers have got all their changes. */
   get isIdle(): boolean {
-    return this.#lagging.size === 0 && this.#blocked.size === 0 && !this.#hasNews();
+    return this.#lagging.size === 0 && this.#blocked.size === 0 && !this.hasNews;
   }
 
   /** True if the follower has got all its changes up to the newest revision. */
   isSynced(follower: Follower): boolean {
+    const next = this.positionOf(follower);
+    return next !== null && next > this.feed.revision;
+  }
+
+  /** The follower has got all its changes below this revision. Null if it was removed. */
+  positionOf(follower: Follower): number | null {
     const cursor = this.#cursors.get(follower);
-    return cursor !== undefined && this.#nextOf(cursor) > this.#context.member.feed.revision;
+    return cursor === undefined ? null : this.#nextOf(cursor);
   }
 
   count(): WatcherCounts {
-    const { revision } = this.#context.member.feed;
+    const { revision } = this.feed;
     const places = Array.from(this.#cursors.values(), (cursor) => this.#nextOf(cursor));
     const slow = places.filter((next) => next <= revision);
     const pending = slow.reduce((sum, next) => sum + revision - next + 1, 0);
@@ -154,7 +223,7 @@ export class WatchHub {
 
   /** The same after a delay. */
   resumeLater(): void {
-    this.#later ??= this.#context.clock.setTimer(LATER_MS, () => {
+    this.#later ??= this.clock.setTimer(LATER_MS, () => {
       this.#later = null;
       this.resume();
     });
@@ -165,47 +234,81 @@ export class WatchHub {
     this.#afterTurn.add(listener);
   }
 
+  #start(): void {
+    if (this.#unsubscribe !== null || this.#isClosed) return;
+    this.#revision = this.feed.revision;
+    this.#checked = this.#parts.auth();
+    this.#unsubscribe = this.feed.onApplied(() => {
+      if (this.#rest === null && this.hasNews) this.#schedule();
+    });
+  }
+
+  #maybeStop(): void {
+    if (this.#cursors.size === 0 && this.#quiet.isEmpty) this.#stop();
+  }
+
+  #stop(): void {
+    this.#quiet.clear();
+    this.#later?.cancel();
+    this.#later = null;
+    this.#rest?.cancel();
+    this.#rest = null;
+    this.#unsubscribe?.();
+    this.#unsubscribe = null;
+  }
+
+  /** An exception must not reach the replica's loop or the event loop. */
+  #contained(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      this.#parts.onDefect(error);
+    }
+  }
+
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    this.#context.clock.defer(() => {
+    this.clock.defer(() => {
       this.#isScheduled = false;
       this.#run();
     });
   }
 
   #run(): void {
-    const { member } = this.#context;
-    if (member.auth !== this.#checked) {
-      this.#checked = member.auth;
-      for (const follower of this.#cursors.keys()) follower.onRightsChanged?.();
-    }
+    if (this.#isClosed) return;
+    this.#quiet.expire(this.clock.nowMs());
+    this.#maybeStop();
+    this.#checkRights();
     if (this.#mayResume) this.#unblock();
     this.#servePages();
     if (this.#afterTurn.size === 0) return;
     const listeners = this.#afterTurn;
     this.#afterTurn = new Set();
-    for (const listener of listeners) listener();
+    for (const listener of listeners) this.#contained(listener);
+  }
+
+  #checkRights(): void {
+    const auth = this.#parts.auth();
+    if (auth === this.#checked) return;
+    this.#checked = auth;
+    for (const follower of this.#cursors.keys()) follower.onRightsChanged?.();
   }
 
   /** A backlog gets as much time as all other work, so that neither starves the other. */
   #servePages(): void {
-    const { clock, limits } = this.#context;
+    const { clock, limits } = this;
     const startMs = clock.nowMs();
     const endMs = startMs + (startMs - (this.#pausedMs ?? startMs));
     this.#pausedMs = null;
-    for (let pages = 0; pages < limits.watchPagesPerTurnMax; pages++) {
-      if (this.#hasNews()) this.#serveLive();
+    for (let pages = 0; pages < limits.pagesPerTurnMax; pages++) {
+      if (this.hasNews) this.#serveLive();
       this.#serveLagging();
-      if (!this.#hasNews() && this.#lagging.size === 0) return;
+      if (!this.hasNews && this.#lagging.size === 0) return;
       if (clock.nowMs() > endMs) break;
     }
     this.#pausedMs = clock.nowMs();
     this.#schedule();
-  }
-
-  #hasNews(): boolean {
-    return this.#cursors.size > 0 && this.#context.member.feed.revision > this.#revision;
   }
 
   #unblock(): void {
@@ -218,47 +321,61 @@ export class WatchHub {
   #serveLive(): void {
     const from = this.#revision + 1;
     const page = this.#read({ from, range: EVERYTHING, prevKv: this.#prevKvs > 0 });
-    if (page === null) {
-      this.#revision = this.#context.member.feed.revision;
-      for (const cursor of this.#cursors.values()) {
-        if (cursor.state === 'live') this.#moveTo(cursor, Math.max(cursor.next, from));
-      }
-      return;
-    }
+    if (page === null || 'error' in page) return this.#skipUnreadable(page);
     // Set this first, so that a follower added meanwhile is live only if it starts after the page.
     this.#revision = page.next - 1;
+    this.#quiet.see(page.events);
     const messages = this.#deliver(page, (cursor) => cursor.state === 'live');
     this.#restAfter(messages - page.events.length);
+  }
+
+  /** Goes on after the newest revision. Live followers now lag, and each learns its own fate. */
+  #skipUnreadable(failure: Failure | null): void {
+    const from = this.#revision + 1;
+    this.#revision = this.feed.revision;
+    this.#quiet.clear();
+    for (const cursor of this.#cursors.values()) {
+      if (cursor.state === 'live') this.#moveTo(cursor, Math.max(cursor.next, from));
+    }
+    this.#schedule();
+    if (failure !== null) this.#parts.onDefect(failure.error);
   }
 
   #restAfter(copies: number): void {
     if (copies < COPIES_PER_REST_MS || this.#cursors.size === 0) return;
     const restMs = Math.min(REST_MS_MAX, Math.floor(copies / COPIES_PER_REST_MS));
-    this.#rest ??= this.#context.clock.setTimer(restMs, () => {
+    this.#rest ??= this.clock.setTimer(restMs, () => {
       this.#rest = null;
-      if (this.#hasNews()) this.#schedule();
+      if (this.hasNews) this.#schedule();
     });
   }
 
-  /** Reads one page at or shortly before the first lagging follower, for all that it helps. */
+  /** Reads one page at or shortly before one lagging follower, for all that it helps. */
   #serveLagging(): void {
-    const [first] = this.#lagging;
-    if (first === undefined) return;
-    const reach = this.#context.limits.watchPageChangesMax;
-    const near = [...this.#lagging].filter(({ next }) => Math.abs(next - first.next) < reach);
+    if (this.#lagging.size === 0) return;
+    const lagging = [...this.#lagging];
+    // Followers take turns. Every second page helps the last one to join those ahead of it.
+    const chosen = lagging.reduce(this.#isTurnOfLast ? earlier : (first) => first);
+    this.#isTurnOfLast = !this.#isTurnOfLast;
+    const reach = this.limits.pageChangesMax;
+    const near = lagging.filter(({ next }) => Math.abs(next - chosen.next) < reach);
     const page = this.#read({
-      from: near.reduce((lowest, { next }) => Math.min(lowest, next), first.next),
-      range: near.length === 1 ? first.range : EVERYTHING,
+      from: near.reduce(earlier).next,
+      range: near.every(({ range }) => isSame(range, chosen.range)) ? chosen.range : EVERYTHING,
       prevKv: near.some(({ follower }) => follower.prevKv),
     });
     if (page === null) return this.#removeCompacted();
+    if ('error' in page) {
+      for (const { follower } of near) this.#fail(follower, page.error);
+      return;
+    }
     const served = new Set(near.filter(({ next }) => next < page.next));
     this.#deliver(page, (cursor) => served.has(cursor));
     for (const cursor of served) if (cursor.state === 'lagging') this.#moveTo(cursor, page.next);
   }
 
   #removeCompacted(): void {
-    const { compactRevision } = this.#context.member.feed;
+    const { compactRevision } = this.feed;
     for (const { follower, next } of this.#lagging) {
       if (next >= compactRevision) continue;
       this.remove(follower);
@@ -270,9 +387,12 @@ export class WatchHub {
   #deliver(page: ChangesPage, isServed: (cursor: Cursor) => boolean): number {
     let served = 0;
     for (const [{ items }, events] of this.#byGroup(page.events)) {
+      // Followers at one position get the same array, so that they can share its encoding.
+      const tails = new Map<number, readonly ChangeEvent[]>();
       for (const cursor of items) {
         if (!isServed(cursor)) continue;
-        const wanted = eventsFrom(events, cursor.next);
+        const wanted = tails.get(cursor.next) ?? eventsFrom(events, cursor.next);
+        tails.set(cursor.next, wanted);
         const [first] = wanted;
         if (first === undefined) continue;
         if (cursor.follower.isBlocked()) {
@@ -291,9 +411,13 @@ export class WatchHub {
     try {
       follower.onEvents(events, revision);
     } catch (error) {
-      this.remove(follower);
-      follower.onFailure(error);
+      this.#fail(follower, error);
     }
+  }
+
+  #fail(follower: Follower, error: unknown): void {
+    this.remove(follower);
+    follower.onFailure(error);
   }
 
   #byGroup(events: readonly ChangeEvent[]): Map<RangeGroup<Cursor>, ChangeEvent[]> {
@@ -309,14 +433,12 @@ export class WatchHub {
   }
 
   /** Null if `from` is compacted. */
-  #read(wanted: { from: number; range: KeyRange; prevKv: boolean }): ChangesPage | null {
-    const { member, limits } = this.#context;
-    const { watchPageChangesMax: changesMax, watchPageBytesMax: bytesMax } = limits;
+  #read(wanted: { from: number; range: KeyRange; prevKv: boolean }): ChangesPage | Failure | null {
+    const { pageChangesMax: changesMax, pageBytesMax: bytesMax } = this.limits;
     try {
-      return member.feed.changes({ ...wanted, changesMax, bytesMax });
-    } catch (cause) {
-      if (cause instanceof KvError && cause.code === 'COMPACTED') return null;
-      throw cause;
+      return this.feed.changes({ ...wanted, changesMax, bytesMax });
+    } catch (error) {
+      return error instanceof KvError && error.code === 'COMPACTED' ? null : { error };
     }
   }
 
@@ -338,7 +460,16 @@ export class WatchHub {
   }
 }
 
-/** Usually returns the same array, so that the followers of one range can share its encoding. */
+function earlier(a: Cursor, b: Cursor): Cursor {
+  return b.next < a.next ? b : a;
+}
+
+function isSame(a: KeyRange, b: KeyRange): boolean {
+  if (compareBytes(a.from, b.from) !== 0) return false;
+  return a.to === null || b.to === null ? a.to === b.to : compareBytes(a.to, b.to) === 0;
+}
+
+/** Returns the same array if it can. */
 function eventsFrom(events: readonly ChangeEvent[], revision: number): readonly ChangeEvent[] {
   const at = events.findIndex(({ kv }) => kv.modRevision >= revision);
   if (at === 0) return events;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { isInside } from '../api/index.ts';
-import { RangeIndex } from './watch-index.ts';
+import { RangeIndex } from './range-index.ts';
 
 test('the index finds exactly the ranges that contain a key', () => {
   const bytes = fc.array(fc.constantFrom(0, 44, 255), { maxLength: 3 });

@@ -39,6 +39,12 @@ export class RangeIndex<Item extends { readonly range: KeyRange }> {
     this.#countLength(stem.length, -1);
   }
 
+  /** The oldest item that has exactly this range. */
+  firstOf(range: KeyRange): Item | null {
+    const [first = null] = this.#byRange.get(namesOf(range).id)?.items ?? [];
+    return first;
+  }
+
   groupsOf(key: Uint8Array): RangeGroup<Item>[] {
     const text = bytesKey(key);
     const groups: RangeGroup<Item>[] = [];

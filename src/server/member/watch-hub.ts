@@ -1,0 +1,34 @@
+import type { StateFeed } from '../../api/index.ts';
+import { rethrow } from '../../lib/index.ts';
+import { WatchHub } from '../../watch/index.ts';
+import { decoded } from '../upkeep/quota.ts';
+import type { MemberOptions } from './member-options.ts';
+import { innerOf } from './oversized.ts';
+import type { MemberState } from './state.ts';
+
+/** The hub that serves the watchers of all doors of a member. */
+export function openWatchHub(
+  state: Pick<MemberState, 'machine' | 'onApplying'>,
+  feed: StateFeed,
+  { io, onDefect = rethrow }: Pick<MemberOptions, 'onDefect'> & { readonly io: HubIo },
+): WatchHub {
+  const hub = new WatchHub({
+    feed,
+    clock: io.clock,
+    auth: () => state.machine.auth.state,
+    onDefect,
+  });
+  // One turn may apply many entries. If the hub missed some, even idle watchers would have to end.
+  state.onApplying = (commands) => {
+    if (hub.hasNews && commands.some(isCompaction)) hub.catchUp();
+  };
+  return hub;
+}
+
+type HubIo = Pick<MemberOptions['io'], 'clock'>;
+
+function isCompaction(bytes: Uint8Array): boolean {
+  const inner = innerOf(bytes);
+  const command = inner === null ? null : decoded(inner);
+  return command?.type === 'operation' && command.operation.type === 'compact';
+}

@@ -1,0 +1,13 @@
+/**
+ * Hands a member's history to the watchers of every door. A watcher is a cursor in the history, so
+ * nothing is queued for it. The hub reads each new change once, however many watchers there are.
+ * The folder knows no wire format of etcd, and takes its time from a `Clock`.
+ *
+ *   hub.ts           the cursors, and the pages that they share
+ *   range-index.ts   finds the ranges that contain a key
+ *   quiet-ranges.ts  remembers which ranges did not change, for watchers that come back
+ *   polls.ts         a clerk's waiting query: a cursor that ends after one delivery
+ */
+export { type Follower, type WatcherCounts, WatchHub } from './hub.ts';
+export type { WatchLimits } from './limits.ts';
+export { Polls, type WaitingQuery } from './polls.ts';

@@ -1,0 +1,17 @@
+/** Limits of one member's watch hub. */
+export const WATCH_LIMITS = {
+  /** Changes that one page scans. */
+  pageChangesMax: 500,
+  /** Key and value bytes per page. A single revision may exceed it. */
+  pageBytesMax: 256 * 1024,
+  /** Pages read in one turn for up-to-date watchers, and again for lagging ones. */
+  pagesPerTurnMax: 16,
+  /** Waiting queries; more are OVERLOADED. */
+  pollsMax: 100_000,
+  /** A range is remembered this long after its last poll, unless memory is short. */
+  quietMs: 60_000,
+  /** Approximate memory of all remembered ranges. Above it, the older half is forgotten. */
+  quietBytesMax: 64 * 1024 * 1024,
+} as const;
+
+export type WatchLimits = { readonly [Name in keyof typeof WATCH_LIMITS]: number };

@@ -1,0 +1,209 @@
+import {
+  type Caller,
+  type ChangeEvent,
+  type Changes,
+  changesResultOf,
+  type ErrorResult,
+  encodeAnswer,
+  type KeyRange,
+  type KvError,
+  type Reply,
+  type Withdraw,
+} from '../api/index.ts';
+import type { Timer } from '../io/index.ts';
+import type { Follower, WatchHub } from './hub.ts';
+
+/** A query for changes, with a start revision and a time to wait. */
+export type WaitingQuery = Changes & { readonly from: number };
+
+type Sender = Caller | null | undefined;
+
+/** Dependencies of `Polls`. */
+export interface PollsParts {
+  readonly hub: WatchHub;
+  /** The refusal if the user may not read the range in the current state; null if allowed. */
+  readonly refusalOf: (caller: Sender, range: KeyRange) => KvError | null;
+  /** Calls `done` when this member has all that was acknowledged: null, or an encoded refusal. */
+  readonly confirm: (done: (refusal: Uint8Array | null) => void) => void;
+  /** The answer to a poll that met an exception. */
+  readonly failed: (error: unknown) => ErrorResult;
+  /** Encoded refusals. */
+  readonly refusals: {
+    /** The member stops. */
+    readonly stopped: Uint8Array;
+    /** It has too many polls. */
+    readonly overloaded: Uint8Array;
+    /** The client has cancelled the poll. */
+    readonly withdrawn: Uint8Array;
+  };
+}
+
+interface Poll extends Follower {
+  readonly query: WaitingQuery;
+  readonly caller: Sender;
+  readonly reply: Reply;
+  readonly timer: Timer;
+}
+
+/** An encoded answer with events, and the revision at which the next poll starts. */
+interface Delivery {
+  readonly answer: Uint8Array;
+  readonly next: number;
+}
+
+/* The hub gives the same array to the polls of one range, so they share their answer. */
+const PLAIN = new WeakMap<readonly ChangeEvent[], Delivery>();
+const WITH_PREVIOUS = new WeakMap<readonly ChangeEvent[], Delivery>();
+
+/**
+ * Queries that wait for changes. Each is a cursor of the hub that ends after one delivery. Its
+ * client then asks again from the new position.
+ *
+ * A poll that times out gets "no changes" only after a quorum has confirmed it. A partitioned
+ * member therefore cannot keep its clients on stale data.
+ */
+export class Polls {
+  readonly #parts: PollsParts;
+  readonly #hub: WatchHub;
+  readonly #waiting = new Set<Poll>();
+  #isClosed = false;
+
+  constructor(parts: PollsParts) {
+    this.#parts = parts;
+    this.#hub = parts.hub;
+  }
+
+  /** A watch of the range is about to start after the newest revision. Its first poll follows. */
+  expect(range: KeyRange, caller?: Caller | null): void {
+    if (this.#isClosed || this.#parts.refusalOf(caller, range) !== null) return;
+    this.#hub.noteQuiet(copyOf(range), this.#hub.feed.revision + 1);
+  }
+
+  /**
+   * Answers as soon as there are changes, or when the query times out. The returned function
+   * cancels the wait, so that no quorum is asked for a client that is gone.
+   */
+  follow(asked: WaitingQuery, reply: Reply, caller?: Caller | null): Withdraw | undefined {
+    const { refusals } = this.#parts;
+    if (this.#isClosed) return void reply(refusals.stopped);
+    const denial = this.#denial(caller, asked.range);
+    if (denial !== null) return void reply(denial);
+    if (this.#waiting.size >= this.#hub.limits.pollsMax) return void reply(refusals.overloaded);
+    const range = copyOf(asked.range);
+    const poll: Poll = {
+      query: { ...asked, range },
+      range,
+      prevKv: asked.prevKv,
+      caller,
+      reply,
+      timer: this.#hub.clock.setTimer(asked.waitMs, () => this.#timeIsOver(poll)),
+      isBlocked: never,
+      onEvents: (events, revision) => this.#deliver(poll, events, revision + 1),
+      onCompacted: (compactRevision) => this.#answer(poll, compacted(compactRevision)),
+      onFailure: (error) => this.#end(poll, encodeAnswer(this.#parts.failed(error))),
+    };
+    this.#waiting.add(poll);
+    this.#hub.add(poll, this.#hub.skipQuiet(range, asked.from));
+    return () => this.#end(poll, refusals.withdrawn);
+  }
+
+  /** Refuses all waiting queries, and later ones. Safe to call twice. */
+  close(): void {
+    this.#isClosed = true;
+    for (const poll of this.#waiting) this.#end(poll, this.#parts.refusals.stopped);
+  }
+
+  #deliver(poll: Poll, events: readonly ChangeEvent[], next: number): void {
+    const { query } = poll;
+    const shared = query.skip > 0 ? null : query.prevKv ? WITH_PREVIOUS : PLAIN;
+    let delivery = shared?.get(events);
+    if (delivery === undefined) {
+      const page = { events: query.prevKv ? events : events.map(withoutPrevious), next };
+      const result = changesResultOf(query, page, this.#hub.feed.revision);
+      // The client has all of these events already.
+      if (result.events.length === 0) return;
+      delivery = { answer: encodeAnswer(result), next: result.next };
+      shared?.set(events, delivery);
+    }
+    if (delivery.next > this.#hub.revision) this.#hub.noteQuiet(poll.range, delivery.next);
+    this.#answer(poll, delivery.answer);
+  }
+
+  /** The poll stays in the hub meanwhile, so a change still ends it at once. */
+  #timeIsOver(poll: Poll): void {
+    this.#parts.confirm((refusal) => {
+      if (refusal === null) return this.#reportProgress(poll, this.#hub.feed.revision);
+      this.#noteQuiet(poll);
+      this.#end(poll, refusal);
+    });
+  }
+
+  /** Answers "no changes", once the hub has read up to the `confirmed` revision. */
+  #reportProgress(poll: Poll, confirmed: number): void {
+    const hub = this.#hub;
+    const next = hub.positionOf(poll);
+    if (next === null) return;
+    const isLive = next > hub.revision;
+    if (isLive && next <= confirmed) {
+      return hub.afterTurn(() => this.#reportProgress(poll, confirmed));
+    }
+    // A lagging poll reports how far it came. Its client sees that more history follows.
+    const revision = isLive ? Math.min(next - 1, hub.feed.revision) : hub.feed.revision;
+    const skip = next === poll.query.from ? poll.query.skip : 0;
+    this.#noteQuiet(poll);
+    this.#answer(poll, encodeAnswer({ type: 'changes', revision, events: [], next, skip }));
+  }
+
+  /** For a poll that has found no changes. */
+  #noteQuiet(poll: Poll): void {
+    const next = this.#hub.positionOf(poll);
+    if (next === null || next <= this.#hub.revision) return;
+    const { from, skip } = poll.query;
+    this.#hub.noteQuiet(poll.range, skip > 0 ? from + 1 : from);
+  }
+
+  /** The caller may have lost its rights during the wait. */
+  #answer(poll: Poll, answer: Uint8Array): void {
+    this.#end(poll, this.#denial(poll.caller, poll.range) ?? answer);
+  }
+
+  /** Does nothing if the poll has ended. */
+  #end(poll: Poll, answer: Uint8Array): void {
+    if (!this.#waiting.delete(poll)) return;
+    poll.timer.cancel();
+    this.#hub.remove(poll);
+    poll.reply(answer);
+  }
+
+  /** Null if the caller may read the range. */
+  #denial(caller: Sender, range: KeyRange): Uint8Array | null {
+    try {
+      const refusal = this.#parts.refusalOf(caller, range);
+      return refusal === null ? null : encodeAnswer(answerOf(refusal));
+    } catch (error) {
+      return encodeAnswer(this.#parts.failed(error));
+    }
+  }
+}
+
+function never(): boolean {
+  return false;
+}
+
+/** A query's range is a view, which would keep the client's whole message in memory. */
+function copyOf({ from, to }: KeyRange): KeyRange {
+  return { from: new Uint8Array(from), to: to === null ? null : new Uint8Array(to) };
+}
+
+function withoutPrevious(event: ChangeEvent): ChangeEvent {
+  return event.prevKv === null ? event : { ...event, prevKv: null };
+}
+
+function compacted(compactRevision: number): Uint8Array {
+  const message = 'required revision has been compacted';
+  return encodeAnswer({ type: 'error', code: 'COMPACTED', message, leader: null, compactRevision });
+}
+
+function answerOf({ code, message }: KvError): ErrorResult {
+  return { type: 'error', code, message, leader: null };
+}
