@@ -127,10 +127,13 @@ export class Attempt {
   }
 
   async #readStored(asked: Range, hidden: readonly KeyRange[]): Promise<KeyValue[]> {
+    // A hidden key takes one place of the limit. A hidden span may take any number.
+    const { limit } = asked;
+    const isBounded = limit !== null && hidden.every(isSingleKey);
     const whole = {
       ...asked,
       revision: this.#revision,
-      limit: hidden.length > 0 ? null : asked.limit,
+      limit: isBounded ? Math.min(limit + hidden.length, Number.MAX_SAFE_INTEGER) : null,
     };
     const found: KeyValue[] = [];
     let modRevision = 0;

@@ -112,3 +112,16 @@ export const COUNT_LIMITS = {
   /** Rows that one read may visit to derive a past count, before it scans its range instead. */
   stepsMax: 2_048,
 } as const;
+
+/** Reading a history row costs one more step for this many bytes. It affects only speed. */
+export const HISTORY_STEP_BYTES = 1024;
+
+/** Bounds of the cached orders of creation. They affect only speed. */
+export const ORDER_LIMITS = {
+  /** Cached spans. Each creation or deletion of a key looks at all of them. */
+  spansMax: 64,
+  /** A span with fewer keys is sorted again each time. */
+  keysMin: 64,
+  /** Memory of all cached spans. It holds about 80,000 waiters. */
+  bytesMax: 16 * 1024 * 1024,
+} as const;

@@ -1,5 +1,6 @@
 import type { KeyRange } from '../api/index.ts';
-import { assert, compareBytes, equalBytes } from '../lib/index.ts';
+import { assert, compareBytes, type RangeSpan } from '../lib/index.ts';
+import { deletionsSince, type Rows } from './deletions.ts';
 import type { FoundKey } from './range.ts';
 import {
   type Change,
@@ -14,12 +15,9 @@ import {
 } from './rows.ts';
 import type { Tables } from './tables.ts';
 
-/** A source of rows: the tables, or a view of them. */
-type Rows = Pick<Tables, 'get' | 'range'>;
-
 /** The keys of a range as they were at a revision that is not compacted, in order; views. */
-export function* keysAt(tables: Tables, range: KeyRange, revision: number): Generator<FoundKey> {
-  for (const { key, state, row } of keysEver(tables, range)) {
+export function* keysAt(tables: Tables, range: RangeSpan, revision: number): Generator<FoundKey> {
+  for (const { key, state, row } of keysSince(tables, range, revision)) {
     if (row !== null && row.modRevision <= revision) {
       yield { key, row };
       continue;
@@ -45,46 +43,48 @@ export function* lastChangesAt(
   range: KeyRange,
   revision: number,
 ): Generator<{ readonly key: Uint8Array; readonly by: ChangeId }> {
-  for (const { key, state } of keysEver(rows, range)) {
+  for (const { key, state } of keysSince(rows, range, revision)) {
     const then = stateAt(rows, state, revision);
     if (then.type === 'live') yield { key, by: then.by };
   }
 }
 
-/** All keys of a range that are live, or deleted but not yet compacted. */
-export function* keysEver(
+/**
+ * All keys of a range that are live, or were deleted after an uncompacted revision. Some keys that
+ * were deleted earlier may be among them.
+ */
+export function* keysSince(
   tables: Rows,
-  range: KeyRange,
+  range: RangeSpan,
+  revision: number,
 ): Generator<{ key: Uint8Array; state: KeyState; row: KeyRow | null }> {
   const live = tables.range('keys', range)[Symbol.iterator]();
-  const gone = tables.range('deleted', range)[Symbol.iterator]();
+  const gone = deletionsSince(tables, range, revision);
+  const sign = range.reverse === true ? -1 : 1;
   let nextLive = live.next();
   let nextGone = gone.next();
   try {
-    while (true) {
-      const liveKey = nextLive.done === true ? null : nextLive.value.key;
-      const goneKey = nextGone.done === true ? null : nextGone.value.key;
-      const key = smaller(liveKey, goneKey);
-      if (key === null) return;
-      if (nextLive.done !== true && liveKey !== null && equalBytes(liveKey, key)) {
-        const row = readKeyRow(nextLive.value.value);
+    while (nextLive.done !== true || nextGone.done !== true) {
+      if (
+        nextLive.done !== true &&
+        (nextGone.done === true || sign * compareBytes(nextLive.value.key, nextGone.value.key) <= 0)
+      ) {
+        const { key, value } = nextLive.value;
+        const row = readKeyRow(value);
         const by = { revision: row.modRevision, sub: row.modSub };
         yield { key, state: { type: 'live', by }, row };
         nextLive = live.next();
       } else {
         assert(nextGone.done !== true, 'a key came from nowhere');
-        yield {
-          key,
-          state: { type: 'deleted', by: readChangeId(nextGone.value.value) },
-          row: null,
-        };
+        const { key, value } = nextGone.value;
+        yield { key, state: { type: 'deleted', by: readChangeId(value) }, row: null };
         nextGone = gone.next();
       }
     }
   } finally {
     // A reader that stops early must leave no cursor open.
     live.return?.();
-    gone.return?.();
+    gone.return(undefined);
   }
 }
 
@@ -116,9 +116,4 @@ function rowAt(tables: HistoryRows, id: ChangeId): Uint8Array {
   const row = tables.get('history', changeKey(id));
   assert(row !== null, 'change is not in the history', { id });
   return row;
-}
-
-function smaller(a: Uint8Array | null, b: Uint8Array | null): Uint8Array | null {
-  if (a === null || b === null) return a ?? b;
-  return compareBytes(a, b) <= 0 ? a : b;
 }

@@ -17,12 +17,13 @@ import {
 } from '../api/index.ts';
 import { assert, ByteWriter, EMPTY_BYTES, type RangeSpan } from '../lib/index.ts';
 import { changesFrom } from './changes.ts';
+import { deletionsSince } from './deletions.ts';
 import type { Leases } from './leases.ts';
 import { COUNT_LIMITS, type KvLimits } from './limits.ts';
 import { keysAt, valueAt } from './mvcc-past.ts';
 import { PastCounts } from './past-counts.ts';
 import { Quotas } from './quotas.ts';
-import { type FoundKey, select } from './range.ts';
+import { type FoundKey, isInKeyOrder, type Selection, select, selectFirst } from './range.ts';
 import {
   ABSENT,
   CHANGE_KEY_BYTES,
@@ -175,25 +176,24 @@ export class Mvcc {
    */
   range(range: Range): RangeResult {
     this.tally.ranges++;
-    const past = this.#pastKeys(range);
-    const { order, bounds, revision } = range;
-    if (bounds !== undefined || (order !== undefined && order.target !== 'key')) {
-      return this.#rangeOf(range, past ?? this.keys(range.range));
+    const past = this.#pastRevision(range);
+    if (!isInKeyOrder(range)) {
+      const isQueue = past === null && range.order?.target === 'createRevision';
+      return isQueue ? this.#rangeByCreation(range) : this.#rangeOf(range, past);
     }
-    if (past !== null && revision !== null) return this.#rangeOfPast(range, revision, past);
+    if (past !== null) return this.#rangeOfPast(range, past);
     if (isSingleKey(range.range)) return this.#rangeOfOne(range);
-    const keys = this.keys({ ...range.range, reverse: order?.descending === true });
-    return this.#rangeOfFirst(range, keys, null);
+    return this.#rangeOfFirst(range, this.#keysInOrder(range, null), null);
   }
 
   /** The first keys of a range, without scanning the rest. See `Query.page`. */
   page(range: Range): RangeResult {
-    if (range.countOnly || (range.order ?? range.bounds) !== undefined) return this.range(range);
+    if (range.countOnly || !isInKeyOrder(range)) return this.range(range);
     this.tally.ranges++;
     const kvs: KeyValue[] = [];
     let bytes = 0;
     let more = false;
-    for (const { key, row } of this.#pastKeys(range) ?? this.keys(range.range)) {
+    for (const { key, row } of this.#keysInOrder(range, this.#pastRevision(range))) {
       more = kvs.length === range.limit || bytes >= API_LIMITS.pageBytes;
       if (more) break;
       const kv = this.#answerWith(key, row, range.keysOnly);
@@ -206,31 +206,62 @@ export class Mvcc {
   /** True if a key of the range was deleted after `revision`, or compaction hides that. */
   mayHaveLost(range: KeyRange, revision: number): boolean {
     if (revision < this.#compactRevision) return true;
-    for (const { value } of this.#tables.range('deleted', range)) {
+    for (const { value } of deletionsSince(this.#tables, range, revision)) {
       if (readChangeId(value).revision > revision) return true;
     }
     return false;
   }
 
   /** Null for a read of the present. @throws KvError FUTURE_REVISION, COMPACTED. */
-  #pastKeys({ range, revision }: Range): Iterable<FoundKey> | null {
+  #pastRevision({ revision }: Range): number | null {
     if (revision === null) return null;
     if (revision > this.#revision) throw inFuture();
     if (revision < this.#compactRevision) throw compacted(this.#compactRevision);
-    return revision < this.visibleRevision ? keysAt(this.#tables, range, revision) : null;
+    return revision < this.visibleRevision ? revision : null;
+  }
+
+  /** The keys in the direction of the answer. `past` is null for the current keys. */
+  #keysInOrder({ range, order }: Range, past: number | null): Iterable<FoundKey> {
+    const span = { ...range, reverse: order?.descending === true };
+    return past === null ? this.keys(span) : keysAt(this.#tables, span, past);
   }
 
   /** Looks at every key of the range. */
-  #rangeOf(range: Range, keys: Iterable<FoundKey>): RangeResult {
-    const looked = this.#isMetered ? this.#metered(keys) : keys;
-    const { found, more, count } = select(range, looked, (row) => this.valueOf(row));
+  #rangeOf(range: Range, past: number | null): RangeResult {
+    const keys = past === null ? this.keys(range.range) : keysAt(this.#tables, range.range, past);
+    return this.#resultOf(
+      range,
+      select(range, this.#metered(keys), (row) => this.valueOf(row)),
+    );
+  }
+
+  /** Looks at every key only if the range's order is not cached. */
+  #rangeByCreation(range: Range): RangeResult {
+    const { creationOrders } = this.#tables;
+    const order = creationOrders.find(range.range);
+    if (order === null) {
+      const keys = [...this.#metered(this.keys(range.range))];
+      if (range.limit !== null) creationOrders.remember(range.range, keys);
+      return this.#resultOf(
+        range,
+        select(range, keys, (row) => this.valueOf(row)),
+      );
+    }
+    const keys = order.keys(range, (key) => this.find(key));
+    return this.#resultOf(range, {
+      ...selectFirst(range, this.#metered(keys)),
+      count: order.count,
+    });
+  }
+
+  #resultOf(range: Range, { found, more, count }: Selection): RangeResult {
     const kvs = found.map(({ key, row }) => this.#answerWith(key, row, range.keysOnly));
     return { type: 'range', revision: this.visibleRevision, kvs, more, count };
   }
 
   *#metered(keys: Iterable<FoundKey>): Generator<FoundKey> {
     for (const key of keys) {
-      this.#spendBytes(LOOK_BYTES);
+      if (this.#isMetered) this.#spendBytes(LOOK_BYTES);
       yield key;
     }
   }
@@ -245,14 +276,12 @@ export class Mvcc {
   }
 
   /** Scans the whole range only if its count is not known. */
-  #rangeOfPast(range: Range, revision: number, keys: Iterable<FoundKey>): RangeResult {
+  #rangeOfPast(range: Range, revision: number): RangeResult {
     const isWhole = (range.limit === null && !range.countOnly) || isSingleKey(range.range);
-    if (isWhole || range.order?.descending === true || this.#changes > 0) {
-      return this.#rangeOf(range, keys);
-    }
+    if (isWhole || this.#changes > 0) return this.#rangeOf(range, revision);
     const count = this.pastCounts.count(range.range, { revision, stepsMax: COUNT_LIMITS.stepsMax });
-    if (count !== null) return this.#rangeOfFirst(range, keys, count);
-    const result = this.#rangeOf(range, keys);
+    if (count !== null) return this.#rangeOfFirst(range, this.#keysInOrder(range, revision), count);
+    const result = this.#rangeOf(range, revision);
     this.pastCounts.remember(range.range, { revision, count: result.count });
     return result;
   }

@@ -1,12 +1,9 @@
 import { isInside, type KeyRange } from '../api/index.ts';
-import { COUNT_LIMITS } from './limits.ts';
-import { keysEver, stateAt } from './mvcc-past.ts';
+import { COUNT_LIMITS, HISTORY_STEP_BYTES } from './limits.ts';
+import { keysSince, stateAt } from './mvcc-past.ts';
 import { changeKey, readChange } from './rows.ts';
 import { nearestSpan, ownedRange } from './span-counts.ts';
 import type { Tables } from './tables.ts';
-
-/** A history row costs one more step for this many bytes. */
-const STEP_BYTES = 1024;
 
 interface PastSpan extends KeyRange {
   from: Uint8Array;
@@ -86,7 +83,7 @@ export class PastCounts {
         span.later = { from: id.slice(), to: later.to };
         return false;
       }
-      steps += 1 + value.length / STEP_BYTES;
+      steps += 1 + value.length / HISTORY_STEP_BYTES;
       const { key, before, after } = readChange(value);
       if (!isInside(key, span)) continue;
       span.count += Number(before.type === 'live') - Number(after !== null);
@@ -98,7 +95,8 @@ export class PastCounts {
   /** Moves the start of the span towards `from`. False if it is not there yet. */
   #advance(span: PastSpan, from: Uint8Array, stepsMax: number): boolean {
     let steps = 0;
-    for (const { key, state } of keysEver(this.#tables, { from: span.from, to: from })) {
+    const passed = { from: span.from, to: from };
+    for (const { key, state } of keysSince(this.#tables, passed, span.revision)) {
       if (steps++ >= stepsMax) {
         span.from = key.slice();
         return false;

@@ -42,6 +42,25 @@ export function select(
   return { found: cut, more: cut.length < ordered.length, count };
 }
 
+/** Like `select`, for keys that are already in the requested order. It stops after the limit. */
+export function selectFirst(
+  { limit, bounds }: Range,
+  keys: Iterable<FoundKey>,
+): Omit<Selection, 'count'> {
+  const found: FoundKey[] = [];
+  for (const each of keys) {
+    if (bounds !== undefined && !isWithin(each.row, bounds)) continue;
+    if (found.length === limit) return { found, more: true };
+    found.push(each);
+  }
+  return { found, more: false };
+}
+
+/** True if the answer is the start or the end of the range in key order, or only its count. */
+export function isInKeyOrder({ order, bounds, countOnly }: Range): boolean {
+  return countOnly || (bounds === undefined && (order === undefined || order.target === 'key'));
+}
+
 function isWithin({ modRevision, createRevision }: KeyRow, bounds: RevisionBounds): boolean {
   const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = bounds;
   return (

@@ -58,7 +58,7 @@ export class SpanCounts {
 }
 
 /** True once updating the span has cost about as much as counting it again. */
-function isStale({ idleChanges, count }: CountedSpan): boolean {
+export function isStale({ idleChanges, count }: { idleChanges: number; count: number }): boolean {
   return idleChanges > count + COUNT_LIMITS.keysMin;
 }
 

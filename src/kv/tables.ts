@@ -5,6 +5,7 @@ import {
   type RangeSpan,
   type StoreEntry,
 } from '../lib/index.ts';
+import { CreationOrders } from './creation-orders.ts';
 import { RowSetHash } from './row-hash.ts';
 import { SpanCounts } from './span-counts.ts';
 import { newTally, type OperationTally } from './tally.ts';
@@ -70,6 +71,7 @@ interface JournalEntry {
  */
 export class Tables {
   readonly tally: OperationTally = newTally();
+  readonly creationOrders = new CreationOrders();
   readonly #store: OrderedStore;
   readonly #hash = new RowSetHash();
   /** Number of keys; null until first needed. */
@@ -98,7 +100,7 @@ export class Tables {
   put(table: TableName, key: Uint8Array, row: Uint8Array, was: Uint8Array | null): void {
     this.#journal?.push({ table, key: key.slice(), was: was?.slice() ?? null });
     if (table === 'history') this.#historyBytes += row.length;
-    if (was === null && table === 'keys') this.#countChange(key, 1);
+    if (was === null && table === 'keys') this.#keyChanged(key, row, 1);
     if (was === null) this.#hash.add(HASHED_TABLES[table], key, row);
     else this.#hash.replace(HASHED_TABLES[table], key, { was, value: row });
     this.#store.put(table, key, row, was === null);
@@ -106,7 +108,7 @@ export class Tables {
 
   remove(table: TableName, key: Uint8Array, was: Uint8Array): void {
     this.#journal?.push({ table, key: key.slice(), was: was.slice() });
-    if (table === 'keys') this.#countChange(key, -1);
+    if (table === 'keys') this.#keyChanged(key, was, -1);
     this.#hash.remove(HASHED_TABLES[table], key, was);
     this.#store.remove(table, key);
   }
@@ -131,9 +133,10 @@ export class Tables {
     return span.from.length === 0 && span.to === null ? this.keys : this.#spanCounts.count(span);
   }
 
-  #countChange(key: Uint8Array, by: 1 | -1): void {
+  #keyChanged(key: Uint8Array, row: Uint8Array, by: 1 | -1): void {
     if (this.#keys !== null) this.#keys += by;
     this.#spanCounts.change(key, by);
+    this.creationOrders.change(key, row, by);
   }
 
   // ── all or nothing ───────────────────────────────────────────────────────────────────────────
