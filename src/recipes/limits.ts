@@ -13,6 +13,10 @@ export const RECIPE_LIMITS = {
   nameBytesMax: 1_024,
   /** Attempts of a `once` call or a due time. Work that always loses its lease must end. */
   attemptsMax: 5,
+  /** A semaphore's waiter watches this many keys one by one. For more, it watches the queue. */
+  watchedKeysMax: 16,
+  /** Oldest keys of a semaphore's queue that a waiter searches for one without a lease. */
+  searchedKeysMax: 100,
   /** Pause before a former leader campaigns again. */
   campaignPauseMs: 100,
   /** A schedule reads the wall clock at least this often, because that clock can jump. */

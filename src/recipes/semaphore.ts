@@ -1,5 +1,6 @@
 import { KvError } from '../api/index.ts';
-import type { Clerk } from '../client/index.ts';
+import type { Clerk, Entry, Span } from '../client/index.ts';
+import { onAbort, Turns } from '../io/index.ts';
 import { check, checkClerk, checkOptions, FUNCTION, integer, NAME, segment } from './arguments.ts';
 import { hasCode } from './failures.ts';
 import {
@@ -16,7 +17,8 @@ import { RECIPE_LIMITS } from './limits.ts';
 
 /*
  * Each caller puts a key on its own lease. It has a permit when fewer than `permits` older keys
- * exist. That number can only fall, so a waiter reads the queue once and then counts deletions.
+ * exist. So a waiter reads only its `permits` nearest predecessors, and reads again when one of them
+ * is deleted. A clerk's later waiters cannot get a permit before its first one, so only that watches.
  */
 
 /** Options of `semaphore`. */
@@ -32,6 +34,9 @@ interface Queue {
 }
 
 const PERMITS = integer(1);
+const OLDEST = { limit: RECIPE_LIMITS.searchedKeysMax, descending: false };
+
+const TURNS = new WeakMap<Clerk, Turns>();
 
 /**
  * Waits for a permit in order of arrival, runs `work` one time and returns the permit.
@@ -84,27 +89,82 @@ async function awaitPermit(
   hold: Hold,
   signal: AbortSignal,
 ): Promise<void> {
-  const { what, prefix, permits } = queue;
-  const upToOwn = { maxCreateRevision: hold.fencingToken, keysOnly: true, ...patiently(signal) };
-  for (;;) {
-    const { revision, entries } = await clerk.range({ prefix }, upToOwn);
-    const blocker = entries.find((entry) => entry.lease === undefined);
-    if (blocker !== undefined) {
-      const said = `the key ${JSON.stringify(blocker.key)} has no lease and takes a permit forever`;
-      throw new KvError('INVALID_ARGUMENT', `${what}: ${said}; delete it, or use another name`);
+  if ((await placeOf(clerk, queue, hold, signal)).keys.length <= queue.permits) return;
+  const turns = TURNS.get(clerk) ?? new Turns();
+  TURNS.set(clerk, turns);
+  const turn = { queue: `${queue.prefix}${queue.permits}`, rank: hold.fencingToken };
+  await turns.inTurn(turn, signal, async () => {
+    for (let isSearched = false; ; isSearched = true) {
+      const place = await placeOf(clerk, queue, hold, signal);
+      if (place.keys.length <= queue.permits) return;
+      if (!isSearched) await read(clerk, queue, hold, { ...OLDEST, signal });
+      await deletionIn(clerk, queue, place, signal);
     }
-    const keys = new Set(entries.map((entry) => entry.key));
-    if (!keys.has(hold.key)) throw lostError(what);
-    if (keys.size <= permits) return;
-    try {
-      const watch = await clerk.watch({ prefix }, { fromRevision: revision + 1, signal });
-      for await (const { events } of watch) {
-        for (const event of events) if (event.type === 'delete') keys.delete(event.key);
-        // A watch can lag. The next read confirms that the own key still exists.
-        if (keys.size <= permits || !keys.has(hold.key)) break;
-      }
-    } catch (error) {
-      if (!hasCode(error, 'COMPACTED')) throw error;
+  });
+}
+
+/** A waiter's key and its nearest predecessors, at most `permits` of them. */
+interface Place {
+  readonly revision: number;
+  readonly keys: readonly string[];
+}
+
+/** @throws KvError LEASE_LOST if the waiter's key is gone; as `read`. */
+async function placeOf(
+  clerk: Clerk,
+  queue: Queue,
+  hold: Hold,
+  signal: AbortSignal,
+): Promise<Place> {
+  const limit = Math.min(queue.permits + 1, Number.MAX_SAFE_INTEGER);
+  const { revision, entries } = await read(clerk, queue, hold, { limit, descending: true, signal });
+  if (entries[0]?.key !== hold.key) throw lostError(queue.what);
+  return { revision, keys: entries.map((entry) => entry.key) };
+}
+
+/**
+ * Reads one end of the queue, up to the waiter's key.
+ * @throws KvError INVALID_ARGUMENT if it finds a key without a lease.
+ */
+async function read(
+  clerk: Clerk,
+  { what, prefix }: Queue,
+  hold: Hold,
+  { signal, ...end }: { limit: number; descending: boolean; signal: AbortSignal },
+): Promise<{ readonly revision: number; readonly entries: readonly Entry[] }> {
+  const upToOwn = { sortBy: 'createRevision', maxCreateRevision: hold.fencingToken } as const;
+  const options = { ...upToOwn, ...end, keysOnly: true, ...patiently(signal) };
+  const found = await clerk.range({ prefix }, options);
+  const blocker = found.entries.find((entry) => entry.lease === undefined);
+  if (blocker === undefined) return found;
+  const said = `the key ${JSON.stringify(blocker.key)} has no lease and takes a permit forever`;
+  throw new KvError('INVALID_ARGUMENT', `${what}: ${said}; delete it, or use another name`);
+}
+
+/** Waits until one of the place's keys was deleted, or may have been. */
+async function deletionIn(
+  clerk: Clerk,
+  { prefix }: Queue,
+  { revision, keys }: Place,
+  signal: AbortSignal,
+): Promise<void> {
+  const stop = new AbortController();
+  const forget = onAbort(signal, () => stop.abort(signal.reason));
+  const wanted = new Set(keys);
+  const follow = async (span: Span): Promise<void> => {
+    const watch = await clerk.watch(span, { fromRevision: revision + 1, signal: stop.signal });
+    for await (const { events } of watch) {
+      if (events.some(({ type, key }) => type === 'delete' && wanted.has(key))) return;
     }
+  };
+  const spans = keys.length <= RECIPE_LIMITS.watchedKeysMax ? keys : [{ prefix }];
+  try {
+    signal.throwIfAborted();
+    await Promise.race(spans.map(follow));
+  } catch (error) {
+    if (!hasCode(error, 'COMPACTED')) throw error;
+  } finally {
+    forget();
+    stop.abort();
   }
 }

@@ -257,6 +257,24 @@ describe('semaphore', () => {
     expect((await clerk.range({ prefix: '' })).count).toBe(0);
   });
 
+  test.each([2, 20])('with %i permits, a waiter reads only its predecessors', async (permits) => {
+    const clerk = newClerk();
+    const [range, watch] = [vi.spyOn(clerk, 'range'), vi.spyOn(clerk, 'watch')];
+    const gate = deferred<void>();
+    const work = vi.fn(() => gate.promise);
+    const calls = Array.from({ length: 60 }, () => semaphore(clerk, 's', work, { permits }));
+    await untilKeys(clerk.within('semaphore/'), '', calls.length);
+    const patient = { timeout: 20_000, interval: 5 };
+    await expect.poll(() => watch.mock.calls.length, patient).toBeGreaterThan(0);
+    await expect.poll(() => work.mock.calls.length, patient).toBe(permits);
+    expect(watch.mock.calls.length).toBeLessThan(20);
+    gate.resolve();
+    await Promise.all(calls);
+    const answers = await Promise.all(range.mock.results.map(({ value }) => value));
+    const rows = answers.reduce((sum, { entries }) => sum + entries.length, 0);
+    expect(rows / calls.length).toBeLessThan(6 * (permits + 1));
+  });
+
   test('a waiter that is aborted or loses its key never works', async () => {
     const clerk = newClerk();
     const work = vi.fn();

@@ -1,0 +1,45 @@
+import { deferred } from '../lib/index.ts';
+import { onAbort } from './on-abort.ts';
+
+interface Waiter {
+  readonly rank: number;
+  /** Resolves when its task has ended. */
+  readonly done: Promise<void>;
+}
+
+/** Named queues of tasks. A task waits while its queue has one with a lower rank. */
+export class Turns {
+  readonly #byQueue = new Map<string, Waiter[]>();
+
+  /** Runs `task` once no task with a lower rank is left, or the signal has aborted. */
+  async inTurn(
+    { queue, rank }: { readonly queue: string; readonly rank: number },
+    signal: AbortSignal,
+    task: () => Promise<void>,
+  ): Promise<void> {
+    const waiters = this.#byQueue.get(queue) ?? [];
+    const done = deferred<void>();
+    const own = { rank, done: done.promise };
+    this.#byQueue.set(queue, waiters);
+    waiters.push(own);
+    try {
+      while (!signal.aborted) {
+        const ahead = waiters.findLast((each) => each.rank < rank);
+        if (ahead === undefined) break;
+        await untilDone(ahead, signal);
+      }
+      await task();
+    } finally {
+      waiters.splice(waiters.indexOf(own), 1);
+      if (waiters.length === 0) this.#byQueue.delete(queue);
+      done.resolve();
+    }
+  }
+}
+
+async function untilDone({ done }: Waiter, signal: AbortSignal): Promise<void> {
+  const aborted = deferred<void>();
+  const forget = onAbort(signal, aborted.resolve);
+  await Promise.race([done, aborted.promise]);
+  forget();
+}
