@@ -27,6 +27,7 @@ async function fill(): Promise<number> {
       await clerk.put(`key-${taken}`, VALUE);
     } catch (error) {
       expect(error).toMatchObject({ code: 'NO_SPACE', outcome: 'notApplied' });
+      expect(String(error)).toContain('live data fill the quota');
       return taken;
     }
   }
@@ -46,6 +47,14 @@ async function takesAgain(): Promise<void> {
     .toBe('taken');
 }
 
+test('a small cache that writes three times the quota is never refused', async () => {
+  for (let round = 0; round < PUTS_MAX; round++) {
+    await Promise.all([1, 2, 3].map((page) => clerk.put(`page-${page}`, VALUE)));
+  }
+  expect(members.lines).toContainEqual(expect.stringMatching(/compacting history early/));
+  expect(members.lines).not.toContainEqual(expect.stringMatching(/new data is refused/));
+});
+
 describe('a state at its quota', () => {
   test('takes no writes, and everything that reads or makes room; then writes again', async () => {
     const taken = await fill();
@@ -57,11 +66,8 @@ describe('a state at its quota', () => {
     expect(await clerk.get('key-0', { as: 'bytes' })).toEqual(VALUE);
     expect(await clerk.get(`key-${taken}`)).toBeNull();
     for (let n = 0; n < taken; n++) await clerk.delete(`key-${n}`);
-    // A deletion frees no space until the history is compacted.
-    await expect(clerk.put('key-0', VALUE)).rejects.toMatchObject({ code: 'NO_SPACE' });
-    const { revision } = await clerk.status();
-    await clerk.compact(revision);
-    await takesAgain();
+    // The write waits until the leader has compacted the deleted values.
+    await clerk.put('key-0', VALUE);
     expect(members.lines).toContainEqual(expect.stringMatching(/there is space again/));
     expect(await fill()).toBeGreaterThan(PUTS_MAX / 4);
   });
@@ -70,7 +76,8 @@ describe('a state at its quota', () => {
     await fill();
     await using operator = await members.clerk();
     const { revision } = await operator.delete({ prefix: 'key-' });
-    await operator.compact(revision);
+    // The leader may have been faster.
+    await operator.compact(revision).catch(({ code }) => expect(code).toBe('COMPACTED'));
     await takesAgain();
   });
 

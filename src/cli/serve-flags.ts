@@ -241,7 +241,7 @@ export const SERVE_FLAGS = {
   },
   'auto-compaction-retention': {
     argument: 'RETENTION',
-    help: 'what stays readable: hours, 30m, or revisions; 0: everything (default: 0)',
+    help: 'what stays readable: hours, 30m, or revisions; 0: what the quota allows (default: 0)',
     parse: (text: string) => text,
   },
   'corrupt-check-time': {

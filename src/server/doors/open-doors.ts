@@ -180,6 +180,7 @@ function metricSources(
     isSuspended: () => member.isSuspended,
     isCalledByOtherLife: () => member.isCalledByOtherLife,
     scrubs: () => member.scrubs,
+    quotaTally: () => member.quotaTally,
     certificateEnds: () => certificateEnds(secured),
   };
 }

@@ -11,7 +11,13 @@ import { decoded, mayAddData, mayChangeData, type Quota } from '../upkeep/quota.
 
 const FULL = refusal(
   'NO_SPACE',
-  'database space exceeded: delete keys and compact, or raise --quota-backend-bytes',
+  'database space exceeded: live data fill the quota; delete keys, or raise --quota-backend-bytes',
+);
+
+const FULL_WITH_HISTORY = refusal(
+  'NO_SPACE',
+  'database space exceeded: delete keys and compact, shorten --auto-compaction-retention, or ' +
+    'raise --quota-backend-bytes',
 );
 
 /** An alarm that was raised by hand must be disarmed by hand. */
@@ -45,7 +51,7 @@ interface Admission {
 /**
  * The refusal of an encoded command; null if it may enter the log. The leader checks before it
  * proposes, so an alarm changes no result of the state machine. Other members do not check, because
- * they may not know yet that an alarm was disarmed.
+ * they may not know yet that an alarm was disarmed, or that space was freed.
  */
 export function refusalOf(
   command: Uint8Array,
@@ -59,5 +65,6 @@ export function refusalOf(
     if (isRaised('noSpace') && mayAddData(command)) return RAISED.noSpace;
   }
   if (diskRefusal !== null && mayAddData(command)) return diskRefusal;
-  return quota.refuses(command) ? FULL : null;
+  if (!quota.refuses(command) || !leads()) return null;
+  return quota.keepsHistory ? FULL_WITH_HISTORY : FULL;
 }

@@ -225,6 +225,7 @@ export class Member implements SnapshotSource {
     return {
       replica: this.#replica,
       held: this.held,
+      delayed: () => this.#duties.housekeeping.delayed,
       machine: () => this.#state.machine,
       hintOf: (leader) => this.#hintOf(leader),
       isApart: () => this.isApart,
@@ -364,6 +365,12 @@ export class Member implements SnapshotSource {
   /** Completed scrubs that found no damage. */
   get scrubs(): number {
     return this.#duties.housekeeping.scrubs;
+  }
+
+  /** The effects of the quota since the start. */
+  get quotaTally(): { readonly earlyCompactions: number; readonly delayedWrites: number } {
+    const { earlyCompactions, delayed } = this.#duties.housekeeping;
+    return { earlyCompactions, delayedWrites: delayed.count };
   }
 
   /** Bytes that the disk takes before writes stop; null if unknown. */

@@ -37,6 +37,7 @@ function doors({ leads = true } = {}) {
   const parts: ServiceParts = {
     replica: replica as Replica,
     held: replica,
+    delayed: () => ({ mustWait: () => false, add: (_command, resume) => resume(null) }),
     machine: () => machine,
     hintOf: (memberId) => ({ memberId, clientUrls: [] }),
     isSuspended: () => false,

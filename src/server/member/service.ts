@@ -19,6 +19,7 @@ import { isClusterCommand, type KvStateMachine } from '../../kv/index.ts';
 import { unreachable } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Refusal, Replica } from '../../replica/index.ts';
+import type { DelayedWrites } from '../upkeep/delayed-writes.ts';
 import { Followers, type WaitingQuery } from './followers.ts';
 import { type AttemptDone, Forwarder, type ForwarderParts } from './forwarder.ts';
 import type { HeldCommands } from './held-commands.ts';
@@ -29,6 +30,8 @@ export interface ServiceParts {
   readonly replica: Replica;
   /** Takes the commands for the replica. */
   readonly held: Pick<HeldCommands, 'propose'>;
+  /** Keeps writes waiting while space is being freed. */
+  readonly delayed: () => Pick<DelayedWrites, 'mustWait' | 'add'>;
   /** The current machine. A snapshot replaces it. */
   readonly machine: () => KvStateMachine;
   /** How clients reach the leader. */
@@ -194,6 +197,19 @@ function executorOf<Refused>(
 ): (command: Uint8Array, done: (answer: Uint8Array | Refused) => void) => void {
   const { replica } = parts;
   const { isBarred, refuse } = rules;
+  const admit = (
+    command: Uint8Array,
+    inner: Uint8Array,
+    done: (answer: Uint8Array | Refused) => void,
+  ): void => {
+    const refusal = parts.refusalOf(inner);
+    if (refusal !== null) return done(refusal);
+    parts.held.propose(command, (outcome) => {
+      if (outcome.type === 'applied') return done(outcome.answer);
+      if (outcome.type !== 'notLeader') parts.failures.proposals++;
+      done(refuse(outcome));
+    });
+  };
   return function execute(command, done) {
     if (refusesOversized(command, done, execute)) return;
     const inner = innerOf(command);
@@ -203,13 +219,11 @@ function executorOf<Refused>(
       const notLeader = { type: 'notLeader', leader: replica.status().leader } as const;
       return parts.changeMembers(command, (answer) => done(answer ?? refuse(notLeader)));
     }
-    const refusal = parts.refusalOf(inner);
-    if (refusal !== null) return done(refusal);
-    parts.held.propose(command, (outcome) => {
-      if (outcome.type === 'applied') return done(outcome.answer);
-      if (outcome.type !== 'notLeader') parts.failures.proposals++;
-      done(refuse(outcome));
-    });
+    const delayed = parts.delayed();
+    if (!delayed.mustWait(inner)) return admit(command, inner, done);
+    delayed.add(inner, (refusal) =>
+      refusal === null ? admit(command, inner, done) : done(refusal),
+    );
   };
 }
 

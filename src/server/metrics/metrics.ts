@@ -27,6 +27,7 @@ export interface MetricSources {
   readonly etcd: Pick<EtcdMember, 'usage' | 'feed' | 'isLearner'>;
   /** Bytes that the state may take; 0: no bound. */
   readonly quotaBytes: number;
+  readonly quotaTally: () => Member['quotaTally'];
   readonly keys: () => Member['keys'];
   readonly watchers: () => WatcherCounts;
   /** Requests refused because of a limit of their user, since the start. */
@@ -288,10 +289,20 @@ const LABELS: Readonly<Record<LimitName, string>> = {
   connections: 'connections',
 };
 
-function ownCounters({ deferredByLimit, defects }: MetricSources): Readings {
+function ownCounters({ deferredByLimit, defects, quotaTally }: MetricSources): Readings {
   return [
     ['quorate_limit_delays_total', "Requests above their user's rate.", deferredByLimit],
     ['quorate_call_defects_total', 'Calls that a bug has ended with an internal error.', defects],
+    [
+      'quorate_quota_compactions_total',
+      'Times that this leader compacted history because the quota was near.',
+      () => quotaTally().earlyCompactions,
+    ],
+    [
+      'quorate_quota_delays_total',
+      'Commands that waited at the quota while history was compacted.',
+      () => quotaTally().delayedWrites,
+    ],
   ];
 }
 

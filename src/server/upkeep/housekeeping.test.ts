@@ -1,6 +1,7 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { decodeAnswer, encodeCommand, type Operation } from '../../api/index.ts';
+import { type Command, decodeAnswer, encodeCommand, type Operation } from '../../api/index.ts';
 import { memoryDisk, silentLog } from '../../io/index.ts';
+import { del, inSession, span } from '../../kv/testing/harness.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
 import { memoryEngines } from '../../store/index.ts';
@@ -74,16 +75,135 @@ async function live(minutes: number): Promise<boolean> {
   return true;
 }
 
-test('history never fills the quota: what is older than an hour goes before', async () => {
+test('history never fills the quota: its older half goes before', async () => {
   keepHouse(null);
   expect(await live(80)).toBe(true);
   expect(state.machine.compactRevision).toBe(0);
   expect(await live(400)).toBe(true);
-  // Revisions came one a minute: those of the last hour are there.
   const { compactRevision, revision } = state.machine;
   expect(compactRevision).toBeGreaterThan(300);
-  expect(revision - compactRevision).toBeGreaterThanOrEqual(60);
-  expect(warnings).toContainEqual(expect.stringContaining('older than an hour'));
+  expect(revision - compactRevision).toBeGreaterThanOrEqual(40);
+  expect(housekeeping.earlyCompactions).toBeLessThan(12);
+  expect(warnings).toContainEqual(expect.stringContaining('compacting history early'));
+});
+
+async function pass(ms: number): Promise<void> {
+  for (let passedMs = 0; passedMs < ms; passedMs += 10) {
+    clock.advance(10);
+    await new Promise((resolve) => setImmediate(resolve));
+  }
+}
+
+function commandOf(operation: Operation): Uint8Array {
+  return encodeCommand({ type: 'operation', session: null, operation });
+}
+
+function putOf(key: string): Operation {
+  return { type: 'put', key: utf8Bytes(key), value: VALUE, prevKv: false };
+}
+
+/** Sends a command as the service does. The list gets its outcome. */
+function send(command: Uint8Array, outcomes: string[]): void {
+  const resume = (refusal: Uint8Array | null): void => {
+    if (refusal === null && housekeeping.quota.refuses(command)) outcomes.push('NO_SPACE');
+    else {
+      const answer = decodeAnswer(refusal ?? execute(command));
+      outcomes.push(answer.type === 'error' ? answer.code : answer.type);
+    }
+  };
+  if (housekeeping.delayed.mustWait(command)) housekeeping.delayed.add(command, resume);
+  else resume(null);
+}
+
+function store(count: number, keyOf: (n: number) => string): void {
+  for (let n = 0; n < count; n++) execute(commandOf(putOf(keyOf(n))));
+}
+
+test('a writer of two quotas a second waits, is never refused, and causes one warning', async () => {
+  keepHouse(null);
+  const outcomes: string[] = [];
+  for (let sent = 0; sent < 800; ) {
+    if (outcomes.length === sent)
+      for (const end = sent + 4; sent < end; sent++) send(commandOf(putOf('k')), outcomes);
+    await pass(20);
+    expect(housekeeping.isOutOfSpace).toBe(false);
+  }
+  expect(new Set(outcomes)).toEqual(new Set(['put']));
+  expect(housekeeping.delayed.count).toBeGreaterThan(0);
+  expect(warnings).toHaveLength(1);
+});
+
+test('the last second of history stays, even after a burst beyond the quota', async () => {
+  keepHouse(null);
+  await pass(2_000);
+  store(500, () => 'k');
+  const outcomes: string[] = [];
+  send(commandOf(putOf('k')), outcomes);
+  await pass(900);
+  expect([outcomes, state.machine.compactRevision]).toEqual([[], 1]);
+  await pass(1_000);
+  expect(outcomes).toEqual(['put']);
+});
+
+test('live data at 85 % of the quota keep a history in the rest', async () => {
+  keepHouse(null);
+  store(101, (n) => `live${n}`);
+  expect(await live(200)).toBe(true);
+  expect(state.machine.revision - state.machine.compactRevision).toBeGreaterThan(3);
+  expect(housekeeping.earlyCompactions).toBeLessThan(60);
+});
+
+test('live data beyond the quota are refused, also while keys go; deletes make room', async () => {
+  keepHouse(null);
+  store(400, (n) => `live${1_000 + n}`);
+  const outcomes: string[] = [];
+  send(commandOf(putOf('k')), outcomes);
+  for (let n = 0; n < 100; n++) {
+    execute(commandOf(del(`live${1_000 + n}`)));
+    await pass(20);
+  }
+  expect([outcomes, housekeeping.isOutOfSpace]).toEqual([['NO_SPACE'], true]);
+  execute(commandOf(del(span('live', null))));
+  send(commandOf(putOf('k')), outcomes);
+  await pass(2_000);
+  expect([outcomes, housekeeping.isOutOfSpace]).toEqual([['NO_SPACE', 'put'], false]);
+});
+
+test('only commands of its own session wait behind a delayed write', async () => {
+  keepHouse(null);
+  store(200, () => 'k');
+  const outcomes: string[] = [];
+  send(encodeCommand(inSession(putOf('k'), 7, 1)), outcomes);
+  const waits = (command: Command) => housekeeping.delayed.mustWait(encodeCommand(command));
+  const keepAlive = { type: 'leaseKeepAlive', lease: 1n } as const;
+  expect(waits(inSession(del('k'), 7, 2))).toBe(true);
+  expect(waits(inSession(del('k'), 8, 1))).toBe(false);
+  expect(waits({ type: 'operation', session: null, operation: keepAlive })).toBe(false);
+  await pass(2_000);
+  expect(waits(inSession(del('k'), 7, 2))).toBe(false);
+});
+
+test('a session is answered before its clerk doubts, and a retry learns the verdict', async () => {
+  keepHouse(null);
+  store(400, (n) => `live${1_000 + n}`);
+  const outcomes: string[] = [];
+  for (let attempt = 1; attempt <= 6; attempt++) {
+    send(encodeCommand(inSession(putOf('k'), 7, 1)), outcomes);
+    execute(commandOf(del(`live${1_000 + attempt}`)));
+    await pass(500);
+    expect(outcomes).toHaveLength(attempt);
+  }
+  expect(new Set(outcomes)).toEqual(new Set(['OVERLOADED', 'NO_SPACE']));
+});
+
+test('a write that waits too long for a slow disk is told to try again', async () => {
+  keepHouse(null);
+  vi.spyOn(state, 'flush').mockImplementation(() => {});
+  store(200, () => 'k');
+  const outcomes: string[] = [];
+  send(commandOf(putOf('k')), outcomes);
+  await pass(3_100);
+  expect([outcomes, housekeeping.isOutOfSpace]).toEqual([['OVERLOADED'], true]);
 });
 
 test('an operator who has said how long history stays is obeyed', async () => {

@@ -3,9 +3,11 @@ import type { Clock, Log, Random, Timer } from '../../io/index.ts';
 import type { StoreError } from '../../store/index.ts';
 import type { MemberState } from '../member/state.ts';
 import { AutoCompaction, type AutoCompactionPolicy } from './auto-compaction.ts';
+import { DELAY_MS_MAX, DelayedWrites } from './delayed-writes.ts';
 import { DiskSpace } from './disk-space.ts';
+import { EarlyCompaction } from './early-compaction.ts';
 import { EarlyFlush } from './early-flush.ts';
-import { Quota } from './quota.ts';
+import { Quota, ROOM_SHARE } from './quota.ts';
 import { Scrub } from './scrub.ts';
 
 /** The longest delay in noticing an expired lease while no client writes. */
@@ -14,8 +16,10 @@ const LEASE_LOOK_MS = 200;
 const COMPACTION_STEP_MS = 10;
 /** The longest delay in noticing freed space, in a full state or after a compaction. */
 const FREED_LOOK_MS = 200;
+/** The same while writes wait for that space, or soon may. */
+const URGENT_LOOK_MS = 10;
 
-/** Applies if no retention is configured and space is low. */
+/** Applies if no retention is configured and the disk is nearly full. */
 const SCARCE_POLICY: AutoCompactionPolicy = { mode: 'periodic', retentionMs: 3_600_000 };
 const SCARCE_INTERVAL_MS = 60_000;
 const SCARCE_REASON = 'there is little room left, so history older than an hour is compacted';
@@ -51,11 +55,16 @@ export interface HousekeepingParts {
  */
 export class Housekeeping {
   readonly quota: Quota;
+  readonly delayed: DelayedWrites;
   /** Bytes that the state took after the last flush. */
   #flushedBytes: number;
   readonly #scrub: Scrub;
   readonly #parts: HousekeepingParts;
   readonly #autoCompaction: AutoCompaction;
+  /** Null without a quota, and if the operator has chosen a retention. */
+  readonly #earlyCompaction: EarlyCompaction | null;
+  /** The time at which the quota was reached; null while there is room. */
+  #fullSinceMs: number | null = null;
   readonly #space: DiskSpace;
   readonly #earlyFlush: EarlyFlush;
   /** The last compaction whose removals are all flushed. */
@@ -73,7 +82,7 @@ export class Housekeeping {
     this.#earlyFlush = new EarlyFlush(parts, state);
     this.#flushedBytes = state.store.usage().usedBytes;
     const usedBytes = (): number => this.#flushedBytes + state.unflushedBytes;
-    this.#flushedCompaction = state.machine.compactRevision;
+    this.#flushedCompaction = state.machine.compacting ? 0 : state.machine.compactRevision;
     this.#space = new DiskSpace({
       clock,
       log,
@@ -89,7 +98,14 @@ export class Housekeeping {
         parts.onRoomChange();
       },
     });
-    this.quota = new Quota({ quotaBytes, log, usedBytes });
+    this.#earlyCompaction = this.#createEarlyCompaction(usedBytes);
+    const freeing = this.#earlyCompaction === null ? {} : { isFreeing: () => this.#isFreeing() };
+    this.quota = new Quota({ quotaBytes, log, usedBytes, ...freeing });
+    this.delayed = new DelayedWrites({
+      clock,
+      revision: () => state.machine.revision,
+      isFreeing: (revision) => this.quota.isFull && parts.leads() && this.#isFreeing(revision),
+    });
     this.#autoCompaction = this.#createAutoCompaction();
     state.onFlushed = () => {
       this.#flushedBytes = state.store.usage().usedBytes;
@@ -121,8 +137,39 @@ export class Housekeeping {
       policy: SCARCE_POLICY,
       intervalMs: SCARCE_INTERVAL_MS,
       reason: SCARCE_REASON,
-      leads: () => leads() && (this.quota.isNearlyReached || this.#space.isNearlyFull),
+      leads: () => leads() && this.#space.isNearlyFull,
     });
+  }
+
+  #createEarlyCompaction(usedBytes: () => number): EarlyCompaction | null {
+    const { clock, log, state, quotaBytes, autoCompaction, leads } = this.#parts;
+    if (quotaBytes === 0 || autoCompaction !== null) return null;
+    return new EarlyCompaction({
+      clock,
+      log,
+      quotaBytes,
+      usedBytes,
+      leads,
+      isFull: () => this.quota.isFull,
+      machine: () => state.machine,
+      freedRevision: () => this.#flushedCompaction,
+      compact: (revision, done) => this.#run({ type: 'compact', revision }, done),
+    });
+  }
+
+  /**
+   * True while a full state may still get room without an operator. A flush may be enough, because
+   * unflushed bytes include rows that are gone again, such as the kept answers of sessions.
+   */
+  #isFreeing(revision?: number): boolean {
+    if (this.#earlyCompaction === null) return false;
+    const mayFitOnDisk = this.#flushedBytes < ROOM_SHARE * this.#parts.quotaBytes;
+    return mayFitOnDisk || this.#earlyCompaction.mayFree(revision);
+  }
+
+  /** Compactions that this member has started because of the quota. */
+  get earlyCompactions(): number {
+    return this.#earlyCompaction?.rounds ?? 0;
   }
 
   /** Completed scrubs that found no damage. */
@@ -130,9 +177,11 @@ export class Housekeeping {
     return this.#scrub.passes;
   }
 
-  /** The state has reached its quota, or the disk is full. */
+  /** The quota or the disk is full. A short delay of writes does not count. */
   get isOutOfSpace(): boolean {
-    return this.quota.isFull || this.#space.isFull;
+    const nowMs = this.#parts.clock.nowMs();
+    const isLong = this.#fullSinceMs !== null && nowMs - this.#fullSinceMs >= DELAY_MS_MAX;
+    return this.quota.isExhausted || isLong || this.#space.isFull;
   }
 
   /** See `DiskSpace.roomBytes`. */
@@ -143,6 +192,8 @@ export class Housekeeping {
   close(): void {
     this.#closed = true;
     this.#autoCompaction.close();
+    this.#earlyCompaction?.close();
+    this.delayed.close();
     this.#space.close();
     this.#earlyFlush.close();
     this.#scrub.close();
@@ -171,23 +222,38 @@ export class Housekeeping {
    */
   #lookAtQuota(): void {
     const { clock, state } = this.#parts;
-    this.quota.look();
+    const { quota } = this;
+    // Early compaction must see new puts before the quota asks it, and must then see the verdict.
+    this.#earlyCompaction?.look();
+    quota.look();
+    if (quota.isFull) this.#earlyCompaction?.look();
+    this.#fullSinceMs = quota.isFull ? (this.#fullSinceMs ?? clock.nowMs()) : null;
     const { compacting, compactRevision } = state.machine;
     const hasFreed = !compacting && compactRevision !== this.#flushedCompaction;
-    if (!(this.isOutOfSpace || hasFreed) || this.#closed) return;
+    if (!(quota.isFull || this.#space.isFull || hasFreed) || this.#closed) return;
     if (this.#flushTimer !== null || this.#isFlushing) return;
-    this.#flushTimer = clock.setTimer(FREED_LOOK_MS, () => {
+    const isUrgent =
+      quota.isNearlyReached && (hasFreed || !quota.isExhausted) && !this.#space.isFull;
+    this.#flushTimer = clock.setTimer(isUrgent ? URGENT_LOOK_MS : FREED_LOOK_MS, () => {
       this.#flushTimer = null;
-      if (this.#closed) return;
-      if (!state.machine.compacting) this.#flushedCompaction = state.machine.compactRevision;
-      if (state.unflushedBytes === 0) return;
-      this.#isFlushing = true;
-      // The replica gets any error at its own next flush, and stops unless the disk is only full.
-      state.flush(() => {
-        this.#isFlushing = false;
-        this.#lookAtQuota();
-      });
+      if (!this.#closed) this.#flushFreed();
     });
+  }
+
+  #flushFreed(): void {
+    const { state } = this.#parts;
+    const { compacting, compactRevision } = state.machine;
+    const freed = compacting ? this.#flushedCompaction : compactRevision;
+    if (state.unflushedBytes === 0 && freed === this.#flushedCompaction) return;
+    const flushed = (): void => {
+      this.#isFlushing = false;
+      this.#flushedCompaction = freed;
+      this.#lookAtQuota();
+    };
+    if (state.unflushedBytes === 0) return flushed();
+    this.#isFlushing = true;
+    // The replica gets any error at its own next flush, and stops unless the disk is only full.
+    state.flush(flushed);
   }
 
   /** Leases end by log time, and log time passes with entries. */
@@ -203,12 +269,13 @@ export class Housekeeping {
   }
 
   /** A refusal is harmless: another leader will run the operation, or it has already run. */
-  #run(operation: Operation): void {
+  #run(operation: Operation, done?: () => void): void {
     const command = encodeCommand({ type: 'operation', session: null, operation });
     // No client sent this, so it needs no user. Older builds know neither callers nor users.
     const { enabled } = this.#parts.state.machine.auth.state;
     const sent = enabled ? encodeCall({ caller: null, command }) : command;
     this.#parts.execute(sent, (bytes) => {
+      done?.();
       const answer = decodeAnswer(bytes);
       if (answer.type !== 'error') return;
       const { code, message } = answer;

@@ -5,8 +5,9 @@ import { DecodeError } from '../../lib/index.ts';
 /** The state is full at this share of the quota. */
 const FULL_SHARE = 1;
 /** The state has room again below this share. The margin prevents flapping. */
-const ROOM_SHARE = 0.95;
-const WARN_SHARE = 0.8;
+export const ROOM_SHARE = 0.95;
+/** The state is near its quota from this share on. */
+export const NEAR_SHARE = 0.8;
 
 export interface QuotaParts {
   /** Bytes that the state may take; 0: no bound. etcd: --quota-backend-bytes. */
@@ -14,6 +15,8 @@ export interface QuotaParts {
   /** Bytes that it takes now, with those that wait for a flush. Asked whenever it has changed. */
   readonly usedBytes: () => number;
   readonly log: Log;
+  /** True while compaction may still make room. Absent if history is never compacted early. */
+  readonly isFreeing?: () => boolean;
 }
 
 /**
@@ -23,15 +26,27 @@ export interface QuotaParts {
  */
 export class Quota {
   readonly #parts: QuotaParts;
-  #level: 'room' | 'warned' | 'full' = 'room';
+  /** `freeing`: the quota is reached, but writes only wait. */
+  #level: 'room' | 'near' | 'freeing' | 'full' = 'room';
 
   constructor(parts: QuotaParts) {
     this.#parts = parts;
     this.look();
   }
 
+  /** True from the quota on, until there is room again. */
   get isFull(): boolean {
+    return this.#level === 'freeing' || this.#level === 'full';
+  }
+
+  /** True if it is full, and compaction does not help. */
+  get isExhausted(): boolean {
     return this.#level === 'full';
+  }
+
+  /** True if history is never compacted early, so that it may be what fills the quota. */
+  get keepsHistory(): boolean {
+    return this.#parts.isFreeing === undefined;
   }
 
   get isNearlyReached(): boolean {
@@ -40,21 +55,22 @@ export class Quota {
 
   /** Checks the usage. Call it after each change. */
   look(): void {
-    const { quotaBytes, usedBytes, log } = this.#parts;
+    const { quotaBytes, usedBytes, log, isFreeing } = this.#parts;
     if (quotaBytes === 0) return;
     const bytes = usedBytes();
     const share = bytes / quotaBytes;
     const fields = { usedBytes: bytes, quotaBytes };
-    if (share >= FULL_SHARE) {
-      if (this.#level !== 'full') log.error('the quota is reached: new data is refused', fields);
-      this.#level = 'full';
-    } else if (share >= WARN_SHARE) {
-      if (this.#level === 'full' && share >= ROOM_SHARE) return;
-      if (this.#level !== 'warned') log.warn('the state is near its quota: compact it', fields);
-      this.#level = 'warned';
-    } else {
-      if (this.#level === 'full') log.info('there is space again', fields);
-      this.#level = 'room';
+    const was = this.#level;
+    if (share >= (this.isFull ? ROOM_SHARE : FULL_SHARE)) {
+      if (was === 'full') return;
+      this.#level = isFreeing?.() === true ? 'freeing' : 'full';
+      if (this.isExhausted) log.error('the quota is reached: new data is refused', fields);
+      return;
+    }
+    this.#level = share >= NEAR_SHARE ? 'near' : 'room';
+    if (was === 'full') log.info('there is space again', fields);
+    else if (was === 'room' && this.#level === 'near' && this.keepsHistory) {
+      log.warn('the state is near its quota: compact it', fields);
     }
   }
 
