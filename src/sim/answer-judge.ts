@@ -1,6 +1,7 @@
 import type { Answer, Operation, Query, TxnOperationResult } from '../api/index.ts';
 import { bytesKey, utf8String } from '../lib/index.ts';
 import type { Replay, ReplayChange } from './replay.ts';
+import type { Expected } from './replay-steps.ts';
 import { Violation } from './violation.ts';
 
 /** Bytes of a value that are printed. */
@@ -79,6 +80,39 @@ export function judgeAnswer(
     default:
       fail(who, `a ${asked.type}, and nobody asks for that`);
   }
+}
+
+/**
+ * Compares a whole answer, or a clerk's outcome, with the model's. `expected` is null if the log
+ * has executed no such operation.
+ * @throws Violation
+ */
+export function judgeResult(who: string, expected: Expected | null, told: object): void {
+  const [is, should] = [wordsOf(told), wordsOf(expected)];
+  if (is === should) return;
+  let same = 0;
+  while (is[same] === should[same]) same++;
+  const near = (words: string): string => words.slice(Math.max(0, same - 100), same + 100);
+  throw new Violation('steps do what they say', `${who}: …${near(is)}…, not …${near(should)}…`);
+}
+
+/** Clerks have other names for these fields. */
+const CLERK_NAMES: Readonly<Record<string, string>> = {
+  prevKv: 'prev',
+  prevKvs: 'prev',
+  kvs: 'entries',
+};
+
+/** The same text for equal results. Of an error, only the code counts. */
+function wordsOf(value: unknown): string {
+  if (value instanceof Uint8Array) return JSON.stringify(bytesKey(value));
+  if (Array.isArray(value)) return `[${value.map(wordsOf).join(', ')}]`;
+  if (typeof value !== 'object' || value === null) return String(value);
+  if ('code' in value) return String(value.code);
+  const fields = Object.entries(value).map(
+    ([name, field]) => `${CLERK_NAMES[name] ?? name}: ${wordsOf(field)}`,
+  );
+  return `{ ${fields.sort().join(', ')} }`;
 }
 
 function toldBy(

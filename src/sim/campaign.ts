@@ -1,6 +1,7 @@
 import { Counters } from './counters.ts';
-import { Matrix } from './matrix.ts';
+import { CALLS, Matrix } from './matrix.ts';
 import { FAULT_KINDS, FOUNDER_LOSSES, type PlanChanges, REPLACEMENTS } from './plan.ts';
+import { STEP_REFUSALS } from './replay-steps.ts';
 import type { Report, Runner } from './runner.ts';
 
 /** The first run and one in this many are run twice. */
@@ -19,6 +20,10 @@ export const MUST_HAPPEN: readonly string[] = [
   'access: TOKEN_OLD',
   'access: query allowed',
   'access: query PERMISSION_DENIED',
+  ...CALLS.flatMap(situationsOf),
+  ...Object.keys(STEP_REFUSALS).map((reason) => `step: refused for ${reason}`),
+  'step: move skipped a key',
+  'step: rolled back',
   ...FAULT_KINDS.map((kind) => `fault: ${kind}`),
   'fault: crash at a disk step',
   'fault: crash right before a commit',
@@ -109,6 +114,17 @@ export const MUST_HAPPEN: readonly string[] = [
   'sometimes: watch read slowly',
   'sometimes: watch got a progress report',
 ];
+
+/** Each step must run. Each condition must hold and fail, with every relation that it takes. */
+function situationsOf(call: string): string[] {
+  const [kind, name] = call.split(' ');
+  if (kind !== 'condition') return kind === 'step' ? [`step: ${name}`] : [];
+  const relations =
+    name === 'unchangedSince' ? ['equal'] : ['equal', 'notEqual', 'greater', 'less'];
+  return relations.flatMap((is) =>
+    ['held', 'failed'].map((end) => `${kind}: ${name} ${is} ${end}`),
+  );
+}
 
 /** The seeds to run, and progress callbacks. */
 export interface CampaignOptions {

@@ -2,7 +2,7 @@ import type { KvOperation } from '../checker/index.ts';
 import { type Clerk, createClerk, KvError, type Resolution, type Step } from '../client/index.ts';
 import { InvariantViolation, utf8Bytes } from '../lib/index.ts';
 import { isWithheld } from './access/judge.ts';
-import { judgeDelete, judgeWrite } from './answer-judge.ts';
+import { judgeDelete, judgeResult, judgeWrite } from './answer-judge.ts';
 import type { ClientNetwork } from './client-network.ts';
 import type { CallEnd, Ending, History } from './history.ts';
 import type { Oracle } from './oracle.ts';
@@ -10,6 +10,7 @@ import type { ClerkPlan } from './plan.ts';
 import type { Planted } from './planted.ts';
 import { type Process, wakingClock } from './process.ts';
 import type { Replay } from './replay.ts';
+import { STEP_LEASES, StepDraws } from './step-draws.ts';
 import type { Stream } from './streams.ts';
 import { Violation } from './violation.ts';
 import type { World } from './world.ts';
@@ -24,6 +25,11 @@ const LOOKS = 0.02;
 const COMPACTS = 0.02;
 /** A compaction keeps fewer than this many revisions before the newest that the clerk knows. */
 const KEPT_REVISIONS = 30;
+
+/** Probability that a clerk of random transactions grants one of their leases instead. */
+const GRANTS = 0.08;
+/** Before this feature level, leases end in another order. */
+const LEASES_LEVEL = 2;
 
 /** Clerks with values of this length change many keys at once, now and then. */
 const LARGE_BYTES = 20_000;
@@ -58,6 +64,7 @@ export class ClerkActor {
   readonly plan: ClerkPlan;
   readonly #parts: ClerkParts;
   readonly #stream: Stream;
+  readonly #draws: StepDraws;
   #process: Process | null = null;
   readonly #pending = new Map<Process, number>();
   #incarnation = 0;
@@ -73,6 +80,7 @@ export class ClerkActor {
     this.plan = plan;
     this.#parts = parts;
     this.#stream = parts.world.stream(`clerk ${plan.name}`);
+    this.#draws = new StepDraws(this.#stream, parts.replay);
   }
 
   get process(): Process | null {
@@ -237,7 +245,23 @@ export class ClerkActor {
         return this.#appendPair(label, clerk);
       case 'registers':
         return this.#register(label, clerk);
+      case 'steps':
+        return this.#transact(label, clerk);
     }
+  }
+
+  /** Sends a random transaction, and compares its whole outcome with the replay's. */
+  async #transact(label: string, clerk: Clerk): Promise<void> {
+    const { replay } = this.#parts;
+    if (replay.level >= LEASES_LEVEL && this.#stream.chance(GRANTS)) {
+      await clerk.leases.grant({ id: this.#stream.pick(STEP_LEASES), ttlMs: 2_000 });
+      return;
+    }
+    const { seq, ...outcome } = await clerk.txn(this.#draws.txn(), { as: 'bytes' });
+    this.#revision = outcome.revision;
+    this.#acknowledged(clerk, seq);
+    if (clerk.session === null) return;
+    judgeResult(label, replay.expectedOf(clerk.session.id, seq), { type: 'txn', ...outcome });
   }
 
   async #look(clerk: Clerk): Promise<void> {

@@ -15,7 +15,7 @@ import {
 import type { ChannelFactory, ChannelHandlers, ClerkChannel, Endpoint } from '../client/index.ts';
 import { ExecuteSession } from '../server/index.ts';
 import type { Counters } from './counters.ts';
-import type { ClientCall } from './matrix.ts';
+import { type ClientCall, callsIn } from './matrix.ts';
 import type { Process } from './process.ts';
 import type { Stream } from './streams.ts';
 import { Violation } from './violation.ts';
@@ -225,7 +225,7 @@ export class Link implements ClerkChannel {
     if (this.#state !== 'open' || !this.#clerk.alive) return;
     const door = this.#door;
     for (const { body } of requests) {
-      if (body.type !== 'withdrawal') this.#network.onCall(callOf(body));
+      for (const call of callsOf(body)) this.#network.onCall(call);
     }
     const message = encodeExecuteRequests(requests);
     const { stream, quality, counters } = this.#network;
@@ -366,10 +366,11 @@ export class Link implements ClerkChannel {
   }
 }
 
-function callOf(body: Exclude<ExecuteRequest['body'], { type: 'withdrawal' }>): ClientCall {
-  if (body.type === 'query') return body.query.query.type;
+function callsOf(body: ExecuteRequest['body']): ClientCall[] {
+  if (body.type === 'withdrawal') return [];
+  if (body.type === 'query') return callsIn(body.query.query);
   const command = decodeCommand(body.command);
-  return command.type === 'operation' ? command.operation.type : command.type;
+  return command.type === 'operation' ? callsIn(command.operation) : [command.type];
 }
 
 /** A page of the history that ends within a revision. */

@@ -12,12 +12,17 @@ import { utf8Bytes, utf8String } from '../lib/index.ts';
 import { judgeAnswer } from './answer-judge.ts';
 import type { ClientNetwork } from './client-network.ts';
 import type { Ending, History } from './history.ts';
+import { callsIn } from './matrix.ts';
 import type { EtcdPlan } from './plan.ts';
 import type { Process } from './process.ts';
 import type { Replay } from './replay.ts';
 import { callOnce, type SingleEnd } from './single-calls.ts';
+import { StepDraws } from './step-draws.ts';
 import type { Stream } from './streams.ts';
 import type { World } from './world.ts';
+
+/** Probability of a put that keeps the value or the lease of its key. */
+const KEEPS = 0.15;
 
 /** State shared by all etcd clients of a run. */
 export interface EtcdParts {
@@ -34,6 +39,8 @@ export interface EtcdParts {
 /** A request and the handler of its outcome. */
 interface Asked {
   readonly body: Operation | Query['query'];
+  /** The request does not show its effect, so only the twins judge its answer. */
+  readonly keeps?: true;
   /** `answer` is null unless the call succeeded. */
   readonly end: (ending: Ending, answer: Answer | null) => void;
 }
@@ -86,6 +93,7 @@ export class EtcdActor {
   }
 
   #choose(lane: string): Asked {
+    if (this.#stream.chance(KEEPS)) return this.#keep();
     switch (this.#stream.below(4)) {
       case 0:
         return this.#append(lane);
@@ -94,6 +102,19 @@ export class EtcdActor {
       default:
         return this.#register(lane);
     }
+  }
+
+  /** Puts a key of the random transactions, with options that only etcd's API has. */
+  #keep(): Asked {
+    const key = utf8Bytes(new StepDraws(this.#stream, this.#parts.replay).key());
+    const kept = this.#stream.pick([
+      { value: utf8Bytes(''), ignoreValue: true },
+      { value: utf8Bytes('1'), ignoreLease: true },
+      { value: utf8Bytes(''), ignoreValue: true, ignoreLease: true },
+    ] as const);
+    const put = { type: 'put', key, prevKv: true, ...kept } as const;
+    const txn = { type: 'txn', compares: [], success: [put], failure: [] } as const;
+    return { body: this.#stream.pick([put, txn]), keeps: true, end() {} };
   }
 
   #append(lane: string): Asked {
@@ -144,7 +165,7 @@ export class EtcdActor {
     }
   }
 
-  #call(lane: string, { body, end }: Asked): void {
+  #call(lane: string, { body, keeps, end }: Asked): void {
     const { network, hosts } = this.#parts;
     const { plan } = this;
     this.#pending++;
@@ -161,7 +182,7 @@ export class EtcdActor {
       network.counters.add('sometimes: etcd client gave up');
       ended('unknown', null);
     });
-    network.onCall(body.type);
+    for (const call of callsIn(body)) network.onCall(call);
     const from = { client: this.#process, place: plan.name, host: this.#stream.pick(hosts) };
     callOnce(
       network,
@@ -177,7 +198,9 @@ export class EtcdActor {
       (how) => {
         const answer = how.type === 'answered' ? decodeAnswer(how.answer) : null;
         const good = answer?.type === 'error' ? null : answer;
-        if (good !== null) judgeAnswer(this.#parts.replay, lane, { asked: body, answer: good });
+        if (good !== null && keeps !== true) {
+          judgeAnswer(this.#parts.replay, lane, { asked: body, answer: good });
+        }
         ended(endingOf(how, answer), good);
       },
     );

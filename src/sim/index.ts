@@ -25,6 +25,7 @@
  *   address-books.ts, members-note.ts   each member's view of addresses and membership
  *   utterances.ts      interprets the members' log lines and exit reasons
  *   clerk-actor.ts     an application with a clerk   etcd-actor.ts, single-calls.ts   one without
+ *   step-draws.ts      random transactions of every step and condition
  *   watch-actor.ts     an application that watches
  *   holder-actor.ts    an application that keeps leases, locks and elections
  *   faults.ts          schedules faults     inject.ts        picks targets and applies faults

@@ -5,6 +5,7 @@ import type { Oracle } from './oracle.ts';
 import type { Process } from './process.ts';
 import type { Replay, ReplayCondition } from './replay.ts';
 import type { LeaseEnd } from './replay-leases.ts';
+import { STEP_KEYS } from './step-draws.ts';
 import { Violation } from './violation.ts';
 import type { World } from './world.ts';
 
@@ -127,7 +128,7 @@ export class LeaseJudge {
 
   /** The condition's key is a place in a queue: NAME/LEASE. */
   #checkFront({ key, createRevision }: ReplayCondition): void {
-    if (createRevision === 0) return;
+    if (createRevision === 0 || key.startsWith(STEP_KEYS)) return;
     const queue = key.slice(0, key.lastIndexOf('/') + 1);
     const ahead = this.#replay.below(queue).find((other) => other.createRevision < createRevision);
     this.#counters.add('sometimes: change made under a lock');

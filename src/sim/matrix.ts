@@ -1,14 +1,16 @@
-import type { Command, Query } from '../api/index.ts';
+import type { Command, Compare, Operation, Query, TxnOperation } from '../api/index.ts';
 import type { PeerMessage } from '../transport/index.ts';
 import { FAULT_KINDS, type FaultKind } from './plan.ts';
 
-/** Client calls: every command and query of quorate.v1, and `status`. */
+/** Client calls: every command and query of quorate.v1, their parts, and `status`. */
 export type ClientCall = keyof typeof CLIENT_CALLS;
 
 type AnyCall =
   | Exclude<Command['type'], 'operation'>
   | Extract<Command, { type: 'operation' }>['operation']['type']
   | Query['query']['type']
+  | `step ${TxnOperation['type']}`
+  | `condition ${Compare['operand']['target']}`
   | 'status';
 
 /** All of them: the compiler says when one is missing. */
@@ -30,7 +32,35 @@ const CLIENT_CALLS: { readonly [Call in AnyCall]: true } = {
   leaseTimeToLive: true,
   leases: true,
   status: true,
+  'step put': true,
+  'step append': true,
+  'step delete': true,
+  'step range': true,
+  'step txn': true,
+  'step increment': true,
+  'step move': true,
+  'condition value': true,
+  'condition version': true,
+  'condition createRevision': true,
+  'condition modRevision': true,
+  'condition lease': true,
+  'condition unchangedSince': true,
 };
+
+/** The rows of a request: its own, and those of its steps and conditions in both branches. */
+export function callsIn(request: Operation | Query['query']): ClientCall[] {
+  return request.type === 'txn' ? ['txn', ...partsOf(request)] : [request.type];
+}
+
+function partsOf(step: TxnOperation): ClientCall[] {
+  if (step.type !== 'txn') return [];
+  const inner = [...step.success, ...step.failure];
+  return [
+    ...step.compares.map(({ operand }) => `condition ${operand.target}` as const),
+    ...inner.map(({ type }) => `step ${type}` as const),
+    ...inner.flatMap(partsOf),
+  ];
+}
 
 /** Raft's `installSnapshot` is never sent whole, only as pieces. */
 type PeerCall = Exclude<PeerMessage['type'], 'installSnapshot'>;

@@ -81,7 +81,7 @@ export interface ClerkPlan {
   readonly name: string;
   /** Session name; null: anonymous. */
   readonly session: string | null;
-  readonly work: 'appends' | 'registers' | 'pairs';
+  readonly work: 'appends' | 'registers' | 'pairs' | 'steps';
   /** Idle life of the session, milliseconds; null: longer than any run. */
   readonly sessionTtlMs: number | null;
   /** Calls under way at once. */
@@ -168,6 +168,8 @@ export interface PlanChanges {
   readonly only?: readonly string[];
   /** Networks and disks without faults of their own. */
   readonly quiet?: boolean;
+  /** The number of clerks that send random transactions. */
+  readonly stepClerks?: number;
   /** The number of watching applications. */
   readonly watchers?: number;
   /** The number of applications that use leases, locks and elections. */
@@ -214,7 +216,10 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
   const drawnMs = 60_000 + stream.below(60_000);
   const safetyMs = changes.safetyMs ?? drawnMs;
   const quiet = changes.quiet === true;
-  const clerks = drawClerks(new Stream(seed, 'plan clerks'));
+  const clerks = [
+    ...drawClerks(new Stream(seed, 'plan clerks')),
+    ...drawStepClerks(new Stream(seed, 'plan step clerks'), changes.stepClerks),
+  ];
   return {
     seed,
     members,
@@ -333,6 +338,20 @@ function drawClerks(stream: Stream): ClerkPlan[] {
     thinkMs: stream.pick([50, 200, 500]),
     timeoutMs: stream.pick([1_500, 5_000, 20_000]),
     valueBytes: stream.pick([8, 8, 8, 2_000, 20_000]),
+  }));
+}
+
+function drawStepClerks(stream: Stream, wanted?: number): ClerkPlan[] {
+  const drawn = stream.pick([0, 1, 2, 2]);
+  return Array.from({ length: wanted ?? drawn }, (_, i) => ({
+    name: `s${i + 1}`,
+    session: stream.chance(0.5) ? `steps-${i + 1}` : null,
+    sessionTtlMs: stream.pick([null, null, null, 4_000]),
+    work: 'steps',
+    concurrency: stream.pick([1, 2, 4]),
+    thinkMs: stream.pick([100, 200, 500]),
+    timeoutMs: stream.pick([1_500, 5_000, 20_000]),
+    valueBytes: 8,
   }));
 }
 

@@ -9,22 +9,25 @@ import {
   isCall,
   type LeaseOperation,
   type Operation,
-  type Put,
-  type Txn,
-  type TxnOperation,
 } from '../api/index.ts';
 import { bytesKey } from '../lib/index.ts';
 import type { Entry } from '../raft/index.ts';
 import { decodeBatch } from '../replica/index.ts';
-import { needsOf, readingKey, readsOf } from './access/needs.ts';
+import { needsOf, revealedBy } from './access/needs.ts';
 import { ReplayAccess } from './access/replay-access.ts';
-import { type Denial, denialOf, mayDo, type Need, ownerOf } from './access/rights.ts';
+import { type Denial, denialOf, mayDo, ownerOf } from './access/rights.ts';
+import { Counters } from './counters.ts';
 import { ReplayCluster } from './replay-cluster.ts';
+import { type ReplayChange, ReplayKeys } from './replay-keys.ts';
 import { type LeaseEnd, ReplayLeases } from './replay-leases.ts';
 import { ReplaySessions } from './replay-sessions.ts';
+import { type Expected, isBeyondFirstLevel, ReplaySteps } from './replay-steps.ts';
 import { ReplayTime } from './replay-time.ts';
 
-const NOTHING = new Uint8Array(0);
+export type { ReplayChange };
+
+/** From this feature level on, a cluster knows more steps and conditions than etcd does. */
+const STEPS_LEVEL = 2;
 
 /**
  * The reason why a command was denied or an auth change was refused. `withheld`: a retry does not
@@ -39,21 +42,6 @@ interface Context {
   readonly user: string | null;
 }
 
-/** A revision's change to one key. */
-export interface ReplayChange {
-  readonly revision: number;
-  readonly type: 'put' | 'delete';
-  /** One character for each byte, so that it orders as its bytes do. */
-  readonly key: string;
-  /** Empty after a deletion. */
-  readonly value: Uint8Array;
-  /** 0 after a deletion, as `version`. */
-  readonly createRevision: number;
-  readonly version: number;
-  /** The key's previous change, or null. */
-  readonly before: ReplayChange | null;
-}
-
 /** A condition on a key's create revision. */
 export interface ReplayCondition {
   readonly key: string;
@@ -62,8 +50,7 @@ export interface ReplayCondition {
 
 /**
  * Re-executes the committed log in a model that shares no code with the state machine. It tracks
- * revisions, their changes and compactions. It supports only the commands that the simulated
- * clients send, and refuses others.
+ * revisions, their changes and compactions. It computes the answer to each operation on keys.
  */
 export class Replay {
   readonly #cluster = new ReplayCluster();
@@ -77,34 +64,57 @@ export class Replay {
   readonly leaseWatchers = new Set<(lease: bigint, end: LeaseEnd) => void>();
   /** Called before each conditional change. */
   readonly conditionWatchers = new Set<(condition: ReplayCondition) => void>();
-  readonly #keys = new Map<string, ReplayChange>();
-  /** By revision; the first that a command makes is 2. */
-  readonly #revisions: (readonly ReplayChange[])[] = [[], []];
-  readonly #compactions = new Set<number>();
-  #compactRevision = 0;
-  /** The changes of the current command. */
-  #changes: ReplayChange[] = [];
-  /** The rights to read what its answer reveals. */
-  #revealed: Need[] = [];
+  readonly #keys = new ReplayKeys();
+  readonly #steps: ReplaySteps;
+  /** By the position of the command in the last entry. */
+  readonly #expected = new Map<number, Expected>();
+  /** By session id and seq. */
+  readonly #expectedInSessions = new Map<string, Expected>();
+  /** Position of the current command in its entry. */
+  #position = 0;
+
+  /** `counters` learn which steps and conditions ran, and how they ended. */
+  constructor(counters = new Counters()) {
+    this.#steps = new ReplaySteps({
+      keys: this.#keys,
+      leaseLives: (lease) => this.leaseLives(lease),
+      count: (name) => counters.add(name),
+      onGuarded: (compares) => this.#tellOfConditions(compares),
+    });
+  }
 
   /** The newest one. */
   get revision(): number {
-    return this.#revisions.length - 1;
+    return this.#keys.revision;
   }
 
   /** The oldest that can still be read; 0: nothing was compacted. */
   get compactRevision(): number {
-    return this.#compactRevision;
+    return this.#keys.compactRevision;
   }
 
   /** Whether the history was compacted to exactly this revision at some time. */
   wasCompactedTo(revision: number): boolean {
-    return this.#compactions.has(revision);
+    return this.#keys.wasCompactedTo(revision);
   }
 
   /** In the order in which the command made them. */
   changesOf(revision: number): readonly ReplayChange[] {
-    return this.#revisions[revision] ?? [];
+    return this.#keys.changesOf(revision);
+  }
+
+  /** The answers to the operations on keys that the last entry executed, by their position. */
+  get expected(): ReadonlyMap<number, Expected> {
+    return this.#expected;
+  }
+
+  /** The answer to a session's operation on keys. Null if none was executed under this seq. */
+  expectedOf(sessionId: number, seq: number): Expected | null {
+    return this.#expectedInSessions.get(`${sessionId} ${seq}`) ?? null;
+  }
+
+  leaseLives(lease: bigint): boolean {
+    return this.#leases.lives(lease);
   }
 
   /** Up to `count` most recently changed keys. */
@@ -133,12 +143,12 @@ export class Replay {
 
   /** A key's current state, or null if it does not exist. */
   at(key: string): ReplayChange | null {
-    return this.#keys.get(key) ?? null;
+    return this.#keys.at(key);
   }
 
   /** Existing keys with this prefix. */
   below(prefix: string): ReplayChange[] {
-    return [...this.#keys.values()].filter(({ key }) => key.startsWith(prefix));
+    return this.#keys.below(prefix);
   }
 
   /** The next committed entry. */
@@ -150,7 +160,9 @@ export class Replay {
     for (const lease of this.#leases.advanceTo(this.#time)) {
       this.#endLease(lease, { how: 'expired', term: entry.term });
     }
-    this.#verdicts = commands.map((bytes) => {
+    this.#expected.clear();
+    this.#verdicts = commands.map((bytes, position) => {
+      this.#position = position;
       const idsPassedOver = this.#cluster.execute(bytes);
       if (idsPassedOver === null) return this.#applyBytes(bytes, entry.term);
       this.#sessions.passOverIds(idsPassedOver);
@@ -181,6 +193,8 @@ export class Replay {
       return this.#sessions.close(command, user) ? null : 'PERMISSION_DENIED';
     }
     const { session, operation } = command;
+    const isEarly = this.level < STEPS_LEVEL && operation.type === 'txn';
+    if (isEarly && isBeyondFirstLevel(operation)) return null;
     if (session !== null) {
       const admission = this.#sessions.admit(session, user);
       if (admission === 'denied') return 'PERMISSION_DENIED';
@@ -190,9 +204,12 @@ export class Replay {
       }
     }
     if (this.#isAllowed(operation, user)) {
-      this.#revealed = [];
-      this.#change(operation, context);
-      if (session !== null) this.#sessions.keep(session, this.#revealed);
+      const expected = this.#change(operation, context);
+      if (expected === null) return null;
+      this.#expected.set(this.#position, expected);
+      if (session === null) return null;
+      this.#expectedInSessions.set(`${session.sessionId} ${session.seq}`, expected);
+      if (expected.type !== 'error') this.#sessions.keep(session, revealedBy(operation, expected));
       return null;
     }
     if (session !== null) this.#sessions.deny(session);
@@ -205,15 +222,20 @@ export class Replay {
     return mayDo(this.access.now, user, needs);
   }
 
-  #change(operation: Operation, { term }: Context): void {
-    if (isOfLease(operation)) return this.#changeLease(operation, term);
-    this.#inOneRevision(() => this.#execute(operation));
+  /** Returns null for an operation that is not on keys. */
+  #change(operation: Operation, { term }: Context): Expected | null {
+    if (isOfLease(operation)) this.#changeLease(operation, term);
+    else if (operation.type === 'compact') this.#keys.compact(operation.revision);
+    else if (operation.type !== 'skip') {
+      const expected = this.#steps.execute(operation);
+      this.#commit();
+      return expected;
+    }
+    return null;
   }
 
-  #inOneRevision(change: () => void): void {
-    this.#changes = [];
-    change();
-    if (this.#changes.length > 0) this.#revisions.push(this.#changes);
+  #commit(): void {
+    for (const { key, lease } of this.#keys.commit()) this.#leases.attach(key, lease);
   }
 
   #changeLease(operation: LeaseOperation, term: number): void {
@@ -226,109 +248,16 @@ export class Replay {
   #endLease(lease: bigint, end: Omit<LeaseEnd, 'ttlMs'>): void {
     const ttlMs = this.#leases.ttlMsOf(lease);
     for (const watch of this.leaseWatchers) watch(lease, { ...end, ttlMs });
-    this.#inOneRevision(() => {
-      for (const key of this.#leases.end(lease)) this.#deleteKey(key);
-    });
+    for (const key of this.#leases.end(lease)) this.#keys.delete(key);
+    this.#commit();
   }
 
-  #execute(operation: Exclude<Operation, LeaseOperation> | TxnOperation): void {
-    switch (operation.type) {
-      case 'put':
-        if (this.#isRefused(operation)) return;
-        this.#revealIf(operation.prevKv, () => this.#put(operation.key, operation.value));
-        return this.#leases.attach(bytesKey(operation.key), operation.lease ?? null);
-      case 'append': {
-        const before = this.#keys.get(bytesKey(operation.key))?.value ?? NOTHING;
-        return this.#put(operation.key, Buffer.concat([before, operation.value]));
-      }
-      case 'delete': {
-        const { prevKv, range } = operation;
-        return this.#revealIf(prevKv, () => this.#delete(bytesKey(range.from), range.to));
-      }
-      case 'txn':
-        return this.#executeTxn(operation);
-      case 'compact':
-        return this.#compact(operation.revision);
-      case 'skip':
-      case 'range':
-        return;
-      default:
-        throw new Error(`the replay knows no ${operation.type}`);
-    }
-  }
-
-  /** Makes a change. With `prevKv`, the answer holds the values that it replaces. */
-  #revealIf(prevKv: boolean, change: () => void): void {
-    const first = this.#changes.length;
-    change();
-    for (const { key, before } of prevKv ? this.#changes.slice(first) : []) {
-      if (before !== null) this.#revealed.push(readingKey(key));
-    }
-  }
-
-  /** All steps or none. */
-  #executeTxn(txn: Txn): void {
-    const { compares, success, failure } = txn;
-    const holds = compares.every((compare) => this.#holds(compare));
-    const steps = holds ? success : failure;
-    if (steps.some((step) => step.type === 'put' && this.#isRefused(step))) return;
-    for (const { range, operand } of holds && steps.length > 0 ? compares : []) {
-      const condition = { key: bytesKey(range.from), createRevision: Number(operand.value) };
+  #tellOfConditions(compares: readonly Compare[]): void {
+    for (const { range, relation, operand } of compares) {
+      if (relation !== 'equal' || operand.target !== 'createRevision') continue;
+      const condition = { key: bytesKey(range.from), createRevision: operand.value };
       for (const watch of this.conditionWatchers) watch(condition);
     }
-    for (const step of steps) this.#execute(step);
-    this.#revealed = this.#revealed.concat(readsOf(txn));
-  }
-
-  #holds({ range, relation, operand }: Compare): boolean {
-    if (range.to !== null && bytesKey(range.to) !== `${bytesKey(range.from)}\0`) {
-      throw new Error('the replay knows no conditions on ranges');
-    }
-    if (relation !== 'equal' || operand.target !== 'createRevision') {
-      throw new Error(`the replay knows no condition "${relation}" on a ${operand.target}`);
-    }
-    return (this.#keys.get(bytesKey(range.from))?.createRevision ?? 0) === operand.value;
-  }
-
-  /** True if the put names a lease that has ended. */
-  #isRefused({ lease, ignoreValue, ignoreLease }: Put): boolean {
-    if (ignoreValue === true || ignoreLease === true) {
-      throw new Error('the replay knows no kept values and leases');
-    }
-    return lease !== undefined && !this.#leases.lives(lease);
-  }
-
-  #put(keyBytes: Uint8Array, value: Uint8Array): void {
-    const key = bytesKey(keyBytes);
-    const before = this.#keys.get(key) ?? null;
-    const revision = this.revision + 1;
-    const change: ReplayChange = {
-      ...{ revision, type: 'put', key, value, before },
-      createRevision: before?.createRevision ?? revision,
-      version: (before?.version ?? 0) + 1,
-    };
-    this.#keys.set(key, change);
-    this.#changes.push(change);
-  }
-
-  #delete(from: string, to: Uint8Array | null): void {
-    const end = to === null ? null : bytesKey(to);
-    const doomed = [...this.#keys.keys()].filter((key) => key >= from && (!end || key < end));
-    for (const key of doomed.sort()) this.#deleteKey(key);
-  }
-
-  #deleteKey(key: string): void {
-    const before = this.#keys.get(key) ?? null;
-    this.#keys.delete(key);
-    this.#leases.attach(key, null);
-    const deletion = { type: 'delete', value: NOTHING, createRevision: 0, version: 0 } as const;
-    this.#changes.push({ revision: this.revision + 1, key, before, ...deletion });
-  }
-
-  #compact(revision: number): void {
-    if (revision <= this.#compactRevision || revision > this.revision) return;
-    this.#compactRevision = revision;
-    this.#compactions.add(revision);
   }
 }
 

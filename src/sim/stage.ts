@@ -99,7 +99,7 @@ export function setStage(
   });
   countChanges({ oracle, counters, peers, members: fleet.members });
   const history = new History(world, recording);
-  const replay = new Replay();
+  const replay = new Replay(counters);
   const access = accessCast(plan, { world, network: clients, replay, counters, hosts });
   execute(replay, { world, oracle, counters, access });
   const endpoints = hosts.map((name) => `${name}:1`);

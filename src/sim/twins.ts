@@ -1,7 +1,9 @@
+import { decodeAnswer } from '../api/index.ts';
 import { type ConfigurationChange, KvStateMachine } from '../kv/index.ts';
 import type { Entry } from '../raft/index.ts';
 import { decodeBatch } from '../replica/index.ts';
 import { memoryStore } from '../store/index.ts';
+import { judgeResult } from './answer-judge.ts';
 import { type Configuration, configurationAfter, membersIn } from './configuration.ts';
 import type { Counters } from './counters.ts';
 import type { Replay } from './replay.ts';
@@ -19,7 +21,8 @@ export type AnswersWatcher = (
 /**
  * Two production state machines that execute the committed log. One keeps running. The other is
  * reopened from its rows between any two entries, as a member is by a restart. They must give equal
- * answers and equal states: nothing in memory beside the rows may influence a result.
+ * answers and equal states: nothing in memory beside the rows may influence a result. Their
+ * answers must also be those of the replay.
  */
 export class Twins {
   readonly #stream: Stream;
@@ -83,6 +86,9 @@ export class Twins {
       );
     }
     this.#onAnswers?.(commands, answers);
+    for (const [i, expected] of this.#replay.expected) {
+      judgeResult(`entry ${index}, command ${i}`, expected, decodeAnswer(answers[i] ?? EMPTY));
+    }
     const { revision } = this.#running;
     if (revision === this.#replay.revision) return;
     const what = `revision ${revision} after entry ${index}, not ${this.#replay.revision}`;

@@ -175,6 +175,7 @@ function isEntry(kv: Kv, change: ReplayChange): boolean {
     kv.modRevision === change.revision &&
     kv.createRevision === change.createRevision &&
     kv.version === change.version &&
+    (kv.lease ?? null) === change.lease &&
     bytesKey(kv.key) === change.key &&
     Buffer.compare(kv.value, change.value) === 0
   );

@@ -1,6 +1,20 @@
-import type { KeyRange, Operation, Query, Txn, TxnOperation } from '../../api/index.ts';
-import { bytesKey } from '../../lib/index.ts';
+import type {
+  KeyRange,
+  KeyValue,
+  Move,
+  Operation,
+  Query,
+  Txn,
+  TxnOperation,
+  TxnOperationResult,
+} from '../../api/index.ts';
+import { bytesKey, unreachable } from '../../lib/index.ts';
 import type { Need } from './rights.ts';
+
+interface Span {
+  readonly from: string;
+  readonly to: string | null;
+}
 
 /** Returns the keys attached to a lease at the current log position. */
 export type KeysOfLease = (lease: bigint) => Iterable<string>;
@@ -25,6 +39,18 @@ export function needsOf(operation: Operation | TxnOperation, keysOf: KeysOfLease
       if (operation.prevKv) needs.push({ access: 'read', ...range });
       return needs;
     }
+    case 'increment':
+    case 'move': {
+      const spans =
+        operation.type === 'move'
+          ? [spanOf(operation.range), targetOf(operation)]
+          : [oneKey(operation.key)];
+      return [
+        ...spans.map((span): Need => ({ access: 'read', ...span })),
+        ...spans.map((span): Need => ({ access: 'write', ...span })),
+        ...writingAll(operation.lease === undefined ? [] : keysOf(operation.lease)),
+      ];
+    }
     case 'txn':
       return needsOfTxn(operation, keysOf);
     case 'compact':
@@ -36,7 +62,7 @@ export function needsOf(operation: Operation | TxnOperation, keysOf: KeysOfLease
     case 'skip':
       return [];
     default:
-      throw new Error(`simulated users send no ${operation.type}`);
+      return unreachable(operation);
   }
 }
 
@@ -60,18 +86,38 @@ function needsOfTxn({ compares, success, failure }: Txn, keysOf: KeysOfLease): N
   ];
 }
 
-/** The right to read one key. */
-export function readingKey(key: string): Need {
-  return { access: 'read', from: key, to: `${key}\0` };
+/** The rights to read what the answer to an operation reveals. */
+export function revealedBy(operation: Operation, result: TxnOperationResult): Need[] {
+  const replaced = replacedIn(result).map(({ key }): Need => ({ access: 'read', ...oneKey(key) }));
+  return operation.type === 'txn' ? [...readsOf(operation), ...replaced] : replaced;
 }
 
-/** The rights for all comparisons and reads of a transaction, in both branches. */
-export function readsOf({ compares, success, failure }: Txn): Need[] {
+/** Covers both branches. Previous values count only if the answer holds them. */
+function readsOf({ compares, success, failure }: Txn): Need[] {
   const ofSteps = [...success, ...failure].flatMap((step) => {
     if (step.type === 'txn') return readsOf(step);
-    return step.type === 'range' ? [reading(step.range)] : [];
+    if ('prevKv' in step) return [];
+    return needsOf(step, () => []).filter((need) => need !== 'root' && need.access === 'read');
   });
   return [...compares.map(({ range }) => reading(range)), ...ofSteps];
+}
+
+function replacedIn(result: TxnOperationResult): readonly KeyValue[] {
+  if (result.type === 'txn') return result.results.flatMap(replacedIn);
+  if (result.type === 'put') return result.prevKv === null ? [] : [result.prevKv];
+  return result.type === 'delete' ? result.prevKvs : [];
+}
+
+/** The keys that a move may create. Simulated targets are text, and do not end in 0xff. */
+function targetOf({ range, stripBytes, to }: Move): Span {
+  const { from, to: end } = spanOf(range);
+  const prefix = bytesKey(to);
+  const next = prefix.slice(0, -1) + String.fromCharCode((to.at(-1) ?? 0) + 1);
+  const hasEnd = end?.startsWith(from.slice(0, stripBytes)) === true;
+  return {
+    from: prefix + from.slice(stripBytes),
+    to: hasEnd ? prefix + end.slice(stripBytes) : next,
+  };
 }
 
 function writingAll(keys: Iterable<string>): Need[] {
@@ -82,10 +128,10 @@ function reading(range: KeyRange): Need {
   return { access: 'read', ...spanOf(range) };
 }
 
-function oneKey(key: Uint8Array): { from: string; to: string } {
+function oneKey(key: Uint8Array): Span {
   return { from: bytesKey(key), to: `${bytesKey(key)}\0` };
 }
 
-function spanOf({ from, to }: KeyRange): { from: string; to: string | null } {
+function spanOf({ from, to }: KeyRange): Span {
   return { from: bytesKey(from), to: to === null ? null : bytesKey(to) };
 }

@@ -159,11 +159,17 @@ export class AccessWriter {
 
   #step(key: string): TxnOperation {
     const range = singleKey(utf8Bytes(key));
-    switch (this.#stream.below(4)) {
+    switch (this.#stream.below(6)) {
       case 0:
         return rangeOf(singleKey(utf8Bytes(this.#stream.pick([...KEYS, ...FOREIGN]))));
       case 1:
         return { type: 'delete', range, prevKv: this.#stream.chance(0.3) };
+      case 2:
+        return { type: 'increment', key: range.from, by: 1 };
+      case 3: {
+        const to = utf8Bytes(this.#stream.pick(KEYS.filter((other) => other !== key)));
+        return { type: 'move', range, stripBytes: key.length, to, limit: 1 };
+      }
       default:
         return this.#put(key);
     }

@@ -13,6 +13,7 @@ import { RAFT_BUGS } from './raft.ts';
 import { RESOURCE_BUGS } from './resources.ts';
 import { CLIENT_BUGS, SERVICE_BUGS } from './service.ts';
 import { SNAPSHOT_BUGS } from './snapshots.ts';
+import { STEP_BUGS } from './steps.ts';
 import { WATCH_BUGS } from './watches.ts';
 
 export type { Bug } from './bug.ts';
@@ -29,6 +30,7 @@ export const BUGS: readonly Bug[] = [
   ...LIFE_BUGS,
   ...FOUNDER_BUGS,
   ...MACHINE_BUGS,
+  ...STEP_BUGS,
   ...FORWARDING_BUGS,
   ...SERVICE_BUGS,
   ...CLIENT_BUGS,
