@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { type Answer, encodeCommand, type Operation, singleKey } from '../api/index.ts';
 import { utf8Bytes } from '../lib/index.ts';
 import { encodeBatch } from '../replica/index.ts';
-import { judgeAnswer, judgeDelete, judgeWrite } from './answer-judge.ts';
+import { judgeAnswer, judgeDelete, judgeResult, judgeWrite } from './answer-judge.ts';
 import { Replay } from './replay.ts';
 
 const RANGE = { limit: null, revision: null, keysOnly: false, countOnly: false } as const;
@@ -103,5 +103,24 @@ describe('a client of etcd', () => {
     ['without the answer to a step', txn(put('b', '3')), txnAnswer()],
   ])('does not get one %s', (_, asked, answer) => {
     expect(() => judgeAnswer(replayed(), 'e1', { asked, answer })).toThrow(FALSE);
+  });
+});
+
+describe('a whole result', () => {
+  const kv = { key: utf8Bytes('b'), value: utf8Bytes('3'), createRevision: 5, modRevision: 5 };
+  const before = { ...kv, version: 1, lease: 7n };
+  const expected = { type: 'put', revision: 6, prevKv: before } as const;
+
+  test("may have the field names of a member's answer or of a clerk's outcome", () => {
+    judgeResult('c1', expected, { prevKv: before, revision: 6, type: 'put' });
+    judgeResult('c1', expected, { type: 'put', revision: 6, prev: before });
+  });
+
+  test.each([
+    ['a lost lease', { ...expected, prevKv: { ...kv, version: 1 } }],
+    ['another value', { ...expected, prevKv: { ...before, value: utf8Bytes('4') } }],
+    ['a refusal', { type: 'error', code: 'COMPACTED' }],
+  ])('is refused for %s', (_, told) => {
+    expect(() => judgeResult('c1', expected, told)).toThrow('steps do what they say');
   });
 });

@@ -1,5 +1,6 @@
 import { dirname, join } from 'node:path';
 import { expect, inject, test, vi } from 'vitest';
+import { singleKey } from '../api/index.ts';
 import { MUST_HAPPEN, neverHappened } from './campaign.ts';
 import {
   CALLS,
@@ -12,6 +13,7 @@ import {
   runCampaign,
   runHere,
 } from './index.ts';
+import { callsIn } from './matrix.ts';
 
 /** Runs take processor time, and a machine may have little to spare. */
 vi.setConfig({ testTimeout: 120_000 });
@@ -77,4 +79,16 @@ test('the matrix counts calls under what is at work, and names the cells that ar
   expect(sum.at('put', 'kill')).toBe(2);
   expect(sum.empty()).not.toContain('put during kill');
   expect(sum.empty()).toContain('heartbeat during kill');
+});
+
+test('the matrix has a row for each step and condition, in both branches and at any depth', () => {
+  const range = singleKey(Uint8Array.of(1));
+  const compare = { range, relation: 'equal', operand: { target: 'lease', value: 0n } } as const;
+  const failure = [{ type: 'increment', key: range.from, by: 1 }] as const;
+  const inner = { type: 'txn', compares: [compare], success: [], failure } as const;
+  const calls = callsIn({ type: 'txn', compares: [], success: [inner], failure: [] });
+  expect(calls).toEqual(['txn', 'step txn', 'condition lease', 'step increment']);
+  expect(CALLS).toEqual(expect.arrayContaining(calls));
+  const unsent = ['step: move', 'condition: unchangedSince equal failed'];
+  expect(neverHappened(new Counters())).toEqual(expect.arrayContaining(unsent));
 });

@@ -26,6 +26,7 @@ const NAMES = [
   'the vote is not persisted',
   'votes go to candidates whose log is behind',
   'an entry is skipped when it is applied',
+  'the condition version takes a missing key for version 1',
   'a client that was replaced is not fenced',
   'answers are dropped before the client has them',
   'a command is acknowledged although its leader was deposed',

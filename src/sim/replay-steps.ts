@@ -23,6 +23,8 @@ const KEY_BYTES_MAX = 1_536;
 const COUNTER_BYTES_MAX = 64;
 const COUNTER_MAX = 2n ** 53n - 1n;
 
+const LEVELS = { put: 1, append: 1, delete: 1, range: 1, increment: 2, move: 2 };
+
 /** The reasons to refuse a step, and their codes. */
 export const STEP_REFUSALS = {
   'an ended lease': 'LEASE_NOT_FOUND',
@@ -219,13 +221,14 @@ export class ReplaySteps {
   }
 }
 
-/** True if the transaction has a part that feature level 1 does not know. */
-export function isBeyondFirstLevel(step: TxnOperation): boolean {
-  if (step.type !== 'txn') return !['put', 'append', 'delete', 'range'].includes(step.type);
-  return (
-    step.compares.some(({ operand }) => operand.target === 'unchangedSince') ||
-    [...step.success, ...step.failure].some(isBeyondFirstLevel)
-  );
+/** The first feature level that knows all parts of a step. */
+export function firstLevelOf(step: TxnOperation): number {
+  if (step.type !== 'txn') return LEVELS[step.type];
+  const levels = [
+    ...step.compares.map(({ operand }) => (operand.target === 'unchangedSince' ? 2 : 1)),
+    ...[...step.success, ...step.failure].map(firstLevelOf),
+  ];
+  return levels.reduce((a, b) => Math.max(a, b), 1);
 }
 
 function fits(order: number, relation: Compare['relation']): boolean {

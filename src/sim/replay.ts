@@ -21,13 +21,10 @@ import { ReplayCluster } from './replay-cluster.ts';
 import { type ReplayChange, ReplayKeys } from './replay-keys.ts';
 import { type LeaseEnd, ReplayLeases } from './replay-leases.ts';
 import { ReplaySessions } from './replay-sessions.ts';
-import { type Expected, isBeyondFirstLevel, ReplaySteps } from './replay-steps.ts';
+import { type Expected, firstLevelOf, ReplaySteps } from './replay-steps.ts';
 import { ReplayTime } from './replay-time.ts';
 
 export type { ReplayChange };
-
-/** From this feature level on, a cluster knows more steps and conditions than etcd does. */
-const STEPS_LEVEL = 2;
 
 /**
  * The reason why a command was denied or an auth change was refused. `withheld`: a retry does not
@@ -193,8 +190,7 @@ export class Replay {
       return this.#sessions.close(command, user) ? null : 'PERMISSION_DENIED';
     }
     const { session, operation } = command;
-    const isEarly = this.level < STEPS_LEVEL && operation.type === 'txn';
-    if (isEarly && isBeyondFirstLevel(operation)) return null;
+    if (operation.type === 'txn' && this.level < firstLevelOf(operation)) return null;
     if (session !== null) {
       const admission = this.#sessions.admit(session, user);
       if (admission === 'denied') return 'PERMISSION_DENIED';

@@ -30,6 +30,8 @@ type Folders = () => string;
 export class StepDraws {
   readonly #stream: Stream;
   readonly #replay: Replay;
+  /** The key drawn last. Later reads and nested conditions often look at it. */
+  #lastKey = `${STEP_KEYS}a/1`;
 
   readonly #steps: Record<TxnOperation['type'], (folders: Folders, depth: number) => Step> = {
     put: (folders) => ({
@@ -86,7 +88,8 @@ export class StepDraws {
   }
 
   key(folder = this.#stream.pick(FOLDERS)): string {
-    return folder + this.#stream.pick(NAMES);
+    this.#lastKey = folder + this.#stream.pick(NAMES);
+    return this.#lastKey;
   }
 
   #txn(foldersOfBranch: () => Folders, depth: number): TxnRequest {
@@ -109,6 +112,7 @@ export class StepDraws {
   }
 
   #anySpan(): Span {
+    if (this.#stream.chance(0.4)) return this.#lastKey;
     if (this.#stream.chance(0.1)) return { prefix: STEP_KEYS };
     return this.#span(this.#stream.pick(FOLDERS));
   }

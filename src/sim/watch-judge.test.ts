@@ -86,7 +86,7 @@ describe('the replay of a log', () => {
     ]);
   });
 
-  test('a command that it does not know is an error, and no guess', () => {
+  test('a put that keeps the value of a missing key is refused', () => {
     const value = new Uint8Array(0);
     const put = {
       type: 'put',
@@ -95,7 +95,10 @@ describe('the replay of a log', () => {
       prevKv: false,
       ignoreValue: true,
     } as const;
-    expect(() => new Log().write(put)).toThrow('the replay knows no kept values');
+    const log = new Log();
+    log.write(put);
+    expect(log.replay.expected.get(0)).toEqual({ type: 'error', code: 'INVALID_ARGUMENT' });
+    expect(log.replay.revision).toBe(1);
   });
 
   test('leases end by deadline and then by id, each with its keys in one revision', () => {

@@ -34,8 +34,8 @@ export const STEP_BUGS: readonly Bug[] = [
   ...inFile(
     'api/steps.js',
     [
-      'the step increment accepts a sum beyond the safe integers',
-      ' && Number.isSafeInteger(value)',
+      'the step increment accepts a counter beyond the safe integers',
+      'Number.isSafeInteger(before) && ',
       '',
     ],
     ['the step increment takes an empty value for 0', '[+-]?[0-9]+', '[+-]?[0-9]*'],
