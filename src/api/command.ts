@@ -2,7 +2,7 @@ import type { Caller } from './caller.ts';
 import type { ChangeEvent } from './changes.ts';
 import type { ErrorCode } from './errors.ts';
 import type { KeyRange } from './key-range.ts';
-import type { Increment, IncrementResult, Move, MoveResult } from './steps.ts';
+import type { ComputedResult, ComputedStep } from './steps.ts';
 
 /** A key with its value and etcd's bookkeeping. Revisions are integers 1 … 2^53 − 1. */
 export interface KeyValue {
@@ -119,7 +119,7 @@ export interface Txn {
   readonly failure: readonly TxnOperation[];
 }
 
-export type TxnOperation = Put | Append | Delete | Range | Txn | Increment | Move;
+export type TxnOperation = Put | Append | Delete | Range | Txn | ComputedStep;
 
 /** Uses up its seq and does nothing. It replaces a command that the client gave up. */
 export interface Skip {
@@ -308,8 +308,7 @@ export type TxnOperationResult =
   | DeleteResult
   | RangeResult
   | TxnResult
-  | IncrementResult
-  | MoveResult;
+  | ComputedResult;
 
 export interface SkipResult {
   readonly type: 'skip';

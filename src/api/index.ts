@@ -1,7 +1,7 @@
 /**
  * Definitions shared by client and server: commands, queries and answers as plain data, and their
- * encoding (`proto/quorate/v1/quorate.proto`). The folder also holds the error table, key ranges,
- * limits, and the service that a member offers to its doors.
+ * encoding (`proto/quorate/v1/quorate.proto`). The folder also holds the tables of operations and
+ * of errors, key ranges, limits, and the service that a member offers to its doors.
  */
 export type { AccessNeed, AccessView, TokenOwner } from './access.ts';
 export {
@@ -92,6 +92,22 @@ export {
   type MemberRequest,
 } from './member-request.ts';
 export {
+  COMMANDS_LEVEL,
+  CONDITION_TARGETS,
+  isReadTxn,
+  isStepResult,
+  levelOf,
+  mapValues,
+  mayAdd,
+  mayChange,
+  namesOfLevel,
+  rangeWithin,
+  STEP_TYPES,
+  stepRowOf,
+  stepsOf,
+  within,
+} from './operations.ts';
+export {
   decodeQuotaChange,
   decodeQuotas,
   encodeQuotaChange,
@@ -121,9 +137,8 @@ export {
   writeLimits,
 } from './user-limits.ts';
 export {
-  isReadTxn,
-  type Refusal,
   validateCommand,
   validateOperation,
   validateQuery,
 } from './validate.ts';
+export type { Refusal } from './validate-parts.ts';

@@ -1,13 +1,14 @@
-import { concatBytes, utf8Bytes, utf8String } from '../lib/index.ts';
-import type { Command, KeyValue, Txn } from './command.ts';
+import { compareBytes, concatBytes, utf8Bytes, utf8String } from '../lib/index.ts';
+import type { KeyValue } from './command.ts';
 import { KvError } from './errors.ts';
-import { type KeyRange, withPrefix } from './key-range.ts';
+import { type KeyRange, overlaps, prefixRange, withPrefix } from './key-range.ts';
 import { API_LIMITS } from './limits.ts';
+import { invalid, KEY_TOO_LONG, type Refusal, validateRange } from './validate-parts.ts';
 
 /* Transaction steps that compute their writes from the state. etcd has none of them. */
 
-/** Feature level from which a cluster knows these steps, and the condition `unchangedSince`. */
-export const STEPS_LEVEL = 2;
+export type ComputedStep = Increment | Move;
+export type ComputedResult = IncrementResult | MoveResult;
 
 /** Adds to a value that is a decimal integer. A missing key counts as 0. */
 export interface Increment {
@@ -94,15 +95,19 @@ export function movedRange({ range, stripBytes, to }: Move): KeyRange {
   });
 }
 
-/** True if a build below `STEPS_LEVEL` cannot decode the command. */
-export function needsStepsLevel(command: Command): boolean {
-  if (command.type !== 'operation') return false;
-  return command.operation.type === 'txn' && hasNewParts(command.operation);
-}
-
-function hasNewParts({ compares, success, failure }: Txn): boolean {
-  if (compares.some(({ operand }) => operand.target === 'unchangedSince')) return true;
-  return [...success, ...failure].some((step) =>
-    step.type === 'txn' ? hasNewParts(step) : step.type === 'increment' || step.type === 'move',
-  );
+/** Null if the move is well-formed. */
+export function validateMove(move: Move): Refusal | null {
+  const { range, stripBytes, to, limit } = move;
+  const { keyBytesMax, moveKeysMax } = API_LIMITS;
+  const refusal = to.length > keyBytesMax ? KEY_TOO_LONG : validateRange(range);
+  if (refusal !== null) return refusal;
+  if (limit < 1 || limit > moveKeysMax) {
+    return invalid(`a move takes 1 to ${moveKeysMax} keys, not ${limit}`);
+  }
+  const end = prefixRange(range.from.subarray(0, stripBytes)).to;
+  const isBounded = end === null || (range.to !== null && compareBytes(range.to, end) <= 0);
+  if (stripBytes > range.from.length || !isBounded) {
+    return invalid('the keys of the span share no prefix to replace: name one with "strip"');
+  }
+  return overlaps(range, movedRange(move)) ? invalid('the target overlaps the moved span') : null;
 }

@@ -1,9 +1,9 @@
-import { bytesKey, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
-import type { Command, Compare, Operation, Put, Query, Txn, TxnOperation } from './command.ts';
-import type { ErrorCode } from './errors.ts';
-import { isInside, isSingleKey, type KeyRange, overlaps, prefixRange } from './key-range.ts';
+import { bytesKey } from '../lib/index.ts';
+import type { Command, Compare, Operation, Query, Txn, TxnOperation } from './command.ts';
+import { isInside, type KeyRange, overlaps } from './key-range.ts';
 import { API_LIMITS } from './limits.ts';
-import { type Move, movedRange } from './steps.ts';
+import { isReadTxn, rowOf, stepRowOf } from './operations.ts';
+import { invalid, type Refusal, rangeBytes, TOO_LARGE, validateRange } from './validate-parts.ts';
 
 /*
  * Stateless request validation. The Clerk runs it before taking a seq, and the server before
@@ -11,17 +11,6 @@ import { type Move, movedRange } from './steps.ts';
  * Error texts match etcd's where it has one, because its clients compare them.
  */
 
-/** Why a request is refused. */
-export interface Refusal {
-  readonly code: ErrorCode;
-  readonly message: string;
-}
-
-const NO_KEY = invalid('key is not provided');
-const KEY_TOO_LONG = invalid(`key is longer than ${API_LIMITS.keyBytesMax} bytes`);
-const LEASE_PROVIDED = invalid('lease is provided');
-const TTL_TOO_LARGE: Refusal = { code: 'LEASE_TTL_TOO_LARGE', message: 'too large lease TTL' };
-const TOO_LARGE: Refusal = { code: 'TOO_LARGE', message: 'request is too large' };
 const TOO_MANY_OPERATIONS = invalid('too many operations in txn request');
 const TOO_DEEP = invalid('txn is nested too deep');
 const CHANGES_SOMETHING = invalid('a transaction that changes something is no query');
@@ -47,24 +36,7 @@ export function validateCommand(command: Command): Refusal | null {
 
 /** Null when the operation is well-formed. */
 export function validateOperation(operation: Operation): Refusal | null {
-  switch (operation.type) {
-    case 'put':
-      return validatePut(operation);
-    case 'append':
-      return validateWrite(operation.key, operation.value);
-    case 'delete':
-      return validateRange(operation.range);
-    case 'txn':
-      return validateTxn(operation);
-    case 'leaseGrant':
-      if (operation.lease === 0n) return invalid('lease id is not provided');
-      return operation.ttlMs > API_LIMITS.leaseTtlMsMax ? TTL_TOO_LARGE : null;
-    case 'leaseKeepAlive':
-    case 'leaseRevoke':
-    case 'compact':
-    case 'skip':
-      return null;
-  }
+  return operation.type === 'txn' ? validateTxn(operation) : rowOf(operation).validate(operation);
 }
 
 /** Null when the query is well-formed. */
@@ -88,54 +60,6 @@ export function validateQuery({ query }: Query): Refusal | null {
   }
 }
 
-function validatePut(put: Put): Refusal | null {
-  const refusal = validateWrite(put.key, put.value);
-  if (refusal !== null) return refusal;
-  if (put.ignoreValue === true && put.value.length > 0) return invalid('value is provided');
-  return put.ignoreLease === true && put.lease !== undefined ? LEASE_PROVIDED : null;
-}
-
-function validateWrite(key: Uint8Array, value: Uint8Array): Refusal | null {
-  if (key.length === 0) return NO_KEY;
-  if (key.length > API_LIMITS.keyBytesMax) return KEY_TOO_LONG;
-  return key.length + value.length > API_LIMITS.requestBytesMax ? TOO_LARGE : null;
-}
-
-/**
- * An empty key is invalid, except as the start of a range, where it means "from the first key". A
- * bound may be one byte longer than a key, because paging resumes at the last key + a zero byte.
- */
-function validateRange(range: KeyRange): Refusal | null {
-  const { keyBytesMax } = API_LIMITS;
-  if (isSingleKey(range)) {
-    if (range.from.length === 0) return NO_KEY;
-    return range.from.length > keyBytesMax ? KEY_TOO_LONG : null;
-  }
-  const longest = Math.max(range.from.length, range.to?.length ?? 0);
-  return longest > keyBytesMax + 1 ? KEY_TOO_LONG : null;
-}
-
-function validateMove(move: Move): Refusal | null {
-  const { range, stripBytes, to, limit } = move;
-  const { keyBytesMax, moveKeysMax } = API_LIMITS;
-  const refusal = to.length > keyBytesMax ? KEY_TOO_LONG : validateRange(range);
-  if (refusal !== null) return refusal;
-  if (limit < 1 || limit > moveKeysMax) {
-    return invalid(`a move takes 1 to ${moveKeysMax} keys, not ${limit}`);
-  }
-  const end = prefixRange(range.from.subarray(0, stripBytes)).to;
-  const isBounded = end === null || (range.to !== null && compareBytes(range.to, end) <= 0);
-  if (stripBytes > range.from.length || !isBounded) {
-    return invalid('the keys of the span share no prefix to replace: name one with "strip"');
-  }
-  return overlaps(range, movedRange(move)) ? invalid('the target overlaps the moved span') : null;
-}
-
-/** The key bytes that a request spends on a range: the end of a single key is implied. */
-function rangeBytes(range: KeyRange): number {
-  return range.from.length + (range.to === null || isSingleKey(range) ? 0 : range.to.length);
-}
-
 // ── transactions ───────────────────────────────────────────────────────────────────────────────
 
 /** Totals of a transaction, including nested ones. */
@@ -144,13 +68,6 @@ interface TxnTotals {
   success: number;
   failure: number;
   bytes: number;
-}
-
-/** True if the transaction contains only ranges and read-only transactions. */
-export function isReadTxn({ success, failure }: Txn): boolean {
-  return [...success, ...failure].every(
-    (operation) => operation.type === 'range' || (operation.type === 'txn' && isReadTxn(operation)),
-  );
 }
 
 function validateTxn(txn: Txn): Refusal | null {
@@ -192,26 +109,10 @@ function validateTxnOperation(
   totals: TxnTotals,
   depthLeft: number,
 ): Refusal | null {
-  switch (operation.type) {
-    case 'put':
-      totals.bytes += operation.key.length + operation.value.length;
-      return validatePut(operation);
-    case 'append':
-      totals.bytes += operation.key.length + operation.value.length;
-      return validateWrite(operation.key, operation.value);
-    case 'delete':
-    case 'range':
-      totals.bytes += rangeBytes(operation.range);
-      return validateRange(operation.range);
-    case 'increment':
-      totals.bytes += operation.key.length;
-      return validateWrite(operation.key, EMPTY_BYTES);
-    case 'move':
-      totals.bytes += rangeBytes(operation.range) + operation.to.length;
-      return validateMove(operation);
-    case 'txn':
-      return validateTxnParts(operation, totals, depthLeft - 1);
-  }
+  if (operation.type === 'txn') return validateTxnParts(operation, totals, depthLeft - 1);
+  const row = stepRowOf(operation);
+  totals.bytes += row.bytes(operation);
+  return row.validate(operation);
 }
 
 function operandBytes(operand: Compare['operand']): number {
@@ -245,28 +146,25 @@ function writesOf(operations: readonly TxnOperation[]): Writes | null {
 }
 
 function writesOfOne(operation: TxnOperation): Writes | null {
-  switch (operation.type) {
-    case 'put':
-    case 'append':
-    case 'increment':
-      return { keys: new Map([[bytesKey(operation.key), operation.key]]), deleted: [], filled: [] };
-    case 'move':
-      return { keys: new Map(), deleted: [operation.range], filled: [movedRange(operation)] };
-    case 'delete':
-      return { keys: new Map(), deleted: [operation.range], filled: [] };
-    case 'range':
-      return { keys: new Map(), deleted: [], filled: [] };
-    case 'txn': {
-      const success = writesOf(operation.success);
-      const failure = writesOf(operation.failure);
-      if (success === null || failure === null) return null;
-      return {
-        keys: new Map([...success.keys, ...failure.keys]),
-        deleted: [...success.deleted, ...failure.deleted],
-        filled: [...success.filled, ...failure.filled],
-      };
-    }
+  if (operation.type === 'txn') return writesOfBranches(operation);
+  const writes: Writes = { keys: new Map(), deleted: [], filled: [] };
+  for (const use of stepRowOf(operation).keys(operation)) {
+    if (use.effect === 'sets') writes.keys.set(bytesKey(use.key), use.key);
+    else if (use.effect === 'deletes') writes.deleted.push(use.range);
+    else if (use.effect === 'fills') writes.filled.push(use.range);
   }
+  return writes;
+}
+
+function writesOfBranches(txn: Txn): Writes | null {
+  const success = writesOf(txn.success);
+  const failure = writesOf(txn.failure);
+  if (success === null || failure === null) return null;
+  return {
+    keys: new Map([...success.keys, ...failure.keys]),
+    deleted: [...success.deleted, ...failure.deleted],
+    filled: [...success.filled, ...failure.filled],
+  };
 }
 
 function overlap(a: Writes, b: Writes): boolean {
@@ -285,8 +183,4 @@ function anyInside(keys: ReadonlyMap<string, Uint8Array>, ranges: readonly KeyRa
     if (ranges.some((range) => isInside(key, range))) return true;
   }
   return false;
-}
-
-function invalid(message: string): Refusal {
-  return { code: 'INVALID_ARGUMENT', message };
 }

@@ -1,5 +1,6 @@
 import type { MemberStatus } from '../api/index.ts';
 import type { CommandOutcome, Entry, Resolution, WatchBatch } from '../client/index.ts';
+import { unreachable } from '../lib/index.ts';
 import { oneLine } from './exit.ts';
 
 /** The result of a command. */
@@ -35,8 +36,10 @@ export function formatResult(result: Result, format: OutputFormat): Uint8Array {
     case 'leaseGrant':
     case 'leaseKeepAlive':
       return Buffer.from(`${seconds(result.ttlMs)}s\n`);
-    default:
+    case 'put':
       return Buffer.from('OK\n');
+    default:
+      return unreachable(result);
   }
 }
 
@@ -99,10 +102,14 @@ export function resultJson(result: Result): object {
     case 'leaseGrant':
     case 'leaseKeepAlive':
       return { header, ttl: seconds(result.ttlMs) };
-    default: {
+    case 'increment':
+    case 'compact':
+    case 'leaseRevoke': {
       const { type: _type, revision: _revision, ...fields } = result;
       return { header, ...fields };
     }
+    default:
+      return unreachable(result);
   }
 }
 

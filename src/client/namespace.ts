@@ -1,19 +1,16 @@
 import {
   type Answer,
-  type Changes,
   isInside,
+  isStepResult,
   type KeyValue,
-  type Operation,
+  mapValues,
   prefixRange,
   type Query,
-  type Txn,
-  type TxnOperation,
-  type TxnOperationResult,
+  rangeWithin,
   validateOperation,
   validateQuery,
-  withPrefix,
+  within,
 } from '../api/index.ts';
-import { concatBytes } from '../lib/index.ts';
 import { clarify } from './clarify.ts';
 import { type Core, refuse } from './core.ts';
 import type { ValueAs } from './text.ts';
@@ -44,7 +41,7 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
     async write(what, operation, options) {
       // An empty key must be refused before the prefix makes it a valid one.
       refuse(what, validateOperation(operation), (message) => clarify(message, operation));
-      const { seq, answer } = await core.write(what, keys.operation(operation), options);
+      const { seq, answer } = await core.write(what, within(operation, prefix), options);
       return { seq, answer: keys.answer(answer) };
     },
     async ask(what, query, options) {
@@ -53,12 +50,12 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
       return keys.answer(await core.ask(what, inner, options));
     },
     async poll(query, signal) {
-      return keys.answer(await core.poll(keys.withRange(query), signal));
+      return keys.answer(await core.poll(rangeWithin(query, prefix), signal));
     },
   };
 }
 
-/** Translates requests into the namespace, and answers out of it. */
+/** Translates queries into the namespace, and answers out of it. */
 class Prefixer {
   readonly #prefix: Uint8Array;
 
@@ -66,28 +63,14 @@ class Prefixer {
     this.#prefix = prefix;
   }
 
-  operation(operation: Operation): Operation {
-    if (operation.type === 'txn') return this.#txn(operation);
-    if ('key' in operation) return this.#withKey(operation);
-    return 'range' in operation ? this.withRange(operation) : operation;
-  }
-
   query(query: Query['query']): Query['query'] {
-    if (query.type === 'txn') return this.#txn(query);
-    return 'range' in query ? this.withRange(query) : query;
-  }
-
-  withRange<T extends Pick<Changes, 'range'>>(part: T): T {
-    return { ...part, range: withPrefix(this.#prefix, part.range) };
+    if (query.type === 'txn') return within(query, this.#prefix);
+    return 'range' in query ? rangeWithin(query, this.#prefix) : query;
   }
 
   answer(answer: Answer): Answer {
+    if (isStepResult(answer)) return mapValues(answer, this.#cut);
     switch (answer.type) {
-      case 'put':
-      case 'delete':
-      case 'range':
-      case 'txn':
-        return this.#result(answer);
       case 'changes': {
         const events = answer.events.map(({ type, kv, prevKv }) => {
           return { type, kv: this.#cut(kv), prevKv: prevKv && this.#cut(prevKv) };
@@ -104,45 +87,8 @@ class Prefixer {
     }
   }
 
-  #withKey<T extends { readonly key: Uint8Array }>(part: T): T {
-    return { ...part, key: concatBytes([this.#prefix, part.key]) };
-  }
-
-  #txn({ compares, success, failure }: Txn): Txn {
-    return {
-      type: 'txn',
-      compares: compares.map((compare) => this.withRange(compare)),
-      success: success.map((step) => this.#step(step)),
-      failure: failure.map((step) => this.#step(step)),
-    };
-  }
-
-  #step(step: TxnOperation): TxnOperation {
-    if (step.type === 'txn') return this.#txn(step);
-    if ('key' in step) return this.#withKey(step);
-    if (step.type !== 'move') return this.withRange(step);
-    const stripBytes = step.stripBytes + this.#prefix.length;
-    return { ...this.withRange(step), stripBytes, to: concatBytes([this.#prefix, step.to]) };
-  }
-
-  #result(result: TxnOperationResult): TxnOperationResult {
-    switch (result.type) {
-      case 'put':
-        return { ...result, prevKv: result.prevKv && this.#cut(result.prevKv) };
-      case 'delete':
-        return { ...result, prevKvs: result.prevKvs.map((kv) => this.#cut(kv)) };
-      case 'range':
-      case 'move':
-        return { ...result, kvs: result.kvs.map((kv) => this.#cut(kv)) };
-      case 'txn':
-        return { ...result, results: result.results.map((each) => this.#result(each)) };
-      case 'append':
-      case 'increment':
-        return result;
-    }
-  }
-
-  #cut(kv: KeyValue): KeyValue {
-    return { ...kv, key: kv.key.subarray(this.#prefix.length) };
-  }
+  readonly #cut = (kv: KeyValue): KeyValue => ({
+    ...kv,
+    key: kv.key.subarray(this.#prefix.length),
+  });
 }

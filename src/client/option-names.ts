@@ -1,4 +1,4 @@
-import { KvError } from '../api/index.ts';
+import { KvError, STEP_TYPES } from '../api/index.ts';
 import { type OptionNames, screenOptions, unknownOptions } from '../io/index.ts';
 import { expectObject, expectSignal } from './arguments.ts';
 import type { AtomicOptions, UpdateOptions } from './atomically.ts';
@@ -104,8 +104,8 @@ const KNOWN = {
   fetchSnapshot: SNAPSHOT,
 } as const;
 
-const INCREMENT: OptionNames<IncrementFields> = { by: true, ...EXPIRING };
-const MOVE: OptionNames<MoveFields> = { limit: true, strip: true, lease: true };
+export const INCREMENT: OptionNames<IncrementFields> = { by: true, ...EXPIRING };
+export const MOVE: OptionNames<MoveFields> = { limit: true, strip: true, lease: true };
 const SET: OptionNames<SetOptions<As>> = { ...WRITE, ...EXPIRING, as: true };
 const ATOMIC: OptionNames<AtomicOptions> = { ...CALL, retryForMs: true };
 const UPDATE: OptionNames<UpdateOptions<As>> = { ...ATOMIC, ...EXPIRING, as: true };
@@ -136,8 +136,6 @@ const STRICT = {
   touch: CALL,
   ready: CALL,
   within: { as: true },
-  'txn, increment': { increment: true, ...INCREMENT },
-  'txn, move': { move: true, to: true, ...MOVE },
   scan: SCAN,
   follow: FOLLOW,
   tryLock: { ...ENTER, ...CALL },
@@ -169,7 +167,7 @@ const BOUNDS =
   'count|^(min|max)$';
 const EXPIRIES = 'ttl(ms)?|expir[a-z]*|ex|px|max age|lease';
 /** A step with two of these would run only one. */
-const STEPS = 'put|append|delete|txn|increment|move';
+const STEPS = STEP_TYPES.join('|').replace(/[A-Z]/g, ' $&').toLowerCase();
 
 function anyOf(...words: readonly string[]): RegExp {
   return new RegExp(`\\b(${words.join('|')})\\b`);

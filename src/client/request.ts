@@ -1,5 +1,6 @@
 import {
   API_LIMITS,
+  CONDITION_TARGETS,
   type Compare,
   type Delete,
   type Increment,
@@ -11,13 +12,14 @@ import {
   type Range,
   type RangeOrder,
   type RevisionBounds,
+  STEP_TYPES,
   singleKey,
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
 import { compareBytes, equalBytes, isBytes } from '../lib/index.ts';
 import { expected, expectObject } from './arguments.ts';
-import { refuseOf, screenOf } from './option-names.ts';
+import { INCREMENT, MOVE, refuseUnknown, screenOf } from './option-names.ts';
 import { type Bytes, bytesOf, type ValueAs, valueBytes } from './text.ts';
 
 /**
@@ -295,41 +297,53 @@ function optionalInteger(value: number | undefined, what: string, min: number): 
   return value === undefined ? null : integer(value, what, min);
 }
 
-const STEPS = ['put', 'append', 'delete', 'range', 'txn'] as const;
+/** The field that has the name of a step tells which step it is. */
+const STEPS: {
+  readonly [Type in TxnOperation['type']]: (
+    step: Extract<Step<unknown>, Record<Type, unknown>>,
+    writing: Writing,
+  ) => Extract<TxnOperation, { type: Type }>;
+} = {
+  put(step, writing) {
+    screenOf('txn, put', step);
+    return putOf(step.put, step.value, step, writing);
+  },
+  append(step) {
+    screenOf('txn, append', step);
+    return {
+      type: 'append',
+      key: bytesOf(step.append, 'key'),
+      value: bytesOf(step.value, 'value'),
+    };
+  },
+  delete(step) {
+    screenOf('txn, delete', step);
+    return deleteOf(step.delete, step.prevKv ?? false);
+  },
+  range(step) {
+    screenOf('txn, range', step);
+    return rangeOf(step.range, step);
+  },
+  txn(step, writing) {
+    screenOf('txn, txn', step);
+    return txnOf(step.txn, writing);
+  },
+  increment(step, writing) {
+    refuseUnknown('txn, increment: ', step, { increment: true, ...INCREMENT });
+    return incrementOf(step.increment, step, writing);
+  },
+  move(step) {
+    refuseUnknown('txn, move: ', step, { move: true, to: true, ...MOVE });
+    return moveOf(step.move, step.to, step);
+  },
+};
 
 function stepOf(step: Step<unknown>, writing: Writing): TxnOperation {
-  const kind = STEPS.find((each) => each in step);
-  if (kind !== undefined) screenOf(`txn, ${kind}`, step);
-  if ('put' in step) return putOf(step.put, step.value, step, writing);
-  if ('append' in step) {
-    const key = bytesOf(step.append, 'key');
-    return { type: 'append', key, value: bytesOf(step.value, 'value') };
-  }
-  if ('delete' in step) return deleteOf(step.delete, step.prevKv ?? false);
-  if ('range' in step) return rangeOf(step.range, step);
-  if ('txn' in step) return txnOf(step.txn, writing);
-  if ('increment' in step) {
-    refuseOf('txn, increment', step);
-    return incrementOf(step.increment, step, writing);
-  }
-  if ('move' in step) {
-    refuseOf('txn, move', step);
-    return moveOf(step.move, step.to, step);
-  }
-  throw new KvError(
-    'INVALID_ARGUMENT',
-    'a step is a put, append, delete, range, increment, move or txn',
-  );
+  const type = STEP_TYPES.find((each) => each in step);
+  if (type !== undefined) return STEPS[type](step as never, writing);
+  const said = `a step is a ${STEP_TYPES.slice(0, -1).join(', ')} or ${STEP_TYPES.at(-1)}`;
+  throw new KvError('INVALID_ARGUMENT', said);
 }
-
-const OPERANDS = [
-  'value',
-  'version',
-  'createRevision',
-  'modRevision',
-  'lease',
-  'unchangedSince',
-] as const;
 
 /** One compare for each operand, so that none is dropped. */
 function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[] {
@@ -339,7 +353,7 @@ function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[] {
   if (!['equal', 'notEqual', 'greater', 'less'].includes(relation)) {
     throw expected('a condition\'s "is"', 'equal, notEqual, greater or less', relation);
   }
-  const targets = OPERANDS.filter((target) => target in condition);
+  const targets = CONDITION_TARGETS.filter((target) => target in condition);
   if (targets.length === 0) {
     const said =
       'a condition needs a value, version, createRevision, modRevision, lease or unchangedSince';
@@ -352,7 +366,7 @@ function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[] {
 
 function operandOf(
   condition: object,
-  target: (typeof OPERANDS)[number],
+  target: Compare['operand']['target'],
   as: ValueAs,
 ): Compare['operand'] {
   const given = Reflect.get(condition, target);

@@ -6,6 +6,7 @@ import {
   type RangeResult,
   type TxnOperationResult,
 } from '../api/index.ts';
+import { unreachable } from '../lib/index.ts';
 import { withJson } from './json-ids.ts';
 import { type Out, outOf, type Value, type ValueAs, valueFrom } from './text.ts';
 
@@ -155,6 +156,8 @@ export function stepOutcomeOf<A extends ValueAs>(
       const results = result.results.map((one) => stepOutcomeOf(one, as));
       return { type: 'txn', revision, succeeded: result.succeeded, results };
     }
+    default:
+      return unreachable(result);
   }
 }
 
@@ -213,16 +216,13 @@ export function resolutionOf(answer: Answer): Resolution {
       const said = `a command was answered with "${answer.type}"`;
       return { state: 'refused', error: new KvError('BAD_PEER', said) };
     }
-    case 'put':
-    case 'append':
-    case 'delete':
-    case 'range':
-    case 'txn':
-    case 'increment':
-    case 'move':
-      return { state: 'executed', result: stepOutcomeOf(answer, 'bytes') };
-    default:
+    case 'compact':
+    case 'leaseGrant':
+    case 'leaseKeepAlive':
+    case 'leaseRevoke':
       return { state: 'executed', result: answer };
+    default:
+      return { state: 'executed', result: stepOutcomeOf(answer, 'bytes') };
   }
 }
 

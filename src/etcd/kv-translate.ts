@@ -231,10 +231,8 @@ function operationResponse(result: TxnOperationResult): Draft<ResponseOp> {
       return { response_delete_range: deleteResponse(result, header) };
     case 'txn':
       return { response_txn: txnResponse(result, {}) };
-    case 'append':
-    case 'increment':
-    case 'move': {
-      // Only a clerk sends these steps, so this is the stored answer to another request.
+    default: {
+      // Only a clerk sends other steps, so this is the stored answer to another request.
       const message = `this seq was already used by a transaction with a step "${result.type}"`;
       throw errorOf({ code: 'INVALID_ARGUMENT', message });
     }

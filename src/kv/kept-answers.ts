@@ -1,13 +1,16 @@
 import {
   type Answer,
   decodeAnswer,
+  isStepResult,
   type KeyRange,
   type KeyValue,
   keyRange,
-  movedRange,
+  mapValues,
   type Operation,
   rangeEndOf,
   singleKey,
+  stepRowOf,
+  stepsOf,
   type Txn,
 } from '../api/index.ts';
 import { ByteReader, ByteWriter } from '../lib/index.ts';
@@ -69,37 +72,23 @@ export function mayRead(rights: Rights | null, { answer, ranges }: KeptAnswer): 
 }
 
 /** Covers both branches, as the check before the transaction does. */
-function rangesReadBy({ compares, success, failure }: Txn): KeyRange[] {
-  const ofSteps = [...success, ...failure].flatMap((step): KeyRange[] => {
-    switch (step.type) {
-      case 'range':
-        return [step.range];
-      case 'increment':
-        return [singleKey(step.key)];
-      case 'move':
-        return [step.range, movedRange(step)];
-      case 'txn':
-        return rangesReadBy(step);
-      default:
-        step.type satisfies 'put' | 'append' | 'delete';
-        return [];
-    }
+function rangesReadBy(txn: Txn): KeyRange[] {
+  const ofSteps = stepsOf(txn).flatMap((step) => {
+    if (step.type === 'txn') return rangesReadBy(step);
+    const read = stepRowOf(step)
+      .keys(step)
+      .filter(({ isRead }) => isRead);
+    return read.map((use) => (use.effect === 'sets' ? singleKey(use.key) : use.range));
   });
-  return [...compares.map(({ range }) => range), ...ofSteps];
+  return [...txn.compares.map(({ range }) => range), ...ofSteps];
 }
 
 function valuesIn(answer: Answer): readonly KeyValue[] {
-  switch (answer.type) {
-    case 'put':
-      return answer.prevKv === null ? [] : [answer.prevKv];
-    case 'delete':
-      return answer.prevKvs;
-    case 'range':
-    case 'move':
-      return answer.kvs;
-    case 'txn':
-      return answer.results.flatMap(valuesIn);
-    default:
-      return [];
-  }
+  const values: KeyValue[] = [];
+  if (!isStepResult(answer)) return values;
+  mapValues(answer, (kv) => {
+    values.push(kv);
+    return kv;
+  });
+  return values;
 }

@@ -1,15 +1,15 @@
 import {
   type Answer,
   type CallHead,
+  COMMANDS_LEVEL,
   type Command,
   decodeCallHead,
   decodeCommandAt,
   type ErrorCode,
   type ErrorResult,
   KvError,
-  needsStepsLevel,
+  levelOf,
   type Refusal,
-  STEPS_LEVEL,
 } from '../api/index.ts';
 import { DecodeError } from '../lib/index.ts';
 
@@ -20,7 +20,7 @@ export const NOT_A_COMMAND: ErrorResult = error('INVALID_ARGUMENT', 'not a comma
 /** Null if the bytes from offset `at` on are not a command at this feature level. */
 export function decodedCommand(bytes: Uint8Array, at: number, level: number): Command | null {
   const command = decodedBy(decodeCommandAt, bytes, at);
-  return command !== null && level < STEPS_LEVEL && needsStepsLevel(command) ? null : command;
+  return command !== null && level < COMMANDS_LEVEL && level < levelOf(command) ? null : command;
 }
 
 function decodedBy<T>(

@@ -1,5 +1,7 @@
 import {
   API_LIMITS,
+  type ComputedResult,
+  type ComputedStep,
   type Increment,
   type IncrementResult,
   incremented,
@@ -9,12 +11,25 @@ import {
   type Put,
   singleKey,
 } from '../api/index.ts';
+import { unreachable } from '../lib/index.ts';
 import type { Mvcc } from './mvcc.ts';
 
 /* These steps run only inside transactions, which roll back after a refusal. */
 
+/** @throws KvError if the step is refused. */
+export function executeComputed(mvcc: Mvcc, step: ComputedStep): ComputedResult {
+  switch (step.type) {
+    case 'increment':
+      return executeIncrement(mvcc, step);
+    case 'move':
+      return executeMove(mvcc, step);
+    default:
+      return unreachable(step);
+  }
+}
+
 /** @throws KvError INVALID_ARGUMENT if the value is not a counter; the errors of `Mvcc.put`. */
-export function executeIncrement(mvcc: Mvcc, { key, by, lease }: Increment): IncrementResult {
+function executeIncrement(mvcc: Mvcc, { key, by, lease }: Increment): IncrementResult {
   const row = mvcc.find(key);
   const { value, bytes } = incremented(row === null ? null : mvcc.valueOf(row), by);
   const { revision } = mvcc.put(putOf(key, bytes, row === null ? (lease ?? null) : row.lease));
@@ -22,7 +37,7 @@ export function executeIncrement(mvcc: Mvcc, { key, by, lease }: Increment): Inc
 }
 
 /** @throws KvError INVALID_ARGUMENT for a new name that is too long; TOO_LARGE; as `Mvcc.put`. */
-export function executeMove(mvcc: Mvcc, move: Move): MoveResult {
+function executeMove(mvcc: Mvcc, move: Move): MoveResult {
   const chosen: { readonly from: Uint8Array; readonly put: Put }[] = [];
   let bytes = 0;
   for (const { key, row } of mvcc.keys(move.range)) {

@@ -9,7 +9,7 @@ import {
 import { compareBytes, unreachable } from '../lib/index.ts';
 import { type Mvcc, ownedKeyValue } from './mvcc.ts';
 import type { KeyRow } from './rows.ts';
-import { executeIncrement, executeMove } from './steps.ts';
+import { executeComputed } from './steps.ts';
 
 /** The chosen branches of a transaction and all nested ones, decided before any write. */
 interface Plan {
@@ -64,14 +64,10 @@ function runStep(mvcc: Mvcc, step: Step): TxnOperationResult {
       // Copy the views, because later operations may change their table.
       return { ...result, kvs: result.kvs.map(ownedKeyValue) };
     }
-    case 'increment':
-      return executeIncrement(mvcc, step);
-    case 'move':
-      return executeMove(mvcc, step);
     case 'nested':
       return runPlan(mvcc, step.plan);
     default:
-      return unreachable(step);
+      return executeComputed(mvcc, step);
   }
 }
 

@@ -1,16 +1,25 @@
-import type { Command, Compare, Operation, Query, TxnOperation } from '../api/index.ts';
+import {
+  CONDITION_TARGETS,
+  type Command,
+  type Compare,
+  type Operation,
+  type Query,
+  STEP_TYPES,
+  type TxnOperation,
+} from '../api/index.ts';
 import type { PeerMessage } from '../transport/index.ts';
 import { FAULT_KINDS, type FaultKind } from './plan.ts';
 
 /** Client calls: every command and query of quorate.v1, their parts, and `status`. */
-export type ClientCall = keyof typeof CLIENT_CALLS;
+export type ClientCall =
+  | AnyCall
+  | `step ${TxnOperation['type']}`
+  | `condition ${Compare['operand']['target']}`;
 
 type AnyCall =
   | Exclude<Command['type'], 'operation'>
   | Extract<Command, { type: 'operation' }>['operation']['type']
   | Query['query']['type']
-  | `step ${TxnOperation['type']}`
-  | `condition ${Compare['operand']['target']}`
   | 'status';
 
 /** All of them: the compiler says when one is missing. */
@@ -32,19 +41,6 @@ const CLIENT_CALLS: { readonly [Call in AnyCall]: true } = {
   leaseTimeToLive: true,
   leases: true,
   status: true,
-  'step put': true,
-  'step append': true,
-  'step delete': true,
-  'step range': true,
-  'step txn': true,
-  'step increment': true,
-  'step move': true,
-  'condition value': true,
-  'condition version': true,
-  'condition createRevision': true,
-  'condition modRevision': true,
-  'condition lease': true,
-  'condition unchangedSince': true,
 };
 
 /** The rows of a request: its own, and those of its steps and conditions in both branches. */
@@ -86,7 +82,12 @@ const PEER_CALLS: { readonly [Call in PeerCall]: true } = {
 };
 
 /** Rows of the matrix. */
-export const CALLS: readonly string[] = [...Object.keys(CLIENT_CALLS), ...Object.keys(PEER_CALLS)];
+export const CALLS: readonly string[] = [
+  ...Object.keys(CLIENT_CALLS),
+  ...STEP_TYPES.map((type) => `step ${type}`),
+  ...CONDITION_TARGETS.map((target) => `condition ${target}`),
+  ...Object.keys(PEER_CALLS),
+];
 
 const ROW = new Map(CALLS.map((call, row) => [call, row * FAULT_KINDS.length]));
 const COLUMN = new Map(FAULT_KINDS.map((kind, column) => [kind, column]));

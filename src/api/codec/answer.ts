@@ -23,6 +23,7 @@ import type {
 } from '../command.ts';
 import { ERRORS, errorCodeOf } from '../errors.ts';
 import { KEY_VALUE } from './key-value.ts';
+import { COMPUTED_RESULTS } from './steps.ts';
 import {
   type Cases,
   type Codec,
@@ -32,7 +33,6 @@ import {
   inner,
   mapped,
   OneOf,
-  signed,
   tagged,
   uint,
   writeInner,
@@ -125,8 +125,7 @@ const STEP_RESULTS: Cases<TxnOperationResult> = {
   delete: [3, tagged('delete', { revision, deleted: uint(2), prevKvs: list(inner(3, KEY_VALUE)) })],
   range: [4, { read: readRangeResult, write: writeRangeResult }],
   txn: [5, tagged('txn', { revision, succeeded: flag(2), results: list(inner(3, NESTED)) })],
-  increment: [18, tagged('increment', { revision, value: signed(2) })],
-  move: [19, tagged('move', { revision, kvs: list(inner(2, KEY_VALUE)) })],
+  ...COMPUTED_RESULTS,
 };
 
 const STEP_RESULT = new OneOf<TxnOperationResult>('transaction result', STEP_RESULTS);

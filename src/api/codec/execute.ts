@@ -10,7 +10,7 @@ import {
 } from '../../lib/index.ts';
 import type { Query } from '../command.ts';
 import { API_LIMITS } from '../limits.ts';
-import type { Refusal } from '../validate.ts';
+import type { Refusal } from '../validate-parts.ts';
 import { readCommand } from './command.ts';
 import { readQuery, writeQuery } from './query.ts';
 import { fixed64, uint } from './tables.ts';

@@ -8,19 +8,7 @@ import {
 } from '../../lib/index.ts';
 import type { Put, Range, RangeOrder, RevisionBounds } from '../command.ts';
 import { keyRange } from '../key-range.ts';
-import type { Increment, Move } from '../steps.ts';
-import {
-  type Codec,
-  choice,
-  fixed64,
-  flag,
-  mapped,
-  ranged,
-  signed,
-  tagged,
-  uint,
-  writeInner,
-} from './tables.ts';
+import { type Codec, choice, flag, ranged, tagged, writeInner } from './tables.ts';
 import { writeKeyRange } from './writing.ts';
 
 /* Single operations. Put and Range are written by hand, because every put and get passes them. */
@@ -30,29 +18,10 @@ export const RANGE: Codec<Range> = { read: readRange, write: writeRange };
 export const APPEND = tagged('append', { key: bytes(1), value: bytes(2) });
 export const DELETE = ranged('delete', { prevKv: flag(3) });
 
-export const INCREMENT: Codec<Increment> = withOptionalLease(
-  tagged('increment', { key: bytes(1), by: signed(2), lease: fixed64(3) }),
-);
-
-export const MOVE: Codec<Move> = withOptionalLease(
-  ranged('move', { stripBytes: uint(3), to: bytes(4), limit: uint(5), lease: fixed64(6) }),
-);
-
 const ORDER: Codec<RangeOrder> = new MessageType('Order', {
   target: choice(1, ['key', 'version', 'createRevision', 'modRevision', 'value']),
   descending: flag(2),
 });
-
-/** Lease 0 on the wire is an absent lease. */
-function withOptionalLease<T extends { readonly lease: bigint }>(
-  codec: Codec<T>,
-): Codec<Omit<T, 'lease'> & { readonly lease?: bigint }> {
-  return mapped(
-    codec,
-    ({ lease, ...rest }) => (lease === 0n ? rest : { ...rest, lease }),
-    (step) => step as T,
-  );
-}
 
 function writePut(writer: ProtoWriter, put: Put): void {
   assert(put.lease !== 0n, 'no lease: absent, not 0');

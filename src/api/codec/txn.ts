@@ -2,7 +2,8 @@ import { EMPTY_BYTES, type ProtoReader, type ProtoWriter, unreachable } from '..
 import type { Compare, Txn, TxnOperation } from '../command.ts';
 import { keyRange } from '../key-range.ts';
 import { API_LIMITS } from '../limits.ts';
-import { APPEND, DELETE, INCREMENT, MOVE, PUT, RANGE } from './operation.ts';
+import { APPEND, DELETE, PUT, RANGE } from './operation.ts';
+import { COMPUTED_STEPS } from './steps.ts';
 import { type Codec, OneOf, writeInner } from './tables.ts';
 import { writeKeyRange } from './writing.ts';
 
@@ -20,8 +21,7 @@ const STEP = new OneOf<TxnOperation>('transaction operation', {
   delete: [3, DELETE],
   range: [4, RANGE],
   txn: [NESTED_FIELD, TXN],
-  increment: [6, INCREMENT],
-  move: [7, MOVE],
+  ...COMPUTED_STEPS,
 });
 
 const RELATIONS = ['equal', 'notEqual', 'greater', 'less'] as const;

@@ -9,7 +9,7 @@ import {
 import { assert, compareBytes, EMPTY_BYTES } from '../../lib/index.ts';
 import type { Connection } from './connection.ts';
 import { type Committed, keysOf, type Native, type NativeResult, read, readOf } from './kv.ts';
-import { type Outline, type Shape, writes } from './plan.ts';
+import { type OneWrite, type Outline, type Shape, writes } from './plan.ts';
 
 /**
  * The answer of an operation, from the results of its steps. As on Quorate, results carry the
@@ -38,9 +38,6 @@ export function answerOf(outline: Outline, committed: Committed): TxnOperationRe
     switch (shape.type) {
       case 'native':
         return take();
-      case 'append':
-      case 'increment':
-        return { ...shape, revision: take().revision };
       case 'move': {
         const kvs = Array.from({ length: shape.count }, takeMoved);
         return { type: 'move', revision, kvs };
@@ -49,6 +46,8 @@ export function answerOf(outline: Outline, committed: Committed): TxnOperationRe
         const results = shape.parts.map(build);
         return { type: 'txn', revision, succeeded: shape.succeeded, results };
       }
+      default:
+        return { ...(shape satisfies OneWrite), revision: take().revision };
     }
   };
   return build(outline.shape);

@@ -14,18 +14,22 @@ import {
   type Txn,
   type TxnOperation,
 } from '../../api/index.ts';
-import { concatBytes, EMPTY_BYTES } from '../../lib/index.ts';
+import { concatBytes, EMPTY_BYTES, unreachable } from '../../lib/index.ts';
 import { judge, noPutAfter } from './conditions.ts';
 import type { Connection } from './connection.ts';
 import { visibleKey, visibleRange } from './keys.ts';
 import { type Native, probeOf, read, unchanged } from './kv.ts';
 import { View } from './view.ts';
 
+/** The result of a step that becomes one native write. It lacks only the revision. */
+export type OneWrite =
+  | { readonly type: 'append'; readonly valueBytes: number }
+  | { readonly type: 'increment'; readonly value: number };
+
 /** How the results of native steps make an answer. Each leaf takes the next results in order. */
 export type Shape =
   | { readonly type: 'native' }
-  | { readonly type: 'append'; readonly valueBytes: number }
-  | { readonly type: 'increment'; readonly value: number }
+  | OneWrite
   /** Takes a delete and a put for each key. */
   | { readonly type: 'move'; readonly count: number }
   | { readonly type: 'txn'; readonly succeeded: boolean; readonly parts: readonly Shape[] };
@@ -93,6 +97,8 @@ class Planner {
         return await this.#addMove(operation);
       case 'txn':
         return await this.#addTxn(operation);
+      default:
+        return unreachable(operation);
     }
   }
 

@@ -148,9 +148,6 @@ export class FakeStore {
       }
       case 'range':
         return this.#range(operation);
-      case 'increment':
-      case 'move':
-        throw new Error(`${operation.type} needs a MachineWorld`);
       case 'txn': {
         const succeeded = operation.compares.every(({ range, operand }) => {
           const held = this.#inside(range)[0];
@@ -164,6 +161,8 @@ export class FakeStore {
         const results = steps.map((step) => this.#applyOne(step, revision));
         return { type: 'txn', revision, succeeded, results };
       }
+      default:
+        throw new Error(`${operation.type} needs a MachineWorld`);
     }
   }
 

@@ -155,18 +155,24 @@ export class HostileInputs {
 
   #step(): TxnOperation {
     const [key, lease] = [this.#key(), this.#maybeLease()];
-    return this.#pick<() => TxnOperation>([
-      () => this.#put(),
-      () => this.#read(),
-      () => ({ type: 'append', key, value: this.#value() }),
-      () => ({ type: 'delete', range: this.#range(), prevKv: this.#flag() }),
-      () => ({ type: 'increment', key, by: this.#pick([1, -1]) * this.#number(5), ...lease }),
-      () => ({
+    const steps: Record<Exclude<TxnOperation['type'], 'txn'>, () => TxnOperation> = {
+      put: () => this.#put(),
+      range: () => this.#read(),
+      append: () => ({ type: 'append', key, value: this.#value() }),
+      delete: () => ({ type: 'delete', range: this.#range(), prevKv: this.#flag() }),
+      increment: () => ({
+        type: 'increment',
+        key,
+        by: this.#pick([1, -1]) * this.#number(5),
+        ...lease,
+      }),
+      move: () => ({
         ...{ type: 'move', to: this.#key(), limit: this.#number(5), ...lease },
         range: this.#prng.chance(0.7) ? prefixRange(key) : this.#range(),
         stripBytes: this.#flag() ? key.length : this.#number(3),
       }),
-    ])();
+    };
+    return this.#pick(Object.values(steps))();
   }
 
   #compare(): Compare {

@@ -309,9 +309,6 @@ export class Model {
       }
       case 'range':
         return this.range(operation, this.#draft, this.#visible());
-      case 'increment':
-      case 'move':
-        throw new Error(`steps.test.ts has the model of ${operation.type}`);
       case 'txn': {
         const decidedIn = before ?? new Map(this.#draft);
         const succeeded = operation.compares.every((compare) => {
@@ -331,6 +328,8 @@ export class Model {
         const results = branch.map((each) => this.#run(each, decidedIn));
         return { type: 'txn', revision: this.#visible(), succeeded, results };
       }
+      default:
+        throw new Error(`steps.test.ts has the model of ${operation.type}`);
     }
   }
 

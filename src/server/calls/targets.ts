@@ -4,10 +4,11 @@ import {
   type Command,
   type KeyRange,
   type MemberRequest,
-  movedRange,
   type Operation,
   type Query,
   rangeEndOf,
+  stepRowOf,
+  stepsOf,
   type Txn,
 } from '../../api/index.ts';
 import type { EtcdMember, kvMessages } from '../../etcd/index.ts';
@@ -96,12 +97,14 @@ function etcdSteps({ success, failure }: kvMessages.TxnRequest): Step[] {
   });
 }
 
-function clerkSteps({ success, failure }: Txn): Step[] {
-  return success.concat(failure).flatMap((step) => {
+function clerkSteps(txn: Txn): Step[] {
+  return stepsOf(txn).flatMap((step) => {
     if (step.type === 'txn') return clerkSteps(step);
-    if ('key' in step) return [{ text: textOf(step.key), isRead: false }];
-    const ranges = step.type === 'move' ? [step.range, movedRange(step)] : [step.range];
-    return ranges.map((each) => ({ text: textOfRange(each), isRead: step.type === 'range' }));
+    const uses = stepRowOf(step).keys(step);
+    return uses.map((use) => ({
+      text: use.effect === 'sets' ? textOf(use.key) : textOfRange(use.range),
+      isRead: use.effect === 'none',
+    }));
   });
 }
 

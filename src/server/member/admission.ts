@@ -1,11 +1,12 @@
 import {
   type Alarm,
   type AlarmKind,
+  COMMANDS_LEVEL,
   type ErrorCode,
   encodeAnswer,
   isAlarmCommand,
-  needsStepsLevel,
-  STEPS_LEVEL,
+  levelOf,
+  namesOfLevel,
 } from '../../api/index.ts';
 import { decoded, mayAddData, mayChangeData, type Quota } from '../upkeep/quota.ts';
 
@@ -21,11 +22,13 @@ const RAISED: Readonly<Record<AlarmKind, Uint8Array>> = {
 };
 
 /** The clerk retries this one, because a new cluster reaches the level within a moment. */
-const TOO_NEW = refusal(
-  'OVERLOADED',
-  `increment, move and unchangedSince need feature level ${STEPS_LEVEL}: start and upgrade all ` +
-    'members (quorate status)',
-);
+function tooNew(level: number): Uint8Array {
+  const names = namesOfLevel(level);
+  const last = names.pop();
+  const subject = names.length === 0 ? `${last} needs` : `${names.join(', ')} and ${last} need`;
+  const advice = 'start and upgrade all members (quorate status)';
+  return refusal('OVERLOADED', `${subject} feature level ${level}: ${advice}`);
+}
 
 function refusal(code: ErrorCode, message: string): Uint8Array {
   return encodeAnswer({ type: 'error', code, message, leader: null });
@@ -51,8 +54,8 @@ export function refusalOf(
   command: Uint8Array,
   { quota, diskRefusal = null, alarms, level, leads }: Admission,
 ): Uint8Array | null {
-  const early = level < STEPS_LEVEL ? decoded(command) : null;
-  if (early !== null && needsStepsLevel(early) && leads()) return TOO_NEW;
+  const early = level < COMMANDS_LEVEL ? decoded(command) : null;
+  if (early !== null && level < levelOf(early) && leads()) return tooNew(levelOf(early));
   if (alarms.length > 0 && !isAlarmCommand(command) && leads()) {
     const isRaised = (kind: AlarmKind): boolean => alarms.some((alarm) => alarm.kind === kind);
     if (isRaised('corrupt') && mayChangeData(command)) return RAISED.corrupt;

@@ -1,4 +1,4 @@
-import { type Command, decodeCommand, type TxnOperation } from '../../api/index.ts';
+import { type Command, decodeCommand, mayAdd, mayChange } from '../../api/index.ts';
 import type { Log } from '../../io/index.ts';
 import { DecodeError } from '../../lib/index.ts';
 
@@ -70,18 +70,13 @@ export class Quota {
  */
 export function mayAddData(bytes: Uint8Array): boolean {
   const command = decoded(bytes);
-  if (command?.type !== 'operation') return false;
-  const { operation } = command;
-  if (operation.type === 'txn') return txnMayAdd(operation);
-  return ADDS[operation.type] ?? false;
+  return command?.type === 'operation' && mayAdd(command.operation);
 }
 
 /** Whether it may change keys or leases; one that keeps a lease alive does not. */
 export function mayChangeData(bytes: Uint8Array): boolean {
   const command = decoded(bytes);
-  if (command?.type !== 'operation') return false;
-  const { type } = command.operation;
-  return type !== 'skip' && type !== 'leaseKeepAlive';
+  return command?.type === 'operation' && mayChange(command.operation);
 }
 
 /** Null for a malformed command. The state machine answers it and changes nothing. */
@@ -92,18 +87,4 @@ export function decoded(bytes: Uint8Array): Command | null {
     if (error instanceof DecodeError) return null;
     throw error;
   }
-}
-
-const ADDS: Readonly<Record<string, boolean>> = {
-  put: true,
-  append: true,
-  increment: true,
-  move: true,
-  leaseGrant: true,
-};
-
-function txnMayAdd({ success, failure }: TxnOperation & { type: 'txn' }): boolean {
-  return [...success, ...failure].some((operation) =>
-    operation.type === 'txn' ? txnMayAdd(operation) : ADDS[operation.type] === true,
-  );
 }

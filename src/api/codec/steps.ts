@@ -1,0 +1,45 @@
+import { bytes, list } from '../../lib/index.ts';
+import type { ComputedResult, ComputedStep } from '../steps.ts';
+import { KEY_VALUE } from './key-value.ts';
+import {
+  type Cases,
+  type Codec,
+  fixed64,
+  inner,
+  mapped,
+  ranged,
+  signed,
+  tagged,
+  uint,
+} from './tables.ts';
+
+/** Fields of TxnOperation. Those below 6 are in txn.ts. */
+export const COMPUTED_STEPS: Cases<ComputedStep> = {
+  increment: [
+    6,
+    withOptionalLease(tagged('increment', { key: bytes(1), by: signed(2), lease: fixed64(3) })),
+  ],
+  move: [
+    7,
+    withOptionalLease(
+      ranged('move', { stripBytes: uint(3), to: bytes(4), limit: uint(5), lease: fixed64(6) }),
+    ),
+  ],
+};
+
+/** Fields of both TxnOperationResult and Answer. Those below 18 are in answer.ts. */
+export const COMPUTED_RESULTS: Cases<ComputedResult> = {
+  increment: [18, tagged('increment', { revision: uint(1), value: signed(2) })],
+  move: [19, tagged('move', { revision: uint(1), kvs: list(inner(2, KEY_VALUE)) })],
+};
+
+/** Lease 0 on the wire is an absent lease. */
+function withOptionalLease<T extends { readonly lease: bigint }>(
+  codec: Codec<T>,
+): Codec<Omit<T, 'lease'> & { readonly lease?: bigint }> {
+  return mapped(
+    codec,
+    ({ lease, ...rest }) => (lease === 0n ? rest : { ...rest, lease }),
+    (step) => step as T,
+  );
+}

@@ -1,0 +1,244 @@
+import { concatBytes, EMPTY_BYTES } from '../lib/index.ts';
+import type {
+  Answer,
+  Command,
+  Compare,
+  KeyValue,
+  Operation,
+  Txn,
+  TxnOperation,
+  TxnOperationResult,
+} from './command.ts';
+import { type KeyRange, withPrefix } from './key-range.ts';
+import { movedRange, validateMove } from './steps.ts';
+import {
+  type Refusal,
+  rangeBytes,
+  validateGrant,
+  validatePut,
+  validateRange,
+  validateWrite,
+} from './validate-parts.ts';
+
+/*
+ * One row for each operation, transaction step and condition. Validation, feature levels, the
+ * quota, the audit log, kept answers and the clerk's namespaces read these rows. Rights are not
+ * here: `kv/guard.ts` spells them out.
+ */
+
+/**
+ * Keys that a step touches. A step that `fills` a range may create any key in it. `isRead`: the
+ * answer tells of the keys even if it holds none of their values, by a count or a sum.
+ */
+export type KeyUse = { readonly isRead: boolean } & (
+  | { readonly effect: 'sets'; readonly key: Uint8Array }
+  | { readonly effect: 'none' | 'deletes' | 'fills'; readonly range: KeyRange }
+);
+
+interface Row<T> {
+  /** First feature level whose builds can decode it. */
+  readonly level: number;
+  /** Its greatest effect on keys, values and leases. A full cluster refuses `adds`. */
+  readonly data: 'adds' | 'changes' | 'keeps';
+  /** Null if it is well-formed. */
+  validate(operation: T): Refusal | null;
+  /** The same operation with `prefix` before each of its keys. */
+  within(operation: T, prefix: Uint8Array): T;
+}
+
+interface StepRow<T, Result> extends Row<T> {
+  /** Key and value bytes that count towards the size of the request. */
+  bytes(step: T): number;
+  /** The order is part of the rows of kept answers, so it must not change. */
+  keys(step: T): readonly KeyUse[];
+  /** The same result, with `change` applied to each key/value pair in it. */
+  mapValues(result: Result, change: (kv: KeyValue) => KeyValue): Result;
+}
+
+/** A transaction has no row: the functions below combine the rows of its parts. */
+type Step = Exclude<TxnOperation, Txn>;
+type Single = Exclude<Operation | Step, Txn>;
+type Named<Union, Type> = Extract<Union, { readonly type: Type }>;
+
+const STEPS: {
+  readonly [Type in Step['type']]: StepRow<Named<Step, Type>, Named<TxnOperationResult, Type>>;
+} = {
+  put: {
+    level: 1,
+    data: 'adds',
+    validate: validatePut,
+    within: keyWithin,
+    bytes: ({ key, value }) => key.length + value.length,
+    keys: ({ key }) => [{ effect: 'sets', key, isRead: false }],
+    mapValues: (result, change) => ({ ...result, prevKv: result.prevKv && change(result.prevKv) }),
+  },
+  append: {
+    level: 1,
+    data: 'adds',
+    validate: ({ key, value }) => validateWrite(key, value),
+    within: keyWithin,
+    bytes: ({ key, value }) => key.length + value.length,
+    keys: ({ key }) => [{ effect: 'sets', key, isRead: false }],
+    mapValues: same,
+  },
+  delete: {
+    level: 1,
+    data: 'changes',
+    validate: ({ range }) => validateRange(range),
+    within: rangeWithin,
+    bytes: ({ range }) => rangeBytes(range),
+    keys: ({ range }) => [{ effect: 'deletes', range, isRead: false }],
+    mapValues: (result, change) => ({ ...result, prevKvs: result.prevKvs.map(change) }),
+  },
+  range: {
+    level: 1,
+    data: 'keeps',
+    validate: ({ range }) => validateRange(range),
+    within: rangeWithin,
+    bytes: ({ range }) => rangeBytes(range),
+    keys: ({ range }) => [{ effect: 'none', range, isRead: true }],
+    mapValues: (result, change) => ({ ...result, kvs: result.kvs.map(change) }),
+  },
+  increment: {
+    level: 2,
+    data: 'adds',
+    validate: ({ key }) => validateWrite(key, EMPTY_BYTES),
+    within: keyWithin,
+    bytes: ({ key }) => key.length,
+    keys: ({ key }) => [{ effect: 'sets', key, isRead: true }],
+    mapValues: same,
+  },
+  move: {
+    level: 2,
+    data: 'adds',
+    validate: validateMove,
+    within: (move, prefix) => ({
+      ...rangeWithin(move, prefix),
+      stripBytes: prefix.length + move.stripBytes,
+      to: concatBytes([prefix, move.to]),
+    }),
+    bytes: ({ range, to }) => rangeBytes(range) + to.length,
+    keys: (move) => [
+      { effect: 'deletes', range: move.range, isRead: true },
+      { effect: 'fills', range: movedRange(move), isRead: true },
+    ],
+    mapValues: (result, change) => ({ ...result, kvs: result.kvs.map(change) }),
+  },
+};
+
+const OPERATIONS: { readonly [Type in Single['type']]: Row<Named<Single, Type>> } = {
+  ...STEPS,
+  skip: { level: 1, data: 'keeps', validate: () => null, within: same },
+  compact: { level: 1, data: 'changes', validate: () => null, within: same },
+  leaseGrant: { level: 1, data: 'adds', validate: validateGrant, within: same },
+  leaseKeepAlive: { level: 1, data: 'keeps', validate: () => null, within: same },
+  leaseRevoke: { level: 1, data: 'changes', validate: () => null, within: same },
+};
+
+/** Each condition reads its range. */
+const CONDITIONS: Readonly<Record<Compare['operand']['target'], { readonly level: number }>> = {
+  value: { level: 1 },
+  version: { level: 1 },
+  createRevision: { level: 1 },
+  modRevision: { level: 1 },
+  lease: { level: 1 },
+  unchangedSince: { level: 2 },
+};
+
+export const STEP_TYPES = [...Object.keys(STEPS), 'txn'] as readonly TxnOperation['type'][];
+export const CONDITION_TARGETS = Object.keys(CONDITIONS) as readonly (keyof typeof CONDITIONS)[];
+
+const LEVELS = Object.entries({ ...OPERATIONS, ...CONDITIONS });
+
+/** From this feature level on, a cluster knows every command. */
+export const COMMANDS_LEVEL = Math.max(...LEVELS.map(([, { level }]) => level));
+
+/** The operations, steps and conditions that came with this feature level. */
+export function namesOfLevel(level: number): string[] {
+  return LEVELS.filter(([, row]) => row.level === level).map(([name]) => name);
+}
+
+export function rowOf(operation: Single): Row<Single> {
+  return OPERATIONS[operation.type];
+}
+
+export function stepRowOf({ type }: Pick<Step, 'type'>): StepRow<Step, TxnOperationResult> {
+  return STEPS[type];
+}
+
+/** The first feature level whose builds can decode the command. */
+export function levelOf(command: Command): number {
+  return command.type === 'operation' ? levelOfPart(command.operation) : 1;
+}
+
+function levelOfPart(part: Operation | TxnOperation): number {
+  if (part.type !== 'txn') return rowOf(part).level;
+  let level = 1;
+  for (const { operand } of part.compares) {
+    level = Math.max(level, CONDITIONS[operand.target].level);
+  }
+  for (const step of stepsOf(part)) level = Math.max(level, levelOfPart(step));
+  return level;
+}
+
+/** True if it may add keys, values or leases, in any branch. */
+export function mayAdd(operation: Operation | TxnOperation): boolean {
+  if (operation.type !== 'txn') return rowOf(operation).data === 'adds';
+  return operation.success.some(mayAdd) || operation.failure.some(mayAdd);
+}
+
+/** True if it may change keys or leases. Every transaction in the log counts. */
+export function mayChange(operation: Operation): boolean {
+  return operation.type === 'txn' || rowOf(operation).data !== 'keeps';
+}
+
+/** True if no branch of the transaction changes anything. */
+export function isReadTxn(txn: Txn): boolean {
+  return stepsOf(txn).every((step) =>
+    step.type === 'txn' ? isReadTxn(step) : rowOf(step).data === 'keeps',
+  );
+}
+
+/** The steps of both branches. Nested transactions stay whole. */
+export function stepsOf({ success, failure }: Txn): readonly TxnOperation[] {
+  return success.concat(failure);
+}
+
+/** The same operation with `prefix` before each of its keys. */
+export function within<T extends Operation | TxnOperation>(operation: T, prefix: Uint8Array): T {
+  if (operation.type !== 'txn') return rowOf(operation).within(operation, prefix) as T;
+  return {
+    ...operation,
+    compares: operation.compares.map((compare) => rangeWithin(compare, prefix)),
+    success: operation.success.map((step) => within(step, prefix)),
+    failure: operation.failure.map((step) => within(step, prefix)),
+  };
+}
+
+export function isStepResult(answer: Answer): answer is TxnOperationResult {
+  return answer.type === 'txn' || Object.hasOwn(STEPS, answer.type);
+}
+
+/** The same result, with `change` applied to each key/value pair in it. */
+export function mapValues(
+  result: TxnOperationResult,
+  change: (kv: KeyValue) => KeyValue,
+): TxnOperationResult {
+  if (result.type !== 'txn') return stepRowOf(result).mapValues(result, change);
+  return { ...result, results: result.results.map((each) => mapValues(each, change)) };
+}
+
+export function rangeWithin<T extends { readonly range: KeyRange }>(
+  part: T,
+  prefix: Uint8Array,
+): T {
+  return { ...part, range: withPrefix(prefix, part.range) };
+}
+
+function keyWithin<T extends { readonly key: Uint8Array }>(part: T, prefix: Uint8Array): T {
+  return { ...part, key: concatBytes([prefix, part.key]) };
+}
+
+function same<T>(value: T): T {
+  return value;
+}

@@ -1,0 +1,59 @@
+import type { LeaseGrant, Put } from './command.ts';
+import type { ErrorCode } from './errors.ts';
+import { isSingleKey, type KeyRange } from './key-range.ts';
+import { API_LIMITS } from './limits.ts';
+
+/* Checks of keys, ranges and single operations. The rules of validate.ts apply. */
+
+/** Why a request is refused. */
+export interface Refusal {
+  readonly code: ErrorCode;
+  readonly message: string;
+}
+
+const NO_KEY = invalid('key is not provided');
+export const KEY_TOO_LONG = invalid(`key is longer than ${API_LIMITS.keyBytesMax} bytes`);
+const LEASE_PROVIDED = invalid('lease is provided');
+const TTL_TOO_LARGE: Refusal = { code: 'LEASE_TTL_TOO_LARGE', message: 'too large lease TTL' };
+export const TOO_LARGE: Refusal = { code: 'TOO_LARGE', message: 'request is too large' };
+
+export function validatePut(put: Put): Refusal | null {
+  const refusal = validateWrite(put.key, put.value);
+  if (refusal !== null) return refusal;
+  if (put.ignoreValue === true && put.value.length > 0) return invalid('value is provided');
+  return put.ignoreLease === true && put.lease !== undefined ? LEASE_PROVIDED : null;
+}
+
+export function validateWrite(key: Uint8Array, value: Uint8Array): Refusal | null {
+  if (key.length === 0) return NO_KEY;
+  if (key.length > API_LIMITS.keyBytesMax) return KEY_TOO_LONG;
+  return key.length + value.length > API_LIMITS.requestBytesMax ? TOO_LARGE : null;
+}
+
+/**
+ * An empty key is invalid, except as the start of a range, where it means "from the first key". A
+ * bound may be one byte longer than a key, because paging resumes at the last key + a zero byte.
+ */
+export function validateRange(range: KeyRange): Refusal | null {
+  const { keyBytesMax } = API_LIMITS;
+  if (isSingleKey(range)) {
+    if (range.from.length === 0) return NO_KEY;
+    return range.from.length > keyBytesMax ? KEY_TOO_LONG : null;
+  }
+  const longest = Math.max(range.from.length, range.to?.length ?? 0);
+  return longest > keyBytesMax + 1 ? KEY_TOO_LONG : null;
+}
+
+export function validateGrant({ lease, ttlMs }: LeaseGrant): Refusal | null {
+  if (lease === 0n) return invalid('lease id is not provided');
+  return ttlMs > API_LIMITS.leaseTtlMsMax ? TTL_TOO_LARGE : null;
+}
+
+/** The key bytes that a request spends on a range: the end of a single key is implied. */
+export function rangeBytes(range: KeyRange): number {
+  return range.from.length + (range.to === null || isSingleKey(range) ? 0 : range.to.length);
+}
+
+export function invalid(message: string): Refusal {
+  return { code: 'INVALID_ARGUMENT', message };
+}
