@@ -200,6 +200,7 @@ export class Replay {
       }
     }
     if (this.#isAllowed(operation, user)) {
+      if (this.level >= 3) this.#leases.fixEnds(operation);
       const expected = this.#change(operation, context);
       if (expected === null) return null;
       this.#expected.set(this.#position, expected);
@@ -241,9 +242,9 @@ export class Replay {
     else if (this.#leases.lives(lease)) this.#endLease(lease, { how: 'revoked', term });
   }
 
-  #endLease(lease: bigint, end: Omit<LeaseEnd, 'ttlMs'>): void {
-    const ttlMs = this.#leases.ttlMsOf(lease);
-    for (const watch of this.leaseWatchers) watch(lease, { ...end, ttlMs });
+  #endLease(lease: bigint, end: Pick<LeaseEnd, 'how' | 'term'>): void {
+    const life = this.#leases.lifeOf(lease);
+    for (const watch of this.leaseWatchers) watch(lease, { ...end, ...life });
     for (const key of this.#leases.end(lease)) this.#keys.delete(key);
     this.#commit();
   }

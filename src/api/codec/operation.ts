@@ -31,6 +31,7 @@ function writePut(writer: ProtoWriter, put: Put): void {
   if (put.lease !== undefined) writer.fixed64(4, put.lease);
   writer.bool(5, put.ignoreValue === true);
   writer.bool(6, put.ignoreLease === true);
+  if (put.ttlMs !== undefined) writer.uint(7, put.ttlMs);
 }
 
 function readPut(reader: ProtoReader): Put {
@@ -40,6 +41,7 @@ function readPut(reader: ProtoReader): Put {
   let lease = 0n;
   let ignoreValue = false;
   let ignoreLease = false;
+  let ttlMs = 0;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -60,15 +62,19 @@ function readPut(reader: ProtoReader): Put {
       case 6:
         ignoreLease = reader.bool();
         break;
+      case 7:
+        ttlMs = reader.tolerantUint();
+        break;
       default:
         reader.skip();
     }
   }
   const put = { type: 'put', key, value, prevKv } as const;
-  if (lease === 0n && !ignoreValue && !ignoreLease) return put;
+  if (lease === 0n && ttlMs === 0 && !ignoreValue && !ignoreLease) return put;
   return {
     ...put,
     ...(lease !== 0n && { lease }),
+    ...(ttlMs !== 0 && { ttlMs }),
     ...(ignoreValue && { ignoreValue }),
     ...(ignoreLease && { ignoreLease }),
   };

@@ -1,7 +1,8 @@
 import { bytes, list } from '../../lib/index.ts';
-import type { ComputedResult, ComputedStep } from '../steps.ts';
+import type { ComputedResult, ComputedStep, Increment } from '../steps.ts';
 import { KEY_VALUE } from './key-value.ts';
 import {
+  addedUint,
   type Cases,
   type Codec,
   fixed64,
@@ -13,12 +14,17 @@ import {
   uint,
 } from './tables.ts';
 
+const INCREMENT: Codec<Increment> = mapped(
+  withOptionalLease(
+    tagged('increment', { key: bytes(1), by: signed(2), lease: fixed64(3), ttlMs: addedUint(4) }),
+  ),
+  ({ ttlMs, ...rest }): Increment => (ttlMs === 0 ? rest : { ...rest, ttlMs }),
+  (step) => ({ ttlMs: 0, ...step }),
+);
+
 /** Fields of TxnOperation. Those below 6 are in txn.ts. */
 export const COMPUTED_STEPS: Cases<ComputedStep> = {
-  increment: [
-    6,
-    withOptionalLease(tagged('increment', { key: bytes(1), by: signed(2), lease: fixed64(3) })),
-  ],
+  increment: [6, INCREMENT],
   move: [
     7,
     withOptionalLease(
