@@ -1,6 +1,6 @@
 /**
  * Measures flushes without a cluster. It commits the rows of random puts to a separate state, as a
- * member would (docs/STATE.md: one row of `keys`, one of `history`).
+ * member would (docs/internals/STATE.md: one row of `keys`, one of `history`).
  */
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 # Alerts for Prometheus: name this file in `rule_files`, and scrape `/metrics` of every member under
-# one job for each cluster. `runbook` names a heading of docs/OPERATING.md.
+# one job for each cluster. `runbook` names a heading of docs/manual/OPERATING.md.
 groups:
   - name: quorate
     rules:

@@ -5,9 +5,9 @@ import { expect, test } from 'vitest';
 import * as quorate from '../src/client/index.ts';
 import { startServer } from '../src/server/index.ts';
 
-const PAGE = readFileSync(new URL('../docs/CLIENT.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../docs/manual/CLIENT.md', import.meta.url), 'utf8');
 
-test('the examples of docs/CLIENT.md give the results that stand beside them', async () => {
+test('the examples of docs/manual/CLIENT.md give the results that stand beside them', async () => {
   const urls = ['http://127.0.0.1:0'];
   await using member = await startServer({
     dataDir: { memory: true },
@@ -31,7 +31,7 @@ test('the examples of docs/CLIENT.md give the results that stand beside them', a
   await run(quorate, expect, { log: () => undefined });
 });
 
-test('docs/CLIENT.md names every export and every method', () => {
+test('docs/manual/CLIENT.md names every export and every method', () => {
   const names = [...Object.keys(quorate), ...Object.getOwnPropertyNames(quorate.Clerk.prototype)];
   const missing = names.filter((name) => !new RegExp(`(\`|new )${name}[(.\`]`).test(PAGE));
   expect(missing).toEqual(['constructor']);

@@ -2,8 +2,8 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { ERRORS } from '../src/api/index.ts';
 
-test('docs/ERRORS.md says the same as src/api/errors.ts', () => {
-  const text = readFileSync(new URL('../docs/ERRORS.md', import.meta.url), 'utf8');
+test('docs/reference/ERRORS.md says the same as src/api/errors.ts', () => {
+  const text = readFileSync(new URL('../docs/reference/ERRORS.md', import.meta.url), 'utf8');
   const rows = text
     .split('\n')
     .filter((line) => /^\| [A-Z_]+ \|/.test(line))

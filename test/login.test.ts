@@ -122,8 +122,8 @@ test('the npm client writes exactly once while its tokens end', async () => {
   etcd.close();
 });
 
-test('the commands in docs/CLI.md about users and roles work in their order', async () => {
-  const page = readFileSync(new URL('../docs/CLI.md', import.meta.url), 'utf8');
+test('the commands in CLI.md about users and roles work in their order', async () => {
+  const page = readFileSync(new URL('../docs/reference/CLI.md', import.meta.url), 'utf8');
   const block = /^### Users and roles\n\n```sh\n(.*?)^```$/ms.exec(page)?.[1] ?? '';
   const directory = mkdtempSync(join(tmpdir(), 'quorate-users-'));
   const files = ['root-password', 'ann-password'];
@@ -186,11 +186,11 @@ test.each(['quorate', 'etcd'] as const)(
   },
 );
 
-test('the example in docs/CLIENT.md logs in', async () => {
+test('the example in docs/manual/CLIENT.md logs in', async () => {
   await enable();
   const directory = mkdtempSync(join(tmpdir(), 'quorate-clerk-'));
   writeFileSync(join(directory, 'ann-password'), 'first\n');
-  const page = readFileSync(new URL('../docs/CLIENT.md', import.meta.url), 'utf8');
+  const page = readFileSync(new URL('../docs/manual/CLIENT.md', import.meta.url), 'utf8');
   const library = new URL('../client/index.js', pathToFileURL(inject('quorateMain')));
   const example = (/^## Log in\n\n```js\n(.*?)^```$/ms.exec(page)?.[1] ?? '')
     .replace("'quorate'", `'${library}'`)

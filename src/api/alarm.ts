@@ -1,7 +1,8 @@
 import { ByteReader, ByteWriter, DecodeError } from '../lib/index.ts';
 
 /*
- * Cluster-wide alarms that a client raises manually, as in etcd. See docs/STATE.md for the format.
+ * Cluster-wide alarms that a client raises manually, as in etcd. See docs/internals/STATE.md for
+ * the format.
  */
 
 /** No protobuf message begins with this byte: a field has a number above 0. */

@@ -9,7 +9,8 @@ import {
 } from './user-limits.ts';
 
 /*
- * Users and roles, and the commands that change them. The bytes are drawn in docs/STATE.md.
+ * Users and roles, and the commands that change them. The bytes are drawn in
+ * docs/internals/STATE.md.
  *
  *   command   04, type, name, further fields      answer   04, 00: done
  *                                                          04, 1 + number of the refusal

@@ -1,7 +1,7 @@
 /*
  * The encoding of quorate.v1 (`proto/quorate/v1/quorate.proto`). Output is canonical, and input is
  * bounded. Messages are tables (codec/tables.ts), except those of every put and get. Reasons and
- * costs: docs/decisions/0001-own-protobuf-codec.md.
+ * costs: docs/internals/decisions/0001-own-protobuf-codec.md.
  */
 export {
   decodeAnswer,

@@ -1,6 +1,9 @@
 import { ByteReader, ByteWriter, DecodeError, utf8Bytes, utf8String } from '../lib/index.ts';
 
-/* Member records, as stored in the log and in the state. See docs/STATE.md for the format. */
+/*
+ * Member records, as stored in the log and in the state. See docs/internals/STATE.md for the
+ * format.
+ */
 
 /** No protobuf message begins with this byte: a field has a number above 0. */
 const MEMBER_COMMAND = 2;

@@ -38,7 +38,7 @@ export interface Digest {
 /** A value that a read saw; null is "no such key". */
 export type Seen = string | null | Digest;
 
-/** An operation with its arguments, as a recorded history has it; docs/CHECKER.md. */
+/** An operation with its arguments, as a recorded history has it; docs/internals/CHECKER.md. */
 export type Operation =
   | { readonly type: 'get'; readonly key: string }
   /** All keys from `from` to just before `to`; `to` null: to the last key. */

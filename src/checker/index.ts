@@ -1,7 +1,8 @@
 /**
  * Checks the histories that clients saw. It imports none of the code that it checks.
  * `checkLinearizable` searches for an order that explains a mixed history. `checkAppends` checks
- * the result of many appends. docs/CHECKER.md describes the history format and the checkers.
+ * the result of many appends. docs/internals/CHECKER.md describes the history format and the
+ * checkers.
  *
  *   history.ts, values.ts    calls and their results; values by length and hash
  *   format.ts, recorder.ts   reading and writing a history as JSON lines

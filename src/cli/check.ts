@@ -21,7 +21,7 @@ const LINE_CHARACTERS_MAX = 64 * 1024 * 1024;
 const PAGE_CALLS_MAX = 50_000;
 
 const EXAMPLES = `
-Judges what clients recorded, one call a line (docs/CHECKER.md tells the format): is there an order
+Judges what clients recorded, one call a line (format: docs/internals/CHECKER.md): is there an order
 of all calls that explains every answer and agrees with real time? Ends with exit code 0 if there is
 one; with 1 if there is none, or if the bounds did not suffice to tell.
 

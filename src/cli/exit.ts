@@ -2,7 +2,7 @@ import { oneLine } from '../lib/index.ts';
 
 export { oneLine };
 
-/** Exit codes; documented in docs/CLI.md. */
+/** Exit codes; documented in docs/reference/CLI.md. */
 export const EXIT = {
   ok: 0,
   /** The command failed and certainly did not happen. `get` also uses it for a missing key. */

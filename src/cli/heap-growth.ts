@@ -24,8 +24,8 @@ export interface HeapSize {
 /**
  * Lets the heap grow by about 256 MiB between two full collections. V8 allows a multiple of the
  * live size, so it collects a small heap after every few megabytes of buffers. The cost is in
- * docs/decisions/0011. Call this only in our own process. It does nothing if the flag was set on
- * the command line (NODE_OPTIONS cannot set it).
+ * docs/internals/decisions/0011. Call this only in our own process. It does nothing if the flag was
+ * set on the command line (NODE_OPTIONS cannot set it).
  */
 export function letHeapGrow(): void {
   if (process.execArgv.some(isGrowthFlag)) return;

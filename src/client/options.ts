@@ -15,7 +15,9 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
    * several, or several separated by commas (etcd: --endpoints).
    */
   readonly endpoints: string | readonly string[];
-  /** The kind of cluster at the endpoints: see docs/CLERK-ON-ETCD.md. Default: `quorate`. */
+  /**
+   * The kind of cluster at the endpoints: see docs/reference/CLERK-ON-ETCD.md. Default: `quorate`.
+   */
   readonly store?: 'quorate' | 'etcd';
   /** TLS settings for `https` endpoints. If set, endpoints without a scheme also use TLS. */
   readonly tls?: ClerkTls;

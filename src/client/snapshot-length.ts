@@ -1,7 +1,7 @@
 import { concatBytes } from '../lib/index.ts';
 
 /*
- * The relevant fields at both ends of a snapshot (docs/SNAPSHOT.md):
+ * The relevant fields at both ends of a snapshot (docs/internals/SNAPSHOT.md):
  *
  *   ┌────────────┬─────────────┬───┬───────┬─────────────┬──────────────────┬─────────┐
  *   │ "QUORSNAP" │ u32 version │ … │ 2: u8 │ u64 of rows │ u64 of all bytes │ SHA-256 │

@@ -43,9 +43,9 @@ export interface FetchSnapshotOptions {
 }
 
 /**
- * Streams one member's current state (docs/SNAPSHOT.md) while writes continue. The member waits for
- * a slow reader, but gives up after 30 s without progress. The stream ends without an error only if
- * all bytes arrived. Use the snapshot's checksums to verify them.
+ * Streams one member's current state (docs/internals/SNAPSHOT.md) while writes continue. The member
+ * waits for a slow reader, but gives up after 30 s without progress. The stream ends without an
+ * error only if all bytes arrived. Use the snapshot's checksums to verify them.
  * @throws KvError: INVALID_ARGUMENT, UNREACHABLE, CONNECTION_LOST, BAD_PEER; DEADLINE_NOT_APPLIED
  *   on timeout; CANCELLED_NOT_APPLIED if the signal aborts.
  */

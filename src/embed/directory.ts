@@ -17,7 +17,7 @@ import { textOf } from './values.ts';
  *   LOCK            held from before the first read until after the last write
  *   owner/state     an `Owner` as JSON
  *   machine/state   the last snapshot
- *   log/wal/        the log (docs/STORAGE.md)
+ *   log/wal/        the log (docs/internals/STORAGE.md)
  */
 
 interface Owner {

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import { errorFields, recognizeCopies } from '../lib/index.ts';
 
-/** Why a call failed; docs/EMBEDDING.md has the table. */
+/** Why a call failed; docs/manual/EMBEDDING.md has the table. */
 export type ReplicaErrorCode =
   | 'INVALID_ARGUMENT'
   | 'INVALID_ANSWER'

@@ -1,5 +1,5 @@
 /**
- * `quorate/replica`: replicates an application's own state machine (docs/EMBEDDING.md).
+ * `quorate/replica`: replicates an application's own state machine (docs/manual/EMBEDDING.md).
  *
  *   execute ─► queue ─► one request at a time ─► leader ─► log ─► apply on every member
  *                         ▲ sent again until it is applied here       │ the local answer returns

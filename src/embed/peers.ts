@@ -79,8 +79,8 @@ export function openLinks(
 }
 
 /**
- * A member without a log may have lost votes and entries (docs/decisions/0007). Returns the last
- * term in which it can have promised anything; null if the cluster is new.
+ * A member without a log may have lost votes and entries (docs/internals/decisions/0007). Returns
+ * the last term in which it can have promised anything; null if the cluster is new.
  */
 export async function askFloorTerm(
   peers: Peers,

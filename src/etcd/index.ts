@@ -1,13 +1,13 @@
 /**
  * etcd's v3 API, translated onto our store. A gRPC request is validated in etcd's order and with
  * etcd's error texts. It then becomes a command or query of `api/`, and the answer becomes an etcd
- * message. docs/ETCD.md lists the differences.
+ * message. docs/reference/ETCD.md lists the differences.
  *
  *   messages/               the wire contract as tables
  *   scope.ts  unary.ts      the argument of all handlers; the common start of unary ones
  *   context.ts  errors.ts   helpers shared by all services; etcd's error texts
  *   kv-*.ts                 KV: checks, translation, methods
- *   session-*.ts            exactly-once writes in sessions (docs/SESSIONS.md)
+ *   session-*.ts            exactly-once writes in sessions (docs/reference/SESSIONS.md)
  *   waiting-room.ts         session writes that arrived before their predecessor
  *   lease-service.ts        leases; keep-alives are answered in order
  *   state-rows.ts  key-bucket.ts   the state's rows, and their form in etcd

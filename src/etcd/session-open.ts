@@ -5,7 +5,7 @@ import type { EtcdContext, EtcdMember } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
 import { decided } from './repeatable.ts';
 
-/** Session metadata (docs/SESSIONS.md). etcd ignores all of it. */
+/** Session metadata (docs/reference/SESSIONS.md). etcd ignores all of it. */
 export const SESSION_METADATA = {
   /** Request: open the session with this name. */
   open: 'quorate-session-open',

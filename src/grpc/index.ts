@@ -10,7 +10,8 @@
  *   http2/       frames, streams, flow control, GOAWAY (RFC 9113), and every limit on a client
  *   hpack/       header compression (RFC 7541)
  *
- * A faulty or hostile client loses its own connection and harms nothing else. See docs/HTTP2.md.
+ * A faulty or hostile client loses its own connection and harms nothing else. See
+ * docs/internals/HTTP2.md.
  */
 
 export {

@@ -11,7 +11,9 @@ import {
 import { ByteReader, ByteWriter, DecodeError, utf8Bytes, utf8String } from '../lib/index.ts';
 import type { ROLE_PREFIX, USER_PREFIX } from './tables.ts';
 
-/* The rows of users and roles in the table `counters`. See docs/STATE.md for the format. */
+/*
+ * The rows of users and roles in the table `counters`. See docs/internals/STATE.md for the format.
+ */
 
 /** First byte of the keys of one kind of row. */
 export type NamePrefix = typeof USER_PREFIX | typeof ROLE_PREFIX;

@@ -3,7 +3,7 @@ import { CLUSTER_KEY } from './tables.ts';
 
 /*
  * The cluster's feature level, which selects the rules for answers, and its current life. Both are
- * replicated. See docs/STATE.md for the format.
+ * replicated. See docs/internals/STATE.md for the format.
  */
 
 /** Highest feature level that this build knows. Level 1 is the build without levels. */

@@ -146,7 +146,7 @@ async function fuzz(seed: number, saved: Saved): Promise<void> {
     if (prng.chance(0.02)) await saved.flush();
     if (prng.chance(0.98)) continue;
     restarted = open(await saved.reopen());
-    // At level 1, the order of expiry depends on when a member started (docs/STATE.md).
+    // At level 1, the order of expiry depends on when a member started (docs/internals/STATE.md).
     if (level === 1) steady = open(memory);
   }
   restarted = open(await saved.reopen());

@@ -26,7 +26,7 @@
  *   import.ts          builds a state from another store's history
  *   census.ts          counts and hashes a state's rows
  *   state-view.ts      reads a state's contents from its rows
- *   tables.ts          the tables with their incremental hash; row formats are in docs/STATE.md
+ *   tables.ts          the tables with their incremental hash; formats: docs/internals/STATE.md
  */
 
 export type { CommandBatch } from './batch.ts';

@@ -1,6 +1,6 @@
 import { ByteReader, type ByteWriter, DecodeError, type KeySpan } from '../lib/index.ts';
 
-/* Encodes the keys and rows of the tables. See docs/STATE.md for the format. */
+/* Encodes the keys and rows of the tables. See docs/internals/STATE.md for the format. */
 
 // ── keys and their history ─────────────────────────────────────────────────────────────────────
 

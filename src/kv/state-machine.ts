@@ -78,8 +78,8 @@ export interface KvStateMachineOptions {
 
 /**
  * The key/value state machine. The same batches always yield the same answers and state, on every
- * member. All state is in the store's tables (docs/STATE.md). A machine opened on an existing store
- * resumes after the last applied batch.
+ * member. All state is in the store's tables (docs/internals/STATE.md). A machine opened on an
+ * existing store resumes after the last applied batch.
  */
 export class KvStateMachine {
   readonly #store: OrderedStore;

@@ -9,7 +9,10 @@ import { RowSetHash } from './row-hash.ts';
 import { SpanCounts } from './span-counts.ts';
 import { newTally, type OperationTally } from './tally.ts';
 
-/** Tables of the replicated state and their numbers in the hash; never reused. docs/STATE.md. */
+/**
+ * Tables of the replicated state and their numbers in the hash; never reused.
+ * docs/internals/STATE.md.
+ */
 export const HASHED_TABLES = {
   keys: 1,
   deleted: 2,

@@ -6,7 +6,7 @@ import { type Tables, TOKEN_END_PREFIX, TOKEN_PREFIX } from './tables.ts';
 
 /*
  * A token has two rows in `counters`. One names its owner, and the other orders tokens by expiry
- * time (docs/STATE.md).
+ * time (docs/internals/STATE.md).
  *
  *   08, hash                     → end, idle timeout, auth revision, user
  *   09, end (8 bytes), hash      → nothing

@@ -20,7 +20,7 @@ export interface RaftOptions {
    * Set if a damaged or wiped disk may have lost promises made in terms up to this one. The hard
    * state's term must be higher. The member neither votes nor campaigns until its log ends in a
    * later term. By then, a leader elected without it has restored the entries that it had
-   * acknowledged (docs/decisions/0007). Default null.
+   * acknowledged (docs/internals/decisions/0007). Default null.
    */
   readonly rejoinFloorTerm?: number | null;
   /** Uniform integers 0 … 2^32 − 1: for election timeouts and the first read round's id. */

@@ -73,7 +73,7 @@ export interface ServerConfig {
 
 /** Two of the largest commands fit, so that one can wait while the other is written. */
 const LOG_BYTES_MIN = 8 * 1024 * 1024;
-/** Block size of the log; see docs/STORAGE.md. */
+/** Block size of the log; see docs/internals/STORAGE.md. */
 const BLOCK_BYTES = 4096;
 const QUOTA_BYTES_MIN = 1024 * 1024;
 const ELECTION_TIMEOUT_MAX_MS = 50_000;

@@ -2,7 +2,7 @@
  * A virtual world for the production code. `openMember`, `Member` (log recovery, replica, state
  * machine, service), `ExecuteSession` and `Clerk` run unchanged. One seed determines every event of
  * their clock, network and disk. A run has a safety phase with many concurrent faults, a liveness
- * phase in which only a majority heals, and a verdict. See docs/SIMULATION.md.
+ * phase in which only a majority heals, and a verdict. See docs/internals/SIMULATION.md.
  *
  *   simulate.ts        one run           plan.ts       the choices drawn from its seed
  *   campaign.ts        many runs      runner.ts, worker.ts   in this or other processes

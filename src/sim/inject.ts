@@ -213,7 +213,8 @@ class Injector {
 
   /**
    * True if a majority of the founders would have empty disks. If isolated, they would form a new
-   * cluster (docs/GUARANTEES.md). The operator prevents that for one or two founders (`HeldBack`).
+   * cluster (docs/manual/GUARANTEES.md). The operator prevents that for one or two founders
+   * (`HeldBack`).
    */
   #wouldBeginAnew(member: SimMember): boolean {
     const { voters } = member.identity.confState;
@@ -228,7 +229,7 @@ class Injector {
    * Copies a disk and restores the copy later, at a safe moment. The others must hold everything
    * that the member forgets. No candidate may depend on its vote, and no entry of the copy may have
    * been replaced. A member cannot know that its disk is old, so any other moment could lose
-   * acknowledged commands (docs/GUARANTEES.md).
+   * acknowledged commands (docs/manual/GUARANTEES.md).
    */
   #rollBack(member: SimMember, afterMs: number): Harm {
     const { world } = this.#stage;

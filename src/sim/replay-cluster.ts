@@ -7,7 +7,7 @@ const MEMBER_COMMAND = 2;
 const IS_PROVISIONAL = 2;
 const LIFE_BYTES = 16;
 
-/** Feature level and life of the cluster, by the rules of docs/STATE.md. */
+/** Feature level and life of the cluster, by the rules of docs/internals/STATE.md. */
 export class ReplayCluster {
   #level = 1;
   #life: string | null = null;

@@ -1,6 +1,6 @@
 import type { ReplayTime } from './replay-time.ts';
 
-/** Shortest time to live, milliseconds of log time (docs/STATE.md). */
+/** Shortest time to live, milliseconds of log time (docs/internals/STATE.md). */
 const TTL_MS_MIN = 2_000;
 
 interface Lease {
@@ -20,8 +20,8 @@ export interface LeaseEnd {
 }
 
 /**
- * The live leases, by the rule of docs/STATE.md. A lease expires when log time reaches max(last
- * renewal, start of the newest term) + time to live.
+ * The live leases, by the rule of docs/internals/STATE.md. A lease expires when log time reaches
+ * max(last renewal, start of the newest term) + time to live.
  */
 export class ReplayLeases {
   readonly #leases = new Map<bigint, Lease>();

@@ -2,7 +2,10 @@ import type { CloseSession, OpenSession, SessionRef } from '../api/index.ts';
 import { bytesKey } from '../lib/index.ts';
 import type { Need } from './access/rights.ts';
 
-/** Shortest and longest idle life of a session, milliseconds of log time (docs/SESSIONS.md). */
+/**
+ * Shortest and longest idle life of a session, milliseconds of log time
+ * (docs/reference/SESSIONS.md).
+ */
 const TTL_MS_MIN = 1_000;
 const TTL_MS_MAX = 31 * 24 * 60 * 60 * 1_000;
 /** Nonces that a named session remembers besides its newest. */

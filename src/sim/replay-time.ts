@@ -1,4 +1,4 @@
-/** Log time in milliseconds, by the rules of docs/STATE.md. */
+/** Log time in milliseconds, by the rules of docs/internals/STATE.md. */
 export class ReplayTime {
   #logMs = 0;
   #sessionMs = 0;

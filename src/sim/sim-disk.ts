@@ -183,7 +183,7 @@ const BATCH_MAGIC = Buffer.from('QBAT');
 
 /**
  * Where the last batch begins. Nothing proves yet that it was synced, so an empty sector in it
- * means that its write was never finished (docs/STORAGE.md).
+ * means that its write was never finished (docs/internals/STORAGE.md).
  */
 function lastBatchAt(bytes: Uint8Array, used: number): number {
   let at = used - BLOCK_BYTES;

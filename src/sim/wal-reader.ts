@@ -8,8 +8,8 @@ import {
 } from '../raft/index.ts';
 
 /*
- * Parses a member's log bytes independently of the code that wrote them (docs/STORAGE.md, "Batch").
- * It reads only what the oracle needs.
+ * Parses a member's log bytes independently of the code that wrote them (docs/internals/STORAGE.md,
+ * "Batch"). It reads only what the oracle needs.
  */
 const SEGMENT_MAGIC = 0x524f5551;
 const BATCH_MAGIC = 0x54414251;

@@ -4,7 +4,7 @@
  * A member's state is a `StateHome`. One generation of rows is current, and a snapshot is restored
  * into the next one. A generation is an `Engine` (atomic, durable commits) with a `DurableStore` in
  * front. That store keeps recent changes in memory until a flush commits them together. See
- * docs/STORAGE.md for the files and docs/SNAPSHOT.md for the stream.
+ * docs/internals/STORAGE.md for the files and docs/internals/SNAPSHOT.md for the stream.
  *
  *   state-home.ts      generations; switches between them (current-file.ts); records damage
  *                      for the next start (damage-file.ts)

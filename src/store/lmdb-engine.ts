@@ -31,7 +31,7 @@ import type { CommitOptions, Engine, Engines, EngineUsage, StoreEntry } from './
  * - LMDB reports a broken page as CORRUPTED or PAGE_NOTFOUND when a search reaches it. Pages have
  *   no checksums. A misdirected search finds no row, or one that fails its checksum.
  * - An unreadable sector, or truncation while running, stops the process with SIGBUS.
- * - A full scrub detects lost or stale rows by the hash over all rows (docs/STATE.md).
+ * - A full scrub detects lost or stale rows by the hash over all rows (docs/internals/STATE.md).
  */
 
 const SUFFIX = '.lmdb';

@@ -12,7 +12,7 @@ import type { RangeSpan } from './types.ts';
  *   raw value  value | CRC-32 of (raw key | value), little-endian
  *
  * The checksum is verified on read. It cannot detect a lost or stale row. The hash over all rows
- * does that (docs/STATE.md).
+ * does that (docs/internals/STATE.md).
  */
 
 /** The checksum follows the value of every stored row. */

@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import { ByteWriter } from '../lib/index.ts';
 import type { Row } from './types.ts';
 
-/* The encoding of a snapshot; see docs/SNAPSHOT.md. Integers are little-endian. */
+/* The encoding of a snapshot; see docs/internals/SNAPSHOT.md. Integers are little-endian. */
 
 /** `QUORSNAP` */
 export const MAGIC: Uint8Array = Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 0x53, 0x4e, 0x41, 0x50);

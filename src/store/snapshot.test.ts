@@ -102,7 +102,7 @@ describe('a snapshot', () => {
     expect(concatBytes(chunks)).toEqual(concatBytes(chunksOf(await engineWith(SMALL), 999)));
   });
 
-  test('has the bytes that docs/SNAPSHOT.md shows', async () => {
+  test('has the bytes that docs/internals/SNAPSHOT.md shows', async () => {
     const bytes = concatBytes(chunksOf(await engineWith([put('t', 'k', 'v')]), 999));
     expect(Buffer.from(bytes).toString('hex')).toBe(
       [

@@ -17,8 +17,8 @@ import {
 import type { MemberInfo, TransportSelf } from './types.ts';
 
 /*
- * The first frames of a connection; layouts in docs/PEER-PROTOCOL.md. They are the same in every
- * version of the protocol: later versions append fields, which older readers skip.
+ * The first frames of a connection; layouts in docs/internals/PEER-PROTOCOL.md. They are the same
+ * in every version of the protocol: later versions append fields, which older readers skip.
  */
 
 export const HELLO_KIND = 0x81;

@@ -3,7 +3,7 @@ import { DecodeError, hex } from '../lib/index.ts';
 
 /*
  * Ids of clusters follow from flags, so a cluster and its restored or newly begun copy have the
- * same one. The random life in a member's state tells them apart (docs/PEER-PROTOCOL.md).
+ * same one. The random life in a member's state tells them apart (docs/internals/PEER-PROTOCOL.md).
  *
  *   lineage := levelMax:varint  level:varint  flags:u8  [life:16 bytes]  [previous:16 bytes]
  *              [voters: count:varint, u64 each]

@@ -11,7 +11,7 @@ import {
 import { WIRE_LIMITS } from './limits.ts';
 
 /*
- *   message := kind:u8 from:u64 to:u64 term:varint body          (bodies: docs/PEER-PROTOCOL.md)
+ *   message := kind:u8 from:u64 to:u64 term:varint body  (bodies: docs/internals/PEER-PROTOCOL.md)
  *
  * Kind 0 belongs to the keep-alive, kinds from 0x81 to the handshake.
  */

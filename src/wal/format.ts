@@ -2,8 +2,9 @@ import { crc32 } from 'node:zlib';
 import type { WalIdentity } from './types.ts';
 
 /*
- * The encoding of segment headers and batches; see docs/STORAGE.md. Every later version must be
- * able to read it. Any change needs a new version number and a golden file of the old version.
+ * The encoding of segment headers and batches; see docs/internals/STORAGE.md. Every later version
+ * must be able to read it. Any change needs a new version number and a golden file of the old
+ * version.
  */
 
 /** The version written. Version 1 has no preambles and is still readable. */

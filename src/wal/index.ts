@@ -2,7 +2,8 @@
  * The durable log: Raft's hard state and entries in one append-only stream of checksummed batches.
  * Appends that arrive while the disk is busy share the next batch. Each batch is synced before the
  * next starts, so it proves that all earlier ones were durable. Recovery can therefore tell a torn
- * tail, which it truncates, from damage, which it refuses. See docs/STORAGE.md for the format.
+ * tail, which it truncates, from damage, which it refuses. See docs/internals/STORAGE.md for the
+ * format.
  *
  *   open.ts             reads or creates a log, and starts it
  *   folder.ts           finds the log's files

@@ -3,8 +3,8 @@ import { shown } from './comparable.ts';
 
 /*
  * The calls of auth.ts that etcd 3.4.23 answers differently when login is required, with reasons.
- * The newest etcd answers as we do, except where the reason begins with "On purpose". docs/ETCD.md
- * lists those.
+ * The newest etcd answers as we do, except where the reason begins with "On purpose".
+ * docs/reference/ETCD.md lists those.
  */
 
 /** The caller. `nobody` sends no token, and `stranger` sends an unknown one. */

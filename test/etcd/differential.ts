@@ -13,7 +13,7 @@ import { withoutNewFields } from './since-3-5.ts';
 /*
  * Sends the same requests to a real etcd and to our member. Answers, error codes and texts must be
  * equal. The comparison ignores the term, the order of sort ties, and remaining lease time.
- * Deliberate differences (docs/ETCD.md) are not tested here.
+ * Deliberate differences (docs/reference/ETCD.md) are not tested here.
  */
 
 const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);

@@ -7,7 +7,7 @@ import { httpStatusSince35, versionSince35 } from './since-3-5.ts';
 /*
  * Sends the same JSON requests to etcd's gateway and ours. Status and body must be equal. The
  * comparison ignores cluster and member ids, the term, the wording of parse errors, and the
- * differences in docs/ETCD.md.
+ * differences in docs/reference/ETCD.md.
  */
 
 let etcd: RealEtcd;

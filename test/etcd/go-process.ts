@@ -4,10 +4,10 @@ import { readFileSync } from 'node:fs';
 import { createInterface, type Interface } from 'node:readline';
 import { buildGo, type GoProgram } from './go-build.ts';
 
-const DOCUMENT = new URL('../../docs/SESSIONS.md', import.meta.url);
+const DOCUMENT = new URL('../../docs/reference/SESSIONS.md', import.meta.url);
 const CLIENT = new URL('go-client/main.go', import.meta.url);
 
-/** A compiled client that includes the Go code of docs/SESSIONS.md. */
+/** A compiled client that includes the Go code of docs/reference/SESSIONS.md. */
 export class GoClient {
   readonly #program: GoProgram;
 

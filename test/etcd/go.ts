@@ -9,7 +9,7 @@ import type { Server } from '../../src/server/index.ts';
 import { GoClient, type GoWriters } from './go-process.ts';
 import { hostOf, startMembers } from './members.ts';
 
-/* Tests the Go interceptor of docs/SESSIONS.md with etcd's own client. */
+/* Tests the Go interceptor of docs/reference/SESSIONS.md with etcd's own client. */
 
 let go: GoClient;
 const opened: (() => unknown)[] = [];

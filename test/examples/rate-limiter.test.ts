@@ -11,7 +11,7 @@ vi.setConfig({ testTimeout: 180_000 });
 const NAMES = ['a', 'b', 'c'];
 const PATIENT = { timeout: 60_000 };
 const EXAMPLE = readFileSync(new URL('../../examples/rate-limiter.js', import.meta.url), 'utf8');
-const MANUAL = readFileSync(new URL('../../docs/EMBEDDING.md', import.meta.url), 'utf8');
+const MANUAL = readFileSync(new URL('../../docs/manual/EMBEDDING.md', import.meta.url), 'utf8');
 
 /** Puts a program beside the compiled package, and returns the function that starts it. */
 function install(program: string) {
@@ -103,7 +103,7 @@ test('the rate limiter counts each answered request once, through kill -9', asyn
   expect(limited).toEqual(['200 1 left', '200 0 left', '429 0 left']);
 });
 
-test('the programs of docs/EMBEDDING.md run, and a closed replica lets its process end', async () => {
+test('the programs of EMBEDDING.md run, and a closed replica lets its process end', async () => {
   const [server = '', counter = ''] = MANUAL.match(/(?<=```js\n).*?(?=```)/gs) ?? [];
   expect((await install(server)([])).lines).toEqual(['hello']);
   const ports = await findFreePorts(3);

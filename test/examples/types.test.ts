@@ -12,13 +12,13 @@ function blocksOf(page: string): string[] {
 }
 
 test('the examples for the clerk compile under `strict`', () => {
-  const client = blocksOf('docs/CLIENT.md');
+  const client = blocksOf('docs/manual/CLIENT.md');
   const programs = [
     // These build on each other. The last one stands alone.
     client.slice(0, -1).join('\n'),
     ...client.slice(-1),
-    ...['README.md', 'docs/CLERK-ON-ETCD.md'].flatMap(blocksOf),
-    ...blocksOf('docs/EMBEDDING.md').slice(0, 1),
+    ...['README.md', 'docs/reference/CLERK-ON-ETCD.md'].flatMap(blocksOf),
+    ...blocksOf('docs/manual/EMBEDDING.md').slice(0, 1),
   ];
   const files = new Map(
     programs.map((text, at) => [fileURLToPath(new URL(`example-${at}.ts`, ROOT)), text]),

@@ -7,9 +7,9 @@ import { run } from '../../src/cli/program.ts';
 import { TestHost } from '../../src/cli/testing/host.ts';
 import { eventually, Running } from '../../src/cli/testing/process.ts';
 
-/* The commands of docs/ACCESS.md, in their order, on a member of their own. */
+/* The commands of docs/reference/ACCESS.md, in their order, on a member of their own. */
 
-const PAGE = readFileSync(new URL('../../docs/ACCESS.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../docs/reference/ACCESS.md', import.meta.url), 'utf8');
 
 /** Sections whose commands build on each other. Token sections are tested beside their code. */
 const STORY = ['A new cluster', 'Users and roles', 'Certificates as users'];
@@ -20,7 +20,7 @@ function commandsOf(heading: string): string[] {
   return blocks.flatMap((block) => block.split('\n').filter((line) => line !== ''));
 }
 
-test('the commands of docs/ACCESS.md make a safe cluster, users, roles and certificates', async () => {
+test('the commands of the page make a safe cluster, users, roles and certificates', async () => {
   const root = mkdtempSync(join(tmpdir(), 'quorate-access-'));
   const [client, peer] = await findFreePorts(2);
   const environment: Record<string, string> = {};

@@ -7,7 +7,8 @@ import { Machines, type Result } from './machines.ts';
 import { SECTIONS } from './page.ts';
 
 /*
- * Every command of docs/OPERATING.md runs, from the page's own code blocks (how: machines.ts).
+ * Every command of docs/manual/OPERATING.md runs, from the page's own code blocks (how:
+ * machines.ts).
  */
 
 const INTRODUCTION = 'Operating a cluster';

@@ -7,7 +7,7 @@ import { TestHost } from '../../src/cli/testing/host.ts';
 import { eventually, quorateCommand } from '../../src/cli/testing/process.ts';
 
 /*
- * Runs the commands of docs/OPERATING.md on made-up machines:
+ * Runs the commands of docs/manual/OPERATING.md on made-up machines:
  *
  *   on the page                      here
  *   10.0.0.N:2379 and :2380          127.0.0.1 and two ports that the system picked

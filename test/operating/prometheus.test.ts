@@ -41,7 +41,7 @@ function metricsIn(expression: string): string[] {
   return (bare.match(/\b[a-z_][\w:]*\b/g) ?? []).filter((word) => !LANGUAGE.test(word));
 }
 
-test('each alert has a summary, the next step, and a heading of docs/OPERATING.md', () => {
+test('each alert has a summary, the next step, and a heading of docs/manual/OPERATING.md', () => {
   expect(RULES.length).toBeGreaterThan(10);
   for (const { alert, labels, annotations } of RULES) {
     expect(labels.severity, alert).toMatch(/^(warning|critical)$/);

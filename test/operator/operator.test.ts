@@ -10,7 +10,7 @@ import { CAN_FILL } from './volumes.ts';
 import { playYear, STEPS } from './year.ts';
 
 /*
- * Each seed plays a year of operation on real processes: docs/TESTING.md has the rules.
+ * Each seed plays a year of operation on real processes: docs/internals/TESTING.md has the rules.
  *
  *   year.ts                                   begins a year, draws its steps, checks the data
  *   planned-steps.ts, losses.ts, lives.ts     the steps; interrupt.ts kills in their middle

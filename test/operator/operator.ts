@@ -17,14 +17,14 @@ const STARTING_MS = 4_000;
 const STUCK_MS = 2_000;
 
 interface Move {
-  /** Null for a procedure of docs/OPERATING.md. */
+  /** Null for a procedure of docs/manual/OPERATING.md. */
   readonly id: AdviceId | null;
   readonly reason: string;
   readonly work: Work;
 }
 
 /**
- * Does what the product prints, or docs/OPERATING.md says, until the cluster is healthy.
+ * Does what the product prints, or docs/manual/OPERATING.md says, until the cluster is healthy.
  * @throws Error if there is neither health nor advice that fits.
  */
 export async function mend(site: Site, count: (id: AdviceId) => void): Promise<void> {

@@ -4,7 +4,7 @@ import type { Machine } from './machine.ts';
 import { type Backup, PATIENCE_MS, type Site } from './site.ts';
 import { clusterText, type Unit } from './unit.ts';
 
-/* The procedures of docs/OPERATING.md, which steps and advice share. */
+/* The procedures of docs/manual/OPERATING.md, which steps and advice share. */
 
 /** Refusals that pass by themselves. The page says to retry them. */
 export const PASSING =

@@ -7,7 +7,7 @@ export interface SnapshotRequest {
   readonly local: boolean;
 }
 
-/** A piece of the stream that docs/SNAPSHOT.md describes. */
+/** A piece of the stream that docs/internals/SNAPSHOT.md describes. */
 export interface SnapshotChunk {
   /** A view of the decoded message. */
   readonly data: Uint8Array;

@@ -1,7 +1,7 @@
 /**
  * The clerk on an etcd cluster. A channel executes the clerk's commands and queries through etcd's
  * API, so retries, locks and everything else above the channel stay the same. Only
- * `store: 'etcd'` loads this folder. docs/CLERK-ON-ETCD.md lists what differs.
+ * `store: 'etcd'` loads this folder. docs/reference/CLERK-ON-ETCD.md lists what differs.
  *
  *   channel.ts  executor.ts              login, hello, and the dispatch of requests
  *   sessions.ts  session-*.ts  keys.ts   exactly once: session keys change with each command

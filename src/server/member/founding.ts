@@ -13,7 +13,8 @@ import { conflictBetween, type Lineage } from '../../transport/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
 
 /*
- * The leader raises the cluster's feature level and gives it its life (docs/decisions/0012):
+ * The leader raises the cluster's feature level and gives it its life
+ * (docs/internals/decisions/0012):
  *
  *   level 1, no life ── all voters know level 2 ──► level 2, no life
  *                    ── all voters have reached it ──► level 2, life

@@ -7,7 +7,8 @@ import type { Refused } from './member-checks.ts';
 
 /*
  * A cluster waits for all its first members before it raises its level and gets its life. An
- * operator ends that wait by removing or replacing the missing ones (docs/decisions/0012).
+ * operator ends that wait by removing or replacing the missing ones
+ * (docs/internals/decisions/0012).
  */
 
 /** A member stays named for this long, so that several can be named one after the other. */

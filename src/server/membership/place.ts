@@ -4,7 +4,10 @@ import type { MemberId } from '../../raft/index.ts';
 import { isSameUrl } from '../url.ts';
 import type { Membership } from './membership.ts';
 
-/* Decides how a member with an empty directory starts; docs/decisions/0015 has the reasons. */
+/*
+ * Decides how a member with an empty directory starts; docs/internals/decisions/0015 has the
+ * reasons.
+ */
 
 /** The smallest cluster in which the others can replace one member's lost data. */
 export const REJOIN_MEMBERS_MIN = 3;

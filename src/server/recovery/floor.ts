@@ -1,6 +1,6 @@
 import type { Answers } from './ask-terms.ts';
 
-/* Interprets the answers to `askTerms`. The proof is in docs/decisions/0007. */
+/* Interprets the answers to `askTerms`. The proof is in docs/internals/decisions/0007. */
 
 /** True if a member has taken part in an election, or has lost the record of it. */
 export function hasHistory(answers: Answers): boolean {

@@ -51,7 +51,7 @@ async function damageCurrent(name: string): Promise<void> {
 const wipe = (name: string): Promise<void> =>
   rm(cluster.directory(name), { recursive: true, force: true });
 
-describe('a member of three comes back from what it lost (docs/decisions/0007)', () => {
+describe('a member of three comes back from what it lost (docs/internals/decisions/0007)', () => {
   test.each([
     ['a flipped bit in the middle of its log', damageLog],
     ['a wiped directory', wipe],

@@ -25,7 +25,8 @@ import { type Answers, askTerms, type Decide, type OpenAskLink } from './ask-ter
 import { emptyStartOf, floorOf, hasHistory, majorityOf } from './floor.ts';
 
 /*
- * A member that may have lost what it promised: docs/decisions/0007 has the rule and its proof.
+ * A member that may have lost what it promised: docs/internals/decisions/0007 has the rule and its
+ * proof.
  */
 
 /** Extra options for opening a member whose directory is new or damaged. */

@@ -4,7 +4,7 @@ import { recognizeCopies } from '../../lib/index.ts';
 import { SnapshotParser } from '../../store/index.ts';
 import { decodeSnapshotMeta, isStateOf, type KvSnapshotMeta } from './meta.ts';
 
-/** A snapshot ends with the SHA-256 of all preceding bytes; see docs/SNAPSHOT.md. */
+/** A snapshot ends with the SHA-256 of all preceding bytes; see docs/internals/SNAPSHOT.md. */
 const SHA256_BYTES = 32;
 /** Bytes of a file that are read at a time. */
 const READ_BYTES = 512 * 1024;

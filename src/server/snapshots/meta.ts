@@ -2,7 +2,7 @@ import type { KvPosition } from '../../kv/index.ts';
 import { ByteReader, ByteWriter, DecodeError } from '../../lib/index.ts';
 
 /*
- * The head of a snapshot, inside the stream that docs/SNAPSHOT.md describes.
+ * The head of a snapshot, inside the stream that docs/internals/SNAPSHOT.md describes.
  *
  *   meta := version:u8 (1)  clusterId:u64  index:varint  term:varint  revision:varint
  *           logTimeMs:varint  stateHash:16 bytes  hasConf:u8  [conf:bytes]

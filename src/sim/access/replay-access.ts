@@ -2,7 +2,7 @@ import type { AuthCommand, AuthRefusal } from '../../api/index.ts';
 import { bytesKey } from '../../lib/index.ts';
 import { type Grant, type KnownUser, NO_RIGHTS, type Rights } from './rights.ts';
 
-/** Shortest idle life of a token, milliseconds of log time (docs/STATE.md). */
+/** Shortest idle life of a token, milliseconds of log time (docs/internals/STATE.md). */
 const TOKEN_TTL_MS_MIN = 1_000;
 
 type CommandOf<T extends AuthCommand['type']> = AuthCommand & { readonly type: T };
@@ -14,8 +14,8 @@ interface Token {
 }
 
 /**
- * Replays users and roles from the log, by the rules of etcd and docs/STATE.md. It keeps the rights
- * after every entry, because a query may have been answered from any of these states.
+ * Replays users and roles from the log, by the rules of etcd and docs/internals/STATE.md. It keeps
+ * the rights after every entry, because a query may have been answered from any of these states.
  */
 export class ReplayAccess {
   #now = NO_RIGHTS;
