@@ -1,6 +1,6 @@
 # Three members on Kubernetes. Build the image with the Dockerfile beside this file and name it below.
 # Clients call http://quorate:2379. There is no access control: add a NetworkPolicy, or TLS
-# (docs/reference/TLS.md). To grow, raise `replicas` and change nothing else. To shrink, see "In
+# (docs/manual/SECURITY.md). To grow, raise `replicas` and change nothing else. To shrink, see "In
 # containers" in docs/manual/OPERATING.md.
 #
 # If the volumes of a majority are lost: set `replicas` to 0, run `quorate recover --yes --data-dir

@@ -4,7 +4,7 @@ import type { Need } from './access/rights.ts';
 
 /**
  * Shortest and longest idle life of a session, milliseconds of log time
- * (docs/reference/SESSIONS.md).
+ * (docs/reference/LIMITS.md).
  */
 const TTL_MS_MIN = 1_000;
 const TTL_MS_MAX = 31 * 24 * 60 * 60 * 1_000;

@@ -54,7 +54,7 @@ export async function refuseDamaged(
   if (text === null) return;
   const [head, finding] = text.split('\n');
   if (head === `generation ${generation}` && finding !== undefined) {
-    const advice = 'if most members are damaged, see docs/manual/DAMAGE.md';
+    const advice = 'if most members are damaged, see docs/manual/OPERATING.md';
     throw corruptState(`an earlier run found damage (${finding}); ${advice}`, path);
   }
   await removeDamage({ disk, directory });

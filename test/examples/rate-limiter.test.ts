@@ -1,45 +1,12 @@
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { createInterface } from 'node:readline';
-import { expect, inject, onTestFinished, test, vi } from 'vitest';
+import { readFileSync } from 'node:fs';
+import { expect, test, vi } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
+import { install } from './install.ts';
 
 vi.setConfig({ testTimeout: 180_000 });
 const NAMES = ['a', 'b', 'c'];
 const PATIENT = { timeout: 60_000 };
 const EXAMPLE = readFileSync(new URL('../../examples/rate-limiter.js', import.meta.url), 'utf8');
-const MANUAL = readFileSync(new URL('../../docs/manual/EMBEDDING.md', import.meta.url), 'utf8');
-
-/** Puts a program beside the compiled package, and returns the function that starts it. */
-function install(program: string) {
-  const cwd = mkdtempSync(join(tmpdir(), 'quorate-example-'));
-  mkdirSync(join(cwd, 'node_modules'));
-  symlinkSync(join(inject('quorateMain'), '../../..'), join(cwd, 'node_modules', 'quorate'));
-  writeFileSync(join(cwd, 'main.mjs'), program);
-  const kills: (() => Promise<unknown>)[] = [];
-  onTestFinished(async () => {
-    await Promise.all(kills.map((kill) => kill()));
-    rmSync(cwd, { recursive: true });
-  });
-  return async (args: readonly string[], env: Record<string, string> = {}) => {
-    const child = spawn(process.execPath, ['main.mjs', ...args], { cwd, env });
-    const closed = once(child, 'close');
-    const errors = child.stderr.toArray();
-    const kill = async (signal: NodeJS.Signals = 'SIGKILL'): Promise<unknown> => {
-      child.kill(signal);
-      return (await closed)[0];
-    };
-    kills.push(kill);
-    const lines: string[] = [];
-    const output = createInterface(child.stdout).on('line', (line) => lines.push(line));
-    await Promise.race([once(output, 'line'), closed]);
-    if (lines.length === 0) throw new Error(`it has ended: ${(await errors).join('')}`);
-    return { child, lines, kill };
-  };
-}
 
 test('the rate limiter has at most 40 lines', () => {
   expect(EXAMPLE.trimEnd().split('\n').length).toBeLessThanOrEqual(40);
@@ -101,16 +68,4 @@ test('the rate limiter counts each answered request once, through kill -9', asyn
   }
   const limited = [await ask(b, 'alice'), await ask(c, 'alice'), await ask(b, 'alice')];
   expect(limited).toEqual(['200 1 left', '200 0 left', '429 0 left']);
-});
-
-test('the programs of EMBEDDING.md run, and a closed replica lets its process end', async () => {
-  const [server = '', counter = ''] = MANUAL.match(/(?<=```js\n).*?(?=```)/gs) ?? [];
-  expect((await install(server)([])).lines).toEqual(['hello']);
-  const ports = await findFreePorts(3);
-  const run = install(counter.replace(/:700(\d)/g, (_, digit) => `:${ports[digit - 1]}`));
-  const all = await Promise.all(NAMES.map((name) => run([name])));
-  expect(all.map(({ lines }) => lines[0]).sort()).toEqual([1, 2, 3].map((n) => `my number: ${n}`));
-  await expect.poll(() => all.map(({ lines }) => lines.length), PATIENT).toEqual([2, 2, 2]);
-  expect(all.map(({ lines }) => lines[1])).toContain('the count: 3');
-  expect(await Promise.all(all.map(({ kill }) => kill('SIGINT')))).toEqual([0, 0, 0]);
 });

@@ -1,30 +1,48 @@
-import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import ts from 'typescript';
 import { expect, test } from 'vitest';
 import { ENTRIES } from '../released/exports.ts';
+import { blocksOf, clerkExamples, PAGES } from './pages.ts';
 
 const ROOT = new URL('../../', import.meta.url);
 
-function blocksOf(page: string): string[] {
-  const text = readFileSync(new URL(page, ROOT), 'utf8');
-  return Array.from(text.matchAll(/```[jt]s\n(.*?)```/gs), ([, block = '']) => block);
+/** What the recipes' examples take from the application around them. */
+const APPLICATION = `
+  declare const clerk: import('quorate').Clerk;
+  declare const app: import('express').Express;
+  declare const fastify: import('fastify').FastifyInstance;
+  declare const shutdown: AbortController;
+  declare const id: string, userName: string, sessionSecret: string, file: string, cents: number;
+  declare function userIdOf(request: object): string;
+  declare function buildReport(options: { signal: AbortSignal }): Promise<string>;
+  declare function fetchRates(options: { signal: AbortSignal }): Promise<object>;
+  declare function encode(file: string, options: { signal: AbortSignal }): Promise<Uint8Array>;`;
+
+/** The text of every example, by a file name that says where it stands. */
+function examples(): [name: string, text: string][] {
+  const { story, login } = clerkExamples();
+  const others = PAGES.filter((page) => !/\/(CLIENT|CLERK)\.md$/.test(page));
+  return [
+    ['CLIENT.md.ts', story],
+    ['CLIENT.md-login.js', login],
+    ...others.flatMap((page) =>
+      ['js', 'ts'].flatMap((language) =>
+        blocksOf(page, language).map((text, at): [string, string] => [
+          `${page}-${at}.${language}`,
+          text,
+        ]),
+      ),
+    ),
+  ];
 }
 
-test('the examples for the clerk compile under `strict`', () => {
-  const client = blocksOf('docs/manual/CLIENT.md');
-  const programs = [
-    // These build on each other. The last one stands alone.
-    client.slice(0, -1).join('\n'),
-    ...client.slice(-1),
-    ...['README.md', 'docs/reference/CLERK-ON-ETCD.md'].flatMap(blocksOf),
-    ...blocksOf('docs/manual/EMBEDDING.md').slice(0, 1),
-  ];
-  const files = new Map(
-    programs.map((text, at) => [fileURLToPath(new URL(`example-${at}.ts`, ROOT)), text]),
-  );
+test('the examples of every page for users compile under `strict`', () => {
+  const programs = [...examples(), ['application.d.ts', APPLICATION] as const];
+  expect(programs.length).toBeGreaterThan(20);
+  const files = new Map(programs.map(([name, text]) => [fileURLToPath(new URL(name, ROOT)), text]));
   const options: ts.CompilerOptions = {
     strict: true,
+    checkJs: true,
     noEmit: true,
     allowImportingTsExtensions: true,
     target: ts.ScriptTarget.ES2023,

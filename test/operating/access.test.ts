@@ -7,11 +7,11 @@ import { run } from '../../src/cli/program.ts';
 import { TestHost } from '../../src/cli/testing/host.ts';
 import { eventually, Running } from '../../src/cli/testing/process.ts';
 
-/* The commands of docs/reference/ACCESS.md, in their order, on a member of their own. */
+/* The commands of docs/manual/SECURITY.md, in their order, on a member of their own. */
 
-const PAGE = readFileSync(new URL('../../docs/reference/ACCESS.md', import.meta.url), 'utf8');
+const PAGE = readFileSync(new URL('../../docs/manual/SECURITY.md', import.meta.url), 'utf8');
 
-/** Sections whose commands build on each other. Token sections are tested beside their code. */
+/** Sections whose commands build on each other. The limits are tested beside their code. */
 const STORY = ['A new cluster', 'Users and roles', 'Certificates as users'];
 
 function commandsOf(heading: string): string[] {

@@ -7,8 +7,8 @@ import { Machines, type Result } from './machines.ts';
 import { SECTIONS } from './page.ts';
 
 /*
- * Every command of docs/manual/OPERATING.md runs, from the page's own code blocks (how:
- * machines.ts).
+ * Every command of OPERATING.md and BACKUP.md runs, from the pages' own code blocks. machines.ts
+ * says how.
  */
 
 const INTRODUCTION = 'Operating a cluster';
@@ -37,7 +37,11 @@ const LIVES: readonly (readonly Chapter[])[] = [
       members: ['a', 'b', 'd'],
     },
   ],
-  [{ heading: 'Restore a backup' }, { heading: 'Grow from three members to five' }],
+  [
+    { heading: 'Take a backup' },
+    { heading: 'Restore a backup' },
+    { heading: 'Grow from three members to five' },
+  ],
   [{ heading: 'Move a member' }],
   [
     {

@@ -19,7 +19,7 @@ function source(): string {
 }
 
 test('each log line of docs/manual/OPERATING.md stands in the source', () => {
-  const part = /^## Log lines$(.*?)^## /ms.exec(PAGE)?.[1] ?? '';
+  const part = /^## Log lines$(.*)/ms.exec(PAGE)?.[1] ?? '';
   const lines = [...part.matchAll(/^\| (`.*?) \|/gm)].flatMap(([, cell = '']) =>
     [...cell.matchAll(/`([^`]+)`/g)].map(([, line = '']) => line),
   );

@@ -1,23 +1,25 @@
 import { readFileSync } from 'node:fs';
 
-/** A second-level section of docs/manual/OPERATING.md, or its introduction. */
+/** A second-level section of the manual's OPERATING.md or BACKUP.md, or an introduction. */
 export interface Section {
   readonly heading: string;
   /** The code blocks of a shell, in order. */
   readonly blocks: readonly string[];
 }
 
-export const PAGE = readFileSync(
-  new URL('../../docs/manual/OPERATING.md', import.meta.url),
-  'utf8',
-);
+function readPage(path: string): string {
+  return readFileSync(new URL(`../../docs/${path}`, import.meta.url), 'utf8');
+}
 
-export const SECTIONS: readonly Section[] = PAGE.split(/^## /m).map((text) => ({
+export const PAGE = readPage('manual/OPERATING.md');
+const TEXTS = [PAGE, readPage('manual/BACKUP.md')].flatMap((page) => page.split(/^## /m));
+
+export const SECTIONS: readonly Section[] = TEXTS.map((text) => ({
   heading: (text.split('\n')[0] ?? '').replace('# ', ''),
   blocks: [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = '']) => block),
 }));
 
-/** All headings, of every level. */
+/** All headings of OPERATING.md, of every level. */
 export const HEADINGS: readonly string[] = [...PAGE.matchAll(/^#+ (.+)$/gm)].map(
   ([, heading = '']) => heading,
 );

@@ -1,0 +1,35 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createInterface } from 'node:readline';
+import { inject, onTestFinished } from 'vitest';
+
+/** Puts a program beside the compiled package, and returns the function that starts it. */
+export function install(program: string) {
+  const cwd = mkdtempSync(join(tmpdir(), 'quorate-example-'));
+  mkdirSync(join(cwd, 'node_modules'));
+  symlinkSync(join(inject('quorateMain'), '../../..'), join(cwd, 'node_modules', 'quorate'));
+  writeFileSync(join(cwd, 'main.mjs'), program);
+  const kills: (() => Promise<unknown>)[] = [];
+  onTestFinished(async () => {
+    await Promise.all(kills.map((kill) => kill()));
+    rmSync(cwd, { recursive: true });
+  });
+  return async (args: readonly string[], env: Record<string, string> = {}) => {
+    const child = spawn(process.execPath, ['main.mjs', ...args], { cwd, env });
+    const closed = once(child, 'close');
+    const errors = child.stderr.toArray();
+    const kill = async (signal: NodeJS.Signals = 'SIGKILL'): Promise<unknown> => {
+      child.kill(signal);
+      return (await closed)[0];
+    };
+    kills.push(kill);
+    const lines: string[] = [];
+    const output = createInterface(child.stdout).on('line', (line) => lines.push(line));
+    await Promise.race([once(output, 'line'), closed]);
+    if (lines.length === 0) throw new Error(`it has ended: ${(await errors).join('')}`);
+    return { child, cwd, lines, errors, kill, code: closed.then(([code]): unknown => code) };
+  };
+}
