@@ -6,7 +6,7 @@
  */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { COMPACTION_REQUEST } from '../dist/etcd/messages/kv.js';
+import { COMPACTION_REQUEST } from '../dist/api/etcd/kv.js';
 import {
   call,
   fillDirectly,

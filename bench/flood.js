@@ -22,10 +22,10 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs, promisify } from 'node:util';
 import { Client, credentials } from '@grpc/grpc-js';
 import { build as buildHistogram } from 'hdr-histogram-js';
+import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from '../dist/api/etcd/auth.js';
+import { PUT_REQUEST } from '../dist/api/etcd/kv.js';
 import { ProcessCluster } from '../dist/cli/cluster/index.js';
 import { Clerk, changeAccess, Login, limitUser } from '../dist/client/index.js';
-import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from '../dist/etcd/messages/auth.js';
-import { PUT_REQUEST } from '../dist/etcd/messages/kv.js';
 import { median } from './measure.js';
 
 const GOAL = 2;

@@ -6,9 +6,9 @@ import { join, resolve } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { RANGE_REQUEST, RANGE_RESPONSE } from '../dist/api/etcd/kv.js';
 import { ProcessCluster } from '../dist/cli/cluster/index.js';
 import { Clerk } from '../dist/client/index.js';
-import { RANGE_REQUEST, RANGE_RESPONSE } from '../dist/etcd/messages/kv.js';
 import { fillState } from './direct-fill.js';
 
 const TXN_PUTS = 100;

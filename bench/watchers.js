@@ -6,7 +6,7 @@
  *   npm run bench -- watchers
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { WATCH_REQUEST, WATCH_RESPONSE } from '../dist/etcd/messages/watch.js';
+import { WATCH_REQUEST, WATCH_RESPONSE } from '../dist/api/etcd/watch.js';
 import {
   connect,
   framed,

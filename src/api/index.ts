@@ -2,6 +2,8 @@
  * Definitions shared by client and server: commands, queries and answers as plain data, and their
  * encoding (`proto/quorate/v1/quorate.proto`). The folder also holds the error table, key ranges,
  * limits, and the service that a member offers to its doors.
+ *
+ * `etcd/` has etcd's messages as tables. Import its files directly: this entry loads none of them.
  */
 export type { AccessNeed, AccessView, TokenOwner } from './access.ts';
 export {

@@ -1,6 +1,3 @@
-import { type Alarm, encodeAlarmCommand } from '../api/index.ts';
-import { caughtUp, type EtcdContext, type EtcdMember, headerOf } from './context.ts';
-import { etcdError, expectAnswer } from './errors.ts';
 import {
   ALARM_ACTION,
   ALARM_REQUEST,
@@ -8,7 +5,10 @@ import {
   ALARM_TYPE,
   type AlarmMember,
   alarmMemberOf,
-} from './messages/cluster.ts';
+} from '../api/etcd/cluster.ts';
+import { type Alarm, encodeAlarmCommand } from '../api/index.ts';
+import { caughtUp, type EtcdContext, type EtcdMember, headerOf } from './context.ts';
+import { etcdError, expectAnswer } from './errors.ts';
 import { unary } from './unary.ts';
 
 /*

@@ -1,3 +1,9 @@
+import {
+  PERMISSION,
+  permissionMessageOf,
+  permissionOf,
+  USER_ADD_OPTIONS,
+} from '../api/etcd/auth.ts';
 import type { Permission, Role, User } from '../api/index.ts';
 import {
   bytes,
@@ -10,12 +16,6 @@ import {
   utf8Bytes,
   utf8String,
 } from '../lib/index.ts';
-import {
-  PERMISSION,
-  permissionMessageOf,
-  permissionOf,
-  USER_ADD_OPTIONS,
-} from './messages/auth.ts';
 import type { DatabaseRow } from './snapshot-buckets.ts';
 import type { StateRows } from './state-rows.ts';
 

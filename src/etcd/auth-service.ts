@@ -1,3 +1,5 @@
+import * as messages from '../api/etcd/auth.ts';
+import { EMPTY_REQUEST, HEADER_ONLY, type ResponseHeader } from '../api/etcd/common.ts';
 import {
   type Answer,
   type AuthCommand,
@@ -10,8 +12,6 @@ import { GrpcError, type GrpcStatus } from '../grpc/index.ts';
 import type { MessageOf, MessageType } from '../lib/index.ts';
 import { caughtUp, type EtcdContext, type EtcdMember, headerOf } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
-import * as messages from './messages/auth.ts';
-import { EMPTY_REQUEST, HEADER_ONLY, type ResponseHeader } from './messages/common.ts';
 import { isBcryptHash } from './password-hash.ts';
 import type { StateRows } from './state-rows.ts';
 import { type EtcdUnary, unary } from './unary.ts';

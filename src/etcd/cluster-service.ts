@@ -1,3 +1,4 @@
+import * as messages from '../api/etcd/cluster.ts';
 import {
   type ClusterMember,
   decodeMemberReply,
@@ -9,7 +10,6 @@ import {
 import type { GrpcStatus } from '../grpc/index.ts';
 import { caughtUp, clusterHeaderOf, type EtcdContext } from './context.ts';
 import { etcdError, expectAnswer } from './errors.ts';
-import * as messages from './messages/cluster.ts';
 import { unary } from './unary.ts';
 
 /** etcdserverpb.Cluster */

@@ -2,6 +2,9 @@ import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
+import { EVENT, KEY_VALUE } from '../api/etcd/common.ts';
+import { COMPARE, RANGE_REQUEST, REQUEST_OP, RESPONSE_OP, TXN_REQUEST } from '../api/etcd/kv.ts';
+import { WATCH_CREATE_REQUEST } from '../api/etcd/watch.ts';
 import {
   bool,
   DecodeError,
@@ -12,9 +15,6 @@ import {
   MessageType,
   message,
 } from '../lib/index.ts';
-import { EVENT, KEY_VALUE } from './messages/common.ts';
-import { COMPARE, RANGE_REQUEST, REQUEST_OP, RESPONSE_OP, TXN_REQUEST } from './messages/kv.ts';
-import { WATCH_CREATE_REQUEST } from './messages/watch.ts';
 import * as exchanges from './testing/exchanges.ts';
 
 const PROTO = fileURLToPath(new URL('../../proto/etcd', import.meta.url));

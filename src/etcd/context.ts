@@ -1,3 +1,4 @@
+import type { ResponseHeader } from '../api/etcd/common.ts';
 import {
   type AccessNeed,
   type Answer,
@@ -17,7 +18,6 @@ import type { Clock, Random } from '../io/index.ts';
 import type { OpenState } from './database-hash.ts';
 import { etcdError, expectAnswer } from './errors.ts';
 import type { EtcdLimits } from './limits.ts';
-import type { ResponseHeader } from './messages/common.ts';
 import type { OpenDatabase } from './snapshot-file.ts';
 import type { HistorySpan, PastCounts, StateRows } from './state-rows.ts';
 

@@ -1,9 +1,4 @@
-import { type GrpcCall, GrpcError } from '../grpc/index.ts';
-import { equalBytes } from '../lib/index.ts';
-import { headerOf } from './context.ts';
-import { checkKey } from './kv-check.ts';
-import { keyValueOf } from './kv-translate.ts';
-import { HEADER_ONLY } from './messages/common.ts';
+import { HEADER_ONLY } from '../api/etcd/common.ts';
 import {
   CAMPAIGN_REQUEST,
   CAMPAIGN_RESPONSE,
@@ -12,7 +7,12 @@ import {
   type LeaderKey,
   PROCLAIM_REQUEST,
   RESIGN_REQUEST,
-} from './messages/queue.ts';
+} from '../api/etcd/queue.ts';
+import { type GrpcCall, GrpcError } from '../grpc/index.ts';
+import { equalBytes } from '../lib/index.ts';
+import { headerOf } from './context.ts';
+import { checkKey } from './kv-check.ts';
+import { keyValueOf } from './kv-translate.ts';
 import { OBSERVE } from './observer.ts';
 import { type Entry, type Place, Queue } from './queue.ts';
 import { queueUnary } from './queue-method.ts';

@@ -1,3 +1,4 @@
+import { HEALTH_CHECK_REQUEST, HEALTH_CHECK_RESPONSE, SERVING_STATUS } from '../api/etcd/health.ts';
 import {
   GrpcError,
   type GrpcStream,
@@ -8,7 +9,6 @@ import type { Timer } from '../io/index.ts';
 import type { MessageOf } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
 import { etcdError } from './errors.ts';
-import { HEALTH_CHECK_REQUEST, HEALTH_CHECK_RESPONSE, SERVING_STATUS } from './messages/health.ts';
 
 type HealthRequest = MessageOf<typeof HEALTH_CHECK_REQUEST>;
 

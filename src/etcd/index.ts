@@ -1,9 +1,8 @@
 /**
  * etcd's v3 API, translated onto our store. A gRPC request is validated in etcd's order and with
  * etcd's error texts. It then becomes a command or query of `api/`, and the answer becomes an etcd
- * message. docs/ETCD.md lists the differences.
+ * message of `api/etcd`. docs/ETCD.md lists the differences.
  *
- *   messages/               the wire contract as tables
  *   scope.ts  unary.ts      the argument of all handlers; the common start of unary ones
  *   context.ts  errors.ts   helpers shared by all services; etcd's error texts
  *   kv-*.ts                 KV: checks, translation, methods
@@ -36,17 +35,6 @@ export { LEASE } from './lease-service.ts';
 export { ETCD_LIMITS, type EtcdLimits } from './limits.ts';
 export { LOCK } from './lock-service.ts';
 export { MAINTENANCE } from './maintenance-service.ts';
-export * as clusterMessages from './messages/cluster.ts';
-export {
-  EMPTY_REQUEST,
-  EVENT_TYPE,
-  HEADER_ONLY,
-  type KeyValueMessage,
-  type ResponseHeader,
-} from './messages/common.ts';
-export * as kvMessages from './messages/kv.ts';
-export * as leaseMessages from './messages/lease.ts';
-export * as watchMessages from './messages/watch.ts';
 export { isBcryptHash } from './password-hash.ts';
 export { asQueueError } from './queue-method.ts';
 export { type EtcdOptions, type EtcdScope, etcdScopes } from './scope.ts';

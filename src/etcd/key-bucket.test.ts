@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { KEY_VALUE } from '../api/etcd/common.ts';
 import { hex, utf8Bytes } from '../lib/index.ts';
 import { bucketRows } from './key-bucket.ts';
-import { KEY_VALUE } from './messages/common.ts';
 import { WatchWorld } from './testing/world.ts';
 
 /** Rows as text: `revision.sub key=value`. A deletion has `t` after its number. */

@@ -1,4 +1,4 @@
-import { KEY_VALUE } from './messages/common.ts';
+import { KEY_VALUE } from '../api/etcd/common.ts';
 import type { Change, ChangeId, HistorySpan, StateRows } from './state-rows.ts';
 
 /*

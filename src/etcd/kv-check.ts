@@ -1,7 +1,7 @@
+import type { PutRequest, RequestOp, TxnRequest } from '../api/etcd/kv.ts';
 import { API_LIMITS } from '../api/index.ts';
 import type { GrpcError } from '../grpc/index.ts';
 import { errorOf, etcdError } from './errors.ts';
-import type { PutRequest, RequestOp, TxnRequest } from './messages/kv.ts';
 
 /*
  * The checks that etcd runs before it reads the store. They run in etcd's order, so a request with

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { PUT_RESPONSE, RANGE_RESPONSE } from '../api/etcd/kv.ts';
 import { encodePutResponse, encodeRangeResponse } from './kv-responses.ts';
 import { putResponse, rangeResponse } from './kv-translate.ts';
-import { PUT_RESPONSE, RANGE_RESPONSE } from './messages/kv.ts';
 
 const number = fc.maxSafeNat();
 const id = fc.oneof(fc.constant(7n), fc.bigInt(0n, 2n ** 64n - 1n));

@@ -1,6 +1,6 @@
+import type { ResponseHeader } from '../api/etcd/common.ts';
 import type { KeyValue, PutResult, RangeResult } from '../api/index.ts';
 import { ProtoWriter } from '../lib/index.ts';
-import type { ResponseHeader } from './messages/common.ts';
 
 /*
  * The responses to Put and Range, written without their tables because they are the most frequent.

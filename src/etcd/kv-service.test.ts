@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import type { RequestOp } from '../api/etcd/kv.ts';
 import type { Draft } from '../lib/index.ts';
 import { utf8Bytes } from '../lib/index.ts';
 import { type Server, startServer } from '../server/index.ts';
-import type { RequestOp } from './messages/kv.ts';
 import { Caller } from './testing/caller.ts';
 import * as call from './testing/exchanges.ts';
 

@@ -1,3 +1,15 @@
+import { HEADER_ONLY } from '../api/etcd/common.ts';
+import {
+  COMPACTION_REQUEST,
+  DELETE_RANGE_REQUEST,
+  DELETE_RANGE_RESPONSE,
+  PUT_REQUEST,
+  PUT_RESPONSE,
+  RANGE_REQUEST,
+  RANGE_RESPONSE,
+  TXN_REQUEST,
+  TXN_RESPONSE,
+} from '../api/etcd/kv.ts';
 import { isReadTxn, type Txn, validateOperation } from '../api/index.ts';
 import type { GrpcCall } from '../grpc/index.ts';
 import { watchCall } from './call-watch.ts';
@@ -14,18 +26,6 @@ import {
   txnOf,
   txnResponse,
 } from './kv-translate.ts';
-import { HEADER_ONLY } from './messages/common.ts';
-import {
-  COMPACTION_REQUEST,
-  DELETE_RANGE_REQUEST,
-  DELETE_RANGE_RESPONSE,
-  PUT_REQUEST,
-  PUT_RESPONSE,
-  RANGE_REQUEST,
-  RANGE_RESPONSE,
-  TXN_REQUEST,
-  TXN_RESPONSE,
-} from './messages/kv.ts';
 import { readRange, readTxn } from './reads.ts';
 import { operationUnary } from './session-writes.ts';
 import { encodedUnary, unary } from './unary.ts';

@@ -1,3 +1,17 @@
+import type { KeyValueMessage, ResponseHeader } from '../api/etcd/common.ts';
+import type {
+  CompareMessage,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
+  PutRequest,
+  PutResponse,
+  RangeRequest,
+  RangeResponse,
+  RequestOp,
+  ResponseOp,
+  TxnRequest,
+  TxnResponse,
+} from '../api/etcd/kv.ts';
 import {
   type Compare,
   type Delete,
@@ -19,20 +33,6 @@ import {
 import type { Draft } from '../lib/index.ts';
 import { EMPTY_BYTES } from '../lib/index.ts';
 import { errorOf, etcdError } from './errors.ts';
-import type { KeyValueMessage, ResponseHeader } from './messages/common.ts';
-import type {
-  CompareMessage,
-  DeleteRangeRequest,
-  DeleteRangeResponse,
-  PutRequest,
-  PutResponse,
-  RangeRequest,
-  RangeResponse,
-  RequestOp,
-  ResponseOp,
-  TxnRequest,
-  TxnResponse,
-} from './messages/kv.ts';
 
 /*
  * Translates etcd requests into store operations, and the results back. Negative limits and

@@ -1,9 +1,4 @@
-import { API_LIMITS } from '../api/index.ts';
-import { type BidiHandler, GrpcError, type GrpcStream, type Report } from '../grpc/index.ts';
-import { ask, type EtcdContext, headerOf, isStatus, NO_LEADER, wantsLeader } from './context.ts';
-import { etcdError } from './errors.ts';
-import { watchLeader } from './leader-watch.ts';
-import { EMPTY_REQUEST, HEADER_ONLY } from './messages/common.ts';
+import { EMPTY_REQUEST, HEADER_ONLY } from '../api/etcd/common.ts';
 import {
   LEASE_GRANT_REQUEST,
   LEASE_GRANT_RESPONSE,
@@ -12,7 +7,12 @@ import {
   LEASE_LEASES_RESPONSE,
   LEASE_TIME_TO_LIVE_REQUEST,
   LEASE_TIME_TO_LIVE_RESPONSE,
-} from './messages/lease.ts';
+} from '../api/etcd/lease.ts';
+import { API_LIMITS } from '../api/index.ts';
+import { type BidiHandler, GrpcError, type GrpcStream, type Report } from '../grpc/index.ts';
+import { ask, type EtcdContext, headerOf, isStatus, NO_LEADER, wantsLeader } from './context.ts';
+import { etcdError } from './errors.ts';
+import { watchLeader } from './leader-watch.ts';
 import { executeRepeatable } from './repeatable.ts';
 import { operationUnary } from './session-writes.ts';
 import { unary } from './unary.ts';

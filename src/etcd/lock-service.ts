@@ -1,10 +1,10 @@
+import { HEADER_ONLY } from '../api/etcd/common.ts';
+import { LOCK_REQUEST, LOCK_RESPONSE, UNLOCK_REQUEST } from '../api/etcd/queue.ts';
 import { singleKey } from '../api/index.ts';
 import { GrpcError } from '../grpc/index.ts';
 import { EMPTY_BYTES } from '../lib/index.ts';
 import { headerOf } from './context.ts';
 import { checkKey } from './kv-check.ts';
-import { HEADER_ONLY } from './messages/common.ts';
-import { LOCK_REQUEST, LOCK_RESPONSE, UNLOCK_REQUEST } from './messages/queue.ts';
 import { Queue } from './queue.ts';
 import { queueUnary } from './queue-method.ts';
 import { executeRepeatable } from './repeatable.ts';

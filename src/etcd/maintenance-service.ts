@@ -1,8 +1,3 @@
-import { ALARM, alarmsOf } from './alarm-service.ts';
-import { clusterHeaderOf, type EtcdContext, headerOf } from './context.ts';
-import { hashDatabase } from './database-hash.ts';
-import { errorOf, etcdError } from './errors.ts';
-import { compactionsEnd, hashKeys } from './hash-kv.ts';
 import {
   ALARM_TYPE,
   HASH_KV_REQUEST,
@@ -10,8 +5,13 @@ import {
   HASH_RESPONSE,
   MOVE_LEADER_REQUEST,
   STATUS_RESPONSE,
-} from './messages/cluster.ts';
-import { EMPTY_REQUEST, HEADER_ONLY } from './messages/common.ts';
+} from '../api/etcd/cluster.ts';
+import { EMPTY_REQUEST, HEADER_ONLY } from '../api/etcd/common.ts';
+import { ALARM, alarmsOf } from './alarm-service.ts';
+import { clusterHeaderOf, type EtcdContext, headerOf } from './context.ts';
+import { hashDatabase } from './database-hash.ts';
+import { errorOf, etcdError } from './errors.ts';
+import { compactionsEnd, hashKeys } from './hash-kv.ts';
 import { SNAPSHOT } from './snapshot-service.ts';
 import { unary } from './unary.ts';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from './version.ts';

@@ -1,3 +1,4 @@
+import { LEADER_REQUEST, LEADER_RESPONSE } from '../api/etcd/queue.ts';
 import { type KeyValue, singleKey } from '../api/index.ts';
 import type { GrpcCall, GrpcStream, StreamEvents } from '../grpc/index.ts';
 import type { Timer } from '../io/index.ts';
@@ -6,7 +7,6 @@ import { errorOf, etcdError, limitReached } from './errors.ts';
 import { Following, type FollowingOptions } from './following.ts';
 import { keyValueOf } from './kv-translate.ts';
 import { watchLeader } from './leader-watch.ts';
-import { LEADER_REQUEST, LEADER_RESPONSE } from './messages/queue.ts';
 import { Queue } from './queue.ts';
 import type { WatchHub } from './watch-hub.ts';
 

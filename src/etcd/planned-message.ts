@@ -1,10 +1,10 @@
+import type { KeyValueMessage } from '../api/etcd/common.ts';
+import { RANGE_RESPONSE } from '../api/etcd/kv.ts';
 import type { MessageSource } from '../grpc/index.ts';
 import type { Draft } from '../lib/index.ts';
 import { concatBytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
-import type { KeyValueMessage } from './messages/common.ts';
-import { RANGE_RESPONSE } from './messages/kv.ts';
 import { fieldBytes, type RangePlan } from './range-plan.ts';
 import { ReadPace } from './read-pace.ts';
 import type { ChangeId } from './state-rows.ts';

@@ -1,8 +1,8 @@
+import { KEY_VALUE } from '../api/etcd/common.ts';
 import type { Range, RangeOrder, RevisionBounds } from '../api/index.ts';
 import { compareBytes, concatBytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf } from './errors.ts';
-import { KEY_VALUE } from './messages/common.ts';
 import { ReadPace } from './read-pace.ts';
 import type { Change, ChangeId, PastCounts, StateRows } from './state-rows.ts';
 

@@ -1,11 +1,4 @@
 import { expect, test } from 'vitest';
-import type { Operation, Query } from '../api/index.ts';
-import type { GrpcCall, MessageSource, UnaryHandler } from '../grpc/index.ts';
-import type { Draft, MessageType } from '../lib/index.ts';
-import { concatBytes, Prng, utf8Bytes } from '../lib/index.ts';
-import type { EtcdContext } from './context.ts';
-import { KV } from './kv-service.ts';
-import type { EtcdLimits } from './limits.ts';
 import {
   RANGE_REQUEST,
   RANGE_RESPONSE,
@@ -13,7 +6,14 @@ import {
   TXN_REQUEST,
   TXN_RESPONSE,
   type TxnRequest,
-} from './messages/kv.ts';
+} from '../api/etcd/kv.ts';
+import type { Operation, Query } from '../api/index.ts';
+import type { GrpcCall, MessageSource, UnaryHandler } from '../grpc/index.ts';
+import type { Draft, MessageType } from '../lib/index.ts';
+import { concatBytes, Prng, utf8Bytes } from '../lib/index.ts';
+import type { EtcdContext } from './context.ts';
+import { KV } from './kv-service.ts';
+import type { EtcdLimits } from './limits.ts';
 import { type EtcdScope, etcdScopes } from './scope.ts';
 import { WatchWorld } from './testing/world.ts';
 

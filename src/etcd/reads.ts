@@ -1,3 +1,5 @@
+import type { ResponseHeader } from '../api/etcd/common.ts';
+import { RANGE_RESPONSE, TXN_RESPONSE } from '../api/etcd/kv.ts';
 import {
   decodeAnswer,
   type Range,
@@ -12,8 +14,6 @@ import { type AnswerTo, ask, type EtcdContext, headerOf } from './context.ts';
 import { errorOf, expectType } from './errors.ts';
 import { encodeRangeResponse } from './kv-responses.ts';
 import { innerHeader, txnResponse } from './kv-translate.ts';
-import type { ResponseHeader } from './messages/common.ts';
-import { RANGE_RESPONSE, TXN_RESPONSE } from './messages/kv.ts';
 import { nested, type Parts, PlannedMessage } from './planned-message.ts';
 import { planRange } from './range-plan.ts';
 

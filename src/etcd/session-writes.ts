@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type { ResponseHeader } from '../api/etcd/common.ts';
 import {
   type Answer,
   decodeAnswer,
@@ -13,7 +14,6 @@ import { type GrpcCall, GrpcError, type GrpcReply, replyWith } from '../grpc/ind
 import type { MessageType } from '../lib/index.ts';
 import { type AnswerTo, type EtcdContext, execute, headerOf, plainCommand } from './context.ts';
 import { errorOf, expectAnswer } from './errors.ts';
-import type { ResponseHeader } from './messages/common.ts';
 import { invalid, numberIn, SESSION_METADATA, sessionOfWrite } from './session-open.ts';
 import { type EtcdUnary, encodedUnary } from './unary.ts';
 import type { WaitingRoom } from './waiting-room.ts';

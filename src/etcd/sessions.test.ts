@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
+import { PUT_RESPONSE, RANGE_RESPONSE, TXN_RESPONSE } from '../api/etcd/kv.ts';
+import { LEASE_GRANT_RESPONSE } from '../api/etcd/lease.ts';
 import { encodeAuthCommand } from '../api/index.ts';
 import type { Draft } from '../lib/index.ts';
 import { hex, utf8Bytes } from '../lib/index.ts';
-import { PUT_RESPONSE, RANGE_RESPONSE, TXN_RESPONSE } from './messages/kv.ts';
-import { LEASE_GRANT_RESPONSE } from './messages/lease.ts';
 import type { Exchange } from './testing/caller.ts';
 import * as exchange from './testing/exchanges.ts';
 import { type Ended, type SessionMember, SessionWorld } from './testing/session-world.ts';

@@ -1,3 +1,5 @@
+import { ALARM_MEMBER, alarmMemberOf } from '../api/etcd/cluster.ts';
+import { KEY_VALUE } from '../api/etcd/common.ts';
 import type { Alarm, ClusterMember } from '../api/index.ts';
 import {
   bytesKey,
@@ -11,8 +13,6 @@ import {
 } from '../lib/index.ts';
 import { authRows, roleBatches, userBatches } from './auth-buckets.ts';
 import { bucketRows } from './key-bucket.ts';
-import { ALARM_MEMBER, alarmMemberOf } from './messages/cluster.ts';
-import { KEY_VALUE } from './messages/common.ts';
 import type { Change, ChangeId, HistorySpan, StateRows } from './state-rows.ts';
 
 /*

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
+import { SNAPSHOT_RESPONSE } from '../api/etcd/cluster.ts';
 import { GRPC_STATUS, type GrpcCall, GrpcError, type GrpcStream } from '../grpc/index.ts';
 import { ManualClock } from '../grpc/testing/manual-clock.ts';
 import type { EtcdMember } from './context.ts';
 import { ETCD_LIMITS } from './limits.ts';
-import { SNAPSHOT_RESPONSE } from './messages/cluster.ts';
 import type { DatabaseFile, OpenDatabase } from './snapshot-file.ts';
 import { SNAPSHOT } from './snapshot-service.ts';
 

@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
+import { SNAPSHOT_RESPONSE } from '../api/etcd/cluster.ts';
+import { EMPTY_REQUEST } from '../api/etcd/common.ts';
 import { type GrpcCall, GrpcError, type GrpcStream, type StreamEvents } from '../grpc/index.ts';
 import type { Clock, Timer } from '../io/index.ts';
 import { type Deferred, deferred } from '../lib/index.ts';
 import { type EtcdContext, leaderWanted } from './context.ts';
 import { etcdError } from './errors.ts';
 import type { EtcdLimits } from './limits.ts';
-import { SNAPSHOT_RESPONSE } from './messages/cluster.ts';
-import { EMPTY_REQUEST } from './messages/common.ts';
 import type { EtcdScope } from './scope.ts';
 import type { OpenDatabase } from './snapshot-file.ts';
 import { ETCD_CLUSTER_VERSION } from './version.ts';

@@ -1,7 +1,7 @@
+import { EVENT, EVENT_TYPE, RESPONSE_HEADER, type ResponseHeader } from '../api/etcd/common.ts';
 import type { ChangeEvent } from '../api/index.ts';
 import { bool, bytes, int, list, MessageType, message } from '../lib/index.ts';
 import { keyValueOf } from './kv-translate.ts';
-import { EVENT, EVENT_TYPE, RESPONSE_HEADER, type ResponseHeader } from './messages/common.ts';
 
 /* Encodes events once for all watchers of a range. The hub gives them the same array. */
 

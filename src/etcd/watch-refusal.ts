@@ -1,6 +1,6 @@
+import type { WatchResponse } from '../api/etcd/watch.ts';
 import { GRPC_STATUS, type GrpcError } from '../grpc/index.ts';
 import type { Draft } from '../lib/index.ts';
-import type { WatchResponse } from './messages/watch.ts';
 
 /** The id in answers that belong to no watcher. */
 export const NO_WATCH_ID = -1;

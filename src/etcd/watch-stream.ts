@@ -1,3 +1,11 @@
+import {
+  FILTER,
+  WATCH_REQUEST,
+  WATCH_RESPONSE,
+  type WatchCreateRequest,
+  type WatchRequest,
+  type WatchResponse,
+} from '../api/etcd/watch.ts';
 import { type ChangeEvent, type KeyRange, keyRange } from '../api/index.ts';
 import {
   type GrpcCall,
@@ -15,14 +23,6 @@ import { type EtcdContext, headerOf, NO_LEADER, wantsLeader } from './context.ts
 import { errorOf, etcdError } from './errors.ts';
 import { keyTooLong } from './kv-check.ts';
 import { watchLeader } from './leader-watch.ts';
-import {
-  FILTER,
-  WATCH_REQUEST,
-  WATCH_RESPONSE,
-  type WatchCreateRequest,
-  type WatchRequest,
-  type WatchResponse,
-} from './messages/watch.ts';
 import { eventsResponse } from './watch-events.ts';
 import type { Follower, WatchHub } from './watch-hub.ts';
 import { NO_WATCH_ID, reasonOf, refusedWatcher } from './watch-refusal.ts';

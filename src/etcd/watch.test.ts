@@ -1,8 +1,8 @@
 import { expect, test, vi } from 'vitest';
+import { FILTER, WATCH_REQUEST, type WatchCreateRequest } from '../api/etcd/watch.ts';
 import { keyRange, type Operation, prefixRange } from '../api/index.ts';
 import type { Draft } from '../lib/index.ts';
 import { Prng, utf8Bytes } from '../lib/index.ts';
-import { FILTER, WATCH_REQUEST, type WatchCreateRequest } from './messages/watch.ts';
 import { TestStream, WatchWorld } from './testing/world.ts';
 import { WatchHub } from './watch-hub.ts';
 import { WatchStream } from './watch-stream.ts';

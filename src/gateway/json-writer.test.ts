@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { kvMessages } from '../etcd/index.ts';
+import * as kvMessages from '../api/etcd/kv.ts';
 import type { Draft } from '../lib/index.ts';
 import { toJson } from './json-codec.ts';
 import { JsonWriter } from './json-writer.ts';

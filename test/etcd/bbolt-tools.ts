@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { expect } from 'vitest';
-import type { EventMessage } from '../../src/etcd/messages/common.ts';
+import type { EventMessage } from '../../src/api/etcd/common.ts';
 import type { Caller } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import { utf8Bytes } from '../../src/lib/index.ts';

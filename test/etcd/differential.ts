@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import type { EventMessage } from '../../src/etcd/messages/common.ts';
-import type { WatchCreateRequest } from '../../src/etcd/messages/watch.ts';
+import type { EventMessage } from '../../src/api/etcd/common.ts';
+import type { WatchCreateRequest } from '../../src/api/etcd/watch.ts';
 import type { Caller, Exchange, Outcome } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import type { Draft } from '../../src/lib/index.ts';

@@ -4,7 +4,7 @@ import type {
   RangeRequest,
   RequestOp,
   TxnRequest,
-} from '../../src/etcd/messages/kv.ts';
+} from '../../src/api/etcd/kv.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import type { Draft } from '../../src/lib/index.ts';
 import { Prng, utf8Bytes } from '../../src/lib/index.ts';

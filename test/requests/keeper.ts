@@ -1,6 +1,7 @@
 /** The administrator who prepares the member for each batch, and undoes what root has done. */
+
+import { ALARM_ACTION } from '../../src/api/etcd/cluster.ts';
 import { messageType } from '../../src/api/testing/schema.ts';
-import { ALARM_ACTION } from '../../src/etcd/messages/cluster.ts';
 import { Caller, type Exchange } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import { type Draft, type MessageType, utf8Bytes } from '../../src/lib/index.ts';

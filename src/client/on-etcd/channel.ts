@@ -1,3 +1,4 @@
+import type { ResponseHeader } from '../../api/etcd/common.ts';
 import {
   type Answer,
   decodeCommand,
@@ -7,7 +8,6 @@ import {
   KvError,
   type MemberStatus,
 } from '../../api/index.ts';
-import type { ResponseHeader } from '../../etcd/index.ts';
 import type { Random } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
 import type { ChannelHandlers, ClerkChannel } from '../channel.ts';

@@ -1,7 +1,7 @@
 import http2 from 'node:http2';
 import { unescape as percentDecoded } from 'node:querystring';
+import type { ResponseHeader } from '../../api/etcd/common.ts';
 import { KvError } from '../../api/index.ts';
-import type { ResponseHeader } from '../../etcd/index.ts';
 import type { Clock } from '../../io/index.ts';
 import { DecodeError, type Draft, type MessageType } from '../../lib/index.ts';
 import type { Dial, Dialled } from '../dial.ts';

@@ -1,3 +1,5 @@
+import type { KeyValueMessage } from '../../api/etcd/common.ts';
+import type * as kvMessages from '../../api/etcd/kv.ts';
 import {
   type Compare,
   type Delete,
@@ -11,7 +13,6 @@ import {
   type RangeResult,
   singleKey,
 } from '../../api/index.ts';
-import type { KeyValueMessage, kvMessages } from '../../etcd/index.ts';
 import { assert, type Draft } from '../../lib/index.ts';
 import type { Connection } from './connection.ts';
 import { spanOf } from './keys.ts';

@@ -1,11 +1,8 @@
-import {
-  clusterMessages as cluster,
-  EMPTY_REQUEST,
-  HEADER_ONLY,
-  kvMessages as kv,
-  leaseMessages as lease,
-  watchMessages as watch,
-} from '../../etcd/index.ts';
+import * as cluster from '../../api/etcd/cluster.ts';
+import { EMPTY_REQUEST, HEADER_ONLY } from '../../api/etcd/common.ts';
+import * as kv from '../../api/etcd/kv.ts';
+import * as lease from '../../api/etcd/lease.ts';
+import * as watch from '../../api/etcd/watch.ts';
 import type { MessageType } from '../../lib/index.ts';
 import type { Method } from './connection.ts';
 

@@ -1,5 +1,6 @@
+import { EVENT_TYPE } from '../../api/etcd/common.ts';
+import type * as watchMessages from '../../api/etcd/watch.ts';
 import { type ChangeEvent, type ChangesResult, type KeyRange, KvError } from '../../api/index.ts';
-import { EVENT_TYPE, type watchMessages } from '../../etcd/index.ts';
 import type { MessageOf } from '../../lib/index.ts';
 import type { Connection, EtcdStream, Headed } from './connection.ts';
 import { errorOfStatus, hasCode, nullOn } from './errors.ts';

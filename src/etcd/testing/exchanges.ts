@@ -1,13 +1,13 @@
 /** The calls of etcd's API with their message types. */
 
-import * as auth from '../messages/auth.ts';
-import * as cluster from '../messages/cluster.ts';
-import { EMPTY_REQUEST, HEADER_ONLY } from '../messages/common.ts';
-import * as health from '../messages/health.ts';
-import * as kv from '../messages/kv.ts';
-import * as lease from '../messages/lease.ts';
-import * as queue from '../messages/queue.ts';
-import * as watch from '../messages/watch.ts';
+import * as auth from '../../api/etcd/auth.ts';
+import * as cluster from '../../api/etcd/cluster.ts';
+import { EMPTY_REQUEST, HEADER_ONLY } from '../../api/etcd/common.ts';
+import * as health from '../../api/etcd/health.ts';
+import * as kv from '../../api/etcd/kv.ts';
+import * as lease from '../../api/etcd/lease.ts';
+import * as queue from '../../api/etcd/queue.ts';
+import * as watch from '../../api/etcd/watch.ts';
 
 const KV = '/etcdserverpb.KV';
 const LEASE = '/etcdserverpb.Lease';

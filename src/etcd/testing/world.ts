@@ -1,3 +1,4 @@
+import { WATCH_RESPONSE, type WatchResponse } from '../../api/etcd/watch.ts';
 import type { StateFeed } from '../../api/index.ts';
 import { encodeCommand, type Operation } from '../../api/index.ts';
 import { GrpcError, type GrpcStream } from '../../grpc/index.ts';
@@ -7,7 +8,6 @@ import { memoryStore } from '../../store/index.ts';
 import { fragileStore } from '../../store/testing/index.ts';
 import type { EtcdContext, EtcdMember } from '../context.ts';
 import { ETCD_LIMITS, type EtcdLimits } from '../limits.ts';
-import { WATCH_RESPONSE, type WatchResponse } from '../messages/watch.ts';
 import type { StateRows } from '../state-rows.ts';
 
 /** A state machine and a service context in one process, with a manual clock. */

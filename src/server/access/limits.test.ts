@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from '../../api/etcd/auth.ts';
 import {
   type AccessChange,
   Clerk,
@@ -10,7 +11,6 @@ import {
   limitUser,
   type MembersOptions,
 } from '../../client/index.ts';
-import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from '../../etcd/messages/auth.ts';
 import { Caller } from '../../etcd/testing/caller.ts';
 import * as call from '../../etcd/testing/exchanges.ts';
 import { type Server, startServer } from '../index.ts';

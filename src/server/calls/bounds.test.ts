@@ -1,6 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test, vi } from 'vitest';
-import { kvMessages, watchMessages } from '../../etcd/index.ts';
+import * as kvMessages from '../../api/etcd/kv.ts';
+import * as watchMessages from '../../api/etcd/watch.ts';
 import * as call from '../../etcd/testing/exchanges.ts';
 import { GATEWAY_LIMITS } from '../../gateway/limits.ts';
 import { post } from '../../gateway/testing/post.ts';

@@ -1,7 +1,8 @@
 import { ServerResponse } from 'node:http';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { kvMessages, leaseMessages } from '../../etcd/index.ts';
-import { LEADER_RESPONSE } from '../../etcd/messages/queue.ts';
+import * as kvMessages from '../../api/etcd/kv.ts';
+import * as leaseMessages from '../../api/etcd/lease.ts';
+import { LEADER_RESPONSE } from '../../api/etcd/queue.ts';
 import * as call from '../../etcd/testing/exchanges.ts';
 import { WaitingRoom } from '../../etcd/waiting-room.ts';
 import { post } from '../../gateway/testing/post.ts';

@@ -1,9 +1,9 @@
+import { ALARM_ACTION } from '../../api/etcd/cluster.ts';
 import { API_LIMITS } from '../../api/index.ts';
 import {
   AUTH,
   asQueueError,
   CLUSTER,
-  clusterMessages,
   countSteps,
   ELECTION,
   HEALTH,
@@ -148,7 +148,7 @@ const OPERATIONS = [
       need: 'login',
       audit: 'admin',
       // Monitors list alarms all the time.
-      auditOf: ({ action }) => (action === clusterMessages.ALARM_ACTION.GET ? 'all' : 'admin'),
+      auditOf: ({ action }) => (action === ALARM_ACTION.GET ? 'all' : 'admin'),
       routes: ['maintenance/alarm'],
       target: ({ memberID }) => target.id({ ID: memberID }),
     }),

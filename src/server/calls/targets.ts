@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import type { TxnRequest } from '../../api/etcd/kv.ts';
 import {
   API_LIMITS,
   type Command,
@@ -10,7 +11,7 @@ import {
   rangeEndOf,
   type Txn,
 } from '../../api/index.ts';
-import type { EtcdMember, kvMessages } from '../../etcd/index.ts';
+import type { EtcdMember } from '../../etcd/index.ts';
 import { equalBytes } from '../../lib/index.ts';
 import { type AuditLevel, TARGET_CHARACTERS_MAX } from '../access/audit.ts';
 import type { Request } from '../dashboard/request.ts';
@@ -81,11 +82,11 @@ interface Step {
   readonly isRead: boolean;
 }
 
-export function txn(request: kvMessages.TxnRequest): string[] {
+export function txn(request: TxnRequest): string[] {
   return textsOf(etcdSteps(request));
 }
 
-function etcdSteps({ success, failure }: kvMessages.TxnRequest): Step[] {
+function etcdSteps({ success, failure }: TxnRequest): Step[] {
   return success.concat(failure).flatMap((op) => {
     const { request_range: read, request_put: put, request_delete_range: removal } = op;
     if (read !== null) return [{ text: rangeText(read.key, read.range_end), isRead: true }];

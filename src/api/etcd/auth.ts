@@ -1,4 +1,3 @@
-import { PERMISSION_TYPES, type Permission } from '../../api/index.ts';
 import {
   bool,
   bytes,
@@ -9,6 +8,7 @@ import {
   message,
   string,
 } from '../../lib/index.ts';
+import { PERMISSION_TYPES, type Permission } from '../index.ts';
 import { RESPONSE_HEADER } from './common.ts';
 
 /* The messages of etcdserverpb.Auth. Responses with only a header use `HEADER_ONLY`. */

@@ -1,5 +1,5 @@
-import type { Alarm } from '../../api/index.ts';
 import { bool, bytes, id, int, list, MessageType, message, string } from '../../lib/index.ts';
+import type { Alarm } from '../index.ts';
 import { RESPONSE_HEADER } from './common.ts';
 
 /* The messages of etcdserverpb.Cluster and etcdserverpb.Maintenance. */
