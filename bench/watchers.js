@@ -8,7 +8,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Clerk } from '../dist/client/index.js';
-import { WATCH_REQUEST, WATCH_RESPONSE } from '../dist/etcd/messages/watch.js';
+import { WATCH_REQUEST, WATCH_RESPONSE } from '../dist/api/etcd/watch.js';
 import {
   connect,
   framed,
