@@ -9,6 +9,8 @@ const SRC = join(ROOT, 'src');
 const FILE_LINES_MAX = 500;
 const FUNCTION_LINES_MAX = 70;
 const LINE_CHARACTERS_MAX = 100;
+/** Entries for other folders, which are not part of the public `quorate/server`. */
+const SIDE_ENTRIES = ['server/shared.ts', 'server/settings/index.ts'];
 
 interface SourceFile {
   /** Path below src/, with `/`. */
@@ -38,7 +40,7 @@ describe('ARCHITECTURE.md, "Who may import whom"', () => {
         const folder = target.split('/')[0] as string;
         if (folder === file.folder) return [];
         const allowed = table.get(file.folder)?.includes(folder) ?? false;
-        const entered = target === `${folder}/index.ts` || target === 'server/shared.ts';
+        const entered = target === `${folder}/index.ts` || SIDE_ENTRIES.includes(target);
         return allowed && entered ? [] : [`${file.path} imports ${target}`];
       }),
     );

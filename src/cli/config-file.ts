@@ -183,8 +183,9 @@ function isEmpty(node: Node | null): boolean {
 
 /** A value as the flag of that name would have it. */
 function asFlag(setting: string, text: string): string {
-  const kind = ETCD_FLAGS.get(setting)?.kind;
-  if (kind === 'duration' && /^[1-9]\d*$/.test(text)) return `${text}ns`;
-  if (kind !== 'boolean' && flagOf(setting)?.boolean !== true) return text;
+  const [flag, etcd] = [flagOf(setting), ETCD_FLAGS.get(setting)];
+  const isEtcdTime = etcd !== undefined && flag?.argument === 'TIME';
+  if (isEtcdTime && /^[1-9]\d*$/.test(text)) return `${text}ns`;
+  if (flag?.shape !== 'boolean' && etcd?.only !== 'true') return text;
   return text.replace(/^(yes|on)$/i, 'true').replace(/^(no|off)$/i, 'false');
 }

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { checkOptions } from '../server/index.ts';
-import { ETCD_FLAGS, type EtcdFlag } from './etcd-flags.ts';
+import { ETCD_FLAGS } from './etcd-flags.ts';
 import { type ReadSettings, readSettings } from './serve-settings.ts';
 import { serverOptions } from './server-options.ts';
 import { flagOf, namesOf, variableOf } from './setting-names.ts';
@@ -55,10 +55,29 @@ const ALL = `
 
 const SETTINGS = [...ETCD_FLAGS].map(([name, flag]) => ({ name, flag }));
 
-/** A value that is not the default. */
-function other({ kind }: EtcdFlag): string {
-  return { boolean: 'true', number: '7', duration: '7s' }[kind as 'boolean'] ?? 'something';
-}
+/** etcd's defaults, where the value matters here. Some differ between its versions. */
+const DEFAULTS = `
+  name=default data-dir= config-file= listen-client-urls=http://localhost:2379
+  advertise-client-urls=http://localhost:2379 listen-peer-urls=http://localhost:2380
+  initial-advertise-peer-urls=http://localhost:2380 listen-metrics-urls= listen-client-http-urls=
+  initial-cluster=default=http://localhost:2380 initial-cluster=
+  initial-cluster-token=etcd-cluster initial-cluster-state=new force-new-cluster=false discovery=
+  discovery-srv= discovery-srv-name= discovery-endpoints= discovery-token= proxy=off cert-file=
+  key-file= trusted-ca-file= client-cert-auth=false auto-tls=false peer-cert-file= peer-key-file=
+  peer-trusted-ca-file= peer-client-cert-auth=false peer-auto-tls=false peer-client-cert-file=
+  peer-client-key-file= client-cert-allowed-cn= client-cert-allowed-hostname=
+  peer-cert-allowed-hostname= peer-cert-allowed-cn= client-crl-file= peer-crl-file=
+  peer-skip-client-san-verification=false cipher-suites= tls-min-version=TLS1.2 tls-max-version=
+  self-signed-cert-validity=1 cors=* host-whitelist=* auth-token=simple auth-token-ttl=300
+  bcrypt-cost=10 enable-grpc-gateway=true heartbeat-interval=100 election-timeout=1000
+  snapshot-count=100000 snapshot-count=10000 quota-backend-bytes=0 max-txn-ops=128
+  max-request-bytes=1572864 max-concurrent-streams=4294967295 grpc-keepalive-interval=2h
+  grpc-keepalive-timeout=20s watch-progress-notify-interval=10m auto-compaction-mode=periodic
+  auto-compaction-retention=0 corrupt-check-time=0s strict-reconfig-check=true feature-gates=
+  log-level=info log-format=json log-outputs=default`
+  .trim()
+  .split(/\s+/)
+  .map((word) => word.split(/=(.*)/, 2) as [name: string, value: string]);
 
 function read(flags: Record<string, string>, environment: Record<string, string>): ReadSettings {
   const result = readSettings({ flags, environment, file: null });
@@ -77,24 +96,22 @@ test('exactly the flags with the verdict "take" are flags of `quorate serve`', (
 });
 
 test('a member starts with etcd’s default in each of them, as a flag and as a variable', () => {
-  for (const { name, flag } of SETTINGS) {
-    for (const value of flag.defaults) {
-      const warnings = flag.verdict === 'ignored' && value !== '' ? 1 : 0;
-      for (const spelling of namesOf(name)) {
-        const flags = read({ [spelling]: value }, {});
-        expect([spelling, flags.problems, flags.warnings.length]).toEqual([spelling, [], warnings]);
-        const variables = read({}, { [variableOf(spelling, 'ETCD')]: value });
-        expect([spelling, variables.problems]).toEqual([spelling, []]);
-        expect(variables.settings).toEqual(flags.settings);
-        if (flag.verdict !== 'taken') expect(flags.settings).toEqual({});
-      }
+  const valued = SETTINGS.filter(({ flag }) => /taken|fixed/.test(flag.verdict));
+  expect(new Set(DEFAULTS.map(([name]) => name))).toEqual(new Set(valued.map(({ name }) => name)));
+  for (const [name, value] of DEFAULTS) {
+    for (const spelling of namesOf(name)) {
+      const flags = read({ [spelling]: value }, {});
+      expect([spelling, flags.problems, flags.warnings]).toEqual([spelling, [], []]);
+      const variables = read({}, { [variableOf(spelling, 'ETCD')]: value });
+      expect([spelling, variables.problems]).toEqual([spelling, []]);
+      expect(variables.settings).toEqual(flags.settings);
+      if (flagOf(name) === undefined) expect(flags.settings).toEqual({});
     }
   }
 });
 
 test('the defaults of all of them fit together', async () => {
-  const given = SETTINGS.map(({ name, flag }) => [name, flag.defaults[0]]);
-  const { settings, problems } = read(Object.fromEntries(given), {});
+  const { settings, problems } = read(Object.fromEntries([...DEFAULTS].reverse()), {});
   expect([problems, await checkOptions(serverOptions(settings))]).toEqual([[], []]);
 });
 
@@ -103,7 +120,7 @@ describe('another value than etcd’s default', () => {
 
   test('is an error where leaving it out would do harm; the line does not repeat it', () => {
     for (const { name, flag } of of('fixed')) {
-      const value = flag.defaults[0] === 'true' ? 'false' : other(flag);
+      const value = flag.only === 'true' ? 'false' : 'something';
       const { problems } = read({ [name]: value }, {});
       expect(problems).toEqual([
         expect.stringMatching(new RegExp(`^--${name}: .* possible here: .+`)),
@@ -117,7 +134,7 @@ describe('another value than etcd’s default', () => {
 
   test('is a warning where it tunes etcd', () => {
     for (const { name, flag } of of('ignored')) {
-      const { problems, warnings } = read({ [name]: other(flag) }, {});
+      const { problems, warnings } = read({ [name]: 'something' }, {});
       const line = flag.advice
         ? `--${name} is ignored: ${flag.advice}`
         : `settings of etcd without a meaning here are ignored: --${name}`;
@@ -126,8 +143,8 @@ describe('another value than etcd’s default', () => {
   });
 
   test('changes nothing where what it asks for is always so', () => {
-    for (const { name, flag } of of('met')) {
-      const { problems, warnings, settings } = read({ [name]: other(flag) }, {});
+    for (const { name } of of('met')) {
+      const { problems, warnings, settings } = read({ [name]: 'something' }, {});
       expect([name, problems, warnings, settings]).toEqual([name, [], [], {}]);
     }
   });

@@ -1,4 +1,5 @@
 import type { ServerOptions } from '../server/index.ts';
+import { SERVER_DEFAULTS } from '../server/settings/index.ts';
 import type { ConfigFile } from './config-file.ts';
 import { refuseOverriddenData, withMeantDataDir } from './data-dir.ts';
 import type { Dns } from './dns-discovery.ts';
@@ -82,8 +83,7 @@ async function discovered(
   const domain = settings['discovery-srv'];
   if (domain === undefined) return read;
   const { discoverMembers, systemDns } = await import('./dns-discovery.ts');
-  const { SERVER_DEFAULTS } = await import('../server/index.ts');
-  const { name = SERVER_DEFAULTS.name, listenPeerUrls = [SERVER_DEFAULTS.listenPeerUrl] } = options;
+  const { name = SERVER_DEFAULTS.name, listenPeerUrls = SERVER_DEFAULTS.listenPeerUrls } = options;
   const peerUrls = options.initialAdvertisePeerUrls ?? listenPeerUrls;
   const discovery = { domain, service: settings['discovery-srv-name'], name, peerUrls };
   if (options.initialCluster !== undefined) {

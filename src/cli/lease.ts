@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
+import { parseDurationMs } from '../lib/index.ts';
 import {
   type CallOptions,
   type ClientFlags,
@@ -10,7 +11,6 @@ import {
   last,
   read,
 } from './client-command.ts';
-import { parseDurationMs } from './duration.ts';
 import { CliError, EXIT, type ExitCode, oneLine, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 import { id as idText, seconds } from './output.ts';

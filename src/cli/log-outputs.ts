@@ -1,4 +1,5 @@
 import { openSync } from 'node:fs';
+import { SETTINGS } from '../server/settings/index.ts';
 import { CliError, EXIT, reasonOf } from './exit.ts';
 
 const STANDARD_OUTPUT_FD = 1;
@@ -21,7 +22,9 @@ export function placeNamed(name: string): number | null {
  * Opens the --log-outputs for the lifetime of the process. Files are appended to.
  * @throws CliError for a file that cannot be written.
  */
-export function openLogOutputs(names: readonly string[] = ['default']): readonly number[] {
+export function openLogOutputs(
+  names: readonly string[] = SETTINGS['log-outputs'].default,
+): readonly number[] {
   const fds = new Set<number>();
   for (const name of new Set(names)) fds.add(PLACES.get(name) ?? openFile(name));
   return [...fds];

@@ -1,4 +1,4 @@
-import { Command, Option } from 'commander';
+import { Command } from 'commander';
 import type { Survivor } from '../server/index.ts';
 import { confirm } from './confirm.ts';
 import { withMeantDataDir } from './data-dir.ts';
@@ -6,7 +6,6 @@ import { EXIT, type ExitCode, oneLine, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 import { id } from './output.ts';
 import { isTerminal } from './password-input.ts';
-import { SERVE_FLAGS } from './serve-flags.ts';
 import { resolveSettings } from './serve-settings.ts';
 import { startFailure } from './start-failure.ts';
 
@@ -26,11 +25,10 @@ Example:
 
 /** `quorate recover`: a survivor becomes a cluster of its own. */
 export function recoverCommand(host: Host, finish: (code: ExitCode) => void): Command {
-  const { argument } = SERVE_FLAGS['data-dir'];
   return new Command('recover')
     .summary('go on with one survivor when the majority is lost for good')
     .description('Makes a cluster of one out of a member that has lost the majority for good.')
-    .addOption(new Option(`--data-dir <${argument}>`, 'the data directory of the survivor'))
+    .option('--data-dir <DIR>', 'the data directory of the survivor')
     .option('--yes', 'do not ask')
     .addHelpText('after', HELP)
     .action(async ({ dataDir, yes }: { dataDir?: string; yes?: boolean }) => {

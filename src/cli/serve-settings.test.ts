@@ -1,11 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { checkOptions } from '../server/index.ts';
+import type { Flag } from '../server/settings/index.ts';
 import { CliError, EXIT } from './exit.ts';
-import type { ServeFlagName } from './serve-flags.ts';
 import { readSettings, resolveSettings, withSource } from './serve-settings.ts';
 import { serverOptions } from './server-options.ts';
 
-type Flags = Partial<Record<ServeFlagName, string>>;
+type Flags = Partial<Record<Flag, string>>;
 
 function failure(run: () => unknown): CliError {
   try {

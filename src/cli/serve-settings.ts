@@ -1,7 +1,7 @@
+import type { SettingValues } from '../server/settings/index.ts';
 import type { ConfigFile } from './config-file.ts';
-import { ETCD_FLAGS, type EtcdFlag, isDefault } from './etcd-flags.ts';
+import { ETCD_FLAGS, type EtcdFlag } from './etcd-flags.ts';
 import { CliError, EXIT, oneLine, reasonOf } from './exit.ts';
-import type { ServeSettings } from './serve-flags.ts';
 import { flagOf, namesOf, SETTING_NAMES, variableOf } from './setting-names.ts';
 import { unknownVariables } from './unknown-variables.ts';
 
@@ -26,7 +26,7 @@ export interface Origin {
 }
 
 export interface ResolvedSettings {
-  readonly settings: ServeSettings;
+  readonly settings: SettingValues;
   /** One line for each thing that has no effect, or less than it says. */
   readonly warnings: readonly string[];
   /** Origins by flag, for error lines. */
@@ -80,12 +80,13 @@ export function readSettings(given: GivenSettings): ReadSettings {
     const { text, spelling, origin } = found;
     if (origin !== null) variables.set(setting, origin);
     const etcd = ETCD_FLAGS.get(setting);
-    if (text === '' && etcd !== undefined && isDefault(etcd, '')) continue;
+    if (text === '' && etcd?.mayBeEmpty === true) continue;
     try {
       if (text === '') throw new Error('is empty; give it a value or leave it out');
       const flag = flagOf(setting);
       if (flag !== undefined) {
-        const value = flag.parse(text);
+        const value = flag.parse(text, settings);
+        if (value === undefined) continue;
         settings[setting] = value;
         const note = flag.note?.(value) ?? null;
         if (note !== null) warnings.push(withSource(`--${setting}: ${note}`, variables));
@@ -163,9 +164,10 @@ function findVariable(setting: string, environment: Texts): Found | null {
 
 /** @throws Error for any value but etcd's default. */
 function refuseOther(flag: EtcdFlag, text: string): void {
-  if (isDefault(flag, text)) return;
-  const [value = ''] = flag.defaults;
-  const said = value === '' ? 'is not possible here' : `only '${value}' is possible here`;
+  const { only = '' } = flag;
+  const plain = text.replace(/[\s,]+$/, '').trim();
+  if (only === 'true' ? /^(1|t|true)$/i.test(text) : plain === only) return;
+  const said = only === '' ? 'is not possible here' : `only '${only}' is possible here`;
   throw new Error(`${said}: ${flag.advice}`);
 }
 

@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { parseDurationMs } from '../lib/index.ts';
+import * as parse from '../server/settings/parse.ts';
 import { parseConfig } from './config-file.ts';
-import { parseDurationMs } from './duration.ts';
 import { readSettings } from './serve-settings.ts';
-import { parseList, parseMembers } from './serve-values.ts';
 
 const item = fc.stringMatching(/^[a-z0-9.:/-]{1,12}$/);
 /** Separators between and around the items of a list. */
@@ -13,7 +13,7 @@ test('a list is its items, whatever spaces, line breaks and commas stand around 
   fc.assert(
     fc.property(fc.array(fc.tuple(gap, item, gap), { minLength: 1 }), (parts) => {
       const text = parts.map((part) => part.join('')).join(',');
-      expect(parseList(text)).toEqual(parts.map(([, name]) => name));
+      expect(parse.list(text)).toEqual(parts.map(([, name]) => name));
     }),
   );
 });
@@ -26,7 +26,7 @@ test('members are read as they are written, each name once with all its URLs', (
   fc.assert(
     fc.property(members, (given) => {
       const pairs = given.flatMap(([name, urls]) => urls.map((url) => `${name}=${url}`));
-      expect(parseMembers(pairs.join(','))).toEqual(
+      expect(parse.members(pairs.join(','))).toEqual(
         given.map(([name, peerUrls]) => ({ name, peerUrls })),
       );
     }),

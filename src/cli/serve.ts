@@ -1,14 +1,14 @@
 import { type Command, Option } from 'commander';
 import type { Server } from '../server/index.ts';
+import { SETTINGS } from '../server/settings/index.ts';
 import { isStatusQuestion, type MemberMessage } from './cluster/control.ts';
-import { ETCD_FLAGS } from './etcd-flags.ts';
 import { EXIT, type ExitCode, reasonOf } from './exit.ts';
 import { gatherSettings } from './gather-settings.ts';
 import type { Host } from './host.ts';
 import { ServeArguments } from './serve-arguments.ts';
-import { SERVE_FLAGS, type ServeFlag } from './serve-flags.ts';
+import { flagOption } from './serve-flags.ts';
 import { serverOptions } from './server-options.ts';
-import { namesOf } from './setting-names.ts';
+import { flagOf, namesOf, SETTING_NAMES } from './setting-names.ts';
 import { readVersion } from './version.ts';
 
 /** How long the last log lines may take to leave, milliseconds. */
@@ -34,15 +34,11 @@ export function serveCommand(host: Host, finish: (code: ExitCode) => void): Comm
     .description('Runs one member of a cluster until it is told to stop (Ctrl-C or SIGTERM).')
     .version(readVersion(), '--version', 'print the version')
     .addHelpText('after', EXAMPLES);
-  for (const [name, flag] of Object.entries<ServeFlag<unknown>>(SERVE_FLAGS)) {
-    command.addOption(optionOf(name, flag));
-    const { alias } = flag;
-    if (alias !== undefined) command.addOption(optionOf(alias, { ...flag, hidden: true }));
-  }
-  for (const setting of ETCD_FLAGS.keys()) {
-    if (Object.hasOwn(SERVE_FLAGS, setting)) continue;
+  for (const setting of SETTING_NAMES) {
+    const flag = flagOf(setting);
     for (const name of namesOf(setting)) {
-      command.addOption(new Option(`--${name} [value]`).preset('true').hideHelp());
+      const ofEtcd = new Option(`--${name} [value]`).preset('true').hideHelp();
+      command.addOption(flag === undefined ? ofEtcd : flagOption(name, flag));
     }
   }
   return command.action(async () => {
@@ -62,7 +58,8 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const { collectRegularly } = await import('./regular-collections.ts');
   const format = settings['log-format'];
   const outputs = openLogOutputs(settings['log-outputs']).map((fd) => ({ fd, format }));
-  const log = processLog({ outputs, level: settings['log-level'] ?? 'info' });
+  const level = settings['log-level'] ?? SETTINGS['log-level'].default;
+  const log = processLog({ outputs, level });
   guardProcess(log);
   letHeapGrow();
   collectRegularly();
@@ -89,7 +86,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
     throw startFailure(error, resolved);
   }
   log.info('serving', {
-    member: settings.name ?? 'default',
+    member: settings.name ?? SETTINGS.name.default,
     memberId: server.memberId,
     clusterId: server.clusterId,
     clientUrls: server.clientUrls,
@@ -117,19 +114,6 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   else if (typeof reason === 'string') log.error(`shutdown failed: ${reasonOf(failure)}`);
   await log.flush(FLUSH_MS);
   return failure === null || isRemoved ? EXIT.ok : EXIT.failed;
-}
-
-function optionOf(name: string, flag: ServeFlag<unknown>): Option {
-  const words = flag.boolean === true ? `[${flag.argument}]` : `<${flag.argument}>`;
-  const option = new Option(`--${name} ${words}`, flag.help);
-  if (flag.boolean === true) option.preset('true');
-  if (flag.hidden === true) option.hideHelp();
-  if (flag.repeatable === true) {
-    option.argParser((text: string, before: string | undefined) =>
-      before === undefined ? text : `${before},${text}`,
-    );
-  }
-  return option;
 }
 
 /**

@@ -1,5 +1,5 @@
 import { ETCD_FLAGS, EXPERIMENTAL } from './etcd-flags.ts';
-import { SERVE_FLAGS, type ServeFlag, type ServeFlagName } from './serve-flags.ts';
+import { SERVE_FLAGS, type ServeFlag } from './serve-flags.ts';
 
 /** Every setting that `serve` knows: ours, and those that only etcd has. */
 export const SETTING_NAMES: readonly string[] = [
@@ -8,7 +8,7 @@ export const SETTING_NAMES: readonly string[] = [
 
 /** Our flag for a setting; undefined if only etcd has it. */
 export function flagOf(setting: string): ServeFlag<unknown> | undefined {
-  return Object.hasOwn(SERVE_FLAGS, setting) ? SERVE_FLAGS[setting as ServeFlagName] : undefined;
+  return Object.hasOwn(SERVE_FLAGS, setting) ? SERVE_FLAGS[setting] : undefined;
 }
 
 /** The setting under all its names, the newest first. */

@@ -1,10 +1,11 @@
-import { Command, Option } from 'commander';
+import { Command } from 'commander';
 import type { Restored, RestoredMember } from '../server/index.ts';
+import { type Flag, SETTINGS, type SettingValues } from '../server/settings/index.ts';
 import { withMeantDataDir } from './data-dir.ts';
 import { CliError, EXIT, type ExitCode, oneLine, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 import { id } from './output.ts';
-import { SERVE_FLAGS, type ServeFlagName, type ServeSettings } from './serve-flags.ts';
+import { flagOption } from './serve-flags.ts';
 import { resolveSettings } from './serve-settings.ts';
 import { showProgress } from './snapshot-progress.ts';
 import { startFailure } from './start-failure.ts';
@@ -16,7 +17,7 @@ const FLAGS = [
   'initial-cluster',
   'initial-cluster-token',
   'initial-advertise-peer-urls',
-] as const satisfies readonly ServeFlagName[];
+] as const satisfies readonly Flag[];
 
 const EXAMPLES = `
 Makes the data directory of one member of a new cluster that begins with the state in the file.
@@ -48,17 +49,14 @@ export function restoreCommand(host: Host, finish: (code: ExitCode) => void): Co
     .option('--bump-revision <count>', 'add this to the revision; needs --mark-compacted')
     .option('--mark-compacted', 'old revisions count as compacted, so that old watchers end')
     .addHelpText('after', EXAMPLES);
-  for (const name of FLAGS) {
-    const { argument, help } = SERVE_FLAGS[name];
-    command.addOption(new Option(`--${name} <${argument}>`, help));
-  }
+  for (const name of FLAGS) command.addOption(flagOption(name, SETTINGS[name]));
   return command.action(async (file: string, _options: unknown, self: Command) => {
     finish(await restore(file, self, host));
   });
 }
 
 async function restore(file: string, command: Command, host: Host): Promise<ExitCode> {
-  const given: Partial<Record<ServeFlagName, string>> = {};
+  const given: Partial<Record<Flag, string>> = {};
   for (const name of FLAGS) {
     const option = command.options.find((each) => each.name() === name);
     const value: unknown = command.getOptionValue(option?.attributeName() ?? name);
@@ -111,7 +109,7 @@ function revisionBump(command: Command): number | null {
   throw usageError(`--bump-revision: '${count}' is not a whole number from 1`);
 }
 
-function memberOf(settings: ServeSettings): RestoredMember {
+function memberOf(settings: SettingValues): RestoredMember {
   const options = {
     name: settings.name,
     dataDir: settings['data-dir'],

@@ -1,7 +1,7 @@
 import { DiskError } from '../io/index.ts';
 import { ConfigError, ownerAdvice } from '../server/index.ts';
+import { SERVER_DEFAULTS, type SettingValues } from '../server/settings/index.ts';
 import { CliError, EXIT, oneLine } from './exit.ts';
-import type { ServeSettings } from './serve-flags.ts';
 import { type ResolvedSettings, withSource } from './serve-settings.ts';
 
 /** Errors of `listen` that the operator can do something about, in words. */
@@ -37,7 +37,7 @@ export function startFailure(error: unknown, resolved: ResolvedSettings): CliErr
   return new CliError(exitCode, line, { cause: error });
 }
 
-function lineOf(error: unknown, settings: ServeSettings): string {
+function lineOf(error: unknown, settings: SettingValues): string {
   const chain = causesOf(error);
   const listen = chain.find(isListenError);
   if (listen !== undefined) return listenLine(listen, settings);
@@ -52,10 +52,10 @@ function lineOf(error: unknown, settings: ServeSettings): string {
   return oneLine(chain[0]?.message ?? String(error));
 }
 
-function listenLine(error: ListenError, settings: ServeSettings): string {
+function listenLine(error: ListenError, settings: SettingValues): string {
   const { code = '', port } = error;
   const host = error.address ?? error.hostname ?? '';
-  const peerUrls = settings['listen-peer-urls'] ?? ['http://localhost:2380'];
+  const peerUrls = settings['listen-peer-urls'] ?? SERVER_DEFAULTS.listenPeerUrls;
   const isPeer = peerUrls.some((url) =>
     port === undefined ? url.includes(host) : url.replace(/\/$/, '').endsWith(`:${port}`),
   );
@@ -73,7 +73,7 @@ function portOf(url: string): number {
   return Number(/:(\d+)\/?$/.exec(url)?.[1]);
 }
 
-function directoryLine(error: DiskError, settings: ServeSettings): string {
+function directoryLine(error: DiskError, settings: SettingValues): string {
   // Errors that are not from the operating system carry their own advice.
   const advice =
     error.cause === undefined && error.code !== 'ELOCKED'
@@ -85,7 +85,7 @@ function directoryLine(error: DiskError, settings: ServeSettings): string {
   return advice === undefined ? line : `${line}: ${advice}`;
 }
 
-function directoryOf(settings: ServeSettings): string {
+function directoryOf(settings: SettingValues): string {
   return settings['data-dir'] ?? 'DIR';
 }
 

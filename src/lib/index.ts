@@ -18,6 +18,7 @@ export {
 } from './bytes.ts';
 export { recognizeCopies } from './copies.ts';
 export { type Deferred, deferred } from './deferred.ts';
+export { DURATION_MAX_MS, parseDurationMs } from './duration.ts';
 export { errorFields } from './error-fields.ts';
 export { IntMap } from './int-map.ts';
 export { jsonLossOf } from './json-loss.ts';

@@ -124,10 +124,6 @@ describe('resolveConfig', () => {
       { name: 'a', initialCluster: CLUSTER, initialAdvertisePeerUrls: ['http://127.0.0.1:7'] },
       /make them equal/,
     ],
-    ['a negative interval', { heartbeatIntervalMs: -1 }, /--heartbeat-interval: -1/],
-    ['a fractional timeout', { electionTimeoutMs: 10.5 }, /--election-timeout: 10.5/],
-    ['NaN', { requestTimeoutMs: Number.NaN }, /--request-timeout: NaN/],
-    ['an election timeout near the heartbeat', { heartbeatIntervalMs: 200 }, /at least 5 times/],
     ['an empty data directory', { dataDir: '' }, /--data-dir: is empty/],
   ];
   test.each(bad)('refuses %s with one line that names the option', (_title, options, line) => {

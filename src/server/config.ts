@@ -13,8 +13,9 @@ import {
   type StoredMembership,
   settleMembership,
 } from './membership/membership.ts';
-import { ConfigError, SERVER_DEFAULTS, type ServerOptions } from './options.ts';
+import { ConfigError, type ServerOptions } from './options.ts';
 import { IPV4_LOOPBACK, isAnyHost, localhostAddress } from './own-address.ts';
+import { type FilledOptions, SERVER_DEFAULTS, withDefaults } from './settings/derived.ts';
 import type { AutoCompactionPolicy } from './upkeep/auto-compaction.ts';
 import { bindAddress, type Place, parseUrl } from './url.ts';
 
@@ -71,14 +72,8 @@ export interface ServerConfig {
   readonly warnings: readonly string[];
 }
 
-/** Two of the largest commands fit, so that one can wait while the other is written. */
-const LOG_BYTES_MIN = 8 * 1024 * 1024;
 /** Block size of the log; see docs/STORAGE.md. */
 const BLOCK_BYTES = 4096;
-const QUOTA_BYTES_MIN = 1024 * 1024;
-const ELECTION_TIMEOUT_MAX_MS = 50_000;
-/** Well below what a timer of Node can hold. */
-const SCRUB_INTERVAL_MAX_MS = 24 * 3_600_000;
 /** Timeouts are counted in ticks; finer ticks spread the members' election timeouts better. */
 const TICKS_PER_HEARTBEAT = 10;
 
@@ -93,18 +88,16 @@ export interface Surroundings {
 }
 
 /**
+ * Expects numbers within their bounds; see `boundErrors`.
  * @throws ConfigError with one line: which option, what is wrong, what to do.
  */
 export function resolveConfig(
   options: ServerOptions,
   { stored = null, joined = null, localhost = IPV4_LOOPBACK }: Surroundings = {},
 ): ServerConfig {
+  const filled = withDefaults(options);
   // Checked first, so that an error names this flag. Other URLs are derived from these.
-  const listenPeers = listenPlaces(
-    '--listen-peer-urls',
-    options.listenPeerUrls ?? [SERVER_DEFAULTS.listenPeerUrl],
-    localhost,
-  );
+  const listenPeers = listenPlaces('--listen-peer-urls', filled.listenPeerUrls, localhost);
   const { name, membership, warnings } = settleMembership(options, stored, joined);
   const { clusterId, memberId, members } = membership;
   const access = resolveAccess(options);
@@ -115,16 +108,12 @@ export function resolveConfig(
     dataDir: resolveDataDir(options, name),
     isEmpty: stored === null && joined === null,
     isRecorded: membership.firstVoters !== undefined,
-    mayCreateLog: joined !== null || (options.initialClusterState ?? 'new') === 'new',
-    listenClients: listenPlaces(
-      '--listen-client-urls',
-      options.listenClientUrls ?? [SERVER_DEFAULTS.listenClientUrl],
-      localhost,
-    ),
-    listenMore: places('--listen-client-http-urls', options.listenClientHttpUrls, localhost),
-    listenMetrics: places('--listen-metrics-urls', options.listenMetricsUrls, localhost),
-    corsOrigins: options.corsOrigins ?? [],
-    hostWhitelist: options.hostWhitelist ?? ['*'],
+    mayCreateLog: joined !== null || filled.initialClusterState === 'new',
+    listenClients: listenPlaces('--listen-client-urls', filled.listenClientUrls, localhost),
+    listenMore: places('--listen-client-http-urls', filled.listenClientHttpUrls, localhost),
+    listenMetrics: places('--listen-metrics-urls', filled.listenMetricsUrls, localhost),
+    corsOrigins: filled.corsOrigins,
+    hostWhitelist: filled.hostWhitelist,
     advertiseClientUrls: options.advertiseClientUrls ?? null,
     listenPeers,
     namedPeerUrls: namedPeerUrls(options, name),
@@ -132,7 +121,7 @@ export function resolveConfig(
       .filter((member) => member.memberId !== memberId)
       .map((member) => peerOf(options, member, localhost)),
     peerOf: (member) => peerOf(options, member, localhost),
-    isStrictReconfig: options.strictReconfigCheck ?? true,
+    isStrictReconfig: filled.strictReconfigCheck,
     members,
     membership,
     confState: {
@@ -144,10 +133,11 @@ export function resolveConfig(
       autoLeave: false,
     },
     voters: members.filter(isVoter).map((member) => member.memberId),
-    timing: resolveTiming(options),
-    ...resolveSizes(options),
-    scrubIntervalMs: resolveScrub(options),
-    autoCompaction: resolveAutoCompaction(options),
+    timing: timingOf(filled),
+    compaction: compactionOf(filled),
+    quotaBytes: Math.max(0, filled.quotaBackendBytes),
+    scrubIntervalMs: filled.corruptCheckTimeMs,
+    autoCompaction: autoCompactionOf(filled),
     access,
     warnings: [
       ...warnings,
@@ -183,58 +173,22 @@ export async function readConfig(
   return { ...config, warnings: [...config.warnings, warning] };
 }
 
-function resolveTiming(options: ServerOptions): ReplicaTiming {
-  const heartbeatMs = options.heartbeatIntervalMs ?? SERVER_DEFAULTS.heartbeatIntervalMs;
-  const electionTimeoutMs = options.electionTimeoutMs ?? SERVER_DEFAULTS.electionTimeoutMs;
-  const requestTimeoutMs = options.requestTimeoutMs ?? SERVER_DEFAULTS.requestTimeoutMs;
-  checkMs('--heartbeat-interval', heartbeatMs);
-  checkMs('--election-timeout', electionTimeoutMs);
-  checkMs('--request-timeout', requestTimeoutMs);
-  if (electionTimeoutMs < 5 * heartbeatMs) {
-    throw new ConfigError(
-      `--election-timeout: ${electionTimeoutMs} ms must be at least 5 times the heartbeat ` +
-        `interval (${heartbeatMs} ms): raise it or lower --heartbeat-interval`,
-    );
-  }
-  if (electionTimeoutMs > ELECTION_TIMEOUT_MAX_MS) {
-    throw new ConfigError(
-      `--election-timeout: ${electionTimeoutMs} ms is above ${ELECTION_TIMEOUT_MAX_MS} ms`,
-    );
-  }
+function timingOf(options: FilledOptions): ReplicaTiming {
+  const { heartbeatIntervalMs: heartbeatMs, electionTimeoutMs, requestTimeoutMs } = options;
   const tickMs = heartbeatMs / TICKS_PER_HEARTBEAT;
   return { tickMs, heartbeatMs, electionTimeoutMs, requestTimeoutMs };
 }
 
-function resolveSizes(options: ServerOptions): Pick<ServerConfig, 'compaction' | 'quotaBytes'> {
-  const entriesMax = options.snapshotCount ?? SERVER_DEFAULTS.snapshotCount;
-  const bytesMax = options.maxLogBytes ?? SERVER_DEFAULTS.maxLogBytes;
-  const quotaBytes = Math.max(0, options.quotaBackendBytes ?? SERVER_DEFAULTS.quotaBackendBytes);
-  checkCount('--snapshot-count', entriesMax, 1);
-  checkCount('--max-log-bytes', bytesMax, LOG_BYTES_MIN);
-  if (quotaBytes !== 0) checkCount('--quota-backend-bytes', quotaBytes, QUOTA_BYTES_MIN);
+function compactionOf({ snapshotCount, maxLogBytes }: FilledOptions): ServerConfig['compaction'] {
   // An entry takes a block of the log at least, however small it is.
-  const blocks = Math.floor(bytesMax / BLOCK_BYTES);
-  return { compaction: { entriesMax: Math.min(entriesMax, blocks), bytesMax }, quotaBytes };
+  const blocks = Math.floor(maxLogBytes / BLOCK_BYTES);
+  return { entriesMax: Math.min(snapshotCount, blocks), bytesMax: maxLogBytes };
 }
 
-function resolveScrub(options: ServerOptions): number {
-  const intervalMs = options.corruptCheckTimeMs ?? SERVER_DEFAULTS.corruptCheckTimeMs;
-  checkCount('--corrupt-check-time', intervalMs, 0);
-  if (intervalMs <= SCRUB_INTERVAL_MAX_MS) return intervalMs;
-  throw new ConfigError(`--corrupt-check-time: ${intervalMs} ms is more than 24 hours`);
-}
-
-function resolveAutoCompaction(options: ServerOptions): AutoCompactionPolicy | null {
-  const mode = options.autoCompactionMode ?? 'periodic';
-  const retention = options.autoCompactionRetention ?? 0;
+function autoCompactionOf(options: FilledOptions): AutoCompactionPolicy | null {
+  const { autoCompactionMode: mode, autoCompactionRetention: retention } = options;
   if (retention === 0) return null;
-  checkCount('--auto-compaction-retention', retention, 1);
   return mode === 'revision' ? { mode, retention } : { mode, retentionMs: retention };
-}
-
-function checkCount(option: string, value: number, min: number): void {
-  if (Number.isSafeInteger(value) && value >= min) return;
-  throw new ConfigError(`${option}: ${value} is not possible: give an integer from ${min}`);
 }
 
 /** Null: everything in memory. */
@@ -255,12 +209,8 @@ function listenPlaces(
   return places(option, urls, localhost);
 }
 
-function places(
-  option: string,
-  urls: readonly string[] | undefined,
-  localhost: string,
-): readonly Place[] {
-  return (urls ?? []).map((url) => bindAddress(parseUrl(option, url), localhost));
+function places(option: string, urls: readonly string[], localhost: string): readonly Place[] {
+  return urls.map((url) => bindAddress(parseUrl(option, url), localhost));
 }
 
 /** One line for each advertised URL that not every client can dial. */
@@ -299,14 +249,6 @@ function peerOf(
 
 function isVoter({ role = 'voter' }: ConfiguredMember): boolean {
   return role === 'voter';
-}
-
-function checkMs(option: string, value: number): void {
-  if (!Number.isSafeInteger(value) || value < 1) {
-    throw new ConfigError(
-      `${option}: ${value} is not a number of milliseconds: give an integer from 1`,
-    );
-  }
 }
 
 function compareIds(a: bigint, b: bigint): number {

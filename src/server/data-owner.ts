@@ -3,7 +3,8 @@ import { access, type FileHandle, lstat, open, readdir, stat } from 'node:fs/pro
 import { userInfo } from 'node:os';
 import { DiskError } from '../io/index.ts';
 import { resolveDataDir } from './config.ts';
-import { SERVER_DEFAULTS, type ServerOptions } from './options.ts';
+import type { ServerOptions } from './options.ts';
+import { SERVER_DEFAULTS } from './settings/derived.ts';
 
 /** The entries of a data directory that a member or an offline command writes. */
 const OUR_NAME = /^(FORCED|LOCK|MEMBERS|RESTORING|TIMELINE|state|wal)(\.new)?$/;

@@ -2,6 +2,7 @@
  * The composition root. server.ts builds one member from its configuration (config.ts, options.ts),
  * on the machine's io or on another one.
  *
+ *   settings/     one table of all settings: flag, option, parser, default, bounds and help
  *   member/       the running member: state, services, forwarding to the leader, followers
  *   doors/        client ports: HTTP, TLS and the clerk's stream
  *   calls/        the table of all methods, and the pipeline from any door to their handlers
@@ -35,7 +36,6 @@ export {
   ConfigError,
   type InitialMember,
   type JwtOptions,
-  SERVER_DEFAULTS,
   type ServerOptions,
 } from './options.ts';
 export type { AskLink, OpenAskLink } from './recovery/ask-terms.ts';
@@ -43,6 +43,7 @@ export { discardLife } from './recovery/discard.ts';
 export { type OpenedSurvivor, openSurvivor, type Survivor } from './recovery/recover.ts';
 export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 export { type Server, startServer } from './server.ts';
+export { SERVER_DEFAULTS } from './settings/derived.ts';
 export { checkDatabaseFile, type DatabaseSummary, isDatabaseFile } from './snapshots/database.ts';
 export {
   checkSnapshotFile,

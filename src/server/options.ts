@@ -246,22 +246,6 @@ export interface ServerOptions {
   readonly io?: Partial<Io>;
 }
 
-/** Defaults, unit and bound included. */
-export const SERVER_DEFAULTS = {
-  name: 'default',
-  listenClientUrl: 'http://localhost:2379',
-  listenPeerUrl: 'http://localhost:2380',
-  initialClusterToken: 'quorate-cluster',
-  heartbeatIntervalMs: 100,
-  electionTimeoutMs: 500,
-  requestTimeoutMs: 5_000,
-  snapshotCount: 100_000,
-  maxLogBytes: 64 * 1024 * 1024,
-  quotaBackendBytes: 2 * 1024 * 1024 * 1024,
-  corruptCheckTimeMs: 12 * 3_600_000,
-  authTokenTtlMs: 300_000,
-} as const;
-
 /**
  * A configuration that cannot work; `message` is one line: which option, what is wrong, what to do.
  */

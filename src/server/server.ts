@@ -39,13 +39,14 @@ import { findsItself } from './membership/membership.ts';
 import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
 import { watchPeers } from './metrics/peers.ts';
 import { timedDisk } from './metrics/timed-disk.ts';
-import { meantOptions } from './option-names.ts';
 import type { ServerOptions } from './options.ts';
 import { dialableUrls } from './own-address.ts';
 import { type ConnectClerk, ownClerks } from './own-clerks.ts';
 import { discardLife } from './recovery/discard.ts';
 import { forceNewCluster } from './recovery/force-new-cluster.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
+import { boundErrors, withDefaults } from './settings/derived.ts';
+import { meantOptions } from './settings/meant-options.ts';
 import { segmentBytesOf } from './upkeep/disk-space.ts';
 import { formatUrl } from './url.ts';
 
@@ -84,6 +85,8 @@ export interface Server {
  */
 export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
   const options = meantOptions(wanted);
+  const [outOfBounds] = boundErrors(options);
+  if (outOfBounds !== undefined) throw outOfBounds;
   const given: Io = {
     clock: systemClock,
     disk: typeof options.dataDir === 'object' ? memoryDisk() : systemDisk,
@@ -112,14 +115,14 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
   const io: Io = { ...given, disk, log: timeline.log };
   const closers = new Closers();
   try {
-    const { truncateDamagedLog = false, signal } = options;
+    const { truncateDamagedLog, auditLogLevel, signal } = withDefaults(options);
     const choices = { truncateDamagedLog, signal };
     const limits = serviceLimits(options);
     await checkPlaces(config, io);
     const secured = await openSecured({ tls, io, closers });
     const rootHash = await readRootHash(options.initialRootHashFile);
     const decided = await maybeAlone(options, { config, secured, io });
-    const audit = await openAudit(options.auditLog, options.auditLogLevel, io);
+    const audit = await openAudit(options.auditLog, auditLogLevel, io);
     closers.add(() => audit.close());
     const parts = { audit, config: decided, secured, io, closers, choices, limits, rootHash };
     const all = { ...parts, options, timeline, diskTimes: times };

@@ -76,11 +76,10 @@ export function outcomeName(status: number): string {
 /** @throws ConfigError when the file cannot be written. */
 export async function openAudit(
   output: AuditOutput | undefined,
-  level: AuditLevel | undefined,
+  kept: AuditLevel,
   { clock, log }: Pick<Io, 'clock' | 'log'>,
 ): Promise<Audit> {
   if (output === undefined) return noAudit;
-  const kept = level ?? 'admin';
   if (typeof output === 'function') return auditTo(guarded(output, log), kept, clock);
   const path = absolutePath(output);
   const lossLine = (lost: number): string => lineOf({ time: timeOf(clock), lost });

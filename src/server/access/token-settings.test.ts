@@ -127,15 +127,6 @@ describe('keys', () => {
   });
 });
 
-test.each<[ServerOptions, string]>([
-  [{ bcryptCost: 3 }, '--bcrypt-cost: 3 is not an integer from 4 to 31'],
-  [{ bcryptCost: 32 }, '--bcrypt-cost: 32'],
-  [{ authTokenTtlMs: 999 }, '--auth-token-ttl: 0.999 s is not from 1 s'],
-  [{ authTokenTtlMs: 1e12 }, '--auth-token-ttl'],
-])('%j is refused', (options, reason) => {
-  expect(() => resolveAccess(options)).toThrow(reason);
-});
-
 test('a cost at which no password can be set is a warning', () => {
   expect(accessWarnings(resolveAccess({ bcryptCost: 20 }))).toEqual([]);
   expect(accessWarnings(resolveAccess({ bcryptCost: 21 }))).toEqual([

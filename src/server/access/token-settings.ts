@@ -1,5 +1,6 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
-import { ConfigError, type JwtOptions, SERVER_DEFAULTS, type ServerOptions } from '../options.ts';
+import { ConfigError, type JwtOptions, type ServerOptions } from '../options.ts';
+import { withDefaults } from '../settings/derived.ts';
 import { PASSWORD_COST } from './bcrypt.ts';
 import { type JwtKeys, SIGN_METHODS, type SignMethod } from './jwt.ts';
 import { allowsMethod } from './jwt-pss.ts';
@@ -14,8 +15,6 @@ export interface AccessConfig {
   readonly tokens: TokenSettings;
 }
 
-/** Bounds for the idle life of a simple token. The state keeps none longer. */
-const TTL_MS = { min: 1_000, max: 31 * 24 * 3_600_000 } as const;
 const JWT_TTL_MS = 5 * 60_000;
 /** RFC 7518, sections 3.3 and 3.5; section 3.2 about secrets. */
 const RSA_BITS_MIN = 2_048;
@@ -25,17 +24,7 @@ const RSA_BITS_MIN = 2_048;
  * @throws ConfigError with one line: which option, what is wrong, what to do.
  */
 export function resolveAccess(options: ServerOptions): AccessConfig {
-  const passwordCost = options.bcryptCost ?? PASSWORD_COST.default;
-  const { min, max } = PASSWORD_COST;
-  if (!Number.isInteger(passwordCost) || passwordCost < min || passwordCost > max) {
-    throw new ConfigError(`--bcrypt-cost: ${passwordCost} is not an integer from ${min} to ${max}`);
-  }
-  const ttlMs = options.authTokenTtlMs ?? SERVER_DEFAULTS.authTokenTtlMs;
-  if (!Number.isSafeInteger(ttlMs) || ttlMs < TTL_MS.min || ttlMs > TTL_MS.max) {
-    const range = `from 1 s to ${TTL_MS.max / 1_000} s (31 days)`;
-    throw new ConfigError(`--auth-token-ttl: ${ttlMs / 1_000} s is not ${range}`);
-  }
-  const { authToken = 'simple' } = options;
+  const { bcryptCost: passwordCost, authTokenTtlMs: ttlMs, authToken } = withDefaults(options);
   return { passwordCost, tokens: { ttlMs, jwt: authToken === 'simple' ? null : jwtOf(authToken) } };
 }
 

@@ -21,11 +21,6 @@ describe('limits that an operator sets', () => {
       progressIntervalMs: 5_000,
     });
   });
-
-  test('are refused in one line when they are no numbers to count with', () => {
-    expect(() => serviceLimits({ maxTxnOps: 0 })).toThrow('--max-txn-ops: 0 is not possible');
-    expect(() => serviceLimits({ maxRequestBytes: 1.5 })).toThrow('--max-request-bytes: 1.5');
-  });
 });
 
 describe('a member with limits of its own and no quota', () => {

@@ -1,7 +1,7 @@
 import { API_LIMITS } from '../../api/index.ts';
 import { ETCD_LIMITS, type EtcdLimits } from '../../etcd/index.ts';
 import { GRPC_LIMITS, type GrpcLimits } from '../../grpc/index.ts';
-import { ConfigError, type ServerOptions } from '../options.ts';
+import type { ServerOptions } from '../options.ts';
 
 /** Service limits that an operator has changed. */
 export interface ServiceLimits {
@@ -9,31 +9,20 @@ export interface ServiceLimits {
   readonly grpc: Partial<GrpcLimits>;
 }
 
-/** @throws ConfigError for an invalid number. */
 export function serviceLimits(options: ServerOptions): ServiceLimits {
-  const { maxRequestBytes, maxTxnOps, watchProgressNotifyIntervalMs, maxConcurrentStreams } =
-    options;
-  const requestBytesMax = atLeastOne('--max-request-bytes', maxRequestBytes);
   // Otherwise the store's own limit applies, which does not count the frame.
-  const isLower = (requestBytesMax ?? Infinity) < API_LIMITS.requestBytesMax;
+  const isLower = (options.maxRequestBytes ?? Infinity) < API_LIMITS.requestBytesMax;
   const etcd = {
-    requestBytesMax: isLower ? requestBytesMax : undefined,
-    txnOperationsMax: atMost(
-      atLeastOne('--max-txn-ops', maxTxnOps),
-      // The state machine of every member has the same bound.
-      ETCD_LIMITS.txnOperationsMax,
-    ),
-    progressIntervalMs: atLeastOne(
-      '--watch-progress-notify-interval',
-      watchProgressNotifyIntervalMs,
-    ),
+    requestBytesMax: isLower ? options.maxRequestBytes : undefined,
+    // The state machine of every member has the same bound.
+    txnOperationsMax: atMost(options.maxTxnOps, ETCD_LIMITS.txnOperationsMax),
+    progressIntervalMs: options.watchProgressNotifyIntervalMs,
   };
-  const streams = atLeastOne('--max-concurrent-streams', maxConcurrentStreams);
   return {
     etcd: onlyGiven(etcd),
     // etcd's default of 2^32 − 1 means "no limit". Our own limit is high enough for that.
     grpc: onlyGiven({
-      streamsMax: atMost(streams, GRPC_LIMITS.streamsMax),
+      streamsMax: atMost(options.maxConcurrentStreams, GRPC_LIMITS.streamsMax),
       keepaliveMs: keepaliveMs(options),
     }),
   };
@@ -52,18 +41,13 @@ function keepaliveMs(options: ServerOptions): number | undefined {
   return Math.min(defaultMs, Math.ceil(lostMs / 2));
 }
 
-function atLeastOne(option: string, value: number | undefined): number | undefined {
-  if (value === undefined || (Number.isSafeInteger(value) && value >= 1)) return value;
-  throw new ConfigError(`${option}: ${value} is not possible: give an integer from 1`);
-}
-
 function atMost(value: number | undefined, max: number): number | undefined {
-  return value === undefined ? undefined : Math.min(value, max);
+  return value == null ? undefined : Math.min(value, max);
 }
 
 function onlyGiven<Name extends string>(
   values: Readonly<Record<Name, number | undefined>>,
 ): Partial<Record<Name, number>> {
-  const given = Object.entries(values).filter(([, value]) => value !== undefined);
+  const given = Object.entries(values).filter(([, value]) => value != null);
   return Object.fromEntries(given) as Partial<Record<Name, number>>;
 }

@@ -21,6 +21,7 @@ import {
   type PeerTlsOptions,
   type ServerOptions,
 } from '../options.ts';
+import { SETTINGS } from '../settings/table.ts';
 import { parseUrl } from '../url.ts';
 
 /** The checked TLS settings of one port. */
@@ -47,7 +48,7 @@ export interface ServerTls {
 }
 
 const DAY_MS = 24 * 3_600_000;
-const VALIDITY_DEFAULT_DAYS = 365;
+const VALIDITY_DEFAULT_DAYS = SETTINGS['self-signed-cert-validity'].default;
 
 /**
  * Matches `https` URLs with certificates.

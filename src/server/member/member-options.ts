@@ -6,7 +6,7 @@ import type { Engines } from '../../store/index.ts';
 import type { Caller } from '../../transport/index.ts';
 import { openWal, type Wal, type WalLimits } from '../../wal/index.ts';
 import type { ServerConfig } from '../config.ts';
-import { SERVER_DEFAULTS } from '../options.ts';
+import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import { reserveBytesOf } from '../upkeep/disk-space.ts';
 import type { MemberState, StateTimers } from './state.ts';
 

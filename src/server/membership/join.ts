@@ -13,8 +13,9 @@ import {
 } from '../../client/index.ts';
 import type { Log } from '../../io/index.ts';
 import { recognizeCopies } from '../../lib/index.ts';
-import { ConfigError, SERVER_DEFAULTS, type ServerOptions } from '../options.ts';
+import { ConfigError, type ServerOptions } from '../options.ts';
 import { dialableUrls, isAnyHost, isLoopback } from '../own-address.ts';
+import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import { parseUrl } from '../url.ts';
 import { type Membership, ownPeerUrls } from './membership.ts';
 

@@ -1,12 +1,8 @@
 import type { MemberRole } from '../../api/index.ts';
 import { KvError, parseEndpoint } from '../../client/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import {
-  ConfigError,
-  type InitialMember,
-  SERVER_DEFAULTS,
-  type ServerOptions,
-} from '../options.ts';
+import { ConfigError, type InitialMember, type ServerOptions } from '../options.ts';
+import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import { maybeSamePlace, parseUrl } from '../url.ts';
 import { initialIds } from './ids.ts';
 import { listedWarnings } from './listed-addresses.ts';

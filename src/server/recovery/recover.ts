@@ -15,7 +15,8 @@ import { lineageOf } from '../member/founding.ts';
 import { MemberState } from '../member/state.ts';
 import { keepMembership, readMembership } from '../membership/members-file.ts';
 import type { Membership } from '../membership/membership.ts';
-import { ConfigError, SERVER_DEFAULTS } from '../options.ts';
+import { ConfigError } from '../options.ts';
+import { SERVER_DEFAULTS } from '../settings/derived.ts';
 
 /*
  * After the loss of the majority, one survivor becomes a cluster of its own, with a new life:

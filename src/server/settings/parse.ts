@@ -1,35 +1,36 @@
-import type { InitialMember } from '../server/index.ts';
-import { parseDurationMs } from './duration.ts';
+import { parseDurationMs } from '../../lib/index.ts';
+import type { InitialMember } from '../options.ts';
 
 /*
  * How the texts of flags, variables and configuration files become values. Each throws an Error
  * that says what is wrong with the text, in quotes, and what is right.
  */
 
-export function parseDirectory(text: string): string {
-  if (text.includes('\0')) throw new Error('holds a zero byte; name a directory');
-  return text;
+const HOUR_MS = 3_600_000;
+/** A year. */
+const RETENTION_MAX_MS = 366 * 24 * HOUR_MS;
+
+export function path(what: 'file' | 'directory'): (text: string) => string {
+  return (text) => {
+    if (text.includes('\0')) throw new Error(`holds a zero byte; name a ${what}`);
+    return text;
+  };
 }
 
-export function parseFile(text: string): string {
-  if (text.includes('\0')) throw new Error('holds a zero byte; name a file');
-  return text;
-}
-
-export function parseDomain(text: string): string {
+export function domain(text: string): string {
   if (/^[\w-]+(\.[\w-]+)*\.?$/.test(text)) return text;
   throw new Error(`'${text}' is not a DNS name; write it as example.org`);
 }
 
 /** As Go's flags read it. */
-export function parseBoolean(text: string): boolean {
+export function boolean(text: string): boolean {
   if (/^(1|t|true)$/i.test(text)) return true;
   if (/^(0|f|false)$/i.test(text)) return false;
   throw new Error(`'${text}' is not true or false`);
 }
 
 /** `a, b,`: extra spaces, line breaks and commas are ignored. */
-export function parseList(text: string): string[] {
+export function list(text: string): string[] {
   const items = text.split(',').map((item) => item.trim());
   const given = items.filter((item) => item !== '');
   if (given.length === 0) throw new Error(`'${text}' names nothing`);
@@ -37,19 +38,18 @@ export function parseList(text: string): string[] {
 }
 
 /** `a=URL,b=URL`; a name that stands more than once has several URLs. */
-export function parseMembers(text: string): InitialMember[] {
-  const members = new Map<string, string[]>();
-  for (const [name, url] of parsePairs(text))
-    members.set(name, [...(members.get(name) ?? []), url]);
-  return [...members].map(([name, peerUrls]) => ({ name, peerUrls }));
+export function members(text: string): InitialMember[] {
+  const byName = new Map<string, string[]>();
+  for (const [name, url] of pairs(text)) byName.set(name, [...(byName.get(name) ?? []), url]);
+  return [...byName].map(([name, peerUrls]) => ({ name, peerUrls }));
 }
 
-export function parseDials(text: string): Record<string, string> {
-  return Object.fromEntries(parsePairs(text));
+export function dials(text: string): Record<string, string> {
+  return Object.fromEntries(pairs(text));
 }
 
-function parsePairs(text: string): [name: string, url: string][] {
-  return parseList(text).map((item) => {
+function pairs(text: string): [name: string, url: string][] {
+  return list(text).map((item) => {
     const at = item.indexOf('=');
     if (at < 1) throw new Error(`'${item}' is not NAME=URL; write name=http://HOST:PORT,...`);
     return [item.slice(0, at).trim(), item.slice(at + 1).trim()];
@@ -80,6 +80,11 @@ export function countFromOne(text: string): number {
   throw new Error(`'${text}' is not a whole number from 1`);
 }
 
+/** A count, multiplied into the option's unit. As in etcd, 0 stands for the default. */
+export function countOrDefault(factor: number): (text: string) => number | undefined {
+  return (text) => factor * count(text) || undefined;
+}
+
 /** Bytes of a quota; a negative number means none, as 0 does. */
 export function quota(text: string): number {
   return /^-\d{1,18}$/.test(text) ? 0 : count(text);
@@ -90,15 +95,15 @@ function wholeNumber(text: string): number {
   return /^(?:\d{1,15}|0x[0-9a-f]{1,13})$/i.test(text) ? Number(text) : Number.NaN;
 }
 
-export function parseDuration(text: string): number {
+export function duration(text: string): number {
   const value = parseDurationMs(text);
   if (value === null) throw new Error(`'${text}' is not a duration such as 500ms, 5s or 1m`);
   return value;
 }
 
 /** The same, and 0 for none. */
-export function parseInterval(text: string): number {
-  return /^0[a-z]*$/.test(text) ? 0 : parseDuration(text);
+export function interval(text: string): number {
+  return /^0[a-z]*$/.test(text) ? 0 : duration(text);
 }
 
 export function oneOf<T extends string>(...words: T[]): (text: string) => T {
@@ -107,4 +112,25 @@ export function oneOf<T extends string>(...words: T[]): (text: string) => T {
     if (word === undefined) throw new Error(`'${text}' is not one of ${words.join(', ')}`);
     return word;
   };
+}
+
+/** Milliseconds or revisions. As in etcd, a bare number means hours if the mode is periodic. */
+export function retention(text: string, isPeriodic: boolean): number {
+  if (/^\d{1,15}$/.test(text)) return Number(text) * (isPeriodic ? HOUR_MS : 1);
+  const durationMs = isPeriodic ? parseDurationMs(text, RETENTION_MAX_MS) : null;
+  if (durationMs !== null) return durationMs;
+  const right = isPeriodic ? 'hours or a duration such as 30m' : 'revisions';
+  throw new Error(`'${text}' is not a number of ${right}`);
+}
+
+const LEVELS = ['debug', 'info', 'warn', 'error'] as const;
+
+/** etcd has fatal levels above `error`. */
+export function logLevel(text: string): (typeof LEVELS)[number] {
+  const level = text.toLowerCase().replace(/^(dpanic|panic|fatal)$/, 'error');
+  return LEVELS.find((each) => each === level) ?? oneOf(...LEVELS)(text);
+}
+
+export function logFormat(text: string): 'json' | 'pretty' {
+  return text === 'console' ? 'pretty' : oneOf('json', 'pretty')(text);
 }

@@ -1,5 +1,5 @@
-import { suggest } from '../lib/index.ts';
-import { parseBoolean, parseList } from './serve-values.ts';
+import { suggest } from '../../lib/index.ts';
+import * as parse from './parse.ts';
 
 /** Feature gates of etcd 3.6. A `met` feature is always on here. The others only tune etcd. */
 const GATES: ReadonlyMap<string, 'met' | 'ignored'> = new Map([
@@ -17,14 +17,14 @@ const GATES: ReadonlyMap<string, 'met' | 'ignored'> = new Map([
 /** `A=true,B=false`. @throws Error for a gate that etcd does not have either. */
 export function parseGates(text: string): ReadonlyMap<string, boolean> {
   return new Map(
-    parseList(text).map((item) => {
+    parse.list(text).map((item) => {
       const [name = '', value = ''] = item.split('=').map((part) => part.trim());
       if (!GATES.has(name)) {
         const meant = suggest(name, GATES.keys());
         const hint = meant === null ? '' : ` (did you mean ${meant}?)`;
         throw new Error(`'${name}' is not a feature gate of etcd${hint}`);
       }
-      return [name, parseBoolean(value)];
+      return [name, parse.boolean(value)];
     }),
   );
 }

@@ -1,7 +1,6 @@
 import { homedir } from 'node:os';
-import { suggest } from '../lib/index.ts';
-import type { JwtOptions } from '../server/index.ts';
-import { DURATION_MAX_MS, parseDurationMs } from './duration.ts';
+import { DURATION_MAX_MS, parseDurationMs, suggest } from '../../lib/index.ts';
+import type { JwtOptions } from '../options.ts';
 
 const KEYS = ['pub-key', 'priv-key', 'sign-method', 'ttl'] as const;
 type Key = (typeof KEYS)[number];

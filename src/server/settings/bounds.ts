@@ -1,0 +1,56 @@
+/** The numbers that a setting accepts. */
+export interface Bounds {
+  /** For the reference page, in the flag's unit. */
+  readonly words: string;
+  /** Says what is wrong with a value in the option's unit, and what is right; null if it fits. */
+  problem(value: number): string | null;
+}
+
+const DAY_MS = 24 * 3_600_000;
+
+function isWithin(value: number, min: number, max = Number.MAX_SAFE_INTEGER): boolean {
+  return Number.isInteger(value) && value >= min && value <= max;
+}
+
+export function from(min: number, words = `from ${min}`): Bounds {
+  const problem = (value: number): string | null =>
+    isWithin(value, min) ? null : `${value} is not possible: give an integer from ${min}`;
+  return { words, problem };
+}
+
+export function between({ min, max }: { readonly min: number; readonly max: number }): Bounds {
+  const problem = (value: number): string | null =>
+    isWithin(value, min, max) ? null : `${value} is not an integer from ${min} to ${max}`;
+  return { words: `${min} to ${max}`, problem };
+}
+
+/** Also accepts the values that turn the feature off. */
+export function orOff(bounds: Bounds, isOff = (value: number): boolean => value === 0): Bounds {
+  const problem = (value: number): string | null => (isOff(value) ? null : bounds.problem(value));
+  return { words: `0, or ${bounds.words}`, problem };
+}
+
+export function milliseconds(words: string, maxMs = Number.MAX_SAFE_INTEGER): Bounds {
+  const problem = (value: number): string | null => {
+    if (isWithin(value, 1)) return value <= maxMs ? null : `${value} ms is above ${maxMs} ms`;
+    return `${value} is not a number of milliseconds: give an integer from 1`;
+  };
+  return { words, problem };
+}
+
+/** A day is well below what a timer of Node can hold. */
+export const UP_TO_A_DAY: Bounds = {
+  words: 'up to 24h',
+  problem: (ms) => from(0).problem(ms) ?? (ms > DAY_MS ? `${ms} ms is more than 24 hours` : null),
+};
+
+/** The state keeps no simple token longer. */
+const TOKEN_LIFE_MAX_MS = 31 * DAY_MS;
+
+export const TOKEN_LIFE: Bounds = {
+  words: `1 to ${TOKEN_LIFE_MAX_MS / 1_000}`,
+  problem: (ms) =>
+    isWithin(ms, 1_000, TOKEN_LIFE_MAX_MS)
+      ? null
+      : `${ms / 1_000} s is not from 1 s to ${TOKEN_LIFE_MAX_MS / 1_000} s (31 days)`,
+};

@@ -1,0 +1,117 @@
+import type { InitialMember, ServerOptions } from '../options.ts';
+import { parseAuthToken } from './auth-token.ts';
+import type { Bounds } from './bounds.ts';
+import { parseGates } from './feature-gates.ts';
+import * as parse from './parse.ts';
+
+/** How values of one kind are written. */
+export interface Kind<T> {
+  /** Placeholder of the value in the help. */
+  readonly argument: string;
+  /**
+   * Returns the value in the option's unit; undefined keeps the default. `above` has the values of
+   * the rows above, by flag.
+   * @throws Error whose message says what is wrong with the text and what is right.
+   */
+  parse(text: string, above: Readonly<Record<string, unknown>>): T | undefined;
+  /** The reverse of `parse`, for the default in the help. Default: `String`. */
+  show?(value: T): string;
+  /** Programs may pass options of these shapes as text too. A boolean flag needs no value. */
+  readonly shape?: 'list' | 'number' | 'boolean';
+  /** The URLs in a value, which must be `http://HOST:PORT` or `https://HOST:PORT`. */
+  urlsIn?(value: T): readonly string[];
+}
+
+/** What a row adds to its kind. It may also replace parts of the kind. */
+export interface Row<T> extends Partial<Kind<T>> {
+  readonly help: string;
+  /** In the option's unit. */
+  readonly default?: T | undefined;
+  /** Describes a default that is no fixed value, or adds a remark to a fixed one. */
+  readonly defaultWords?: string;
+  /** Checked for flags and options alike. */
+  readonly bounds?: Bounds;
+  /** The warning for a flag's value that is accepted but only partly effective. */
+  note?(value: T): string | null;
+  /** Another name that etcd has for the flag. */
+  readonly alias?: string;
+  /** Several uses of the flag add up: their texts are joined with commas. */
+  readonly repeatable?: boolean;
+  /** Left out of the help: for the machinery that starts clusters. */
+  readonly hidden?: boolean;
+}
+
+/** One row of the table. `option` is null if only the command uses the setting. */
+export type Setting<T> = Kind<T> & Row<T> & { readonly option: OptionPath | null };
+
+/** Options that are objects of further options. */
+export type Section = 'clientTls' | 'peerTls' | 'tlsProtocol';
+type Options = Required<ServerOptions>;
+type Within<S extends Section> = {
+  [Name in keyof Options[S] & string as `${S}.${Name}`]: Options[S][Name];
+};
+type ByPath = Omit<Options, Section> &
+  Within<'clientTls'> &
+  Within<'peerTls'> &
+  Within<'tlsProtocol'>;
+
+/** Every option of `startServer`, such as `name` or `clientTls.certFile`. */
+export type OptionPath = keyof ByPath;
+type PathFor<T> = { [Path in OptionPath]: [T] extends [ByPath[Path]] ? Path : never }[OptionPath];
+
+/** Returns the function that makes rows of a kind. It accepts only options of the kind's type. */
+function kind<T>(argument: string, read: Kind<T>['parse'], more: Partial<Kind<T>> = {}) {
+  return <Path extends PathFor<T> | null, const Default extends T | undefined = undefined>(
+    option: Path,
+    row: Row<T> & { readonly default?: Default },
+  ) =>
+    ({ argument, parse: read, ...more, ...row, option }) as Setting<T> & {
+      readonly option: Path;
+      readonly default: Default;
+    };
+}
+
+const NUMBER = { shape: 'number' } as const;
+const LIST = { shape: 'list', show: (items: readonly string[]) => items.join() || 'none' } as const;
+
+export const text = kind('NAME', (written) => written);
+export const file = kind('FILE', parse.path('file'));
+export const directory = kind('DIR', parse.path('directory'));
+export const domain = kind('DOMAIN', parse.domain);
+export const boolean = kind('BOOL', parse.boolean, { shape: 'boolean' });
+export const count = kind('N', parse.count, NUMBER);
+export const bytes = kind('BYTES', parse.count, NUMBER);
+export const duration = kind('TIME', parse.duration, { ...NUMBER, show: durationText });
+/** A duration, or 0 for never. */
+export const interval = kind('TIME', parse.interval, { ...NUMBER, show: durationText });
+export const list = kind<readonly string[]>('NAMES', parse.list, LIST);
+export const urls = kind<readonly string[]>('URLS', parse.list, { ...LIST, urlsIn: (all) => all });
+export const members = kind<readonly InitialMember[]>('NAME=URL,...', parse.members, {
+  urlsIn: (all) => all.flatMap(({ peerUrls }) => peerUrls),
+});
+export const dials = kind('NAME=URL', parse.dials);
+export const tokenType = kind('TOKEN', parseAuthToken);
+export const gates = kind('GATE=BOOL,...', parseGates);
+export const logLevel = kind('LEVEL', parse.logLevel);
+export const logFormat = kind('FORMAT', parse.logFormat);
+export const clusterState = kind('STATE', parse.oneOf('new', 'existing'));
+export const compactionMode = kind('MODE', parse.oneOf('periodic', 'revision'));
+export const auditLevel = kind('LEVEL', parse.oneOf('admin', 'write', 'all'));
+export const tlsVersion = kind('VERSION', parse.oneOf('TLS1.2', 'TLS1.3'));
+
+function durationText(ms: number): string {
+  if (ms % 3_600_000 === 0) return `${ms / 3_600_000}h`;
+  return ms % 60_000 === 0 ? `${ms / 60_000}m` : `${ms / 1_000}s`;
+}
+
+/** The default as a flag would have it; empty if there is none. */
+export function defaultOf(setting: Setting<unknown>): string {
+  const { default: value, defaultWords, show = String } = setting;
+  return [value === undefined ? '' : show(value), defaultWords].filter(Boolean).join(', ');
+}
+
+/** The flag's text in the help. */
+export function helpOf(setting: Setting<unknown>): string {
+  const shown = defaultOf(setting);
+  return shown === '' ? setting.help : `${setting.help} (default: ${shown})`;
+}

@@ -1,0 +1,359 @@
+import { API_LIMITS } from '../../api/index.ts';
+import { ETCD_LIMITS } from '../../etcd/index.ts';
+import { GRPC_LIMITS } from '../../grpc/index.ts';
+import { PASSWORD_COST } from '../access/bcrypt.ts';
+import { between, from, milliseconds, orOff, TOKEN_LIFE, UP_TO_A_DAY } from './bounds.ts';
+import { gatesWithoutMeaning } from './feature-gates.ts';
+import * as kind from './kinds.ts';
+import * as parse from './parse.ts';
+
+const MIB = 1024 * 1024;
+/** Two of the largest commands fit, so that one can wait while the other is written. */
+const LOG_BYTES_MIN = 8 * MIB;
+
+/**
+ * Every setting by its flag, in the order of the help: `flag: kind(option, row)`. The option is
+ * null if only the command uses the setting. Names and units follow etcd where it has the flag.
+ */
+export const SETTINGS = {
+  name: kind.text('name', {
+    help: "this member's name, unique in the cluster",
+    default: 'default',
+  }),
+  'data-dir': kind.directory('dataDir', {
+    help: 'where everything durable lives',
+    defaultWords: 'NAME.quorate',
+  }),
+  'config-file': kind.file(null, {
+    help: "settings in etcd's YAML; etcd's flags and variables are then ignored",
+  }),
+
+  // ── addresses ───────────────────────────────────────────────────────────────────────────────
+  'listen-client-urls': kind.urls('listenClientUrls', {
+    help: 'where clients are served',
+    default: ['http://localhost:2379'],
+  }),
+  'advertise-client-urls': kind.urls('advertiseClientUrls', {
+    help: 'how clients reach this member',
+    defaultWords: 'the listen URLs',
+  }),
+  'listen-metrics-urls': kind.urls('listenMetricsUrls', {
+    help: 'where /metrics, /health, /livez and /readyz are served besides',
+    default: [],
+  }),
+  'listen-client-http-urls': kind.urls('listenClientHttpUrls', {
+    help: 'more client addresses, not advertised',
+    default: [],
+  }),
+  cors: kind.list('corsOrigins', {
+    argument: 'ORIGINS',
+    help: 'sites whose pages may call this member, or * for all',
+    default: [],
+  }),
+  'host-whitelist': kind.list('hostWhitelist', {
+    help: 'host names for which plain HTTP/1.1 is answered',
+    default: ['*'],
+    defaultWords: 'all',
+  }),
+  dashboard: kind.boolean('dashboard', {
+    help: 'serve the dashboard at / of the client ports',
+    default: true,
+  }),
+  'listen-peer-urls': kind.urls('listenPeerUrls', {
+    help: 'where other members are served',
+    default: ['http://localhost:2380'],
+  }),
+  'initial-advertise-peer-urls': kind.urls('initialAdvertisePeerUrls', {
+    help: 'how other members reach this one',
+    defaultWords: 'the listen URLs',
+  }),
+
+  // ── members ─────────────────────────────────────────────────────────────────────────────────
+  'initial-cluster': kind.members('initialCluster', {
+    help: 'all members at the first start, the same text for each',
+    defaultWords: 'this member alone',
+  }),
+  'initial-cluster-state': kind.clusterState('initialClusterState', {
+    help: 'new, or existing: then an empty data directory is an error',
+    default: 'new',
+  }),
+  'initial-cluster-token': kind.text('initialClusterToken', {
+    argument: 'TOKEN',
+    help: 'tells clusters with equal members apart',
+    default: 'quorate-cluster',
+  }),
+  'initial-root-hash-file': kind.file('initialRootHashFile', {
+    help: 'a new cluster has a user root whose password has this bcrypt hash (see quorate init)',
+  }),
+  join: kind.list('join', {
+    argument: 'URLS',
+    help: 'adds this member to the running cluster that serves clients there',
+  }),
+  'join-user': kind.text(null, {
+    help: 'with --join: a user with the role root, if clients have to log in',
+  }),
+  'join-password-file': kind.file(null, { help: 'with --join-user: holds the password' }),
+  replace: kind.text('replace', {
+    help: 'with --join: this member leaves the cluster when the new one has its vote',
+  }),
+  learner: kind.boolean('joinAsLearner', {
+    help: 'with --join: gets all data and does not vote',
+    default: false,
+  }),
+  'force-new-cluster': kind.boolean('forceNewCluster', {
+    help: 'as quorate recover --yes, but only once: the others are lost for good',
+    default: false,
+  }),
+  'strict-reconfig-check': kind.boolean('strictReconfigCheck', {
+    help: 'refuse changes of members unless enough are started and connected',
+    default: true,
+  }),
+  'discovery-srv': kind.domain(null, {
+    help: 'find the initial members in the SRV records of this domain',
+  }),
+  'discovery-srv-name': kind.domain(null, {
+    argument: 'NAME',
+    help: 'tells clusters of one domain apart: _etcd-server-NAME._tcp',
+  }),
+
+  // ── times and sizes ─────────────────────────────────────────────────────────────────────────
+  'heartbeat-interval': kind.count('heartbeatIntervalMs', {
+    ...inMilliseconds({ min: 1, max: 10_000 }),
+    help: 'milliseconds between heartbeats of the leader',
+    default: 100,
+  }),
+  'election-timeout': kind.count('electionTimeoutMs', {
+    ...inMilliseconds({ min: 5, max: 50_000 }),
+    help: 'milliseconds without a leader before an election',
+    default: 500,
+  }),
+  'request-timeout': kind.duration('requestTimeoutMs', {
+    help: 'after this time an undecided request is answered "unknown"',
+    default: 5_000,
+    bounds: milliseconds('from 1ms'),
+  }),
+  'snapshot-count': kind.count('snapshotCount', {
+    parse: parse.countOrDefault(1),
+    help: 'log entries kept in memory for slow members',
+    default: 100_000,
+    bounds: from(1),
+  }),
+  'max-log-bytes': kind.bytes('maxLogBytes', {
+    help: `size of the log that is kept, from ${LOG_BYTES_MIN}`,
+    default: 64 * MIB,
+    bounds: from(LOG_BYTES_MIN),
+  }),
+  'quota-backend-bytes': kind.bytes('quotaBackendBytes', {
+    parse: parse.quota,
+    help: 'state size at which new data is refused; 0: none',
+    default: 2048 * MIB,
+    bounds: orOff(from(MIB), (bytes) => bytes <= 0),
+  }),
+  'max-request-bytes': kind.bytes('maxRequestBytes', {
+    ...canOnlyLower(API_LIMITS.requestBytesMax, 'bytes of a key and its value'),
+    help: "the largest request of etcd's clients",
+  }),
+  'max-txn-ops': kind.count('maxTxnOps', {
+    ...canOnlyLower(API_LIMITS.txnOperationsMax, 'operations in one transaction'),
+    help: "operations in a transaction of etcd's clients",
+  }),
+  'max-concurrent-streams': kind.count('maxConcurrentStreams', {
+    ...canOnlyLower(GRPC_LIMITS.streamsMax, null),
+    help: 'calls that a client may have open on one connection',
+  }),
+  'grpc-keepalive-interval': kind.interval('grpcKeepaliveIntervalMs', {
+    help: 'time between keepalive pings to a client',
+    default: GRPC_LIMITS.keepaliveMs,
+  }),
+  'grpc-keepalive-timeout': kind.interval('grpcKeepaliveTimeoutMs', {
+    help: 'close a connection if a ping gets no answer within this time',
+    default: GRPC_LIMITS.keepaliveMs,
+  }),
+  'watch-progress-notify-interval': kind.duration('watchProgressNotifyIntervalMs', {
+    alias: 'experimental-watch-progress-notify-interval',
+    help: 'time between progress notifications to idle watches that want them',
+    default: ETCD_LIMITS.progressIntervalMs,
+    bounds: from(1, 'from 1ms'),
+  }),
+  'auto-compaction-mode': kind.compactionMode('autoCompactionMode', {
+    help: 'forget old revisions by time or by number: periodic or revision',
+    default: 'periodic',
+  }),
+  'auto-compaction-retention': kind.count('autoCompactionRetention', {
+    argument: 'RETENTION',
+    parse: (text, above) => parse.retention(text, above['auto-compaction-mode'] !== 'revision'),
+    help: 'what stays readable: hours, 30m, or revisions; 0: everything',
+    default: 0,
+    bounds: orOff(from(1)),
+  }),
+  'corrupt-check-time': kind.interval('corruptCheckTimeMs', {
+    alias: 'experimental-corrupt-check-time',
+    help: 'time between two verifications of all stored data; 0: none',
+    default: 12 * 3_600_000,
+    bounds: UP_TO_A_DAY,
+  }),
+  'feature-gates': kind.gates(null, {
+    help: "etcd's feature gates; all are accepted, and none is needed here",
+    note: gatesWithoutMeaning,
+  }),
+
+  // ── logs and logins ─────────────────────────────────────────────────────────────────────────
+  'log-level': kind.logLevel(null, { help: 'debug, info, warn or error', default: 'info' }),
+  'log-format': kind.logFormat(null, {
+    help: 'pretty (or console) or json',
+    defaultWords: 'pretty on a terminal, else json',
+  }),
+  'log-outputs': kind.list(null, {
+    argument: 'PLACES',
+    help: 'stderr, stdout or files to append to',
+    default: ['stderr'],
+  }),
+  'auth-token': kind.tokenType('authToken', {
+    help: 'the type of login tokens: simple, or jwt,sign-method=...,...',
+    default: 'simple',
+  }),
+  'auth-token-ttl': kind.count('authTokenTtlMs', {
+    argument: 'SECONDS',
+    parse: parse.countOrDefault(1_000),
+    show: (ms) => `${ms / 1_000}`,
+    help: 'a simple token ends after this time without use',
+    default: 300_000,
+    bounds: TOKEN_LIFE,
+  }),
+  'bcrypt-cost': kind.count('bcryptCost', {
+    help: `new passwords are hashed with 2^N rounds, ${between(PASSWORD_COST).words}`,
+    default: PASSWORD_COST.default,
+    bounds: between(PASSWORD_COST),
+    note: slowLogins,
+  }),
+  'audit-log': kind.file('auditLog', {
+    help: 'log audited calls as JSON lines to a file, stderr, stdout or -',
+    defaultWords: 'none',
+  }),
+  'audit-log-level': kind.auditLevel('auditLogLevel', {
+    help: 'admin: logins, refusals, administration; write: and writes; all',
+    default: 'admin',
+  }),
+
+  // ── TLS ─────────────────────────────────────────────────────────────────────────────────────
+  'cert-file': kind.file('clientTls.certFile', {
+    help: "this member's certificate for clients, PEM; for https client URLs",
+  }),
+  'key-file': kind.file('clientTls.keyFile', { help: 'the key of --cert-file' }),
+  'auto-tls': kind.boolean('clientTls.auto', {
+    help: 'make a self-signed certificate and keep it in the data directory',
+  }),
+  'self-signed-cert-validity': kind.count('clientTls.autoValidityDays', {
+    argument: 'YEARS',
+    parse: (text) => 365 * parse.count(text),
+    show: (days) => `${days / 365}`,
+    help: 'how long the certificate of --auto-tls is valid',
+    default: 365,
+  }),
+  'trusted-ca-file': kind.file('clientTls.trustedCaFile', {
+    help: 'clients must show a certificate that this authority has signed',
+  }),
+  'client-cert-auth': kind.boolean('clientTls.clientCertAuth', {
+    help: 'clients must show a certificate; needs --trusted-ca-file',
+  }),
+  'client-cert-optional': kind.boolean('clientTls.certOptional', {
+    help: 'allow passwords in place of certificates; needs --trusted-ca-file',
+    default: false,
+  }),
+  'client-crl-file': kind.file('clientTls.crlFile', {
+    help: "revocation list for clients' certificates",
+  }),
+  'client-cert-allowed-hostname': kind.list('clientTls.allowedHostnames', {
+    help: "a client's certificate must have one of these names",
+    defaultWords: 'any',
+  }),
+  'peer-cert-file': kind.file('peerTls.certFile', {
+    help: "this member's certificate for members, PEM; for https peer URLs",
+  }),
+  'peer-key-file': kind.file('peerTls.keyFile', { help: 'the key of --peer-cert-file' }),
+  'peer-trusted-ca-file': kind.file('peerTls.trustedCaFile', {
+    help: "the authority that signs members' certificates; required for https peer URLs",
+  }),
+  'peer-auto-tls': kind.boolean('peerTls.auto', {
+    help: 'encrypt with a self-signed certificate, without authenticating members',
+  }),
+  'peer-client-cert-file': kind.file('peerTls.clientCertFile', {
+    help: 'another certificate for calling members',
+    defaultWords: '--peer-cert-file',
+  }),
+  'peer-client-key-file': kind.file('peerTls.clientKeyFile', { help: 'its key' }),
+  'peer-client-cert-auth': kind.boolean(null, {
+    help: 'has no effect: members with https URLs always check each other',
+  }),
+  'peer-crl-file': kind.file('peerTls.crlFile', {
+    help: "revocation list for members' certificates",
+  }),
+  'peer-cert-allowed-cn': kind.list('peerTls.allowedCommonNames', {
+    help: "a member's certificate must have one of these common names",
+    defaultWords: 'any',
+  }),
+  'peer-cert-allowed-hostname': kind.list('peerTls.allowedHostnames', {
+    help: 'the same for alternative names',
+  }),
+  'peer-skip-client-san-verification': kind.boolean('peerTls.skipHostProof', {
+    alias: 'experimental-peer-skip-client-san-verification',
+    help: 'callers need not have a certificate for the host of their peer URL',
+    default: false,
+  }),
+  'cipher-suites': kind.list('tlsProtocol.cipherSuites', {
+    help: 'suites of TLS 1.2, IANA names',
+    defaultWords: 'all with AEAD and forward secrecy',
+  }),
+  'tls-min-version': kind.tlsVersion('tlsProtocol.minVersion', {
+    help: 'TLS1.2 or TLS1.3',
+    default: 'TLS1.2',
+  }),
+  'tls-max-version': kind.tlsVersion('tlsProtocol.maxVersion', {
+    help: 'TLS1.2 or TLS1.3',
+    default: 'TLS1.3',
+  }),
+
+  // ── repairs and tests ───────────────────────────────────────────────────────────────────────
+  'truncate-damaged-log': kind.boolean('truncateDamagedLog', {
+    help: 'a sole member discards its damaged log from the damage on',
+    default: false,
+  }),
+  'peer-dial': kind.dials('peerDial', {
+    help: 'dials that member at another URL than the advertised one',
+    repeatable: true,
+    hidden: true,
+  }),
+} as const;
+
+/** The name of a flag, without dashes. */
+export type Flag = keyof typeof SETTINGS;
+
+/** The values by flag. Unset flags are missing. */
+export type SettingValues = {
+  readonly [Name in Flag]?: NonNullable<ReturnType<(typeof SETTINGS)[Name]['parse']>>;
+};
+
+/** The options without a flag. If the compiler misses a new option here, give it a row above. */
+export const OPTIONS_WITHOUT_ROW: Readonly<
+  Record<Exclude<kind.OptionPath, (typeof SETTINGS)[Flag]['option']>, true>
+> = { joinAuth: true, signal: true, log: true, io: true };
+
+function inMilliseconds(range: { readonly min: number; readonly max: number }) {
+  const bounds = milliseconds(between(range).words, range.max);
+  return { argument: 'MS', parse: parse.milliseconds(range), bounds };
+}
+
+/** For a limit whose default is its maximum. A higher value is a warning, if `what` is given. */
+function canOnlyLower(max: number, what: string | null) {
+  const note = (value: number): string | null =>
+    value <= max || what === null
+      ? null
+      : `${value} is more than is possible: ${what} are at most ${max}`;
+  const defaultWords = 'also the maximum';
+  return { parse: parse.countFromOne, default: max, defaultWords, bounds: from(1), note };
+}
+
+function slowLogins(cost: number): string | null {
+  if (cost <= PASSWORD_COST.quickMax) return null;
+  return `${cost} makes logins wait for each other: each takes seconds, and each step doubles that`;
+}
