@@ -12,7 +12,7 @@ import {
 import type { Members } from '../kv/index.ts';
 import { deferred } from '../lib/index.ts';
 import type { MemberId } from '../raft/index.ts';
-import { type Engines, lmdbEngines, memoryEngines } from '../store/index.ts';
+import { type Engines, lmdbEngines, loadLmdb, memoryEngines } from '../store/index.ts';
 import type { PeerTransport } from '../transport/index.ts';
 import { type Audit, openAudit } from './access/audit.ts';
 import { readRootHash } from './access/first-root.ts';
@@ -98,6 +98,8 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
   await refuseOthersFiles(options);
   const config = await readConfig(options, given.disk);
   const tls = resolveTls(options, config);
+  // A system that cannot run LMDB must be refused before this member writes or joins.
+  if (config.dataDir !== null) await loadLmdb();
   for (const warning of config.warnings) given.log.warn(warning);
   if (tls.peer?.askCertificate === false) {
     given.log.warn(

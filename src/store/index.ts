@@ -14,7 +14,7 @@
  *                      commits, on a raw store:
  *     stored-view.ts     reads one state of it
  *     movable-store.ts   moves it to a compact file while it serves
- *     lmdb-engine.ts     LMDB (lmdb-files.ts, lmdb-image.ts)
+ *     lmdb-engine.ts     LMDB (lmdb-package.ts, lmdb-files.ts, lmdb-image.ts)
  *     lmdb-pages.ts      the same file read without LMDB, on another thread
  *     memory-engine.ts   memory, for the simulator and tests
  *   snapshot-*.ts      a view as a stream of rows, and back
@@ -30,6 +30,7 @@ export { restoreImage } from './image-restore.ts';
 export { writeImage } from './image-writer.ts';
 
 export { lmdbEngines } from './lmdb-engine.ts';
+export { loadLmdb } from './lmdb-package.ts';
 export { openPageTree } from './lmdb-pages.ts';
 export {
   type MemoryEngines,

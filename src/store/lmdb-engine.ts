@@ -1,7 +1,6 @@
 import { readdir, rm, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { getSystemErrorName } from 'node:util';
-import { open } from 'lmdb';
 import { briefCopy, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { openEngine } from './engine.ts';
 import { corruptState, storeError } from './error.ts';
@@ -16,6 +15,7 @@ import {
 } from './lmdb-files.ts';
 import { lacksOnlyFreePages } from './lmdb-free-pages.ts';
 import { lmdbImage, lmdbTarget } from './lmdb-image.ts';
+import { type LmdbPackage, loadLmdb } from './lmdb-package.ts';
 import type { RawChange, RawImage, RawSpan, RawStore, RawView } from './raw-store.ts';
 import { collectInSlices } from './slices.ts';
 import type { CommitOptions, Engine, Engines, EngineUsage, StoreEntry } from './types.ts';
@@ -133,10 +133,11 @@ export function lmdbEngines(): Engines {
 }
 
 async function createFile(path: string): Promise<LmdbFile> {
+  const lmdb = await loadLmdb();
   try {
     await makeDataFile(path);
     await completeLockFile(path + LOCK_SUFFIX);
-    return new LmdbFile(path, { isNew: true });
+    return new LmdbFile(lmdb, path, { isNew: true });
   } catch (cause) {
     throw storeError(cause, path);
   }
@@ -147,10 +148,11 @@ async function createFile(path: string): Promise<LmdbFile> {
  * on a foreign file. Reading past the end of a truncated file also kills the process.
  */
 async function openChecked(path: string): Promise<LmdbFile> {
+  const lmdb = await loadLmdb();
   try {
     const bytes = await checkMetaPages(path);
     await completeLockFile(path + LOCK_SUFFIX);
-    const file = new LmdbFile(path, { isNew: false });
+    const file = new LmdbFile(lmdb, path, { isNew: false });
     try {
       const { fileBytes } = file.usage();
       if (bytes >= fileBytes || (await lacksOnlyFreePages(path, bytes))) return file;
@@ -181,7 +183,7 @@ class LmdbFile implements RawStore {
    */
   #failed: { readonly reason: unknown } | null = null;
 
-  constructor(path: string, { isNew }: { isNew: boolean }) {
+  constructor({ open }: LmdbPackage, path: string, { isNew }: { isNew: boolean }) {
     this.path = path;
     this.#lastKey = isNew ? EMPTY_BYTES : null;
     // The map grows by itself. Without `overlappingSync` a commit is synced when it is reported.
