@@ -130,7 +130,8 @@ describe('a configuration file that cannot be used gives a line that says where'
     ['socket-options: 3', 'etcd.yml, line 1: socket-options holds settings of its own, one a line'],
     ['just text', 'etcd.yml: is not a list of lines such as `name: m1`'],
     ['name: a\n\tdata-dir: b', 'etcd.yml, line 2: begins with a tab: indent it with spaces'],
-    ['name: a\n```', 'etcd.yml: .*line 2'],
+    ['name: a\n@', 'etcd.yml: .*line 2'],
+    ['```yaml\nname: a\n```', 'etcd.yml, line 1: is a code fence of Markdown'],
     [
       'discovery-config: {client: {endpoints: [a]}}',
       '--discovery-endpoints: .* \\(from etcd.yml, line 1\\)',

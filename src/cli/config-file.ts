@@ -80,10 +80,18 @@ export function parseConfig(path: string, bytes: Uint8Array): ConfigFile {
   return reading;
 }
 
+const USUAL_MISTAKES = [
+  [/^ *\t/, 'begins with a tab: indent it with spaces'],
+  [/^ *```/, 'is a code fence of Markdown: remove the lines with ```'],
+] as const;
+
 /** Describes the first mistake only, because it causes most of the later ones. */
 function syntaxProblem(path: string, text: string, message: string): string {
-  const tabLine = text.split('\n').findIndex((line) => /^ *\t/.test(line)) + 1;
-  if (tabLine > 0) return `${path}, line ${tabLine}: begins with a tab: indent it with spaces`;
+  const lines = text.split('\n');
+  for (const [pattern, advice] of USUAL_MISTAKES) {
+    const line = lines.findIndex((each) => pattern.test(each)) + 1;
+    if (line > 0) return `${path}, line ${line}: ${advice}`;
+  }
   // The first line says what and where; the next ones repeat the file, passwords included.
   return `${path}: ${oneLine(message.split('\n')[0] ?? '').replace(/:$/, '')}`;
 }
