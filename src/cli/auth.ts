@@ -4,7 +4,6 @@ import { accessOptions, answered, print } from './access-call.ts';
 import { type ClientFlags, clientCommand } from './client-command.ts';
 import { EXIT, type ExitCode } from './exit.ts';
 import type { Host } from './host.ts';
-import { noSubcommand } from './subcommands.ts';
 
 const HELP = `
 From then on every client has to log in, and may do what its roles allow. The user root is needed
@@ -20,16 +19,11 @@ type Finish = (code: ExitCode) => void;
 /** `quorate auth enable|disable|status`. */
 export function authCommand(host: Host, finish: Finish): Command {
   return new Command('auth')
-    .summary('decide whether clients have to log in')
     .description('Whether clients have to log in.')
     .addCommand(enableCommand(host, finish))
     .addCommand(disableCommand(host, finish))
     .addCommand(statusCommand(host, finish))
-    .addHelpText('after', HELP)
-    .allowExcessArguments()
-    .action((_flags: unknown, self: Command) => {
-      throw noSubcommand(self);
-    });
+    .addHelpText('after', HELP);
 }
 
 function enableCommand(host: Host, finish: Finish): Command {

@@ -39,7 +39,6 @@ interface InitFlags {
 export function initCommand(host: Host, finish: (code: ExitCode) => void): Command {
   const collect = (text: string, before: readonly string[]): readonly string[] => [...before, text];
   return new Command('init')
-    .summary('prepare a safe cluster: certificates, configuration, first user')
     .description('Prepares a cluster with TLS and access control.')
     .argument('<dir>', 'where to write the files: a new or an empty directory')
     .option('--host <HOSTS>', 'names and addresses of a member; once for each member', collect, [])

@@ -14,7 +14,6 @@ import {
 import { CliError, EXIT, type ExitCode, oneLine, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 import { id as idText, seconds } from './output.ts';
-import { noSubcommand } from './subcommands.ts';
 
 const EXAMPLES = `
 A lease ends when nobody has kept it alive for its time to live, and its keys with it.
@@ -33,18 +32,13 @@ type Finish = (code: ExitCode) => void;
 /** `quorate lease grant|revoke|keep-alive|timetolive|list`. */
 export function leaseCommand(host: Host, finish: Finish): Command {
   return new Command('lease')
-    .summary('grant, keep alive, revoke and list leases')
     .description('Manages leases. A key that was put with a lease is deleted when it ends.')
     .addCommand(grantCommand(host, finish))
     .addCommand(revokeCommand(host, finish))
     .addCommand(keepAliveCommand(host, finish))
     .addCommand(timeToLiveCommand(host, finish))
     .addCommand(listCommand(host, finish))
-    .addHelpText('after', EXAMPLES)
-    .allowExcessArguments()
-    .action((_flags: unknown, self: Command) => {
-      throw noSubcommand(self);
-    });
+    .addHelpText('after', EXAMPLES);
 }
 
 function grantCommand(host: Host, finish: Finish): Command {

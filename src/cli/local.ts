@@ -28,7 +28,6 @@ interface LocalFlags {
 /** `quorate local`: a whole cluster on this machine, for trying things out. */
 export function localCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('local')
-    .summary('run a cluster of several members on this machine')
     .description('Runs a cluster of several members on this machine, for trying things out.')
     .option('--members <N>', 'number of members, 1 to 9 (default: 3)')
     .option('--data-dir <DIR>', 'where all members keep their data and logs', './quorate-data')

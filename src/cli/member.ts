@@ -14,7 +14,6 @@ import { asked, changed, membersOptions } from './member-call.ts';
 import { memberJson, memberLine, memberOf, memberText, peerUrlsOf } from './member-words.ts';
 import { id } from './output.ts';
 import { demandsOf, startCommand } from './start-command.ts';
-import { noSubcommand } from './subcommands.ts';
 
 const HELP = `
 Any member takes a change and passes it on to the leader, which refuses one that would cost the
@@ -37,18 +36,13 @@ type Finish = (code: ExitCode) => void;
 /** `quorate member list|add|update|promote|remove`. */
 export function memberCommand(host: Host, finish: Finish): Command {
   return new Command('member')
-    .summary('list, add, update, promote and remove members')
     .description('Lists and changes the members of a running cluster.')
     .addCommand(listCommand(host, finish))
     .addCommand(addCommand(host, finish))
     .addCommand(updateCommand(host, finish))
     .addCommand(promoteCommand(host, finish))
     .addCommand(removeCommand(host, finish))
-    .addHelpText('after', HELP)
-    .allowExcessArguments()
-    .action((_flags: unknown, self: Command) => {
-      throw noSubcommand(self);
-    });
+    .addHelpText('after', HELP);
 }
 
 function listCommand(host: Host, finish: Finish): Command {

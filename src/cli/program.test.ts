@@ -19,6 +19,27 @@ describe('a wrong command line ends with one line and exit code 2', () => {
       "error: unknown flag '--endpoint' (did you mean '--endpoints'?)",
     ],
     [['gte', 'k'], "error: unknown command 'gte' (did you mean 'get'?)"],
+    [['set', 'a', 'b'], "error: unknown command 'set' (did you mean 'put'?)"],
+    [['delete', 'a'], "error: unknown command 'delete' (did you mean 'del'?)"],
+    [['xyzzy'], "error: unknown command 'xyzzy'; see quorate --help"],
+    [
+      ['get', 'a', '--prefix'],
+      "error: unknown flag '--prefix'; use quorate range, which has --prefix",
+    ],
+    [
+      ['get', 'k', '--pasword=secret'],
+      "error: unknown flag '--pasword' (did you mean '--password'?)",
+    ],
+    [
+      ['serve', '--quota=1'],
+      "error: unknown flag '--quota' (did you mean '--quota-backend-bytes'?)",
+    ],
+    [['--user', 'a', 'get', 'k'], "error: unknown flag '--user' here; write it after the command"],
+    [
+      ['member', 'delete', 'a', ...NOWHERE],
+      "error: member has no command 'delete' (did you mean 'remove'?): " +
+        'list, add, update, promote or remove; see quorate member --help',
+    ],
     [['get'], "error: missing required argument 'key'"],
     [['get', 'a', 'b'], "error: too many arguments for 'get'. Expected 1 argument but got 2."],
     [['put', 'a'], "error: missing required argument 'value'"],
@@ -160,7 +181,7 @@ describe('a wrong command line ends with one line and exit code 2', () => {
 test('a command without a word shows the help and exits with 2', async () => {
   const host = new TestHost();
   expect(await run([], host)).toBe(EXIT.usage);
-  expect(host.errors.join('\n')).toContain('Usage: quorate');
+  expect(host.errors.join('\n')).toMatch(/^Usage: quorate.*── Keys ──\n {2}get .*── Access ──/s);
 });
 
 test('a value over 1.5 MiB on standard input is refused before anything is sent', async () => {

@@ -1,48 +1,11 @@
-import { Command, CommanderError } from 'commander';
+import { Command, CommanderError, Help } from 'commander';
 import { KvError } from '../api/index.ts';
+import { COMMANDS, groupedHelp } from './commands.ts';
 import { CliError, EXIT, type ExitCode, oneLine, reasonOf } from './exit.ts';
+import { noSubcommand, unknownCommand, unknownFlag } from './hints.ts';
 import type { Host } from './host.ts';
 import { addLogin } from './login.ts';
 import { readVersion } from './version.ts';
-
-/** Makes one subcommand; `finish` takes its exit code. */
-type MakeCommand = (host: Host, finish: (code: ExitCode) => void) => Command;
-
-/**
- * Every command, in the order of the help. A new one needs one file and one line here. Only the
- * called command is loaded, because loading the server takes longer than a client command.
- */
-const COMMANDS: ReadonlyMap<string, () => Promise<MakeCommand>> = new Map([
-  ['init', async () => (await import('./init.ts')).initCommand],
-  ['serve', async () => (await import('./serve.ts')).serveCommand],
-  ['local', async () => (await import('./local.ts')).localCommand],
-  ['demo', async () => (await import('./demo/index.ts')).demoCommand],
-  ['sim', async () => (await import('./sim.ts')).simCommand],
-  ['put', async () => (await import('./put.ts')).putCommand],
-  ['get', async () => (await import('./get.ts')).getCommand],
-  ['append', async () => (await import('./append.ts')).appendCommand],
-  ['del', async () => (await import('./del.ts')).delCommand],
-  ['range', async () => (await import('./range.ts')).rangeCommand],
-  ['txn', async () => (await import('./txn.ts')).txnCommand],
-  ['compact', async () => (await import('./compact.ts')).compactCommand],
-  ['watch', async () => (await import('./watch.ts')).watchCommand],
-  ['lease', async () => (await import('./lease.ts')).leaseCommand],
-  ['lock', async () => (await import('./lock.ts')).lockCommand],
-  ['elect', async () => (await import('./elect.ts')).electCommand],
-  ['recover', async () => (await import('./recover.ts')).recoverCommand],
-  ['snapshot', async () => (await import('./snapshot.ts')).snapshotCommand],
-  ['member', async () => (await import('./member.ts')).memberCommand],
-  ['move-leader', async () => (await import('./move-leader.ts')).moveLeaderCommand],
-  ['user', async () => (await import('./user.ts')).userCommand],
-  ['role', async () => (await import('./role.ts')).roleCommand],
-  ['quota', async () => (await import('./quota.ts')).quotaCommand],
-  ['auth', async () => (await import('./auth.ts')).authCommand],
-  ['status', async () => (await import('./status.ts')).statusCommand],
-  ['doctor', async () => (await import('./doctor.ts')).doctorCommand],
-  ['resolve', async () => (await import('./resolve.ts')).resolveCommand],
-  ['check', async () => (await import('./check.ts')).checkCommand],
-  ['completion', async () => (await import('./completion.ts')).completionCommand],
-]);
 
 const EXIT_CODES = `
 Exit codes:
@@ -60,20 +23,20 @@ export async function run(argv: readonly string[], host: Host): Promise<ExitCode
   const program = new Command('quorate')
     .description('A replicated, linearizable key/value store whose commands run exactly once.')
     .version(readVersion(), '-V, --version', 'print the version')
+    .configureHelp(groupedHelp(new Help()))
+    .helpCommand('help [command]', 'show the help of a command')
     .addHelpText('after', EXIT_CODES)
     .hook('preAction', async (_program, action) => await addLogin(action, host));
-  const called = COMMANDS.get(argv[0] ?? '');
-  const needsAll = called === undefined || argv[0] === 'completion';
-  const loads = needsAll ? [...COMMANDS.values()] : [called];
-  for (const makeCommand of await Promise.all(loads.map((load) => load()))) {
-    program.addCommand(
-      makeCommand(host, (exitCode) => {
-        code = exitCode;
-      }),
-    );
-  }
+  const needsAll = !COMMANDS.has(argv[0] ?? '') || argv[0] === 'completion';
+  const finish = (exitCode: ExitCode): void => {
+    code = exitCode;
+  };
+  const loads = [...COMMANDS]
+    .filter(([name]) => needsAll || name === argv[0])
+    .map(async ([, [summary, load]]) => (await load())(host, finish).summary(summary));
+  for (const command of await Promise.all(loads)) program.addCommand(command);
   for (const command of [program, ...program.commands.flatMap(withSubcommands)]) {
-    command.exitOverride().configureOutput({ writeErr: () => {}, outputError: () => {} });
+    throwMistakes(command);
   }
   try {
     await program.parseAsync([...goFlags(argv)], { from: 'user' });
@@ -81,6 +44,23 @@ export async function run(argv: readonly string[], host: Host): Promise<ExitCode
   } catch (error) {
     return report(error, program, host);
   }
+}
+
+/** Commander neither prints nor exits. Unknown words get our hints. */
+function throwMistakes(command: Command): void {
+  command.showSuggestionAfterError(false);
+  command.configureOutput({ writeErr: () => {}, outputError: () => {} });
+  command.exitOverride((error) => {
+    const word = /'(.*)'/s.exec(error.message)?.[1] ?? '';
+    if (error.code === 'commander.unknownOption') throw unknownFlag(word, command);
+    throw error.code === 'commander.unknownCommand' ? unknownCommand(word, command) : error;
+  });
+  if (command.parent === null || command.commands.length === 0) return;
+  // The flags after a mistyped subcommand must not hide that mistake.
+  command.allowExcessArguments().allowUnknownOption();
+  command.action(() => {
+    throw noSubcommand(command);
+  });
 }
 
 function withSubcommands(command: Command): Command[] {
@@ -122,8 +102,7 @@ function reportUsage(error: CommanderError, program: Command, host: Host): ExitC
     default: {
       const text = oneLine(error.message)
         .replace(/^error: /, '')
-        .replace(/^(unknown |required )?option /, '$1flag ')
-        .replace(/\(Did you mean (.*?)\?\)$/, "(did you mean '$1'?)");
+        .replace(/^(required )?option /, '$1flag ');
       host.err(`error: ${text}`);
       return EXIT.usage;
     }

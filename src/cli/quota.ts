@@ -5,7 +5,6 @@ import { byteSizeText, parseByteSize } from './byte-size.ts';
 import { type ClientFlags, clientCommand } from './client-command.ts';
 import { EXIT, type ExitCode, oneLine, usageError } from './exit.ts';
 import type { Host } from './host.ts';
-import { noSubcommand } from './subcommands.ts';
 
 const HELP = `
 A write that would exceed the quota is refused. Deletes always pass. Keys and their current values
@@ -21,16 +20,11 @@ type Finish = (code: ExitCode) => void;
 /** `quorate quota set|list|delete`. */
 export function quotaCommand(host: Host, finish: Finish): Command {
   return new Command('quota')
-    .summary('limit the bytes of all keys under a prefix')
     .description('How many bytes the keys under a prefix may take.')
     .addCommand(setCommand(host, finish))
     .addCommand(listCommand(host, finish))
     .addCommand(deleteCommand(host, finish))
-    .addHelpText('after', HELP)
-    .allowExcessArguments()
-    .action((_flags: unknown, self: Command) => {
-      throw noSubcommand(self);
-    });
+    .addHelpText('after', HELP);
 }
 
 function setCommand(host: Host, finish: Finish): Command {

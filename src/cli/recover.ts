@@ -26,7 +26,6 @@ Example:
 /** `quorate recover`: a survivor becomes a cluster of its own. */
 export function recoverCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('recover')
-    .summary('go on with one survivor when the majority is lost for good')
     .description('Makes a cluster of one out of a member that has lost the majority for good.')
     .option('--data-dir <DIR>', 'the data directory of the survivor')
     .option('--yes', 'do not ask')

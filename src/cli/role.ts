@@ -11,7 +11,6 @@ import {
   permissionJson,
   roleText,
 } from './permission-words.ts';
-import { noSubcommand } from './subcommands.ts';
 
 const HELP = `
 A role allows to read or write some keys, and users get roles. The role root allows everything.
@@ -26,7 +25,6 @@ type Finish = (code: ExitCode) => void;
 /** `quorate role add|delete|get|list|grant-permission|revoke-permission`. */
 export function roleCommand(host: Host, finish: Finish): Command {
   return new Command('role')
-    .summary('roles, and what they allow')
     .description('Roles, and what they allow.')
     .addCommand(addCommand(host, finish))
     .addCommand(deleteCommand(host, finish))
@@ -34,11 +32,7 @@ export function roleCommand(host: Host, finish: Finish): Command {
     .addCommand(listCommand(host, finish))
     .addCommand(grantCommand(host, finish))
     .addCommand(revokeCommand(host, finish))
-    .addHelpText('after', HELP)
-    .allowExcessArguments()
-    .action((_flags: unknown, self: Command) => {
-      throw noSubcommand(self);
-    });
+    .addHelpText('after', HELP);
 }
 
 function addCommand(host: Host, finish: Finish): Command {

@@ -1,5 +1,6 @@
 import { Command, type ParseOptionsResult } from 'commander';
 import { suggest } from '../lib/index.ts';
+import { didYouMean } from './hints.ts';
 import type { Texts } from './serve-settings.ts';
 import { namesOf, SETTING_NAMES } from './setting-names.ts';
 
@@ -50,8 +51,7 @@ function unknownWords(words: readonly string[]): string[] {
   for (const word of words) {
     if (word.startsWith('-')) {
       const [flag = ''] = word.split('=');
-      const meant = suggest(flag, known);
-      problems.push(`unknown flag '${flag}'${meant === null ? '' : ` (did you mean '${meant}'?)`}`);
+      problems.push(`unknown flag '${flag}'${didYouMean(suggest(flag, known))}`);
       isValue = flag === word;
       continue;
     }

@@ -30,7 +30,6 @@ were written for etcd work as they are.`;
 /** `quorate serve`: one member of a cluster, in the foreground. */
 export function serveCommand(host: Host, finish: (code: ExitCode) => void): Command {
   const command = new ServeArguments('serve')
-    .summary('run one member of a cluster')
     .description('Runs one member of a cluster until it is told to stop (Ctrl-C or SIGTERM).')
     .version(readVersion(), '--version', 'print the version')
     .addHelpText('after', EXAMPLES);

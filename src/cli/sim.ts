@@ -76,7 +76,6 @@ interface SimFlags {
 /** `quorate sim`. */
 export function simCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('sim')
-    .summary('look for broken promises in a simulated world')
     .description('Looks for broken promises in a simulated world.')
     .option('--seed <N>', 'run this seed only')
     .option('--seeds <N>', `the number of seeds to run (default: ${SEEDS_DEFAULT})`)

@@ -6,7 +6,6 @@ import { showProgress } from './snapshot-progress.ts';
 import { restoreCommand } from './snapshot-restore.ts';
 import { saveCommand } from './snapshot-save.ts';
 import { databaseText, summaryText } from './snapshot-words.ts';
-import { noSubcommand } from './subcommands.ts';
 
 const EXAMPLES = `
 Examples:
@@ -26,16 +25,11 @@ Example:
 /** `quorate snapshot save|status|restore`: backups. */
 export function snapshotCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('snapshot')
-    .summary('save, verify and restore backups')
     .description('Saves, verifies and restores snapshots of a cluster.')
     .addCommand(saveCommand(host, finish))
     .addCommand(statusCommand(host, finish))
     .addCommand(restoreCommand(host, finish))
-    .addHelpText('after', EXAMPLES)
-    .allowExcessArguments()
-    .action((_flags: unknown, self: Command) => {
-      throw noSubcommand(self);
-    });
+    .addHelpText('after', EXAMPLES);
 }
 
 interface StatusFlags {

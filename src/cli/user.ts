@@ -12,7 +12,6 @@ import { EXIT, type ExitCode, oneLine } from './exit.ts';
 import type { Host } from './host.ts';
 import { type NewPasswordFlags, newPassword, withNewPassword } from './new-password.ts';
 import { permissionJson, roleText } from './permission-words.ts';
-import { noSubcommand } from './subcommands.ts';
 import { limitCommand, limitsJson, limitsText } from './user-limit.ts';
 
 const HELP = `
@@ -28,7 +27,6 @@ type Finish = (code: ExitCode) => void;
 /** `quorate user add|delete|get|list|passwd|grant-role|revoke-role|limit`. */
 export function userCommand(host: Host, finish: Finish): Command {
   return new Command('user')
-    .summary('users, their passwords and roles')
     .description('Users, their passwords and roles.')
     .addCommand(addCommand(host, finish))
     .addCommand(deleteCommand(host, finish))
@@ -38,11 +36,7 @@ export function userCommand(host: Host, finish: Finish): Command {
     .addCommand(grantCommand(host, finish))
     .addCommand(revokeCommand(host, finish))
     .addCommand(limitCommand(host, finish))
-    .addHelpText('after', HELP)
-    .allowExcessArguments()
-    .action((_flags: unknown, self: Command) => {
-      throw noSubcommand(self);
-    });
+    .addHelpText('after', HELP);
 }
 
 function addCommand(host: Host, finish: Finish): Command {

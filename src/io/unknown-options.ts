@@ -1,4 +1,4 @@
-import { suggest } from '../lib/index.ts';
+import { misspelled, suggest } from '../lib/index.ts';
 
 /** All options of a function, by name: the compiler refuses a list that lacks one. */
 export type OptionNames<T> = Readonly<Record<keyof T, true>>;
@@ -37,7 +37,7 @@ export function screenOptions(
   const said = (name: string): string => `${what}: ${describe(name, known, meanings)}`;
   const isRisky = (name: string): boolean => risky?.test(wordsOf(name)) === true;
   const refused = unknown.find(
-    (name) => isRisky(name) || isRisky(suggest(name, Object.keys(known)) ?? ''),
+    (name) => isRisky(name) || isRisky(misspelled(name, Object.keys(known)) ?? ''),
   );
   if (refused !== undefined) return said(refused);
   for (const name of unknown) warnOnce('QUORATE_UNKNOWN_OPTION', `${said(name)}; it is ignored`);
@@ -58,18 +58,11 @@ function unknownNames(given: unknown, known: object): readonly string[] {
 
 function describe(name: string, known: object, meanings?: OptionRules['meanings']): string {
   const names = Object.keys(known);
-  const usual = meanings?.get(name);
-  const meant = usual !== undefined && names.includes(usual) ? usual : closest(name, names);
+  const meant = suggest(name, names, meanings);
   const hint = meant === null ? `known are ${names.join(', ')}` : `did you mean "${meant}"?`;
   return `unknown option ${JSON.stringify(name)} (${hint})`;
 }
 
 function wordsOf(name: string): string {
   return name.replaceAll(/(?<=[a-z])(?=[A-Z])|[_-]/g, ' ').toLowerCase();
-}
-
-/** Also matches an option that only adds a unit, such as `ttlMs` for `ttl`. */
-function closest(name: string, known: readonly string[]): string | null {
-  const begun = known.find((each) => name.length > 1 && each.startsWith(name));
-  return begun ?? suggest(name, known);
 }

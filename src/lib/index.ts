@@ -28,7 +28,7 @@ export { Prng } from './prng.ts';
 export { ProtoReader, ProtoWriter, TooManyFieldsError } from './proto.ts';
 export * from './proto-table.ts';
 export { ByteReader, DecodeError } from './reader.ts';
-export { suggest } from './suggest.ts';
+export { misspelled, suggest } from './suggest.ts';
 export { utf8Bytes, utf8String } from './utf8.ts';
 export { withoutLogin } from './without-login.ts';
 export { ByteWriter } from './writer.ts';

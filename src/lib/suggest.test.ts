@@ -8,6 +8,8 @@ test.each([
   ['QUORATE_ENDPOINT', 'QUORATE_ENDPOINTS'],
   ['QUORATE_NAEM', 'QUORATE_NAME'],
   ['_NAEM', '_NAME'],
+  ['quorateDataDir', 'QUORATE_DATA_DIR'],
+  ['QUORATE_END', 'QUORATE_ENDPOINTS'],
 ])('%s is taken for %s', (word, meant) => {
   expect(suggest(word, KNOWN)).toBe(meant);
 });

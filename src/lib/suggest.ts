@@ -1,5 +1,30 @@
-/** The candidate closest to a mistyped word, when it is close enough to be meant; else null. */
-export function suggest(word: string, candidates: Iterable<string>): string | null {
+/**
+ * The candidate that an unknown word probably stands for; else null. Every hint about a name comes
+ * from here. Case, dashes and underscores do not count. In this order, it finds the same word, one
+ * of its `meanings`, a candidate that begins with it (`ttlMs` for `ttl`), or a misspelled one.
+ */
+export function suggest(
+  word: string,
+  candidates: Iterable<string>,
+  meanings: Iterable<readonly [word: string, meant: string]> = [],
+): string | null {
+  const plain = plainOf(word);
+  const byPlain = new Map([...candidates].map((each) => [plainOf(each), each]));
+  const known = [...byPlain.keys()];
+  const meant = [...meanings].filter(([each]) => plainOf(each) === plain);
+  const found =
+    [plain, ...meant.map(([, each]) => plainOf(each))].find((each) => byPlain.has(each)) ??
+    known.find((each) => plain.length > 1 && each.startsWith(plain)) ??
+    misspelled(plain, known);
+  return found === null ? null : (byPlain.get(found) ?? null);
+}
+
+function plainOf(word: string): string {
+  return word.replaceAll(/[-_]/g, '').toLowerCase();
+}
+
+/** The candidate that differs from a word by a few typos; else null. */
+export function misspelled(word: string, candidates: Iterable<string>): string | null {
   const distanceMax = Math.min(3, Math.floor(word.length / 3));
   let best: string | null = null;
   let bestDistance = distanceMax + 1;

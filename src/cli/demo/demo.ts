@@ -35,7 +35,6 @@ interface DemoFlags {
 /** `quorate demo`: faults on a real cluster for half a minute, then a verdict. */
 export function demoCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('demo')
-    .summary('torment a cluster on this machine, then prove that nothing was lost')
     .description('Torments a cluster on this machine, then proves that nothing was lost.')
     .option('--seconds <N>', 'how long clerks load the cluster, 5 to 3600 (default: 25)')
     .option('--members <N>', 'number of members, 3 to 9 (default: 3)')

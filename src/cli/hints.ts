@@ -1,0 +1,77 @@
+import type { Command } from 'commander';
+import { suggest } from '../lib/index.ts';
+import { type CliError, oneLine, usageError } from './exit.ts';
+
+/** Words that other tools use for the same thing. A word leads to the first one that exists. */
+const SYNONYMS = [
+  'put set',
+  'del delete remove revoke rm',
+  'range list ls keys scan',
+  'add grant create new',
+  'status endpoint cluster info',
+  'doctor health alarm',
+  'serve server start run',
+  'snapshot save backup',
+  'snapshot restore',
+  'lease timetolive ttl expire',
+  'keep-alive renew',
+  'watch subscribe',
+].map((words) => words.split(' '));
+
+const MEANINGS = SYNONYMS.flatMap((words) =>
+  words.flatMap((word) => words.map((meant) => [word, meant] as const)),
+);
+
+/** etcdctl's `get` has these flags. Here they belong to `range`. */
+const OF_RANGE =
+  /^--(prefix|from-key|limit|rev|sort-by|order|consistency|(keys|count|print-value)-only)$/;
+
+/** ` (did you mean 'x'?)`, or nothing. */
+export function didYouMean(meant: string | null): string {
+  return meant === null ? '' : ` (did you mean '${meant}'?)`;
+}
+
+function commandHint(word: string, parent: Command): string {
+  if (word === 'version') return didYouMean('--version');
+  const names = parent.commands.map((command) => command.name());
+  return didYouMean(suggest(word, names, MEANINGS));
+}
+
+export function unknownCommand(word: string, program: Command): CliError {
+  const hint = commandHint(word, program) || '; see quorate --help';
+  return usageError(`unknown command '${oneLine(word)}'${hint}`);
+}
+
+/** The error for a missing or unknown subcommand. */
+export function noSubcommand(parent: Command): CliError {
+  const [word] = parent.args;
+  if (word?.startsWith('-')) return unknownFlag(word, parent);
+  const what =
+    word === undefined
+      ? 'needs a command'
+      : `has no command '${oneLine(word)}'${commandHint(word, parent)}`;
+  const names = parent.commands.map((command) => command.name());
+  const list = `${names.slice(0, -1).join(', ')} or ${names.at(-1)}`;
+  return usageError(`${parent.name()} ${what}: ${list}; see quorate ${parent.name()} --help`);
+}
+
+/** Omits the value of `--flag=value`, which may be a password. */
+export function unknownFlag(word: string, command: Command): CliError {
+  const [flag = ''] = word.split('=');
+  return usageError(`unknown flag '${oneLine(flag)}'${flagHint(flag, command)}`);
+}
+
+function flagHint(flag: string, command: Command): string {
+  if (command.name() === 'get' && command.parent?.parent === null && OF_RANGE.test(flag)) {
+    return `; use quorate range, which has ${flag}`;
+  }
+  if (command.commands.some((child) => flagsOf(child).includes(flag))) {
+    return ' here; write it after the command';
+  }
+  return didYouMean(suggest(flag, flagsOf(command)));
+}
+
+function flagsOf(command: Command): string[] {
+  const options = command.createHelp().visibleOptions(command);
+  return options.flatMap(({ long }) => long ?? []);
+}
