@@ -10,7 +10,7 @@ const FILE_LINES_MAX = 500;
 const FUNCTION_LINES_MAX = 70;
 const LINE_CHARACTERS_MAX = 100;
 /** Entries beside `index.ts`, which let a program load less. */
-const OTHER_ENTRIES = /^(server\/shared|api\/etcd\/\w+)\.ts$/;
+const OTHER_ENTRIES = /^(server\/(shared|settings\/index)|api\/etcd\/\w+)\.ts$/;
 
 interface SourceFile {
   /** Path below src/, with `/`. */
