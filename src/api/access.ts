@@ -26,7 +26,7 @@ export interface AccessView {
   /** `hash`: SHA-256 of the token. Null if the token is unknown or no longer valid. */
   tokenOwner(hash: Uint8Array): TokenOwner | null;
   /** Null: allowed. Otherwise the refusal. */
-  refusalOf(caller: Caller, need: AccessNeed): KvError | null;
+  refusalOf(caller: Caller | undefined, need: AccessNeed): KvError | null;
 }
 
 /** The role `root`, or the right to read all keys of a range. */

@@ -16,7 +16,8 @@
  *   divergence.ts compares this member's state with the others'
  */
 
-export { type AuditEntry, lineOf as auditLine } from './access/audit.ts';
+export { lineOf as auditLine } from './access/audit.ts';
+export { type AuditEntry } from './settings/audit-entry.ts';
 export { serviceOf } from './access/caller-service.ts';
 export { newRootPassword } from './access/root-password.ts';
 export { checkOptions } from './check-options.ts';

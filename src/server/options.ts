@@ -1,7 +1,7 @@
 import type { ClerkAuth } from '../client/index.ts';
 import type { Io, Log } from '../io/index.ts';
 import { recognizeCopies } from '../lib/index.ts';
-import type { AuditLevel, AuditOutput } from './access/audit.ts';
+import type { AuditLevel, AuditOutput } from './settings/audit-entry.ts';
 
 /** One of the cluster's initial members (etcd: one item of --initial-cluster). */
 export interface InitialMember {

@@ -297,8 +297,8 @@ function reportWaitOf(
   closers.add(async () => end());
 }
 
-function otherMembers({ etcd }: Member): MemberId[] {
-  return etcd.members().flatMap(({ memberId }) => (memberId === etcd.memberId ? [] : [memberId]));
+function otherMembers({ state, requests }: Member): MemberId[] {
+  return state.members().map(({ memberId }) => memberId).filter((id) => id !== requests.memberId);
 }
 
 /** Rejects with the system's error when another process listens there. */

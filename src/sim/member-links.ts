@@ -62,7 +62,7 @@ export function openDoor({ host, member, onDefect }: Opened, parts: MemberParts)
     process,
     onDefect,
     service: watched(planted.service?.(member.service) ?? member.service, watching),
-    etcd: watched(member.etcd.service, watching),
+    etcd: watched(member.requests.service, watching),
     access: member.access,
   };
 }

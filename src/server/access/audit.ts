@@ -1,41 +1,8 @@
+import { AUDIT_LEVELS, type AuditEntry, type AuditLevel, type AuditOutput, type AuditRecord } from '../settings/audit-entry.ts';
 import { GRPC_STATUS } from '../../grpc/index.ts';
 import { absolutePath, type Clock, type Io, type Log, type LogFields } from '../../io/index.ts';
 import { ConfigError } from '../options.ts';
 import { AuditFile } from './audit-file.ts';
-
-/**
- * How much an audit log keeps; each level has what is in those before it.
- *
- * - `admin`: logins, refusals, and changes of users, roles, members and the cluster
- * - `write`: changes of keys and leases
- * - `all`: reads, and questions about the cluster
- */
-export const AUDIT_LEVELS = ['admin', 'write', 'all'] as const;
-export type AuditLevel = (typeof AUDIT_LEVELS)[number];
-
-/** One call of a client: never a value, a password or a token. */
-export interface AuditRecord {
-  /** Null: nobody was logged in. */
-  readonly user: string | null;
-  /** Address of the client. */
-  readonly remote: string;
-  /** The path of the call: `/etcdserverpb.KV/Put`. */
-  readonly method: string;
-  /** `OK` or the name of the gRPC status: `PERMISSION_DENIED`. */
-  readonly outcome: string;
-  /** The key or range, or the name of the user or role: see `calls/targets.ts`. */
-  readonly target?: string | (() => string);
-  /** The lowest level that keeps the record, unless it is a refusal. */
-  readonly level: AuditLevel;
-}
-
-/** A record as it is kept. */
-export interface AuditEntry extends Omit<AuditRecord, 'level' | 'target'> {
-  /** The key or range, or the name of the user or role. */
-  readonly target?: string;
-  /** ISO 8601, UTC. */
-  readonly time: string;
-}
 
 /** Takes a record of every call, and keeps those that its level asks for. */
 export interface Audit {
@@ -47,9 +14,6 @@ export interface Audit {
 
 /** Keeps nothing. */
 export const noAudit: Audit = { record: () => {}, close: async () => {} };
-
-/** The destination of records: a file path or a callback. */
-export type AuditOutput = string | ((entry: AuditEntry) => void);
 
 /** Characters of a target that are kept. The keys of a usual transaction fit. */
 export const TARGET_CHARACTERS_MAX = 16_384;

@@ -1,3 +1,4 @@
+import { PASSWORD_COST } from '../limits.ts';
 import { createRequire } from 'node:module';
 
 /** Hashes and checks passwords on the calling thread. Hashes are bcrypt's texts. */
@@ -11,17 +12,6 @@ interface Bcrypt extends SyncBcrypt {
   hash(password: string, cost: number): Promise<string>;
   compare(password: string, hash: string): Promise<boolean>;
 }
-
-/** A hash takes 2^cost rounds: some 50 ms with the default, which is etcd's too. */
-export const PASSWORD_COST = {
-  min: 4,
-  default: 10,
-  /** The highest cost that takes about a second. */
-  quickMax: 14,
-  /** The highest cost that a fast machine finishes within the minute that a password may take. */
-  feasibleMax: 20,
-  max: 31,
-} as const;
 
 /** Bcrypt ignores the rest of a password. */
 const PASSWORD_BYTES_READ = 72;

@@ -38,8 +38,8 @@ afterEach(async () => {
 
 /** Acts as a member that was started with the setting, and waits until it has finished. */
 async function begin(passwordHash = HASH): Promise<void> {
-  const { etcd } = member;
-  const root = new FirstRoot({ clock: systemClock, log: silentLog, member: etcd, passwordHash });
+  const { requests, state } = member;
+  const root = new FirstRoot({ clock: systemClock, log: silentLog, requests, state, passwordHash });
   roots.push(root);
   await expect.poll(() => root.isSettled, { timeout: 10_000 }).toBe(true);
 }
@@ -48,22 +48,21 @@ async function begin(passwordHash = HASH): Promise<void> {
 async function change(command: AuthCommand, caller?: Caller): Promise<void> {
   const bare = encodeAuthCommand(command);
   const bytes = caller === undefined ? bare : encodeCall({ caller, command: bare });
-  const send = () => new Promise<Uint8Array>((reply) => member.etcd.service.execute(bytes, reply));
+  const send = () => new Promise<Uint8Array>((reply) => member.requests.service.execute(bytes, reply));
   await expect.poll(async () => decodeAuthReply(await send()), { timeout: 10_000 }).not.toBe(null);
 }
 
 test('a new cluster gets a user root with that password, and clients have to log in', async () => {
   await begin();
-  const rows = member.etcd.rows();
+  const rows = member.state.rows();
   expect(rows?.auth()).toMatchObject({ enabled: true, revision: 3 });
   expect(rows?.user('root')).toMatchObject({ passwordHash: HASH, roles: ['root'] });
 });
 
 test('a member without a leader is not settled', async () => {
-  const { etcd } = member;
-  const leaderless = { hasLeader: false, service: etcd.service, rows: () => etcd.rows() };
+  const leaderless = { hasLeader: false, service: member.requests.service };
   const parts = { clock: systemClock, log: silentLog, passwordHash: HASH };
-  const waiting = new FirstRoot({ ...parts, member: leaderless });
+  const waiting = new FirstRoot({ ...parts, requests: leaderless, state: member.state });
   roots.push(waiting);
   expect(waiting.isSettled).toBe(false);
   await begin();
@@ -72,28 +71,28 @@ test('a member without a leader is not settled', async () => {
 
 test('three members that begin at once make one user', async () => {
   await Promise.all([begin(), begin(), begin()]);
-  expect(member.etcd.rows()?.auth()).toMatchObject({ enabled: true, revision: 3 });
+  expect(member.state.rows()?.auth()).toMatchObject({ enabled: true, revision: 3 });
 });
 
 test('a start that was interrupted after any step is finished by the next one', async () => {
   await change({ type: 'userAdd', name: 'root', passwordHash: HASH, noPassword: false });
   await begin(OTHER);
-  expect(member.etcd.rows()?.auth().enabled).toBe(true);
-  expect(member.etcd.rows()?.user('root')).toMatchObject({ passwordHash: HASH, roles: ['root'] });
+  expect(member.state.rows()?.auth().enabled).toBe(true);
+  expect(member.state.rows()?.user('root')).toMatchObject({ passwordHash: HASH, roles: ['root'] });
 });
 
 test('users that were made by hand are left alone', async () => {
   await change({ type: 'userAdd', name: 'alice', passwordHash: OTHER, noPassword: false });
   await begin();
-  expect(member.etcd.rows()?.auth().enabled).toBe(false);
-  expect(member.etcd.rows()?.userNames()).toEqual(['alice']);
+  expect(member.state.rows()?.auth().enabled).toBe(false);
+  expect(member.state.rows()?.userNames()).toEqual(['alice']);
 });
 
 test('access control that somebody has switched off stays off', async () => {
   await begin();
   await change({ type: 'disable', name: '' }, { user: 'root', revision: 3 });
   await begin();
-  expect(member.etcd.rows()?.auth().enabled).toBe(false);
+  expect(member.state.rows()?.auth().enabled).toBe(false);
 });
 
 test('a file without a hash is refused in one line that does not repeat it', async () => {

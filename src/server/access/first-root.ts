@@ -7,9 +7,10 @@ import {
   encodeAuthCommand,
   ROOT_ROLE,
 } from '../../api/index.ts';
-import { type EtcdMember, isBcryptHash, type StateRows } from '../../etcd/index.ts';
+import { isBcryptHash, type StateRows } from '../../etcd/index.ts';
 import type { Clock, Log, LogFields, Timer } from '../../io/index.ts';
 import { ConfigError } from '../options.ts';
+import type { LocalState, MemberRequests } from '../member/faces.ts';
 import { askBarrier } from './barrier.ts';
 
 /*
@@ -28,7 +29,8 @@ export interface FirstRootParts {
   /** A bcrypt hash. */
   readonly passwordHash: string;
   /** Any member will do, because it forwards commands to the leader. */
-  readonly member: Pick<EtcdMember, 'hasLeader' | 'service' | 'rows'>;
+  readonly requests: Pick<MemberRequests, 'hasLeader' | 'service'>;
+  readonly state: Pick<LocalState, 'rows'>;
 }
 
 const ROOT_USER = 'root';
@@ -84,14 +86,14 @@ export class FirstRoot {
   }
 
   #look(): void {
-    const { member } = this.#parts;
+    const { requests, state } = this.#parts;
     if (this.#isClosed) return;
-    if (member.rows()?.auth().enabled === true) {
+    if (state.rows()?.auth().enabled === true) {
       this.#isSettled = true;
       return;
     }
-    askBarrier(member, (isUpToDate) => {
-      const view = member.rows();
+    askBarrier(requests, (isUpToDate) => {
+      const view = state.rows();
       if (!isUpToDate || view === null) return this.#lookLater();
       const step = nextStep(view, this.#parts.passwordHash);
       if (step === null) this.#isSettled = true;
@@ -100,8 +102,8 @@ export class FirstRoot {
   }
 
   #take(step: AuthCommand): void {
-    const { member, log } = this.#parts;
-    member.service.execute(encodeAuthCommand(step), (bytes) => {
+    const { requests, log } = this.#parts;
+    requests.service.execute(encodeAuthCommand(step), (bytes) => {
       const reply = decodeAuthReply(bytes);
       if (reply?.refusal === null) {
         if (step.type === 'enable') log.info('access control is on: log in as root');
@@ -115,9 +117,9 @@ export class FirstRoot {
 
   #lookLater(): void {
     if (this.#isClosed) return;
-    const { clock, log, member } = this.#parts;
+    const { clock, log, requests } = this.#parts;
     this.#timer = clock.setTimer(LOOK_MS, () => this.#look());
-    if (clock.nowMs() < this.#reportMs || !member.hasLeader) return;
+    if (clock.nowMs() < this.#reportMs || !requests.hasLeader) return;
     this.#reportMs = clock.nowMs() + REPORT_EVERY_MS;
     log.warn(`waiting: ${UNSETTLED}, and clients are refused until then`, {
       advice:

@@ -6,7 +6,7 @@ import { FakeClock } from '../../client/testing/fake-clock.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import { silentLog, systemRandom } from '../../io/index.ts';
 import { type Claims, SIGN_METHODS, signJwt } from './jwt.ts';
-import type { JwtSettings } from './jwt-tokens.ts';
+import type { JwtSettings } from './token-settings.ts';
 import { Login, type LoginParts } from './login.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
 import { keyPair } from './testing/key-pair.ts';

@@ -1,3 +1,4 @@
+import { type JwtSettings } from './token-settings.ts';
 import type { Caller } from '../../api/index.ts';
 import { errorOf } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
@@ -6,12 +7,6 @@ import { tokenInvalid, tokenOld } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
 import { RecentMap } from './recent-map.ts';
 import type { TokenParts, Tokens } from './tokens.ts';
-
-/** How tokens are signed and checked. */
-export interface JwtSettings extends JwtKeys {
-  /** Lifetime of a new token. Use does not extend it. */
-  readonly ttlMs: number;
-}
 
 interface KnownToken {
   readonly caller: Caller;

@@ -1,3 +1,4 @@
+import { type TokenSettings } from './token-settings.ts';
 import type { AccessView, Caller, User } from '../../api/index.ts';
 import { etcdError } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
@@ -6,7 +7,8 @@ import { KV_LIMITS } from '../../kv/index.ts';
 import { costOf, decoyHash } from './bcrypt.ts';
 import { CertifiedUsers } from './certified-users.ts';
 import { Confirmations } from './confirmations.ts';
-import { isJwt, type JwtSettings, JwtTokens } from './jwt-tokens.ts';
+import { isJwt, JwtTokens } from './jwt-tokens.ts';
+import { type JwtSettings } from './token-settings.ts';
 import { LoginDelays, type Visitor } from './login-delays.ts';
 import { notEnabled, tokenInvalid } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
@@ -23,14 +25,6 @@ export interface Proof {
   readonly commonName: string | null;
   /** Address of the client, without its port. */
   readonly remote: string;
-}
-
-/** The tokens that a login gives out. */
-export interface TokenSettings {
-  /** Idle life of a simple token, milliseconds. */
-  readonly ttlMs: number;
-  /** Null: tokens are simple. */
-  readonly jwt: JwtSettings | null;
 }
 
 export interface LoginParts {

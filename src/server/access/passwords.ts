@@ -1,6 +1,7 @@
 import { isBcryptHash } from '../../etcd/index.ts';
 import { type Deferred, deferred } from '../../lib/index.ts';
-import { costOf, decoyHash, PASSWORD_COST, significantPart } from './bcrypt.ts';
+import { costOf, decoyHash, significantPart } from './bcrypt.ts';
+import { PASSWORD_COST } from '../limits.ts';
 import { FairQueue } from './fair-queue.ts';
 import { stopped, tooCostly } from './login-errors.ts';
 import {

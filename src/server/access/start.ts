@@ -7,12 +7,14 @@ import type { Member } from '../member/member.ts';
 import { CONFIRMATION } from './barrier.ts';
 import { reportExposure } from './exposure.ts';
 import { FirstRoot } from './first-root.ts';
-import { Login, type TokenSettings } from './login.ts';
+import type { PasswordHasher } from './passwords.ts';
+import { Login } from './login.ts';
+import { type TokenSettings } from './token-settings.ts';
 
 export interface AccessParts {
   readonly config: Pick<ServerConfig, 'listenClients' | 'listenMore'>;
   readonly secured: SecuredPorts;
-  readonly member: Pick<Member, 'etcd'>;
+  readonly member: Pick<Member, 'requests' | 'state'>;
   readonly io: Pick<Io, 'clock' | 'log'>;
   readonly closers: Closers;
   /** bcrypt hash for the first user of a new cluster; null: it begins without users. */
@@ -27,17 +29,18 @@ export interface Access {
 /** Starts the background tasks of access control. */
 export function startAccess(parts: AccessParts): Access {
   const { config, secured, io, closers, rootHash } = parts;
-  const member = parts.member.etcd;
+  const { requests, state } = parts.member;
   const firstRoot =
-    rootHash === null ? null : new FirstRoot({ ...io, member, passwordHash: rootHash });
+    rootHash === null ? null : new FirstRoot({ ...io, requests, state, passwordHash: rootHash });
   closers.add(async () => firstRoot?.close());
   const tls = secured.client?.tls;
   const endReport = reportExposure({
-    ...{ ...io, member },
+    ...io,
+    member: requests,
     places: [...config.listenClients, ...config.listenMore],
     needsCertificate: tls?.askCertificate === true && !tls.mayShowNone,
     needsLogin: () => {
-      return firstRoot?.isSettled === false ? null : (member.rows()?.auth().enabled ?? null);
+      return firstRoot?.isSettled === false ? null : (state.rows()?.auth().enabled ?? null);
     },
   });
   closers.add(async () => endReport());
@@ -45,19 +48,20 @@ export function startAccess(parts: AccessParts): Access {
 }
 
 export interface OpenLoginParts {
-  readonly member: Pick<Member, 'access' | 'etcd'>;
+  readonly member: Pick<Member, 'access' | 'requests'>;
+  readonly passwords: Pick<PasswordHasher, 'verify'>;
   readonly io: Io;
   readonly tokens: TokenSettings;
 }
 
 /** The login of a member: it asks and changes the state as the cluster itself. */
-export function openLogin({ member, io, tokens }: OpenLoginParts): Login {
-  const { service } = member.etcd;
+export function openLogin({ member, io, tokens, passwords }: OpenLoginParts): Login {
+  const { service } = member.requests;
   return new Login({
     ...io,
     tokens,
     view: () => member.access,
-    passwords: { verify: (...check) => member.etcd.verifyPassword(...check) },
+    passwords,
     confirm: () =>
       new Promise<void>((resolve, reject) => {
         service.read(CONFIRMATION, (bytes) => {

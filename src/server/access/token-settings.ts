@@ -1,12 +1,24 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
 import { ConfigError, type JwtOptions, type ServerOptions } from '../options.ts';
 import { withDefaults } from '../settings/derived.ts';
-import { PASSWORD_COST } from './bcrypt.ts';
+import { PASSWORD_COST } from '../limits.ts';
 import { type JwtKeys, SIGN_METHODS, type SignMethod } from './jwt.ts';
 import { allowsMethod } from './jwt-pss.ts';
-import type { JwtSettings } from './jwt-tokens.ts';
 import { readPrivateKey, readPublicKey, readSecret } from './key-files.ts';
-import type { TokenSettings } from './login.ts';
+
+/** How tokens are signed and checked. */
+export interface JwtSettings extends JwtKeys {
+  /** Lifetime of a new token. Use does not extend it. */
+  readonly ttlMs: number;
+}
+
+/** The tokens that a login gives out. */
+export interface TokenSettings {
+  /** Idle life of a simple token, milliseconds. */
+  readonly ttlMs: number;
+  /** Null: tokens are simple. */
+  readonly jwt: JwtSettings | null;
+}
 
 /** How users log in at a member. */
 export interface AccessConfig {

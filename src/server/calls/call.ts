@@ -14,7 +14,8 @@ import {
   type StreamEvents,
 } from '../../grpc/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
-import { type Audit, type AuditLevel, outcomeName } from '../access/audit.ts';
+import { type Audit, outcomeName } from '../access/audit.ts';
+import { type AuditLevel } from '../settings/audit-entry.ts';
 import type { Row } from './row.ts';
 
 /** The pipeline, as a call sees it. */

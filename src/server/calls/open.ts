@@ -1,3 +1,4 @@
+import { alarmNames } from '../../etcd/index.ts';
 import type { GatewayMethod } from '../../gateway/index.ts';
 import type { GrpcMethod } from '../../grpc/index.ts';
 import type { WatcherCounts } from '../../watch/index.ts';
@@ -23,6 +24,8 @@ export interface Calls {
   /** By path. */
   readonly page: ReadonlyMap<string, GrpcMethod>;
   readonly usage: Pick<UserUsage, 'refusals' | 'deferrals'>;
+  /** Names of the alarms that etcd's API reports. */
+  readonly alarms: () => readonly string[];
   /** Watchers and queued waiters at this member. */
   readonly watchers: () => WatcherCounts;
 }
@@ -32,7 +35,7 @@ export function openCalls(parts: CallsParts): Calls {
   const usage = new UserUsage(member.access, io.clock);
   member.held.isFlooding = (user) => usage.isFlooding(user);
   const scopeOf = openScopes({ ...parts, usage, login: (request) => login.authenticate(request) });
-  const { clock, hub } = scopeOf(null);
+  const { clock, hub, member: etcd } = scopeOf(null);
   const pipeline = new Pipeline({
     clock,
     access: member.access,
@@ -51,6 +54,7 @@ export function openCalls(parts: CallsParts): Calls {
     json,
     page: byPath(PAGE_ROWS),
     usage,
+    alarms: () => alarmNames(etcd),
     watchers: () => hub.count(),
   };
 }

@@ -9,7 +9,7 @@ import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { settled } from '../../grpc/testing/memory-wire.ts';
 import { systemClock } from '../../io/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
-import type { AuditRecord } from '../access/audit.ts';
+import type { AuditRecord } from '../settings/audit-entry.ts';
 import { UserUsage } from '../access/user-usage.ts';
 import { CALL_LIMITS } from './limits.ts';
 import type { PipelineParts } from './pipeline.ts';

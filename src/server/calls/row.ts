@@ -1,6 +1,6 @@
 import type { GrpcError, Handler } from '../../grpc/index.ts';
 import type { DecodeError } from '../../lib/index.ts';
-import type { AuditLevel } from '../access/audit.ts';
+import type { AuditLevel } from '../settings/audit-entry.ts';
 import type { Scope } from './scope.ts';
 
 /**

@@ -20,6 +20,7 @@ import type { Member } from '../member/member.ts';
 import type { MembersScope } from '../membership/members-service.ts';
 import { type SnapshotScope, SnapshotStreams } from '../snapshots/service.ts';
 import { containedClock, containedFeed, containedService, type OnDefect } from './defects.ts';
+import { etcdMember, type Threads } from './etcd-member.ts';
 import { deedOf } from './targets.ts';
 
 /** The first argument of every handler: the member, as one caller may use it. */
@@ -29,6 +30,7 @@ export interface ScopeParts
   extends Pick<EtcdOptions, 'limits' | 'login'>,
     Pick<PageScope, 'pages'> {
   readonly member: Member;
+  readonly threads: Threads;
   readonly io: Io;
   /** Client URLs of all members. Returns a new array after a change. */
   readonly memberUrls: () => readonly string[];
@@ -43,7 +45,8 @@ export interface ScopeParts
 export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope {
   const { member, io, memberUrls, pages, usage, audit, onDefect } = parts;
   const clock = containedClock(io.clock, onDefect);
-  const etcd = withChanges(member.etcd, { feed: containedFeed(member.etcd.feed, onDefect) });
+  const etcd = withChanges(etcdMember(member, parts.threads), {
+ feed: containedFeed(member.state.feed, onDefect) });
   const { hub } = member;
   const etcdScopeOf = etcdScopes({ ...parts, member: etcd, hub, clock, random: io.random });
   const snapshots = new SnapshotStreams({ clock, log: io.log, source: member, onDamage: onDefect });

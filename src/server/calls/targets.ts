@@ -14,7 +14,8 @@ import {
 } from '../../api/index.ts';
 import type { EtcdMember } from '../../etcd/index.ts';
 import { equalBytes } from '../../lib/index.ts';
-import { type AuditLevel, TARGET_CHARACTERS_MAX } from '../access/audit.ts';
+import { TARGET_CHARACTERS_MAX } from '../access/audit.ts';
+import { type AuditLevel } from '../settings/audit-entry.ts';
 import type { Request } from '../dashboard/request.ts';
 
 /*

@@ -47,14 +47,14 @@ export class Activity {
   #schedule(): Timer {
     const delayMs = 1.5 * pointMs - ((this.#clock.wallMs() + pointMs / 2) % pointMs);
     return this.#clock.setTimer(delayMs, () => {
-      if (this.#member.etcd.rows() === null) return;
+      if (this.#member.state.rows() === null) return;
       this.#timer = this.#schedule();
       this.#record();
     });
   }
 
   #record(): void {
-    const { keys, etcd } = this.#member;
+    const { keys, state } = this.#member;
     const { puts, deletes, ranges } = keys.tally;
     const before = this.#before;
     const now = { nowMs: this.#clock.nowMs(), writes: puts + deletes, reads: ranges };
@@ -73,7 +73,7 @@ export class Activity {
       rate(now.reads - before.reads),
       quantile(0.5),
       quantile(0.99),
-      etcd.usage().usedBytes,
+      state.usage().usedBytes,
       this.#member.status().logBytes,
       residentBytes(),
       keys.count,

@@ -36,7 +36,7 @@ export function clusterOf(member: Member, survey: Survey, atMs: number): Cluster
   return {
     ...{ atMs, self: memberId.toString(16), term, revision, sessions },
     keys: member.keys.count,
-    stateBytes: member.etcd.usage().usedBytes,
+    stateBytes: member.state.usage().usedBytes,
     membersHash: membersHashOf(member),
     members: rowsOf(member, survey, examination),
     health: problems.some(isCritical) ? 'critical' : problems.length > 0 ? 'warning' : 'well',
@@ -53,11 +53,11 @@ export function membersHashOf({ members: { members } }: Member): string {
 function examinationOf(member: Member, survey: Survey, nowMs: number): Examination {
   const present: Present[] = [];
   const missing: Missing[] = [];
-  const alarms = (member.etcd.rows()?.alarms() ?? []).map(({ memberId, kind }) => ({
+  const alarms = (member.state.rows()?.alarms() ?? []).map(({ memberId, kind }) => ({
     memberId: memberId.toString(16),
     kind: kind.toUpperCase(),
   }));
-  for (const { memberId, name, peerUrls, clientUrls } of member.etcd.members()) {
+  for (const { memberId, name, peerUrls, clientUrls } of member.state.members()) {
     const id = memberId.toString(16);
     const role = member.members.members.find((each) => each.memberId === memberId)?.role ?? 'voter';
     const listed = { id, name: name || id, role, peerUrls };
@@ -71,7 +71,7 @@ function examinationOf(member: Member, survey: Survey, nowMs: number): Examinati
 
 function rowsOf(member: Member, survey: Survey, { present, missing }: Examination): MemberRow[] {
   const committed = Math.max(...present.map(({ status }) => status.commitIndex));
-  const rows = member.etcd.members().map(({ memberId, name, clientUrls }): MemberRow => {
+  const rows = member.state.members().map(({ memberId, name, clientUrls }): MemberRow => {
     const id = memberId.toString(16);
     const row = { id, name: name || id, clientUrls };
     const found = present.find((each) => each.id === id);

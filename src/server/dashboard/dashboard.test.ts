@@ -14,7 +14,8 @@ import { listKeys } from './keys.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import type { Reader } from './reader.ts';
 import { Sampler } from './sampler.ts';
-import { TIMELINE_FILE, Timeline } from './timeline.ts';
+import { Timeline } from './timeline.ts';
+import { TIMELINE_FILE } from '../file-names.ts';
 
 function put(key: string): Uint8Array {
   const operation = {

@@ -11,9 +11,10 @@ import {
   validateOperation,
 } from '../../api/index.ts';
 import type { Done } from '../../dashboard/index.ts';
-import { type EtcdMember, errorOf } from '../../etcd/index.ts';
+import { errorOf } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import { askBarrier } from '../access/barrier.ts';
+import type { Seen } from './reader.ts';
 import { membersHashOf } from './cluster.ts';
 import type { Sources } from './open.ts';
 import { answerPeer } from './report.ts';
@@ -24,7 +25,7 @@ const LOOK_MS = 20;
 
 export interface Edit {
   readonly sources: Sources;
-  readonly seen: EtcdMember;
+  readonly seen: Seen;
   readonly request: Request;
 }
 
@@ -77,7 +78,7 @@ export async function moveLeader({ sources, request }: Edit): Promise<Done> {
   else if (peers.understands(leader.memberId)) await peers.ask(leader.memberId, question);
   else throw refused('the leader runs the first release: use `etcdctl move-leader`');
   const endMs = io.clock.nowMs() + MOVES_WITHIN_MS;
-  while (io.clock.nowMs() < endMs && member.etcd.rows() !== null) {
+  while (io.clock.nowMs() < endMs && member.state.rows() !== null) {
     if (member.status().leader?.memberId === to) return { text: `${heir.name} leads now.` };
     await new Promise<void>((resolve) => io.clock.setTimer(LOOK_MS, resolve));
   }
@@ -100,11 +101,11 @@ export async function addMember({ sources, seen, request }: Edit): Promise<Done>
 
 /** Another member may know of a change that outdates the preview. */
 async function catchUp({ member }: Sources): Promise<void> {
-  if (await new Promise<boolean>((resolve) => askBarrier(member.etcd, resolve))) return;
+  if (await new Promise<boolean>((resolve) => askBarrier(member.requests, resolve))) return;
   throw new GrpcError('UNAVAILABLE', 'no leader answers, so nothing was changed: try again');
 }
 
-function execute({ service }: EtcdMember, command: Uint8Array): Promise<Uint8Array> {
+function execute({ service }: Seen, command: Uint8Array): Promise<Uint8Array> {
   return new Promise((resolve) => service.execute(command, resolve));
 }
 

@@ -1,5 +1,4 @@
 import type { Calls } from '../../dashboard/index.ts';
-import type { EtcdMember } from '../../etcd/index.ts';
 import {
   type GrpcStream,
   type ServerStreamHandler,
@@ -7,19 +6,20 @@ import {
   type UnaryHandler,
   unaryHandler,
 } from '../../grpc/index.ts';
+import type { Seen } from './reader.ts';
 import { Request } from './request.ts';
 
 /** The code behind the page's methods. `seen` acts as the calling user. */
 export interface Pages {
   answer(
     name: keyof Calls,
-    asked: { readonly seen: EtcdMember; readonly request: Request; readonly signal: AbortSignal },
+    asked: { readonly seen: Seen; readonly request: Request; readonly signal: AbortSignal },
   ): Promise<Uint8Array>;
-  follow(seen: EtcdMember, request: Request, stream: GrpcStream): StreamEvents;
+  follow(seen: Seen, request: Request, stream: GrpcStream): StreamEvents;
 }
 
 export interface PageScope {
-  readonly member: EtcdMember;
+  readonly member: Seen;
   /** That code is loaded at the first visit, before any of these methods is called. */
   readonly pages: () => Pages;
 }

@@ -1,19 +1,32 @@
-import { isInside, type KeyRange, prefixRange } from '../../api/index.ts';
-import { type EtcdMember, errorOf } from '../../etcd/index.ts';
+import { type AccessNeed, type AuthState, type Caller, isInside, type KeyRange, type KvError, type KvService, prefixRange } from '../../api/index.ts';
+import { errorOf } from '../../etcd/index.ts';
 import { type Rights, StateView } from '../../kv/index.ts';
 import { EMPTY_BYTES } from '../../lib/index.ts';
 
 const ALL = [prefixRange(EMPTY_BYTES)];
+
+/** The member, as the calling user may use it. */
+export interface Seen {
+  /** Null if nobody has to log in. */
+  readonly caller: Caller | null;
+  readonly auth: AuthState;
+  readonly service: KvService;
+  /** Counts the user's watches. `open` returns a refusal at the limit. */
+  readonly watches?: { open(): KvError | null; close(): void };
+  refusalOf(need: AccessNeed): KvError | null;
+  /** A `StateView`; null once the member is closed. */
+  rows(): unknown;
+}
 
 /** This member's rows, and one user's rights when the read began. Reads need no leader. */
 export class Reader {
   /** Null if nobody has to log in. */
   readonly user: string | null;
   readonly rights: Rights;
-  readonly #seen: EtcdMember;
+  readonly #seen: Seen;
 
   /** @throws GrpcError if the login is no longer valid. */
-  constructor(seen: EtcdMember) {
+  constructor(seen: Seen) {
     this.#seen = seen;
     this.user = seen.caller?.user ?? null;
     const { rows } = this;

@@ -30,11 +30,11 @@ export interface Report {
 
 /** Null if this member is closed or does not know the question. */
 export function answerPeer(sources: Sources, question: Question): Report | boolean | null {
-  const { etcd } = sources.member;
-  if (etcd.rows() === null) return null;
+  const { requests, state, administration } = sources.member;
+  if (state.rows() === null) return null;
   if (question.type === 'report') return reportOf(sources, question);
   if (question.type !== 'moveLeader') return null;
-  return etcd.term === question.term && etcd.transferLeadership(BigInt(`0x${question.to}`));
+  return requests.term === question.term && administration.transferLeadership(BigInt(`0x${question.to}`));
 }
 
 export function reportOf(sources: Sources, known: AlreadyKnown): Report {
@@ -49,7 +49,7 @@ export function reportOf(sources: Sources, known: AlreadyKnown): Report {
 }
 
 function metricsOf({ member, diskTimes, secured, links, io, config }: Sources): string {
-  const { usedBytes, quotaBytes } = member.etcd.usage();
+  const { usedBytes, quotaBytes } = member.state.usage();
   const { median, longest } = diskTimes.recentWrites.read();
   const values: Record<string, number | null> = {
     process_resident_memory_bytes: residentBytes(),
@@ -65,7 +65,7 @@ function metricsOf({ member, diskTimes, secured, links, io, config }: Sources): 
     values[`quorate_tls_certificate_expires_seconds{port="${port}"}`] = expiresMs / 1000;
   }
   // Only broken links are listed, because a link to a frozen member stays open for a while.
-  const linked = [member.etcd.memberId, ...(links()?.dialledPeers() ?? [])];
+  const linked = [member.requests.memberId, ...(links()?.dialledPeers() ?? [])];
   for (const { memberId } of member.members.members) {
     if (linked.includes(memberId)) continue;
     values[`etcd_network_active_peers{Remote="${memberId.toString(16)}"}`] = 0;

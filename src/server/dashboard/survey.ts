@@ -49,7 +49,7 @@ export class Survey {
   /** Asks every member once. Answers that come after `waitMs` count for the next round. */
   async ask(waitMs: number): Promise<void> {
     const { member, io, onDefect } = this.#sources;
-    const listed = member.etcd.members();
+    const listed = member.state.members();
     for (const id of this.members.keys()) {
       if (!listed.some(({ memberId }) => memberId === id)) this.members.delete(id);
     }
@@ -61,10 +61,10 @@ export class Survey {
       });
     });
     for (const [id, known] of this.members) {
-      if (known.latest === null || id === member.etcd.memberId) continue;
+      if (known.latest === null || id === member.requests.memberId) continue;
       const { status } = known.latest;
       // The last report of a frozen leader would show a second leader.
-      const isDeposed = known.isAsked && status.role === 'leader' && status.term < member.etcd.term;
+      const isDeposed = known.isAsked && status.role === 'leader' && status.term < member.requests.term;
       if (isDeposed) known.latest = null;
     }
   }

@@ -1,13 +1,13 @@
 import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import type { TimelineEvent } from '../../dashboard/index.ts';
 import type { Io, Log, LogFields } from '../../io/index.ts';
+import { TIMELINE_FILE } from '../file-names.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 
 /*
  * The file TIMELINE has one event a line: `MILLISECONDS KIND MEMBER [TERM];`. No decision depends
  * on it, so it is not synced, and damaged lines are skipped.
  */
-export const TIMELINE_FILE = 'TIMELINE';
 
 type Kind = TimelineEvent['kind'];
 

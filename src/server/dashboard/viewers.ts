@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { AuthState } from '../../api/index.ts';
 import type { TimelineEvent, View } from '../../dashboard/index.ts';
-import { type EtcdMember, errorOf } from '../../etcd/index.ts';
+import { errorOf } from '../../etcd/index.ts';
 import { GrpcError, type GrpcStream, type StreamEvents } from '../../grpc/index.ts';
 import { clusterOf } from './cluster.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import { newsOf } from './live.ts';
 import type { Sources } from './open.ts';
 import type { Pacer } from './pacer.ts';
-import { Reader } from './reader.ts';
+import { Reader, type Seen } from './reader.ts';
 import { jsonLine } from './request.ts';
 import { Survey } from './survey.ts';
 
@@ -59,7 +59,7 @@ export class Viewers {
   }
 
   /** @throws GrpcError if a limit is reached. */
-  add(seen: EtcdMember, view: View, stream: GrpcStream): StreamEvents {
+  add(seen: Seen, view: View, stream: GrpcStream): StreamEvents {
     if (this.#viewers.size >= viewersMax) {
       const text = `this member has ${viewersMax} viewers already: open another member's page`;
       throw new GrpcError('RESOURCE_EXHAUSTED', text);
@@ -98,7 +98,7 @@ export class Viewers {
   async #run(): Promise<void> {
     const { member, io, onDefect } = this.#sources;
     this.#isRunning = true;
-    while (this.#viewers.size > 0 && member.etcd.rows() !== null) {
+    while (this.#viewers.size > 0 && member.state.rows() !== null) {
       const lengthMs = Math.min(roundMsMax, this.#viewers.size * roundMsPerViewer);
       const endMs = io.clock.nowMs() + Math.max(roundMs, lengthMs);
       await this.#round(lengthMs).catch(onDefect);
@@ -110,12 +110,12 @@ export class Viewers {
 
   async #round(lengthMs: number): Promise<void> {
     const { member, io } = this.#sources;
-    const { revision } = member.etcd.feed;
+    const { revision } = member.state.feed;
     const scans = this.#audiences().map((audience) => this.#scan(audience, revision));
     if (this.#cluster === null) this.#survey.forgetStatuses();
     await this.#survey.ask(this.#cluster === null ? FIRST_WAIT_MS : WAIT_MS);
     await Promise.race([Promise.all(scans), this.#sleep(WAIT_MS)]);
-    if (member.etcd.rows() === null) return;
+    if (member.state.rows() === null) return;
     this.#cluster = jsonLine({ cluster: clusterOf(member, this.#survey, io.clock.wallMs()) });
     const events = this.#survey.timeline;
     if (events !== this.#timeline?.events) {
@@ -179,7 +179,7 @@ export class Viewers {
     const { member, io } = this.#sources;
     const { stream, auth, audience } = viewer;
     if (!this.#viewers.has(viewer)) return;
-    const { enabled, revision } = member.etcd.auth;
+    const { enabled, revision } = member.state.auth;
     const isExpired = enabled && io.clock.nowMs() > viewer.startMs + loginMs;
     const isChanged = enabled !== auth.enabled || revision !== auth.revision;
     const isStuck = stream.bufferedBytes > unreadBytesMax;

@@ -116,7 +116,7 @@ function statusOf(error: GrpcError): number {
 
 /** The names that the operator gave this member. The default `*` of the list does not count. */
 function hostsOf({ config, member }: Sources): readonly string[] {
-  const self = member.etcd.members().find(({ memberId }) => memberId === config.memberId);
+  const self = member.state.members().find(({ memberId }) => memberId === config.memberId);
   const urls = (self?.clientUrls ?? []).filter((url) => URL.canParse(url));
   return [
     ...urls.map((url) => new URL(url).hostname),

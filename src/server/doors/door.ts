@@ -1,3 +1,4 @@
+import { type DoorTls } from './secured-ports.ts';
 import {
   createServer as createHttpServer,
   type Server as HttpServer,
@@ -34,16 +35,6 @@ export interface Door {
   drain(): Promise<void>;
   /** Stops accepting and closes all connections except gRPC's, which its server closes. */
   close(): Promise<void>;
-}
-
-/** The TLS settings of a door. */
-export interface DoorTls {
-  readonly material: TlsMaterial;
-  /** Clients must show a certificate of the trusted authority. */
-  readonly askCertificate: boolean;
-  /** Clients without a certificate are accepted, too. */
-  readonly mayShowNone: boolean;
-  readonly allowed: AllowedNames;
 }
 
 export interface DoorOptions {

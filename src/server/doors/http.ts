@@ -1,3 +1,4 @@
+import type { HealthTally } from '../metrics/metrics.ts';
 import { setImmediate } from 'node:timers/promises';
 import type { MemberStatus } from '../../api/index.ts';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../etcd/index.ts';
@@ -26,12 +27,6 @@ export interface HttpHandlerOptions {
   readonly metrics: () => Promise<string>;
   /** Called when a page fails. Default: only the client is told. */
   readonly onDefect?: (error: unknown) => void;
-}
-
-/** How often a member was found healthy, and how often not. */
-export interface HealthTally {
-  successes: number;
-  failures: number;
 }
 
 interface Page {

@@ -1,6 +1,5 @@
 import { setMaxListeners } from 'node:events';
 import type { RequestListener } from 'node:http';
-import { alarmNames } from '../../etcd/index.ts';
 import {
   createGateway,
   http2Exchange,
@@ -22,18 +21,21 @@ import type { Closers } from '../closers.ts';
 import type { ServerConfig } from '../config.ts';
 import type { Dashboard } from '../dashboard/open.ts';
 import { DOOR_LIMITS } from '../limits.ts';
+import type { Threads } from '../calls/etcd-member.ts';
+import { PasswordHasher } from '../access/passwords.ts';
+import { KeysHasher } from '../member/keys-hash.ts';
 import type { Member } from '../member/member.ts';
 import { unrecordedUrls } from '../membership/unrecorded-urls.ts';
 import type { DiskTimes } from '../metrics/disk.ts';
 import { openMetricsDoors } from '../metrics/doors.ts';
-import { createMetrics, type MetricSources } from '../metrics/metrics.ts';
+import { createMetrics, type HealthTally, type MetricSources } from '../metrics/metrics.ts';
 import type { WatchedPeers } from '../metrics/peers.ts';
 import { formatUrl } from '../url.ts';
 import { VERSION } from '../version.ts';
 import { allowOrigins, forHost } from './browsers.ts';
 import { connectionsMaxOf, readDescriptors } from './descriptors.ts';
 import { type Door, type DoorOptions, openDoor } from './door.ts';
-import { createHttpHandler, type HealthTally, type HttpHandlerOptions } from './http.ts';
+import { createHttpHandler, type HttpHandlerOptions } from './http.ts';
 import { readProbe } from './readiness.ts';
 import { certificateEnds, type SecuredPorts, tlsOf } from './secured-ports.ts';
 import type { ServiceLimits } from './service-limits.ts';
@@ -70,11 +72,13 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
   const { config, secured, io, closers, member, dashboard } = parts;
   const onDefect = parts.defects.report;
   const clock = containedClock(io.clock, onDefect);
-  const login = openLogin({ member, io, tokens: config.access.tokens });
+  const threads = openThreads(parts);
+  const login = openLogin({ member, io, tokens: config.access.tokens, passwords: threads.passwords });
   const calls = openCalls({
     ...parts,
     limits: parts.limits.etcd,
     login,
+    threads,
     isSettled: parts.access.isSettled,
     tokenTtlMs: config.access.tokens.ttlMs,
     sampled: dashboard.sampled,
@@ -85,7 +89,7 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
   const health: HealthTally = { successes: 0, failures: 0 };
   const live = { health, calls: () => grpc.tallies, heldBytes: () => held.used };
   const pages: HttpHandlerOptions = {
-    ...probeSources(member, parts.access),
+    ...probeSources(member, parts.access, calls),
     health,
     version: VERSION,
     metrics: createMetrics({ ...metricSources(parts, calls), ...live }),
@@ -128,15 +132,24 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
   return { urls, drain };
 }
 
+function openThreads({ config, io, member, closers }: DoorParts): Threads {
+  const keys = new KeysHasher(member.state, io.log);
+  const passwords = new PasswordHasher({ cost: config.access.passwordCost });
+  closers.add(async () => {
+    keys.close();
+    passwords.close();
+  });
+  return { keys, passwords };
+}
+
 /** Sources that `/health` and `/readyz` read. */
-function probeSources(member: Member, { isSettled }: Access) {
-  const { etcd } = member;
+function probeSources(member: Member, { isSettled }: Access, calls: Calls) {
   const read = readProbe(member.service);
   const isOwnVote = ({ memberId, role }: Members['members'][number]): boolean =>
-    memberId === etcd.memberId && role === 'voter';
+    memberId === member.requests.memberId && role === 'voter';
   return {
     status: () => member.status(),
-    alarms: () => alarmNames(etcd),
+    alarms: () => calls.alarms(),
     read: async () => (isSettled() ? await read() : UNSETTLED),
     hasVote: () => member.members.members.some(isOwnVote),
   };
@@ -172,7 +185,8 @@ function metricSources(
       strays: () => links()?.strayPeers() ?? [],
       unrecordedUrls: () => unrecordedUrls(config, member.members.members),
     },
-    etcd: member.etcd,
+    state: member.state,
+    isLearner: () => member.requests.isLearner,
     keys: () => member.keys,
     quotaBytes: config.quotaBytes,
     disagreeingMembers: () => member.disagreeing.length,

@@ -1,10 +1,26 @@
+import type { AllowedNames, TlsMaterial } from '../../io/index.ts';
 import type { Io, TlsMaterial } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
 import type { Closers } from '../closers.ts';
-import type { CertificateEnd } from '../metrics/metrics.ts';
 import type { Place } from '../url.ts';
-import type { DoorTls } from './door.ts';
 import { openPortTls, type PortTls, type ServerTls } from './tls.ts';
+
+/** The TLS settings of a door. */
+export interface DoorTls {
+  readonly material: TlsMaterial;
+  /** Clients must show a certificate of the trusted authority. */
+  readonly askCertificate: boolean;
+  /** Clients without a certificate are accepted, too. */
+  readonly mayShowNone: boolean;
+  readonly allowed: AllowedNames;
+}
+
+/** The earliest expiry among a port's certificates. */
+export interface CertificateEnd {
+  readonly port: 'client' | 'peer';
+  /** Milliseconds since 1970. */
+  readonly expiresMs: number;
+}
 
 /** A port's TLS, and the certificates in force there. */
 export interface Secured {

@@ -1,3 +1,4 @@
+import type { Awaited } from '../membership/missing-founders.ts';
 import type { MemberStatus } from '../../api/index.ts';
 import type { Clock, Log, Random } from '../../io/index.ts';
 import {
@@ -35,14 +36,6 @@ const PATIENCE_MS = 30_000;
 const REPORT_EVERY_MS = 3_600_000;
 
 const LIFE_BYTES = 16;
-
-/** A voter that delays the next step. */
-export interface Awaited {
-  readonly memberId: MemberId;
-  /** `build`: it is too old. `level`: it has not reached the cluster's. `life`: it has another. */
-  readonly cause: 'unseen' | 'build' | 'level' | 'life';
-  readonly reason: string;
-}
 
 type Delay = Omit<Awaited, 'memberId'>;
 

@@ -8,6 +8,7 @@ import { StateView } from '../../kv/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import { tempDirectory } from '../../store/testing/index.ts';
+import { imageOf } from './faces.ts';
 import { KeysHasher } from './keys-hash.ts';
 import { MemberState } from './state.ts';
 
@@ -46,7 +47,7 @@ test('another thread gives the same hash, with what was not flushed yet', async 
   const program = join(dirname(inject('quorateMain')), '..', 'server/member/keys-hash-worker.js');
   const said: string[] = [];
   const log = { ...silentLog, warn: (message: string) => void said.push(message) };
-  const hasher = new KeysHasher(state, log, pathToFileURL(program));
+  const hasher = new KeysHasher({ openImage: () => imageOf(state) }, log, pathToFileURL(program));
   for (let i = 0; i < 300; i++) apply(put(`k${i % 140}`, `${i}`.repeat(i % 2 === 0 ? i : 100 * i)));
   apply({ type: 'compact', revision: 200 });
   while (state.machine.compacting) apply({ type: 'skip' });
@@ -64,5 +65,5 @@ test('another thread gives the same hash, with what was not flushed yet', async 
 test('without compiled code it is left to the caller', async () => {
   apply(put('k', 'v'));
   const { span } = new StateView(state.store);
-  expect(await new KeysHasher(state, silentLog).hash(span)).toBeNull();
+  expect(await new KeysHasher({ openImage: () => imageOf(state) }, silentLog).hash(span)).toBeNull();
 });

@@ -3,9 +3,9 @@ import { fileURLToPath } from 'node:url';
 import type { HistorySpan } from '../../etcd/index.ts';
 import type { Log } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
-import type { EngineImage, PageTree } from '../../store/index.ts';
+import type { PageTree } from '../../store/index.ts';
 import { Thread } from '../thread.ts';
-import type { MemberState } from './state.ts';
+import type { LocalState } from './faces.ts';
 
 /** The thread's input. */
 export interface KeysHashTask {
@@ -16,15 +16,12 @@ export interface KeysHashTask {
 /** Exists only in compiled code. Only tests run the source directly. */
 const PROGRAM = new URL('./keys-hash-worker.js', import.meta.url);
 
-/** No image is available if another commit starts right after the flush, so it is retried. */
-const ATTEMPTS_MAX = 5;
-
 /**
  * Hashes the keys of a member's state, one request at a time. A gibibyte takes seconds, so a
  * separate thread reads the pages of the state file.
  */
 export class KeysHasher {
-  readonly #state: MemberState;
+  readonly #state: Pick<LocalState, 'openImage'>;
   readonly #program: URL;
   #last: Promise<unknown> = Promise.resolve();
   readonly #log: Log;
@@ -32,7 +29,7 @@ export class KeysHasher {
   #isClosed = false;
 
   /** `program`: the thread's script. */
-  constructor(state: MemberState, log: Log, program = PROGRAM) {
+  constructor(state: Pick<LocalState, 'openImage'>, log: Log, program = PROGRAM) {
     this.#state = state;
     this.#log = log;
     this.#program = program;
@@ -61,7 +58,7 @@ export class KeysHasher {
 
   async #hash(span: HistorySpan): Promise<number | null> {
     if (this.#isClosed || !existsSync(fileURLToPath(this.#program))) return null;
-    const image = await this.#image();
+    const image = await this.#state.openImage();
     if (image === null) return null;
     try {
       const { tree, view } = image;
@@ -71,20 +68,6 @@ export class KeysHasher {
     } finally {
       image.close();
     }
-  }
-
-  /** An image that includes all applied entries. */
-  async #image(): Promise<EngineImage | null> {
-    for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-      const image = await new Promise<EngineImage | null>((resolve, reject) => {
-        this.#state.flush((error) => {
-          if (error === null) resolve(this.#state.store.image());
-          else reject(error);
-        });
-      });
-      if (image !== null) return image;
-    }
-    return null;
   }
 
   /** Each task gets a new thread, so that none holds memory in between. */

@@ -1,12 +1,17 @@
 import type { ClusterMember } from '../../api/index.ts';
 import type { DatabaseFile } from '../../etcd/index.ts';
-import { GrpcError } from '../../grpc/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { StoreError } from '../../store/index.ts';
 import { exportDatabase } from '../snapshots/export.ts';
-import type { OpenedSnapshot } from '../snapshots/service.ts';
 import { directoryOf, type MemberOptions } from './member-options.ts';
-import type { MemberState } from './state.ts';
+import type { MemberState, RowsReader } from './state.ts';
+
+/** A member's state on its way to an operator. */
+export interface OpenedSnapshot {
+  readonly reader: RowsReader;
+  /** Approximate size of the whole stream. */
+  readonly estimatedBytes: number;
+}
 
 export interface MemberSnapshotsParts {
   readonly options: MemberOptions;
@@ -49,9 +54,8 @@ export class MemberSnapshots {
     try {
       return await exportDatabase({ ...io, directory, view, members, signal, onClosed });
     } catch (cause) {
-      if (!(cause instanceof StoreError) || cause.code !== 'CORRUPT') throw cause;
-      onDamage(cause);
-      throw new GrpcError('DATA_LOSS', `the state is damaged: ${cause.message}`, { cause });
+      if (cause instanceof StoreError && cause.code === 'CORRUPT') onDamage(cause);
+      throw cause;
     }
   }
 

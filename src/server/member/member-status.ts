@@ -2,7 +2,8 @@ import type { LeaderHint, MemberStatus } from '../../api/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { VERSION } from '../version.ts';
-import { type Awaited, knownLife } from './founding.ts';
+import type { Awaited } from '../membership/missing-founders.ts';
+import { knownLife } from './founding.ts';
 import type { MemberOptions } from './member-options.ts';
 import type { MemberState } from './state.ts';
 

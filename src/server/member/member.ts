@@ -5,7 +5,6 @@ import type {
   LeaderHint,
   MemberStatus,
 } from '../../api/index.ts';
-import type { EtcdMember } from '../../etcd/index.ts';
 import type { Timer } from '../../io/index.ts';
 import type { OperationTally } from '../../kv/index.ts';
 import { deferred, rethrow } from '../../lib/index.ts';
@@ -19,18 +18,17 @@ import { accessView } from '../access/view.ts';
 import type { MemberChanges } from '../membership/member-changes.ts';
 import { MemberRemovedError, removalOf } from '../membership/removed.ts';
 import { Roster } from '../membership/roster.ts';
-import type { OpenedSnapshot, SnapshotSource } from '../snapshots/service.ts';
 import { refusalOf } from './admission.ts';
 import { guardBlankFounder } from './blank-founder.ts';
 import { receiveBulk } from './bulk.ts';
 import { Duties } from './duties.ts';
-import { etcdMember } from './etcd-member.ts';
+import { type FaceParts, type LocalState, localStateOf, type MemberAdministration, type MemberRequests, requestsOf } from './faces.ts';
 import { MemberFeed } from './feed.ts';
 import type { Forwarder } from './forwarder.ts';
 import { handOver } from './hand-over.ts';
 import { HeldCommands } from './held-commands.ts';
 import { directoryOf, firstRecords, type MemberOptions, openLog } from './member-options.ts';
-import { MemberSnapshots } from './member-snapshots.ts';
+import { MemberSnapshots, type OpenedSnapshot } from './member-snapshots.ts';
 import { memberStatus } from './member-status.ts';
 import { openChanges } from './open-changes.ts';
 import {
@@ -41,16 +39,16 @@ import {
   type ServiceParts,
 } from './service.ts';
 import { MemberState } from './state.ts';
-import { MemberThreads } from './threads.ts';
 import { openWatchHub } from './watch-hub.ts';
 
 /**
  * One member without its doors: log, replica, state machine and service. `startServer` puts sockets
  * around it, a simulator puts something else there.
  */
-export class Member implements SnapshotSource {
-  /** As clients of etcd see it. */
-  readonly etcd: EtcdMember;
+export class Member {
+  readonly requests: MemberRequests;
+  readonly state: LocalState;
+  readonly administration: MemberAdministration;
   /** Users and their rights in its state. */
   readonly access: AccessView;
   /** Clients' commands on their way into the log. */
@@ -67,7 +65,6 @@ export class Member implements SnapshotSource {
   readonly #roster: Roster;
   readonly #changes: MemberChanges;
   readonly #snapshots: MemberSnapshots;
-  readonly #threads: MemberThreads;
   readonly #service: MemberService;
   readonly #forwarder: Forwarder;
   /** Reports the error and stops the member. */
@@ -118,7 +115,6 @@ export class Member implements SnapshotSource {
     this.held = new HeldCommands(this.#replica, io.clock);
     this.#roster = this.#openRoster();
     this.#duties = this.#openDuties();
-    this.#threads = new MemberThreads(state, io.log, config.access?.passwordCost);
     const parts = this.#serviceParts();
     const feed = new MemberFeed(parts);
     this.#changes = openChanges({
@@ -133,10 +129,13 @@ export class Member implements SnapshotSource {
     this.#forwarder = this.#createForwarder(parts);
     this.#snapshots = new MemberSnapshots({
       ...{ options, state, replica: this.#replica },
-      members: () => this.etcd.members(),
+      members: () => this.state.members(),
       onDamage: (finding) => this.#stopDamaged(finding),
     });
-    this.etcd = this.#etcdMember(parts, feed);
+    const faces = this.#faceParts(parts, feed);
+    this.requests = requestsOf(faces);
+    this.state = localStateOf(faces);
+    this.administration = this.#administration();
     this.access = accessView(state, () => this.#replica.logTimeMs());
     state.onApplied = (index) => {
       this.#duties.applied(index);
@@ -264,23 +263,25 @@ export class Member implements SnapshotSource {
     });
   }
 
-  #etcdMember(service: ServiceParts, feed: MemberFeed): EtcdMember {
-    const { config, clientUrls } = this.#options;
-    return etcdMember({
-      config,
+  #faceParts(service: ServiceParts, feed: MemberFeed): FaceParts {
+    return {
+      options: this.#options,
       members: () => this.#roster.members,
       service,
       forwarder: this.#forwarder,
       feed,
       state: this.#state,
-      threads: this.#threads,
-      quotaBytes: config.quotaBytes ?? 0,
       isOutOfSpace: () => this.#duties.housekeeping.isOutOfSpace,
-      disagreeing: () => this.disagreeing,
-      openDatabase: (asked) => this.#snapshots.openDatabase(asked),
-      clientUrls,
       transport: () => this.#transport,
-    });
+    };
+  }
+
+  #administration(): MemberAdministration {
+    return {
+      defragment: () => this.#state.defragment(),
+      transferLeadership: (to) => this.#replica.transferLeadership(to),
+      openDatabase: (asked) => this.#snapshots.openDatabase(asked),
+    };
   }
 
   /**
@@ -445,7 +446,6 @@ export class Member implements SnapshotSource {
     this.#leaving?.cancel();
     this.#duties.close();
     this.#changes.close();
-    this.#threads.close();
     this.held.close();
     this.#forwarder.close();
     this.#service.close();

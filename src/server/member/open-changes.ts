@@ -3,7 +3,7 @@ import type { Transport } from '../../transport/index.ts';
 import { addressTrial } from '../membership/address-trial.ts';
 import { MemberChanges } from '../membership/member-changes.ts';
 import type { Roster } from '../membership/roster.ts';
-import type { Awaited } from './founding.ts';
+import type { Awaited } from '../membership/missing-founders.ts';
 import type { MemberOptions } from './member-options.ts';
 import { encodeRefusal, type ServiceParts } from './service.ts';
 import type { MemberState } from './state.ts';

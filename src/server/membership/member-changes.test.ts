@@ -8,7 +8,7 @@ import {
 import { silentLog } from '../../io/index.ts';
 import type { MemberId, MemberProgress } from '../../raft/index.ts';
 import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
-import type { Awaited } from '../member/founding.ts';
+import type { Awaited } from './missing-founders.ts';
 import { MemberChanges, type MemberChangesParts } from './member-changes.ts';
 
 const LEADER = 1n;

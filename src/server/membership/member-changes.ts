@@ -17,14 +17,16 @@ import { DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
 import type { ConfChange, MemberId, MemberProgress, ProposeRefusal } from '../../raft/index.ts';
 import type { ProposeDone, ProposeOutcome } from '../../replica/index.ts';
 import type { MemberInfo } from '../../transport/index.ts';
-import type { AttemptDone } from '../member/forwarder.ts';
-import type { Awaited } from '../member/founding.ts';
+import type { Awaited } from './missing-founders.ts';
 import { AbandonedSuccessors } from './abandoned.ts';
 import { type AddressTrial, mustTry, unansweredText } from './address-trial.ts';
 import { CatchUp } from './catch-up.ts';
 import { newMemberId } from './ids.ts';
 import { type Refused, refusalOfChange, type Standing } from './member-checks.ts';
 import { MissingFounders } from './missing-founders.ts';
+
+/** Gets the encoded answer; null if nothing happened for lack of a leader. */
+type AttemptDone = (answer: Uint8Array | null) => void;
 
 /*
  * The leader's part in membership changes. It handles one at a time, so a decision based on the

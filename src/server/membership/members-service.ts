@@ -10,15 +10,15 @@ import {
   type MemberRequest,
   type MoveLeaderResult,
 } from '../../api/index.ts';
-import type { EtcdMember } from '../../etcd/index.ts';
 import { NO_REQUEST, unaryHandler } from '../../grpc/index.ts';
 import type { Clock } from '../../io/index.ts';
+import type { MemberAdministration, MemberRequests } from '../member/faces.ts';
 import type { Member } from '../member/member.ts';
 
 export interface MembersScope {
   readonly cluster: Pick<Member, 'members' | 'handOver' | 'status'>;
   /** As the caller sees it. */
-  readonly member: EtcdMember;
+  readonly member: Pick<MemberRequests, 'service'> & Pick<MemberAdministration, 'transferLeadership'>;
   readonly clock: Clock;
 }
 

@@ -2,8 +2,15 @@ import { advise } from '../../advice/index.ts';
 import type { MemberRecord, MemberRequest } from '../../api/index.ts';
 import type { Clock } from '../../io/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import type { Awaited } from '../member/founding.ts';
 import type { Refused } from './member-checks.ts';
+
+/** A voter that delays the next step. */
+export interface Awaited {
+  readonly memberId: MemberId;
+  /** `build`: it is too old. `level`: it has not reached the cluster's. `life`: it has another. */
+  readonly cause: 'unseen' | 'build' | 'level' | 'life';
+  readonly reason: string;
+}
 
 /*
  * A cluster waits for all its first members before it raises its level and gets its life. An

@@ -3,7 +3,8 @@ import { createGrpcServer } from '../../grpc/index.ts';
 import type { Io } from '../../io/index.ts';
 import type { Closers } from '../closers.ts';
 import type { ServerConfig } from '../config.ts';
-import { type DoorTls, openDoor } from '../doors/door.ts';
+import { openDoor } from '../doors/door.ts';
+import { type DoorTls } from '../doors/secured-ports.ts';
 import { createHttpHandler, type HttpHandlerOptions } from '../doors/http.ts';
 import type { Place } from '../url.ts';
 

@@ -1,14 +1,21 @@
+import type { CertificateEnd } from '../doors/secured-ports.ts';
 import { Counter, Gauge, Registry } from 'prom-client';
 import { LIMIT_NAMES, type LimitName, type MemberStatus } from '../../api/index.ts';
-import { ETCD_CLUSTER_VERSION, ETCD_VERSION, type EtcdMember } from '../../etcd/index.ts';
+import { ETCD_CLUSTER_VERSION, ETCD_VERSION, } from '../../etcd/index.ts';
 import type { MethodTally } from '../../grpc/index.ts';
 import type { WatcherCounts } from '../../watch/index.ts';
-import type { HealthTally } from '../doors/http.ts';
+import type { LocalState } from '../member/faces.ts';
 import type { Member } from '../member/member.ts';
 import { type DiskTimes, registerDisk } from './disk.ts';
 import { grpcMetrics } from './grpc.ts';
 import { type PeerSources, registerPeers } from './peers.ts';
 import { registerProcess } from './process.ts';
+
+/** How often a member was found healthy, and how often not. */
+export interface HealthTally {
+  successes: number;
+  failures: number;
+}
 
 /** The sources that a scrape reads, besides the member's status. */
 export interface MetricSources {
@@ -20,7 +27,8 @@ export interface MetricSources {
   /** Bytes that the disk takes before writes stop; null if unknown. */
   readonly roomBytes: () => number | null;
   /** The state, for metrics that have etcd's names. */
-  readonly etcd: Pick<EtcdMember, 'usage' | 'feed' | 'isLearner'>;
+  readonly state: Pick<LocalState, 'usage' | 'feed'>;
+  readonly isLearner: () => boolean;
   /** Bytes that the state may take; 0: no bound. */
   readonly quotaBytes: number;
   readonly quotaTally: () => Member['quotaTally'];
@@ -57,13 +65,6 @@ export interface MetricSources {
   readonly scrubs: () => number;
   /** One for each TLS port. */
   readonly certificateEnds: () => readonly CertificateEnd[];
-}
-
-/** The earliest expiry among a port's certificates. */
-export interface CertificateEnd {
-  readonly port: 'client' | 'peer';
-  /** Milliseconds since 1970. */
-  readonly expiresMs: number;
 }
 
 type Readings = readonly [name: string, help: string, read: (status: MemberStatus) => number][];
@@ -165,12 +166,12 @@ function ownGauges(sources: MetricSources): Readings {
 
 /** Gauges for alerts and dashboards made for etcd. */
 function etcdGauges(sources: MetricSources): Readings {
-  const { etcd, parked, quotaBytes, keys, watchers } = sources;
+  const { state, parked, quotaBytes, keys, watchers } = sources;
   const { feed } = etcd;
   return [
     ['etcd_server_has_leader', '1 when a leader is known.', hasLeader],
     ['etcd_server_is_leader', '1 when this member leads.', isLeader],
-    ['etcd_server_is_learner', '1 when this member does not vote.', () => Number(etcd.isLearner)],
+    ['etcd_server_is_learner', '1 when this member does not vote.', () => Number(sources.isLearner())],
     ['etcd_server_proposals_pending', 'Commands waiting for their answer.', parked],
     [
       'etcd_server_quota_backend_bytes',
@@ -181,14 +182,14 @@ function etcdGauges(sources: MetricSources): Readings {
     [
       'etcd_mvcc_db_total_size_in_bytes',
       "Bytes of the state's file.",
-      () => etcd.usage().fileBytes,
+      () => state.usage().fileBytes,
     ],
     [
       'etcd_debugging_mvcc_db_total_size_in_bytes',
       'The same, by the name that dashboards made for etcd 3.3 look for.',
-      () => etcd.usage().fileBytes,
+      () => state.usage().fileBytes,
     ],
-    ['etcd_mvcc_db_total_size_in_use_in_bytes', 'Bytes in use.', () => etcd.usage().usedBytes],
+    ['etcd_mvcc_db_total_size_in_use_in_bytes', 'Bytes in use.', () => state.usage().usedBytes],
     ['etcd_debugging_mvcc_keys_total', 'Number of keys.', () => keys().count],
     ['etcd_debugging_mvcc_watcher_total', 'Number of watchers.', () => watchers().watchers],
     ['etcd_debugging_mvcc_slow_watcher_total', 'Watchers that lag behind.', () => watchers().slow],

@@ -8,7 +8,7 @@ import { decodeBatch } from '../../replica/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import type { Lineage } from '../../transport/index.ts';
 import { openWal, type Wal } from '../../wal/index.ts';
-import { TIMELINE_FILE } from '../dashboard/timeline.ts';
+import { TIMELINE_FILE } from '../file-names.ts';
 import { returnToOwner } from '../data-owner.ts';
 import { refuseForeignData } from '../foreign-data.ts';
 import { lineageOf } from '../member/founding.ts';

@@ -8,14 +8,8 @@ import {
 import type { Clock, Log, Timer } from '../../io/index.ts';
 import { StoreError } from '../../store/index.ts';
 import { SNAPSHOT_LIMITS, type SnapshotLimits } from '../limits.ts';
+import type { OpenedSnapshot } from '../member/member-snapshots.ts';
 import type { RowsReader } from '../member/state.ts';
-
-/** A member's state on its way to an operator. */
-export interface OpenedSnapshot {
-  readonly reader: RowsReader;
-  /** Approximate size of the whole stream. */
-  readonly estimatedBytes: number;
-}
 
 /** The source of the streamed state. */
 export interface SnapshotSource {

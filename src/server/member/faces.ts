@@ -1,0 +1,171 @@
+import type {
+  AuthState,
+  ClusterMember,
+  KvService,
+  MemberRecord,
+  StateFeed,
+} from '../../api/index.ts';
+import type { DatabaseFile } from '../../etcd/index.ts';
+import { type KvStateMachine, StateView } from '../../kv/index.ts';
+import type { EngineImage, EngineUsage } from '../../store/index.ts';
+import type { MemberInfo, Transport } from '../../transport/index.ts';
+import type { Forwarder } from './forwarder.ts';
+import type { MemberOptions } from './member-options.ts';
+import type { ServiceParts } from './service.ts';
+import type { MemberState } from './state.ts';
+
+/* The three interfaces through which doors, access control, metrics and dashboard use a member. */
+
+/** Takes requests at any member, so callers need not know the leader. */
+export interface MemberRequests {
+  readonly clusterId: bigint;
+  readonly memberId: bigint;
+  /** The current Raft term. */
+  readonly term: number;
+  readonly hasLeader: boolean;
+  /** True if this member has no vote and was not added as a future voter. */
+  readonly isLearner: boolean;
+  /** A member that is not the leader forwards commands. */
+  readonly service: KvService;
+}
+
+/** The member's applied state. Other members may be further ahead. */
+export interface LocalState {
+  readonly feed: StateFeed;
+  /** Replaced by a new object after each change to users, roles or permissions. */
+  readonly auth: AuthState;
+  readonly life: KvStateMachine['life'];
+  /** Valid in this turn. Null once the member is closed. */
+  rows(): StateView | null;
+  /** Valid in this turn, if `rows` is not null. */
+  pastCounts(): KvStateMachine['pastCounts'];
+  /** Rows that stay as they are until `close`. Null once the member is closed. */
+  openRows(): Promise<{ readonly rows: StateView; close(): void } | null>;
+  /** The state's file with all applied entries. Null if none was to be had. */
+  openImage(): Promise<EngineImage | null>;
+  members(): readonly ClusterMember[];
+  /** Bytes in use, also unflushed ones; the file's size; and the quota (0: unlimited). */
+  usage(): EngineUsage & { readonly quotaBytes: number };
+  /** True if the quota is reached. Writes are then accepted only if they free space. */
+  isOutOfSpace(): boolean;
+}
+
+/** Work that an operator asks for. */
+export interface MemberAdministration {
+  /** Returns the state's free pages to the file system, while the member keeps serving. */
+  defragment(): Promise<void>;
+  /** Starts a leadership transfer. False if this member cannot transfer to that target. */
+  transferLeadership(to: bigint): boolean;
+  /** The state as an etcd file. Damage rejects with a StoreError, and stops the member. */
+  openDatabase(options: { readonly signal: AbortSignal }): Promise<DatabaseFile>;
+}
+
+export interface FaceParts {
+  readonly options: Pick<MemberOptions, 'config' | 'clientUrls'>;
+  /** All members, this one among them. */
+  readonly members: () => readonly MemberRecord[];
+  readonly service: ServiceParts;
+  readonly forwarder: Forwarder;
+  readonly feed: StateFeed;
+  readonly state: MemberState;
+  readonly isOutOfSpace: () => boolean;
+  /** Null while there is none. */
+  readonly transport: () => Transport | null;
+}
+
+/** No image is available if another commit starts right after the flush, so it is retried. */
+const IMAGE_ATTEMPTS_MAX = 5;
+
+export function requestsOf({ options, members, service, forwarder }: FaceParts): MemberRequests {
+  const { clusterId, memberId } = options.config;
+  const isLearner = remembered(members, (all) =>
+    all.some((member) => member.memberId === memberId && member.role === 'learner'),
+  );
+  return {
+    clusterId,
+    memberId,
+    get term() {
+      return service.replica.term;
+    },
+    get hasLeader() {
+      return service.replica.status().leader !== null;
+    },
+    get isLearner() {
+      return isLearner();
+    },
+    service: {
+      execute: (command, reply) => forwarder.execute(command, reply),
+      read: (query, reply) => forwarder.read(query, reply),
+      status: service.status,
+    },
+  };
+}
+
+export function localStateOf(parts: FaceParts): LocalState {
+  const { options, service, feed, state, isOutOfSpace } = parts;
+  const { memberId, name, quotaBytes = 0 } = options.config;
+  const infoOf = (id: bigint): MemberInfo | null => {
+    if (id === memberId) return { name, clientUrls: options.clientUrls() };
+    return parts.transport()?.peerInfo(id) ?? null;
+  };
+  return {
+    feed,
+    get auth() {
+      return state.machine.auth.state;
+    },
+    get life() {
+      return state.machine.life;
+    },
+    rows: () => (service.isOpen() ? new StateView(state.store) : null),
+    pastCounts: () => state.machine.pastCounts,
+    async openRows() {
+      const failure = await flushed(state);
+      if (!service.isOpen()) return null;
+      if (failure !== null) throw failure;
+      const view = state.store.view();
+      return { rows: new StateView(view), close: () => view.close() };
+    },
+    openImage: () => imageOf(state),
+    members: () => parts.members().map((each) => clusterMember(each, infoOf(each.memberId))),
+    usage() {
+      const stored = state.store.usage();
+      const usedBytes = stored.usedBytes + state.unflushedBytes;
+      return { usedBytes, fileBytes: Math.max(stored.fileBytes, usedBytes), quotaBytes };
+    },
+    isOutOfSpace,
+  };
+}
+
+/** See `LocalState.openImage`. */
+export async function imageOf(state: MemberState): Promise<EngineImage | null> {
+  for (let attempt = 0; attempt < IMAGE_ATTEMPTS_MAX; attempt++) {
+    const image = await new Promise<EngineImage | null>((resolve, reject) => {
+      state.flush((error) => (error === null ? resolve(state.store.image()) : reject(error)));
+    });
+    if (image !== null) return image;
+  }
+  return null;
+}
+
+function flushed(state: MemberState): Promise<Error | null> {
+  return new Promise((resolve) => state.flush(resolve));
+}
+
+/** Caches a derived value until its source is a different object, because every call reads it. */
+function remembered<T extends object, R>(look: () => T, follow: (value: T) => R): () => R {
+  let value = look();
+  let result = follow(value);
+  return () => {
+    const present = look();
+    if (present !== value) [value, result] = [present, follow(present)];
+    return result;
+  };
+}
+
+/** A joining learner is listed as a voter, because it was added to become one. */
+function clusterMember(member: MemberRecord, info: MemberInfo | null): ClusterMember {
+  const { memberId, peerUrls, role } = member;
+  const clientUrls = info?.clientUrls ?? member.clientUrls;
+  const name = info?.name ?? member.name;
+  return { memberId, name, peerUrls, clientUrls, isLearner: role === 'learner' };
+}
