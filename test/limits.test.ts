@@ -5,7 +5,7 @@ import { GRPC_LIMITS } from '../src/grpc/index.ts';
 import { KV_LIMITS } from '../src/kv/index.ts';
 import { RAFT_LIMITS } from '../src/raft/index.ts';
 import { REPLICA_LIMITS } from '../src/replica/index.ts';
-import { EXECUTE_LIMITS } from '../src/server/limits.ts';
+import { EXECUTE_LIMITS } from '../src/server/base/limits.ts';
 import { TRANSPORT_LIMITS } from '../src/transport/index.ts';
 import { payloadBytesMax, WAL_LIMITS } from '../src/wal/index.ts';
 

@@ -12,8 +12,8 @@ import { GrpcError, type GrpcStatus } from '../grpc/index.ts';
 import type { MessageOf, MessageType } from '../lib/index.ts';
 import { caughtUp, type EtcdContext, type EtcdMember, headerOf } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
-import { isBcryptHash } from './password-hash.ts';
-import type { StateRows } from './state-rows.ts';
+import { isBcryptHash } from './file/password-hash.ts';
+import type { StateRows } from './file/state-rows.ts';
 import { type EtcdUnary, unary } from './unary.ts';
 
 const GENERAL = {

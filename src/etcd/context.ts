@@ -17,9 +17,9 @@ import { GRPC_STATUS, type GrpcCall, GrpcError } from '../grpc/index.ts';
 import type { Clock, Random } from '../io/index.ts';
 import type { OpenState } from './database-hash.ts';
 import { etcdError, expectAnswer } from './errors.ts';
+import type { OpenDatabase } from './file/snapshot-file.ts';
+import type { HistorySpan, PastCounts, StateRows } from './file/state-rows.ts';
 import type { EtcdLimits } from './limits.ts';
-import type { OpenDatabase } from './snapshot-file.ts';
-import type { HistorySpan, PastCounts, StateRows } from './state-rows.ts';
 
 /** The parts of a member that the etcd services use. */
 export interface EtcdMember {

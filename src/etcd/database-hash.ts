@@ -1,8 +1,8 @@
 import { bytesKey, utf8Bytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
-import { crc32c } from './crc32c.ts';
 import { errorOf } from './errors.ts';
-import { type DatabaseRow, type DatabaseState, databaseBuckets } from './snapshot-buckets.ts';
+import { crc32c } from './file/crc32c.ts';
+import { type DatabaseRow, type DatabaseState, databaseBuckets } from './file/snapshot-buckets.ts';
 
 /*
  * etcd's hash of a whole database, except the log position: CRC-32C over bucket names and rows. It

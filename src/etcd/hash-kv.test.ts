@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Prng, utf8Bytes } from '../lib/index.ts';
+import { type HistoryRows, hashHistory } from './file/history-hash.ts';
 import { hashKeys, type KeysHash } from './hash-kv.ts';
-import { type HistoryRows, hashHistory } from './history-hash.ts';
 import type { EtcdLimits } from './limits.ts';
 import { WatchWorld } from './testing/world.ts';
 

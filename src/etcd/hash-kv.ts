@@ -1,9 +1,9 @@
 import { utf8Bytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
-import { crc32c } from './crc32c.ts';
 import { errorOf } from './errors.ts';
-import { type BucketRow, bucketRows } from './key-bucket.ts';
-import type { ChangeId, HistorySpan, StateRows } from './state-rows.ts';
+import { crc32c } from './file/crc32c.ts';
+import { type BucketRow, bucketRows } from './file/key-bucket.ts';
+import type { ChangeId, HistorySpan, StateRows } from './file/state-rows.ts';
 
 /*
  * The hash that etcd members use to compare their keys: CRC-32C over the bucket name and every row

@@ -18,34 +18,21 @@
  */
 
 export { alarmNames } from './alarm-service.ts';
-export { readAuthRevision, readRole, readUser, saysAuthEnabled } from './auth-buckets.ts';
 export { AUTH, accessRefusal, changeAccess } from './auth-service.ts';
 export { CLUSTER } from './cluster-service.ts';
 export type { EtcdMember, WatchCount } from './context.ts';
-export { crc32c } from './crc32c.ts';
 export type { OpenState } from './database-hash.ts';
 export { ELECTION } from './election-service.ts';
 export { errorOf, etcdError, limitReached } from './errors.ts';
 export { HEALTH } from './health-service.ts';
-export { hashHistory } from './history-hash.ts';
 export { countSteps, TOO_MANY_OPERATIONS } from './kv-check.ts';
 export { KV } from './kv-service.ts';
 export { LEASE } from './lease-service.ts';
 export { ETCD_LIMITS, type EtcdLimits } from './limits.ts';
 export { LOCK } from './lock-service.ts';
 export { MAINTENANCE } from './maintenance-service.ts';
-export { isBcryptHash } from './password-hash.ts';
 export { asQueueError } from './queue-method.ts';
 export { type EtcdOptions, type EtcdScope, etcdScopes } from './scope.ts';
-export {
-  type DatabaseRow,
-  databaseBuckets,
-  readChangeRow,
-  readCompactionRow,
-  readLeaseRow,
-} from './snapshot-buckets.ts';
-export type { DatabaseFile } from './snapshot-file.ts';
-export type { HistorySpan, StateRows } from './state-rows.ts';
 export { changesSession } from './unary.ts';
 export { ETCD_CLUSTER_VERSION, ETCD_VERSION } from './version.ts';
 export { WATCH } from './watch-stream.ts';

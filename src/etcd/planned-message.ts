@@ -5,9 +5,9 @@ import type { Draft } from '../lib/index.ts';
 import { concatBytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
+import type { ChangeId } from './file/state-rows.ts';
 import { fieldBytes, type RangePlan } from './range-plan.ts';
 import { ReadPace } from './read-pace.ts';
-import type { ChangeId } from './state-rows.ts';
 
 /**
  * The parts of a message: encoded bytes, and plans that stand in for `RangeResponse.kvs`. Protobuf

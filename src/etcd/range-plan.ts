@@ -3,8 +3,8 @@ import type { Range, RangeOrder, RevisionBounds } from '../api/index.ts';
 import { compareBytes, concatBytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf } from './errors.ts';
+import type { Change, ChangeId, PastCounts, StateRows } from './file/state-rows.ts';
 import { ReadPace } from './read-pace.ts';
-import type { Change, ChangeId, PastCounts, StateRows } from './state-rows.ts';
 
 /*
  * Plans the answer to a large range over several turns. The plan lists each key's last change at

@@ -4,8 +4,8 @@ import { SNAPSHOT_RESPONSE } from '../api/etcd/cluster.ts';
 import { GRPC_STATUS, type GrpcCall, GrpcError, type GrpcStream } from '../grpc/index.ts';
 import { ManualClock } from '../grpc/testing/manual-clock.ts';
 import type { EtcdMember } from './context.ts';
+import type { DatabaseFile, OpenDatabase } from './file/snapshot-file.ts';
 import { ETCD_LIMITS } from './limits.ts';
-import type { DatabaseFile, OpenDatabase } from './snapshot-file.ts';
 import { SNAPSHOT } from './snapshot-service.ts';
 
 const LIMITS = {

@@ -6,9 +6,9 @@ import type { Clock, Timer } from '../io/index.ts';
 import { type Deferred, deferred } from '../lib/index.ts';
 import { type EtcdContext, leaderWanted } from './context.ts';
 import { etcdError } from './errors.ts';
+import type { OpenDatabase } from './file/snapshot-file.ts';
 import type { EtcdLimits } from './limits.ts';
 import type { EtcdScope } from './scope.ts';
-import type { OpenDatabase } from './snapshot-file.ts';
 import { ETCD_CLUSTER_VERSION } from './version.ts';
 
 /** Maintenance.Snapshot: the file, and then its SHA-256 in a message of its own. */

@@ -4,7 +4,7 @@ import type { EtcdMember } from '../etcd/index.ts';
 import { silentLog } from '../io/index.ts';
 import { PasswordHasher } from './access/passwords.ts';
 import { etcdMember } from './calls/etcd-member.ts';
-import { KeysHasher } from './member/keys-hash.ts';
+import { KeysHasher } from './calls/keys-hash.ts';
 import { Member } from './member/member.ts';
 
 export {
@@ -16,13 +16,13 @@ export {
   serviceOf,
 } from './access/caller-service.ts';
 export {
-  /** @deprecated `startServer` tells an empty directory from a used one. */
-  hasData,
-} from './config.ts';
-export {
   /** @deprecated Use `server.clerk()`. */
   ExecuteSession,
-} from './doors/execute-session.ts';
+} from './calls/execute-session.ts';
+export {
+  /** @deprecated `startServer` tells an empty directory from a used one. */
+  hasData,
+} from './config/config.ts';
 export {
   /** @deprecated Use `startServer`. */
   Member,
@@ -36,7 +36,7 @@ export type {
   AskLink,
   /** @deprecated Use `startServer`. */
   OpenAskLink,
-} from './recovery/ask-terms.ts';
+} from './membership/ask-terms.ts';
 export {
   /** @deprecated Use `quorate recover`. */
   type OpenedSurvivor,

@@ -1,5 +1,5 @@
 import { Clerk, type ClerkOptions, KvError, type ValueAs } from '../client/index.ts';
-import type { Closers } from './closers.ts';
+import type { Closers } from './base/closers.ts';
 
 /** Connects a clerk that is closed with its member. @throws KvError as `Clerk.connect`. */
 export type ConnectClerk = <D extends ValueAs = 'text'>(

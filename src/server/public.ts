@@ -4,13 +4,18 @@
  */
 
 export { newRootPassword } from './access/root-password.ts';
-export { checkOptions } from './check-options.ts';
+export { checkOptions } from './config/check-options.ts';
 export * from './deprecated.ts';
 export { MemberRemovedError } from './membership/removed.ts';
-export { ConfigError, type InitialMember, type JwtOptions, type ServerOptions } from './options.ts';
 export { type Server, startServer } from './server.ts';
 export type { AuditEntry } from './settings/audit-entry.ts';
 export { SERVER_DEFAULTS } from './settings/derived.ts';
+export {
+  ConfigError,
+  type InitialMember,
+  type JwtOptions,
+  type ServerOptions,
+} from './settings/options.ts';
 export { checkDatabaseFile, type DatabaseSummary, isDatabaseFile } from './snapshots/database.ts';
 export {
   checkSnapshotFile,

@@ -17,38 +17,38 @@ import type { PeerTransport } from '../transport/index.ts';
 import { type Audit, openAudit } from './access/audit.ts';
 import { readRootHash } from './access/first-root.ts';
 import { startAccess } from './access/start.ts';
+import { Closers } from './base/closers.ts';
 import { Defects } from './calls/defects.ts';
-import { Closers } from './closers.ts';
-import { readConfig, type ServerConfig } from './config.ts';
+import { readConfig, type ServerConfig } from './config/config.ts';
+import { refuseOthersFiles } from './config/data-owner.ts';
+import { openSecured, type SecuredPorts } from './config/secured-ports.ts';
+import { resolveTls } from './config/tls.ts';
 import { openDashboard } from './dashboard/open.ts';
 import { Timeline } from './dashboard/timeline.ts';
-import { refuseOthersFiles } from './data-owner.ts';
 import { openDoors } from './doors/open-doors.ts';
-import { openSecured, type SecuredPorts } from './doors/secured-ports.ts';
 import { type ServiceLimits, serviceLimits } from './doors/service-limits.ts';
-import { resolveTls } from './doors/tls.ts';
-import { refuseForeignData } from './foreign-data.ts';
 import type { Member } from './member/member.ts';
 import { EmptyLifeError } from './member/older-life.ts';
 import { askLinks, type OnCaller, openPeerTransport } from './member/peer-links.ts';
 import { reportWaiting } from './member/waiting.ts';
-import { askCaller, startEmpty } from './membership/empty-start.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
 import { findsItself } from './membership/membership.ts';
 import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
 import { watchPeers } from './metrics/peers.ts';
 import { timedDisk } from './metrics/timed-disk.ts';
-import type { ServerOptions } from './options.ts';
-import { dialableUrls } from './own-address.ts';
 import { type ConnectClerk, ownClerks } from './own-clerks.ts';
 import { discardLife } from './recovery/discard.ts';
+import { askCaller, startEmpty } from './recovery/empty-start.ts';
 import { forceNewCluster } from './recovery/force-new-cluster.ts';
+import { refuseForeignData } from './recovery/foreign-data.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 import { boundErrors, withDefaults } from './settings/derived.ts';
 import { meantOptions } from './settings/meant-options.ts';
+import type { ServerOptions } from './settings/options.ts';
+import { dialableUrls } from './settings/own-address.ts';
+import { formatUrl } from './settings/url.ts';
 import { segmentBytesOf } from './upkeep/disk-space.ts';
-import { formatUrl } from './url.ts';
 
 /** A running member. */
 export interface Server {
@@ -298,7 +298,10 @@ function reportWaitOf(
 }
 
 function otherMembers({ state, requests }: Member): MemberId[] {
-  return state.members().map(({ memberId }) => memberId).filter((id) => id !== requests.memberId);
+  return state
+    .members()
+    .map(({ memberId }) => memberId)
+    .filter((id) => id !== requests.memberId);
 }
 
 /** Rejects with the system's error when another process listens there. */

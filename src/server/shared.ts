@@ -3,10 +3,10 @@
  * index.ts, because that file is the public `quorate/server` and loads LMDB.
  */
 
-export { Closers } from './closers.ts';
+export { Closers } from './base/closers.ts';
 export { handOver } from './member/hand-over.ts';
-export { ConfigError } from './options.ts';
-export { localhostAddress } from './own-address.ts';
-export { askTerms } from './recovery/ask-terms.ts';
+export { askTerms } from './membership/ask-terms.ts';
 export { emptyStartOf, hasHistory } from './recovery/floor.ts';
-export { bindAddress, parseUrl } from './url.ts';
+export { ConfigError } from './settings/options.ts';
+export { localhostAddress } from './settings/own-address.ts';
+export { bindAddress, parseUrl } from './settings/url.ts';

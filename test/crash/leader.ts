@@ -3,7 +3,7 @@ import { KvStateMachine, positionOf } from '../../src/kv/index.ts';
 import { append, del, inSession, openSession, put } from '../../src/kv/testing/harness.ts';
 import type { AppendEntries, Entry } from '../../src/raft/index.ts';
 import { decodeBatch, encodeBatch } from '../../src/replica/index.ts';
-import { encodeSnapshotMeta } from '../../src/server/snapshots/meta.ts';
+import { encodeSnapshotMeta } from '../../src/server/state/snapshot-meta.ts';
 import { durableStore, memoryEngines, memoryStore, writeSnapshot } from '../../src/store/index.ts';
 import type { SnapshotChunk } from '../../src/transport/index.ts';
 import { CLUSTER_ID, SELF } from './life.ts';

@@ -6,7 +6,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { silentLog, systemClock, systemRandom } from '../../src/io/index.ts';
 import { Login } from '../../src/server/access/login.ts';
 import { Users } from '../../src/server/access/testing/users.ts';
-import { resolveAccess } from '../../src/server/access/token-settings.ts';
+import { resolveAccess } from '../../src/server/config/token-settings.ts';
 import { RealEtcd } from './real-etcd.ts';
 
 /* Signed tokens go from a real etcd to a member of ours, and the other way round. */

@@ -7,7 +7,7 @@ import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { ProcessCluster } from '../../src/cli/cluster/index.ts';
 import { LEVEL_MAX } from '../../src/kv/index.ts';
 import { Prng } from '../../src/lib/index.ts';
-import { VERSION } from '../../src/server/version.ts';
+import { VERSION } from '../../src/server/base/version.ts';
 import { runCampaign } from '../kill/campaign.ts';
 import { SEED } from '../kill/scale.ts';
 import { sleep, type World } from '../kill/world.ts';

@@ -9,8 +9,8 @@ import { memoryStore } from '../../store/index.ts';
 import { fragileStore } from '../../store/testing/index.ts';
 import { WatchHub, type WatchLimits } from '../../watch/index.ts';
 import type { EtcdContext, EtcdMember } from '../context.ts';
+import type { StateRows } from '../file/state-rows.ts';
 import { ETCD_LIMITS, type EtcdLimits } from '../limits.ts';
-import type { StateRows } from '../state-rows.ts';
 
 /** A state machine and a service context in one process, with a manual clock. */
 export class WatchWorld {

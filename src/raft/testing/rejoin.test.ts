@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../lib/index.ts';
-import type { Answer } from '../../server/recovery/ask-terms.ts';
+import type { Answer } from '../../server/membership/ask-terms.ts';
 import { floorOf } from '../../server/recovery/floor.ts';
 import type { MemberId } from '../index.ts';
 import { Cluster } from './cluster.ts';

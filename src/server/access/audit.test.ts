@@ -12,8 +12,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { type Log, silentLog, systemClock } from '../../io/index.ts';
+import type { AuditEntry, AuditOutput } from '../settings/audit-entry.ts';
 import { type Audit, openAudit } from './audit.ts';
-import { type AuditEntry, type AuditOutput } from '../settings/audit-entry.ts';
 
 let directory: string;
 let file: string;

@@ -1,7 +1,13 @@
-import { AUDIT_LEVELS, type AuditEntry, type AuditLevel, type AuditOutput, type AuditRecord } from '../settings/audit-entry.ts';
 import { GRPC_STATUS } from '../../grpc/index.ts';
 import { absolutePath, type Clock, type Io, type Log, type LogFields } from '../../io/index.ts';
-import { ConfigError } from '../options.ts';
+import {
+  AUDIT_LEVELS,
+  type AuditEntry,
+  type AuditLevel,
+  type AuditOutput,
+  type AuditRecord,
+} from '../settings/audit-entry.ts';
+import { ConfigError } from '../settings/options.ts';
 import { AuditFile } from './audit-file.ts';
 
 /** Takes a record of every call, and keeps those that its level asks for. */

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { encodeAnswer, type Reply } from '../../api/index.ts';
 import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { silentLog } from '../../io/index.ts';
-import { parseUrl } from '../url.ts';
+import { parseUrl } from '../settings/url.ts';
 import { exposureOf, reportExposure } from './exposure.ts';
 
 function lineFor(urls: string, changes: object = {}): string | null {

@@ -1,6 +1,6 @@
 import { BlockList, isIP } from 'node:net';
 import type { Clock, Log, Timer } from '../../io/index.ts';
-import { formatUrl, type Place } from '../url.ts';
+import { formatUrl, type Place } from '../settings/url.ts';
 import { askBarrier, type BarrierMember } from './barrier.ts';
 
 /** How the client ports are protected. */

@@ -11,7 +11,7 @@ import {
 } from '../../api/index.ts';
 import { memoryDisk, silentLog, systemClock, systemRandom } from '../../io/index.ts';
 import { memoryEngines } from '../../store/index.ts';
-import { resolveConfig } from '../config.ts';
+import { resolveConfig } from '../config/config.ts';
 import { Member } from '../member/member.ts';
 import { FirstRoot, readRootHash } from './first-root.ts';
 
@@ -48,7 +48,8 @@ async function begin(passwordHash = HASH): Promise<void> {
 async function change(command: AuthCommand, caller?: Caller): Promise<void> {
   const bare = encodeAuthCommand(command);
   const bytes = caller === undefined ? bare : encodeCall({ caller, command: bare });
-  const send = () => new Promise<Uint8Array>((reply) => member.requests.service.execute(bytes, reply));
+  const send = () =>
+    new Promise<Uint8Array>((reply) => member.requests.service.execute(bytes, reply));
   await expect.poll(async () => decodeAuthReply(await send()), { timeout: 10_000 }).not.toBe(null);
 }
 

@@ -7,10 +7,10 @@ import {
   encodeAuthCommand,
   ROOT_ROLE,
 } from '../../api/index.ts';
-import { isBcryptHash, type StateRows } from '../../etcd/index.ts';
+import { isBcryptHash, type StateRows } from '../../etcd/file/index.ts';
 import type { Clock, Log, LogFields, Timer } from '../../io/index.ts';
-import { ConfigError } from '../options.ts';
 import type { LocalState, MemberRequests } from '../member/faces.ts';
+import { ConfigError } from '../settings/options.ts';
 import { askBarrier } from './barrier.ts';
 
 /*

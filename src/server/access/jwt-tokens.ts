@@ -1,8 +1,8 @@
-import { type JwtSettings } from './token-settings.ts';
 import type { Caller } from '../../api/index.ts';
 import { errorOf } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
-import { type Claims, hasJwtForm, type JwtKeys, signJwt, verifyJwt } from './jwt.ts';
+import type { JwtSettings } from '../config/token-settings.ts';
+import { type Claims, hasJwtForm, signJwt, verifyJwt } from '../jwt/jwt.ts';
 import { tokenInvalid, tokenOld } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';
 import { RecentMap } from './recent-map.ts';

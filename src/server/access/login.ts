@@ -1,14 +1,13 @@
-import { type TokenSettings } from './token-settings.ts';
 import type { AccessView, Caller, User } from '../../api/index.ts';
 import { etcdError } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import type { Clock, Log, Random } from '../../io/index.ts';
 import { KV_LIMITS } from '../../kv/index.ts';
+import type { TokenSettings } from '../config/token-settings.ts';
 import { costOf, decoyHash } from './bcrypt.ts';
 import { CertifiedUsers } from './certified-users.ts';
 import { Confirmations } from './confirmations.ts';
 import { isJwt, JwtTokens } from './jwt-tokens.ts';
-import { type JwtSettings } from './token-settings.ts';
 import { LoginDelays, type Visitor } from './login-delays.ts';
 import { notEnabled, tokenInvalid } from './login-errors.ts';
 import { LOGIN_LIMITS } from './login-limits.ts';

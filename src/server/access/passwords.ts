@@ -1,7 +1,7 @@
-import { isBcryptHash } from '../../etcd/index.ts';
+import { isBcryptHash } from '../../etcd/file/index.ts';
 import { type Deferred, deferred } from '../../lib/index.ts';
+import { PASSWORD_COST } from '../base/limits.ts';
 import { costOf, decoyHash, significantPart } from './bcrypt.ts';
-import { PASSWORD_COST } from '../limits.ts';
 import { FairQueue } from './fair-queue.ts';
 import { stopped, tooCostly } from './login-errors.ts';
 import {

@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
+import { PASSWORD_COST } from '../base/limits.ts';
 import { loadBcrypt } from './bcrypt.ts';
-import { PASSWORD_COST } from '../limits.ts';
 
 /** Letters and digits that nobody mixes up; no shell and no URL treats them in a special way. */
 const ALPHABET = 'abcdefghijkmnpqrstuvwxyzABCDEFGHJKLMNPQRSTUVWXYZ23456789';

@@ -1,8 +1,8 @@
 import { afterEach, expect, test } from 'vitest';
 import { memoryDisk, silentLog, systemClock, systemRandom } from '../../io/index.ts';
 import { memoryEngines } from '../../store/index.ts';
-import { Closers } from '../closers.ts';
-import { resolveConfig } from '../config.ts';
+import { Closers } from '../base/closers.ts';
+import { resolveConfig } from '../config/config.ts';
 import { Member } from '../member/member.ts';
 import { startAccess } from './start.ts';
 

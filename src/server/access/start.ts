@@ -1,15 +1,15 @@
 import { decodeAnswer, encodeCall, KvError } from '../../api/index.ts';
 import type { Io } from '../../io/index.ts';
-import type { Closers } from '../closers.ts';
-import type { ServerConfig } from '../config.ts';
-import type { SecuredPorts } from '../doors/secured-ports.ts';
+import type { Closers } from '../base/closers.ts';
+import type { ServerConfig } from '../config/config.ts';
+import type { SecuredPorts } from '../config/secured-ports.ts';
+import type { TokenSettings } from '../config/token-settings.ts';
 import type { Member } from '../member/member.ts';
 import { CONFIRMATION } from './barrier.ts';
 import { reportExposure } from './exposure.ts';
 import { FirstRoot } from './first-root.ts';
-import type { PasswordHasher } from './passwords.ts';
 import { Login } from './login.ts';
-import { type TokenSettings } from './token-settings.ts';
+import type { PasswordHasher } from './passwords.ts';
 
 export interface AccessParts {
   readonly config: Pick<ServerConfig, 'listenClients' | 'listenMore'>;

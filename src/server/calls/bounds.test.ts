@@ -7,7 +7,7 @@ import { GATEWAY_LIMITS } from '../../gateway/limits.ts';
 import { post } from '../../gateway/testing/post.ts';
 import { message } from '../../grpc/testing/frames.ts';
 import { ProtoWriter, utf8Bytes } from '../../lib/index.ts';
-import { DOOR_LIMITS } from '../limits.ts';
+import { DOOR_LIMITS } from '../base/limits.ts';
 import { CALL_LIMITS } from './limits.ts';
 import { b64, testMember } from './testing/member.ts';
 

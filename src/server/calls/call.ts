@@ -15,7 +15,7 @@ import {
 } from '../../grpc/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
 import { type Audit, outcomeName } from '../access/audit.ts';
-import { type AuditLevel } from '../settings/audit-entry.ts';
+import type { AuditLevel } from '../settings/audit-entry.ts';
 import type { Row } from './row.ts';
 
 /** The pipeline, as a call sees it. */

@@ -2,8 +2,8 @@ import type { EtcdMember } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import { StoreError } from '../../store/index.ts';
 import type { PasswordHasher } from '../access/passwords.ts';
-import type { KeysHasher } from '../member/keys-hash.ts';
 import type { Member } from '../member/member.ts';
+import type { KeysHasher } from './keys-hash.ts';
 
 /** Threads for work that would block a member's event loop. */
 export interface Threads {

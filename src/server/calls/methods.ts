@@ -19,11 +19,11 @@ import { GrpcError } from '../../grpc/index.ts';
 import { LIMITS } from '../access/limits-service.ts';
 import { PAGE } from '../dashboard/handlers.ts';
 import { DASHBOARD_LIMITS } from '../dashboard/limits.ts';
-import { CLERK, malformed } from '../doors/clerk-service.ts';
-import { MEMBERS } from '../membership/members-service.ts';
-import { SNAPSHOT } from '../snapshots/service.ts';
+import { CLERK, malformed } from './clerk-service.ts';
 import { CALL_LIMITS } from './limits.ts';
+import { MEMBERS } from './members-service.ts';
 import { type Dialect, type Row, row, service } from './row.ts';
+import { SNAPSHOT } from './snapshot-service.ts';
 import * as target from './targets.ts';
 
 /* All methods of a member. A call that is not in this table is refused. row.ts explains a row. */

@@ -14,13 +14,13 @@ import { limitedService } from '../access/limited-service.ts';
 import type { LimitsScope } from '../access/limits-service.ts';
 import type { UserUsage } from '../access/user-usage.ts';
 import type { PageScope } from '../dashboard/handlers.ts';
-import type { ClerkScope } from '../doors/clerk-service.ts';
-import type { Observer } from '../doors/execute-session.ts';
 import type { Member } from '../member/member.ts';
-import type { MembersScope } from '../membership/members-service.ts';
-import { type SnapshotScope, SnapshotStreams } from '../snapshots/service.ts';
+import type { ClerkScope } from './clerk-service.ts';
 import { containedClock, containedFeed, containedService, type OnDefect } from './defects.ts';
 import { etcdMember, type Threads } from './etcd-member.ts';
+import type { Observer } from './execute-session.ts';
+import type { MembersScope } from './members-service.ts';
+import { type SnapshotScope, SnapshotStreams } from './snapshot-service.ts';
 import { deedOf } from './targets.ts';
 
 /** The first argument of every handler: the member, as one caller may use it. */
@@ -46,7 +46,8 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
   const { member, io, memberUrls, pages, usage, audit, onDefect } = parts;
   const clock = containedClock(io.clock, onDefect);
   const etcd = withChanges(etcdMember(member, parts.threads), {
- feed: containedFeed(member.state.feed, onDefect) });
+    feed: containedFeed(member.state.feed, onDefect),
+  });
   const { hub } = member;
   const etcdScopeOf = etcdScopes({ ...parts, member: etcd, hub, clock, random: io.random });
   const snapshots = new SnapshotStreams({ clock, log: io.log, source: member, onDamage: onDefect });

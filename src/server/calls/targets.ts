@@ -15,8 +15,8 @@ import {
 import type { EtcdMember } from '../../etcd/index.ts';
 import { equalBytes } from '../../lib/index.ts';
 import { TARGET_CHARACTERS_MAX } from '../access/audit.ts';
-import { type AuditLevel } from '../settings/audit-entry.ts';
 import type { Request } from '../dashboard/request.ts';
+import type { AuditLevel } from '../settings/audit-entry.ts';
 
 /*
  * The targets of requests, for the audit log: keys and ranges, or the names of users, roles and

@@ -9,13 +9,13 @@ import { silentLog, systemClock } from '../../io/index.ts';
 import { KvStateMachine, StateView } from '../../kv/index.ts';
 import { EMPTY_BYTES, utf8Bytes } from '../../lib/index.ts';
 import { memoryStore } from '../../store/memory-store.ts';
+import { TIMELINE_FILE } from '../base/file-names.ts';
 import { startServer } from '../server.ts';
 import { listKeys } from './keys.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import type { Reader } from './reader.ts';
 import { Sampler } from './sampler.ts';
 import { Timeline } from './timeline.ts';
-import { TIMELINE_FILE } from '../file-names.ts';
 
 function put(key: string): Uint8Array {
   const operation = {

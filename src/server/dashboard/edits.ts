@@ -14,9 +14,9 @@ import type { Done } from '../../dashboard/index.ts';
 import { errorOf } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import { askBarrier } from '../access/barrier.ts';
-import type { Seen } from './reader.ts';
 import { membersHashOf } from './cluster.ts';
 import type { Sources } from './open.ts';
+import type { Seen } from './reader.ts';
 import { answerPeer } from './report.ts';
 import type { Request } from './request.ts';
 

@@ -1,4 +1,13 @@
-import { type AccessNeed, type AuthState, type Caller, isInside, type KeyRange, type KvError, type KvService, prefixRange } from '../../api/index.ts';
+import {
+  type AccessNeed,
+  type AuthState,
+  type Caller,
+  isInside,
+  type KeyRange,
+  type KvError,
+  type KvService,
+  prefixRange,
+} from '../../api/index.ts';
 import { errorOf } from '../../etcd/index.ts';
 import { type Rights, StateView } from '../../kv/index.ts';
 import { EMPTY_BYTES } from '../../lib/index.ts';

@@ -1,7 +1,7 @@
 import { encodeStatus } from '../../api/index.ts';
 import type { Base64, TimelineEvent } from '../../dashboard/index.ts';
-import { certificateEnds } from '../doors/secured-ports.ts';
-import { unrecordedUrls } from '../membership/unrecorded-urls.ts';
+import { certificateEnds } from '../config/secured-ports.ts';
+import { unrecordedUrls } from '../config/unrecorded-urls.ts';
 import { type MemberActivity, residentBytes } from './activity.ts';
 import type { Sources } from './open.ts';
 
@@ -34,7 +34,9 @@ export function answerPeer(sources: Sources, question: Question): Report | boole
   if (state.rows() === null) return null;
   if (question.type === 'report') return reportOf(sources, question);
   if (question.type !== 'moveLeader') return null;
-  return requests.term === question.term && administration.transferLeadership(BigInt(`0x${question.to}`));
+  return (
+    requests.term === question.term && administration.transferLeadership(BigInt(`0x${question.to}`))
+  );
 }
 
 export function reportOf(sources: Sources, known: AlreadyKnown): Report {

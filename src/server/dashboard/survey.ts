@@ -64,7 +64,8 @@ export class Survey {
       if (known.latest === null || id === member.requests.memberId) continue;
       const { status } = known.latest;
       // The last report of a frozen leader would show a second leader.
-      const isDeposed = known.isAsked && status.role === 'leader' && status.term < member.requests.term;
+      const isDeposed =
+        known.isAsked && status.role === 'leader' && status.term < member.requests.term;
       if (isDeposed) known.latest = null;
     }
   }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { DOOR_LIMITS } from '../limits.ts';
+import { DOOR_LIMITS } from '../base/limits.ts';
 import { connectionsMaxOf, openFilesMax, readDescriptors } from './descriptors.ts';
 
 test('clients get the descriptors that the member does not need, port by port', () => {

@@ -1,5 +1,5 @@
 import { readdir, readFile } from 'node:fs/promises';
-import { DOOR_LIMITS } from '../limits.ts';
+import { DOOR_LIMITS } from '../base/limits.ts';
 
 /*
  * Every connection takes a file descriptor, and the process has a bounded number of them. Without

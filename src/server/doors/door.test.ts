@@ -13,7 +13,7 @@ import { TestClient } from '../../grpc/testing/client.ts';
 import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { unaryMethod } from '../../grpc/testing/methods.ts';
 import { type Clock, type Log, silentLog, systemClock } from '../../io/index.ts';
-import type { DoorLimits } from '../limits.ts';
+import type { DoorLimits } from '../base/limits.ts';
 import { type Door, type DoorError, openDoor } from './door.ts';
 import { protocolOf } from './sniff.ts';
 

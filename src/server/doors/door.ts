@@ -1,4 +1,3 @@
-import { type DoorTls } from './secured-ports.ts';
 import {
   createServer as createHttpServer,
   type Server as HttpServer,
@@ -12,16 +11,15 @@ import type { UpgradeRequest } from '../../gateway/index.ts';
 import type { GrpcServer } from '../../grpc/index.ts';
 import {
   type Address,
-  type AllowedNames,
   type Clock,
   createTlsServer,
   type Log,
   systemClock,
   type Timer,
-  type TlsMaterial,
 } from '../../io/index.ts';
 import { concatBytes } from '../../lib/index.ts';
-import { DOOR_LIMITS, type DoorLimits } from '../limits.ts';
+import { DOOR_LIMITS, type DoorLimits } from '../base/limits.ts';
+import type { DoorTls } from '../config/secured-ports.ts';
 import { asksForWebSocket, type Protocol, protocolOf } from './sniff.ts';
 
 /** The port for clients: gRPC and HTTP/1.1 side by side. */

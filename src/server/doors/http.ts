@@ -1,4 +1,3 @@
-import type { HealthTally } from '../metrics/metrics.ts';
 import { setImmediate } from 'node:timers/promises';
 import type { MemberStatus } from '../../api/index.ts';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../etcd/index.ts';
@@ -8,6 +7,7 @@ import {
   type HttpExchange,
   NOT_LISTENING,
 } from '../../gateway/index.ts';
+import type { HealthTally } from '../metrics/metrics.ts';
 
 export interface HttpHandlerOptions {
   readonly status: () => MemberStatus;

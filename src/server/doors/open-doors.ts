@@ -13,31 +13,31 @@ import type { Members } from '../../kv/index.ts';
 import type { PeerTransport } from '../../transport/index.ts';
 import type { Audit } from '../access/audit.ts';
 import { UNSETTLED } from '../access/first-root.ts';
+import { PasswordHasher } from '../access/passwords.ts';
 import { type Access, openLogin } from '../access/start.ts';
+import type { Closers } from '../base/closers.ts';
+import { DOOR_LIMITS } from '../base/limits.ts';
+import { VERSION } from '../base/version.ts';
 import { containedClock, type Defects } from '../calls/defects.ts';
+import type { Threads } from '../calls/etcd-member.ts';
+import { KeysHasher } from '../calls/keys-hash.ts';
 import { heldBytesMax } from '../calls/limits.ts';
 import { type Calls, openCalls } from '../calls/open.ts';
-import type { Closers } from '../closers.ts';
-import type { ServerConfig } from '../config.ts';
+import type { ServerConfig } from '../config/config.ts';
+import { certificateEnds, type SecuredPorts, tlsOf } from '../config/secured-ports.ts';
+import { unrecordedUrls } from '../config/unrecorded-urls.ts';
 import type { Dashboard } from '../dashboard/open.ts';
-import { DOOR_LIMITS } from '../limits.ts';
-import type { Threads } from '../calls/etcd-member.ts';
-import { PasswordHasher } from '../access/passwords.ts';
-import { KeysHasher } from '../member/keys-hash.ts';
 import type { Member } from '../member/member.ts';
-import { unrecordedUrls } from '../membership/unrecorded-urls.ts';
 import type { DiskTimes } from '../metrics/disk.ts';
-import { openMetricsDoors } from '../metrics/doors.ts';
 import { createMetrics, type HealthTally, type MetricSources } from '../metrics/metrics.ts';
 import type { WatchedPeers } from '../metrics/peers.ts';
-import { formatUrl } from '../url.ts';
-import { VERSION } from '../version.ts';
+import { formatUrl } from '../settings/url.ts';
 import { allowOrigins, forHost } from './browsers.ts';
 import { connectionsMaxOf, readDescriptors } from './descriptors.ts';
 import { type Door, type DoorOptions, openDoor } from './door.ts';
 import { createHttpHandler, type HttpHandlerOptions } from './http.ts';
+import { openMetricsDoors } from './metrics-doors.ts';
 import { readProbe } from './readiness.ts';
-import { certificateEnds, type SecuredPorts, tlsOf } from './secured-ports.ts';
 import type { ServiceLimits } from './service-limits.ts';
 
 interface DoorParts {
@@ -73,7 +73,12 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
   const onDefect = parts.defects.report;
   const clock = containedClock(io.clock, onDefect);
   const threads = openThreads(parts);
-  const login = openLogin({ member, io, tokens: config.access.tokens, passwords: threads.passwords });
+  const login = openLogin({
+    member,
+    io,
+    tokens: config.access.tokens,
+    passwords: threads.passwords,
+  });
   const calls = openCalls({
     ...parts,
     limits: parts.limits.etcd,

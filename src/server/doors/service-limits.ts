@@ -1,7 +1,7 @@
 import { API_LIMITS } from '../../api/index.ts';
 import { ETCD_LIMITS, type EtcdLimits } from '../../etcd/index.ts';
 import { GRPC_LIMITS, type GrpcLimits } from '../../grpc/index.ts';
-import type { ServerOptions } from '../options.ts';
+import type { ServerOptions } from '../settings/options.ts';
 
 /** Service limits that an operator has changed. */
 export interface ServiceLimits {

@@ -1,7 +1,7 @@
 import { unreachable } from '../../lib/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import type { BulkMessage } from '../../transport/index.ts';
-import type { Divergence } from '../divergence.ts';
+import type { Divergence } from '../upkeep/divergence.ts';
 import type { Forwarder } from './forwarder.ts';
 
 /** Routes a large or non-Raft message to its handler. */

@@ -4,14 +4,14 @@ import type { Replica } from '../../replica/index.ts';
 import type { StoreError } from '../../store/index.ts';
 import type { Transport } from '../../transport/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
-import { Divergence } from '../divergence.ts';
 import type { Roster } from '../membership/roster.ts';
+import type { MemberState } from '../state/state.ts';
+import { Divergence } from '../upkeep/divergence.ts';
 import { Housekeeping } from '../upkeep/housekeeping.ts';
 import { Room } from '../upkeep/room.ts';
 import { Founding, mayJoinAnyLife } from './founding.ts';
 import { boundsOf, type MemberOptions } from './member-options.ts';
 import { OlderLife } from './older-life.ts';
-import type { MemberState } from './state.ts';
 
 export interface DutyParts {
   readonly options: MemberOptions;

@@ -5,14 +5,14 @@ import type {
   MemberRecord,
   StateFeed,
 } from '../../api/index.ts';
-import type { DatabaseFile } from '../../etcd/index.ts';
+import type { DatabaseFile } from '../../etcd/file/index.ts';
 import { type KvStateMachine, StateView } from '../../kv/index.ts';
 import type { EngineImage, EngineUsage } from '../../store/index.ts';
 import type { MemberInfo, Transport } from '../../transport/index.ts';
+import type { MemberState } from '../state/state.ts';
 import type { Forwarder } from './forwarder.ts';
 import type { MemberOptions } from './member-options.ts';
 import type { ServiceParts } from './service.ts';
-import type { MemberState } from './state.ts';
 
 /* The three interfaces through which doors, access control, metrics and dashboard use a member. */
 

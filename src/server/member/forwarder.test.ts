@@ -3,7 +3,7 @@ import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { utf8Bytes, utf8String } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Forward, ForwardReply } from '../../transport/index.ts';
-import type { ForwardLimits } from '../limits.ts';
+import type { ForwardLimits } from '../base/limits.ts';
 import { type AttemptDone, Forwarder, type ForwardRefusals } from './forwarder.ts';
 
 const REFUSALS: ForwardRefusals = {

@@ -3,7 +3,7 @@ import type { Clock, Random, Timer } from '../../io/index.ts';
 import { assert, equalBytes, IntMap, rethrow } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Forward, ForwardAnswer, ForwardReply } from '../../transport/index.ts';
-import { FORWARD_LIMITS, type ForwardLimits } from '../limits.ts';
+import { FORWARD_LIMITS, type ForwardLimits } from '../base/limits.ts';
 import { refusesOversized } from './oversized.ts';
 
 /** Gets the encoded answer of a local attempt; null if nothing happened for lack of a leader. */

@@ -1,4 +1,3 @@
-import type { Awaited } from '../membership/missing-founders.ts';
 import type { MemberStatus } from '../../api/index.ts';
 import type { Clock, Log, Random } from '../../io/index.ts';
 import {
@@ -12,6 +11,7 @@ import { hex } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import { conflictBetween, type Lineage } from '../../transport/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
+import type { Awaited } from '../membership/missing-founders.ts';
 
 /*
  * The leader raises the cluster's feature level and gives it its life

@@ -5,10 +5,10 @@ import type { MemberId } from '../../raft/index.ts';
 import type { Engines } from '../../store/index.ts';
 import type { Caller } from '../../transport/index.ts';
 import { openWal, type Wal, type WalLimits } from '../../wal/index.ts';
-import type { ServerConfig } from '../config.ts';
+import type { ServerConfig } from '../config/config.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
+import type { MemberState, StateTimers } from '../state/state.ts';
 import { reserveBytesOf } from '../upkeep/disk-space.ts';
-import type { MemberState, StateTimers } from './state.ts';
 
 /** A member's configuration and I/O. */
 export interface MemberOptions {

@@ -1,10 +1,10 @@
 import type { ClusterMember } from '../../api/index.ts';
-import type { DatabaseFile } from '../../etcd/index.ts';
+import type { DatabaseFile } from '../../etcd/file/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { StoreError } from '../../store/index.ts';
 import { exportDatabase } from '../snapshots/export.ts';
+import type { MemberState, RowsReader } from '../state/state.ts';
 import { directoryOf, type MemberOptions } from './member-options.ts';
-import type { MemberState, RowsReader } from './state.ts';
 
 /** A member's state on its way to an operator. */
 export interface OpenedSnapshot {

@@ -1,11 +1,11 @@
 import type { LeaderHint, MemberStatus } from '../../api/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Replica } from '../../replica/index.ts';
-import { VERSION } from '../version.ts';
+import { VERSION } from '../base/version.ts';
 import type { Awaited } from '../membership/missing-founders.ts';
+import type { MemberState } from '../state/state.ts';
 import { knownLife } from './founding.ts';
 import type { MemberOptions } from './member-options.ts';
-import type { MemberState } from './state.ts';
 
 export interface MemberStatusParts {
   readonly config: Pick<MemberOptions['config'], 'clusterId' | 'memberId' | 'name'>;

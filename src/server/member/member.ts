@@ -14,15 +14,23 @@ import type { StoreError } from '../../store/index.ts';
 import type { Lineage, Transport, TransportHandlers } from '../../transport/index.ts';
 import type { Wal } from '../../wal/index.ts';
 import type { WatchHub } from '../../watch/index.ts';
-import { accessView } from '../access/view.ts';
 import type { MemberChanges } from '../membership/member-changes.ts';
 import { MemberRemovedError, removalOf } from '../membership/removed.ts';
 import { Roster } from '../membership/roster.ts';
+import { MemberState } from '../state/state.ts';
+import { accessView } from './access-view.ts';
 import { refusalOf } from './admission.ts';
 import { guardBlankFounder } from './blank-founder.ts';
 import { receiveBulk } from './bulk.ts';
 import { Duties } from './duties.ts';
-import { type FaceParts, type LocalState, localStateOf, type MemberAdministration, type MemberRequests, requestsOf } from './faces.ts';
+import {
+  type FaceParts,
+  type LocalState,
+  localStateOf,
+  type MemberAdministration,
+  type MemberRequests,
+  requestsOf,
+} from './faces.ts';
 import { MemberFeed } from './feed.ts';
 import type { Forwarder } from './forwarder.ts';
 import { handOver } from './hand-over.ts';
@@ -38,7 +46,6 @@ import {
   type MemberService,
   type ServiceParts,
 } from './service.ts';
-import { MemberState } from './state.ts';
 import { openWatchHub } from './watch-hub.ts';
 
 /**

@@ -8,7 +8,7 @@ import {
   validateCommand,
 } from '../../api/index.ts';
 import { concatBytes, DecodeError } from '../../lib/index.ts';
-import { EXECUTE_LIMITS } from '../limits.ts';
+import { EXECUTE_LIMITS } from '../base/limits.ts';
 import { decoded } from '../upkeep/quota.ts';
 
 const TOO_LARGE: Refusal = {

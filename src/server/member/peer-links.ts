@@ -15,9 +15,9 @@ import {
   type PeerTransport,
   type TransportHandlers,
 } from '../../transport/index.ts';
-import type { ServerConfig } from '../config.ts';
-import type { Secured, SecuredPorts } from '../doors/secured-ports.ts';
-import type { OpenAskLink } from '../recovery/ask-terms.ts';
+import type { ServerConfig } from '../config/config.ts';
+import type { Secured, SecuredPorts } from '../config/secured-ports.ts';
+import type { OpenAskLink } from '../membership/ask-terms.ts';
 
 /** How long a member may take to list the members, milliseconds. */
 const ASKED_WITHIN_MS = 3_000;

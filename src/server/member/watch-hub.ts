@@ -1,10 +1,10 @@
 import type { StateFeed } from '../../api/index.ts';
 import { rethrow } from '../../lib/index.ts';
 import { WatchHub } from '../../watch/index.ts';
+import type { MemberState } from '../state/state.ts';
 import { decoded } from '../upkeep/quota.ts';
 import type { MemberOptions } from './member-options.ts';
 import { innerOf } from './oversized.ts';
-import type { MemberState } from './state.ts';
 
 /** The hub that serves the watchers of all doors of a member. */
 export function openWatchHub(

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import type { MemberId } from '../../raft/index.ts';
-import type { InitialMember } from '../options.ts';
+import type { InitialMember } from '../settings/options.ts';
 
 export interface InitialIds {
   readonly clusterId: bigint;

@@ -3,8 +3,8 @@ import { decodeMembers, type KnownMembers, type MemberRecord } from '../../api/i
 import type { Log } from '../../io/index.ts';
 import { DecodeError } from '../../lib/index.ts';
 import type { Peer } from '../../transport/index.ts';
-import { ConfigError } from '../options.ts';
-import { formatUrl, type Place } from '../url.ts';
+import { ConfigError } from '../settings/options.ts';
+import { formatUrl, type Place } from '../settings/url.ts';
 import { JoinError } from './join.ts';
 import { type Membership, maybeSame } from './membership.ts';
 

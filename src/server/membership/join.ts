@@ -13,10 +13,10 @@ import {
 } from '../../client/index.ts';
 import type { Log } from '../../io/index.ts';
 import { recognizeCopies } from '../../lib/index.ts';
-import { ConfigError, type ServerOptions } from '../options.ts';
-import { dialableUrls, isAnyHost, isLoopback } from '../own-address.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
-import { parseUrl } from '../url.ts';
+import { ConfigError, type ServerOptions } from '../settings/options.ts';
+import { dialableUrls, isAnyHost, isLoopback } from '../settings/own-address.ts';
+import { parseUrl } from '../settings/url.ts';
 import { type Membership, ownPeerUrls } from './membership.ts';
 
 /*

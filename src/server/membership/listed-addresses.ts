@@ -1,5 +1,5 @@
-import type { InitialMember, ServerOptions } from '../options.ts';
-import { isPeerUrl, type Place, parseUrl } from '../url.ts';
+import type { InitialMember, ServerOptions } from '../settings/options.ts';
+import { isPeerUrl, type Place, parseUrl } from '../settings/url.ts';
 
 /*
  * Once a member has data, `--initial-cluster` decides nothing. Its addresses are still dialled

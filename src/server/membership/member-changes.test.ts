@@ -8,8 +8,8 @@ import {
 import { silentLog } from '../../io/index.ts';
 import type { MemberId, MemberProgress } from '../../raft/index.ts';
 import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
-import type { Awaited } from './missing-founders.ts';
 import { MemberChanges, type MemberChangesParts } from './member-changes.ts';
+import type { Awaited } from './missing-founders.ts';
 
 const LEADER = 1n;
 const UNTRIED = { isCalling: () => true, answersCallers: () => true, provesHosts: false };

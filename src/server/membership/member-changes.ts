@@ -17,12 +17,12 @@ import { DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
 import type { ConfChange, MemberId, MemberProgress, ProposeRefusal } from '../../raft/index.ts';
 import type { ProposeDone, ProposeOutcome } from '../../replica/index.ts';
 import type { MemberInfo } from '../../transport/index.ts';
-import type { Awaited } from './missing-founders.ts';
+import { type AddressTrial, mustTry, unansweredText } from '../member/address-trial.ts';
 import { AbandonedSuccessors } from './abandoned.ts';
-import { type AddressTrial, mustTry, unansweredText } from './address-trial.ts';
 import { CatchUp } from './catch-up.ts';
 import { newMemberId } from './ids.ts';
 import { type Refused, refusalOfChange, type Standing } from './member-checks.ts';
+import type { Awaited } from './missing-founders.ts';
 import { MissingFounders } from './missing-founders.ts';
 
 /** Gets the encoded answer; null if nothing happened for lack of a leader. */

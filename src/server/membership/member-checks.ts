@@ -6,7 +6,7 @@ import {
 } from '../../api/index.ts';
 import type { Members } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import { isPeerUrl } from '../url.ts';
+import { isPeerUrl } from '../settings/url.ts';
 import { problemOfName } from './membership.ts';
 
 /* Decides whether a membership change is allowed now. The checks run in etcd's order. */

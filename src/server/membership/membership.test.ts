@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { memoryDisk } from '../../io/index.ts';
-import { ConfigError, type ServerOptions } from '../options.ts';
+import { ConfigError, type ServerOptions } from '../settings/options.ts';
 import { keepMembership, MEMBERS_FILE, readMembership } from './members-file.ts';
 import { type Membership, type StoredMembership, settleMembership } from './membership.ts';
 

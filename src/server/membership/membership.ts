@@ -1,9 +1,9 @@
 import type { MemberRole } from '../../api/index.ts';
 import { KvError, parseEndpoint } from '../../client/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import { ConfigError, type InitialMember, type ServerOptions } from '../options.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
-import { maybeSamePlace, parseUrl } from '../url.ts';
+import { ConfigError, type InitialMember, type ServerOptions } from '../settings/options.ts';
+import { maybeSamePlace, parseUrl } from '../settings/url.ts';
 import { initialIds } from './ids.ts';
 import { listedWarnings } from './listed-addresses.ts';
 

@@ -1,7 +1,7 @@
 import { advise } from '../../advice/index.ts';
 import type { KnownMembers, MemberRecord } from '../../api/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import { isSameUrl } from '../url.ts';
+import { isSameUrl } from '../settings/url.ts';
 import type { Membership } from './membership.ts';
 
 /*

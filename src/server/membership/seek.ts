@@ -2,8 +2,8 @@ import { advise } from '../../advice/index.ts';
 import type { KnownMembers, MemberRecord } from '../../api/index.ts';
 import type { Clock, Log, Timer } from '../../io/index.ts';
 import { CALLED_WITHIN_MS, type Caller } from '../../transport/index.ts';
-import { ConfigError } from '../options.ts';
-import { OtherVotersError } from '../recovery/ask-terms.ts';
+import { ConfigError } from '../settings/options.ts';
+import { OtherVotersError } from './ask-terms.ts';
 import { type JoinAnswer, JoinError } from './join.ts';
 import type { Membership } from './membership.ts';
 import {

@@ -1,6 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import { Counter, Gauge, Histogram, type Registry } from 'prom-client';
-import type { StateTimers } from '../member/state.ts';
+import type { StateTimers } from '../state/state.ts';
 import { RecentTimes } from './recent-times.ts';
 
 /** Disk metrics with etcd's names and buckets. Durations are in seconds. */

@@ -5,8 +5,8 @@ import { afterEach, describe, expect, test, vi } from 'vitest';
 import { findFreePorts } from '../../cli/cluster/index.ts';
 import { GRPC_STATUS } from '../../grpc/index.ts';
 import { TestClient } from '../../grpc/testing/client.ts';
-import type { ServerOptions } from '../options.ts';
 import { type Server, startServer } from '../server.ts';
+import type { ServerOptions } from '../settings/options.ts';
 
 const running: { close(): Promise<void> }[] = [];
 

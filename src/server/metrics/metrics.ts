@@ -1,9 +1,9 @@
-import type { CertificateEnd } from '../doors/secured-ports.ts';
 import { Counter, Gauge, Registry } from 'prom-client';
 import { LIMIT_NAMES, type LimitName, type MemberStatus } from '../../api/index.ts';
-import { ETCD_CLUSTER_VERSION, ETCD_VERSION, } from '../../etcd/index.ts';
+import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../etcd/index.ts';
 import type { MethodTally } from '../../grpc/index.ts';
 import type { WatcherCounts } from '../../watch/index.ts';
+import type { CertificateEnd } from '../config/secured-ports.ts';
 import type { LocalState } from '../member/faces.ts';
 import type { Member } from '../member/member.ts';
 import { type DiskTimes, registerDisk } from './disk.ts';
@@ -171,7 +171,11 @@ function etcdGauges(sources: MetricSources): Readings {
   return [
     ['etcd_server_has_leader', '1 when a leader is known.', hasLeader],
     ['etcd_server_is_leader', '1 when this member leads.', isLeader],
-    ['etcd_server_is_learner', '1 when this member does not vote.', () => Number(sources.isLearner())],
+    [
+      'etcd_server_is_learner',
+      '1 when this member does not vote.',
+      () => Number(sources.isLearner()),
+    ],
     ['etcd_server_proposals_pending', 'Commands waiting for their answer.', parked],
     [
       'etcd_server_quota_backend_bytes',

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { Answer } from './ask-terms.ts';
+import type { Answer } from '../membership/ask-terms.ts';
 import { floorOf, hasHistory, isNewCluster } from './floor.ts';
 
 const NEW: Answer = { type: 'asks', isNew: true, hearsUs: true };

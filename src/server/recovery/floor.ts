@@ -1,4 +1,4 @@
-import type { Answers } from './ask-terms.ts';
+import type { Answers } from '../membership/ask-terms.ts';
 
 /* Interprets the answers to `askTerms`. The proof is in docs/internals/decisions/0007. */
 

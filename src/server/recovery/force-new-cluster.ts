@@ -1,9 +1,9 @@
 import { advise } from '../../advice/index.ts';
 import type { Disk, Io } from '../../io/index.ts';
-import type { ServerConfig } from '../config.ts';
+import type { ServerConfig } from '../config/config.ts';
+import { askTerms, type OpenAskLink } from '../membership/ask-terms.ts';
 import { readMembership } from '../membership/members-file.ts';
-import { ConfigError } from '../options.ts';
-import { askTerms, type OpenAskLink } from './ask-terms.ts';
+import { ConfigError } from '../settings/options.ts';
 import { majorityOf } from './floor.ts';
 import { type OpenedSurvivor, openOwnSurvivor } from './recover.ts';
 

@@ -8,15 +8,15 @@ import { decodeBatch } from '../../replica/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import type { Lineage } from '../../transport/index.ts';
 import { openWal, type Wal } from '../../wal/index.ts';
-import { TIMELINE_FILE } from '../file-names.ts';
-import { returnToOwner } from '../data-owner.ts';
-import { refuseForeignData } from '../foreign-data.ts';
+import { TIMELINE_FILE } from '../base/file-names.ts';
+import { returnToOwner } from '../config/data-owner.ts';
 import { lineageOf } from '../member/founding.ts';
-import { MemberState } from '../member/state.ts';
 import { keepMembership, readMembership } from '../membership/members-file.ts';
 import type { Membership } from '../membership/membership.ts';
-import { ConfigError } from '../options.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
+import { ConfigError } from '../settings/options.ts';
+import { MemberState } from '../state/state.ts';
+import { refuseForeignData } from './foreign-data.ts';
 
 /*
  * After the loss of the majority, one survivor becomes a cluster of its own, with a new life:

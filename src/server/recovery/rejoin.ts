@@ -17,11 +17,11 @@ import {
 import { lineageOf } from '../member/founding.ts';
 import { Member } from '../member/member.ts';
 import type { MemberOptions } from '../member/member-options.ts';
-import { MemberState, type MemberStateOptions } from '../member/state.ts';
+import { type Answers, askTerms, type Decide, type OpenAskLink } from '../membership/ask-terms.ts';
 import { hasState } from '../membership/members-file.ts';
 import { REJOIN_MEMBERS_MIN } from '../membership/place.ts';
-import { ConfigError } from '../options.ts';
-import { type Answers, askTerms, type Decide, type OpenAskLink } from './ask-terms.ts';
+import { ConfigError } from '../settings/options.ts';
+import { MemberState, type MemberStateOptions } from '../state/state.ts';
 import { emptyStartOf, floorOf, hasHistory, majorityOf } from './floor.ts';
 
 /*

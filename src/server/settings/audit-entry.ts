@@ -35,4 +35,3 @@ export interface AuditEntry extends Omit<AuditRecord, 'level' | 'target'> {
 
 /** The destination of records: a file path or a callback. */
 export type AuditOutput = string | ((entry: AuditEntry) => void);
-

@@ -1,6 +1,6 @@
 import { homedir } from 'node:os';
 import { DURATION_MAX_MS, parseDurationMs, suggest } from '../../lib/index.ts';
-import type { JwtOptions } from '../options.ts';
+import type { JwtOptions } from './options.ts';
 
 const KEYS = ['pub-key', 'priv-key', 'sign-method', 'ttl'] as const;
 type Key = (typeof KEYS)[number];

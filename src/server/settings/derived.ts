@@ -1,5 +1,5 @@
-import { ConfigError, type ServerOptions } from '../options.ts';
 import type { Section, Setting } from './kinds.ts';
+import { ConfigError, type ServerOptions } from './options.ts';
 import { type Flag, SETTINGS, type SettingValues } from './table.ts';
 
 /** The rows that have an option. `section` is null for an option of `ServerOptions` itself. */

@@ -1,7 +1,7 @@
-import type { InitialMember, ServerOptions } from '../options.ts';
 import { parseAuthToken } from './auth-token.ts';
 import type { Bounds } from './bounds.ts';
 import { parseGates } from './feature-gates.ts';
+import type { InitialMember, ServerOptions } from './options.ts';
 import * as parse from './parse.ts';
 
 /** How values of one kind are written. */

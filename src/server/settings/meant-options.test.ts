@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
-import type { ServerOptions } from '../options.ts';
 import { startServer } from '../server.ts';
 import { meantOptions } from './meant-options.ts';
+import type { ServerOptions } from './options.ts';
 
 test('startServer names unknown options in a warning, and starts', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});

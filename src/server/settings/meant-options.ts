@@ -1,7 +1,7 @@
 import { adaptedLog, screenOptions } from '../../io/index.ts';
-import { ConfigError, type InitialMember, type ServerOptions } from '../options.ts';
 import { OPTION_ROWS } from './derived.ts';
 import type { Section, Setting } from './kinds.ts';
+import { ConfigError, type InitialMember, type ServerOptions } from './options.ts';
 import { OPTIONS_WITHOUT_ROW } from './table.ts';
 
 const MEANINGS = new Map([

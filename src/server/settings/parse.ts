@@ -1,5 +1,5 @@
 import { parseDurationMs } from '../../lib/index.ts';
-import type { InitialMember } from '../options.ts';
+import type { InitialMember } from './options.ts';
 
 /*
  * How the texts of flags, variables and configuration files become values. Each throws an Error

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { BoltReader, type BoltRow, type ByteSource, looksLikeBolt } from '../../bbolt/index.ts';
-import { crc32c, readChangeRow, readCompactionRow } from '../../etcd/index.ts';
+import { crc32c, readChangeRow, readCompactionRow } from '../../etcd/file/index.ts';
 import { bytesKey } from '../../lib/index.ts';
 import {
   inFile,

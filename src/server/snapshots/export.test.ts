@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { BoltReader, bytesSource } from '../../bbolt/index.ts';
 import { pageUse, tablesIn } from '../../bbolt/testing/tables.ts';
-import { databaseBuckets } from '../../etcd/index.ts';
+import { databaseBuckets } from '../../etcd/file/index.ts';
 import { type Clock, memoryDisk, systemClock } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { Prng, utf8Bytes } from '../../lib/index.ts';

@@ -1,6 +1,6 @@
 import type { ClusterMember } from '../../api/index.ts';
 import { type BoltBucketRows, writeBolt } from '../../bbolt/index.ts';
-import { type DatabaseFile, type DatabaseRow, databaseBuckets } from '../../etcd/index.ts';
+import { type DatabaseFile, type DatabaseRow, databaseBuckets } from '../../etcd/file/index.ts';
 import type { Clock, Disk, DiskFile } from '../../io/index.ts';
 import { positionOf, StateView } from '../../kv/index.ts';
 import type { EngineView } from '../../store/index.ts';

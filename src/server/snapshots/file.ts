@@ -2,7 +2,7 @@ import { open } from 'node:fs/promises';
 import { StateCensus } from '../../kv/index.ts';
 import { recognizeCopies } from '../../lib/index.ts';
 import { SnapshotParser } from '../../store/index.ts';
-import { decodeSnapshotMeta, isStateOf, type KvSnapshotMeta } from './meta.ts';
+import { decodeSnapshotMeta, isStateOf, type KvSnapshotMeta } from '../state/snapshot-meta.ts';
 
 /** A snapshot ends with the SHA-256 of all preceding bytes; see docs/internals/SNAPSHOT.md. */
 const SHA256_BYTES = 32;

@@ -7,7 +7,7 @@ import {
   readRole,
   readUser,
   saysAuthEnabled,
-} from '../../etcd/index.ts';
+} from '../../etcd/file/index.ts';
 import {
   type ImportTotals,
   KV_LIMITS,

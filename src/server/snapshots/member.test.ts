@@ -2,11 +2,11 @@ import { afterEach, expect, test } from 'vitest';
 import { decodeAnswer, encodeCommand } from '../../api/index.ts';
 import { BoltReader, bytesSource } from '../../bbolt/index.ts';
 import { tablesIn } from '../../bbolt/testing/tables.ts';
-import type { DatabaseFile } from '../../etcd/index.ts';
+import type { DatabaseFile } from '../../etcd/file/index.ts';
 import { memoryDisk, silentLog, systemClock, systemRandom } from '../../io/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import { memoryEngines } from '../../store/index.ts';
-import { resolveConfig } from '../config.ts';
+import { resolveConfig } from '../config/config.ts';
 import { Member } from '../member/member.ts';
 
 /* Exports etcd snapshots from a member directly, without a client port. */

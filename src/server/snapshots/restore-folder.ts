@@ -2,7 +2,7 @@ import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { DiskError, type DiskLock, systemDisk } from '../../io/index.ts';
 import { MEMBERS_FILE } from '../membership/members-file.ts';
-import { ConfigError } from '../options.ts';
+import { ConfigError } from '../settings/options.ts';
 
 /*
  * Creates a data directory atomically. An unfinished one contains the folder RESTORING, locked by

@@ -18,10 +18,11 @@ import {
   type SnapshotRestore,
 } from '../../store/index.ts';
 import { openWal } from '../../wal/index.ts';
-import { resolveConfig, type ServerConfig } from '../config.ts';
-import { returnToOwner } from '../data-owner.ts';
+import { resolveConfig, type ServerConfig } from '../config/config.ts';
+import { returnToOwner } from '../config/data-owner.ts';
 import { keepMembership } from '../membership/members-file.ts';
-import { ConfigError, type ServerOptions } from '../options.ts';
+import { ConfigError, type ServerOptions } from '../settings/options.ts';
+import { isStateOf } from '../state/snapshot-meta.ts';
 import { isDatabaseFile } from './database.ts';
 import {
   checkSnapshotFile,
@@ -32,7 +33,6 @@ import {
   type SnapshotSummary,
 } from './file.ts';
 import { importDatabase, verifyForImport } from './import.ts';
-import { isStateOf } from './meta.ts';
 import { beginFolder, checkFolder } from './restore-folder.ts';
 
 /*

@@ -2,7 +2,7 @@ import { encodeCommand } from '../../api/index.ts';
 import { type KvPosition, KvStateMachine, positionOf } from '../../kv/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import { durableStore, memoryEngines, writeSnapshot } from '../../store/index.ts';
-import { encodeSnapshotMeta } from '../snapshots/meta.ts';
+import { encodeSnapshotMeta } from '../state/snapshot-meta.ts';
 
 /** A snapshot made for a test. */
 export interface MadeSnapshot {

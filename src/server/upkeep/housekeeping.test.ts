@@ -6,7 +6,7 @@ import { utf8Bytes } from '../../lib/index.ts';
 import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
 import { memoryEngines } from '../../store/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
-import { MemberState } from '../member/state.ts';
+import { MemberState } from '../state/state.ts';
 import type { AutoCompactionPolicy } from './auto-compaction.ts';
 import { Housekeeping } from './housekeeping.ts';
 

@@ -1,7 +1,7 @@
 import { decodeAnswer, encodeCall, encodeCommand, type Operation } from '../../api/index.ts';
 import type { Clock, Log, Random, Timer } from '../../io/index.ts';
 import type { StoreError } from '../../store/index.ts';
-import type { MemberState } from '../member/state.ts';
+import type { MemberState } from '../state/state.ts';
 import { AutoCompaction, type AutoCompactionPolicy } from './auto-compaction.ts';
 import { DELAY_MS_MAX, DelayedWrites } from './delayed-writes.ts';
 import { DiskSpace } from './disk-space.ts';

@@ -10,7 +10,7 @@ import {
   memoryEngines,
   type Row,
 } from '../../store/index.ts';
-import { MemberState } from '../member/state.ts';
+import { MemberState } from '../state/state.ts';
 import { Scrub } from './scrub.ts';
 
 const HOUR_MS = 3_600_000;

@@ -89,7 +89,7 @@ export const LIFE_BUGS: readonly Bug[] = [
     name: 'a member stops although no majority holds another state',
     patches: [
       {
-        file: 'server/divergence.js',
+        file: 'server/upkeep/divergence.js',
         find: 'if (same * 2 <= this.#parts.voters.length)',
         put: 'if (same < 1)',
       },

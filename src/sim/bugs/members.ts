@@ -99,7 +99,11 @@ export const MEMBER_BUGS: readonly Bug[] = [
   {
     name: 'a wiped member rejoins under its id although the voters have changed',
     patches: [
-      { file: 'server/recovery/ask-terms.js', find: 'if (theirs === undefined)', put: 'if (true)' },
+      {
+        file: 'server/membership/ask-terms.js',
+        find: 'if (theirs === undefined)',
+        put: 'if (true)',
+      },
     ],
     run: { members: 3, faults: ['changeMembers', 'wipeDisk'] },
   },

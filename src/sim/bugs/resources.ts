@@ -6,7 +6,7 @@ export const RESOURCE_BUGS: readonly Bug[] = [
     name: 'a timer goes on after everything was closed',
     patches: [
       {
-        file: 'server/divergence.js',
+        file: 'server/upkeep/divergence.js',
         find: 'this.#closed = true;\n        this.#timer?.cancel();',
         put: 'this.#closed = true;',
       },

@@ -11,7 +11,7 @@ export const SNAPSHOT_BUGS: readonly Bug[] = [
     patches: [
       leavingOut('position'),
       {
-        file: 'server/member/state.js',
+        file: 'server/state/state.js',
         find: 'if (!isStateOf(claimed, positionOf(get)))',
         put: 'if (claimed.clusterId === null)',
       },
@@ -31,7 +31,7 @@ export const SNAPSHOT_BUGS: readonly Bug[] = [
     name: 'the log is cut before the flush is durable',
     patches: [
       {
-        file: 'server/member/state.js',
+        file: 'server/state/state.js',
         find: 'const position = statePosition(this.#machine.position);',
         put: 'const position = (this.#durable = statePosition(this.#machine.position));',
       },

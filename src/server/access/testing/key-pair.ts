@@ -1,5 +1,5 @@
 import { createSecretKey, generateKeyPairSync, type KeyObject } from 'node:crypto';
-import type { SignMethod } from '../jwt.ts';
+import type { SignMethod } from '../../jwt/jwt.ts';
 
 /** New keys that fit the method. The secret of HS is shorter than any digest. */
 export function keyPair(method: SignMethod): { publicKey: KeyObject; privateKey: KeyObject } {

@@ -1,0 +1,91 @@
+import { utf8Bytes } from '../../lib/index.ts';
+import { crc32c, joinedCrc32c } from './crc32c.ts';
+import { type Crc, RowSum } from './row-sum.ts';
+import type { Change, ChangeId, HistorySpan } from './state-rows.ts';
+
+/*
+ * Computes the hash of hash-kv.ts in one pass over an immutable state, on a separate thread.
+ *
+ * Each key that existed at the compact revision C has one row up to C. That row counts if the key
+ * is unchanged at the requested revision R. Every change after C points to its predecessor, which
+ * identifies the old rows to skip. So the changes after C are read first, and the two checksums are
+ * then combined.
+ */
+
+/** The changes of a state, each with a link to its key's previous change. */
+export interface HistoryRows {
+  /** Changes starting at `from`, ascending. */
+  history(from: ChangeId): Iterable<{ readonly id: ChangeId; readonly change: PastChange }>;
+}
+
+interface PastChange extends Change {
+  readonly before:
+    | { readonly type: 'absent' }
+    | { readonly type: 'live' | 'deleted'; readonly by: ChangeId };
+}
+
+/** `span.compacting` must be false. @throws DecodeError */
+export function hashHistory(rows: HistoryRows, span: HistorySpan, crc: Crc = crc32c): number {
+  const recent = sumOfRecent(rows, span, crc);
+  const old = sumOfOld(rows, span, recent.replaced, crc);
+  // If no key lives at R, etcd leaves nothing out.
+  const livesAny = old.keys + recent.keysAdded > 0;
+  const { sum } = livesAny ? old : sumOfOld(rows, span, new Set(), crc);
+  return joinedCrc32c(sum, recent.sum, recent.bytes);
+}
+
+/** Identifies the old row that a change replaced. Almost always a number. */
+type PlaceInHistory = number | string;
+
+function placeOf({ revision, sub }: ChangeId): PlaceInHistory {
+  return sub === 0 ? revision : `${revision}.${sub}`;
+}
+
+interface RecentSum {
+  readonly sum: number;
+  readonly bytes: number;
+  /** Old rows whose keys have changed since. */
+  readonly replaced: ReadonlySet<PlaceInHistory>;
+  /** Keys made minus keys deleted. */
+  readonly keysAdded: number;
+}
+
+function sumOfRecent(
+  rows: HistoryRows,
+  { revision, compactRevision }: HistorySpan,
+  crc: Crc,
+): RecentSum {
+  const replaced = new Set<PlaceInHistory>();
+  const row = new RowSum(crc);
+  let keysAdded = 0;
+  for (const { id, change } of rows.history({ revision: compactRevision + 1, sub: 0 })) {
+    if (id.revision > revision) break;
+    row.add(id, change);
+    const { before, after } = change;
+    const lived = before.type === 'live';
+    if (lived && before.by.revision <= compactRevision) replaced.add(placeOf(before.by));
+    keysAdded += (after === null ? 0 : 1) - (lived ? 1 : 0);
+  }
+  return { sum: row.sum, bytes: row.bytes, replaced, keysAdded };
+}
+
+/** `keys` is the number of keys at C. Keys deleted by then have no row in etcd. */
+function sumOfOld(
+  rows: HistoryRows,
+  { compactRevision }: HistorySpan,
+  replaced: ReadonlySet<PlaceInHistory>,
+  crc: Crc,
+): { readonly sum: number; readonly keys: number } {
+  const row = new RowSum(crc, crc32c(BUCKET_NAME));
+  let keys = 0;
+  if (compactRevision === 0) return { sum: row.sum, keys };
+  for (const { id, change } of rows.history({ revision: 0, sub: 0 })) {
+    if (id.revision > compactRevision) break;
+    if (change.after === null) continue;
+    keys++;
+    if (!replaced.has(placeOf(id))) row.add(id, change);
+  }
+  return { sum: row.sum, keys };
+}
+
+const BUCKET_NAME = utf8Bytes('key');

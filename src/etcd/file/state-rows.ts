@@ -1,0 +1,72 @@
+import type { Alarm, AuthState, KeyRange, Role, User } from '../../api/index.ts';
+
+/* Read-only access to the state that etcd also stores as rows. Bytes are views of our rows. */
+
+/** Reads a member's store or a view of it. Throws DecodeError on malformed rows. */
+export interface StateRows {
+  readonly span: HistorySpan;
+  /** Changes starting at `from`, ascending. */
+  history(from: ChangeId): Iterable<{ readonly id: ChangeId; readonly change: Change }>;
+  /** A change; null when it is compacted. */
+  changeOf(id: ChangeId): Change | null;
+  /**
+   * The keys of a range at an uncompacted revision, in order. Each comes with its last change up to
+   * that revision.
+   */
+  keysAt(
+    range: KeyRange,
+    revision: number,
+  ): Iterable<{ readonly key: Uint8Array; readonly by: ChangeId }>;
+  /** The last change of a key, or null if the history has none. */
+  lastChangeOf(key: Uint8Array): ChangeId | null;
+  /** The previous change of the same key, or null. `id` must be in the history. */
+  changeBefore(id: ChangeId): ChangeId | null;
+  /** Manually raised alarms. */
+  alarms(): readonly Alarm[];
+  auth(): AuthState;
+  /** Null if the user does not exist. */
+  user(name: string): User | null;
+  role(name: string): Role | null;
+  /** Ascending by their bytes. */
+  userNames(): readonly string[];
+  roleNames(): readonly string[];
+  /** Ascending. `ttlMs` is the granted TTL. */
+  leases(): Iterable<{ readonly lease: bigint; readonly ttlMs: number }>;
+}
+
+/** A member's cache of key counts at uncompacted revisions. */
+export interface PastCounts {
+  /** Null if `stepsMax` rows were not enough to derive the count. The next call continues. */
+  count(range: KeyRange, at: { revision: number; stepsMax: number }): number | null;
+  /** Records the result of a scan. */
+  remember(range: KeyRange, found: { revision: number; count: number }): void;
+}
+
+/** How far the history goes. */
+export interface HistorySpan {
+  /** The oldest revision that can be read; 0 while nothing was compacted. */
+  readonly compactRevision: number;
+  /** The newest; 1 in an empty store. */
+  readonly revision: number;
+  /** True while changes visible only below the compact revision await removal. */
+  readonly compacting: boolean;
+}
+
+/** Identifies a change by its revision and its position in that revision, counted from 0. */
+export interface ChangeId {
+  readonly revision: number;
+  readonly sub: number;
+}
+
+/** A change of a key. */
+export interface Change {
+  readonly key: Uint8Array;
+  /** The key's state after the change, or null for a deletion. */
+  readonly after: {
+    readonly createRevision: number;
+    readonly version: number;
+    /** Null for none. */
+    readonly lease: bigint | null;
+    readonly value: Uint8Array;
+  } | null;
+}

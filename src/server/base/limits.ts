@@ -1,0 +1,81 @@
+import { API_LIMITS } from '../../api/index.ts';
+
+/** A hash takes 2^cost rounds: some 50 ms with the default, which is etcd's too. */
+export const PASSWORD_COST = {
+  min: 4,
+  default: 10,
+  /** The highest cost that takes about a second. */
+  quickMax: 14,
+  /** The highest cost that a fast machine finishes within the minute that a password may take. */
+  feasibleMax: 20,
+  max: 31,
+} as const;
+
+/** Bounds of the client port and of the Execute streams on it. */
+export const DOOR_LIMITS = {
+  /** Open connections of one listener; more are refused. */
+  connectionsMax: 10_000,
+  /** Connections in a TLS handshake. Beyond this, the oldest is closed. */
+  handshakesMax: 1_000,
+  /** A connection must show its protocol within this time. */
+  firstBytesMs: 10_000,
+  /** A request over HTTP/1.1 must be complete, or its answer have begun, within this time. */
+  httpRequestMs: 30_000,
+  /** The next request on a connection of HTTP/1.1 must have come within this time. */
+  httpIdleMs: 60_000,
+  /** Bytes of one HTTP/1.1 request's headers. */
+  httpHeaderBytesMax: 16 * 1024,
+  /** Requests that a client may send ahead on a connection of HTTP/1.1. */
+  pipelinedMax: 256,
+  /** How long requests over HTTP/1.1 may go on when the port is being closed. */
+  closeMs: 2_000,
+  /** At most one log line about bad connections in this time. */
+  logIntervalMs: 10_000,
+} as const;
+
+export type DoorLimits = { readonly [Name in keyof typeof DOOR_LIMITS]: number };
+
+export const EXECUTE_LIMITS = {
+  /** Requests of one stream that wait for their answer; more are OVERLOADED. */
+  inFlightRequestsMax: 16_384,
+  /** Bytes of those requests. */
+  inFlightBytesMax: 64 * 1024 * 1024,
+  /** Answer bytes that the client has not read; beyond, its requests are OVERLOADED. */
+  unreadBytesMax: 8 * 1024 * 1024,
+  /** Bytes of one encoded command. */
+  commandBytesMax: API_LIMITS.requestBytesMax + API_LIMITS.requestOverheadBytesMax,
+} as const;
+
+export type ExecuteLimits = { readonly [Name in keyof typeof EXECUTE_LIMITS]: number };
+
+/** Snapshots that operators fetch. Each one pins the space of rows replaced meanwhile. */
+export const SNAPSHOT_LIMITS = {
+  /** Streams of one member at a time. */
+  streamsMax: 2,
+  /** The next chunk waits while this many bytes are unread by the client. */
+  bufferedBytesMax: 1024 * 1024,
+  /** A client that has not read those within this time loses its stream. */
+  stallMs: 30_000,
+} as const;
+
+export type SnapshotLimits = { readonly [Name in keyof typeof SNAPSHOT_LIMITS]: number };
+
+/** Commands that came to a member that does not lead. */
+export const FORWARD_LIMITS = {
+  /** Commands that wait for their answer or for a leader; more are OVERLOADED. */
+  pendingMax: 100_000,
+  /** Bytes of those commands. */
+  pendingBytesMax: 64 * 1024 * 1024,
+  /** Bytes of one message to another member; a single command may exceed it. */
+  messageBytesMax: 2 * 1024 * 1024,
+  /** Commands, or answers, in one message. */
+  messageItemsMax: 10_000,
+  /** A request that found no leader is retried after this long. */
+  retryMs: 50,
+  /** Time for a connected former leader to answer forwarded commands. */
+  lateAnswerMs: 500,
+  /** An answer waits this long for this member to apply its command, and is then sent anyway. */
+  applyWaitMs: 1_000,
+} as const;
+
+export type ForwardLimits = { readonly [Name in keyof typeof FORWARD_LIMITS]: number };

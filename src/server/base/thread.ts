@@ -1,0 +1,56 @@
+import { Worker } from 'node:worker_threads';
+import { type Deferred, deferred } from '../../lib/index.ts';
+
+/**
+ * A thread that runs one task at a time. Its program answers each message with one result, which is
+ * never null.
+ */
+export class Thread<Task, Result> {
+  readonly #worker: Worker;
+  #isLoaded = false;
+  #isOver = false;
+  #running: Deferred<Result> | null = null;
+
+  constructor(program: URL) {
+    // A thread inherits the flags of its process, and Node refuses a file under `--input-type`. So
+    // the thread gets code that imports the file, and then sends null.
+    const code = `import ${JSON.stringify(program.href)};
+      import { parentPort } from 'node:worker_threads';
+      parentPort.postMessage(null);`;
+    this.#worker = new Worker(new URL(`data:text/javascript,${encodeURIComponent(code)}`));
+    this.#worker.on('message', (result: Result | null) => {
+      if (result === null) this.#loaded();
+      else this.#running?.resolve(result);
+    });
+    this.#worker.on('error', (error) => this.end(error));
+    this.#worker.once('exit', (code) => this.end(new Error(`the thread exited with code ${code}`)));
+  }
+
+  /** True after `end`, an exception in the thread, or its exit. It takes no more tasks then. */
+  get isOver(): boolean {
+    return this.#isOver;
+  }
+
+  run(task: Task): Promise<Result> {
+    this.#running = deferred();
+    this.#worker.postMessage(task);
+    return this.#running.promise;
+  }
+
+  /** Rejects the running task with `error`. */
+  end(error: Error): void {
+    this.#isOver = true;
+    this.#running?.reject(error);
+    if (this.#isLoaded) void this.#worker.terminate();
+  }
+
+  /**
+   * Stopping a thread while it loads native code aborts the process. So until now it was not
+   * terminated, and it kept the process from exiting.
+   */
+  #loaded(): void {
+    this.#isLoaded = true;
+    if (this.#isOver) void this.#worker.terminate();
+    else this.#worker.unref();
+  }
+}

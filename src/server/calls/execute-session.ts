@@ -1,0 +1,263 @@
+import {
+  API_LIMITS,
+  type Command,
+  decodeCommand,
+  decodeExecuteRequests,
+  type ExecuteRequest,
+  encodeAnswer,
+  encodeExecuteReplies,
+  encodeHello,
+  type IdentifiedAnswer,
+  type KvService,
+  type Query,
+  REPLY_OVERHEAD_BYTES_MAX,
+  type Refusal,
+  type Reply,
+  type Txn,
+  type Withdraw,
+} from '../../api/index.ts';
+import type { HeldBytes } from '../../grpc/index.ts';
+import type { Clock } from '../../io/index.ts';
+import { assert, DecodeError } from '../../lib/index.ts';
+import { EXECUTE_LIMITS, type ExecuteLimits } from '../base/limits.ts';
+import { CALL_LIMITS } from './limits.ts';
+
+/** Time between checks whether the cluster has a life yet, milliseconds. */
+const LOOK_MS = 100;
+
+/** Smaller requests are bounded well enough by their number. */
+const UNCOUNTED_BYTES_MAX = 4 * 1024;
+
+const NO_ROOM: Refusal = { code: 'OVERLOADED', message: 'too many bytes in flight at this member' };
+
+/** Sees a request (null: not decoded). Returns the function that sees its answer. */
+export type Observer = (asked: Command | Query['query'] | null) => Reply;
+
+/** The carrier of an Execute stream: gRPC in production, a virtual link in simulations. */
+export interface ExecuteOptions {
+  readonly service: KvService;
+  readonly clock: Clock;
+  /** Client URLs of all members. Returns a new array after a change. Default: none are sent. */
+  readonly memberUrls?: () => readonly string[];
+  /** Sends one encoded ExecuteReply. */
+  readonly send: (message: Uint8Array) => void;
+  /** Bytes given to `send` that the client has not taken yet. */
+  readonly bufferedBytes: () => number;
+  /** The last answer after `stop` was sent: the stream may end. */
+  readonly onDrained: () => void;
+  /** Counts large requests against the member's budget. Default: only this stream's limits hold. */
+  readonly held?: HeldBytes;
+  /** Sees every request and its answer, even after the client has left. */
+  readonly observe?: Observer;
+  /** Default EXECUTE_LIMITS. */
+  readonly limits?: Partial<ExecuteLimits>;
+}
+
+/**
+ * The server's side of one Execute stream, whatever carries it: says hello, checks requests,
+ * passes them to the service, and sends the answers of one turn of the event loop as one message.
+ */
+export class ExecuteSession {
+  readonly #options: ExecuteOptions;
+  readonly #limits: ExecuteLimits;
+  #state: 'open' | 'stopping' | 'closed' = 'open';
+  /** Requests that the service has not answered yet. */
+  #inFlight = 0;
+  #inFlightBytes = 0;
+  /** Cancel functions of waiting queries, by request id. */
+  readonly #waiting = new Map<number, Withdraw>();
+  /** Answers of this turn. */
+  #answers: IdentifiedAnswer[] = [];
+  #answersBytes = 0;
+  #flushing = false;
+  /** When the cluster was last seen without a life; null once the client knows it. */
+  #lookedMs: number | null = null;
+  /** The member URLs last sent to the client. */
+  #toldUrls: readonly string[] | undefined;
+  #refused: { readonly refusal: Refusal; readonly answer: Uint8Array } | null = null;
+
+  constructor(options: ExecuteOptions) {
+    this.#options = options;
+    this.#limits = { ...EXECUTE_LIMITS, ...options.limits };
+    this.#greet(false);
+  }
+
+  /** Requests whose answer is still to come. */
+  get inFlight(): number {
+    return this.#inFlight;
+  }
+
+  /**
+   * Takes one encoded ExecuteRequest. A request that cannot be served gets an error as its answer.
+   * @param denial the answer to all requests, if the caller's login has ended.
+   * @throws DecodeError when the message itself cannot be read: the stream is then beyond repair.
+   */
+  receive(message: Uint8Array, denial?: Refusal): void {
+    const unread: [id: number, refusal: Refusal][] = [];
+    const requests = decodeExecuteRequests(message, (id, refusal) => unread.push([id, refusal]));
+    for (const request of requests) this.#admit(request, denial ?? null);
+    for (const [id, refusal] of unread) this.#refuse(id, refusal, this.#observed(null));
+  }
+
+  /** New requests are refused with STOPPING, those in flight still get their answer. */
+  stop(): void {
+    if (this.#state !== 'open') return;
+    this.#state = 'stopping';
+    this.#scheduleFlush();
+  }
+
+  /** The client is gone. Cancels its waiting queries and discards later answers. */
+  close(): void {
+    this.#state = 'closed';
+    for (const withdraw of [...this.#waiting.values()]) withdraw();
+    this.#answers = [];
+    this.#answersBytes = 0;
+  }
+
+  #admit({ id, body }: ExecuteRequest, denial: Refusal | null): void {
+    if (body.type === 'withdrawal') return this.#waiting.get(id)?.();
+    const { service, held } = this.#options;
+    const asked = body.type === 'query' ? body.query.query : this.#decode(body.command);
+    const isReadable = !('code' in asked);
+    const observed = this.#observed(isReadable ? asked : null);
+    const refusal = denial ?? this.#refusal() ?? (isReadable ? null : asked);
+    if (refusal !== null) return this.#refuse(id, refusal, observed);
+    const bytes = body.type === 'command' ? body.command.length : memoryOf(body.query);
+    if (bytes > UNCOUNTED_BYTES_MAX && held?.hold(bytes) === false) {
+      return this.#refuse(id, NO_ROOM, observed);
+    }
+    const reply = this.#expect(id, bytes, observed);
+    if (body.type === 'command') return service.execute(body.command, reply);
+    const withdraw = service.read(body.query, reply);
+    if (withdraw !== undefined) this.#waiting.set(id, withdraw);
+  }
+
+  #observed(asked: Parameters<Observer>[0]): Reply | null {
+    return this.#options.observe?.(asked) ?? null;
+  }
+
+  #refuse(id: number, refusal: Refusal, observed: Reply | null): void {
+    // Thousands of requests in one message may get the same refusal.
+    if (this.#refused?.refusal !== refusal) {
+      this.#refused = {
+        refusal,
+        answer: encodeAnswer({ type: 'error', ...refusal, leader: null }),
+      };
+    }
+    const { answer } = this.#refused;
+    observed?.(answer);
+    this.#answer(id, answer);
+  }
+
+  /** The reason why the stream takes no request now. */
+  #refusal(): Refusal | null {
+    if (this.#state !== 'open') return { code: 'STOPPING', message: 'this member is stopping' };
+    const message = this.#overload();
+    return message === null ? null : { code: 'OVERLOADED', message };
+  }
+
+  #overload(): string | null {
+    const { inFlightRequestsMax, inFlightBytesMax, unreadBytesMax } = this.#limits;
+    if (this.#inFlight >= inFlightRequestsMax) return 'too many requests in flight on this stream';
+    if (this.#inFlightBytes >= inFlightBytesMax) return 'too many bytes in flight on this stream';
+    const unread = this.#options.bufferedBytes() + this.#answersBytes;
+    return unread > unreadBytesMax ? 'too many answers on this stream were not read' : null;
+  }
+
+  /** The command, or the reason to keep it out of the log, where it could never be applied. */
+  #decode(command: Uint8Array): Command | Refusal {
+    const { commandBytesMax } = this.#limits;
+    if (command.length > commandBytesMax) {
+      const message = `command of ${command.length} bytes exceeds ${commandBytesMax}`;
+      return { code: 'TOO_LARGE', message };
+    }
+    try {
+      return decodeCommand(command);
+    } catch (error) {
+      if (!(error instanceof DecodeError)) throw error;
+      return { code: 'INVALID_ARGUMENT', message: `not a command: ${error.message}` };
+    }
+  }
+
+  /** Counts a request as in flight until the returned function gets its answer. */
+  #expect(id: number, bytes: number, observed: Reply | null): Reply {
+    this.#inFlight++;
+    this.#inFlightBytes += bytes;
+    return (answer) => {
+      this.#inFlight--;
+      this.#inFlightBytes -= bytes;
+      if (bytes > UNCOUNTED_BYTES_MAX) this.#options.held?.release(bytes);
+      if (this.#waiting.size > 0) this.#waiting.delete(id);
+      const left = { inFlight: this.#inFlight, bytes: this.#inFlightBytes };
+      assert(left.inFlight > 0 || left.bytes === 0, 'requests were answered twice', left);
+      observed?.(answer);
+      this.#answer(id, answer);
+    };
+  }
+
+  #answer(id: number, answer: Uint8Array): void {
+    if (this.#state === 'closed') return;
+    const bytes = answer.length + REPLY_OVERHEAD_BYTES_MAX;
+    const full =
+      this.#answersBytes + bytes > API_LIMITS.streamMessageBytesMax ||
+      this.#answers.length === API_LIMITS.streamMessageRequestsMax;
+    if (full) this.#sendAnswers();
+    this.#answers.push({ id, answer });
+    this.#answersBytes += bytes;
+    this.#scheduleFlush();
+  }
+
+  #scheduleFlush(): void {
+    if (this.#flushing) return;
+    this.#flushing = true;
+    this.#options.clock.defer(() => {
+      this.#flushing = false;
+      this.#sendAnswers();
+      if (this.#state === 'stopping' && this.#inFlight === 0) this.#options.onDrained();
+    });
+  }
+
+  /** Sends the hello. With `isNews` it is a repeat, sent only if the cluster has a life. */
+  #greet(isNews: boolean): void {
+    const { service, clock, send } = this.#options;
+    const { clusterId, memberId, leader, role, life } = service.status();
+    this.#lookedMs = typeof life === 'string' ? null : clock.nowMs();
+    if (isNews && this.#lookedMs !== null) return;
+    const memberUrls = this.#options.memberUrls?.();
+    this.#toldUrls = memberUrls;
+    // A clerk takes a leader without a life for a new cluster, so the life must be known first.
+    const part = role === 'leader' && life !== undefined ? 'leads' : 'follows';
+    send(
+      encodeHello({
+        ...{ clusterId, memberId },
+        ...(typeof life === 'string' ? { life } : {}),
+        ...(leader === null ? {} : { part }),
+        ...(memberUrls === undefined ? {} : { memberUrls }),
+        ...(isNews ? { isNews } : {}),
+      }),
+    );
+  }
+
+  #sendAnswers(): void {
+    if (this.#answers.length === 0) return;
+    const isDue =
+      this.#lookedMs !== null && this.#options.clock.nowMs() >= this.#lookedMs + LOOK_MS;
+    const isMoved = this.#lookedMs === null && this.#options.memberUrls?.() !== this.#toldUrls;
+    if (isDue || isMoved) this.#greet(true);
+    const message = encodeExecuteReplies(this.#answers);
+    this.#answers = [];
+    this.#answersBytes = 0;
+    this.#options.send(message);
+  }
+}
+
+/** A decoded transaction takes far more memory than its bytes. Other queries are small. */
+function memoryOf({ query }: Query): number {
+  return query.type === 'txn' ? stepsOf(query) * CALL_LIMITS.stepBytes : 0;
+}
+
+function stepsOf({ compares, success, failure }: Txn): number {
+  let steps = compares.length + success.length + failure.length;
+  for (const step of success.concat(failure)) if (step.type === 'txn') steps += stepsOf(step);
+  return steps;
+}

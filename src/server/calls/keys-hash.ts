@@ -1,0 +1,82 @@
+import { existsSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import type { HistorySpan } from '../../etcd/file/index.ts';
+import type { Log } from '../../io/index.ts';
+import { StateView } from '../../kv/index.ts';
+import type { PageTree } from '../../store/index.ts';
+import { Thread } from '../base/thread.ts';
+import type { LocalState } from '../member/faces.ts';
+
+/** The thread's input. */
+export interface KeysHashTask {
+  readonly tree: PageTree;
+  readonly span: HistorySpan;
+}
+
+/** Exists only in compiled code. Only tests run the source directly. */
+const PROGRAM = new URL('./keys-hash-worker.js', import.meta.url);
+
+/**
+ * Hashes the keys of a member's state, one request at a time. A gibibyte takes seconds, so a
+ * separate thread reads the pages of the state file.
+ */
+export class KeysHasher {
+  readonly #state: Pick<LocalState, 'openImage'>;
+  readonly #program: URL;
+  #last: Promise<unknown> = Promise.resolve();
+  readonly #log: Log;
+  #thread: Thread<KeysHashTask, number> | null = null;
+  #isClosed = false;
+
+  /** `program`: the thread's script. */
+  constructor(state: Pick<LocalState, 'openImage'>, log: Log, program = PROGRAM) {
+    this.#state = state;
+    this.#log = log;
+    this.#program = program;
+  }
+
+  /**
+   * The same hash as `hashHistory`. Null if the caller must compute it on the main thread: the
+   * state has no file, was compacted meanwhile or is closed, or the worker failed.
+   */
+  hash(span: HistorySpan): Promise<number | null> {
+    const hash = this.#last
+      .then(() => this.#hash(span))
+      .catch((cause: Error) => {
+        if (!this.#isClosed)
+          this.#log.warn(`the thread that hashes the keys failed: ${cause.message}`);
+        return null;
+      });
+    this.#last = hash;
+    return hash;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#thread?.end(new Error('the member has stopped'));
+  }
+
+  async #hash(span: HistorySpan): Promise<number | null> {
+    if (this.#isClosed || !existsSync(fileURLToPath(this.#program))) return null;
+    const image = await this.#state.openImage();
+    if (image === null) return null;
+    try {
+      const { tree, view } = image;
+      const { compactRevision, compacting } = new StateView(view).span;
+      if (tree === null || compacting || compactRevision !== span.compactRevision) return null;
+      return this.#isClosed ? null : await this.#run({ tree, span });
+    } finally {
+      image.close();
+    }
+  }
+
+  /** Each task gets a new thread, so that none holds memory in between. */
+  async #run(task: KeysHashTask): Promise<number> {
+    this.#thread = new Thread(this.#program);
+    try {
+      return await this.#thread.run(task);
+    } finally {
+      this.#thread.end(new Error('the hash is done'));
+    }
+  }
+}

@@ -1,0 +1,39 @@
+import { systemDisk } from '../../io/index.ts';
+import { boundErrors, givenRows } from '../settings/derived.ts';
+import { ConfigError, type ServerOptions } from '../settings/options.ts';
+import { parseUrl } from '../settings/url.ts';
+import { readConfig } from './config.ts';
+import { resolveTls } from './tls.ts';
+import { resolveAccess } from './token-settings.ts';
+
+/**
+ * Lists the independent errors for which `startServer` would refuse these options. Reads the data
+ * directory, which decides which options apply, and changes nothing.
+ */
+export async function checkOptions(options: ServerOptions): Promise<readonly ConfigError[]> {
+  const errors = [...boundErrors(options), ...errorsOf(() => resolveAccess(options))];
+  try {
+    // A wrong key for tokens is listed already, and must not hide other errors.
+    resolveTls(options, await readConfig({ ...options, authToken: 'simple' }, systemDisk));
+  } catch (error) {
+    // Other problems with the directory are reported at the start.
+    if (error instanceof ConfigError) errors.push(error, ...urlErrors(options));
+  }
+  return [...new Map(errors.map((error) => [error.message, error])).values()];
+}
+
+function urlErrors(options: ServerOptions): ConfigError[] {
+  return givenRows(options).flatMap(({ flag, urlsIn, value }) =>
+    (urlsIn?.(value) ?? []).flatMap((url) => errorsOf(() => parseUrl(`--${flag}`, url))),
+  );
+}
+
+function errorsOf(check: () => void): ConfigError[] {
+  try {
+    check();
+    return [];
+  } catch (error) {
+    if (error instanceof ConfigError) return [error];
+    throw error;
+  }
+}

@@ -1,0 +1,296 @@
+import { dirname, join } from 'node:path';
+import { type Disk, DiskError, realPath, systemDisk } from '../../io/index.ts';
+import type { ConfState, MemberId } from '../../raft/index.ts';
+import type { CompactionLimits, ReplicaTiming } from '../../replica/index.ts';
+import type { Peer } from '../../transport/index.ts';
+import { readWalOwner, type WalIdentity } from '../../wal/index.ts';
+import { listedPlaces, namedPeerUrls } from '../membership/listed-addresses.ts';
+import { readMembership } from '../membership/members-file.ts';
+import {
+  type ConfiguredMember,
+  type Membership,
+  type StoredMembership,
+  settleMembership,
+} from '../membership/membership.ts';
+import { type FilledOptions, SERVER_DEFAULTS, withDefaults } from '../settings/derived.ts';
+import { ConfigError, type ServerOptions } from '../settings/options.ts';
+import { IPV4_LOOPBACK, isAnyHost, localhostAddress } from '../settings/own-address.ts';
+import { bindAddress, type Place, parseUrl } from '../settings/url.ts';
+import type { AutoCompactionPolicy } from '../upkeep/auto-compaction.ts';
+import { type AccessConfig, accessWarnings, resolveAccess } from './token-settings.ts';
+
+/** A checked configuration: ids derived, defaults filled in, addresses parsed. */
+export interface ServerConfig {
+  readonly name: string;
+  readonly clusterId: bigint;
+  readonly memberId: MemberId;
+  /** Null: everything in memory. `readConfig` makes the path canonical. */
+  readonly dataDir: string | null;
+  /** The directory is empty, so the ids may still change. They are 0 if the flags give none. */
+  readonly isEmpty: boolean;
+  /** The members come from the records of a cluster that has run, and not from flags. */
+  readonly isRecorded: boolean;
+  readonly mayCreateLog: boolean;
+  readonly listenClients: readonly Place[];
+  /** More client addresses, which are not advertised. */
+  readonly listenMore: readonly Place[];
+  /** Only for the pages of operators. */
+  readonly listenMetrics: readonly Place[];
+  /** `*`: all. */
+  readonly corsOrigins: readonly string[];
+  /** `*`: all. */
+  readonly hostWhitelist: readonly string[];
+  /** As given; null: advertise the door's real address. See `dialableUrls`. */
+  readonly advertiseClientUrls: readonly string[] | null;
+  /** At least one. */
+  readonly listenPeers: readonly Place[];
+  /** This member's peer URLs according to its flags, which may be out of date; maybe none. */
+  readonly namedPeerUrls: readonly string[];
+  readonly peers: readonly Peer[];
+  /** The address at which to dial a member. @throws ConfigError for an unusable URL. */
+  readonly peerOf: (member: Omit<ConfiguredMember, 'role'>) => Peer;
+  /** Refuse membership changes that would leave no quorum of reachable members. */
+  readonly isStrictReconfig: boolean;
+  /** All members, this one among them. */
+  readonly members: readonly ConfiguredMember[];
+  /** The members in the form that is stored in the data directory. */
+  readonly membership: Membership;
+  /** The configuration at the start of the log. */
+  readonly confState: ConfState;
+  /** The current voters, as recorded in the data directory. */
+  readonly voters: readonly MemberId[];
+  readonly timing: ReplicaTiming;
+  readonly compaction: Pick<CompactionLimits, 'entriesMax' | 'bytesMax'>;
+  /** 0: no bound. */
+  readonly quotaBytes: number;
+  /** Time between two scrubs of all stored data; 0: never. */
+  readonly scrubIntervalMs: number;
+  /** null: history is compacted only when somebody asks. */
+  readonly autoCompaction: AutoCompactionPolicy | null;
+  readonly access: AccessConfig;
+  /** Warnings for the log, one line each. */
+  readonly warnings: readonly string[];
+}
+
+/** Block size of the log; see docs/internals/STORAGE.md. */
+const BLOCK_BYTES = 4096;
+/** Timeouts are counted in ticks; finer ticks spread the members' election timeouts better. */
+const TICKS_PER_HEARTBEAT = 10;
+
+/** Facts about the machine that a configuration depends on. */
+export interface Surroundings {
+  /** The member stored in the data directory; null if it has no data. Default null. */
+  readonly stored?: StoredMembership | null;
+  /** The membership reported by the cluster that added this member. Default null. */
+  readonly joined?: Membership | null;
+  /** The address that `localhost` stands for. Default: the IPv4 loopback. */
+  readonly localhost?: string;
+}
+
+/**
+ * Expects numbers within their bounds; see `boundErrors`.
+ * @throws ConfigError with one line: which option, what is wrong, what to do.
+ */
+export function resolveConfig(
+  options: ServerOptions,
+  { stored = null, joined = null, localhost = IPV4_LOOPBACK }: Surroundings = {},
+): ServerConfig {
+  const filled = withDefaults(options);
+  // Checked first, so that an error names this flag. Other URLs are derived from these.
+  const listenPeers = listenPlaces('--listen-peer-urls', filled.listenPeerUrls, localhost);
+  const { name, membership, warnings } = settleMembership(options, stored, joined);
+  const { clusterId, memberId, members } = membership;
+  const access = resolveAccess(options);
+  return {
+    name,
+    clusterId,
+    memberId,
+    dataDir: resolveDataDir(options, name),
+    isEmpty: stored === null && joined === null,
+    isRecorded: membership.firstVoters !== undefined,
+    mayCreateLog: joined !== null || filled.initialClusterState === 'new',
+    listenClients: listenPlaces('--listen-client-urls', filled.listenClientUrls, localhost),
+    listenMore: places('--listen-client-http-urls', filled.listenClientHttpUrls, localhost),
+    listenMetrics: places('--listen-metrics-urls', filled.listenMetricsUrls, localhost),
+    corsOrigins: filled.corsOrigins,
+    hostWhitelist: filled.hostWhitelist,
+    advertiseClientUrls: options.advertiseClientUrls ?? null,
+    listenPeers,
+    namedPeerUrls: namedPeerUrls(options, name),
+    peers: members
+      .filter((member) => member.memberId !== memberId)
+      .map((member) => peerOf(options, member, localhost)),
+    peerOf: (member) => peerOf(options, member, localhost),
+    isStrictReconfig: filled.strictReconfigCheck,
+    members,
+    membership,
+    confState: {
+      // The log starts with these voters, regardless of later changes.
+      voters: membership.firstVoters ?? members.map((member) => member.memberId).sort(compareIds),
+      outgoingVoters: [],
+      learners: [],
+      learnersNext: [],
+      autoLeave: false,
+    },
+    voters: members.filter(isVoter).map((member) => member.memberId),
+    timing: timingOf(filled),
+    compaction: compactionOf(filled),
+    quotaBytes: Math.max(0, filled.quotaBackendBytes),
+    scrubIntervalMs: filled.corruptCheckTimeMs,
+    autoCompaction: autoCompactionOf(filled),
+    access,
+    warnings: [
+      ...warnings,
+      ...undialable('--advertise-client-urls', options.advertiseClientUrls ?? []),
+      ...accessWarnings(access),
+    ],
+  };
+}
+
+/**
+ * The configuration, combined with the member stored in the data directory. The directory's path is
+ * canonical, so it stays valid when the working directory changes.
+ * `joined`: the membership reported by the cluster that added this member.
+ * @throws ConfigError, DiskError
+ */
+export async function readConfig(
+  options: ServerOptions,
+  disk: Disk,
+  joined: Membership | null = null,
+): Promise<ServerConfig> {
+  const localhost = await localhostAddress();
+  const named = resolveDataDir(options, options.name ?? SERVER_DEFAULTS.name);
+  if (named === null) return resolveConfig(options, { joined, localhost });
+  const dataDir = await realPath(named);
+  const stored = await readMembership(disk, dataDir);
+  const config = resolveConfig({ ...options, dataDir }, { stored, joined, localhost });
+  if (stored !== null || options.dataDir !== undefined) return config;
+  const former = await directoryOfFormerName(disk, dataDir, config);
+  if (former === null) return config;
+  const warning =
+    `--name: '${config.name}' begins without data in '${named}', and this member has data in ` +
+    `'${former}': stop it and add --data-dir ${former} to use that data`;
+  return { ...config, warnings: [...config.warnings, warning] };
+}
+
+function timingOf(options: FilledOptions): ReplicaTiming {
+  const { heartbeatIntervalMs: heartbeatMs, electionTimeoutMs, requestTimeoutMs } = options;
+  const tickMs = heartbeatMs / TICKS_PER_HEARTBEAT;
+  return { tickMs, heartbeatMs, electionTimeoutMs, requestTimeoutMs };
+}
+
+function compactionOf({ snapshotCount, maxLogBytes }: FilledOptions): ServerConfig['compaction'] {
+  // An entry takes a block of the log at least, however small it is.
+  const blocks = Math.floor(maxLogBytes / BLOCK_BYTES);
+  return { entriesMax: Math.min(snapshotCount, blocks), bytesMax: maxLogBytes };
+}
+
+function autoCompactionOf(options: FilledOptions): AutoCompactionPolicy | null {
+  const { autoCompactionMode: mode, autoCompactionRetention: retention } = options;
+  if (retention === 0) return null;
+  return mode === 'revision' ? { mode, retention } : { mode, retentionMs: retention };
+}
+
+/** Null: everything in memory. */
+export function resolveDataDir(options: ServerOptions, name: string): string | null {
+  const { dataDir } = options;
+  if (dataDir === undefined) return `${name}${DEFAULT_ENDING}`;
+  if (typeof dataDir !== 'string') return null;
+  if (dataDir === '') throw new ConfigError('--data-dir: is empty: name a directory');
+  return dataDir;
+}
+
+function listenPlaces(
+  option: string,
+  urls: readonly string[],
+  localhost: string,
+): readonly Place[] {
+  if (urls.length === 0) throw new ConfigError(`${option}: needs at least one URL`);
+  return places(option, urls, localhost);
+}
+
+function places(option: string, urls: readonly string[], localhost: string): readonly Place[] {
+  return urls.map((url) => bindAddress(parseUrl(option, url), localhost));
+}
+
+/** One line for each advertised URL that not every client can dial. */
+function undialable(option: string, urls: readonly string[]): string[] {
+  return urls.flatMap((url) => {
+    const { host } = parseUrl(option, url);
+    if (isAnyHost(host)) {
+      return [`${option}: '${url}': nobody can dial '${host}': advertising a real address instead`];
+    }
+    // For example `member.1`, which some clients accept and ours do not.
+    if (URL.canParse(url)) return [];
+    const what = `'${host}' is neither a host name nor an address to many clients`;
+    return [`${option}: '${url}': ${what}, which skip it: name another`];
+  });
+}
+
+function peerOf(
+  options: ServerOptions,
+  member: Omit<ConfiguredMember, 'role'>,
+  localhost: string,
+): Peer {
+  const { memberId } = member;
+  const dial = options.peerDial?.[member.name];
+  if (dial !== undefined) return { memberId, address: parseUrl('--peer-dial', dial) };
+  const urls = member.peerUrls.map((url) =>
+    bindAddress(parseUrl('--initial-cluster', url), localhost),
+  );
+  const [address, ...alsoAt] = urls as [Place, ...Place[]];
+  const maybeAt = listedPlaces(options, member).map((place) => bindAddress(place, localhost));
+  return {
+    ...{ memberId, address },
+    ...(alsoAt.length > 0 && { alsoAt }),
+    ...(maybeAt.length > 0 && { maybeAt }),
+  };
+}
+
+function isVoter({ role = 'voter' }: ConfiguredMember): boolean {
+  return role === 'voter';
+}
+
+function compareIds(a: bigint, b: bigint): number {
+  return a < b ? -1 : a > b ? 1 : 0;
+}
+
+/** Suffix of the default data directories: `NAME.quorate`. */
+const DEFAULT_ENDING = '.quorate';
+/** Directories to examine. The warning is best effort. */
+const LOOKS_MAX = 32;
+
+/**
+ * The default data directory contains the member's name, so a renamed member gets an empty one.
+ * @returns the sibling directory that holds this member's data; null if there is none.
+ */
+async function directoryOfFormerName(
+  disk: Disk,
+  directory: string,
+  { clusterId, memberId }: WalIdentity,
+): Promise<string | null> {
+  const parent = dirname(directory);
+  try {
+    const names = (await disk.list(parent)).filter((name) => name.endsWith(DEFAULT_ENDING));
+    for (const name of names.slice(0, LOOKS_MAX)) {
+      const { identity } = (await readWalOwner(disk, join(parent, name))) ?? {};
+      if (identity?.clusterId === clusterId && identity.memberId === memberId) return name;
+    }
+    return null;
+  } catch (error) {
+    // An unreadable directory gives no hint.
+    if (error instanceof DiskError) return null;
+    throw error;
+  }
+}
+
+/**
+ * Whether a member with these options already has data. If so, the data defines the members, and
+ * the options for the first start are ignored.
+ * @throws DiskError if the directory cannot be read.
+ */
+export async function hasData(options: ServerOptions): Promise<boolean> {
+  const directory = resolveDataDir(options, options.name ?? SERVER_DEFAULTS.name);
+  if (directory === null) return false;
+  return (await readMembership(systemDisk, await realPath(directory))) !== null;
+}

@@ -1,0 +1,91 @@
+import { mkdirSync, mkdtempSync, realpathSync, rmSync, symlinkSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Clerk } from '../../client/index.ts';
+import { type ServerOptions, startServer } from '../index.ts';
+
+const ANY = ['http://127.0.0.1:0'];
+const before = process.cwd();
+let root: string;
+
+beforeEach(() => {
+  root = realpathSync(mkdtempSync(join(tmpdir(), 'quorate-data-')));
+  mkdirSync(join(root, 'deep', 'er'), { recursive: true });
+  symlinkSync('deep/er', join(root, 'link'));
+  process.chdir(root);
+});
+
+afterEach(() => {
+  process.chdir(before);
+  rmSync(root, { recursive: true });
+});
+
+async function withMember<T>(
+  dataDir: string | undefined,
+  work: (clerk: Clerk) => Promise<T>,
+  options: ServerOptions = {},
+): Promise<T> {
+  const listen = { listenClientUrls: ANY, listenPeerUrls: ANY };
+  const server = await startServer({
+    ...(dataDir === undefined ? {} : { dataDir }),
+    ...listen,
+    ...options,
+  });
+  // A process may change its working directory, as daemons do.
+  process.chdir('/');
+  const clerk = await Clerk.connect({ endpoints: server.clientUrls });
+  try {
+    return await work(clerk);
+  } finally {
+    await clerk.close();
+    await server.close();
+    process.chdir(root);
+  }
+}
+
+test('a data directory keeps its contents under every spelling, and after chdir', async () => {
+  await withMember('./deep/a', (clerk) => clerk.put('k', 'v'));
+  const { length } = root.split('/');
+  const spellings = [
+    'deep/a/',
+    './deep//a',
+    'link/../a',
+    'deep/er/../a/.',
+    `${root}/deep/a`,
+    `${'../'.repeat(length - 1)}${root}/deep/a`,
+  ];
+  for (const dataDir of spellings) {
+    expect(await withMember(dataDir, (clerk) => clerk.get('k')), dataDir).toBe('v');
+  }
+});
+
+test('a member keeps its data and ids when its initial flags change, and says so', async () => {
+  const [first, other] = ['http://127.0.0.1:1', 'http://127.0.0.1:2'].map((url) => [url]);
+  await withMember('a', (clerk) => clerk.put('k', 'v'), {
+    initialClusterToken: 't1',
+    initialAdvertisePeerUrls: first ?? [],
+  });
+  const lines: string[] = [];
+  const say = (line: string): void => void lines.push(line);
+  const value = await withMember('a', (clerk) => clerk.get('k'), {
+    name: 'n',
+    initialAdvertisePeerUrls: other ?? [],
+    log: { debug() {}, info() {}, warn: say, error: say },
+  });
+  expect(value).toBe('v');
+  expect(lines.slice(0, 2)).toEqual([
+    "--name: 'default' is called 'n' from now on",
+    expect.stringMatching(/^--initial-advertise-peer-urls: 'http.*:2' is ignored.*:1' counts$/),
+  ]);
+});
+
+test('a new name that leads to an empty default directory is warned of', async () => {
+  const urls = { initialAdvertisePeerUrls: ['http://127.0.0.1:1'] };
+  await withMember(undefined, (clerk) => clerk.put('k', 'v'), urls);
+  const lines: string[] = [];
+  const warn = (line: string): void => void lines.push(line);
+  const log = { debug() {}, info() {}, warn, error: warn };
+  await withMember(undefined, async () => {}, { ...urls, name: 'n', log });
+  expect(lines[0]).toMatch(/^--name: 'n' begins .* add --data-dir default\.quorate to use/);
+});

@@ -1,0 +1,118 @@
+import { constants, type Stats } from 'node:fs';
+import { access, type FileHandle, lstat, open, readdir, stat } from 'node:fs/promises';
+import { userInfo } from 'node:os';
+import { DiskError } from '../../io/index.ts';
+import { SERVER_DEFAULTS } from '../settings/derived.ts';
+import type { ServerOptions } from '../settings/options.ts';
+import { resolveDataDir } from './config.ts';
+
+/** The entries of a data directory that a member or an offline command writes. */
+const OUR_NAME = /^(FORCED|LOCK|MEMBERS|RESTORING|TIMELINE|state|wal)(\.new)?$/;
+const ROOT = 0;
+
+/**
+ * Refuses a start if a file of the member belongs to another user and cannot be used. Without this
+ * check, the member would notice some files only much later, or take them for damaged.
+ * @throws DiskError with one line that names the cure; the system's error.
+ */
+export async function refuseOthersFiles(options: ServerOptions): Promise<void> {
+  const dataDir = resolveDataDir(options, options.name ?? SERVER_DEFAULTS.name);
+  const uid = process.geteuid?.() ?? ROOT;
+  if (dataDir === null || uid === ROOT) return;
+  const path = await firstDenied(dataDir, uid, (name) => OUR_NAME.test(name));
+  if (path === null) return;
+  const message = `EACCES: '${path}' belongs to another user: ${ownerAdvice(dataDir)}`;
+  throw new DiskError('EACCES', path, { message });
+}
+
+/** The cure for a data directory that this process may not use. It ends with a command. */
+export function ownerAdvice(dataDir: string): string {
+  return (
+    'if this is the right directory, give it to the user that runs this member (mode 0700): ' +
+    `chown -R ${nameOfUser()} ${forShell(dataDir)}`
+  );
+}
+
+/** The first path at or below this one that another user owns and this one cannot use. */
+async function firstDenied(
+  path: string,
+  uid: number,
+  isOurs: (name: string) => boolean = () => true,
+): Promise<string | null> {
+  try {
+    const found = await stat(path);
+    if (found.uid !== uid && !(await isUsable(path, found))) return path;
+    for (const name of found.isDirectory() ? (await readdir(path)).filter(isOurs) : []) {
+      const denied = await firstDenied(`${path}/${name}`, uid);
+      if (denied !== null) return denied;
+    }
+  } catch (error) {
+    // The start creates a missing directory, and reports these other problems itself.
+    if (!['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'].includes(codeOf(error))) throw error;
+  }
+  return null;
+}
+
+async function isUsable(path: string, found: Stats): Promise<boolean> {
+  const { R_OK, W_OK, X_OK } = constants;
+  try {
+    await access(path, R_OK | W_OK | (found.isDirectory() ? X_OK : 0));
+    return true;
+  } catch (error) {
+    // A read-only file system, for example, is no matter of owners.
+    return codeOf(error) !== 'EACCES';
+  }
+}
+
+function codeOf(error: unknown): string {
+  return error instanceof Error && 'code' in error ? String(error.code) : '';
+}
+
+/** A user in a container may have only a number. */
+function nameOfUser(): string {
+  try {
+    return forShell(userInfo().username);
+  } catch (error) {
+    if (codeOf(error) !== 'ERR_SYSTEM_ERROR') throw error;
+    return String(process.geteuid?.());
+  }
+}
+
+function forShell(word: string): string {
+  return /^[\w./@+-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+/**
+ * Gives the files that root created to the owner of the data directory. Otherwise the member, which
+ * runs as that owner, could not read them. Does nothing for other users.
+ * @throws the system's error.
+ */
+export async function returnToOwner(dataDir: string): Promise<void> {
+  if (process.geteuid?.() !== ROOT) return;
+  const owner = await stat(dataDir);
+  if (owner.uid === ROOT) return;
+  const names = (await readdir(dataDir)).filter((name) => OUR_NAME.test(name));
+  for (const name of names) await give(`${dataDir}/${name}`, owner);
+}
+
+async function give(path: string, owner: Stats): Promise<void> {
+  const found = await lstat(path);
+  // A link could lead to a file of root outside the directory.
+  if (!found.isDirectory() && !(found.isFile() && found.nlink === 1)) return;
+  const handle = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
+  try {
+    const { dev, ino, uid } = await handle.stat();
+    if (dev !== found.dev || ino !== found.ino) return;
+    if (uid === ROOT) await handle.chown(owner.uid, owner.gid);
+    if (!found.isDirectory()) return;
+    const inside = pinned(handle, path);
+    for (const name of await readdir(inside)) await give(`${inside}/${name}`, owner);
+  } finally {
+    await handle.close();
+  }
+}
+
+/** On Linux, a path to the open directory that its owner cannot redirect with a link. */
+function pinned({ fd }: FileHandle, path: string): string {
+  return process.platform === 'linux' ? `/proc/self/fd/${fd}` : path;
+}

@@ -1,0 +1,62 @@
+import { isIP } from 'node:net';
+import { networkInterfaces } from 'node:os';
+import type { MemberRecord } from '../../api/index.ts';
+import { isAnyHost, ownAddress } from '../settings/own-address.ts';
+import { formatUrl, maybeSamePlace, type Place, parseUrl } from '../settings/url.ts';
+import type { ServerConfig } from './config.ts';
+
+type Own = Pick<ServerConfig, 'memberId' | 'listenPeers' | 'namedPeerUrls'>;
+type Interfaces = ReturnType<typeof networkInterfaces>;
+
+/**
+ * The peer URLs at which this member runs, if they seem to differ from its record; otherwise none.
+ * A proxy or a host name may still lead from the record to it. Only its peers can tell that.
+ */
+export function unrecordedUrls(
+  { memberId, listenPeers, namedPeerUrls }: Own,
+  members: readonly Pick<MemberRecord, 'memberId' | 'peerUrls'>[],
+  interfacesOf: () => Interfaces | null = visibleInterfaces,
+): readonly string[] {
+  const listeners = listenPeers.filter(({ port }) => port !== 0);
+  const record = members.find((member) => member.memberId === memberId);
+  if (record === undefined || listeners.length === 0) return [];
+  const interfaces = listeners.some(({ host }) => isAnyHost(host)) ? interfacesOf() : {};
+  if (interfaces === null) return [];
+  const mayLeadHere = (place: Place): boolean =>
+    listeners.some((listener) => mayLead(place, listener, interfaces));
+  const recorded = record.peerUrls.map(placeOf);
+  const named = namedPeerUrls.map(placeOf);
+  const isRecorded = ({ host, port }: Place): boolean =>
+    recorded.some((place) => place.host === host && place.port === port);
+  const fitting = recorded.filter(mayLeadHere);
+  if (fitting.some(({ host }) => isIP(host) !== 0)) return [];
+  // A sole member has no peer that could confirm a doubt.
+  if (members.length === 1 && (fitting.length > 0 || named.some(isRecorded))) return [];
+  const renamed = named.filter((place) => mayLeadHere(place) && !isRecorded(place));
+  if (renamed.length > 0 || fitting.length > 0) return renamed.map(formatUrl);
+  return listeners.map(({ host, ...rest }) => {
+    const own = { preferred: null, isV6: host.includes(':') };
+    return formatUrl({ ...rest, host: isAnyHost(host) ? ownAddress(interfaces, own) : host });
+  });
+}
+
+/** The scheme does not count, because the listener decides it. */
+function mayLead(place: Place, listener: Place, interfaces: Interfaces): boolean {
+  const own = Object.values(interfaces).flatMap((each = []) => each.map(({ address }) => address));
+  const hosts = isAnyHost(listener.host) ? [listener.host, ...own] : [listener.host];
+  return hosts.some((host) => maybeSamePlace(place, { host, port: listener.port, tls: place.tls }));
+}
+
+function placeOf(url: string): Place {
+  return parseUrl('--initial-advertise-peer-urls', url);
+}
+
+/** Null in a sandbox that hides them. A scrape must not fail there. */
+function visibleInterfaces(): Interfaces | null {
+  try {
+    return networkInterfaces();
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ERR_SYSTEM_ERROR') return null;
+    throw error;
+  }
+}

@@ -1,0 +1,109 @@
+import { advise } from '../../advice/index.ts';
+import { type Disk, DiskError, type Io } from '../../io/index.ts';
+import { ConfigError } from '../settings/options.ts';
+import { partOf, RESTORE_MARK } from '../snapshots/restore-folder.ts';
+
+/** The file in which `quorate local` keeps the ports of its members. */
+export const LOCAL_FILE = 'local.json';
+/** Entries that are examined for a nested member. The warning is best effort. */
+const LOOKS_MAX = 32;
+
+const RESTORE_AGAIN = advise('restoreAgain', {});
+
+/** The kind of data in a directory. */
+export type Layout = 'restoring' | 'member' | 'etcd' | 'local';
+
+/** The entry that marks each layout. The first match counts. */
+const MARKS: readonly (readonly [name: string, layout: Layout])[] = [
+  [RESTORE_MARK, 'restoring'],
+  ['wal', 'member'],
+  ['member', 'etcd'],
+  [LOCAL_FILE, 'local'],
+];
+
+/**
+ * Null if the directory is missing, or holds no known data.
+ * @throws DiskError when the directory cannot be read.
+ */
+export async function layoutOf(disk: Disk, directory: string): Promise<Layout | null> {
+  const names = await namesIn(disk, directory);
+  return MARKS.find(([name]) => names.includes(name))?.[1] ?? null;
+}
+
+/** The error for a command that cannot use this layout. It names the command that can. */
+export function wrongLayout(layout: Layout, directory: string): ConfigError {
+  const lines: Record<Layout, string> = {
+    restoring: `--data-dir: '${directory}' has an unfinished restore: ${RESTORE_AGAIN}`,
+    member:
+      `--data-dir: '${directory}' holds the data of one member: ` +
+      `run 'quorate serve --data-dir ${directory}'`,
+    etcd:
+      `--data-dir: '${directory}' holds data of etcd, which must be imported from a snapshot: ` +
+      "'etcdctl snapshot save FILE', then 'quorate snapshot restore FILE --data-dir ANOTHER'",
+    local:
+      `--data-dir: '${directory}' holds a local cluster: run 'quorate local --data-dir ` +
+      `${directory}', or name one member's directory, such as ${directory}/m1`,
+  };
+  return new ConfigError(lines[layout]);
+}
+
+/**
+ * Refuses to start empty in a directory with data in another layout, because the operator expects
+ * to keep that data.
+ * @throws ConfigError; DiskError when the directory cannot be read.
+ */
+export async function refuseForeignData(
+  { disk, log }: Pick<Io, 'disk' | 'log'>,
+  directory: string,
+): Promise<void> {
+  const layout = await layoutOf(disk, directory);
+  if (layout === 'member') return;
+  if (layout !== null) throw wrongLayout(layout, directory);
+  await refuseUnfinishedRestore(disk, directory);
+  const nested = await nestedMember(disk, directory);
+  if (nested === null) return;
+  // Only a warning, because old data on a mounted volume is often moved aside into a folder.
+  log.warn(
+    `--data-dir: '${directory}' is taken for empty, but '${nested}' holds a member: ` +
+      'to use that data, stop this member and name that directory',
+  );
+}
+
+/** An interrupted restore of a new directory leaves its data beside that directory. */
+async function refuseUnfinishedRestore(disk: Disk, directory: string): Promise<void> {
+  const part = partOf(directory.replace(/\/+$/, ''));
+  try {
+    if ((await layoutOf(disk, part)) === null) return;
+  } catch (error) {
+    if (!(error instanceof DiskError)) throw error;
+    if (error.code === 'ENOTDIR' || error.code === 'ENAMETOOLONG') return;
+    // Only root can look into the remains of its restore.
+    if (error.code !== 'EACCES') throw error;
+  }
+  throw new ConfigError(
+    `--data-dir: '${directory}' is empty, and '${part}' is an unfinished restore: ` +
+      `${RESTORE_AGAIN}, or remove that folder`,
+  );
+}
+
+async function nestedMember(disk: Disk, directory: string): Promise<string | null> {
+  for (const name of (await namesIn(disk, directory)).slice(0, LOOKS_MAX)) {
+    const path = `${directory}/${name}`;
+    try {
+      if ((await layoutOf(disk, path)) === 'member') return path;
+    } catch (error) {
+      // A file, or a closed folder such as lost+found, gives no hint.
+      if (!(error instanceof DiskError)) throw error;
+    }
+  }
+  return null;
+}
+
+async function namesIn(disk: Disk, directory: string): Promise<string[]> {
+  try {
+    return await disk.list(directory);
+  } catch (error) {
+    if (error instanceof DiskError && error.code === 'ENOENT') return [];
+    throw error;
+  }
+}

@@ -1,0 +1,258 @@
+import type { ClerkAuth } from '../../client/index.ts';
+import type { Io, Log } from '../../io/index.ts';
+import { recognizeCopies } from '../../lib/index.ts';
+import type { AuditLevel, AuditOutput } from './audit-entry.ts';
+
+/** One of the cluster's initial members (etcd: one item of --initial-cluster). */
+export interface InitialMember {
+  readonly name: string;
+  /** Its peer URLs, `http://host:port` or `https://…`; dialled in turn until one answers. */
+  readonly peerUrls: readonly string[];
+}
+
+/**
+ * Keys and certificates of the client port. The files are PEM. They are reloaded when they change,
+ * and then apply to new connections.
+ */
+export interface ClientTlsOptions {
+  /** This member's certificate, followed by those of intermediate authorities [--cert-file]. */
+  readonly certFile?: string;
+  /** Its key [--key-file]. */
+  readonly keyFile?: string;
+  /** Makes a self-signed certificate, and keeps it in the data directory [--auto-tls]. */
+  readonly auto?: boolean;
+  /** Days for which that certificate is valid [--self-signed-cert-validity, in years; 365]. */
+  readonly autoValidityDays?: number;
+  /** Clients must show a certificate of the trusted authority [--client-cert-auth]. */
+  readonly clientCertAuth?: boolean;
+  /** That authority; given alone, it turns `clientCertAuth` on, as in etcd [--trusted-ca-file]. */
+  readonly trustedCaFile?: string;
+  /**
+   * Clients may come without a certificate as well, and log in with a password
+   * [--client-cert-optional, false].
+   */
+  readonly certOptional?: boolean;
+  /** Revoked client certificates [--client-crl-file]. */
+  readonly crlFile?: string;
+  /** A client's certificate must have one of these names [--client-cert-allowed-hostname, all]. */
+  readonly allowedHostnames?: readonly string[];
+}
+
+/** Keys and certificates between members: both sides always show one. */
+export interface PeerTlsOptions {
+  /** This member's certificate; also for dialling, without `clientCertFile` [--peer-cert-file]. */
+  readonly certFile?: string;
+  /** Its key [--peer-key-file]. */
+  readonly keyFile?: string;
+  /**
+   * Without files: makes a certificate and trusts every other one. That encrypts peer traffic but
+   * authenticates no member [--peer-auto-tls].
+   */
+  readonly auto?: boolean;
+  /** Another certificate for dialling [--peer-client-cert-file]. */
+  readonly clientCertFile?: string;
+  /** Its key [--peer-client-key-file]. */
+  readonly clientKeyFile?: string;
+  /** The authority that signs members' certificates [--peer-trusted-ca-file]. */
+  readonly trustedCaFile?: string;
+  /** Revoked certificates [--peer-crl-file]. */
+  readonly crlFile?: string;
+  /** A member's certificate must have one of these common names [--peer-cert-allowed-cn, all]. */
+  readonly allowedCommonNames?: readonly string[];
+  /** The same for alternative names [--peer-cert-allowed-hostname, all]. */
+  readonly allowedHostnames?: readonly string[];
+  /**
+   * Callers need not prove that they are at the host of their peer URL
+   * [--peer-skip-client-san-verification, false].
+   */
+  readonly skipHostProof?: boolean;
+}
+
+/** TLS versions and cipher suites of both ports. */
+export interface TlsProtocolOptions {
+  /** Suites of TLS 1.2 by their IANA names [--cipher-suites, all with AEAD and forward secrecy]. */
+  readonly cipherSuites?: readonly string[];
+  /** `TLS1.2` or `TLS1.3` [--tls-min-version, TLS1.2]. */
+  readonly minVersion?: string;
+  /** [--tls-max-version, TLS1.3] */
+  readonly maxVersion?: string;
+}
+
+/** Signed tokens (JWT) with etcd's claims [--auth-token jwt,…]. */
+export interface JwtOptions {
+  /** RS, PS, ES or HS with 256, 384 or 512, or EdDSA [sign-method]. */
+  readonly signMethod: string;
+  /** PEM; with HS a secret. Without it, tokens are checked, and none is made [priv-key]. */
+  readonly privateKeyFile?: string;
+  /** PEM: a key or a certificate [pub-key, that of the private key]. */
+  readonly publicKeyFile?: string;
+  /** Life of a token, milliseconds [ttl, 5 min]. */
+  readonly ttlMs?: number;
+}
+
+/** How to start a member. Names and defaults follow etcd's flags, given in brackets. */
+export interface ServerOptions {
+  /** Name of this member, unique in the cluster [--name, "default"]. */
+  readonly name?: string;
+  /**
+   * Where the log lives [--data-dir, "NAME.quorate"]; `memory` keeps everything in memory, for
+   * tests.
+   */
+  readonly dataDir?: string | { readonly memory: true };
+  /** Where clients are served [--listen-client-urls, http://localhost:2379]. Port 0 picks one. */
+  readonly listenClientUrls?: readonly string[];
+  /** How clients reach this member [--advertise-client-urls, the listen URLs]. */
+  readonly advertiseClientUrls?: readonly string[];
+  /** More client addresses, which are not advertised [--listen-client-http-urls, none]. */
+  readonly listenClientHttpUrls?: readonly string[];
+  /** Where only /metrics and the pages about health are served [--listen-metrics-urls, none]. */
+  readonly listenMetricsUrls?: readonly string[];
+  /** Sites whose pages may call this member; `*`: all [--cors, none; etcd: all]. */
+  readonly corsOrigins?: readonly string[];
+  /** Host names for which plain HTTP/1.1 is answered [--host-whitelist, `*`: all]. */
+  readonly hostWhitelist?: readonly string[];
+  /** Serves the dashboard at `/` of the client ports, and records for it [--dashboard, true]. */
+  readonly dashboard?: boolean;
+  /** Where other members are served [--listen-peer-urls, http://localhost:2380]. */
+  readonly listenPeerUrls?: readonly string[];
+  /** How other members reach this one [--initial-advertise-peer-urls, the listen URLs]. */
+  readonly initialAdvertisePeerUrls?: readonly string[];
+  /** All members at the first start [--initial-cluster, this member alone]. */
+  readonly initialCluster?: readonly InitialMember[];
+  /** Whether the cluster is being formed now [--initial-cluster-state, "new"]. */
+  readonly initialClusterState?: 'new' | 'existing';
+  /**
+   * Client URLs of a cluster to join if this member's directory is empty. A member that has lost
+   * its disk takes its old place. With `initialCluster`, a member that finds no cluster there
+   * founds that one [--join, none].
+   */
+  readonly join?: readonly string[];
+  /**
+   * A user with the role `root`, for a cluster where clients have to log in
+   * [--join-user, --join-password-file, none].
+   */
+  readonly joinAuth?: ClerkAuth;
+  /** Name or id of the member that leaves when this one has caught up [--replace, none]. */
+  readonly replace?: string;
+  /** With `join`: it never votes, unless it is promoted [--learner, false]. */
+  readonly joinAsLearner?: boolean;
+  /**
+   * Makes a cluster of one out of a member with data: all others are lost for good. Acts once per
+   * data directory, and is refused while a majority answers [--force-new-cluster, false].
+   */
+  readonly forceNewCluster?: boolean;
+  /** Tells clusters with equal members apart [--initial-cluster-token, "quorate-cluster"]. */
+  readonly initialClusterToken?: string;
+  /**
+   * File with the bcrypt hash of a password: a cluster that never had users gets a user `root` with
+   * it, and clients have to log in from the start [--initial-root-hash-file, none].
+   */
+  readonly initialRootHashFile?: string;
+  /**
+   * Refuses changes of the members that would leave no quorum of started and connected ones
+   * [--strict-reconfig-check, true].
+   */
+  readonly strictReconfigCheck?: boolean;
+  /** Milliseconds between a leader's heartbeats [--heartbeat-interval, 100]. */
+  readonly heartbeatIntervalMs?: number;
+  /**
+   * Milliseconds without a leader before an election; drawn from [this, 2 × this)
+   * [--election-timeout, 500; etcd: 1000].
+   */
+  readonly electionTimeoutMs?: number;
+  /**
+   * Milliseconds after which a request that the cluster has not decided is answered "unknown"
+   * [5000].
+   */
+  readonly requestTimeoutMs?: number;
+  /**
+   * Entries of the log that are kept in memory; the state is flushed a few times as often
+   * [--snapshot-count, 100000].
+   */
+  readonly snapshotCount?: number;
+  /** Bytes of log that are kept; the files take at most twice as much [--max-log-bytes, 64 MiB]. */
+  readonly maxLogBytes?: number;
+  /**
+   * Bytes that the state may take on disk; 0 or negative: no bound [--quota-backend-bytes, 2 GiB].
+   */
+  readonly quotaBackendBytes?: number;
+  /**
+   * Bytes of the largest request of etcd's clients. A key and its value have their own bound of
+   * 1.5 MiB, so a larger number changes nothing [--max-request-bytes, 1.5 MiB].
+   */
+  readonly maxRequestBytes?: number;
+  /** Operations in one transaction of etcd's clients, 1 to 128 [--max-txn-ops, 128]. */
+  readonly maxTxnOps?: number;
+  /**
+   * Milliseconds after which an idle etcd watch is sent the current revision, if it asked for that
+   * [--watch-progress-notify-interval, 10 min].
+   */
+  readonly watchProgressNotifyIntervalMs?: number;
+  /** Calls that a client may have open on one connection [--max-concurrent-streams]. */
+  readonly maxConcurrentStreams?: number;
+  /**
+   * Milliseconds between keepalive pings, and to wait for the answer. The values apply only if they
+   * detect a lost client sooner than the defaults [--grpc-keepalive-interval,
+   * --grpc-keepalive-timeout, 30 s each; etcd: 2 h and 20 s].
+   */
+  readonly grpcKeepaliveIntervalMs?: number;
+  readonly grpcKeepaliveTimeoutMs?: number;
+  /** [--auto-compaction-mode, "periodic"] */
+  readonly autoCompactionMode?: 'periodic' | 'revision';
+  /**
+   * Milliseconds (periodic) or revisions that stay readable; 0: nothing is compacted by itself
+   * [--auto-compaction-retention, 0].
+   */
+  readonly autoCompactionRetention?: number;
+  /**
+   * Milliseconds between two verifications of all stored data; 0: never [--corrupt-check-time, 12
+   * h; etcd: none].
+   */
+  readonly corruptCheckTimeMs?: number;
+  /**
+   * Dials members (by name) at another URL than the advertised one, for instance through a proxy
+   * [none].
+   */
+  readonly peerDial?: Readonly<Record<string, string>>;
+  /** The kind of token for a login [--auth-token, "simple"]. */
+  readonly authToken?: 'simple' | JwtOptions;
+  /** Milliseconds without use after which a simple token ends [--auth-token-ttl, 5 min]. */
+  readonly authTokenTtlMs?: number;
+  /** New passwords are hashed with 2^this rounds, 4 to 31 [--bcrypt-cost, 10]. */
+  readonly bcryptCost?: number;
+  /** For `https` client URLs. */
+  readonly clientTls?: ClientTlsOptions;
+  /** For `https` peer URLs. */
+  readonly peerTls?: PeerTlsOptions;
+  /** Default: TLS 1.2 and 1.3 with authenticated encryption. */
+  readonly tlsProtocol?: TlsProtocolOptions;
+  /**
+   * At this start, a sole member with a damaged log discards everything after the damage
+   * [--truncate-damaged-log, false].
+   */
+  readonly truncateDamagedLog?: boolean;
+  /** Ends a start that still waits for other members. */
+  readonly signal?: AbortSignal;
+  /**
+   * A file that gets one line of JSON for each audited call, or a function that gets the entry
+   * [--audit-log, none].
+   */
+  readonly auditLog?: AuditOutput;
+  /** Selects the audited calls [--audit-log-level, "admin"]. */
+  readonly auditLogLevel?: AuditLevel;
+  /** Where log lines go; default: nowhere. */
+  readonly log?: Log;
+  /** Replaces the real I/O, for tests. */
+  readonly io?: Partial<Io>;
+}
+
+/**
+ * A configuration that cannot work; `message` is one line: which option, what is wrong, what to do.
+ */
+export class ConfigError extends Error {
+  constructor(message: string, options: { cause?: unknown } = {}) {
+    super(message, options);
+    this.name = 'ConfigError';
+  }
+}
+recognizeCopies(ConfigError, 'ConfigError');

@@ -1,0 +1,360 @@
+import type { Disk, Log } from '../../io/index.ts';
+import {
+  type ClusterState,
+  clusterOf,
+  type KvPosition,
+  KvStateMachine,
+  PACKED_TABLES,
+  positionOf,
+  type RowLookup,
+} from '../../kv/index.ts';
+import { assert, ByteReader, ByteWriter } from '../../lib/index.ts';
+import { type ConfState, decodeConfState, encodeConfState, membersOf } from '../../raft/index.ts';
+import type {
+  CommandBatch,
+  SnapshotReader,
+  SnapshotReadOptions,
+  SnapshotWriter,
+  StateMachine,
+  StatePosition,
+} from '../../replica/index.ts';
+import {
+  type CommitOptions,
+  type DurableStore,
+  type Engines,
+  type EngineView,
+  type FreshState,
+  isImage,
+  openStateHome,
+  restoreImage,
+  restoreSnapshot,
+  type SnapshotRestore,
+  type StateHome,
+  type StoreError,
+  writeImage,
+  writeSnapshot,
+} from '../../store/index.ts';
+import { Receiving } from './receiving.ts';
+import { decodeSnapshotMeta, encodeSnapshotMeta, isStateOf } from './snapshot-meta.ts';
+
+/**
+ * Bytes in one snapshot chunk, which bounds the work per turn. With its frame header it stays below
+ * 256 KiB, so the receiver can reuse its reassembly buffer.
+ */
+const CHUNK_BYTES_MAX = 240 * 1024;
+
+/** The durable state, row by row: the disk is never awaited. */
+export interface RowsReader extends SnapshotReader {
+  next(): Uint8Array | null;
+}
+
+/** The common interface of `writeImage` and `writeSnapshot`. */
+interface PieceStream<Piece> {
+  next(): Piece;
+  recycle?(piece: Uint8Array): void;
+  close(): void;
+}
+
+/** Each method is called when an operation starts. Its result is called when it ends. */
+export interface StateTimers {
+  /** One synced transaction of the store. No end is reported if it fails. */
+  flush(): () => void;
+  /** A snapshot for a member or an operator, until its reader is done. */
+  snapshot(): () => void;
+  /** An entry of the log is applied. */
+  apply(): () => void;
+}
+
+/** The location and storage of a member's state. */
+export interface MemberStateOptions {
+  readonly disk: Disk;
+  readonly engines: Engines;
+  readonly log: Log;
+  /** The member's data directory; the state takes the folder `state` in it. */
+  readonly directory: string;
+  readonly clusterId: bigint;
+}
+
+/**
+ * The key/value machine on a durable store, driven by a replica. Applied changes are in memory at
+ * once and durable after the next flush. The log covers the gap. A received snapshot is built
+ * beside the current state and replaces it atomically.
+ */
+export class MemberState implements StateMachine {
+  readonly #options: MemberStateOptions;
+  readonly #home: StateHome;
+  #store: DurableStore;
+  #machine: KvStateMachine;
+  #durable: StatePosition;
+  #appliedIndex: number;
+  #appliedTerm: number;
+  /** A flush or an installation is under way; the next ones wait. */
+  #isBusy = false;
+  readonly #waiting: (() => void)[] = [];
+  #closing: Promise<void> | null = null;
+  /** Set by the monitor of disk space. */
+  lacksRoom = false;
+  /** Optional timers for metrics. */
+  timers: StateTimers | null = null;
+  /** Called before every batch. */
+  onApplying: ((commands: readonly Uint8Array[]) => void) | null = null;
+  /** Called after every batch, and after a snapshot is installed. */
+  onApplied: ((index: number) => void) | null = null;
+  /** Called whenever more has become durable. */
+  onFlushed: (() => void) | null = null;
+  /** Called after a snapshot or a defragmented copy has replaced the state's file. */
+  onReplaced: (() => void) | null = null;
+
+  private constructor(options: MemberStateOptions, home: StateHome) {
+    this.#options = options;
+    this.#home = home;
+    this.#store = home.current;
+    this.#machine = new KvStateMachine({ store: this.#store, firstLevel: 1 });
+    this.#durable = statePosition(this.#machine.position);
+    this.#appliedIndex = this.#durable.index;
+    this.#appliedTerm = this.#durable.term;
+  }
+
+  /** @throws StoreError */
+  static async open(options: MemberStateOptions): Promise<MemberState> {
+    const { disk, engines, log } = options;
+    const directory = `${options.directory}/state`;
+    const home = await openStateHome({ disk, engines, log, directory, packed: PACKED_TABLES });
+    try {
+      return new MemberState(options, home);
+    } catch (error) {
+      await home.close();
+      throw error;
+    }
+  }
+
+  /** The current machine. Installing a snapshot replaces it. */
+  get machine(): KvStateMachine {
+    return this.#machine;
+  }
+
+  /** Index of the last entry in the machine. */
+  get appliedIndex(): number {
+    return this.#appliedIndex;
+  }
+
+  /** Term of that entry. */
+  get appliedTerm(): number {
+    return this.#appliedTerm;
+  }
+
+  get store(): DurableStore {
+    return this.#store;
+  }
+
+  get durable(): StatePosition {
+    return this.#durable;
+  }
+
+  get logTimeMs(): number {
+    return this.#machine.logTimeMs;
+  }
+
+  get unflushedBytes(): number {
+    return this.#store.unflushedBytes;
+  }
+
+  apply({ index, term, timeMs, commands, confState, context }: CommandBatch): Uint8Array[] {
+    this.onApplying?.(commands);
+    const ended = this.timers?.apply();
+    const conf = confState === null ? null : encoded(confState);
+    const isChange = confState !== null && context !== undefined;
+    const change = isChange ? { context, memberIds: membersOf(confState) } : null;
+    const answers = this.#machine.apply({ index, term, timeMs, commands, conf, change });
+    this.#appliedIndex = index;
+    this.#appliedTerm = term;
+    ended?.();
+    this.onApplied?.(index);
+    return answers;
+  }
+
+  /** Flushes run one at a time, whether for the replica or for an operator's snapshot. */
+  flush(done: (error: Error | null) => void, options?: CommitOptions): void {
+    this.#exclusively((finished) => {
+      if (this.#closing !== null) {
+        finished();
+        queueMicrotask(() => done(new Error('the state is closed')));
+        return;
+      }
+      const position = statePosition(this.#machine.position);
+      const ended = this.timers?.flush();
+      this.#store.flush((error) => {
+        if (error === null) {
+          ended?.();
+          this.#durable = position;
+          // A closing store can no longer be queried.
+          if (this.#closing === null) this.onFlushed?.();
+        }
+        finished();
+        done(error);
+      }, options);
+    });
+  }
+
+  /** As an image if there is one: rows cost the event loop several times as much. */
+  readSnapshot({ plain, wake }: SnapshotReadOptions): SnapshotReader | null {
+    if (plain) return this.readRows();
+    if (this.#isBusy) return null;
+    const image = this.#store.image();
+    if (image === null) return this.readRows();
+    const { position, meta } = this.#headOf(image.view);
+    return this.#reader(
+      position,
+      writeImage(image, { meta, chunkBytesMax: CHUNK_BYTES_MAX, wake }),
+    );
+  }
+
+  /** The snapshot as rows: the backup format, which every member accepts. */
+  readRows(): RowsReader {
+    const view = this.#store.view();
+    const { position, meta } = this.#headOf(view);
+    const stream = writeSnapshot(view, { meta, chunkBytesMax: CHUNK_BYTES_MAX });
+    return this.#reader(position, stream);
+  }
+
+  #headOf(view: EngineView): { position: KvPosition; meta: Uint8Array } {
+    const position = positionOf((table, key) => view.get(table, key));
+    const { clusterId } = this.#options;
+    return { position, meta: encodeSnapshotMeta({ clusterId, position }) };
+  }
+
+  #reader<Piece>(position: KvPosition, stream: PieceStream<Piece>) {
+    let ended = this.timers?.snapshot();
+    return {
+      position: statePosition(position),
+      next: (): Piece => stream.next(),
+      recycle: (piece: Uint8Array) => stream.recycle?.(piece),
+      close: () => {
+        stream.close();
+        ended?.();
+        ended = undefined;
+      },
+    };
+  }
+
+  receiveSnapshot(done: (error: Error | null, writer: SnapshotWriter | null) => void): void {
+    this.#home.create().then(
+      (fresh) => done(null, this.#writer(fresh)),
+      (error: Error) => done(error, null),
+    );
+  }
+
+  /** See `StateHome.defragment`. Flushes first, because removed rows free their pages only then. */
+  async defragment(): Promise<void> {
+    const failure = await new Promise<Error | null>((resolve) => this.flush(resolve));
+    if (failure !== null) throw failure;
+    await this.#home.defragment(() => {
+      if (this.#closing !== null) return;
+      this.onReplaced?.();
+      this.onFlushed?.();
+    });
+  }
+
+  /** Marks the stored state as damaged, so that the next start refuses it. */
+  reportDamage(finding: StoreError): void {
+    this.#home.reportDamage(finding);
+  }
+
+  /** Waits for a flush under way, and ends snapshots. Safe to call twice. */
+  close(): Promise<void> {
+    this.#closing ??= this.#home.close();
+    return this.#closing;
+  }
+
+  /** Runs a task after the previous exclusive task has finished. */
+  #exclusively(run: (finished: () => void) => void): void {
+    if (this.#isBusy) {
+      this.#waiting.push(() => this.#exclusively(run));
+      return;
+    }
+    this.#isBusy = true;
+    run(() => {
+      this.#isBusy = false;
+      this.#waiting.shift()?.();
+    });
+  }
+
+  #writer(fresh: FreshState): SnapshotWriter {
+    let restore: SnapshotRestore | null = null;
+    const receiving = new Receiving(this.#options.log);
+    return {
+      write: (chunk, done) => {
+        restore ??= isImage(chunk) ? restoreImage(fresh) : restoreSnapshot(fresh.engine);
+        receiving.push(chunk);
+        restore.write(chunk, done);
+      },
+      finish: (done) => {
+        restore ??= restoreSnapshot(fresh.engine);
+        const { meta } = restore;
+        restore.finish((error) => done(error ?? this.#problemOf(fresh, meta)));
+      },
+      install: (done) => {
+        this.#exclusively((finished) => {
+          const end = (error: Error | null): void => {
+            finished();
+            done(error);
+          };
+          fresh.adopt((store) => this.#replace(store)).then(() => end(null), end);
+        });
+      },
+      discard: (done) => {
+        fresh.discard().then(() => done(null), done);
+      },
+    };
+  }
+
+  /** An error if the snapshot's rows contradict its header, or it is from another cluster. */
+  #problemOf(fresh: FreshState, meta: Uint8Array | null): Error | null {
+    if (meta === null) return new Error('the snapshot has no head');
+    const claimed = decodeSnapshotMeta(meta);
+    if (claimed.clusterId !== this.#options.clusterId) {
+      return new Error('the snapshot is from another cluster');
+    }
+    const get: RowLookup = (table, key) => fresh.engine.get(table, key);
+    if (!isStateOf(claimed, positionOf(get))) {
+      return new Error('the snapshot does not match its header');
+    }
+    return this.#isOfThisLife(clusterOf(get))
+      ? null
+      : new Error('the snapshot is from another life of the cluster: this member keeps its data');
+  }
+
+  /** The transport has checked this already, but replacing the state cannot be undone. */
+  #isOfThisLife({ life }: ClusterState): boolean {
+    const own = this.#machine.life;
+    return own === null || own.id === life?.id || own.id === life?.previous;
+  }
+
+  #replace(store: DurableStore): void {
+    this.#store = store;
+    const machine = new KvStateMachine({ store });
+    const durable = statePosition(machine.position);
+    assert(durable.index > this.#appliedIndex, 'an older state was installed', {
+      installed: durable.index,
+      applied: this.#appliedIndex,
+    });
+    this.#machine = machine;
+    this.#durable = durable;
+    this.#appliedIndex = durable.index;
+    this.#appliedTerm = durable.term;
+    this.onReplaced?.();
+    this.onApplied?.(durable.index);
+    this.onFlushed?.();
+  }
+}
+
+function statePosition({ index, term, conf }: KvPosition): StatePosition {
+  const confState = conf === null ? null : decodeConfState(new ByteReader(conf));
+  return { index, term, confState };
+}
+
+function encoded(confState: ConfState): Uint8Array {
+  const writer = new ByteWriter();
+  encodeConfState(writer, confState);
+  return writer.finish();
+}
