@@ -10,7 +10,8 @@ const FILE_LINES_MAX = 500;
 const FUNCTION_LINES_MAX = 70;
 const LINE_CHARACTERS_MAX = 100;
 /** Entries beside `index.ts`, which let a program load less. */
-const OTHER_ENTRIES = /^(server\/(shared|settings\/index)|api\/etcd\/\w+)\.ts$/;
+const OTHER_ENTRIES = /^(server\/(shared|settings\/index)|etcd\/file\/index|api\/etcd\/\w+)\.ts$/;
+const DOORS_AND_SERVER = /^(server\/|(grpc|gateway|etcd|dashboard)\/index)/;
 
 interface SourceFile {
   /** Path below src/, with `/`. */
@@ -25,7 +26,7 @@ const files = sourceFiles();
 const production = files.filter((file) => !file.isTest);
 
 describe('ARCHITECTURE.md, "Who may import whom"', () => {
-  const table = importTable();
+  const table = new Map(rowsOf('import-table').map(([folder, allowed]) => [folder, allowed]));
 
   test('every folder of src has a row, and every row a folder', () => {
     const folders = readdirSync(SRC, { withFileTypes: true })
@@ -53,6 +54,34 @@ describe('ARCHITECTURE.md, "Who may import whom"', () => {
         .filter((target) => target.includes('/testing/') || target.endsWith('.test.ts'))
         .map((target) => `${file.path} imports ${target}`),
     );
+    expect(breaches).toEqual([]);
+  });
+});
+
+describe('ARCHITECTURE.md, the folders of the server', () => {
+  const rows = rowsOf('server-table');
+  const names = rows.map(([name]) => name);
+  const subfolderOf = (path: string) => /^server\/(?<name>[^/]+)\//.exec(path)?.groups?.['name'];
+
+  test('every folder has a row, which names only rows above it', () => {
+    const folders = new Set(production.flatMap(({ path }) => subfolderOf(path) ?? []));
+    expect(names.toSorted()).toEqual([...folders].sort());
+    const upwards = rows.flatMap(([name, siblings], at) =>
+      siblings.filter((each) => names.indexOf(each) >= at).map((each) => `${name} names ${each}`),
+    );
+    expect(upwards).toEqual([]);
+  });
+
+  test('a folder imports only the folders and doors of its row', () => {
+    const breaches = production.flatMap((file) => {
+      const own = subfolderOf(file.path);
+      if (own === undefined) return [];
+      const [, siblings = [], doors = []] = rows.find(([name]) => name === own) ?? [];
+      const allowed = [...[own, ...siblings].map((name) => `server/${name}`), ...doors];
+      return imports(file)
+        .filter((target) => DOORS_AND_SERVER.test(target) && !allowed.includes(dirname(target)))
+        .map((target) => `${file.path} imports ${target}`);
+    });
     expect(breaches).toEqual([]);
   });
 });
@@ -140,16 +169,16 @@ function sourceFiles(): SourceFile[] {
     });
 }
 
-function importTable(): Map<string, readonly string[]> {
+/** The rows of a marked table in ARCHITECTURE.md: a folder, and the names in its next two cells. */
+function rowsOf(name: string): [folder: string, second: string[], third: string[]][] {
   const text = readFileSync(join(ROOT, 'ARCHITECTURE.md'), 'utf8');
-  const table = /<!-- import-table -->\n(?<rows>[\s\S]*?)<!-- \/import-table -->/.exec(text);
-  const rows = (table?.groups?.['rows'] ?? '').trim().split('\n').slice(2);
-  return new Map(
-    rows.map((row) => {
-      const [, folder = '', allowed = ''] = row.split('|').map((cell) => cell.trim());
-      return [folder, allowed === '–' ? [] : allowed.split(/\s+/)];
-    }),
-  );
+  const [, table = ''] = text.split(new RegExp(`<!-- /?${name} -->`));
+  const namesOf = (cell = ''): string[] => (cell === '–' ? [] : cell.split(/\s+/));
+  const rows = table.trim().split('\n').slice(2);
+  return rows.map((row) => {
+    const [, folder = '', second, third] = row.split('|').map((cell) => cell.trim());
+    return [folder, namesOf(second), namesOf(third)];
+  });
 }
 
 /** Relative imports of a file, as paths below src/. */

@@ -9,11 +9,10 @@
  *   session-*.ts            exactly-once writes in sessions (docs/reference/SESSIONS.md)
  *   waiting-room.ts         session writes that arrived before their predecessor
  *   lease-service.ts        leases; keep-alives are answered in order
- *   state-rows.ts  key-bucket.ts   the state's rows, and their form in etcd
- *   hash-kv.ts  database-hash.ts   etcd's hashes of those rows; history-hash.ts: in one pass
+ *   file/                   the state in the form of etcd's file; an entry of its own
+ *   hash-kv.ts  database-hash.ts   etcd's hashes of that form
  *   watch-stream.ts         one stream's watchers: cursors of the member's hub (../watch)
  *   queue.ts  observer.ts   building blocks of locks and elections
- *   snapshot-*.ts           the state as an etcd file, and that file's contents
  *   *-service.ts            members, maintenance, health; users and roles
  */
 

@@ -1,19 +1,10 @@
 /**
- * The composition root. server.ts builds one member from its configuration (config.ts, options.ts),
- * on the machine's io or on another one.
+ * The composition root. server.ts builds one member from its settings, on the machine's io or on
+ * another one. ARCHITECTURE.md lists the folders, and who may import whom.
  *
- *   settings/     one table of all settings: flag, option, parser, default, bounds and help
- *   member/       the running member: state, services, forwarding to the leader, followers
- *   doors/        client ports: HTTP, TLS and the clerk's stream
- *   calls/        the table of all methods, and the pipeline from any door to their handlers
- *   access/       logins, limits per user, the audit log
- *   membership/   the list of members: an empty member's search for its cluster, joining, changes
- *   recovery/     starting after a lost disk, or after a lost majority
- *   snapshots/    backups, restores and etcd's files
- *   upkeep/       quota, disk space, automatic compaction, scrubbing
- *   metrics/      Prometheus metrics
- *   dashboard/    the records and answers behind the page at `/`
- *   divergence.ts compares this member's state with the others'
+ *   index.ts    the entry for the command and the simulator
+ *   public.ts   the entry `quorate/server`, with deprecated.ts
+ *   shared.ts   the entry for `embed`
  */
 
 export { lineOf as auditLine } from './access/audit.ts';

@@ -1,10 +1,10 @@
 import type { MemberId } from '../../raft/index.ts';
 import type { Transport } from '../../transport/index.ts';
+import { addressTrial } from '../membership/address-trial.ts';
 import { MemberChanges } from '../membership/member-changes.ts';
 import type { Awaited } from '../membership/missing-founders.ts';
 import type { Roster } from '../membership/roster.ts';
 import type { MemberState } from '../state/state.ts';
-import { addressTrial } from './address-trial.ts';
 import type { MemberOptions } from './member-options.ts';
 import { encodeRefusal, type ServiceParts } from './service.ts';
 

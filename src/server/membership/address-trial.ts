@@ -2,9 +2,9 @@ import { advise } from '../../advice/index.ts';
 import type { MemberRecord } from '../../api/index.ts';
 import type { Members } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import type { Transport } from '../../transport/index.ts';
-import type { ServerConfig } from '../config/config.ts';
-import { parseUrl } from '../settings/url.ts';
+import type { Peer, Transport } from '../../transport/index.ts';
+import { type Place, parseUrl } from '../settings/url.ts';
+import type { ConfiguredMember } from './membership.ts';
 
 /* A wrong address that costs the quorum cannot be corrected, so the leader tries it first. */
 
@@ -33,7 +33,10 @@ interface Leader {
 
 /** `transport` is null until the member is connected. */
 export function addressTrial(
-  config: Partial<Pick<ServerConfig, 'peerOf' | 'listenPeers'>>,
+  config: {
+    readonly peerOf?: (member: Omit<ConfiguredMember, 'role'>) => Peer;
+    readonly listenPeers?: readonly Place[];
+  },
   transport: () => Transport | null,
 ): AddressTrial {
   return {
