@@ -46,7 +46,7 @@ export interface Follower {
   onEvents(events: readonly ChangeEvent[], revision: number): void;
   /** Its next changes were compacted. The hub has removed it. */
   onCompacted(compactRevision: number): void;
-  /** `onEvents` or the read of its page has thrown. The hub has removed it, and serves the others. */
+  /** `onEvents` or its read has thrown. The hub has removed it, and serves the others. */
   onFailure(error: unknown): void;
   /** Users, roles or permissions have changed. Called before any further event. */
   onRightsChanged?(): void;
