@@ -17,8 +17,8 @@ import { RECIPE_LIMITS } from './limits.ts';
 
 /*
  * Each caller puts a key on its own lease. It has a permit when fewer than `permits` older keys
- * exist. So a waiter reads only its `permits` nearest predecessors, and reads again when one of them
- * is deleted. A clerk's later waiters cannot get a permit before its first one, so only that watches.
+ * exist. So a waiter reads only its `permits` nearest predecessors, and reads again when one of
+ * them is deleted. Only a clerk's first waiter watches, because the others get no permit before it.
  */
 
 /** Options of `semaphore`. */
@@ -154,7 +154,7 @@ async function deletionIn(
   const follow = async (span: Span): Promise<void> => {
     const watch = await clerk.watch(span, { fromRevision: revision + 1, signal: stop.signal });
     for await (const { events } of watch) {
-      if (events.some(({ type, key }) => type === 'delete' && wanted.has(key))) return;
+      if (events.some((event) => event.type === 'delete' && wanted.has(event.key))) return;
     }
   };
   const spans = keys.length <= RECIPE_LIMITS.watchedKeysMax ? keys : [{ prefix }];

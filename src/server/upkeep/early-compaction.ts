@@ -27,9 +27,9 @@ export interface EarlyCompactionParts {
 
 /**
  * Gives up history before the quota refuses writes. Each round compacts the older half of the
- * revisions, because the size of the history is not known beforehand. The first round starts at 80 %
- * of the quota. A later one starts when half of the room that the last one left is used. So large
- * live data shorten the history only as far as needed. At the quota, rounds follow without a pause.
+ * revisions, because the size of the history is not known beforehand. The first round starts at
+ * 80 % of the quota. A later one also waits until half of the room that the last one left is used.
+ * So large live data still keep some history. At the quota, rounds follow without a pause.
  *
  * It sends the same command as an operator, so members of every build stay equal.
  */
