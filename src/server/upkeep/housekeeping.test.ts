@@ -119,7 +119,7 @@ function store(count: number, keyOf: (n: number) => string): void {
   for (let n = 0; n < count; n++) execute(commandOf(putOf(keyOf(n))));
 }
 
-test('a writer of two quotas a second waits, is never refused, and causes one warning', async () => {
+test('a fast writer waits, is never refused, and causes one warning', async () => {
   keepHouse(null);
   const outcomes: string[] = [];
   for (let sent = 0; sent < 800; ) {
