@@ -1,9 +1,20 @@
-import type { Command, Query } from '../api/index.ts';
+import {
+  CONDITION_TARGETS,
+  type Command,
+  type Compare,
+  type Operation,
+  type Query,
+  STEP_TYPES,
+  type TxnOperation,
+} from '../api/index.ts';
 import type { PeerMessage } from '../transport/index.ts';
 import { FAULT_KINDS, type FaultKind } from './plan.ts';
 
-/** Client calls: every command and query of quorate.v1, and `status`. */
-export type ClientCall = keyof typeof CLIENT_CALLS;
+/** Client calls: every command and query of quorate.v1, their parts, and `status`. */
+export type ClientCall =
+  | AnyCall
+  | `step ${TxnOperation['type']}`
+  | `condition ${Compare['operand']['target']}`;
 
 type AnyCall =
   | Exclude<Command['type'], 'operation'>
@@ -32,6 +43,21 @@ const CLIENT_CALLS: { readonly [Call in AnyCall]: true } = {
   status: true,
 };
 
+/** The rows of a request: its own, and those of its steps and conditions in both branches. */
+export function callsIn(request: Operation | Query['query']): ClientCall[] {
+  return request.type === 'txn' ? ['txn', ...partsOf(request)] : [request.type];
+}
+
+function partsOf(step: TxnOperation): ClientCall[] {
+  if (step.type !== 'txn') return [];
+  const inner = [...step.success, ...step.failure];
+  return [
+    ...step.compares.map(({ operand }) => `condition ${operand.target}` as const),
+    ...inner.map(({ type }) => `step ${type}` as const),
+    ...inner.flatMap(partsOf),
+  ];
+}
+
 /** Raft's `installSnapshot` is never sent whole, only as pieces. */
 type PeerCall = Exclude<PeerMessage['type'], 'installSnapshot'>;
 
@@ -56,7 +82,12 @@ const PEER_CALLS: { readonly [Call in PeerCall]: true } = {
 };
 
 /** Rows of the matrix. */
-export const CALLS: readonly string[] = [...Object.keys(CLIENT_CALLS), ...Object.keys(PEER_CALLS)];
+export const CALLS: readonly string[] = [
+  ...Object.keys(CLIENT_CALLS),
+  ...STEP_TYPES.map((type) => `step ${type}`),
+  ...CONDITION_TARGETS.map((target) => `condition ${target}`),
+  ...Object.keys(PEER_CALLS),
+];
 
 const ROW = new Map(CALLS.map((call, row) => [call, row * FAULT_KINDS.length]));
 const COLUMN = new Map(FAULT_KINDS.map((kind, column) => [kind, column]));
