@@ -6,7 +6,8 @@ import { silentLog } from '../../io/index.ts';
 import { DecodeError, deferred } from '../../lib/index.ts';
 import type { SnapshotReader } from '../../replica/index.ts';
 import { StoreError } from '../../store/index.ts';
-import { type OpenedSnapshot, SNAPSHOT, SnapshotStreams } from './snapshot-service.ts';
+import type { OpenedSnapshot } from '../member/member-snapshots.ts';
+import { SNAPSHOT, SnapshotStreams } from './snapshot-service.ts';
 
 const LIMITS = { streamsMax: 2, bufferedBytesMax: 250, stallMs: 1_000 };
 

@@ -167,7 +167,7 @@ function ownGauges(sources: MetricSources): Readings {
 /** Gauges for alerts and dashboards made for etcd. */
 function etcdGauges(sources: MetricSources): Readings {
   const { state, parked, quotaBytes, keys, watchers } = sources;
-  const { feed } = etcd;
+  const { feed } = state;
   return [
     ['etcd_server_has_leader', '1 when a leader is known.', hasLeader],
     ['etcd_server_is_leader', '1 when this member leads.', isLeader],
