@@ -213,7 +213,7 @@ export function states({ present }: Examination): readonly Problem[] {
       kind: 'states-differ',
       members: differs.map(({ name }) => name),
       text: `The data of the members differ, as ${listed(differs.map(({ name }) => name))} found.`,
-      next: 'Save each state (`quorate snapshot save --local`), then follow docs/manual/OPERATING.md.',
+      next: 'Save each state (`quorate snapshot save --local`); see docs/manual/OPERATING.md.',
     },
   ];
 }
