@@ -4,12 +4,12 @@ import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import fc from 'fast-check';
 import { expect, inject, test } from 'vitest';
-import { TestClock } from '../wal/testing/test-clock.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import { scheduleCollections } from './regular-collections.ts';
 
 /** Times of the collections that a process starts in 1,000 s. V8 collects at `ownSeconds`. */
 function startedSeconds(busyShare: number, random: number, ownSeconds: number[] = []): number[] {
-  const clock = new TestClock();
+  const clock = new ManualClock();
   const started: number[] = [];
   const onCollected = scheduleCollections({
     clock,
@@ -19,7 +19,7 @@ function startedSeconds(busyShare: number, random: number, ownSeconds: number[] 
   });
   for (const second of ownSeconds) clock.setTimer(second * 1000, onCollected);
   clock.advance(1_000_000);
-  expect(clock.pending).toBe(1);
+  expect(clock.timers).toBe(1);
   return started;
 }
 

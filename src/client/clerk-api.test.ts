@@ -242,10 +242,10 @@ describe('odd members', () => {
     const late = await world.refusal(clerk.status('m3:1', { timeoutMs: 100 }));
     expect(late.code).toBe('DEADLINE_NOT_APPLIED');
     const open = later(clerk.status('m3:1'));
-    await world.clock.advance(10);
+    await world.clock.advanceAsync(10);
     await world.run(clerk.close());
     expect((await world.refusal(open)).code).toBe('CLOSED');
-    expect(world.clock.timerCount).toBe(0);
+    expect(world.clock.timers).toBe(0);
   });
 });
 

@@ -67,7 +67,7 @@ describe('a caller who stops waiting (fault model C5)', () => {
     expect(refusal.code).toBe('DEADLINE_UNKNOWN');
     world.cluster.fate = () => 'serve';
     expect(await world.run(clerk.resolve(2))).toEqual({ state: 'skipped' });
-    await world.clock.advance(10_000);
+    await world.clock.advanceAsync(10_000);
     await world.run(clerk.append('k', 'c'));
     expect(world.cluster.store.text('k')).toBe('ac');
   });
@@ -79,7 +79,7 @@ describe('a caller who stops waiting (fault model C5)', () => {
     world.cluster.leader = null;
     await world.refusal(clerk.append('k', 'b', { timeoutMs: 100 }));
     world.cluster.leader = 2;
-    await world.clock.advance(CLERK_LIMITS.backoffIdleMaxMs + 100);
+    await world.clock.advanceAsync(CLERK_LIMITS.backoffIdleMaxMs + 100);
     expect(world.cluster.store.executions.at(-1)).toMatchObject({
       seq: 2,
       operation: { type: 'skip' },
@@ -92,9 +92,9 @@ describe('a caller who stops waiting (fault model C5)', () => {
     await world.run(clerk.append('k', 'a'));
     world.cluster.leader = null;
     await world.refusal(clerk.append('k', 'b', { timeoutMs: 100 }));
-    await world.clock.advance(10_000);
+    await world.clock.advanceAsync(10_000);
     const { requests } = world.cluster;
-    await world.clock.advance(60_000);
+    await world.clock.advanceAsync(60_000);
     expect(world.cluster.requests - requests).toBeLessThan(70);
     world.cluster.leader = 1;
     const startMs = world.clock.nowMs();
@@ -112,7 +112,7 @@ describe('a caller who stops waiting (fault model C5)', () => {
     const calls = [1, 2, 3, 4, 5].map((token) =>
       later(clerk.append('k', String(token), token === 3 ? { signal: abort.signal } : {})),
     );
-    await world.clock.advance(50);
+    await world.clock.advanceAsync(50);
     abort.abort(new Error('enough'));
     const third = await world.refusal(calls[2] as Promise<unknown>);
     expect(third.code).toBe('CANCELLED_NOT_APPLIED');
@@ -166,8 +166,8 @@ describe('a signal', () => {
       expect(refusal.code).toBe('CANCELLED_NOT_APPLIED');
       expect(refusal.cause).toMatchObject({ message: 'no' });
     }
-    await world.clock.advance(100);
-    expect([world.cluster.opened, world.clock.timerCount]).toEqual([0, 0]);
+    await world.clock.advanceAsync(100);
+    expect([world.cluster.opened, world.clock.timers]).toEqual([0, 0]);
   });
 
   it('during the call: the outcome follows from what was sent', async () => {
@@ -178,7 +178,7 @@ describe('a signal', () => {
     world.cluster.fate = () => 'drop';
     const sent = later(clerk.put('k', 'w', { signal: abort.signal }));
     const read = later(clerk.get('k', { signal: abort.signal }));
-    await world.clock.advance(5);
+    await world.clock.advanceAsync(5);
     const unsent = later(clerk.put('k', 'x', { signal: abort.signal }));
     abort.abort();
     expect((await world.refusal(sent)).code).toBe('CANCELLED_UNKNOWN');
@@ -214,7 +214,7 @@ describe('bounds', () => {
     const small = Array.from({ length: CLERK_LIMITS.windowRequestsMax + 50 }, () =>
       later(clerk.append('k', 'x')),
     );
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     expect(world.cluster.requests - requests).toBe(CLERK_LIMITS.windowRequestsMax);
     await world.run(clerk.close());
     await Promise.allSettled(small);
@@ -226,7 +226,7 @@ describe('bounds', () => {
     const before = other.cluster.requests;
     const mebibyte = new Uint8Array(1024 * 1024);
     const large = Array.from({ length: 20 }, (_, index) => later(big.put(`k${index}`, mebibyte)));
-    await other.clock.advance(100);
+    await other.clock.advanceAsync(100);
     expect(other.cluster.requests - before).toBe(7);
     await other.run(big.close());
     await Promise.allSettled(large);
@@ -243,7 +243,7 @@ describe('close', () => {
       arrival.type === 'command' && arrival.command.type === 'closeSession' ? 'serve' : 'drop';
     const sent = later(clerk.put('k', 'w'));
     const read = later(clerk.get('k'));
-    await world.clock.advance(5);
+    await world.clock.advanceAsync(5);
     const unsent = later(clerk.put('k', 'x'));
     const closing = clerk.close();
     expect(clerk.close()).toBe(closing);
@@ -254,7 +254,7 @@ describe('close', () => {
     expect((await world.refusal(clerk.put('k', 'y'))).code).toBe('CLOSED');
     expect((await world.refusal(clerk.get('k'))).code).toBe('CLOSED');
     expect(world.cluster.store.closedIds).toEqual([id]);
-    expect([world.clock.timerCount, world.cluster.openChannels]).toEqual([0, 0]);
+    expect([world.clock.timers, world.cluster.openChannels]).toEqual([0, 0]);
   });
 
   it('keeps a named session', async () => {
@@ -263,7 +263,7 @@ describe('close', () => {
     await world.run(clerk.put('k', 'v'));
     await world.run(clerk[Symbol.asyncDispose]());
     expect([world.cluster.store.closedIds, world.cluster.store.sessions.size]).toEqual([[], 1]);
-    expect([world.clock.timerCount, world.cluster.openChannels]).toEqual([0, 0]);
+    expect([world.clock.timers, world.cluster.openChannels]).toEqual([0, 0]);
   });
 
   it('takes at most half a second when nobody answers', async () => {
@@ -274,7 +274,7 @@ describe('close', () => {
     const startMs = world.clock.nowMs();
     await world.run(clerk.close());
     expect(world.clock.nowMs() - startMs).toBeLessThanOrEqual(CLERK_LIMITS.closeTimeoutMs + 2);
-    expect([world.clock.timerCount, world.cluster.openChannels]).toEqual([0, 0]);
+    expect([world.clock.timers, world.cluster.openChannels]).toEqual([0, 0]);
   });
 
   it('works in every state of the connection', async () => {
@@ -284,11 +284,11 @@ describe('close', () => {
       if (ms % 3 === 1) world.cluster.kill(1);
       const clerk = await world.clerk();
       const call = later(clerk.put('k', 'v'));
-      await world.clock.advance(ms);
+      await world.clock.advanceAsync(ms);
       await world.run(clerk.close());
-      await world.clock.advance(10);
+      await world.clock.advanceAsync(10);
       await Promise.allSettled([call]);
-      expect([world.clock.timerCount, world.cluster.openChannels], `${ms} ms`).toEqual([0, 0]);
+      expect([world.clock.timers, world.cluster.openChannels], `${ms} ms`).toEqual([0, 0]);
     }
   });
 });

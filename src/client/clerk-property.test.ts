@@ -64,7 +64,7 @@ async function work(world: World, clerk: Clerk, prng: Prng): Promise<Ending[]> {
         (error: KvError) => ({ token, error }),
       ),
     );
-    if (prng.chance(0.3)) await world.clock.advance(prng.below(60));
+    if (prng.chance(0.3)) await world.clock.advanceAsync(prng.below(60));
     if (prng.chance(0.02)) world.cluster.cutAll();
   }
   return await world.run(Promise.all(endings), 1_000_000);
@@ -82,7 +82,7 @@ it(`commands run once and in order, outcomes are told truly (${SEEDS} seeds)`, a
     // Let pending requests arrive, and let skips replace the given-up commands.
     world.cluster.fate = () => 'serve';
     world.cluster.leader = 0;
-    await world.clock.advance(10_000);
+    await world.clock.advanceAsync(10_000);
     await world.run(clerk.close());
 
     const replay = `seed ${seed} failed: SEED in clerk-property.test.ts`;
@@ -99,7 +99,7 @@ it(`commands run once and in order, outcomes are told truly (${SEEDS} seeds)`, a
         outcome === 'applied',
       );
     }
-    expect([world.clock.timerCount, world.cluster.openChannels], replay).toEqual([0, 0]);
+    expect([world.clock.timers, world.cluster.openChannels], replay).toEqual([0, 0]);
   }
   // The runs must cover every outcome.
   for (const outcome of ['applied', 'notApplied', 'unknown']) {
@@ -122,7 +122,7 @@ it('what resolve says of an unknown outcome is what happened', async () => {
       const seq = Number(/resolve\((\d+)\)/.exec(error.message)?.[1]);
       const { state } = await world.run(clerk.resolve(seq));
       seen.set(state, (seen.get(state) ?? 0) + 1);
-      await world.clock.advance(4_000);
+      await world.clock.advanceAsync(4_000);
       const ran = world.cluster.store.text('k')?.split(',').includes(String(token)) ?? false;
       expect(ran, `seed ${seed} failed: token ${token} ${state}`).toBe(state === 'executed');
     }

@@ -69,7 +69,7 @@ test.each([0, 100])(
       return 'cutAfter';
     };
     expect((await world.refusal(clerk.append('k', 'b'))).outcome).toBe('unknown');
-    if (laterMs > 0) await world.clock.advance(laterMs);
+    if (laterMs > 0) await world.clock.advanceAsync(laterMs);
     expect(await world.run(clerk.resolve(2))).toMatchObject({ state: 'executed' });
   },
 );

@@ -45,7 +45,7 @@ describe('a command is executed once (fault model C1)', () => {
     world.cluster.fate = firstTime({ b: fate });
     const calls = ['b', 'c', 'd'].map((token) => clerk.append('k', token));
     expect(await world.run(Promise.all(calls))).toMatchObject([{ seq: 2 }, { seq: 3 }, { seq: 4 }]);
-    await world.clock.advance(1_000);
+    await world.clock.advanceAsync(1_000);
     expect(world.cluster.store.text('k')).toBe('abcd');
     expect(written(world)).toEqual(['a', 'b', 'c', 'd']);
   });
@@ -122,7 +122,7 @@ describe('finding the leader', () => {
       world.cluster.kill(0);
       world.cluster.hinted = seed % 2 === 0 ? null : 0;
       const call = later(clerk.put('k', '1'));
-      await world.clock.advance(700);
+      await world.clock.advanceAsync(700);
       world.cluster.leader = 3;
       world.cluster.hinted = undefined;
       const startMs = world.clock.nowMs();
@@ -138,7 +138,7 @@ describe('finding the leader', () => {
     const { requests, opened } = world.cluster;
     world.cluster.leader = null;
     const calls = Array.from({ length: 500 }, () => later(clerk.append('k', 'x')));
-    await world.clock.advance(4_000);
+    await world.clock.advanceAsync(4_000);
     // 500 requests went to the lost leader. After that, the clerk sends one probe at a time.
     expect(world.cluster.requests - requests).toBeLessThan(500 + 80);
     expect(world.cluster.opened - opened).toBeLessThan(80);
@@ -179,7 +179,7 @@ describe('finding the leader', () => {
     await world.run(clerk.put('k', '0'));
     const { opened } = world.cluster;
     world.cluster.cutAll();
-    await world.clock.advance(60_000);
+    await world.clock.advanceAsync(60_000);
     expect(world.cluster.opened).toBe(opened);
     await world.run(clerk.put('k', '1'));
     expect(world.cluster.opened).toBeGreaterThan(opened);

@@ -54,7 +54,7 @@ describe('a session', () => {
     const refusal = await world.refusal(world.connect({ session: 'job', requestTimeoutMs: 700 }));
     expect(refusal.code).toBe('DEADLINE_NOT_APPLIED');
     expect(refusal.message).toMatch(/^opening session "job": no answer within 700 ms, .*refused/);
-    expect([world.clock.timerCount, world.cluster.openChannels]).toEqual([0, 0]);
+    expect([world.clock.timers, world.cluster.openChannels]).toEqual([0, 0]);
   });
 
   it('whose opening is called off fails the connecting', async () => {
@@ -62,10 +62,10 @@ describe('a session', () => {
     world.cluster.leader = null;
     const abort = new AbortController();
     const connecting = later(world.connect({ session: 'job', signal: abort.signal }));
-    await world.clock.advance(300);
+    await world.clock.advanceAsync(300);
     abort.abort();
     expect((await world.refusal(connecting)).code).toBe('CANCELLED_NOT_APPLIED');
-    expect([world.clock.timerCount, world.cluster.openChannels]).toEqual([0, 0]);
+    expect([world.clock.timers, world.cluster.openChannels]).toEqual([0, 0]);
     const early = await world.refusal(world.connect({ signal: abort.signal }));
     expect(early.code).toBe('CANCELLED_NOT_APPLIED');
   });
@@ -173,7 +173,7 @@ describe('a session that expired (fault model C2)', () => {
       return 'cut';
     };
     const doubtful = later(clerk.append('k', '1'));
-    await world.clock.advance(2);
+    await world.clock.advanceAsync(2);
     const waiting = later(clerk.append('k', '2'));
     expect((await world.refusal(doubtful)).code).toBe('SESSION_LOST_UNKNOWN');
     expect((await world.refusal(waiting)).code).toBe('SESSION_EXPIRED');
@@ -225,10 +225,10 @@ describe('a session that another clerk took over (fault model C3)', () => {
     const old = await world.clerk({ session: 'job' });
     world.cluster.fate = () => 'cutAfter';
     const call = later(old.append('k', '0'));
-    await world.clock.advance(2);
+    await world.clock.advanceAsync(2);
     world.cluster.fate = () => 'serve';
     world.cluster.leader = null;
-    await world.clock.advance(10);
+    await world.clock.advanceAsync(10);
     world.cluster.leader = 0;
     const [session] = world.cluster.store.sessions.values();
     if (session !== undefined) session.incarnation++;

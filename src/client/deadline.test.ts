@@ -1,7 +1,8 @@
 import { once } from 'node:events';
 import net from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
-import { type Clock, systemClock, type Timer } from '../io/index.ts';
+import { systemClock } from '../io/index.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import { setDeadline } from './deadline.ts';
 import { Silence } from './silence.ts';
 
@@ -64,32 +65,9 @@ describe('a deadline', () => {
   });
 });
 
-/** A clock that can simulate process pauses. */
-class StoppingClock implements Clock {
-  #nowMs = 0;
-  #timer: { readonly atMs: number; readonly run: () => void } | null = null;
-
-  nowMs = (): number => this.#nowMs;
-  wallMs = (): number => this.#nowMs;
-  defer = (run: () => void): void => run();
-
-  setTimer(delayMs: number, run: () => void): Timer {
-    this.#timer = { atMs: this.#nowMs + delayMs, run };
-    return { cancel: () => {} };
-  }
-
-  /** Fires the pending timer `lateMs` late. */
-  fire(lateMs = 0): void {
-    const timer = this.#timer;
-    this.#timer = null;
-    this.#nowMs = (timer?.atMs ?? 0) + lateMs;
-    timer?.run();
-  }
-}
-
 describe('silence', () => {
-  function listening(): { clock: StoppingClock; silence: Silence; silent: number[] } {
-    const clock = new StoppingClock();
+  function listening(): { clock: ManualClock; silence: Silence; silent: number[] } {
+    const clock = new ManualClock();
     const silent: number[] = [];
     const onSilent = (): void => void silent.push(clock.nowMs());
     const silence = new Silence(clock, { allowedMs: () => 1_000, onSilent });
@@ -99,19 +77,19 @@ describe('silence', () => {
 
   it('is noticed after the time allowed, counted from the last sign of life', () => {
     const { clock, silence, silent } = listening();
-    clock.fire();
+    clock.advance(1_000);
     expect(silent).toEqual([1_000]);
     silence.listen();
     silence.heard();
-    clock.fire();
+    clock.advance(1_000);
     expect(silent).toEqual([1_000, 2_000]);
   });
 
   it('begins again, once, when it was this process that stood still', () => {
     const { clock, silent } = listening();
-    clock.fire(5_000);
+    clock.pause(6_000);
     expect(silent).toEqual([]);
-    clock.fire(5_000);
+    clock.pause(6_000);
     expect(silent).toEqual([12_000]);
   });
 });

@@ -49,7 +49,7 @@ describe('a clerk whose endpoints lead only to members that are cut off', () => 
     world.cluster.leader = null;
     const clerk = await clerkOf(world, ['m2:1']);
     const call = later(clerk.put('k', 'v'));
-    await world.clock.advance(1_500);
+    await world.clock.advanceAsync(1_500);
     world.cluster.leader = 1;
     await world.run(call);
     expect(world.cluster.opened).toBe(1);

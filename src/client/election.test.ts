@@ -15,7 +15,7 @@ describe('an election', () => {
         return leadership;
       }),
     );
-    await world.clock.advance(30_000);
+    await world.clock.advanceAsync(30_000);
     expect(isElected).toBe(false);
     await world.run(first.resign());
     const second = await world.run(waiting);
@@ -38,21 +38,21 @@ describe('an election', () => {
         }
       })(),
     );
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     expect(told).toEqual([]);
     const first = await world.run(a.elect('e', 'A'));
-    await world.clock.advance(50);
+    await world.clock.advanceAsync(50);
     await world.run(first.proclaim('A again'));
-    await world.clock.advance(50);
+    await world.clock.advanceAsync(50);
     const waiting = later(b.elect('e', 'B'));
-    await world.clock.advance(50);
+    await world.clock.advanceAsync(50);
     world.failOver();
-    await world.clock.advance(200);
+    await world.clock.advanceAsync(200);
     await world.run(first.resign());
     const second = await world.run(waiting);
-    await world.clock.advance(50);
+    await world.clock.advanceAsync(50);
     await world.run(second.proclaim('B again'));
-    await world.clock.advance(50);
+    await world.clock.advanceAsync(50);
     expect(told).toEqual(['A', 'A again', 'B', 'B again']);
     expect(tokens).toEqual([
       first.fencingToken,
@@ -82,7 +82,7 @@ describe('an election', () => {
     const clerk = await world.clerk();
     const observer = clerk.observe('e');
     const waiting = observer.next();
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     await world.run(observer.return(), 100);
     expect(await world.run(waiting, 100)).toEqual({ done: true, value: undefined });
     expect(await world.run(observer.next(), 100)).toEqual({ done: true, value: undefined });
@@ -98,7 +98,7 @@ describe('an election', () => {
     const { revision } = await world.run(clerk.range('other'));
     await world.run(clerk.compact(revision));
     const next = later(observer.next());
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     await world.run(leadership.proclaim('A again'));
     expect((await world.run(next)).value?.value).toBe('A again');
   });

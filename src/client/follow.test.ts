@@ -19,26 +19,26 @@ async function followed() {
 
 test('a map stays fresh while nothing happens, and through a failover', async () => {
   const { world, clerk, map, events } = await followed();
-  await world.clock.advance(20_000);
+  await world.clock.advanceAsync(20_000);
   world.failOver();
   world.put('c/a', '2');
-  await world.clock.advance(5_000);
+  await world.clock.advanceAsync(5_000);
   expect([events, map.isStale, map.revision]).toEqual([['a: 1 to 2'], false, 6]);
   await world.run(clerk.close());
-  await world.clock.advance(10);
-  expect([map.isStale, map.get('a'), world.clock.timerCount]).toEqual([true, 2, 0]);
+  await world.clock.advanceAsync(10);
+  expect([map.isStale, map.get('a'), world.clock.timers]).toEqual([true, 2, 0]);
 });
 
 test('a map reports an outage, and catches up although the history was compacted', async () => {
   const { world, map, events } = await followed();
   for (const index of [0, 1, 2]) world.cluster.kill(index);
-  await world.clock.advance(2_001);
+  await world.clock.advanceAsync(2_001);
   expect([events, map.isStale]).toEqual([['stale silent'], true]);
   world.change({ type: 'delete', range: singleKey(utf8Bytes('c/b')), prevKv: false });
   world.put('c/a', '2');
   world.change({ type: 'compact', revision: 7 });
   world.failOver();
-  await world.clock.advance(20_000);
+  await world.clock.advanceAsync(20_000);
   expect(events.slice(1)).toEqual(['a: 1 to 2', 'b: 1 to undefined', 'fresh']);
   expect([JSON.stringify(map), map.isStale]).toEqual(['{"a":2,"same":1}', false]);
 });
@@ -46,9 +46,9 @@ test('a map reports an outage, and catches up although the history was compacted
 test('a refused map is stale at once, and recovers when it is allowed again', async () => {
   const { world, events } = await followed();
   world.cluster.fate = () => ({ code: 'PERMISSION_DENIED' });
-  await world.clock.advance(1_000);
+  await world.clock.advanceAsync(1_000);
   world.cluster.fate = () => 'serve';
-  await world.clock.advance(5_000);
+  await world.clock.advanceAsync(5_000);
   expect(events).toEqual(['stale PERMISSION_DENIED', 'fresh']);
 });
 
@@ -56,7 +56,7 @@ test('a value that is not JSON is reported, and the last good one stays', async 
   const { world, map, events } = await followed();
   world.put('c/a', '{oops');
   world.put('c/b', '\uFEFF2\r\n');
-  await world.clock.advance(100);
+  await world.clock.advanceAsync(100);
   expect(events).toEqual(['the value of "a" is not JSON: read it as text or bytes', 'b: 1 to 2']);
   expect(map.get('a')).toBe(1);
 });

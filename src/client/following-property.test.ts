@@ -72,7 +72,7 @@ it(`a watch loses nothing and tells nothing twice (${SEEDS} seeds)`, async () =>
     );
     for (const { key } of changes) {
       world.put(key);
-      if (prng.chance(0.5)) await world.clock.advance(prng.below(2_000));
+      if (prng.chance(0.5)) await world.clock.advanceAsync(prng.below(2_000));
       if (prng.chance(0.05)) world.cluster.cutAll();
     }
     const [allSeen, oneSeen] = await world.run(collecting, 10_000_000);

@@ -2,13 +2,13 @@ import net from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import { type ExecuteRequest, encodeCommand, KvError } from '../api/index.ts';
 import { systemClock } from '../io/index.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import { deferred } from '../lib/index.ts';
 import { Clerk } from './clerk.ts';
 import { parseEndpoint } from './endpoint.ts';
 import { grpcChannels } from './grpc-channel.ts';
 import { frameOf } from './grpc-frames.ts';
 import { CLERK_LIMITS } from './limits.ts';
-import { FakeClock } from './testing/fake-clock.ts';
 import { GrpcServer, STATUS } from './testing/grpc-server.ts';
 import { Relay } from './testing/relay.ts';
 
@@ -183,7 +183,7 @@ describe('a channel ends with an error that names endpoint and reason', () => {
     const server = await serverOf();
     const relay = await Relay.start(parseEndpoint(server.address));
     closers.push(() => relay.close());
-    const clock = new FakeClock();
+    const clock = new ManualClock();
     const hello = deferred<void>();
     const seen: KvError[] = [];
     const channel = grpcChannels(clock).open(parseEndpoint(relay.address), {
@@ -195,19 +195,19 @@ describe('a channel ends with an error that names endpoint and reason', () => {
     await hello.promise;
     // Answered pings: the channel lives on, whatever the clock says.
     for (let ping = 1; ping <= 3; ping++) {
-      const timers = clock.timerCount;
-      await clock.advance(CLERK_LIMITS.pingIntervalMs);
-      await expect.poll(() => clock.timerCount).toBe(timers);
+      const timers = clock.timers;
+      await clock.advanceAsync(CLERK_LIMITS.pingIntervalMs);
+      await expect.poll(() => clock.timers).toBe(timers);
       expect(clock.nextTimerMs).toBe((ping + 1) * CLERK_LIMITS.pingIntervalMs);
     }
     relay.freeze();
-    await clock.advance(CLERK_LIMITS.pingIntervalMs + CLERK_LIMITS.pingTimeoutMs - 1);
+    await clock.advanceAsync(CLERK_LIMITS.pingIntervalMs + CLERK_LIMITS.pingTimeoutMs - 1);
     expect(seen).toEqual([]);
-    await clock.advance(1);
+    await clock.advanceAsync(1);
     expect(seen.map(({ code, message }) => [code, message])).toEqual([
       ['CONNECTION_LOST', `${relay.address}: no answer to a ping within 2000 ms`],
     ]);
-    expect(clock.timerCount).toBe(0);
+    expect(clock.timers).toBe(0);
   });
 });
 

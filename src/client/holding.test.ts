@@ -11,7 +11,7 @@ test.each(['up', 'mute'] as const)(
     world.change({ type: 'leaseRevoke', lease: lock.lease.id });
     for (const member of world.cluster.members) member.condition = condition;
     world.clock.wallLeadMs += 90_000;
-    await world.clock.advance(1_000);
+    await world.clock.advanceAsync(1_000);
     expect(lock.signal.reason).toMatchObject({ code: 'LEASE_LOST' });
   },
 );
@@ -21,7 +21,7 @@ test('a wall clock that is set forward or back costs no lease', async () => {
   const lock = await world.run((await world.clerk()).lock('job', { ttlMs: 6_000 }));
   for (const stepMs of [3_600_000, -7_200_000]) {
     world.clock.wallLeadMs += stepMs;
-    await world.clock.advance(10_000);
+    await world.clock.advanceAsync(10_000);
   }
   expect(lock.signal.aborted).toBe(false);
 });
@@ -38,10 +38,10 @@ test('waiters of one clerk read the queue one at a time, and are served in order
     served.push(at);
   });
   const all = Promise.allSettled(waits);
-  await world.clock.advance(1_000);
+  await world.clock.advanceAsync(1_000);
   expect(world.backend.queries.filter(({ type }) => type === 'range').length).toBeLessThan(4);
   leaving.abort();
-  await world.clock.advance(1_000);
+  await world.clock.advanceAsync(1_000);
   expect(served).toEqual([]);
   await world.run(held.release());
   await world.run(all);

@@ -81,7 +81,7 @@ describe('a held lease', () => {
     const { world, clerk } = await start();
     const lease = await world.run(clerk.lease({ ttlMs: TTL_MS }));
     world.backend.tickFor(100_000);
-    await world.clock.advance(100_000);
+    await world.clock.advanceAsync(100_000);
     expect(lease.signal.aborted).toBe(false);
     expect(await world.run(lease.timeToLive())).toMatchObject({ ttlMs: TTL_MS });
   });
@@ -92,7 +92,7 @@ describe('a held lease', () => {
     world.backend.tickFor(60_000);
     for (let round = 0; round < 10; round++) {
       world.failOver();
-      await world.clock.advance(TTL_MS / 2);
+      await world.clock.advanceAsync(TTL_MS / 2);
     }
     expect(lease.signal.aborted).toBe(false);
   });
@@ -102,15 +102,15 @@ describe('a held lease', () => {
     const lease = await world.run(clerk.lease({ ttlMs: TTL_MS }));
     const sentMs = world.clock.nowMs();
     world.cluster.leader = null;
-    await world.clock.advance(TTL_MS - 100);
+    await world.clock.advanceAsync(TTL_MS - 100);
     expect(lease.signal.aborted).toBe(false);
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     expect(lease.signal.aborted).toBe(true);
     expect(world.clock.nowMs() - sentMs).toBeLessThanOrEqual(TTL_MS);
     expect(lease.signal.reason).toMatchObject({ name: 'KvError', code: 'LEASE_LOST' });
     world.cluster.leader = 0;
     const { requests } = world.cluster;
-    await world.clock.advance(60_000);
+    await world.clock.advanceAsync(60_000);
     expect(world.cluster.requests).toBe(requests);
   });
 
@@ -124,13 +124,13 @@ describe('a held lease', () => {
       }
       return 'serve';
     };
-    await world.clock.advance(3 * TTL_MS);
+    await world.clock.advanceAsync(3 * TTL_MS);
     const lastMs = sentMs;
     expect(lastMs).toBeGreaterThan(2 * TTL_MS);
     world.cluster.leader = null;
-    await world.clock.advance(lastMs + TTL_MS - 50 - world.clock.nowMs());
+    await world.clock.advanceAsync(lastMs + TTL_MS - 50 - world.clock.nowMs());
     expect(lease.signal.aborted).toBe(false);
-    await world.clock.advance(50);
+    await world.clock.advanceAsync(50);
     expect(lease.signal.aborted).toBe(true);
   });
 
@@ -138,11 +138,11 @@ describe('a held lease', () => {
     const { world, clerk } = await start();
     world.cluster.leader = null;
     const asked = later(clerk.lease({ ttlMs: TTL_MS, timeoutMs: 10 * TTL_MS }));
-    await world.clock.advance(3 * TTL_MS);
+    await world.clock.advanceAsync(3 * TTL_MS);
     world.cluster.leader = 0;
     const lease = await world.run(asked);
     world.backend.tickFor(3 * TTL_MS);
-    await world.clock.advance(3 * TTL_MS);
+    await world.clock.advanceAsync(3 * TTL_MS);
     expect(lease.signal.aborted).toBe(false);
   });
 
@@ -150,7 +150,7 @@ describe('a held lease', () => {
     const { world, clerk } = await start();
     const lease = await world.run(clerk.lease({ ttlMs: TTL_MS }));
     world.change({ type: 'leaseRevoke', lease: lease.id });
-    await world.clock.advance(TTL_MS / 2);
+    await world.clock.advanceAsync(TTL_MS / 2);
     expect(lease.signal.reason).toMatchObject({ code: 'LEASE_LOST' });
     await world.run(lease.revoke());
   });
@@ -160,7 +160,7 @@ describe('a held lease', () => {
     const lease = await world.run(clerk.lease({ ttlMs: TTL_MS }));
     await world.run(Promise.all([lease.revoke(), lease.revoke()]));
     expect(await world.run(clerk.leases.list())).toEqual([]);
-    await world.clock.advance(60_000);
+    await world.clock.advanceAsync(60_000);
     expect(lease.signal.aborted).toBe(false);
   });
 
@@ -169,8 +169,8 @@ describe('a held lease', () => {
     const lease = await world.run(clerk.lease({ ttlMs: TTL_MS }));
     await world.run(clerk.close());
     expect(lease.signal.reason).toMatchObject({ code: 'CLOSED' });
-    await world.clock.advance(10);
-    expect(world.clock.timerCount).toBe(0);
+    await world.clock.advanceAsync(10);
+    expect(world.clock.timers).toBe(0);
     expect((await world.refusal(later(clerk.lease({ ttlMs: 1 })))).code).toBe('CLOSED');
   });
 });

@@ -40,7 +40,7 @@ describe('a lock', () => {
     });
     const all = later(Promise.all(work));
     for (let round = 0; round < 60; round++) {
-      await world.clock.advance(7);
+      await world.clock.advanceAsync(7);
       if (round % 3 === 0) world.failOver();
       else world.cluster.cutAll();
     }
@@ -62,7 +62,7 @@ describe('a lock', () => {
           await lock.release();
         }),
       );
-      await world.clock.advance(2);
+      await world.clock.advanceAsync(2);
     }
     await world.run(Promise.all(waiting));
     expect(order).toEqual([0, 1, 2, 3, 4]);
@@ -75,7 +75,7 @@ describe('a lock', () => {
     world.change({ type: 'leaseGrant', lease: 0xabcn, ttlMs: 60_000 });
     world.change(putOf('l/abc', '', { lease: 0xabcn }));
     const waiting = later(clerk.lock('l'));
-    await world.clock.advance(3_000);
+    await world.clock.advanceAsync(3_000);
     world.change({ type: 'leaseRevoke', lease: 0xabcn });
     const lock = await world.run(waiting);
     expect(lock.key).toBe(`l/${lock.lease.id.toString(16)}`);
@@ -111,7 +111,7 @@ describe('a lock', () => {
     const [holder, next] = (await clerksOf(world, 2)) as [Clerk, Clerk];
     const held = await world.run(holder.lock('l'));
     const waiting = later(next.lock('l'));
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     await world.run(holder.put(held.key, 'by hand'));
     expect((await world.refusal(waiting, 100)).message).toContain(held.key);
   });
@@ -136,7 +136,7 @@ describe('a lock', () => {
     const [holder, next] = (await clerksOf(world, 2)) as [Clerk, Clerk];
     await world.run(holder.lock('l'));
     const waiting = later(next.lock('l', { ttlMs: TTL_MS }));
-    await world.clock.advance(1_000);
+    await world.clock.advanceAsync(1_000);
     world.cluster.leader = null;
     expect((await world.refusal(waiting)).code).toBe('LEASE_LOST');
   });
@@ -154,7 +154,7 @@ describe('a lock', () => {
     const [holder, next] = (await clerksOf(world, 2)) as [Clerk, Clerk];
     const held = await world.run(holder.lock('l'));
     const waiting = later(next.lock('l', { ttlMs: TTL_MS }));
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     const all = await world.run(holder.range({ prefix: 'l/' }, { sortBy: 'createRevision' }));
     await world.run(holder.delete(all.entries[1]?.key ?? ''));
     await world.run(held.release());
@@ -167,7 +167,7 @@ describe('a lock', () => {
     const held = await world.run(holder.lock('l'));
     const controller = new AbortController();
     const waiting = later(next.lock('l', { signal: controller.signal }));
-    await world.clock.advance(delayMs);
+    await world.clock.advanceAsync(delayMs);
     controller.abort('enough');
     expect((await world.refusal(waiting)).code).toMatch(/^CANCELLED_/);
     await world.run(held.release());
@@ -184,7 +184,7 @@ describe('a lock', () => {
       const lease = await world.run(next.lease({ ttlMs: TTL_MS }));
       const controller = new AbortController();
       const waiting = later(next.lock('l', { lease, signal: controller.signal }));
-      await world.clock.advance(delayMs);
+      await world.clock.advanceAsync(delayMs);
       controller.abort('enough');
       expect((await world.refusal(waiting)).code).toMatch(/^CANCELLED_/);
       const { entries } = await world.run(holder.range({ prefix: '' }));

@@ -81,7 +81,7 @@ test('a lost lease, with its time to live and the cause', async () => {
   const lease = await world.run(clerk.lease({ ttlMs: 6_000 }));
   for (const member of world.cluster.members) member.condition = 'mute';
   world.cluster.cutAll();
-  await world.clock.advance(7_000);
+  await world.clock.advanceAsync(7_000);
   const { message } = lease.signal.reason;
   expect(message).toContain(`lease ${lease.id.toString(16)}: not kept alive within its 6000 ms: `);
 });

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { VirtualClock } from '../replica/testing/virtual-clock.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import { SharedDeadline } from './deadline.ts';
 
 const plans = fc.array(
@@ -14,7 +14,7 @@ const plans = fc.array(
 test('calls that share a timer each end within a millisecond of their own deadline', () => {
   fc.assert(
     fc.property(plans, (calls) => {
-      const clock = new VirtualClock();
+      const clock = new ManualClock();
       const earlyMs: number[] = [];
       for (const { afterMs, timeoutMs, isAnswered } of calls) {
         clock.advance(afterMs);

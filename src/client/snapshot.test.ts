@@ -1,10 +1,10 @@
 import type { ServerHttp2Stream } from 'node:http2';
 import { afterEach, describe, expect, it } from 'vitest';
 import { decodeSnapshotRequest, encodeSnapshotChunk } from '../api/index.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import { deferred } from '../lib/index.ts';
 import { FrameReader, frameOf } from './grpc-frames.ts';
 import { type FetchSnapshotOptions, fetchSnapshot } from './snapshot.ts';
-import { FakeClock } from './testing/fake-clock.ts';
 import { GrpcServer } from './testing/grpc-server.ts';
 
 const CHUNK_BYTES = 256 * 1024;
@@ -142,7 +142,7 @@ describe('a snapshot that is fetched', () => {
 
   it('may be left while it waits for a silent member', async () => {
     await serve((stream) => void stream.write(chunk(0)));
-    const stream = fetching({ clock: new FakeClock() });
+    const stream = fetching({ clock: new ManualClock() });
     await stream.next();
     const waiting = stream.next();
     await stream.return();
@@ -160,12 +160,12 @@ describe('a snapshot that is fetched', () => {
 
   it('ends when the member is silent for too long', async () => {
     await serve((stream) => void stream.write(chunk(0)));
-    const clock = new FakeClock();
+    const clock = new ManualClock();
     const stream = fetching({ clock, timeoutMs: 700 });
     await stream.next();
     const next = stream.next();
     const failed = expect(next).rejects.toMatchObject({ code: 'DEADLINE_NOT_APPLIED' });
-    await clock.advance(700);
+    await clock.advanceAsync(700);
     await failed;
   });
 

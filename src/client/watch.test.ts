@@ -42,9 +42,9 @@ describe('a watch', () => {
     const watch = await world.run(clerk.watch('a', { fromRevision: 4 }));
     const taken = later(wordsOf(watch, 1));
     world.put('a', '2');
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     world.put('a', '3');
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     world.put('a', '4');
     expect(await world.run(taken)).toEqual(['4']);
   });
@@ -73,7 +73,7 @@ describe('a watch', () => {
     const clerk = await world.clerk();
     const watch = await world.run(clerk.watch('a'));
     const waiting = later(watch.next());
-    await world.clock.advance(CLERK_LIMITS.watchWaitMs - 100);
+    await world.clock.advanceAsync(CLERK_LIMITS.watchWaitMs - 100);
     expect(world.cluster.requests).toBeLessThanOrEqual(4);
     const saidMs = world.clock.nowMs();
     world.put('a', 'x');
@@ -88,11 +88,11 @@ describe('a watch', () => {
     const other = await world.run(clerk.watch('b'));
     const ended = later(left.next());
     const waiting = later(wordsOf(other, 1));
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     const openedBefore = world.cluster.opened;
     await world.run(left.return());
     expect(await world.run(ended)).toEqual({ done: true, value: undefined });
-    await world.clock.advance(CLERK_LIMITS.watchWaitMs);
+    await world.clock.advanceAsync(CLERK_LIMITS.watchWaitMs);
     const { withdrawals, opened } = world.cluster;
     expect([withdrawals, opened, world.backend.confirmations]).toEqual([1, openedBefore, 1]);
     world.put('b', 'told');
@@ -104,9 +104,9 @@ describe('a watch', () => {
     const clerk = await world.clerk();
     const watch = await world.run(clerk.watch('a'));
     const ended = later(watch.next());
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     for (const i of world.cluster.members.keys()) world.cluster.kill(i);
-    await world.clock.advance(10);
+    await world.clock.advanceAsync(10);
     await world.run(watch.return());
     await world.run(ended);
     world.failOver();
@@ -119,9 +119,9 @@ describe('a watch', () => {
     const clerk = await world.clerk();
     const watch = await world.run(clerk.watch('a'));
     const waiting = later(wordsOf(watch, 1));
-    await world.clock.advance(10 * 60_000);
+    await world.clock.advanceAsync(10 * 60_000);
     world.cluster.leader = null;
-    await world.clock.advance(60_000);
+    await world.clock.advanceAsync(60_000);
     world.cluster.leader = 1;
     expect(await world.run(clerk.get('b'))).toBeNull();
     world.put('a', 'at last');
@@ -133,11 +133,11 @@ describe('a watch', () => {
     const clerk = await world.clerk();
     const watch = await world.run(clerk.watch('k'));
     const word = later(wordsOf(watch, 1));
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     for (const index of world.cluster.members.keys()) world.cluster.kill(index);
-    await world.clock.advance(30_000);
+    await world.clock.advanceAsync(30_000);
     const { opened } = world.cluster;
-    await world.clock.advance(60_000);
+    await world.clock.advanceAsync(60_000);
     expect(world.cluster.opened - opened).toBeLessThan(30);
     expect(world.cluster.opened - opened).toBeGreaterThan(10);
     for (const member of world.cluster.members) member.condition = 'up';
@@ -151,11 +151,11 @@ describe('a watch', () => {
     const clerk = await world.clerk();
     const watch = await world.run(clerk.watch('a'));
     const waiting = later(wordsOf(watch, 1));
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     const openedBefore = world.cluster.opened;
     const code = 'READ_UNCONFIRMED';
     world.backend.refusal = encodeAnswer({ type: 'error', code, message: 'alone', leader: null });
-    await world.clock.advance(CLERK_LIMITS.watchWaitMs + 1_000);
+    await world.clock.advanceAsync(CLERK_LIMITS.watchWaitMs + 1_000);
     expect(world.cluster.opened).toBeGreaterThan(openedBefore);
     world.backend.refusal = null;
     world.put('a', 'found');
@@ -167,7 +167,7 @@ describe('a watch', () => {
     const clerk = await world.clerk();
     const watch = await world.run(clerk.watch('a'));
     const waiting = later(wordsOf(watch, 1));
-    await world.clock.advance(3_000);
+    await world.clock.advanceAsync(3_000);
     world.cluster.member(0).condition = 'mute';
     const startMs = world.clock.nowMs();
     world.cluster.leader = 1;
@@ -178,10 +178,10 @@ describe('a watch', () => {
 
     world.cluster.member(0).condition = 'up';
     const again = later(wordsOf(watch, 1));
-    await world.clock.advance(100);
+    await world.clock.advanceAsync(100);
     world.cluster.member(1).condition = 'mute';
     world.cluster.leader = 2;
-    await world.clock.advance(CLERK_LIMITS.watchWaitMs + 5_000);
+    await world.clock.advanceAsync(CLERK_LIMITS.watchWaitMs + 5_000);
     world.put('a', 'found too');
     const endMs = world.clock.nowMs() + 1_000;
     expect(await world.run(again)).toEqual(['found too']);
@@ -225,9 +225,9 @@ describe('a watch', () => {
     const clerk = await world.clerk();
     const watch = await world.run(clerk.watch('a'));
     const taken = later(wordsOf(watch, 1));
-    await world.clock.advance(10);
+    await world.clock.advanceAsync(10);
     for (let i = 0; i < 5; i++) world.put('b', String(i));
-    await world.clock.advance(10);
+    await world.clock.advanceAsync(10);
     world.change({ type: 'compact', revision: 5 });
     world.put('a', 'seen');
     expect(await world.run(taken)).toEqual(['seen']);
@@ -255,9 +255,9 @@ describe('a watch', () => {
       })(),
     );
     expect(seen).toEqual([2]);
-    await world.clock.advance(CLERK_LIMITS.watchWaitMs * 2);
+    await world.clock.advanceAsync(CLERK_LIMITS.watchWaitMs * 2);
     const { requests } = world.cluster;
-    await world.clock.advance(CLERK_LIMITS.watchWaitMs * 3);
+    await world.clock.advanceAsync(CLERK_LIMITS.watchWaitMs * 3);
     expect(world.cluster.requests).toBe(requests);
   });
 
@@ -266,7 +266,7 @@ describe('a watch', () => {
     const clerk = await world.clerk();
     const watch = await world.run(clerk.watch('a'));
     const waiting = watch.next();
-    await world.clock.advance(50);
+    await world.clock.advanceAsync(50);
     await world.run(watch.return());
     expect(await world.run(waiting)).toEqual({ done: true, value: undefined });
     await world.run(watch.return());
@@ -283,7 +283,7 @@ describe('a watch', () => {
     const watch = await world.run(clerk.watch('a', { signal }));
     if (delayMs === 0) controller.abort('enough');
     const waiting = later(watch.next());
-    await world.clock.advance(delayMs);
+    await world.clock.advanceAsync(delayMs);
     controller.abort('enough');
     expect(await world.refusal(waiting)).toMatchObject({
       code: 'CANCELLED_NOT_APPLIED',
@@ -296,11 +296,11 @@ describe('a watch', () => {
     const clerk = await world.clerk();
     const watch = await world.run(clerk.watch('a'));
     const waiting = later(watch.next());
-    await world.clock.advance(50);
+    await world.clock.advanceAsync(50);
     await world.run(clerk.close());
     expect(await world.run(waiting)).toEqual({ done: true, value: undefined });
-    await world.clock.advance(20_000);
-    expect(world.clock.timerCount).toBe(0);
+    await world.clock.advanceAsync(20_000);
+    expect(world.clock.timers).toBe(0);
     expect(await world.refusal(clerk.watch('a'))).toMatchObject({ code: 'CLOSED' });
   });
 
@@ -323,7 +323,7 @@ describe('a watch', () => {
     const watch = await world.run(clerk.watch('a'));
     const { requests } = world.cluster;
     for (let i = 0; i < 5_000; i++) world.backend.change(putOf('a', String(i), {}));
-    await world.clock.advance(60_000);
+    await world.clock.advanceAsync(60_000);
     expect(world.cluster.requests).toBe(requests);
     const all = await world.run(wordsOf(watch, 5_000));
     expect(all).toEqual(Array.from({ length: 5_000 }, (_, i) => String(i)));

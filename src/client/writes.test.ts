@@ -7,9 +7,9 @@ test('a key lives its ttlMs and little longer, and frequent puts share leases', 
   const clerk = await world.clerk();
   for (let n = 0; n < 100; n++) await world.run(clerk.put('k', 'v', { ttlMs: 10_000 }));
   expect(world.backend.machine.leases).toBeLessThanOrEqual(3);
-  await world.clock.advance(9_990);
+  await world.clock.advanceAsync(9_990);
   expect(await world.run(clerk.get('k'))).toBe('v');
-  await world.clock.advance(450);
+  await world.clock.advanceAsync(450);
   expect(await world.run(clerk.get('k'))).toBeNull();
 });
 
@@ -46,9 +46,9 @@ test('in a slow transaction, ttlMs counts from the commit', async () => {
     }),
   );
   const count = async () => (await world.run(clerk.range({ prefix: '' }))).count;
-  await world.clock.advance(2_900);
+  await world.clock.advanceAsync(2_900);
   expect(await count()).toBe(3);
-  await world.clock.advance(400);
+  await world.clock.advanceAsync(400);
   expect(await count()).toBe(0);
 });
 

@@ -43,7 +43,7 @@ async function hashed(
   );
   while (end === null) {
     between();
-    world.clock.pass(0);
+    world.clock.advance(0);
     await new Promise((resolve) => setImmediate(resolve));
   }
   return (end as () => KeysHash)();
@@ -105,7 +105,7 @@ test('it waits for the end of a compaction, and gives up if there is none', asyn
   for (let i = 0; i < 600; i++) world.apply(put(`k${i}`, ''));
   world.apply({ type: 'compact', revision: 500 });
   expect(world.machine.compacting).toBe(true);
-  const late = hashed(world, 0, () => world.clock.pass(world.context.limits.compactionWaitMs));
+  const late = hashed(world, 0, () => world.clock.advance(world.context.limits.compactionWaitMs));
   await expect(late).rejects.toThrow('request timed out');
   expect(world.listeners).toBe(0);
   const { compactRevision } = await hashed(world, 0, () => world.apply({ type: 'skip' }));

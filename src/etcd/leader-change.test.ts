@@ -33,11 +33,11 @@ test('a call that wants a leader waits for the next one', async () => {
   expect(leaderWanted(world.context, CALL)).toBeNull();
   world.hasLeader = false;
   const call = begin(world);
-  world.clock.pass(1_000);
+  world.clock.advance(1_000);
   await turn();
   expect(call.result).toBeNull();
   world.hasLeader = true;
-  world.clock.pass(50);
+  world.clock.advance(50);
   await turn();
   expect(call.result).toBe('served');
   expect(world.clock.timers).toBe(0);
@@ -47,7 +47,7 @@ test('a call that wants a leader is refused when none comes in time', async () =
   const world = new WatchWorld();
   world.hasLeader = false;
   const call = begin(world);
-  world.clock.pass(4_000);
+  world.clock.advance(4_000);
   await turn();
   expect(call.result).toBe('etcdserver: no leader');
 });
@@ -58,14 +58,14 @@ test('a stream goes on over an election, and over a pause of the process', () =>
   const watch = watchLeader(world.context, () => losses.push(world.clock.nowMs()));
   for (let i = 0; i < 5; i++) {
     world.hasLeader = false;
-    world.clock.pass(2_000);
+    world.clock.advance(2_000);
     world.hasLeader = true;
-    world.clock.pass(500);
+    world.clock.advance(500);
   }
   world.hasLeader = false;
   world.clock.pause(20_000);
   world.hasLeader = true;
-  world.clock.pass(10_000);
+  world.clock.advance(10_000);
   expect(losses).toEqual([]);
   watch.cancel();
 });

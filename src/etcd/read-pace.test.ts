@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ManualClock } from '../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import { ReadPace } from './read-pace.ts';
 
 /** The pauses after 100 pieces of a read, of which each takes a quarter of a millisecond. */
@@ -8,7 +8,7 @@ function pausesMs(isWrittenAt: (piece: number) => boolean): number[] {
   const feed = { revision: 1 };
   const pace = new ReadPace(clock, feed);
   return Array.from({ length: 100 }, (_, piece) => {
-    clock.pass(0.25);
+    clock.advance(0.25);
     if (isWrittenAt(piece)) feed.revision++;
     const startMs = clock.nowMs();
     let mayProceed = false;
@@ -16,8 +16,8 @@ function pausesMs(isWrittenAt: (piece: number) => boolean): number[] {
       mayProceed = true;
     });
     expect(mayProceed).toBe(false);
-    clock.pass(0);
-    for (let ms = 0; !mayProceed && ms < 100; ms++) clock.pass(1);
+    clock.advance(0);
+    for (let ms = 0; !mayProceed && ms < 100; ms++) clock.advance(1);
     return clock.nowMs() - startMs;
   }).filter((ms) => ms > 0);
 }

@@ -60,7 +60,7 @@ class ReadWorld extends WatchWorld {
     while (bytes === null && failure === null) {
       await new Promise((resolve) => setImmediate(resolve));
       this.onTurn();
-      this.clock.pass(0);
+      this.clock.advance(0);
     }
     if (bytes === null) throw failure;
     return types.response.decode(bytes);

@@ -434,7 +434,7 @@ describe('a write that overtakes the one before it', () => {
     const client = await Client.open(member);
     const write = client.write(member, exchange.PUT, { seq: 2, key, value });
     await turns();
-    world.clock.pass(100);
+    world.clock.advance(100);
     const ended = await write;
     expect([codeOf(ended), seqOf(ended)]).toEqual(['OUT_OF_ORDER', undefined]);
     expect(world.clock.timers).toBe(0);
@@ -467,7 +467,7 @@ describe('a write that overtakes the one before it', () => {
     leaving.abort();
     expect((await calls[0])?.error?.message).toBe('etcdserver: the call was cancelled');
     world.isClosed = true;
-    world.clock.pass(250);
+    world.clock.advance(250);
     expect(codeOf((await calls[1]) as Ended)).toBe('STOPPING');
     expect(world.clock.timers).toBe(0);
   });

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { GRPC_STATUS, type GrpcCall, GrpcError, type GrpcStream } from '../grpc/index.ts';
-import { ManualClock } from '../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import type { EtcdMember } from './context.ts';
 import { ETCD_LIMITS } from './limits.ts';
 import { SNAPSHOT_RESPONSE } from './messages/cluster.ts';
@@ -125,15 +125,15 @@ describe('a snapshot for etcdctl', () => {
     const { stream, handlers } = call();
     await settled();
     expect(file.reads).toBe(3);
-    clock.pass(999);
+    clock.advance(999);
     stream.bufferedBytes = 0;
     handlers.onDrain?.();
     await settled();
     expect(file.reads).toBe(6);
-    clock.pass(999);
+    clock.advance(999);
     await settled();
     expect(stream.ended).toBeNull();
-    clock.pass(1);
+    clock.advance(1);
     await settled();
     expect(stream.status).toMatch(/^RESOURCE_EXHAUSTED: .*read no snapshot data for 1000 ms/);
     expect(file.isClosed).toBe(true);

@@ -41,7 +41,7 @@ test('a watcher is confirmed first, with the revision of now, and then told what
   const { stream, create } = open(world);
   create({ key: utf8Bytes('a') });
   world.apply(put('a'), put('b'));
-  world.clock.pass(0);
+  world.clock.advance(0);
   const [created, ...rest] = stream.take();
   expect(created).toMatchObject({ created: true, watch_id: 0, header: { revision: 2 } });
   expect(eventsIn(rest)).toEqual(['PUT a@3']);
@@ -53,7 +53,7 @@ test('history from a revision comes before what is new, without a gap', () => {
   const { stream, create } = open(world);
   create({ key: utf8Bytes('a'), start_revision: 4 });
   world.apply(put('a'));
-  for (let turn = 0; turn < 8; turn++) world.clock.pass(0);
+  for (let turn = 0; turn < 8; turn++) world.clock.advance(0);
   const expected = [4, 5, 6, 7, 8, 9, 10, 11].map((revision) => `PUT a@${revision}`);
   expect(eventsIn(stream.take())).toEqual(expected);
 });
@@ -63,7 +63,7 @@ test('a start in the future is waited for', () => {
   const { stream, create } = open(world);
   create({ ...ALL, start_revision: 4 });
   for (const key of ['x', 'y', 'z']) world.apply(put(key));
-  world.clock.pass(0);
+  world.clock.advance(0);
   expect(eventsIn(stream.take())).toEqual(['PUT z@4']);
 });
 
@@ -73,9 +73,9 @@ test('a watch in compacted history is created, then cancelled with the compact r
   world.apply({ type: 'compact', revision: 3 });
   const { stream, create } = open(world);
   create({ ...ALL, start_revision: 2 });
-  world.clock.pass(0);
+  world.clock.advance(0);
   world.apply(put('after'));
-  world.clock.pass(0);
+  world.clock.advance(0);
   expect(stream.take()).toMatchObject([
     { created: true, canceled: false },
     { created: false, canceled: true, compact_revision: 3, events: [] },
@@ -90,7 +90,7 @@ test('filters, previous values and ranges choose what is told', () => {
   create({ key: utf8Bytes('a'), range_end: utf8Bytes('b'), filters: [FILTER.NODELETE] });
   world.apply(put('a', 'two'), put('c'));
   world.apply({ type: 'delete', range: prefixRange(utf8Bytes('')), prevKv: false });
-  world.clock.pass(0);
+  world.clock.advance(0);
   const responses = stream.take();
   expect(eventsIn(responses, 0)).toEqual(['DELETE a@5', 'DELETE c@5']);
   expect(eventsIn(responses, 1)).toEqual(['PUT a@3']);
@@ -105,7 +105,7 @@ test('after its cancellation nothing more is said of a watcher; of an unknown on
   world.apply(put('a'));
   send({ cancel_request: { watch_id: 0 } });
   send({ cancel_request: { watch_id: 5 } });
-  world.clock.pass(0);
+  world.clock.advance(0);
   expect(stream.take()).toMatchObject([{ created: true }, { canceled: true, watch_id: 0 }]);
 });
 
@@ -136,7 +136,7 @@ test('progress is told when every watcher has everything, and not before', () =>
   world.apply(put('a'));
   send({ progress_request: {} });
   expect(stream.take()).toEqual([]);
-  world.clock.pass(0);
+  world.clock.advance(0);
   const [event, progress] = stream.take();
   expect(event?.events).toHaveLength(1);
   expect(progress).toMatchObject({ watch_id: -1, header: { revision: 2 } });
@@ -147,10 +147,10 @@ test('a quiet watcher that asked for it hears of the revision now and then', () 
   const { stream, create } = open(world);
   create({ key: utf8Bytes('a'), progress_notify: true });
   world.apply(put('other'));
-  world.clock.pass(1_000);
+  world.clock.advance(1_000);
   expect(stream.take().at(-1)).toMatchObject({ watch_id: 0, header: { revision: 2 }, events: [] });
   world.apply(put('a'));
-  world.clock.pass(1_000);
+  world.clock.advance(1_000);
   expect(eventsIn(stream.take())).toEqual(['PUT a@3']);
 });
 
@@ -162,7 +162,7 @@ test('a large page is cut into fragments for who asked for them, each but the la
     (key) => put(key, 'v') as Operation & { type: 'put' },
   );
   world.apply({ type: 'txn', compares: [], success, failure: [] });
-  world.clock.pass(0);
+  world.clock.advance(0);
   const [, ...parts] = stream.take();
   expect(parts.map(({ fragment, events }) => [fragment, events.length])).toEqual([
     [true, 2],
@@ -174,10 +174,10 @@ test('a large page is cut into fragments for who asked for them, each but the la
 test('a stream that asked for a leader ends when there is none for long', () => {
   const world = new WatchWorld();
   const { stream } = open(world, { wantsLeader: true });
-  world.clock.pass(10_000);
+  world.clock.advance(10_000);
   expect(stream.ended).toBeUndefined();
   world.hasLeader = false;
-  world.clock.pass(5_000);
+  world.clock.advance(5_000);
   expect(stream.ended?.message).toBe('etcdserver: no leader');
 });
 
@@ -187,7 +187,7 @@ test('a closed stream leaves no timer and no listener behind', () => {
   create({ ...ALL, progress_notify: true });
   expect(world.listeners).toBe(1);
   watch.onClosed();
-  world.clock.pass(0);
+  world.clock.advance(0);
   expect(world.clock.timers).toBe(0);
   expect(world.listeners).toBe(0);
 });
@@ -241,12 +241,12 @@ test.each(Array.from({ length: 40 }, (_, i) => i + 1))(
       if (roll < 4) apply();
       else if (roll < 5) watch();
       else if (roll < 6) drain(random.below(2));
-      else world.clock.pass(0);
+      else world.clock.advance(0);
     }
     for (let turn = 0; turn < 2_000; turn++) {
       drain(0);
       drain(1);
-      world.clock.pass(0);
+      world.clock.advance(0);
     }
     for (const { stream, id, from, range } of watchers) {
       const [first, end] = range;
@@ -264,7 +264,7 @@ test('a client that sends no more goes on to hear of changes', () => {
   create(ALL);
   watch.onEnd();
   world.apply(put('a'));
-  world.clock.pass(0);
+  world.clock.advance(0);
   expect(eventsIn(stream.take())).toEqual(['PUT a@2']);
   expect(stream.ended).toBeUndefined();
 });
@@ -276,10 +276,10 @@ test('a client with too much to read on other streams gets the rest later', () =
   stream.take();
   stream.isCrowded = true;
   world.apply(put('a'));
-  world.clock.pass(200);
+  world.clock.advance(200);
   expect(stream.take()).toEqual([]);
   stream.isCrowded = false;
-  world.clock.pass(200);
+  world.clock.advance(200);
   expect(eventsIn(stream.take())).toEqual(['PUT a@2']);
 });
 
@@ -292,7 +292,7 @@ test('watchers that resume together share their reads of the history', () => {
   for (const [n, key] of [...keys.entries()].reverse()) {
     create({ key: utf8Bytes(key), start_revision: n + 1 });
   }
-  world.clock.pass(0);
+  world.clock.advance(0);
   expect(stream.take().flatMap(({ events }) => events)).toHaveLength(200);
   expect(changes).toHaveBeenCalledTimes(1);
 });
@@ -303,7 +303,7 @@ test('of two watchers of a key, only the one that asked gets the previous value'
   const { stream, create } = open(world);
   for (const prev_kv of [true, false]) create({ ...ALL, prev_kv });
   world.apply(put('a'));
-  world.clock.pass(0);
+  world.clock.advance(0);
   const events = stream.take().flatMap((response) => response.events);
   expect(events.map(({ prev_kv }) => prev_kv?.mod_revision)).toEqual([2, undefined]);
 });
@@ -315,7 +315,7 @@ test('a compaction that overtakes the hub cancels only the watchers that it over
   create({ ...ALL, start_revision: 3 });
   stream.take();
   world.apply(put('a'), put('b'), { type: 'compact', revision: 3 });
-  world.clock.pass(0);
+  world.clock.advance(0);
   const responses = stream.take();
   expect(responses[0]).toMatchObject({ watch_id: 0, canceled: true, compact_revision: 3 });
   expect(eventsIn(responses, 1)).toEqual(['PUT b@3']);
@@ -331,10 +331,10 @@ test.each([
   stream.take();
   for (const ms of [1, 1, 10]) {
     world.apply(put('a'));
-    world.clock.pass(0);
-    world.clock.pass(ms);
+    world.clock.advance(0);
+    world.clock.advance(ms);
   }
-  world.clock.pass(0);
+  world.clock.advance(0);
   const responses = stream.take().filter(({ watch_id }) => watch_id === 0);
   expect(responses.map(({ events }) => events.length)).toEqual(example.sizes);
   expect(eventsIn(responses)).toEqual(['PUT a@2', 'PUT a@3', 'PUT a@4']);

@@ -162,7 +162,7 @@ describe('methods', () => {
     client.feed(frame('WINDOW_UPDATE', 0, 0, Buffer.of(0, 1, 0, 0)));
     client.feed(frame('WINDOW_UPDATE', 0, 1, Buffer.of(0, 1, 0, 0)));
     const closing = server.close();
-    clock.pass(10_000);
+    clock.advance(10_000);
     await closing;
     await settled();
     expect(events).toEqual(['drain', 'stopping', 'closed']);

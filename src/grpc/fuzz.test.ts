@@ -218,7 +218,7 @@ async function converse(
     return wire;
   });
   await settled();
-  parts.clock.pass(1000);
+  parts.clock.advance(1000);
   await settled();
   for (const wire of wires) wire.cut();
   await settled();

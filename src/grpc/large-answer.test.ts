@@ -46,7 +46,7 @@ function called(source: Pieces, timeout: [string, string][] = []) {
   const turns = async (count: number): Promise<void> => {
     for (let i = 0; i < count; i++) {
       await client.frames();
-      world.clock.pass(0);
+      world.clock.advance(0);
     }
   };
   return { ...world, client, turns };
@@ -78,12 +78,12 @@ test('a client that does not read it loses the call, and nothing is made for it'
   const source = new Pieces(50);
   const { client, turns, clock, defects } = called(source);
   await turns(60);
-  clock.pass(29_000);
+  clock.advance(29_000);
   client.feed(frame('PING', 1, 0, Buffer.of(0, 0, 0, 0, 0, 0, 0, 1)));
   expect(await client.resets()).toEqual([]);
-  clock.pass(29_000);
+  clock.advance(29_000);
   client.feed(frame('PING', 1, 0, Buffer.of(0, 0, 0, 0, 0, 0, 0, 1)));
-  clock.pass(2_000);
+  clock.advance(2_000);
   expect(await client.resets()).toEqual(['1: ENHANCE_YOUR_CALM']);
   expect(source).toMatchObject({ made: 7, isClosed: true });
   expect(defects).toEqual([]);
@@ -101,7 +101,7 @@ test('one whose deadline passes in its middle is cancelled', async () => {
   const source = new Pieces(50);
   const { client, turns, clock } = called(source, [['grpc-timeout', '1S']]);
   await turns(10);
-  clock.pass(1_000);
+  clock.advance(1_000);
   expect(await client.resets()).toEqual(['1: CANCEL']);
   expect(source.isClosed).toBe(true);
 });

@@ -113,7 +113,7 @@ describe('an open call is counted once, whoever ends it', () => {
     const wire = world.wire();
     const head = request('/t/Open', [['grpc-timeout', '10m']]);
     wire.feed(GREETING, frame('HEADERS', END_HEADERS, 1, head));
-    world.clock.pass(11);
+    world.clock.advance(11);
     world.streams[0]?.end(null);
     await settled();
     expect(counted(world, '/t/Open').ends).toEqual({ DEADLINE_EXCEEDED: 1 });

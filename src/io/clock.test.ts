@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { expect, test } from 'vitest';
-import { ManualClock } from '../grpc/testing/manual-clock.ts';
 import { awakeClock, systemClock } from './index.ts';
+import { ManualClock } from './testing/manual-clock.ts';
 
 /** The process stands still. */
 function block(ms: number): void {
@@ -37,7 +37,7 @@ test('an awake clock passes as the other one does, and leaves pauses out', () =>
   const clock = new ManualClock();
   const awake = awakeClock(clock, 100);
   for (let i = 0; i < 10; i++) {
-    clock.pass(50);
+    clock.advance(50);
     awake.nowMs();
   }
   expect(awake.nowMs()).toBe(500);

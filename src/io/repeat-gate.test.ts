@@ -1,9 +1,10 @@
 import { expect, test } from 'vitest';
-import { FakeClock, RecordingLog } from '../transport/testing/index.ts';
+import { RecordingLog } from '../transport/testing/index.ts';
 import { RepeatGate } from './repeat-gate.ts';
+import { ManualClock } from './testing/manual-clock.ts';
 
 function gated() {
-  const clock = new FakeClock();
+  const clock = new ManualClock();
   const log = new RecordingLog();
   return { clock, log, gate: new RepeatGate(log, clock) };
 }

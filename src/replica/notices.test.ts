@@ -1,17 +1,17 @@
 import { beforeEach, describe, expect, test } from 'vitest';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import type { AppendEntries, Heartbeat, Message, ReadIndexReply } from '../raft/index.ts';
 import { CommitNotices } from './notices.ts';
-import { VirtualClock } from './testing/virtual-clock.ts';
 
 const DELAY_MS = 1;
 const ENVELOPE = { from: 1n, term: 3 } as const;
 
-let clock: VirtualClock;
+let clock: ManualClock;
 let sent: Message[][];
 let notices: CommitNotices;
 
 beforeEach(() => {
-  clock = new VirtualClock();
+  clock = new ManualClock();
   sent = [];
   const send = (messages: readonly Message[]): void => void sent.push([...messages]);
   notices = new CommitNotices({ clock, delayMs: DELAY_MS, send });

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { memoryDisk } from '../io/index.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import {
   type SnapshotReader,
   type SnapshotWriter,
@@ -8,7 +9,6 @@ import {
   stateFile,
 } from './index.ts';
 import { MemoryStorage, Recorder } from './testing/recorder.ts';
-import { VirtualClock } from './testing/virtual-clock.ts';
 
 const CONF = {
   voters: [1n],
@@ -18,7 +18,7 @@ const CONF = {
   autoLeave: false,
 };
 
-const clock = new VirtualClock();
+const clock = new ManualClock();
 
 function open(before: MemoryStorage | null = null) {
   const storage = new MemoryStorage(clock, before);

@@ -1,10 +1,10 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { silentLog } from '../io/index.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import type { SnapshotChunk, SnapshotChunkReply } from '../transport/index.ts';
 import { SNAPSHOT_LIMITS } from './limits.ts';
 import { type ReceivedSnapshot, SnapshotReceiver } from './snapshot-receiver.ts';
 import type { Done, SnapshotWriter } from './state-machine.ts';
-import { VirtualClock } from './testing/virtual-clock.ts';
 
 const CONF = {
   voters: [1n, 2n],
@@ -15,7 +15,7 @@ const CONF = {
 };
 const CORE = { term: 1, commitIndex: 3 };
 
-let clock: VirtualClock;
+let clock: ManualClock;
 let receiver: SnapshotReceiver;
 /** Steps of the writer that wait to be ended by the test. */
 let steps: { readonly name: string; readonly done: Done }[];
@@ -41,7 +41,7 @@ const writer: SnapshotWriter = {
 };
 
 beforeEach(() => {
-  clock = new VirtualClock();
+  clock = new ManualClock();
   steps = [];
   written = [];
   memory = [];

@@ -1,9 +1,9 @@
 import { beforeEach, expect, test } from 'vitest';
 import { silentLog } from '../io/index.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import type { SnapshotMessage } from '../transport/index.ts';
 import { SNAPSHOT_LIMITS } from './limits.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
-import { VirtualClock } from './testing/virtual-clock.ts';
 
 const CONF = {
   voters: [1n, 2n],
@@ -14,7 +14,7 @@ const CONF = {
 };
 const PIECES = 5;
 
-let clock: VirtualClock;
+let clock: ManualClock;
 let sender: SnapshotSender;
 let sent: string[];
 let ended: string[];
@@ -31,7 +31,7 @@ let plains: boolean[];
 let recycled: number[];
 
 beforeEach(() => {
-  clock = new VirtualClock();
+  clock = new ManualClock();
   sent = [];
   ended = [];
   open = 0;

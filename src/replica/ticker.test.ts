@@ -1,11 +1,11 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { VirtualClock } from './testing/virtual-clock.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import { Ticker } from './ticker.ts';
 
 /** A ticker of 10 ms, after its first tick. */
 function started(quietTicks: number) {
-  const clock = new VirtualClock();
+  const clock = new ManualClock();
   const seen = { ticks: 0, runs: 0, stalls: 0 };
   const ticker = new Ticker({
     clock,

@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, test } from 'vitest';
 import { silentLog } from '../io/index.ts';
-import { VirtualClock } from '../replica/testing/virtual-clock.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import type { StateHash } from '../transport/index.ts';
 import { Divergence } from './divergence.ts';
 
 /** Members that exchange state hashes. Each has its own state. */
 class World {
-  readonly clock = new VirtualClock();
+  readonly clock = new ManualClock();
   readonly states: string[];
   readonly members: Divergence[];
   readonly stopped: string[] = [];

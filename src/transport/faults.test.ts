@@ -150,7 +150,7 @@ describe('a dead link', () => {
     const world = new World();
     const [one, two] = await world.pair();
     const { handshakesCompleted } = one.transport.metrics;
-    world.clock.stall(60_000);
+    world.clock.pause(60_000);
     world.clock.advance(5000);
     expect(connected(one, two)).toEqual(BOTH);
     expect(one.transport.metrics.handshakesCompleted).toBe(handshakesCompleted);

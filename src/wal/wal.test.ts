@@ -272,7 +272,7 @@ describe('the durable mark', () => {
     clock.advance(1000);
     await quiescence();
     expect(calls).toHaveLength(6);
-    expect(clock.pending).toBe(0);
+    expect(clock.timers).toBe(0);
   });
 
   test('makes damage to the last batch known as such', async () => {
@@ -301,7 +301,7 @@ describe('the durable mark', () => {
     await Promise.all([wal.close(), wal.close()]);
     await wal.close();
     expect(acked).toBe(9);
-    expect(clock.pending).toBe(0);
+    expect(clock.timers).toBe(0);
     const calls = recordCalls((await open(disk)).disk);
     await quiescence();
     // The log ends with a mark, so the next start writes none.

@@ -1,7 +1,7 @@
 import { type Random, silentLog } from '../../src/io/index.ts';
+import { ManualClock } from '../../src/io/testing/manual-clock.ts';
 import { Prng } from '../../src/lib/index.ts';
 import type { MemberId } from '../../src/raft/index.ts';
-import { VirtualClock } from '../../src/replica/testing/virtual-clock.ts';
 import { Member } from '../../src/server/index.ts';
 import type { BulkMessage, PeerMessage, Transport } from '../../src/transport/index.ts';
 import { type Left, Machine } from './machine.ts';
@@ -20,7 +20,7 @@ const LOOK_MS = 50;
 /** One process with a production `Member` on a machine, until it is closed or dies. */
 export class Life {
   readonly machine: Machine;
-  readonly #clock = new VirtualClock();
+  readonly #clock = new ManualClock();
   /** Messages that the member sent while alive, oldest first. */
   readonly sent: PeerMessage[] = [];
   #member: Member | null = null;

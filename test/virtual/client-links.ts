@@ -13,8 +13,8 @@ import type {
   ClerkChannel,
   Endpoint,
 } from '../../src/client/index.ts';
+import type { ManualClock } from '../../src/io/testing/manual-clock.ts';
 import type { Prng } from '../../src/lib/index.ts';
-import type { VirtualClock } from '../../src/replica/testing/virtual-clock.ts';
 import { ExecuteSession } from '../../src/server/index.ts';
 import { heldBackMs, type LinkQuality, latencyMs, UNRELIABLE } from './network.ts';
 import type { LabProcess } from './process.ts';
@@ -32,7 +32,7 @@ export interface Door {
 
 /** The links between clerks and members. */
 export class ClientLinks {
-  readonly clock: VirtualClock;
+  readonly clock: ManualClock;
   readonly prng: Prng;
   /** null: nobody listens at this host. */
   readonly door: (host: string) => Door | null;
@@ -41,7 +41,7 @@ export class ClientLinks {
   readonly #silent = new Set<string>();
 
   constructor(options: {
-    readonly clock: VirtualClock;
+    readonly clock: ManualClock;
     readonly prng: Prng;
     readonly door: (host: string) => Door | null;
   }) {

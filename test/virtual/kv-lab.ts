@@ -1,9 +1,9 @@
 import type { MemberStatus } from '../../src/api/index.ts';
 import { type Clerk, type ClerkOptions, createClerk } from '../../src/client/index.ts';
 import { silentLog } from '../../src/io/index.ts';
+import { ManualClock } from '../../src/io/testing/manual-clock.ts';
 import { Prng } from '../../src/lib/index.ts';
 import type { MemberId } from '../../src/raft/index.ts';
-import { VirtualClock } from '../../src/replica/testing/virtual-clock.ts';
 import { Member, type MemberOptions } from '../../src/server/index.ts';
 import { type MemoryEngines, memoryEngines } from '../../src/store/index.ts';
 import type { BulkMessage, Transport } from '../../src/transport/index.ts';
@@ -64,7 +64,7 @@ interface Machine {
  * code; `drive` lets time pass for them, one event at a time, and settles all promises in between.
  */
 export class KvLab {
-  readonly clock = new VirtualClock();
+  readonly clock = new ManualClock();
   readonly prng: Prng;
   readonly network: LabNetwork;
   readonly links: ClientLinks;

@@ -1,6 +1,6 @@
+import type { ManualClock } from '../../src/io/testing/manual-clock.ts';
 import { ByteReader, ByteWriter, type Prng } from '../../src/lib/index.ts';
 import type { MemberId, Message } from '../../src/raft/index.ts';
-import type { VirtualClock } from '../../src/replica/testing/virtual-clock.ts';
 import {
   type BulkMessage,
   decodeBulkMessage,
@@ -51,7 +51,7 @@ export interface LinkQuality {
  * are bytes, so no memory is shared. They may also arrive twice.
  */
 export class LabNetwork {
-  readonly #clock: VirtualClock;
+  readonly #clock: ManualClock;
   readonly #prng: Prng;
   readonly #deliver: (message: Message) => void;
   readonly #deliverBulk: (message: BulkMessage) => void;
@@ -69,7 +69,7 @@ export class LabNetwork {
   bytes = 0;
 
   constructor(options: {
-    readonly clock: VirtualClock;
+    readonly clock: ManualClock;
     readonly prng: Prng;
     readonly deliver: (message: Message) => void;
     readonly deliverBulk: (message: BulkMessage) => void;

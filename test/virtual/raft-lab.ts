@@ -1,4 +1,5 @@
 import { silentLog } from '../../src/io/index.ts';
+import { ManualClock } from '../../src/io/testing/manual-clock.ts';
 import { Prng } from '../../src/lib/index.ts';
 import type { ConfState, MemberId } from '../../src/raft/index.ts';
 import {
@@ -13,7 +14,6 @@ import {
 } from '../../src/replica/index.ts';
 import { MemoryWal } from '../../src/replica/testing/memory-wal.ts';
 import { MemoryStorage } from '../../src/replica/testing/recorder.ts';
-import { VirtualClock } from '../../src/replica/testing/virtual-clock.ts';
 import { LabNetwork } from './network.ts';
 import { LabProcess } from './process.ts';
 import { RaftOracle } from './raft-oracle.ts';
@@ -105,7 +105,7 @@ class CommandList implements SimpleMachine {
 
 /** A group of production replicas on virtual time, numbered from 0. */
 export class RaftLab {
-  readonly clock = new VirtualClock();
+  readonly clock = new ManualClock();
   readonly prng: Prng;
   readonly network: LabNetwork;
   readonly oracle = new RaftOracle();

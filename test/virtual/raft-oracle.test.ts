@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
+import { ManualClock } from '../../src/io/testing/manual-clock.ts';
 import type { ReplicaStatus } from '../../src/replica/index.ts';
 import { MemoryWal } from '../../src/replica/testing/memory-wal.ts';
-import { VirtualClock } from '../../src/replica/testing/virtual-clock.ts';
 import { RaftOracle } from './raft-oracle.ts';
 
 /* The Raft oracle detects the violations that it is meant to. */
@@ -25,7 +25,7 @@ const LEADS: ReplicaStatus = {
 function emptyDisk(): MemoryWal {
   const none = { outgoingVoters: [], learners: [], learnersNext: [], autoLeave: false };
   const confState = { voters: [1n, 2n, 3n], ...none };
-  return new MemoryWal(new VirtualClock(), confState, null, { index: 0, term: 0 });
+  return new MemoryWal(new ManualClock(), confState, null, { index: 0, term: 0 });
 }
 
 describe('the oracle', () => {

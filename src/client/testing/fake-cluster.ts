@@ -10,9 +10,9 @@ import {
   type Reply,
   type Withdraw,
 } from '../../api/index.ts';
+import type { ManualClock } from '../../io/testing/manual-clock.ts';
 import type { ChannelFactory, ChannelHandlers, ClerkChannel } from '../channel.ts';
 import { type Endpoint, endpointText } from '../endpoint.ts';
-import type { FakeClock } from './fake-clock.ts';
 import { FakeStore, refusal } from './fake-store.ts';
 
 /** One way, milliseconds. */
@@ -76,11 +76,11 @@ export class FakeCluster {
   withdrawals = 0;
   /** Commands in the order in which they reached any member. */
   readonly arrivals: Arrival[] = [];
-  readonly #clock: FakeClock;
+  readonly #clock: ManualClock;
   readonly #open = new Set<FakeChannel>();
   readonly #backend: Backend;
 
-  constructor(clock: FakeClock, size = 3, backend: Backend | null = null) {
+  constructor(clock: ManualClock, size = 3, backend: Backend | null = null) {
     this.#clock = clock;
     this.#backend = backend ?? {
       execute: (c) => this.store.execute(c),
@@ -243,14 +243,14 @@ class FakeChannel implements ClerkChannel {
   readonly member: FakeMember;
   /** Cancel functions of waiting queries, by request id. */
   readonly waiting = new Map<number, Withdraw>();
-  readonly #clock: FakeClock;
+  readonly #clock: ManualClock;
   readonly #cluster: FakeCluster;
   readonly #handlers: ChannelHandlers;
   #isOpen = true;
   #isLeft = false;
 
   constructor(
-    clock: FakeClock,
+    clock: ManualClock,
     cluster: FakeCluster,
     member: FakeMember,
     handlers: ChannelHandlers,

@@ -1,14 +1,14 @@
 import { KvError } from '../../api/index.ts';
 import type { Random } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { Prng } from '../../lib/index.ts';
 import { type Clerk, createClerk } from '../clerk.ts';
 import type { ClerkOptions } from '../options.ts';
-import { FakeClock } from './fake-clock.ts';
 import { type Backend, FakeCluster } from './fake-cluster.ts';
 
 /** A clock, a cluster and clerks on them; the same seed gives the same run. */
 export class World {
-  readonly clock = new FakeClock();
+  readonly clock = new ManualClock();
   readonly cluster: FakeCluster;
   readonly random: Random;
 
@@ -16,7 +16,7 @@ export class World {
     options: {
       readonly seed?: number;
       readonly size?: number;
-      readonly backend?: (clock: FakeClock) => Backend;
+      readonly backend?: (clock: ManualClock) => Backend;
     } = {},
   ) {
     this.cluster = new FakeCluster(this.clock, options.size, options.backend?.(this.clock));

@@ -1,7 +1,7 @@
 import type { ErrorCode, KvService, Query, Reply, StateFeed } from '../../api/index.ts';
 import { encodeAnswer } from '../../api/index.ts';
 import { type GrpcCall, GrpcError, type Handler } from '../../grpc/index.ts';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { KvStateMachine } from '../../kv/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import type { EtcdMember } from '../context.ts';

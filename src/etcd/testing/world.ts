@@ -1,7 +1,7 @@
 import type { StateFeed } from '../../api/index.ts';
 import { encodeCommand, type Operation } from '../../api/index.ts';
 import { GrpcError, type GrpcStream } from '../../grpc/index.ts';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { KvStateMachine, StateView } from '../../kv/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import { fragileStore } from '../../store/testing/index.ts';

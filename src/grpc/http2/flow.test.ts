@@ -234,9 +234,9 @@ describe('the end of a connection', () => {
     const client = wire();
     client.feed(GREETING, openCall(1));
     const closing = server.close();
-    clock.pass(499);
+    clock.advance(499);
     expect(client.isDestroyed).toBe(false);
-    clock.pass(1);
+    clock.advance(1);
     expect(client.isDestroyed).toBe(true);
     await closing;
     await client.frames();
@@ -280,7 +280,7 @@ describe('the end of a connection', () => {
     expect(await client.statuses()).toEqual({});
     expect(events).toEqual(['closed']);
     expect([client.hasEnded, client.isDestroyed]).toEqual([true, false]);
-    clock.pass(100);
+    clock.advance(100);
     expect(client.isDestroyed).toBe(true);
   });
 });

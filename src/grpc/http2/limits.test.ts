@@ -122,7 +122,7 @@ describe('a flood of', () => {
     client.feed(GREETING);
     for (let i = 0; i < 5; i++) {
       client.feed(repeated(20, () => PING));
-      clock.pass(GRPC_LIMITS.floodWindowMs + 1);
+      clock.advance(GRPC_LIMITS.floodWindowMs + 1);
       // Pings of ours are answered meanwhile.
       client.feed(frame('PING', 1, 0, Buffer.of(0, 0, 0, 0, 0, 0, 0, 1)));
     }
@@ -153,7 +153,7 @@ describe('a flood of', () => {
     }
     for (let i = 40; i < 80; i++) {
       client.feed(openCall(idOf(i)));
-      clock.pass(GRPC_LIMITS.rapidResetMs);
+      clock.advance(GRPC_LIMITS.rapidResetMs);
       client.feed(frame('RST_STREAM', 0, idOf(i), CANCEL));
     }
     await expectCalm(client);

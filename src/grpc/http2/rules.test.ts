@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { silentLog } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { createGrpcServer, type GrpcMethod } from '../index.ts';
 import {
   frame,
@@ -10,7 +11,6 @@ import {
   settings,
   u32,
 } from '../testing/frames.ts';
-import { ManualClock } from '../testing/manual-clock.ts';
 import { MemoryWire, settled } from '../testing/memory-wire.ts';
 import { unaryMethod } from '../testing/methods.ts';
 import { PREFACE } from './protocol.ts';

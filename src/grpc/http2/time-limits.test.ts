@@ -18,12 +18,12 @@ describe('time limits', () => {
     const bytes = Buffer.concat([GREETING, echoCall(1)]);
     for (let i = 0; i < 10; i++) {
       client.feed(bytes.subarray(i, i + 1));
-      clock.pass(99);
+      clock.advance(99);
     }
     expect(client.isDestroyed).toBe(false);
-    clock.pass(10);
+    clock.advance(10);
     expect(await client.failure()).toBe('SETTINGS_TIMEOUT');
-    clock.pass(100);
+    clock.advance(100);
     expect(client.isDestroyed).toBe(true);
     await lastTimers(client, () => clock.timers);
   });
@@ -32,9 +32,9 @@ describe('time limits', () => {
     const { wire, clock } = fixture({ keepaliveMs: 500 });
     const client = wire();
     client.feed(GREETING, echoCall(1), frame('HEADERS', 0, 3, request('/t/Echo')));
-    clock.pass(999);
+    clock.advance(999);
     expect(client.isDestroyed).toBe(false);
-    clock.pass(1);
+    clock.advance(1);
     expect(client.isDestroyed).toBe(true);
     await lastTimers(client, () => clock.timers);
   });
@@ -44,12 +44,12 @@ describe('time limits', () => {
     const client = wire();
     client.feed(GREETING);
     for (let i = 0; i < 20; i++) {
-      clock.pass(400);
+      clock.advance(400);
       const pings = (await client.frames()).filter(({ type }) => type === 'PING');
       for (const { payload } of pings) client.feed(frame('PING', 1, 0, payload));
     }
     expect(client.hasEnded).toBe(false);
-    clock.pass(1000);
+    clock.advance(1000);
     expect(client.isDestroyed).toBe(true);
     await lastTimers(client, () => clock.timers);
   });
@@ -60,9 +60,9 @@ describe('time limits', () => {
     client.feed(GREETING, openCall(1));
     streams[0]?.end(null);
     client.feed(frame('DATA', 0, 1, message(Buffer.of(1))));
-    clock.pass(99);
+    clock.advance(99);
     expect(await client.resets()).toEqual([]);
-    clock.pass(1);
+    clock.advance(1);
     expect(await client.resets()).toEqual(['1: NO_ERROR']);
     // Frames that were already in flight are not a violation.
     client.feed(frame('DATA', 0, 1, message(Buffer.of(1))));
@@ -79,7 +79,7 @@ describe('time limits', () => {
     expect(clock.timers).toBe(timers + 1);
     client.feed(frame('DATA', END_STREAM, 1));
     expect(clock.timers).toBe(timers);
-    clock.pass(200);
+    clock.advance(200);
     expect(await client.resets()).toEqual([]);
     await lastTimers(client, () => clock.timers);
   });

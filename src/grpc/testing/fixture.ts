@@ -1,5 +1,6 @@
 /** A gRPC server on a MemoryWire, with a manual clock. */
 import { type Log, silentLog } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import {
   createGrpcServer,
   type GrpcLimits,
@@ -8,7 +9,6 @@ import {
   type GrpcStream,
 } from '../index.ts';
 import { frame, message, request } from './frames.ts';
-import { ManualClock } from './manual-clock.ts';
 import { MemoryWire } from './memory-wire.ts';
 import { unaryMethod } from './methods.ts';
 

@@ -1,8 +1,9 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, test, vi } from 'vitest';
-import { FakeClock, RecordingLog } from '../../transport/testing/index.ts';
+import { RecordingLog } from '../../transport/testing/index.ts';
 import { Authority, type Issued } from '../testing/authority.ts';
+import { ManualClock } from '../testing/manual-clock.ts';
 import { TlsError, type TlsFiles } from './credentials.ts';
 import { TLS_LIMITS } from './limits.ts';
 import { openTlsMaterial, type TlsMaterial } from './material.ts';
@@ -22,7 +23,7 @@ afterEach(() => {
 const DAY_MS = 24 * 3_600_000;
 
 /** These certificates are valid for the year 2000. The clock gives the date within it. */
-class CalendarClock extends FakeClock {
+class CalendarClock extends ManualClock {
   readonly #startMs: number;
 
   constructor(start: string) {
@@ -38,7 +39,7 @@ class CalendarClock extends FakeClock {
 const THE_YEAR_2000 = { validFrom: new Date('2000-01-01'), validTo: new Date('2001-01-01') };
 
 /** Resolves when the files have been checked and the next check is scheduled. */
-function rearmed(clock: FakeClock): Promise<void> {
+function rearmed(clock: ManualClock): Promise<void> {
   return vi.waitFor(() => expect(clock.timers).toBe(1), { timeout: 10_000, interval: 1 });
 }
 

@@ -1,4 +1,5 @@
 import { type Clock, silentLog } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { assert, Prng } from '../../lib/index.ts';
 import type { ConfState, MemberId, Message } from '../../raft/index.ts';
 import type { SnapshotMessage } from '../../transport/index.ts';
@@ -12,7 +13,6 @@ import type {
 import { Replica, savedMachine } from '../index.ts';
 import { MemoryWal } from './memory-wal.ts';
 import { MemoryStorage, Recorder } from './recorder.ts';
-import { VirtualClock } from './virtual-clock.ts';
 
 const LATENCY_MS = 1;
 /** The lab's unreliable network: one message in ten is lost, the others take up to 27 ms. */
@@ -66,7 +66,7 @@ export interface GroupOptions {
 
 /** Replicas on virtual time, with links that can be cut and machines that can lose power. */
 export class Group {
-  readonly clock = new VirtualClock();
+  readonly clock = new ManualClock();
   readonly members: TestMember[];
   readonly #options: GroupOptions;
   readonly #cut = new Set<string>();
@@ -299,7 +299,7 @@ function isBulk(message: GroupMessage): message is SnapshotMessage {
 }
 
 /** The clock of one process: nothing runs after its end. */
-function processClock(clock: VirtualClock, life: { readonly alive: boolean }): Clock {
+function processClock(clock: ManualClock, life: { readonly alive: boolean }): Clock {
   const inLife = (run: () => void) => (): void => {
     if (life.alive) run();
   };

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { encodeAnswer, type Reply } from '../../api/index.ts';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { silentLog } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { parseUrl } from '../url.ts';
 import { exposureOf, reportExposure } from './exposure.ts';
 
@@ -49,12 +49,12 @@ test('the warning comes once, when it is known whether clients log in', () => {
     needsCertificate: false,
     needsLogin: () => needsLogin,
   });
-  clock.pass(1_000);
+  clock.advance(1_000);
   member.hasLeader = true;
-  clock.pass(1_000);
+  clock.advance(1_000);
   expect(warnings).toEqual([]);
   needsLogin = false;
-  clock.pass(60_000);
+  clock.advance(60_000);
   expect(warnings).toEqual([expect.stringContaining('no access control')]);
   end();
 });

@@ -2,9 +2,9 @@ import { createHmac, generateKeyPairSync, subtle } from 'node:crypto';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { AccessView } from '../../api/index.ts';
-import { FakeClock } from '../../client/testing/fake-clock.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import { silentLog, systemRandom } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { type Claims, SIGN_METHODS, signJwt } from './jwt.ts';
 import type { JwtSettings } from './jwt-tokens.ts';
 import { Login, type LoginParts } from './login.ts';
@@ -17,11 +17,12 @@ const ann = { name: 'ann', password: 'secret', remote: '10.0.0.1' };
 const INVALID = 'etcdserver: invalid auth token';
 const OLD = 'etcdserver: revision of auth store is old';
 
-let clock: FakeClock;
+let clock: ManualClock;
 let users: Users;
 
 beforeEach(() => {
-  clock = new FakeClock();
+  clock = new ManualClock();
+  clock.wallLeadMs = 0;
   users = new Users(clock);
   users.add('ann', 'secret');
 });
@@ -89,9 +90,9 @@ describe('a signed token', () => {
   test('ends when it says so, however often it is used', async () => {
     const member = login();
     const token = await member.authenticate(ann);
-    await clock.advance(TTL_MS - 1);
+    await clock.advanceAsync(TTL_MS - 1);
     expect(await callerOf(member, token)).toMatchObject({ user: 'ann' });
-    await clock.advance(1);
+    await clock.advanceAsync(1);
     expect(() => callerOf(member, token)).toThrow(INVALID);
     await expect(firstUse(login(), token)).rejects.toThrow(INVALID);
     expect(users.commands).toEqual([]);

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { AccessView, Caller } from '../../api/index.ts';
-import { FakeClock } from '../../client/testing/fake-clock.ts';
 import { silentLog, systemRandom } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { Login, type LoginParts, type Proof } from './login.ts';
 import { Users } from './testing/users.ts';
 
@@ -12,13 +12,13 @@ const WRONG = {
   message: 'etcdserver: authentication failed, invalid user ID or password',
 };
 
-let clock: FakeClock;
+let clock: ManualClock;
 let users: Users;
 /** Hashes that passwords were compared with. */
 let checked: string[];
 
 beforeEach(() => {
-  clock = new FakeClock();
+  clock = new ManualClock();
   users = new Users(clock);
   users.add('ann', 'secret');
   checked = [];
@@ -143,9 +143,9 @@ describe('repeated wrong passwords', () => {
       isIn = true;
     });
     await member.authenticate({ ...ann, remote: '10.0.0.2' });
-    await clock.advance(249);
+    await clock.advanceAsync(249);
     expect(isIn).toBe(false);
-    await clock.advance(1);
+    await clock.advanceAsync(1);
     await delayed;
     // The right password ends the delays.
     await member.authenticate(ann);
@@ -158,14 +158,14 @@ describe('repeated wrong passwords', () => {
       member.authenticate({ ...ann, password: 'guess' }),
     );
     const outcomes = Promise.allSettled(guesses);
-    await clock.advance(1_000);
+    await clock.advanceAsync(1_000);
     expect(checked.length).toBeLessThan(12);
-    await clock.advance(60_000);
+    await clock.advanceAsync(60_000);
     const refused = (await outcomes).filter(
       (each) => each.status === 'rejected' && each.reason.code === 8,
     );
     expect(refused.length).toBeGreaterThan(50);
-    await clock.advance(15 * 60_000);
+    await clock.advanceAsync(15 * 60_000);
     await member.authenticate(ann);
   });
 });
@@ -180,7 +180,7 @@ test('a member that stops lets no delayed login wait', async () => {
   member.close();
   await expect(delayed).rejects.toThrow('server stopped');
   await expect(member.authenticate(ann)).rejects.toThrow('server stopped');
-  expect(clock.timerCount).toBe(0);
+  expect(clock.timers).toBe(0);
 });
 
 describe('a token', () => {
@@ -217,24 +217,24 @@ describe('a token', () => {
     const member = login({ confirm: () => new Promise(() => {}) });
     const caller = Promise.resolve(member.callerOf(proof('A'.repeat(22))));
     const outcome = caller.catch((error: Error) => error);
-    await clock.advance(1_000);
+    await clock.advanceAsync(1_000);
     expect(await outcome).toMatchObject({ code: 14, message: 'etcdserver: no leader' });
-    expect(clock.timerCount).toBe(0);
+    expect(clock.timers).toBe(0);
   });
 
   test('is renewed once when half of its idle life is over, and lives while in use', async () => {
     const member = login();
     const token = proof(await member.authenticate(ann));
-    await clock.advance(TTL_MS / 2);
+    await clock.advanceAsync(TTL_MS / 2);
     expect(member.callerOf(token)).toMatchObject({ user: 'ann' });
     expect(users.commands).toEqual(['login']);
-    await clock.advance(1);
+    await clock.advanceAsync(1);
     for (let i = 0; i < 10; i++) member.callerOf(token);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(users.commands).toEqual(['login', 'renew']);
-    await clock.advance(TTL_MS - 1);
+    await clock.advanceAsync(TTL_MS - 1);
     expect(member.callerOf(token)).toMatchObject({ user: 'ann' });
-    await clock.advance(TTL_MS);
+    await clock.advanceAsync(TTL_MS);
     await expect(member.callerOf(token)).rejects.toMatchObject(INVALID);
   });
 
@@ -258,9 +258,9 @@ describe('a token', () => {
     users.add('bob', 'b');
     call100();
     expect(looks).toBe(2);
-    await clock.advance(TTL_MS * 0.6);
+    await clock.advanceAsync(TTL_MS * 0.6);
     member.callerOf(token);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     call100();
     expect(looks).toBe(4);
   });
@@ -273,10 +273,10 @@ describe('a token', () => {
     };
     const token = proof(await login().authenticate(ann));
     const member = login({ execute });
-    await clock.advance(TTL_MS * 0.6);
+    await clock.advanceAsync(TTL_MS * 0.6);
     for (let i = 0; i < 10; i++) member.callerOf(token);
     isDown = false;
-    await clock.advance(TTL_MS * 0.1);
+    await clock.advanceAsync(TTL_MS * 0.1);
     member.callerOf(token);
     expect(users.commands).toEqual(['login', 'failed', 'renew']);
   });

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { type Deferred, RATE_QUEUE_LIMITS, RateQueue } from './rate-queue.ts';
 
 const OPEN = { isOver: false, isStopping: false };
@@ -57,7 +57,7 @@ test('a flood runs evenly at the rate', () => {
   const user = new Flooded(500);
   user.send(1_000);
   for (let tenths = 1; tenths <= 20; tenths++) {
-    user.clock.pass(100);
+    user.clock.advance(100);
     expect(user.ran).toHaveLength(50 * tenths);
   }
   expect(user.refused).toEqual([]);
@@ -70,7 +70,7 @@ test.each([
 ])('at %d requests a second, turns come every %d ms', (perSecond, turnMs) => {
   const user = new Flooded(perSecond);
   user.send(1_000);
-  user.clock.pass(2 * turnMs);
+  user.clock.advance(2 * turnMs);
   expect([...new Set(user.ran.map(({ atMs }) => atMs))]).toEqual([turnMs, 2 * turnMs]);
 });
 
@@ -78,7 +78,7 @@ test("a flood does not block the user's other connections", () => {
   const user = new Flooded(500);
   user.send(1_000);
   user.send(1, { sender: {} });
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
+  user.clock.advance(RATE_QUEUE_LIMITS.turnMsMax);
   expect(user.ran.map(({ id }) => id)).toContain(1_000);
 });
 
@@ -86,7 +86,7 @@ test('a clerk without a turn is refused before it would reconnect, and others wa
   const user = new Flooded(1);
   user.send(3, { isClerk: true });
   user.send(1, { sender: {} });
-  user.clock.pass(RATE_QUEUE_LIMITS.silenceMsMax);
+  user.clock.advance(RATE_QUEUE_LIMITS.silenceMsMax);
   expect(user.refused).toHaveLength(3);
 });
 
@@ -94,14 +94,14 @@ test('a call that is over neither runs nor uses the rate', () => {
   const user = new Flooded(100);
   user.send(50, { call: { ...OPEN, isOver: true } });
   user.send(1);
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
+  user.clock.advance(RATE_QUEUE_LIMITS.turnMsMax);
   expect(user.ran.map(({ id }) => id)).toEqual([50]);
 });
 
 test('waiting requests do not delay a member that stops', () => {
   const user = new Flooded(10);
   user.send(20, { call: { ...OPEN, isStopping: true } });
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
+  user.clock.advance(RATE_QUEUE_LIMITS.turnMsMax);
   expect([user.refused.length, user.clock.timers]).toEqual([20, 0]);
 });
 
@@ -110,7 +110,7 @@ test('when the limit is lifted, waiting requests run before new ones', () => {
   user.send(2);
   user.queue.setRate(null);
   user.send(1);
-  user.clock.pass(RATE_QUEUE_LIMITS.turnMsMax);
+  user.clock.advance(RATE_QUEUE_LIMITS.turnMsMax);
   expect(user.ran.map(({ id }) => id)).toEqual([0, 1, 2]);
 });
 
@@ -118,7 +118,7 @@ test('the number and the bytes of waiting requests are bounded', () => {
   const user = new Flooded(100);
   user.send(4, { bytes: RATE_QUEUE_LIMITS.bytesMax / 2 });
   expect(user.refused).toEqual([]);
-  user.clock.pass(20);
+  user.clock.advance(20);
   expect([user.ran.length, user.refused.length]).toEqual([2, 2]);
   user.send(RATE_QUEUE_LIMITS.requestsMax + 1);
   expect(user.refused).toHaveLength(3);
@@ -128,7 +128,7 @@ test('a request that throws fails alone', () => {
   const user = new Flooded(100);
   user.send(1, { run: () => JSON.parse('') });
   user.send(1);
-  user.clock.pass(100);
+  user.clock.advance(100);
   expect([user.errors, user.ran.length]).toEqual([[expect.any(SyntaxError)], 1]);
 });
 
@@ -141,9 +141,9 @@ test('every request ends once and in time, in the order of its sender and within
       const user = new Flooded(perSecond);
       for (const [sender, count, pauseMs] of steps) {
         user.send(count, { sender, isClerk: sender === senders[0] });
-        user.clock.pass(pauseMs);
+        user.clock.advance(pauseMs);
       }
-      user.clock.pass(longestMs);
+      user.clock.advance(longestMs);
       const all = [...user.ran, ...user.refused];
       expect([all.length, new Set(all.map(({ id }) => id)).size]).toEqual([user.sent, user.sent]);
       expect(all.filter(({ waitedMs }) => waitedMs > longestMs)).toEqual([]);

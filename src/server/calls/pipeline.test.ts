@@ -5,9 +5,9 @@ import { GrpcError } from '../../grpc/index.ts';
 import { answers, callOf, ended } from '../../grpc/testing/calls.ts';
 import { END_HEADERS, fixture } from '../../grpc/testing/fixture.ts';
 import { frame, GREETING, message, request } from '../../grpc/testing/frames.ts';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { settled } from '../../grpc/testing/memory-wire.ts';
 import { systemClock } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import type { AuditRecord } from '../access/audit.ts';
 import { UserUsage } from '../access/user-usage.ts';
@@ -170,11 +170,11 @@ test('an open stream uses its token several times in each idle life, until it cl
   const uses = vi.fn(callerOf);
   const { client } = world({ parts: { callerOf: uses, clock, tokenTtlMs: 1_000 } });
   client.feed(frame('HEADERS', END_HEADERS, 1, request('/t/Chat', Object.entries(EVE))));
-  for (let i = 0; i < 8; i++) clock.pass(250);
+  for (let i = 0; i < 8; i++) clock.advance(250);
   expect(uses).toHaveBeenCalledTimes(9);
   client.cut();
   await settled();
-  clock.pass(1_000);
+  clock.advance(1_000);
   expect(uses).toHaveBeenCalledTimes(9);
 });
 

@@ -10,9 +10,9 @@ import { connect, type Socket } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { createGrpcServer, type GrpcMethod } from '../../grpc/index.ts';
 import { TestClient } from '../../grpc/testing/client.ts';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
 import { unaryMethod } from '../../grpc/testing/methods.ts';
 import { type Clock, type Log, silentLog, systemClock } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import type { DoorLimits } from '../limits.ts';
 import { type Door, type DoorError, openDoor } from './door.ts';
 import { protocolOf } from './sniff.ts';
@@ -198,7 +198,7 @@ describe('the door', () => {
     const endless = await dial(port);
     endless.write('POST / HTTP/1.1\r\nhost: x\r\ntransfer-encoding: chunked\r\n\r\n');
     await once(endless, 'data');
-    clock.pass(1_000_000);
+    clock.advance(1_000_000);
     const answers = [whole, endless].map(rest);
     for (const response of responses) response.end('done');
     for (const answer of await Promise.all(answers)) expect(answer).toContain('done');
@@ -212,9 +212,9 @@ describe('the door', () => {
     for (const path of ['/1', '/2']) {
       socket.write(`GET ${path} HTTP/1.1\r\nhost: x\r\n\r\n`);
       expect(String(await once(socket, 'data'))).toContain(`${path};`);
-      clock.pass(99);
+      clock.advance(99);
     }
-    clock.pass(1);
+    clock.advance(1);
     expect(await rest(socket)).toBe('');
   });
 

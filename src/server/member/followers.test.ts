@@ -13,7 +13,7 @@ import {
   singleKey,
   type Withdraw,
 } from '../../api/index.ts';
-import { FakeClock } from '../../client/testing/fake-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { KvStateMachine } from '../../kv/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import { Followers } from './followers.ts';
@@ -21,7 +21,7 @@ import { Followers } from './followers.ts';
 const WAIT_MS = 1_000;
 const FOLLOWERS_MAX = 10_001;
 
-let clock: FakeClock;
+let clock: ManualClock;
 let machine: KvStateMachine;
 let followers: Followers;
 /** Requests made to the history. */
@@ -34,7 +34,7 @@ let index: number;
 let leave: Withdraw | undefined;
 
 beforeEach(() => {
-  clock = new FakeClock();
+  clock = new ManualClock();
   machine = new KvStateMachine({ store: memoryStore() });
   reads = [];
   confirming = [];
@@ -115,37 +115,37 @@ describe('a follower', () => {
     const [a, all, b] = [follow(one('a'), 2), follow(many(''), 2), follow(one('b'), 2)];
     apply(put('a'));
     expect([a, all, b].map(({ length }) => length)).toEqual([0, 0, 0]);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect([told(a), told(all)]).toEqual([
       { keys: ['a'], next: 3 },
       { keys: ['a'], next: 3 },
     ]);
     expect(b).toEqual([]);
     apply(put('b'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(told(b)).toEqual({ keys: ['b'], next: 4 });
-    expect(clock.timerCount).toBe(0);
+    expect(clock.timers).toBe(0);
   });
 
   test('sees nothing below the revision that it asked for', async () => {
     const answers = follow(one('a'), 4);
     for (let i = 0; i < 2; i++) {
       apply(put('a'));
-      await clock.advance(0);
+      await clock.advanceAsync(0);
     }
     expect(answers).toEqual([]);
     apply(put('a'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(told(answers)).toEqual({ keys: ['a'], next: 5 });
   });
 
   test('of quiet keys is not overtaken by compaction: it has seen what is gone', async () => {
     const answers = follow(one('quiet'), 2);
     for (let i = 0; i < 5; i++) apply(put('busy'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     apply({ type: 'compact', revision: 6 });
     apply(put('quiet'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(told(answers)).toEqual({ keys: ['quiet'], next: 8 });
   });
 
@@ -160,7 +160,7 @@ describe('a follower', () => {
   test('is told COMPACTED when that happens in the very turn of the changes', async () => {
     const answers = follow(one('a'), 2);
     apply(put('a'), put('a'), put('a'), { type: 'compact', revision: 4 });
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(answers).toMatchObject([{ type: 'error', code: 'COMPACTED', compactRevision: 4 }]);
   });
 
@@ -176,9 +176,9 @@ describe('a follower', () => {
   test('that heard nothing is told so after its time, when a quorum has confirmed it', async () => {
     const answers = follow(one('a'), 2);
     apply(put('other'));
-    await clock.advance(WAIT_MS - 1);
+    await clock.advanceAsync(WAIT_MS - 1);
     expect(confirming.length).toBe(0);
-    await clock.advance(1);
+    await clock.advanceAsync(1);
     expect([answers.length, confirming.length]).toEqual([0, 1]);
     confirming[0]?.(null);
     expect(told(answers)).toEqual({ keys: [], next: 3 });
@@ -187,22 +187,22 @@ describe('a follower', () => {
   test('gets what was applied while it was confirmed that there is nothing', async () => {
     const answers = follow(one('a'), 2);
     const other = follow(many('a'), 2);
-    await clock.advance(WAIT_MS - 1);
+    await clock.advanceAsync(WAIT_MS - 1);
     const later = follow(many('a'), 2);
-    await clock.advance(1);
+    await clock.advanceAsync(1);
     apply(put('a'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     for (const confirm of confirming) confirm(null);
     expect([answers, other, later].map(told)).toEqual(
       Array.from({ length: 3 }, () => ({ keys: ['a'], next: 3 })),
     );
-    await clock.advance(WAIT_MS);
+    await clock.advanceAsync(WAIT_MS);
     expect(answers.length).toBe(1);
   });
 
   test('is sent away when no quorum confirms it: this member may be left behind', async () => {
     const answers = follow(one('a'), 2);
-    await clock.advance(WAIT_MS);
+    await clock.advanceAsync(WAIT_MS);
     confirming[0]?.(refusal('READ_UNCONFIRMED'));
     expect(answers).toMatchObject([{ type: 'error', code: 'READ_UNCONFIRMED' }]);
   });
@@ -215,14 +215,14 @@ describe('a follower', () => {
       expect(answers).toMatchObject([{ type: 'error', code: 'CANCELLED_NOT_APPLIED' }]);
       leave?.();
       apply(put('a'));
-      await clock.advance(WAIT_MS);
-      expect([answers.length, confirming.length, clock.timerCount]).toEqual([1, 0, 0]);
+      await clock.advanceAsync(WAIT_MS);
+      expect([answers.length, confirming.length, clock.timers]).toEqual([1, 0, 0]);
     },
   );
 
   test('that leaves while a quorum is asked has the answer of that', async () => {
     const answers = follow(one('a'), 2);
-    await clock.advance(WAIT_MS);
+    await clock.advanceAsync(WAIT_MS);
     leave?.();
     expect(answers).toEqual([]);
     confirming[0]?.(null);
@@ -244,8 +244,8 @@ describe('a follower', () => {
       answers.map(() => ({ type: 'error', code: 'STOPPING' })),
     );
     apply(put('a'));
-    await clock.advance(WAIT_MS);
-    expect([answers.flat().length, clock.timerCount]).toEqual([3, 0]);
+    await clock.advanceAsync(WAIT_MS);
+    expect([answers.flat().length, clock.timers]).toEqual([3, 0]);
   });
 });
 
@@ -254,7 +254,7 @@ test('ten thousand followers of other keys cost one read of the history a turn',
   const answers = follow(one('busy'), 2);
   reads = [];
   apply(put('busy'), put('other'));
-  await clock.advance(0);
+  await clock.advanceAsync(0);
   expect(told(answers).keys).toEqual(['busy']);
   expect(reads.length).toBe(2);
 });
@@ -263,7 +263,7 @@ test('there are only so many followers; more are refused, answers make room', as
   for (let i = 0; i < FOLLOWERS_MAX; i++) follow(one('a'), 2);
   expect(follow(many('a'), 2)).toMatchObject([{ type: 'error', code: 'OVERLOADED' }]);
   apply(put('a'));
-  await clock.advance(0);
+  await clock.advanceAsync(0);
   expect(follow(one('a'), 3)).toEqual([]);
 });
 
@@ -275,6 +275,6 @@ test('a waiting query does not keep the message that it came in', async () => {
   followers.follow({ ...query, waitMs: WAIT_MS }, (answer) => answers.push(decodeAnswer(answer)));
   message.fill(0);
   apply({ type: 'put', key: Uint8Array.of(0x61), value: message, prevKv: false });
-  await clock.advance(0);
+  await clock.advanceAsync(0);
   expect(answers).toMatchObject([{ events: [{ type: 'put' }] }]);
 });

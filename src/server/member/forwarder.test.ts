@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { utf8Bytes, utf8String } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Forward, ForwardReply } from '../../transport/index.ts';
@@ -81,7 +81,7 @@ class World {
 test('a command given to a follower is executed once, by the leader, and answered', () => {
   const world = new World();
   const answers = [world.ask(2n, 'a'), world.ask(2n, 'b'), world.ask(1n, 'c')];
-  world.clock.pass(1);
+  world.clock.advance(1);
   expect(answers).toEqual([['done a'], ['done b'], ['done c']]);
   expect([...world.executed].sort()).toEqual(['a', 'b', 'c']);
 });
@@ -90,7 +90,7 @@ test('a command given to a follower is executed once, by the leader, and answere
 function askedBehind(world: World): string[] {
   world.applied.set(1n, 10).set(2n, 7);
   const answers = world.ask(2n, 'a');
-  world.clock.pass(1);
+  world.clock.advance(1);
   expect(world.executed).toEqual(['a']);
   return answers;
 }
@@ -110,9 +110,9 @@ test('a follower that cannot apply a command gives the answer it knows in the en
   const answers = askedBehind(world);
   Object.assign(world, { leader: 3n, term: 2, hasLinks: false });
   world.members.get(2n)?.leaderChanged();
-  world.clock.pass(200);
+  world.clock.advance(200);
   expect(answers).toEqual([]);
-  world.clock.pass(200);
+  world.clock.advance(200);
   expect(answers).toEqual(['done a']);
 });
 
@@ -120,7 +120,7 @@ test('a command whose outcome shows here is answered, also if its answer never c
   const world = new World();
   world.loses = true;
   const answers = [world.ask(2n, 'a'), world.ask(2n, 'b')];
-  world.clock.pass(1);
+  world.clock.advance(1);
   world.members.get(2n)?.settle(utf8Bytes('a'), utf8Bytes('known'));
   expect(answers).toEqual([['known'], []]);
 });
@@ -142,7 +142,7 @@ test('commands are cut into messages within the bounds, and none is lost', () =>
   const world = new World({ messageBytesMax: 8, messageItemsMax: 2 });
   const commands = ['aa', 'bb', 'cc', 'much longer than a message', 'dd'];
   const answers = commands.map((command) => world.ask(2n, command));
-  world.clock.pass(1);
+  world.clock.advance(1);
   expect(answers).toEqual(commands.map((command) => [`done ${command}`]));
   expect(world.executed).toEqual(commands);
 });
@@ -151,14 +151,14 @@ test('without a leader a command waits for one, and is refused when none comes',
   const world = new World();
   world.leader = null;
   const [late, never] = [world.ask(2n, 'late'), world.ask(2n, 'never')];
-  world.clock.pass(500);
+  world.clock.advance(500);
   expect([late, never]).toEqual([[], []]);
   world.leader = 1n;
-  world.clock.pass(100);
+  world.clock.advance(100);
   expect(late).toEqual(['done late']);
   world.leader = null;
   const refused = world.ask(2n, 'refused');
-  world.clock.pass(1_100);
+  world.clock.advance(1_100);
   expect(refused).toEqual(['noLeader']);
   expect(world.executed).toEqual(['late', 'never']);
 });
@@ -167,14 +167,14 @@ test('one that the transport did not take, or that met no leader, is tried again
   const world = new World();
   world.hasLinks = false;
   const unsent = world.ask(2n, 'unsent');
-  world.clock.pass(100);
+  world.clock.advance(100);
   world.hasLinks = true;
-  world.clock.pass(100);
+  world.clock.advance(100);
   expect(unsent).toEqual(['done unsent']);
   world.leader = 2n;
   const moved = world.ask(1n, 'moved');
   world.leader = 1n;
-  world.clock.pass(200);
+  world.clock.advance(200);
   expect(moved).toEqual(['done moved']);
   expect(world.executed).toEqual(['unsent', 'moved']);
 });
@@ -183,10 +183,10 @@ test('one whose answer stays away ends as unknown, and is never sent again', () 
   const world = new World();
   world.loses = true;
   const answers = world.ask(2n, 'lost');
-  world.clock.pass(900);
+  world.clock.advance(900);
   expect(answers).toEqual([]);
   world.loses = false;
-  world.clock.pass(500);
+  world.clock.advance(500);
   expect(answers).toEqual(['timeout']);
   expect(world.executed).toEqual([]);
 });
@@ -195,7 +195,7 @@ test('one whose answer stays away ends as unknown, and is never sent again', () 
 function givenToFormerLeader(world: World): string[] {
   world.loses = true;
   const answers = world.ask(2n, 'given');
-  world.clock.pass(1);
+  world.clock.advance(1);
   world.leader = null;
   world.members.get(2n)?.leaderChanged();
   expect(answers).toEqual([]);
@@ -221,9 +221,9 @@ test('a former leader that is connected may still answer, for a while', () => {
   const message = { type: 'forwardReply', from: 1n, to: 2n, appliedIndex: null } as const;
   late.members.get(2n)?.receive({ ...message, answers: [reply] });
   expect(answers).toEqual(['done given']);
-  world.clock.pass(400);
+  world.clock.advance(400);
   expect(silent).toEqual([]);
-  world.clock.pass(200);
+  world.clock.advance(200);
   expect(silent).toEqual(['leadershipLost']);
 });
 
@@ -231,7 +231,7 @@ test('an answer of somebody who was not asked, or to another id, is not taken', 
   const world = new World();
   world.loses = true;
   const answers = world.ask(2n, 'mine');
-  world.clock.pass(1);
+  world.clock.advance(1);
   const answer = utf8Bytes('forged');
   const answers2 = [{ id: 7 * 2 ** 20, answer }];
   const forged = { type: 'forwardReply', to: 2n, answers: answers2, appliedIndex: null } as const;
@@ -249,10 +249,10 @@ test('beyond its bounds it refuses, and what ended makes room again', () => {
   world.ask(2n, 'two');
   expect(world.ask(2n, 'three')).toEqual(['overloaded']);
   world.leader = 1n;
-  world.clock.pass(200);
+  world.clock.advance(200);
   expect(world.ask(2n, 'eleven bytes')).toEqual(['overloaded']);
   const fits = world.ask(2n, 'ten bytes.');
-  world.clock.pass(1);
+  world.clock.advance(1);
   expect(fits).toEqual(['done ten bytes.']);
 });
 
@@ -262,10 +262,10 @@ test('reads wait for a leader as well', () => {
   const answers: string[] = [];
   const query = { serializable: false, query: { type: 'leases' } } as const;
   world.members.get(2n)?.read(query, (answer) => answers.push(utf8String(answer) ?? ''));
-  world.clock.pass(200);
+  world.clock.advance(200);
   expect(answers).toEqual([]);
   world.leader = 1n;
-  world.clock.pass(100);
+  world.clock.advance(100);
   expect(answers).toEqual(['read']);
 });
 
@@ -273,10 +273,10 @@ test('closing answers everything: sent ones as unknown, others as not applied', 
   const world = new World();
   world.loses = true;
   const sent = world.ask(2n, 'sent');
-  world.clock.pass(1);
+  world.clock.advance(1);
   world.leader = null;
   const waiting = world.ask(2n, 'waiting');
-  world.clock.pass(1);
+  world.clock.advance(1);
   world.members.get(2n)?.close();
   expect([sent, waiting, world.ask(2n, 'late')]).toEqual([
     ['leadershipLost'],
@@ -290,10 +290,10 @@ test('a waiting command goes to a new leader at once', () => {
   const world = new World();
   world.leader = null;
   const answers = world.ask(2n, 'a');
-  world.clock.pass(1);
+  world.clock.advance(1);
   world.leader = 1n;
   world.members.get(2n)?.leaderChanged();
-  world.clock.pass(1);
+  world.clock.advance(1);
   expect(answers).toEqual(['done a']);
 });
 
@@ -301,9 +301,9 @@ test('a command that is forwarded a second time still ends at its deadline', () 
   const world = new World();
   world.loses = true;
   const answers = world.ask(2n, 'a');
-  world.clock.pass(1);
+  world.clock.advance(1);
   const refused = { answers: [{ id: 7 * 2 ** 20, answer: null }], appliedIndex: null };
   world.members.get(2n)?.receive({ type: 'forwardReply', from: 1n, to: 2n, ...refused });
-  world.clock.pass(1_100);
+  world.clock.advance(1_100);
   expect(answers).toEqual(['timeout']);
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { type ClusterState, encodeClusterCommand } from '../../kv/index.ts';
 import { hex } from '../../lib/index.ts';
-import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
 import { FIRST_LINEAGE, type Lineage } from '../../transport/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
 import { Founding, knownLife, lineageOf } from './founding.ts';
@@ -11,7 +11,7 @@ const LIFE = { id: 'a'.repeat(32), previous: null, isProvisional: false };
 
 /** Member 1 of three. Its proposals are recorded, and applied when the test says so. */
 class Scene {
-  readonly clock = new VirtualClock();
+  readonly clock = new ManualClock();
   readonly state = { machine: BLANK, flush: (done: (error: null) => void) => done(null) };
   readonly peers = new Map<bigint, Lineage>();
   readonly proposed: string[] = [];

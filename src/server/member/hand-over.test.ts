@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import type { MemberId } from '../../raft/index.ts';
 import { handOver } from './hand-over.ts';
 
@@ -38,7 +38,7 @@ async function handedOver(options: {
   });
   for (let i = 0; i < 1_000 && !isOver; i++) {
     await Promise.resolve();
-    if (!isOver) clock.pass(10);
+    if (!isOver) clock.advance(10);
   }
   await done;
   return { asked, leader, tookMs: clock.nowMs() };

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { encodeCall } from '../../api/index.ts';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import type { ReplicaStatus } from '../../replica/index.ts';
 import { HeldCommands, HOLD_MS_MAX } from './held-commands.ts';
 
@@ -38,7 +38,7 @@ test("a flooding user's commands join the next command of another user", () => {
   const member = new Flooded();
   for (const user of ['busy', 'busy', 'calm']) {
     member.send(user);
-    member.clock.pass(1);
+    member.clock.advance(1);
   }
   expect(member.proposed.map(({ waitedMs }) => waitedMs)).toEqual([2, 1, 0]);
   expect(member.clock.timers).toBe(0);
@@ -71,9 +71,9 @@ test('commands arrive once and in order; only those of a flood wait, and not for
       for (const { user, role, pauseMs } of steps) {
         member.role = role;
         member.send(user);
-        member.clock.pass(pauseMs);
+        member.clock.advance(pauseMs);
       }
-      member.clock.pass(HOLD_MS_MAX);
+      member.clock.advance(HOLD_MS_MAX);
       expect(member.proposed.map(({ id }) => id)).toEqual([...steps.keys()]);
       for (const { id, waitedMs } of member.proposed) {
         expect(waitedMs).toBeLessThanOrEqual(steps[id]?.user === 'busy' ? HOLD_MS_MAX : 0);

@@ -8,7 +8,7 @@ import {
   encodeCall,
   encodeCommand,
 } from '../../api/index.ts';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { encodeClusterCommand, KvStateMachine } from '../../kv/index.ts';
 import { inSession, put } from '../../kv/testing/harness.ts';
 import { HostileInputs } from '../../kv/testing/hostile-inputs.ts';
@@ -136,7 +136,7 @@ test.each([true, false])('a skip uses up the seq of such a command (leader: %s)'
   forwarder.execute(ofAnn(encodeCommand(inSession(HUGE, 5, 7))), (answer) => {
     answers.push(decodeAnswer(answer));
   });
-  clock.pass(0);
+  clock.advance(0);
   const skip = ofAnn(encodeCommand(inSession({ type: 'skip' }, 5, 7)));
   expect((leads ? proposed : forwarded).map((bytes) => bytes.slice(0, 100))).toEqual([skip]);
   expect(answers).toMatchObject(leads ? [{ message: 'request is too large' }] : []);

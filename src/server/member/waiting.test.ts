@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { silentLog } from '../../io/index.ts';
-import { FakeClock } from '../../transport/testing/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { reportWaiting } from './waiting.ts';
 
 test('a member that hears nobody says once a minute whom it waits for', () => {
-  const clock = new FakeClock();
+  const clock = new ManualClock();
   const lines: unknown[] = [];
   const warn = (message: string, fields: unknown): void => void lines.push([message, fields]);
   let hears = false;

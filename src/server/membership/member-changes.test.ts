@@ -6,8 +6,8 @@ import {
   type MemberRequest,
 } from '../../api/index.ts';
 import { silentLog } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import type { MemberId, MemberProgress } from '../../raft/index.ts';
-import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
 import type { Awaited } from '../member/founding.ts';
 import { MemberChanges, type MemberChangesParts } from './member-changes.ts';
 
@@ -15,7 +15,7 @@ const LEADER = 1n;
 const UNTRIED = { isCalling: () => true, answersCallers: () => true, provesHosts: false };
 
 /** Three voters, of which the first leads; `connected` is who can be reached now. */
-function partsOf(clock: VirtualClock, connected: ReadonlySet<MemberId>): MemberChangesParts {
+function partsOf(clock: ManualClock, connected: ReadonlySet<MemberId>): MemberChangesParts {
   const members = [LEADER, 2n, 3n].map((memberId): MemberRecord => {
     const peerUrls = [`http://m${memberId}:2380`];
     return {
@@ -56,7 +56,7 @@ function partsOf(clock: VirtualClock, connected: ReadonlySet<MemberId>): MemberC
 }
 
 test('a member that has just gone does not count for the quorum that a removal needs', () => {
-  const clock = new VirtualClock();
+  const clock = new ManualClock();
   const connected = new Set([2n, 3n]);
   const changes = new MemberChanges(partsOf(clock, connected));
   changes.look();
@@ -80,7 +80,7 @@ test.each([
   },
   { when: 'although it is far away', commits: [10, 20, 30, 40, 50], matches: [0, 0, 10, 20, 30] },
 ])('a new member gets its vote $when', ({ commits, matches }) => {
-  const clock = new VirtualClock();
+  const clock = new ManualClock();
   const parts = partsOf(clock, new Set([2n, 3n]));
   const members = parts
     .first()
@@ -106,7 +106,7 @@ test.each([
 
 /** A cluster at level 1 whose leader waits for m2 and m3. Quorums are not checked. */
 function unfounded(causeOfSecond: Awaited['cause'], connected = new Set<MemberId>()) {
-  const clock = new VirtualClock();
+  const clock = new ManualClock();
   const changes = new MemberChanges({
     ...partsOf(clock, connected),
     isStrict: false,

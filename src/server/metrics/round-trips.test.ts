@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { isClusterCommand } from '../../kv/index.ts';
 import type { Forward } from '../../transport/index.ts';
 import { RoundTrips } from './round-trips.ts';
@@ -17,16 +17,16 @@ test('each member is asked now and then what it refuses at once, and its answer 
     send: (message) => asked.push(message) > 0,
     onMeasured: (peer, seconds) => void measured.push([peer, seconds]),
   });
-  clock.pass(1_000);
+  clock.advance(1_000);
   expect(asked).toEqual([]);
   mayAsk = true;
-  clock.pass(30_000);
+  clock.advance(30_000);
   expect(asked.map(({ to }) => to)).toEqual([2n, 3n]);
   expect(asked.every(({ commands }) => commands.every(isClusterCommand))).toBe(true);
 
   const reply = { type: 'forwardReply', to: 1n, appliedIndex: 5 } as const;
   const answers = [{ id: asked[0]?.firstId ?? 0, answer: Uint8Array.of(1) }];
-  clock.pass(250);
+  clock.advance(250);
   const others = [{ id: 2 ** 40, answer: Uint8Array.of(2) }];
   const strange = { ...reply, from: 3n, answers };
   expect(trips.receive(strange)).toBe(strange);

@@ -1,8 +1,8 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { memoryDisk, silentLog } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import type { Message } from '../../raft/index.ts';
-import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
 import { memoryEngines } from '../../store/index.ts';
 import { CALLED_WITHIN_MS } from '../../transport/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
@@ -10,7 +10,7 @@ import { openMember } from './rejoin.ts';
 
 /** Member 1 of three starts with an empty directory. The test speaks for the other two. */
 function startEmpty() {
-  const clock = new VirtualClock();
+  const clock = new ManualClock();
   const floors: unknown[] = [];
   const seen = { floors, isOpen: false, isAsking: false };
   let receive: (message: Message) => void = () => {};

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { decodeSnapshotChunk, encodeSnapshotRequest } from '../../api/index.ts';
-import { FakeClock } from '../../client/testing/fake-clock.ts';
 import { type GrpcCall, GrpcError, type GrpcStream } from '../../grpc/index.ts';
 import { silentLog } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { DecodeError, deferred } from '../../lib/index.ts';
 import type { SnapshotReader } from '../../replica/index.ts';
 import { StoreError } from '../../store/index.ts';
@@ -67,7 +67,7 @@ const CALL = { remote: '10.0.0.9:1234' } as Partial<GrpcCall> as GrpcCall;
 
 /** The method over scripted sources, in time that the test moves. */
 function world(open: (options: { local: boolean }) => Promise<OpenedSnapshot>) {
-  const clock = new FakeClock();
+  const clock = new ManualClock();
   const damages: Error[] = [];
   const snapshots = new SnapshotStreams({
     source: { openSnapshot: open },
@@ -87,7 +87,7 @@ function world(open: (options: { local: boolean }) => Promise<OpenedSnapshot>) {
     const drain = async (): Promise<void> => {
       stream.bufferedBytes = 0;
       handlers.onDrain?.();
-      await clock.advance(0);
+      await clock.advanceAsync(0);
     };
     return { stream, handlers, drain };
   };
@@ -107,7 +107,7 @@ describe('a snapshot that is streamed', () => {
       return opened(reader);
     });
     const { stream } = call(encodeSnapshotRequest({ local: true }));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(asked).toEqual([true]);
     expect(stream.sent.map((each) => decodeSnapshotChunk(each))).toEqual([
       { data: new Uint8Array(100).fill(1), estimatedBytes: 12_345 },
@@ -120,24 +120,24 @@ describe('a snapshot that is streamed', () => {
   test('is not made faster than the client reads', async () => {
     const { clock, call } = world(() => opened(new FakeReader(7)));
     const { stream, drain } = call();
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(stream.sent).toHaveLength(3);
-    await clock.advance(LIMITS.stallMs - 1);
+    await clock.advanceAsync(LIMITS.stallMs - 1);
     expect(stream.sent).toHaveLength(3);
     await drain();
     expect(stream.sent).toHaveLength(6);
     await drain();
     expect(stream).toMatchObject({ ended: 'ok', sent: { length: 7 } });
-    expect(clock.timerCount).toBe(0);
+    expect(clock.timers).toBe(0);
   });
 
   test('goes on for a client that reads a little now and then', async () => {
     const { clock, call } = world(() => opened(new FakeReader(7)));
     const { stream, drain } = call();
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     for (let n = 0; n < 5; n++) {
       stream.bufferedBytes--;
-      await clock.advance(LIMITS.stallMs);
+      await clock.advanceAsync(LIMITS.stallMs);
     }
     expect(stream.ended).toBeNull();
     await drain();
@@ -149,7 +149,7 @@ describe('a snapshot that is streamed', () => {
     const reader = new FakeReader(7);
     const { clock, call } = world(() => opened(reader));
     const { stream } = call();
-    await clock.advance(LIMITS.stallMs);
+    await clock.advanceAsync(LIMITS.stallMs);
     expect(stream.ended).toMatchObject({
       code: 8,
       message: expect.stringMatching(/nothing was read for 1000 ms/),
@@ -161,14 +161,14 @@ describe('a snapshot that is streamed', () => {
     const closed = new StoreError('CLOSED', 'view is closed');
     const { clock, call, damages } = world(() => opened(new FakeReader(5, closed)));
     const first = call();
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     await first.drain();
     expect(first.stream.ended).toMatchObject({
       code: 14,
       message: expect.stringMatching(/state was replaced/),
     });
     const second = call();
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     second.handlers.onStopping();
     expect(second.stream.ended).toMatchObject({
       code: 14,
@@ -181,7 +181,7 @@ describe('a snapshot that is streamed', () => {
     const damage = new StoreError('CORRUPT', '/data/state: checksum');
     const { clock, call, damages } = world(() => opened(new FakeReader(2, damage)));
     const { stream } = call();
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(stream.ended).toMatchObject({ code: 15 });
     expect(damages).toEqual([damage]);
   });
@@ -189,7 +189,7 @@ describe('a snapshot that is streamed', () => {
   test('that cannot begin says why', async () => {
     const { clock, call } = world(() => Promise.reject(new Error('no leader confirmed it')));
     const { stream } = call();
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(stream.ended).toMatchObject({ code: 14, message: 'no leader confirmed it' });
   });
 
@@ -200,7 +200,7 @@ describe('a snapshot that is streamed', () => {
     const { stream, handlers } = call();
     handlers.onClosed();
     opening.resolve({ reader, estimatedBytes: 1 });
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(reader.isClosed).toBe(true);
     expect(stream.sent).toEqual([]);
   });
@@ -212,7 +212,7 @@ describe('a request for a snapshot', () => {
     const first = call();
     call();
     expect(call).toThrow(/streams 2 snapshots already/);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     first.handlers.onClosed();
     expect(call().stream.ended).toBeNull();
   });

@@ -1,13 +1,13 @@
 import { afterEach, expect, test } from 'vitest';
 import { silentLog } from '../../io/index.ts';
-import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { AutoCompaction, type AutoCompactionPolicy } from './auto-compaction.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 
 class Scene {
-  readonly clock = new VirtualClock();
+  readonly clock = new ManualClock();
   readonly compacted: number[] = [];
   readonly compaction: AutoCompaction;
   revision = 1;

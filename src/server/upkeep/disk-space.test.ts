@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { silentLog } from '../../io/index.ts';
-import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { DiskSpace } from './disk-space.ts';
 
 const RESERVE = 100;
-let clock: VirtualClock;
+let clock: ManualClock;
 let free: number | null;
 let reusable: number;
 let said: string[];
@@ -12,7 +12,7 @@ let changes: boolean[];
 let space: DiskSpace;
 
 beforeEach(() => {
-  clock = new VirtualClock();
+  clock = new ManualClock();
   free = 10_000;
   reusable = 0;
   said = [];

@@ -1,5 +1,5 @@
 import { expect, test, vi } from 'vitest';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
 import { EarlyFlush } from './early-flush.ts';
 
@@ -25,7 +25,7 @@ test.each([
   );
   for (let round = 0; round < 2; round++) {
     early.afterApply();
-    clock.pass(1_000);
+    clock.advance(1_000);
   }
   early.afterApply();
   early.close();
@@ -42,7 +42,7 @@ test.each([false, true])('a flush is gentle unless it follows a compaction: %s',
     flush,
   };
   new EarlyFlush({ clock, random: seededRandom(1) }, state).afterApply();
-  clock.pass(1_000);
+  clock.advance(1_000);
   expect(flush.mock.calls).toEqual([[expect.any(Function), { isGentle: !compacting }]]);
 });
 
@@ -63,7 +63,7 @@ test('members that apply the same entries seldom flush at the same time', () => 
   });
   for (let ms = 0; ms < 60_000; ms += 5) {
     for (const { early } of members) early.afterApply();
-    clock.pass(5);
+    clock.advance(5);
   }
   const [a = [], b = []] = members.map(({ timesMs }) => timesMs);
   const together = a.filter((ms) => b.some((other) => Math.abs(other - ms) < 20));

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { decodeAnswer, encodeCommand, type Operation } from '../../api/index.ts';
 import { memoryDisk, silentLog } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { utf8Bytes } from '../../lib/index.ts';
-import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
 import { memoryEngines } from '../../store/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
 import { MemberState } from '../member/state.ts';
@@ -14,14 +14,14 @@ const QUOTA_BYTES = 1024 * 1024;
 /** With one of these each minute the quota would be reached after two hours. */
 const VALUE = new Uint8Array(QUOTA_BYTES / 120);
 
-let clock: VirtualClock;
+let clock: ManualClock;
 let state: MemberState;
 let housekeeping: Housekeeping;
 let warnings: string[];
 let index: number;
 
 beforeEach(async () => {
-  clock = new VirtualClock();
+  clock = new ManualClock();
   warnings = [];
   index = 0;
   const parts = { disk: memoryDisk(), engines: memoryEngines(), log: silentLog, clusterId: 5n };

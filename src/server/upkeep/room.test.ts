@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
 import { decodeAnswer } from '../../api/index.ts';
 import { silentLog } from '../../io/index.ts';
-import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { Room } from './room.ts';
 
 /** Member 1 leads. A letter is a voter: r has room, f is full, o is an older build, - is down. */
 function scene(disks: string, outgoingVoters: readonly bigint[] = []) {
-  const clock = new VirtualClock();
+  const clock = new ManualClock();
   const ids = [...disks].map((_, at) => BigInt(at + 1));
   const diskOf = (id: bigint): string => disks.charAt(Number(id) - 1);
   const state = { leads: true, heirs: [] as bigint[][] };

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { encodeCommand } from '../../api/index.ts';
 import { type Clock, memoryDisk, silentLog } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { utf8Bytes } from '../../lib/index.ts';
-import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
 import {
   type EngineUsage,
   type EngineView,
@@ -17,7 +17,7 @@ const HOUR_MS = 3_600_000;
 const KEYS = 1_000;
 const PATH = 'd/state/0000000000000001.lmdb';
 
-let clock: VirtualClock;
+let clock: ManualClock;
 let engines: MemoryEngines;
 let state: MemberState;
 let scrub: Scrub;
@@ -25,7 +25,7 @@ let findings: string[];
 let index: number;
 
 beforeEach(async () => {
-  clock = new VirtualClock();
+  clock = new ManualClock();
   engines = memoryEngines();
   findings = [];
   index = 0;

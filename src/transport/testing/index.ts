@@ -1,7 +1,5 @@
-/** A clock, a network, members and messages for tests: no sockets, no real time. */
+/** A network, members and messages for tests: no sockets, no real time. */
 export { anyBulkMessage, anyMessage, anyPeerMessage } from './arbitraries.ts';
-export { FakeClock } from './fake-clock.ts';
-
 export { rawFrame } from './raw-frame.ts';
 export {
   append,

@@ -1,4 +1,5 @@
 import type { Address, Connection, Log, LogFields, Random } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { Prng } from '../../lib/index.ts';
 import type { Message } from '../../raft/index.ts';
 import { decodeFrame, type Frame, FrameReader, FrameWriter } from '../frame.ts';
@@ -15,7 +16,6 @@ import type {
   TransportHandlers,
   TransportSelf,
 } from '../types.ts';
-import { FakeClock } from './fake-clock.ts';
 import { type MemoryConnection, MemoryNetwork } from './memory-network.ts';
 
 export const CLUSTER = 0xc1n;
@@ -66,7 +66,7 @@ export function seededRandom(seed: number): Random {
 
 /** Members on one memory network and one fake clock; member 1 listens at host m1, and so on. */
 export class World {
-  readonly clock = new FakeClock();
+  readonly clock = new ManualClock();
   readonly network = new MemoryNetwork(this.clock);
   readonly log = new RecordingLog();
   #starts = 0;

@@ -1,5 +1,6 @@
 import { silentLog } from '../../io/index.ts';
 import { type MemoryDisk, memoryDisk } from '../../io/memory-disk.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import type { ConfState, Entry, HardState } from '../../raft/index.ts';
 import {
   type LogPosition,
@@ -10,7 +11,6 @@ import {
   type WalLimits,
   type WalPlace,
 } from '../index.ts';
-import { TestClock } from './test-clock.ts';
 
 export const DATA = '/data';
 export const IDENTITY = { clusterId: 0xc1n, memberId: 0xa1n };
@@ -31,7 +31,7 @@ export function place(disk: MemoryDisk): WalPlace {
 export interface Opened {
   readonly wal: Wal;
   readonly disk: MemoryDisk;
-  readonly clock: TestClock;
+  readonly clock: ManualClock;
   /** Errors passed to `onFailure`. */
   readonly failures: Error[];
 }
@@ -41,7 +41,7 @@ export async function open(
   limits: Partial<WalLimits> = { segmentBytes: 32 * 1024 },
   more: Partial<OpenWalOptions> = {},
 ): Promise<Opened> {
-  const clock = new TestClock();
+  const clock = new ManualClock();
   const failures: Error[] = [];
   const wal = await openWal({
     ...place(disk),
