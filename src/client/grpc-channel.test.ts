@@ -3,6 +3,7 @@ import { afterEach, describe, expect, it } from 'vitest';
 import { type ExecuteRequest, encodeCommand, KvError } from '../api/index.ts';
 import { systemClock } from '../io/index.ts';
 import { ManualClock } from '../io/testing/manual-clock.ts';
+import { Relay } from '../io/testing/relay.ts';
 import { deferred } from '../lib/index.ts';
 import { Clerk } from './clerk.ts';
 import { parseEndpoint } from './endpoint.ts';
@@ -10,7 +11,6 @@ import { grpcChannels } from './grpc-channel.ts';
 import { frameOf } from './grpc-frames.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { GrpcServer, STATUS } from './testing/grpc-server.ts';
-import { Relay } from './testing/relay.ts';
 
 const closers: (() => Promise<void>)[] = [];
 afterEach(async () => {
@@ -181,7 +181,7 @@ describe('a channel ends with an error that names endpoint and reason', () => {
 
   it('when pings are not answered any more, also while nothing is asked', async () => {
     const server = await serverOf();
-    const relay = await Relay.start(parseEndpoint(server.address));
+    const relay = await Relay.start(server.address);
     closers.push(() => relay.close());
     const clock = new ManualClock();
     const hello = deferred<void>();

@@ -1,9 +1,8 @@
 import { afterAll, expect, it } from 'vitest';
+import { Relay } from '../io/testing/relay.ts';
 import { Clerk } from './clerk.ts';
-import { parseEndpoint } from './endpoint.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { GrpcServer } from './testing/grpc-server.ts';
-import { Relay } from './testing/relay.ts';
 
 const closers: (() => Promise<void>)[] = [];
 afterAll(async () => {
@@ -20,7 +19,7 @@ async function onLink(
 ): Promise<{ server: GrpcServer; relay: Relay; clerk: Clerk }> {
   const server = await GrpcServer.start();
   closers.push(() => server.close());
-  const relay = await Relay.start(parseEndpoint(server.address), { bytesPerSecond });
+  const relay = await Relay.start(server.address, { bytesPerSecond });
   closers.push(() => relay.close());
   const clerk = await Clerk.connect({ endpoints: relay.address });
   closers.push(() => clerk.close());

@@ -3,11 +3,11 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { createGrpcServer } from '../grpc/index.ts';
 import { unaryMethod } from '../grpc/testing/methods.ts';
 import { silentLog } from '../io/index.ts';
+import { Relay } from '../io/testing/relay.ts';
 import { Prng } from '../lib/index.ts';
 import { openDoor } from '../server/doors/door.ts';
 import { type Server, startServer } from '../server/index.ts';
 import { ExactlyOnceError, type ExactlyOnceOptions, withExactlyOnce } from './index.ts';
-import { DeafRelay } from './testing/deaf-relay.ts';
 
 /* The npm client on one member, through a relay that loses answers. */
 
@@ -29,8 +29,8 @@ afterEach(async () => {
 
 afterAll(() => server.close());
 
-async function relayed(): Promise<DeafRelay> {
-  const relay = await DeafRelay.start(server.clientUrls[0] ?? '');
+async function relayed(): Promise<Relay> {
+  const relay = await Relay.start(server.clientUrls[0] ?? '');
   opened.push(() => relay.close());
   return relay;
 }
@@ -71,7 +71,7 @@ async function versionOf(key: string): Promise<number> {
 }
 
 /** Starts the write, and loses its answer once it has happened. */
-async function losingItsAnswer<T>(relay: DeafRelay, write: () => Promise<T>): Promise<T> {
+async function losingItsAnswer<T>(relay: Relay, write: () => Promise<T>): Promise<T> {
   const { revision } = server.status();
   relay.deafen();
   const result = write();

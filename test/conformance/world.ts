@@ -1,6 +1,6 @@
 import { onTestFinished, vi } from 'vitest';
 import { Clerk, type ClerkOptions, KvError } from '../../src/client/index.ts';
-import { LossyRelay } from './lossy-relay.ts';
+import { Relay } from '../../src/io/testing/relay.ts';
 
 /** A running store of one member, and the way a clerk talks to it. */
 export interface Store {
@@ -26,7 +26,7 @@ export async function connect(
 
 /** A clerk behind a relay, and another one with a direct connection. */
 export async function connectLossy(store: Store, options: Partial<ClerkOptions> = {}) {
-  const relay = await LossyRelay.start(store.url);
+  const relay = await Relay.start(store.url);
   onTestFinished(() => relay.close());
   const clerk = await connect(store, { ...options, endpoints: relay.address });
   const other = await connect(store);

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, inject, test } from 'vitest';
 import { ProcessCluster } from '../../src/cli/cluster/index.ts';
-import { DeafRelay } from '../../src/etcd3/testing/deaf-relay.ts';
+import { Relay } from '../../src/io/testing/relay.ts';
 import type { Server } from '../../src/server/index.ts';
 import { GoClient, type GoWriters } from './go-process.ts';
 import { hostOf, startMembers } from './members.ts';
@@ -46,7 +46,7 @@ describe('Go: a write whose answer is lost', () => {
   async function world() {
     const [server] = (await startMembers(1)) as [Server];
     opened.push(() => server.close());
-    const relay = await DeafRelay.start(server.clientUrls[0] ?? '');
+    const relay = await Relay.start(server.clientUrls[0] ?? '');
     opened.push(() => relay.close());
     return { server, relay };
   }
