@@ -11,24 +11,26 @@ import {
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { withExactlyOnce } from '../../src/etcd3/index.ts';
 import type { Server } from '../../src/server/index.ts';
-import { hostOf, startMembers } from './members.ts';
+import { hostOf, Members } from '../../src/server/testing/members.ts';
 
 /* The public interface of the npm client `etcd3`, unmodified, on one member and on three. */
 
 describe.each([1, 3])('on a cluster of %i', (size) => {
+  let members: Members;
   let servers: Server[] = [];
   let root: Etcd3;
   let etcd: ReturnType<Etcd3['namespace']>;
   let namespaces = 0;
 
   beforeAll(async () => {
-    servers = await startMembers(size);
+    members = await Members.inMemory(size);
+    servers = members.founders.map(({ name }) => members.server(name));
     root = new Etcd3({ hosts: servers.map(hostOf) });
   });
 
   afterAll(async () => {
     root.close();
-    await Promise.all(servers.map((server) => server.close()));
+    await members.close();
   });
 
   /** A namespace that no other test uses. */
@@ -325,17 +327,19 @@ function postOf(body: object): RequestInit {
 }
 
 describe('when a member of three ends', () => {
+  let members: Members;
   let servers: Server[] = [];
   let etcd: Etcd3;
 
   beforeEach(async () => {
-    servers = await startMembers(3);
+    members = await Members.inMemory(3);
+    servers = members.founders.map(({ name }) => members.server(name));
     etcd = new Etcd3({ hosts: servers.map(hostOf) });
   });
 
   afterEach(async () => {
     etcd.close();
-    await Promise.all(servers.map((server) => server.close()));
+    await members.close();
   });
 
   /** Closes the leader; resolves with a client of the others. */

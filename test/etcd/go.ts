@@ -6,8 +6,8 @@ import { afterAll, afterEach, beforeAll, describe, expect, inject, test } from '
 import { ProcessCluster } from '../../src/cli/cluster/index.ts';
 import { Relay } from '../../src/io/testing/relay.ts';
 import type { Server } from '../../src/server/index.ts';
+import { hostOf, Members } from '../../src/server/testing/members.ts';
 import { GoClient, type GoWriters } from './go-process.ts';
-import { hostOf, startMembers } from './members.ts';
 
 /* Tests the Go interceptor of docs/SESSIONS.md with etcd's own client. */
 
@@ -23,6 +23,12 @@ afterEach(async () => {
 });
 
 afterAll(() => go?.close());
+
+async function soleMember(): Promise<Server> {
+  const members = await Members.inMemory(1);
+  opened.push(() => members.close());
+  return members.server('m1');
+}
 
 /** A client with the interceptor, or without. */
 function writers(endpoints: readonly string[], session: string | null): GoWriters {
@@ -44,8 +50,7 @@ async function written(host: string, prefix: string): Promise<string[]> {
 
 describe('Go: a write whose answer is lost', () => {
   async function world() {
-    const [server] = (await startMembers(1)) as [Server];
-    opened.push(() => server.close());
+    const server = await soleMember();
     const relay = await Relay.start(server.clientUrls[0] ?? '');
     opened.push(() => relay.close());
     return { server, relay };
@@ -82,8 +87,7 @@ describe('Go: a write whose answer is lost', () => {
 });
 
 test('Go: a client whose session was taken over is told so, and writes nothing', async () => {
-  const [server] = (await startMembers(1)) as [Server];
-  opened.push(() => server.close());
+  const server = await soleMember();
   const [first, second] = [writers([hostOf(server)], 'one'), writers([hostOf(server)], 'one')];
   expect(await first.round('first')).toEqual(['ok']);
   expect(await second.round('second')).toEqual(['ok']);

@@ -1,11 +1,10 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { fetchSnapshot } from '../../client/index.ts';
 import type { Problem } from '../../doctor/index.ts';
 import { restoreMember, startServer } from '../../server/index.ts';
-import { DiskCluster } from '../../server/testing/disk-cluster.ts';
+import { Members } from '../../server/testing/members.ts';
 import { findFreePorts } from '../cluster/index.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
@@ -14,12 +13,10 @@ import { TestHost } from '../testing/host.ts';
 
 const SOON = { timeout: 10_000 };
 
-let root = '';
-let cluster: DiskCluster;
+let cluster: Members;
 
 beforeEach(async () => {
-  root = await mkdtemp(join(tmpdir(), 'quorate-doctor-'));
-  cluster = new DiskCluster(root, await findFreePorts(3));
+  cluster = await Members.open({ names: ['a', 'b', 'c'] });
   await cluster.startAll();
   await cluster.append('before');
   const haveLife = () => [...cluster.servers.values()].every((server) => server.status().life);
@@ -28,7 +25,6 @@ beforeEach(async () => {
 
 afterEach(async () => {
   await cluster.close();
-  await rm(root, { recursive: true, force: true });
 });
 
 const urlOf = (name: string): string => cluster.servers.get(name)?.clientUrls[0] ?? '';
@@ -56,8 +52,8 @@ test('doctor names the split if old members return after a recovery', async () =
 });
 
 /** Restores `c` as one of these members, while the others run. */
-async function restoreC(initialCluster: DiskCluster['members']): Promise<void> {
-  const file = join(root, 'backup');
+async function restoreC(initialCluster: Members['founders']): Promise<void> {
+  const file = join(cluster.root, 'backup');
   const chunks: Uint8Array[] = [];
   for await (const { data } of fetchSnapshot({ endpoints: urlOf('a') })) chunks.push(data.slice());
   await writeFile(file, chunks);
@@ -69,14 +65,14 @@ async function restoreC(initialCluster: DiskCluster['members']): Promise<void> {
 }
 
 test('doctor names the split if a restore has changed the id of the cluster', async () => {
-  await restoreC(cluster.members.filter(({ name }) => name === 'c'));
+  await restoreC(cluster.founders.filter(({ name }) => name === 'c'));
   const split = { kind: 'two-lives', text: expect.stringContaining('Two clusters take writes') };
   await expect.poll(() => problems(['a', 'b', 'c']), SOON).toMatchObject([split]);
   expect(await problems(['c', 'b', 'a'])).toMatchObject([split]);
 });
 
 test('doctor does not blame the network for a member that was restored alone', async () => {
-  await restoreC(cluster.members);
+  await restoreC(cluster.founders);
   const text = expect.stringMatching(/(?=.* a and b \(\w{8}\))(?=.* c \(new\)).* others\.$/);
   await expect.poll(() => problems(['a', 'b', 'c']), SOON).toMatchObject([{ text }]);
 });
@@ -117,7 +113,7 @@ test('a learner is not ready', async () => {
     dataDir: cluster.directory('d'),
     listenClientUrls: ['http://127.0.0.1:0'],
     listenPeerUrls: [peerUrl],
-    initialCluster: [...cluster.members, { name: 'd', peerUrls: [peerUrl] }],
+    initialCluster: [...cluster.founders, { name: 'd', peerUrls: [peerUrl] }],
     initialClusterState: 'existing',
   });
   const ready = async (): Promise<string> => (await fetch(`${learner.clientUrls}/readyz`)).text();

@@ -5,15 +5,19 @@ import { TestHost } from '../../cli/testing/host.ts';
 import { changeMembers, fetchMembers, fetchSnapshot } from '../../client/index.ts';
 import { silentLog, systemDisk } from '../../io/index.ts';
 import { newRootPassword, openSurvivor, restoreMember, type ServerOptions } from '../index.ts';
-import { Machines } from '../testing/machines.ts';
+import { Members } from '../testing/members.ts';
 
-let machines: Machines;
+let machines: Members;
 beforeEach(async () => {
-  machines = await Machines.open();
+  machines = await Members.open({
+    names: ['a', 'b', 'c', 'd', 'e'],
+    founders: [],
+    options: { heartbeatIntervalMs: 30, electionTimeoutMs: 300, strictReconfigCheck: false },
+  });
 });
 afterEach(() => machines.close());
 
-const put = (at: string, value: string) => machines.use([at], (clerk) => clerk.put('k', value));
+const put = (at: string, value: string) => machines.use((clerk) => clerk.put('k', value), [at]);
 const idOf = (name: string) => machines.servers.get(name)?.memberId ?? 0n;
 const joinA = (): ServerOptions => ({ join: machines.urls('a') });
 
@@ -109,8 +113,8 @@ describe('the first member of a grown cluster loses its disk', () => {
     const body = JSON.stringify({ key: btoa('k') });
     const written = await fetch(`${machines.clientUrl('a')}/v3/kv/put`, { method: 'POST', body });
     expect(written.status).toBe(503);
-    expect(await machines.use(['a', 'b', 'c'], (clerk) => clerk.get('k'))).toBe('precious');
-    const local = await machines.use(['a'], (clerk) => clerk.get('k', { serializable: true }));
+    expect(await machines.use((clerk) => clerk.get('k'), ['a', 'b', 'c'])).toBe('precious');
+    const local = await machines.use((clerk) => clerk.get('k', { serializable: true }), ['a']);
     expect(local).toBe('stray');
   });
 

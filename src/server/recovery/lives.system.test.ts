@@ -1,21 +1,16 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { findFreePorts } from '../../cli/cluster/index.ts';
 import { Clerk, fetchSnapshot } from '../../client/index.ts';
 import { restoreMember } from '../index.ts';
-import { DiskCluster } from '../testing/disk-cluster.ts';
+import { Members } from '../testing/members.ts';
 
-let root = '';
-let cluster: DiskCluster;
+let cluster: Members;
 beforeEach(async () => {
-  root = await mkdtemp(join(tmpdir(), 'quorate-lives-'));
-  cluster = new DiskCluster(root, await findFreePorts(3));
+  cluster = await Members.open({ names: ['a', 'b', 'c'] });
 });
 afterEach(async () => {
   await cluster.close();
-  await rm(root, { recursive: true, force: true });
 });
 
 const lifeOf = (name: string) => cluster.servers.get(name)?.status().life ?? null;
@@ -43,7 +38,7 @@ async function localValue(name: string, key: string): Promise<string | null> {
 
 /** A consistent copy of the cluster's state, in a file. */
 async function save(): Promise<string> {
-  const file = join(root, 'backup');
+  const file = join(cluster.root, 'backup');
   const endpoints = [...cluster.servers.values()].flatMap((server) => server.clientUrls);
   const chunks: Uint8Array[] = [];
   for await (const { data } of fetchSnapshot({ endpoints })) chunks.push(data.slice());
@@ -54,7 +49,7 @@ async function save(): Promise<string> {
 /** Replaces a stopped member's state with the one in the file. */
 async function restore(name: string, file: string): Promise<void> {
   await wipe(name);
-  const member = { name, dataDir: cluster.directory(name), initialCluster: cluster.members };
+  const member = { name, dataDir: cluster.directory(name), initialCluster: cluster.founders };
   await restoreMember({ file, member });
 }
 
@@ -123,12 +118,11 @@ describe('a member with the last copy of the data keeps them', () => {
 });
 
 test('a clerk goes on after a restore, and says what did not survive it', async () => {
-  const [port = 0, clientPort = 0] = await findFreePorts(2);
-  cluster = new DiskCluster(root, [port]);
-  const listenClientUrls = [`http://127.0.0.1:${clientPort}`];
-  await cluster.start('a', { listenClientUrls });
+  await cluster.close();
+  cluster = await Members.open({ names: ['a'] });
+  await cluster.start('a');
   const life = await founded();
-  const clerk = await Clerk.connect({ endpoints: listenClientUrls });
+  const clerk = await Clerk.connect({ endpoints: cluster.urls('a') });
   try {
     await clerk.put('k', 'saved');
     const file = await save();
@@ -139,7 +133,7 @@ test('a clerk goes on after a restore, and says what did not survive it', async 
     const session = clerk.session?.id;
     await cluster.stop('a');
     await restore('a', file);
-    await cluster.start('a', { listenClientUrls });
+    await cluster.start('a');
     expect(await founded()).not.toBe(life);
     await clerk.put('k', 'new');
     expect(await clerk.get('k')).toBe('new');

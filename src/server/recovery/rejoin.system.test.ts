@@ -1,23 +1,16 @@
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test } from 'vitest';
 import type { MemberStatus } from '../../api/index.ts';
-import { findFreePorts } from '../../cli/cluster/index.ts';
-import { DiskCluster } from '../testing/disk-cluster.ts';
+import { Members } from '../testing/members.ts';
 
-let root = '';
-let cluster: DiskCluster;
-beforeEach(async () => {
-  root = await mkdtemp(join(tmpdir(), 'quorate-rejoin-'));
-});
+let cluster: Members;
 afterEach(async () => {
   await cluster.close();
-  await rm(root, { recursive: true, force: true });
 });
 
 async function make(members: number): Promise<void> {
-  cluster = new DiskCluster(root, await findFreePorts(members));
+  cluster = await Members.open({ names: ['a', 'b', 'c'].slice(0, members) });
   await cluster.startAll();
 }
 
@@ -130,7 +123,7 @@ describe('a member of three comes back from what it lost (docs/decisions/0007)',
 });
 
 test('two of three members of a new cluster form it', async () => {
-  cluster = new DiskCluster(root, await findFreePorts(3));
+  cluster = await Members.open({ names: ['a', 'b', 'c'] });
   await Promise.all([cluster.start('a'), cluster.start('b')]);
   await cluster.append('1');
   await cluster.start('c');
