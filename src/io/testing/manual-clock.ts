@@ -52,7 +52,7 @@ export class ManualClock implements Clock {
     return this.#next()?.atMs ?? null;
   }
 
-  /** Runs the next event that is due by `endMs`. If there is none, moves to `endMs` and is false. */
+  /** Runs the next event due by `endMs`. Without one, it moves to `endMs` and returns false. */
   step(endMs: number): boolean {
     const event = this.#next();
     const isDue = event !== null && event.atMs <= endMs;
