@@ -15,6 +15,7 @@ import { HostileInputs } from '../../kv/testing/hostile-inputs.ts';
 import { Prng, rethrow } from '../../lib/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { memoryStore } from '../../store/index.ts';
+import { WatchHub } from '../../watch/index.ts';
 import { testStatus } from '../testing/service.ts';
 import { createForwarder, createService, type ServiceParts } from './service.ts';
 
@@ -37,6 +38,7 @@ function doors({ leads = true } = {}) {
   const parts: ServiceParts = {
     replica: replica as Replica,
     held: replica,
+    delayed: () => ({ mustWait: () => false, add: (_command, resume) => resume(null) }),
     machine: () => machine,
     hintOf: (memberId) => ({ memberId, clientUrls: [] }),
     isSuspended: () => false,
@@ -68,7 +70,8 @@ function doors({ leads = true } = {}) {
     isConnected: () => true,
     appliedIndex: () => 0,
   });
-  const service = createService(parts, { feed, clock });
+  const hub = new WatchHub({ feed, clock, auth: () => machine.auth.state, onDefect: rethrow });
+  const service = createService(parts, hub);
   return { proposed, forwarded, service, forwarder, clock, machine };
 }
 

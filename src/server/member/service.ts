@@ -1,4 +1,5 @@
 import {
+  type Changes,
   type ErrorCode,
   type ErrorResult,
   encodeAnswer,
@@ -11,15 +12,14 @@ import {
   type MemberStatus,
   type Query,
   type Reply,
-  type StateFeed,
   validateQuery,
 } from '../../api/index.ts';
-import type { Clock } from '../../io/index.ts';
 import { isClusterCommand, type KvStateMachine } from '../../kv/index.ts';
 import { unreachable } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Refusal, Replica } from '../../replica/index.ts';
-import { Followers, type WaitingQuery } from './followers.ts';
+import { Polls, type WaitingQuery, type WatchHub } from '../../watch/index.ts';
+import type { DelayedWrites } from '../upkeep/delayed-writes.ts';
 import { type AttemptDone, Forwarder, type ForwarderParts } from './forwarder.ts';
 import type { HeldCommands } from './held-commands.ts';
 import { innerOf, refusesOversized } from './oversized.ts';
@@ -29,6 +29,8 @@ export interface ServiceParts {
   readonly replica: Replica;
   /** Takes the commands for the replica. */
   readonly held: Pick<HeldCommands, 'propose'>;
+  /** Keeps writes waiting while space is being freed. */
+  readonly delayed: () => Pick<DelayedWrites, 'mustWait' | 'add'>;
   /** The current machine. A snapshot replaces it. */
   readonly machine: () => KvStateMachine;
   /** How clients reach the leader. */
@@ -104,16 +106,12 @@ export interface MemberService extends KvService {
 
 /**
  * Commands go through the log. Linearizable queries wait for a read barrier, and other queries read
- * local state. Queries that wait for changes follow the feed.
+ * local state. Queries that wait for changes are cursors of the hub.
  */
-export function createService(
-  parts: ServiceParts,
-  { feed, clock }: { readonly feed: StateFeed; readonly clock: Clock },
-): MemberService {
+export function createService(parts: ServiceParts, hub: WatchHub): MemberService {
   const { replica, machine } = parts;
-  const followers = new Followers({
-    feed,
-    clock,
+  const polls = new Polls({
+    hub,
     failed: (error) => failureOf(error, parts),
     refusalOf: (caller, range) => machine().refusalOf(caller, { read: range }),
     confirm(done) {
@@ -136,12 +134,13 @@ export function createService(
       refuse: (refusal) => encodeRefusal(refusal, 'command', parts),
     }),
     read(query: Query, reply: Reply) {
-      if (isWaiting(query)) return followers.follow(query.query, reply, query.caller);
+      if (isWaiting(query)) return polls.follow(query.query, reply, query.caller);
+      if (isOpening(query)) polls.expect(query.query.range, query.caller);
       read(query, reply);
       return undefined;
     },
     status: parts.status,
-    close: () => followers.close(),
+    close: () => polls.close(),
   };
 }
 
@@ -150,6 +149,12 @@ function isWaiting(query: Query): query is Query & { readonly query: WaitingQuer
   const { serializable, query: asked } = query;
   if (serializable || asked.type !== 'changes' || asked.from === null) return false;
   return asked.waitMs > 0 && validateQuery(query) === null;
+}
+
+/** A watch first asks for the newest revision. */
+function isOpening(query: Query): query is Query & { readonly query: Changes } {
+  const asked = query.query;
+  return asked.type === 'changes' && asked.from === null && validateQuery(query) === null;
 }
 
 /** Dependencies for forwarding commands. */
@@ -194,6 +199,19 @@ function executorOf<Refused>(
 ): (command: Uint8Array, done: (answer: Uint8Array | Refused) => void) => void {
   const { replica } = parts;
   const { isBarred, refuse } = rules;
+  const admit = (
+    command: Uint8Array,
+    inner: Uint8Array,
+    done: (answer: Uint8Array | Refused) => void,
+  ): void => {
+    const refusal = parts.refusalOf(inner);
+    if (refusal !== null) return done(refusal);
+    parts.held.propose(command, (outcome) => {
+      if (outcome.type === 'applied') return done(outcome.answer);
+      if (outcome.type !== 'notLeader') parts.failures.proposals++;
+      done(refuse(outcome));
+    });
+  };
   return function execute(command, done) {
     if (refusesOversized(command, done, execute)) return;
     const inner = innerOf(command);
@@ -203,13 +221,11 @@ function executorOf<Refused>(
       const notLeader = { type: 'notLeader', leader: replica.status().leader } as const;
       return parts.changeMembers(command, (answer) => done(answer ?? refuse(notLeader)));
     }
-    const refusal = parts.refusalOf(inner);
-    if (refusal !== null) return done(refusal);
-    parts.held.propose(command, (outcome) => {
-      if (outcome.type === 'applied') return done(outcome.answer);
-      if (outcome.type !== 'notLeader') parts.failures.proposals++;
-      done(refuse(outcome));
-    });
+    const delayed = parts.delayed();
+    if (!delayed.mustWait(inner)) return admit(command, inner, done);
+    delayed.add(inner, (refusal) =>
+      refusal === null ? admit(command, inner, done) : done(refusal),
+    );
   };
 }
 
