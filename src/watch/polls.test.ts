@@ -14,7 +14,7 @@ import {
   singleKey,
   type Withdraw,
 } from '../api/index.ts';
-import { FakeClock } from '../client/testing/fake-clock.ts';
+import { ManualClock } from '../io/testing/manual-clock.ts';
 import { KvStateMachine } from '../kv/index.ts';
 import { Prng, rethrow } from '../lib/index.ts';
 import { memoryStore } from '../store/index.ts';
@@ -24,7 +24,7 @@ import { Polls } from './polls.ts';
 
 const WAIT_MS = 1_000;
 
-let clock: FakeClock;
+let clock: ManualClock;
 let machine: KvStateMachine;
 let hub: WatchHub;
 let polls: Polls;
@@ -44,7 +44,7 @@ let leave: Withdraw | undefined;
 beforeEach(() => start());
 
 function start(limits: Partial<WatchLimits> = {}): void {
-  clock = new FakeClock();
+  clock = new ManualClock();
   machine = new KvStateMachine({ store: memoryStore() });
   reads = [];
   confirming = [];
@@ -125,12 +125,12 @@ function told(answers: readonly Answer[]): { keys: string[]; next: number } {
 /** Applies that many changes to a key that nobody watches, and lets the hub read them. */
 async function writeOthers(count: number): Promise<void> {
   apply(...Array.from({ length: count }, () => put('other')));
-  await clock.advance(0);
+  await clock.advanceAsync(0);
 }
 
 /** Lets all polls time out, and confirms them. */
 async function timeOut(): Promise<void> {
-  await clock.advance(WAIT_MS);
+  await clock.advanceAsync(WAIT_MS);
   for (const confirm of confirming.splice(0)) confirm(null);
 }
 
@@ -140,7 +140,7 @@ describe('a poll', () => {
   test('is answered with what there is, without a wait', async () => {
     apply(put('a'), put('b'));
     const answers = follow(one('a'), 1);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(told(answers)).toEqual({ keys: ['a'], next: 4 });
   });
 
@@ -148,37 +148,37 @@ describe('a poll', () => {
     const [a, all, b] = [follow(one('a'), 2), follow(many(''), 2), follow(one('b'), 2)];
     apply(put('a'));
     expect([a, all, b].map(({ length }) => length)).toEqual([0, 0, 0]);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect([told(a), told(all)]).toEqual([
       { keys: ['a'], next: 3 },
       { keys: ['a'], next: 3 },
     ]);
     expect(b).toEqual([]);
     apply(put('b'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(told(b)).toEqual({ keys: ['b'], next: 4 });
-    expect(clock.timerCount).toBe(0);
+    expect(clock.timers).toBe(0);
   });
 
   test('sees nothing below the revision that it asked for', async () => {
     const answers = follow(one('a'), 4);
     for (let i = 0; i < 2; i++) {
       apply(put('a'));
-      await clock.advance(0);
+      await clock.advanceAsync(0);
     }
     expect(answers).toEqual([]);
     apply(put('a'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(told(answers)).toEqual({ keys: ['a'], next: 5 });
   });
 
   test('of quiet keys is not overtaken by compaction: it has seen what is gone', async () => {
     const answers = follow(one('quiet'), 2);
     for (let i = 0; i < 5; i++) apply(put('busy'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     apply({ type: 'compact', revision: 6 });
     apply(put('quiet'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(told(answers)).toEqual({ keys: ['quiet'], next: 8 });
   });
 
@@ -186,14 +186,14 @@ describe('a poll', () => {
     for (let i = 0; i < 5; i++) apply(put('a'));
     apply({ type: 'compact', revision: 5 });
     const answers = follow(one('a'), 4);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(answers).toMatchObject([{ type: 'error', code: 'COMPACTED', compactRevision: 5 }]);
   });
 
   test('is told COMPACTED when that happens in the very turn of the changes', async () => {
     const answers = follow(one('a'), 2);
     apply(put('a'), put('a'), put('a'), { type: 'compact', revision: 4 });
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(answers).toMatchObject([{ type: 'error', code: 'COMPACTED', compactRevision: 4 }]);
   });
 
@@ -201,7 +201,7 @@ describe('a poll', () => {
     await writeOthers(3_000);
     apply(put('rare'));
     const answers = follow(one('rare'), 1);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(told(answers)).toEqual({ keys: ['rare'], next: machine.revision + 1 });
   });
 
@@ -209,7 +209,7 @@ describe('a poll', () => {
     apply(put('a'));
     const answers = [true, false].map((prevKv) => follow(one('a'), 3, { prevKv }));
     apply(put('a'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(answers.flat()).toMatchObject([
       { events: [{ prevKv: { modRevision: 2 } }] },
       { events: [{ prevKv: null }] },
@@ -222,12 +222,12 @@ describe('a poll', () => {
     const [none = [], half = [], all = []] = [0, 1, 2].map((skip) =>
       follow(many('a'), 2, { skip }),
     );
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect([told(none).keys, told(half).keys, all]).toEqual([['a1', 'a2'], ['a2'], []]);
     await timeOut();
     expect(told(all)).toEqual({ keys: [], next: 3 });
     const again = follow(many('a'), 2);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(told(again).keys).toEqual(['a1', 'a2']);
   });
 
@@ -242,19 +242,19 @@ describe('a poll', () => {
 
   test('is told of the confirmed revision, even if the hub had not read it yet', async () => {
     const answers = follow(one('a'), 2);
-    await clock.advance(WAIT_MS);
+    await clock.advanceAsync(WAIT_MS);
     apply(...Array.from({ length: 2_000 }, () => put('other')));
     confirming[0]?.(null);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(answers).toMatchObject([{ events: [], revision: 2_001, next: 2_002 }]);
   });
 
   test('that heard nothing is told so after its time, when a quorum has confirmed it', async () => {
     const answers = follow(one('a'), 2);
     apply(put('other'));
-    await clock.advance(WAIT_MS - 1);
+    await clock.advanceAsync(WAIT_MS - 1);
     expect(confirming.length).toBe(0);
-    await clock.advance(1);
+    await clock.advanceAsync(1);
     expect([answers.length, confirming.length]).toEqual([0, 1]);
     confirming[0]?.(null);
     expect(told(answers)).toEqual({ keys: [], next: 3 });
@@ -263,22 +263,22 @@ describe('a poll', () => {
   test('gets what was applied while it was confirmed that there is nothing', async () => {
     const answers = follow(one('a'), 2);
     const other = follow(many('a'), 2);
-    await clock.advance(WAIT_MS - 1);
+    await clock.advanceAsync(WAIT_MS - 1);
     const later = follow(many('a'), 2);
-    await clock.advance(1);
+    await clock.advanceAsync(1);
     apply(put('a'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     for (const confirm of confirming) confirm(null);
     expect([answers, other, later].map(told)).toEqual(
       Array.from({ length: 3 }, () => ({ keys: ['a'], next: 3 })),
     );
-    await clock.advance(WAIT_MS);
+    await clock.advanceAsync(WAIT_MS);
     expect(answers.length).toBe(1);
   });
 
   test('is sent away when no quorum confirms it: this member may be left behind', async () => {
     const answers = follow(one('a'), 2);
-    await clock.advance(WAIT_MS);
+    await clock.advanceAsync(WAIT_MS);
     confirming[0]?.(refusal('READ_UNCONFIRMED'));
     expect(answers).toMatchObject([{ type: 'error', code: 'READ_UNCONFIRMED' }]);
   });
@@ -291,14 +291,14 @@ describe('a poll', () => {
       expect(answers).toMatchObject([{ type: 'error', code: 'CANCELLED_NOT_APPLIED' }]);
       leave?.();
       apply(put('a'));
-      await clock.advance(WAIT_MS);
-      expect([answers.length, confirming.length, clock.timerCount]).toEqual([1, 0, 0]);
+      await clock.advanceAsync(WAIT_MS);
+      expect([answers.length, confirming.length, clock.timers]).toEqual([1, 0, 0]);
     },
   );
 
   test('that leaves while a quorum is asked is answered once', async () => {
     const answers = follow(one('a'), 2);
-    await clock.advance(WAIT_MS);
+    await clock.advanceAsync(WAIT_MS);
     leave?.();
     confirming[0]?.(null);
     expect(answers).toMatchObject([{ type: 'error', code: 'CANCELLED_NOT_APPLIED' }]);
@@ -313,8 +313,8 @@ describe('a poll', () => {
       answers.map(() => ({ type: 'error', code: 'STOPPING' })),
     );
     apply(put('a'));
-    await clock.advance(WAIT_MS);
-    expect([answers.flat().length, clock.timerCount]).toEqual([3, 0]);
+    await clock.advanceAsync(WAIT_MS);
+    expect([answers.flat().length, clock.timers]).toEqual([3, 0]);
   });
 });
 
@@ -323,7 +323,7 @@ describe('the history is read', () => {
     for (let i = 0; i < 10_000; i++) follow(one(`quiet${i}`), 2);
     const answers = follow(one('busy'), 2);
     apply(put('busy'), put('other'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(told(answers).keys).toEqual(['busy']);
     expect([reads.length, replies.length]).toEqual([1, 1]);
   });
@@ -343,7 +343,7 @@ describe('the history is read', () => {
   test('once for many polls of a busy key, which share their answer', async () => {
     apply(put('a'), put('a'));
     for (let i = 0; i < 1_000; i++) follow(one('a'), 2 + (i % 2));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect([reads.length, replies.length, new Set(replies).size]).toEqual([1, 1_000, 2]);
   });
 
@@ -351,7 +351,7 @@ describe('the history is read', () => {
     start({ pageChangesMax: 10 });
     await writeOthers(2_000);
     for (let i = 0; i < 1_000; i++) follow(one(`quiet${i}`), 2 + ((i * 617) % 2_000));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(hub.isIdle).toBe(true);
     expect(reads.length).toBeLessThan(3 * 200);
   });
@@ -359,9 +359,9 @@ describe('the history is read', () => {
   test('no longer when the last poll is long over', async () => {
     follow(one('a'), 2);
     await timeOut();
-    await clock.advance(2 * WATCH_LIMITS.quietMs);
+    await clock.advanceAsync(2 * WATCH_LIMITS.quietMs);
     await writeOthers(1);
-    expect([reads.length, listeners.size, clock.timerCount]).toEqual([0, 0, 0]);
+    expect([reads.length, listeners.size, clock.timers]).toEqual([0, 0, 0]);
   });
 });
 
@@ -374,7 +374,7 @@ describe('a compaction between two polls', () => {
     },
     'a delivery': async () => {
       follow(one('a'), 2);
-      await clock.advance(0);
+      await clock.advanceAsync(0);
     },
   };
 
@@ -383,10 +383,10 @@ describe('a compaction between two polls', () => {
     await poll();
     await writeOthers(10);
     apply(put('a'));
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     apply(compact());
     const answers = follow(one('a'), 3);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(told(answers)).toEqual({ keys: ['a'], next: 14 });
   });
 
@@ -396,7 +396,7 @@ describe('a compaction between two polls', () => {
     await writeOthers(10);
     apply(compact());
     const answers = follow(one('a'), 2);
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(answers).toMatchObject([{ code: 'COMPACTED', compactRevision: 12 }]);
   });
 
@@ -406,7 +406,7 @@ describe('a compaction between two polls', () => {
     await writeOthers(10);
     apply(compact());
     const answers = [follow(one('k0'), 2), follow(one('k99'), 2)];
-    await clock.advance(0);
+    await clock.advanceAsync(0);
     expect(answers).toMatchObject([[{ code: 'COMPACTED' }], []]);
   });
 });
@@ -441,11 +441,11 @@ test.each(Array.from({ length: 30 }, (_, i) => i + 1))(
       else if (roll < 15) step(clients[random.below(8)] as (typeof clients)[number]);
       else if (roll < 16) polls.expect(one(key()), null);
       else if (roll < 17) confirming.shift()?.(null);
-      else await clock.advance(roll < 19 ? 0 : WAIT_MS);
+      else await clock.advanceAsync(roll < 19 ? 0 : WAIT_MS);
     }
     for (let i = 0; i < 2 * written.length; i++) {
       clients.forEach(step);
-      await clock.advance(10);
+      await clock.advanceAsync(10);
     }
     for (const client of clients) {
       const revisions = written.flatMap((each, at) => (each === client.key ? [at + 2] : []));
@@ -459,7 +459,7 @@ test('there are only so many polls; more are refused, answers make room', async 
   for (let i = 0; i < 3; i++) follow(one('a'), 2);
   expect(follow(many('a'), 2)).toMatchObject([{ type: 'error', code: 'OVERLOADED' }]);
   apply(put('a'));
-  await clock.advance(0);
+  await clock.advanceAsync(0);
   expect(follow(one('a'), 3)).toEqual([]);
 });
 
@@ -471,6 +471,6 @@ test('a waiting query does not keep the message that it came in', async () => {
   polls.follow({ ...query, waitMs: WAIT_MS }, (answer) => answers.push(decodeAnswer(answer)));
   message.fill(0);
   apply({ type: 'put', key: Uint8Array.of(0x61), value: message, prevKv: false });
-  await clock.advance(0);
+  await clock.advanceAsync(0);
   expect(answers).toMatchObject([{ events: [{ type: 'put' }] }]);
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { encodeCommand, type Operation, singleKey } from '../../api/index.ts';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { KvStateMachine } from '../../kv/index.ts';
 import { rethrow, utf8Bytes } from '../../lib/index.ts';
 import { memoryStore } from '../../store/index.ts';
@@ -36,6 +36,6 @@ test('a turn that applies writes and their compaction ends no watcher', () => {
   for (let i = 0; i < 5; i++) apply({ type: 'put', key, value: key, prevKv: false });
   expect(told).toEqual([]);
   apply({ type: 'compact', revision: 6 });
-  clock.pass(0);
+  clock.advance(0);
   expect(told).toEqual(['busy: 5 events']);
 });
