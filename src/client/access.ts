@@ -1,23 +1,8 @@
-import {
-  ERRORS,
-  type ErrorCode,
-  KvError,
-  PERMISSION_TYPES,
-  type Permission,
-} from '../api/index.ts';
-import {
-  bool,
-  bytes,
-  DecodeError,
-  EMPTY_BYTES,
-  int,
-  list,
-  MessageType,
-  message,
-  string,
-} from '../lib/index.ts';
+import * as auth from '../api/etcd/auth.ts';
+import { ERRORS, type ErrorCode, KvError, type Permission } from '../api/index.ts';
+import { DecodeError, EMPTY_BYTES } from '../lib/index.ts';
 import { expectChange, expectFields, expectKind, type Fields } from './fields.ts';
-import type { GrpcStatus } from './grpc-status.ts';
+import { type GrpcStatus, UNIMPLEMENTED } from './grpc-status.ts';
 import { askFirst, type UnaryOptions } from './unary.ts';
 
 /*
@@ -51,6 +36,8 @@ export type AccessChange =
   | { readonly type: 'grantPermission'; readonly role: string; readonly permission: Permission }
   | ({ readonly type: 'revokePermission'; readonly role: string } & Omit<Permission, 'type'>);
 
+const SERVICE = '/etcdserverpb.Auth';
+
 const CHANGES: Readonly<Record<AccessChange['type'], Fields>> = {
   enable: {},
   disable: {},
@@ -75,22 +62,25 @@ export async function changeAccess(options: UnaryOptions, change: AccessChange):
   expectChange(change, CHANGES);
   if (change.type === 'grantPermission') expectFields(change.permission, 'permission', PERMISSION);
   const [method, request] = callOf(change);
-  await ask(options, { method, request, read: () => undefined, isRepeatable: false });
+  await ask(options, method, request, () => {}, { isRepeatable: false });
 }
 
 /** @throws KvError as `changeAccess`. */
 export async function fetchAccessStatus(options: UnaryOptions): Promise<AccessStatus> {
-  return await ask(options, { method: 'AuthStatus', read: (input) => STATUS.decode(input) });
+  return await ask(options, 'AuthStatus', EMPTY_BYTES, (answer) => {
+    const { enabled, authRevision } = auth.AUTH_STATUS_RESPONSE.decode(answer);
+    return { enabled, authRevision };
+  });
 }
 
 /** Names of all users. @throws KvError as `changeAccess`. */
 export async function fetchUsers(options: UnaryOptions): Promise<readonly string[]> {
-  return await ask(options, { method: 'UserList', read: readNames });
+  return await ask(options, 'UserList', EMPTY_BYTES, readUsers);
 }
 
 /** Names of all roles. @throws KvError as `changeAccess`. */
 export async function fetchRoles(options: UnaryOptions): Promise<readonly string[]> {
-  return await ask(options, { method: 'RoleList', read: readNames });
+  return await ask(options, 'RoleList', EMPTY_BYTES, readRoles);
 }
 
 /** The roles of a user. @throws KvError as `changeAccess`. */
@@ -99,7 +89,7 @@ export async function fetchRolesOf(
   user: string,
 ): Promise<readonly string[]> {
   expectKind(user, 'user', 'text');
-  return await ask(options, { method: 'UserGet', request: texts(user), read: readNames });
+  return await ask(options, 'UserGet', auth.USER_GET_REQUEST.encode({ name: user }), readRolesOf);
 }
 
 /** The permissions of a role. @throws KvError as `changeAccess`. */
@@ -108,32 +98,21 @@ export async function fetchPermissions(
   role: string,
 ): Promise<readonly Permission[]> {
   expectKind(role, 'role', 'text');
-  return await ask(options, { method: 'RoleGet', request: texts(role), read: readPermissions });
+  return await ask(options, 'RoleGet', auth.ROLE_GET_REQUEST.encode({ role }), readPermissions);
 }
 
-async function ask<T>(
+function ask<T>(
   options: UnaryOptions,
-  question: {
-    readonly method: string;
-    readonly request?: Uint8Array;
-    readonly read: (bytes: Uint8Array) => T;
-    readonly isRepeatable?: boolean;
-  },
+  method: string,
+  request: Uint8Array,
+  read: (answer: Uint8Array) => T,
+  { isRepeatable } = { isRepeatable: true },
 ): Promise<T> {
-  const { method, request = EMPTY_BYTES, read, isRepeatable = true } = question;
-  const path = `/etcdserverpb.Auth/${method}`;
-  return await askFirst(options, {
-    path,
-    request,
-    read,
-    isRepeatable,
-    refusalOf: accessRefusalOf,
-  });
+  const path = `${SERVICE}/${method}`;
+  return askFirst(options, { path, request, read, isRepeatable, refusalOf: accessRefusalOf });
 }
 
 const PREFIX = /^etcdserver: /;
-/** The member has no such call. */
-export const UNIMPLEMENTED = '12';
 /** UNKNOWN, INVALID_ARGUMENT, RESOURCE_EXHAUSTED, FAILED_PRECONDITION: nothing was changed. */
 const REFUSED: ReadonlySet<string> = new Set(['2', '3', '8', '9']);
 
@@ -149,29 +128,6 @@ export function accessRefusalOf({ code, message, quorateCode }: GrpcStatus): KvE
   return new KvError('INVALID_ARGUMENT', message.replace(PREFIX, ''));
 }
 
-// ── messages ───────────────────────────────────────────────────────────────────────────────────
-
-// These tables repeat a few of src/etcd, so that applications need not load that folder.
-const SPAN = { key: bytes(2), rangeEnd: bytes(3) };
-const RIGHT = new MessageType('Permission', { type: int(1), ...SPAN });
-const USER_OPTIONS = new MessageType('UserAddOptions', { noPassword: bool(1) });
-const ADD_USER = new MessageType('AuthUserAddRequest', {
-  name: string(1),
-  password: string(2),
-  options: message(3, () => USER_OPTIONS),
-});
-const GRANT = new MessageType('AuthRoleGrantPermissionRequest', {
-  role: string(1),
-  permission: message(2, () => RIGHT),
-});
-const REVOKE = new MessageType('AuthRoleRevokePermissionRequest', { role: string(1), ...SPAN });
-const STATUS = new MessageType('AuthStatusResponse', { enabled: bool(2), authRevision: int(3) });
-const ROLE = new MessageType('AuthRoleGetResponse', { permissions: list(message(2, () => RIGHT)) });
-/** The shape of every request that holds only one or two strings. */
-const TEXTS = new MessageType('Texts', { first: string(1), second: string(2) });
-/** The shape of every response that lists users or roles. */
-const NAMES = new MessageType('Names', { names: list(string(2)) });
-
 /** Method and request. */
 function callOf(change: AccessChange): readonly [method: string, request: Uint8Array] {
   switch (change.type) {
@@ -179,51 +135,54 @@ function callOf(change: AccessChange): readonly [method: string, request: Uint8A
       return ['AuthEnable', EMPTY_BYTES];
     case 'disable':
       return ['AuthDisable', EMPTY_BYTES];
-    case 'addUser':
-      return ['UserAdd', userMessage(change)];
+    case 'addUser': {
+      const { name, password } = change;
+      const options = { no_password: password === null };
+      return ['UserAdd', auth.USER_ADD_REQUEST.encode({ name, password: password ?? '', options })];
+    }
     case 'changePassword':
-      return ['UserChangePassword', texts(change.name, change.password)];
+      return ['UserChangePassword', auth.USER_CHANGE_PASSWORD_REQUEST.encode(change)];
     case 'deleteUser':
-      return ['UserDelete', texts(change.name)];
+      return ['UserDelete', auth.USER_DELETE_REQUEST.encode(change)];
     case 'grantRole':
-      return ['UserGrantRole', texts(change.user, change.role)];
-    case 'revokeRole':
-      return ['UserRevokeRole', texts(change.user, change.role)];
+      return ['UserGrantRole', auth.USER_GRANT_ROLE_REQUEST.encode(change)];
+    case 'revokeRole': {
+      const { user: name, role } = change;
+      return ['UserRevokeRole', auth.USER_REVOKE_ROLE_REQUEST.encode({ name, role })];
+    }
     case 'addRole':
-      return ['RoleAdd', texts(change.name)];
+      return ['RoleAdd', auth.ROLE_ADD_REQUEST.encode(change)];
     case 'deleteRole':
-      return ['RoleDelete', texts(change.name)];
-    case 'grantPermission':
-      return ['RoleGrantPermission', grantMessage(change.role, change.permission)];
-    case 'revokePermission':
-      return ['RoleRevokePermission', REVOKE.encode(change)];
+      return ['RoleDelete', auth.ROLE_DELETE_REQUEST.encode({ role: change.name })];
+    case 'grantPermission': {
+      const request = { name: change.role, perm: auth.permissionMessageOf(change.permission) };
+      return ['RoleGrantPermission', auth.ROLE_GRANT_PERMISSION_REQUEST.encode(request)];
+    }
+    case 'revokePermission': {
+      const request = { role: change.role, key: change.key, range_end: change.rangeEnd };
+      return ['RoleRevokePermission', auth.ROLE_REVOKE_PERMISSION_REQUEST.encode(request)];
+    }
     default:
       return change satisfies never;
   }
 }
 
-function texts(first: string, second = ''): Uint8Array {
-  return TEXTS.encode({ first, second });
+function readUsers(answer: Uint8Array): readonly string[] {
+  return auth.USER_LIST_RESPONSE.decode(answer).users;
 }
 
-function userMessage({ name, password }: NewUser): Uint8Array {
-  const options = { noPassword: password === null };
-  return ADD_USER.encode({ name, password: password ?? '', options });
+function readRoles(answer: Uint8Array): readonly string[] {
+  return auth.ROLE_LIST_RESPONSE.decode(answer).roles;
 }
 
-function grantMessage(role: string, { type, key, rangeEnd }: Permission): Uint8Array {
-  const permission = { type: PERMISSION_TYPES.indexOf(type), key, rangeEnd };
-  return GRANT.encode({ role, permission });
+function readRolesOf(answer: Uint8Array): readonly string[] {
+  return auth.USER_GET_RESPONSE.decode(answer).roles;
 }
 
-function readNames(input: Uint8Array): readonly string[] {
-  return NAMES.decode(input).names;
-}
-
-function readPermissions(input: Uint8Array): readonly Permission[] {
-  return ROLE.decode(input).permissions.map(({ type: number, key, rangeEnd }) => {
-    const type = PERMISSION_TYPES[number];
-    if (type === undefined) throw new DecodeError(`unknown permission type ${number}`, 0);
-    return { type, key: key.slice(), rangeEnd: rangeEnd.slice() };
+function readPermissions(answer: Uint8Array): readonly Permission[] {
+  return auth.ROLE_GET_RESPONSE.decode(answer).perm.map((message) => {
+    const permission = auth.permissionOf(message);
+    if (permission !== null) return permission;
+    throw new DecodeError(`unknown permission type ${message.permType}`, 0);
   });
 }

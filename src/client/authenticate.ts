@@ -1,13 +1,13 @@
+import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from '../api/etcd/auth.ts';
 import { KvError } from '../api/index.ts';
 import type { Timer } from '../io/index.ts';
-import { DecodeError, MessageType, member, string } from '../lib/index.ts';
+import { DecodeError, EMPTY_BYTES } from '../lib/index.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
-import { GrpcCall, type GrpcIo } from './grpc-call.ts';
+import { Exchange } from './exchange.ts';
+import type { ConnectionIo } from './grpc-connection.ts';
 import type { GrpcStatus } from './grpc-status.ts';
 import { CLERK_LIMITS } from './limits.ts';
 
-const REQUEST = new MessageType('AuthenticateRequest', { user: string(1), password: string(2) });
-const RESPONSE = new MessageType('AuthenticateResponse', { token: member(string(2)) });
 const FAILED_PRECONDITION = '9';
 
 export interface Credentials {
@@ -27,59 +27,48 @@ export interface LoginWait {
  * @throws KvError: LOGIN_REQUIRED for a wrong user or password; UNREACHABLE, CONNECTION_LOST or
  *   BAD_PEER if another member may work; CANCELLED_NOT_APPLIED if the signal aborts.
  */
-export function authenticate(
+export async function authenticate(
   endpoint: Endpoint,
-  io: GrpcIo,
-  credentials: Credentials,
+  { clock, dial }: ConnectionIo,
+  { user, password }: Credentials,
   { signal, onProgress }: LoginWait,
 ): Promise<string | null> {
-  const place = endpointText(endpoint);
-  return new Promise((resolve, reject) => {
-    let token: string | null = null;
-    let timer: Timer | null = null;
-    const end = (error: KvError | null): void => {
-      timer?.cancel();
-      signal.removeEventListener('abort', cancel);
-      call.close();
-      if (error === null) resolve(token);
-      else reject(error);
-    };
-    const cancel = (): void => end(new KvError('CANCELLED_NOT_APPLIED', 'the login was cancelled'));
-    /** Connecting has its own timeout. The member's time for the login starts at the greeting. */
-    const wait = (restMs: number): void => {
-      timer = io.clock.setTimer(CLERK_LIMITS.loginBeatMs, () => {
-        if (call.isGreeted) onProgress();
-        const leftMs = restMs - CLERK_LIMITS.loginBeatMs;
-        if (leftMs > 0) wait(leftMs);
-        else end(new KvError('UNREACHABLE', `${place}: no answer to the login`));
-      });
-    };
-    const call = new GrpcCall(endpoint, '/etcdserverpb.Auth/Authenticate', io, {
-      onMessage(message) {
-        token = readToken(message);
-      },
-      onProgress,
-      onEnd(error, status) {
-        if (status !== null && isNotEnabled(status)) end(null);
-        else if (error !== null) end(failureOf(error, status, credentials.user));
-        else if (token === null) end(new KvError('BAD_PEER', `${place}: the login gave no token`));
-        else end(null);
-      },
-    });
-    signal.addEventListener('abort', cancel);
-    call.send(REQUEST.encode(credentials));
-    call.endSending();
-    wait(CLERK_LIMITS.loginTimeoutMs);
-    if (signal.aborted) cancel();
+  const message = AUTHENTICATE_REQUEST.encode({ name: user, password });
+  const request = { path: '/etcdserverpb.Auth/Authenticate', message };
+  const exchange = new Exchange(endpoint, { clock, dial, login: null }, request, {
+    signal,
+    cancelled: ['CANCELLED_NOT_APPLIED', 'the login was cancelled'],
+    allowedMs: () => CLERK_LIMITS.loginTimeoutMs,
+    silentCode: () => 'UNREACHABLE',
+    silentMessage: 'no answer to the login',
+    onProgress,
   });
+  // The caller's shorter timeout applies to connecting, but not to the check of the password.
+  const beatLater = (): Timer =>
+    clock.setTimer(CLERK_LIMITS.loginBeatMs, () => {
+      beat = beatLater();
+      if (exchange.call.isGreeted) onProgress();
+    });
+  let beat = beatLater();
+  try {
+    const token = tokenIn((await exchange.only()) ?? EMPTY_BYTES);
+    if (token !== '') return token;
+    throw new KvError('BAD_PEER', `${endpointText(endpoint)}: the login gave no token`);
+  } catch (error) {
+    const { status } = exchange;
+    if (status !== null && isNotEnabled(status)) return null;
+    throw error instanceof KvError ? failureOf(error, status, user) : error;
+  } finally {
+    beat.cancel();
+  }
 }
 
-/** Null if the answer has no token or is malformed. */
-function readToken(message: Uint8Array): string | null {
+/** Empty if the answer has no token or is malformed. */
+function tokenIn(answer: Uint8Array): string {
   try {
-    return RESPONSE.decode(message).token;
+    return AUTHENTICATE_RESPONSE.decode(answer).token;
   } catch (error) {
-    if (error instanceof DecodeError) return null;
+    if (error instanceof DecodeError) return '';
     throw error;
   }
 }

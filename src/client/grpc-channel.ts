@@ -1,18 +1,17 @@
 import {
   decodeExecuteReply,
   decodeStatus,
-  type ExecuteReply,
   encodeExecuteRequests,
   KvError,
   type MemberStatus,
 } from '../api/index.ts';
 import type { Clock } from '../io/index.ts';
-import { DecodeError, EMPTY_BYTES } from '../lib/index.ts';
+import { EMPTY_BYTES } from '../lib/index.ts';
 import type { ChannelFactory, ChannelHandlers, ClerkChannel, PendingStatus } from './channel.ts';
 import { type Dial, dialer } from './dial.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
 import type { Login } from './login.ts';
-import { callMember, type MemberIo } from './member-call.ts';
+import { MemberCall, type MemberIo } from './member-call.ts';
 
 /** Channels over gRPC: `quorate.v1.Clerk` on Node's HTTP/2 client. */
 export function grpcChannels(
@@ -29,15 +28,11 @@ export function grpcChannels(
 
 function openExecute(endpoint: Endpoint, io: MemberIo, handlers: ChannelHandlers): ClerkChannel {
   const place = endpointText(endpoint);
-  const end = (error: KvError) => {
-    call.close();
-    handlers.onClose(error);
-  };
-  const call = callMember(endpoint, '/quorate.v1.Clerk/Execute', io, {
+  const request = { path: '/quorate.v1.Clerk/Execute', message: null };
+  const call = new MemberCall(endpoint, io, request, {
     onMessage(message) {
-      const reply = decoded<ExecuteReply>(place, message, decodeExecuteReply);
-      if (reply instanceof KvError) end(reply);
-      else if (reply.type === 'hello') handlers.onHello(reply);
+      const reply = decodeExecuteReply(message);
+      if (reply.type === 'hello') handlers.onHello(reply);
       else handlers.onReplies(reply.replies);
     },
     onEnd(error) {
@@ -46,9 +41,9 @@ function openExecute(endpoint: Endpoint, io: MemberIo, handlers: ChannelHandlers
     onProgress: () => handlers.onProgress?.(),
   });
   return {
-    send: (requests) => call.send(encodeExecuteRequests(requests)),
+    send: (requests) => call.wire?.send(encodeExecuteRequests(requests)),
     get unsentBytes() {
-      return call.unsentBytes;
+      return call.wire?.unsentBytes ?? 0;
     },
     renew: () => call.renew(),
     close: () => call.close(),
@@ -62,27 +57,12 @@ function askStatus(
 ): PendingStatus {
   const place = endpointText(endpoint);
   let result: MemberStatus | KvError = new KvError('BAD_PEER', `${place}: no status in the answer`);
-  const call = callMember(endpoint, '/quorate.v1.Clerk/Status', io, {
+  const request = { path: '/quorate.v1.Clerk/Status', message: EMPTY_BYTES };
+  const call = new MemberCall(endpoint, io, request, {
     onMessage(message) {
-      result = decoded<MemberStatus>(place, message, decodeStatus);
+      result = decodeStatus(message);
     },
     onEnd: (error) => done(error ?? result),
   });
-  call.send(EMPTY_BYTES);
-  call.endSending();
   return { cancel: () => call.close() };
-}
-
-function decoded<T>(
-  place: string,
-  message: Uint8Array,
-  decode: (bytes: Uint8Array) => T,
-): T | KvError {
-  try {
-    return decode(message);
-  } catch (error) {
-    if (!(error instanceof DecodeError)) throw error;
-    const said = `${place}: unreadable message: ${error.message}`;
-    return new KvError('BAD_PEER', said, { cause: error });
-  }
 }

@@ -1,3 +1,5 @@
+import type { IncomingHttpHeaders } from 'node:http2';
+import { unescape as percentDecoded } from 'node:querystring';
 import type { ErrorCode } from '../api/index.ts';
 
 /** How a server ends a call. */
@@ -9,9 +11,19 @@ export interface GrpcStatus {
   readonly quorateCode: string | null;
 }
 
-const INVALID_ARGUMENT = '3';
+export const OK = '0';
+export const INVALID_ARGUMENT = '3';
 const PERMISSION_DENIED = '7';
+export const UNIMPLEMENTED = '12';
 const UNAUTHENTICATED = '16';
+
+export function statusOf(headers: IncomingHttpHeaders): GrpcStatus {
+  return {
+    code: String(headers['grpc-status'] ?? 'missing'),
+    message: percentDecoded(String(headers['grpc-message'] ?? '')),
+    quorateCode: headers['quorate-code']?.toString() ?? null,
+  };
+}
 
 const ACCESS_CODES: ReadonlySet<string> = new Set<ErrorCode>([
   'LOGIN_REQUIRED',

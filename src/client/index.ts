@@ -23,7 +23,9 @@
  *   Login, MemberCall   one login token for all calls            login.ts member-call.ts
  *   changeAccess, fetchUsers, …   users, roles and their rights  access.ts user-limits.ts quotas.ts
  *   store: 'etcd'   the same channel on an etcd cluster          on-etcd/
- *   ClerkChannel an Execute stream: gRPC, or a virtual network   channel.ts grpc-*.ts upload.ts
+ *   ClerkChannel an Execute stream: gRPC, or a virtual network   channel.ts grpc-channel.ts
+ *   Exchange     timeout and abort of a call outside the session   exchange.ts
+ *   GrpcConnection   HTTP/2 under every call, also on etcd       grpc-connection.ts upload.ts
  *
  * A command takes the session's next seq when it is first sent. It is retried under that seq, in
  * order, until its outcome is known. If the caller stops waiting (deadline, signal), the error says

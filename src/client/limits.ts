@@ -113,6 +113,6 @@ export const CLERK_LIMITS = {
    * only per consumed window. A smaller window therefore allows slower readers.
    */
   snapshotWindowBytes: 1024 * 1024,
-  /** Snapshot bytes received but not consumed. Reading pauses above this. */
-  snapshotWaitingBytesMax: 1024 * 1024,
+  /** Bytes of a snapshot or other answer that the caller has not taken. Reading pauses above. */
+  waitingBytesMax: 1024 * 1024,
 } as const;

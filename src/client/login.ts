@@ -4,16 +4,9 @@ import { recognizeCopies } from '../lib/index.ts';
 import { authenticate, type LoginWait } from './authenticate.ts';
 import { type ClerkAuth, checkAuth, readSecret, type Secret, tokenOf } from './credentials.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
-import type { GrpcIo } from './grpc-call.ts';
+import type { ConnectionIo } from './grpc-connection.ts';
 import { CLERK_LIMITS } from './limits.ts';
-
-/** Callbacks of a call that waits for a token; never called from inside `ask`. */
-export interface LoginHandlers {
-  /** The token is null if the member requires no login. */
-  onToken(token: string | null): void;
-  onProgress(): void;
-  onFail(error: KvError): void;
-}
+import type { LoginHandlers } from './member-call.ts';
 
 /** A login in progress, shared by all calls that need a token from that member. */
 interface Attempt {
@@ -50,7 +43,7 @@ export class Login {
   }
 
   /** Gets a token from the member at `endpoint`. Returns a cancel function. */
-  ask(endpoint: Endpoint, io: GrpcIo, handlers: LoginHandlers): () => void {
+  ask(endpoint: Endpoint, io: ConnectionIo, handlers: LoginHandlers): () => void {
     const place = endpointText(endpoint);
     const attempt = this.#attempts.get(place) ?? this.#start(endpoint, io);
     attempt.waiting.add(handlers);
@@ -70,7 +63,7 @@ export class Login {
     return typeof this.#auth.token !== 'string';
   }
 
-  #start(endpoint: Endpoint, io: GrpcIo): Attempt {
+  #start(endpoint: Endpoint, io: ConnectionIo): Attempt {
     const attempt: Attempt = { waiting: new Set(), controller: new AbortController() };
     const place = endpointText(endpoint);
     this.#attempts.set(place, attempt);
@@ -98,7 +91,7 @@ export class Login {
     return attempt;
   }
 
-  async #logIn(endpoint: Endpoint, io: GrpcIo, wait: LoginWait): Promise<string | null> {
+  async #logIn(endpoint: Endpoint, io: ConnectionIo, wait: LoginWait): Promise<string | null> {
     const auth = this.#auth;
     if (!('token' in auth)) return await this.#authenticate(endpoint, io, auth, wait);
     const token = tokenOf(await readSecret(auth.token, 'token'));
@@ -115,7 +108,7 @@ export class Login {
    */
   async #authenticate(
     endpoint: Endpoint,
-    io: GrpcIo,
+    io: ConnectionIo,
     { user, password: secret }: { readonly user: string; readonly password: Secret },
     wait: LoginWait,
   ): Promise<string | null> {

@@ -1,17 +1,15 @@
 import { ERRORS, KvError } from '../api/index.ts';
-import { onAbort, systemClock } from '../io/index.ts';
-import { DecodeError } from '../lib/index.ts';
+import { type Clock, systemClock } from '../io/index.ts';
 import type { ClerkAuth } from './credentials.ts';
-import { type ClerkTls, type Dial, dialer } from './dial.ts';
+import { type ClerkTls, dialer } from './dial.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
-import { answerTo } from './for-caller.ts';
+import { Exchange, type Patience } from './exchange.ts';
 import type { GrpcStatus } from './grpc-status.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { type Login, loginOf } from './login.ts';
-import { callMember } from './member-call.ts';
+import { decoded, type MemberIo } from './member-call.ts';
 import { refuseUnknownOptions } from './option-names.ts';
 import { checkOptions } from './options.ts';
-import { Silence } from './silence.ts';
 
 /*
  * Calls with one request and one answer, outside any session, to the first member that serves.
@@ -53,25 +51,18 @@ const CONNECT_MS_MIN = 500;
  */
 export async function askFirst<T>(options: UnaryOptions, question: Question<T>): Promise<T> {
   refuseUnknownOptions(options);
-  const { endpoints, requestTimeoutMs: timeoutMs } = checkOptions({
-    endpoints: options.endpoints,
-    ...(options.tls === undefined ? {} : { tls: options.tls }),
-    requestTimeoutMs: options.timeoutMs ?? CLERK_LIMITS.requestTimeoutMs,
-  });
-  const patience = {
-    connectMs: Math.max(CONNECT_MS_MIN, timeoutMs / endpoints.length),
-    answerMs: timeoutMs + GRACE_MS,
-  };
-  const asking: Asking = {
-    ...patience,
-    dial: dialer(options.tls),
-    login: loginOf(options.auth),
-    signal: options.signal ?? null,
+  const { endpoints, timeoutMs, io } = reachOf(options, systemClock);
+  const connectMs = Math.max(CONNECT_MS_MIN, timeoutMs / endpoints.length);
+  const patience: Patience = {
+    signal: options.signal,
+    cancelled: ['CANCELLED_UNKNOWN', 'the request was cancelled'],
+    allowedMs: (isGreeted) => (isGreeted ? timeoutMs + GRACE_MS : connectMs),
+    silentCode: (isGreeted) => (isGreeted ? 'CONNECTION_LOST' : 'UNREACHABLE'),
   };
   const failures: KvError[] = [];
   for (const endpoint of endpoints) {
     try {
-      return read(endpoint, question, await answerTo(askOne(endpoint, question, asking)));
+      return await askOne(endpoint, io, question, patience);
     } catch (error) {
       if (!(error instanceof KvError) || !mayAskAnother(error, question)) throw error;
       failures.push(error);
@@ -89,66 +80,38 @@ function mayAskAnother({ code }: KvError, { isRepeatable }: Question<unknown>): 
   return retry === 'elsewhere' && (isRepeatable || outcome === 'notApplied');
 }
 
-function read<T>(endpoint: Endpoint, question: Question<T>, answer: Uint8Array): T {
-  try {
-    return question.read(answer);
-  } catch (cause) {
-    if (!(cause instanceof DecodeError)) throw cause;
-    const said = `${endpointText(endpoint)}: unreadable message: ${cause.message}`;
-    throw new KvError('BAD_PEER', said, { cause });
-  }
-}
-
-interface Asking {
-  /** Timeout for the endpoint's greeting. */
-  readonly connectMs: number;
-  /** Timeout for the answer, after the greeting. */
-  readonly answerMs: number;
-  readonly dial: Dial;
-  readonly login: Login | null;
-  readonly signal: AbortSignal | null;
-}
-
-function askOne(
+async function askOne<T>(
   endpoint: Endpoint,
-  { path, request, refusalOf }: Question<unknown>,
-  { connectMs, answerMs, dial, login, signal }: Asking,
-): Promise<Uint8Array> {
-  const place = endpointText(endpoint);
-  return new Promise((resolve, reject) => {
-    let answer: Uint8Array | null = null;
-    const end = (error: KvError | null): void => {
-      silence.stop();
-      forgetSignal();
-      call.close();
-      if (error === null && answer !== null) resolve(answer);
-      else reject(error ?? new KvError('BAD_PEER', `${place}: no answer`));
-    };
-    /** A member that has greeted may have accepted the request. */
-    const lost = (said: string, cause?: Error): void =>
-      end(new KvError(call.isGreeted ? 'CONNECTION_LOST' : 'UNREACHABLE', said, { cause }));
-    const cancel = (): void => end(new KvError('CANCELLED_UNKNOWN', 'the request was cancelled'));
-    const silence = new Silence(systemClock, {
-      allowedMs: () => (call.isGreeted ? answerMs : connectMs),
-      onSilent: (allowedMs) => lost(`${place}: silent for ${Math.round(allowedMs)} ms`),
-    });
-    const handlers = {
-      onMessage(message: Uint8Array) {
-        answer = message.slice();
-      },
-      onProgress: () => silence.heard(),
-      onEnd(error: KvError | null, status: GrpcStatus | null) {
-        const refusal = status === null ? null : (refusalOf?.(status) ?? null);
-        if (refusal !== null) end(refusal);
-        else if (error?.code === 'UNREACHABLE') lost(error.message, error);
-        else end(error);
-      },
-    };
-    const call = callMember(endpoint, path, { clock: systemClock, dial, login }, handlers);
-    const forgetSignal = onAbort(signal, cancel);
-    silence.listen();
-    call.send(request);
-    call.endSending();
-    if (signal?.aborted === true) cancel();
+  io: MemberIo,
+  { path, request, read, refusalOf }: Question<T>,
+  patience: Patience,
+): Promise<T> {
+  const exchange = new Exchange(
+    endpoint,
+    io,
+    { path, message: request, mayChange: true },
+    patience,
+  );
+  let answer: Uint8Array | null;
+  try {
+    answer = await exchange.only();
+  } catch (error) {
+    throw (exchange.status && refusalOf?.(exchange.status)) ?? error;
+  }
+  if (answer === null) throw new KvError('BAD_PEER', `${endpointText(endpoint)}: no answer`);
+  return decoded(endpoint, answer, read);
+}
+
+/** Checks the options that say how to reach members. @throws KvError INVALID_ARGUMENT */
+export function reachOf(
+  { endpoints, tls, auth, timeoutMs }: UnaryOptions,
+  clock: Clock,
+): { endpoints: readonly Endpoint[]; timeoutMs: number; io: MemberIo } {
+  const checked = checkOptions({
+    endpoints,
+    ...(tls === undefined ? {} : { tls }),
+    requestTimeoutMs: timeoutMs ?? CLERK_LIMITS.requestTimeoutMs,
   });
+  const io = { clock, dial: dialer(tls), login: loginOf(auth) };
+  return { endpoints: checked.endpoints, timeoutMs: checked.requestTimeoutMs, io };
 }

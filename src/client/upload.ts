@@ -9,7 +9,7 @@ import { CLERK_LIMITS } from './limits.ts';
  *   piece ─ PING ─ piece ─ PING ─ piece ─▶          ◀─ answer ─ answer ─
  */
 export class Upload {
-  readonly #session: ClientHttp2Session;
+  readonly #session: ClientHttp2Session | null;
   readonly #stream: ClientHttp2Stream;
   readonly #onArrived: () => void;
   #waiting: Uint8Array[] = [];
@@ -22,8 +22,15 @@ export class Upload {
   /** `#sentBytes` when the last PING left. */
   #markedBytes = 0;
 
-  /** `onArrived` is called when `unsentBytes` falls. */
-  constructor(session: ClientHttp2Session, stream: ClientHttp2Stream, onArrived: () => void) {
+  /**
+   * `onArrived` is called when `unsentBytes` falls. Without a `session` to ping, a piece counts as
+   * arrived once it is written.
+   */
+  constructor(
+    stream: ClientHttp2Stream,
+    session: ClientHttp2Session | null,
+    onArrived: () => void,
+  ) {
     this.#session = session;
     this.#stream = stream;
     this.#onArrived = onArrived;
@@ -40,19 +47,19 @@ export class Upload {
     this.#pump();
   }
 
-  /** Nothing more will be sent. */
-  end(): void {
+  /** Sends the last bytes. */
+  end(bytes: Uint8Array): void {
     this.#isEnding = true;
-    this.#pump();
+    this.send(bytes);
   }
 
   #pump(): void {
-    if (this.#isWriting || !this.#stream.writable) return;
-    if (this.#waiting.length === 0) {
-      if (this.#isEnding) this.#stream.end();
+    if (this.#isWriting || this.#waiting.length === 0 || !this.#stream.writable) return;
+    const piece = this.#take();
+    if (this.#isEnding && this.#waiting.length === 0) {
+      this.#stream.end(piece);
       return;
     }
-    const piece = this.#take();
     this.#isWriting = true;
     this.#stream.write(piece, () => {
       this.#isWriting = false;
@@ -81,13 +88,14 @@ export class Upload {
   }
 
   #mark(): void {
-    if (this.#session.destroyed) return;
+    if (this.#stream.destroyed || this.#session?.destroyed === true) return;
     const markedBytes = this.#sentBytes;
-    const isSent = this.#session.ping((error) => {
+    const confirm = (error: Error | null): void => {
       if (error !== null) return; // the connection's owner gets this error too
       this.#arrivedBytes = Math.max(this.#arrivedBytes, markedBytes);
       this.#onArrived();
-    });
-    if (isSent) this.#markedBytes = markedBytes;
+    };
+    if (this.#session === null) confirm(null);
+    if (this.#session?.ping(confirm) !== false) this.#markedBytes = markedBytes;
   }
 }

@@ -7,8 +7,9 @@ import {
   NO_LIMITS,
   type UserLimits,
 } from '../api/index.ts';
-import { accessRefusalOf, UNIMPLEMENTED } from './access.ts';
+import { accessRefusalOf } from './access.ts';
 import { expectFields, expectKind } from './fields.ts';
+import { UNIMPLEMENTED } from './grpc-status.ts';
 import { askFirst, type UnaryOptions } from './unary.ts';
 
 /* Limits of users at each member. etcd has none. */

@@ -13,7 +13,7 @@ import { assert } from '../../lib/index.ts';
 import type { ChannelHandlers, ClerkChannel } from '../channel.ts';
 import { denialBy } from '../credentials.ts';
 import { type Endpoint, endpointText } from '../endpoint.ts';
-import type { MemberIo } from '../member-call.ts';
+import { type MemberIo, withToken } from '../member-call.ts';
 import { Connection } from './connection.ts';
 import { nullOn } from './errors.ts';
 import { Executor } from './executor.ts';
@@ -30,7 +30,7 @@ export class EtcdChannel implements ClerkChannel {
   readonly #endpoint: Endpoint;
   readonly #io: EtcdIo;
   readonly #handlers: ChannelHandlers;
-  #cancelLogin: (() => void) | null = null;
+  readonly #cancelLogin: (() => void) | null;
   #token: string | null = null;
   #etcd: Connection | null = null;
   #watches: Watches | null = null;
@@ -44,15 +44,11 @@ export class EtcdChannel implements ClerkChannel {
     this.#endpoint = endpoint;
     this.#io = io;
     this.#handlers = handlers;
-    const { login } = io;
-    if (login === null || login.token !== undefined) this.#connect(login?.token ?? null);
-    else {
-      this.#cancelLogin = login.ask(endpoint, io, {
-        onToken: (token) => this.#connect(token),
-        onProgress: () => handlers.onProgress?.(),
-        onFail: (error) => this.#end(error),
-      });
-    }
+    this.#cancelLogin = withToken(endpoint, io, {
+      onToken: (token) => this.#connect(token),
+      onProgress: () => handlers.onProgress?.(),
+      onFail: (error) => this.#end(error),
+    });
   }
 
   /** The member's status at the hello; null before it, or if the user may not ask for it. */
@@ -85,8 +81,7 @@ export class EtcdChannel implements ClerkChannel {
   }
 
   #connect(token: string | null): void {
-    const io = { ...this.#io, token };
-    const etcd = new Connection(this.#endpoint, io, {
+    const etcd = new Connection(this.#endpoint, this.#io, token, {
       onProgress: () => {
         if (!this.#isClosed) this.#handlers.onProgress?.();
       },
@@ -100,7 +95,7 @@ export class EtcdChannel implements ClerkChannel {
         if (this.#isClosed) return;
         this.#status = status;
         this.#watches = new Watches(etcd, status !== null && hasSafeProgress(status.version));
-        this.#executor = new Executor(etcd, this.#watches, io.random);
+        this.#executor = new Executor(etcd, this.#watches, this.#io.random);
         this.#handlers.onHello(hello);
       },
       (error: unknown) => this.#fail(error),

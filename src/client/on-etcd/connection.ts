@@ -1,15 +1,21 @@
-import http2 from 'node:http2';
-import { unescape as percentDecoded } from 'node:querystring';
 import type { ResponseHeader } from '../../api/etcd/common.ts';
 import { KvError } from '../../api/index.ts';
 import type { Clock } from '../../io/index.ts';
 import { DecodeError, type Draft, type MessageType } from '../../lib/index.ts';
-import type { Dial, Dialled } from '../dial.ts';
-import { authorityOf, type Endpoint } from '../endpoint.ts';
-import { FrameError, FrameReader, frameOf } from '../grpc-frames.ts';
+import type { Endpoint } from '../endpoint.ts';
+import {
+  type CallRequest,
+  type ConnectionIo,
+  type Ending,
+  GrpcConnection,
+  type Loss,
+} from '../grpc-connection.ts';
+import { type GrpcStatus, OK, statusOf } from '../grpc-status.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { errorOfStatus } from './errors.ts';
 import { ON_ETCD_LIMITS } from './limits.ts';
+
+const CLOSED = 'the connection was closed';
 
 /** A method of etcd with its messages. */
 export interface Method<Request, Response> {
@@ -31,7 +37,7 @@ export interface ConnectionHandlers {
   /** Bytes arrived, here or there. */
   onProgress(): void;
   onHeader(header: ResponseHeader): void;
-  /** The connection broke. Called at most once, and never after `close`. */
+  /** The connection takes no more calls, and must be closed. */
   onLost(error: KvError): void;
 }
 
@@ -46,54 +52,32 @@ export interface EtcdStream<Request> {
   close(): void;
 }
 
-/**
- * One HTTP/2 connection to a member of etcd, for many calls at a time. It sends no PING, because
- * etcd disconnects clients that send many. The clerk's link notices silence.
- */
+/** etcd's methods, messages and errors on one connection, for many calls at a time. */
 export class Connection {
   readonly clock: Clock;
   readonly #handlers: ConnectionHandlers;
-  readonly #dialled: Dialled;
-  readonly #session: http2.ClientHttp2Session;
-  readonly #headers: http2.OutgoingHttpHeaders;
+  readonly #grpc: GrpcConnection;
   /** Functions that end the pending pauses. */
   readonly #pauses = new Set<() => void>();
-  #isGreeted = false;
-  #isClosed = false;
 
   constructor(
     endpoint: Endpoint,
-    io: { readonly clock: Clock; readonly dial: Dial; readonly token: string | null },
+    io: ConnectionIo,
+    token: string | null,
     handlers: ConnectionHandlers,
   ) {
-    const { receiveWindowBytes } = CLERK_LIMITS;
     this.clock = io.clock;
     this.#handlers = handlers;
-    this.#headers = {
-      ':method': 'POST',
-      ':authority': authorityOf(endpoint),
-      'content-type': 'application/grpc',
-      te: 'trailers',
-      ...(io.token === null ? {} : { token: io.token }),
-    };
-    this.#dialled = io.dial(endpoint);
-    const { socket } = this.#dialled;
-    this.#session = http2.connect(endpoint.tls ? 'https://member' : 'http://member', {
-      createConnection: () => socket,
-      settings: { enablePush: false, initialWindowSize: receiveWindowBytes },
-      maxSessionMemory: ON_ETCD_LIMITS.connectionMegabytesMax,
+    this.#grpc = new GrpcConnection(endpoint, io, {
+      headers: token === null ? {} : { token },
+      // etcd disconnects clients that send many. The clerk's link notices silence.
+      pings: false,
+      messageBytesMax: ON_ETCD_LIMITS.messageBytesMax,
+      windowBytes: CLERK_LIMITS.receiveWindowBytes,
+      megabytesMax: ON_ETCD_LIMITS.connectionMegabytesMax,
+      onProgress: handlers.onProgress,
+      onLost: (loss) => handlers.onLost(this.#lossOf(loss)),
     });
-    for (const step of ['connect', 'secureConnect']) socket.once(step, handlers.onProgress);
-    this.#session.on('connect', () => {
-      if (!this.#session.destroyed) this.#session.setLocalWindowSize(receiveWindowBytes);
-    });
-    this.#session.on('remoteSettings', () => {
-      this.#isGreeted = true;
-      handlers.onProgress();
-    });
-    this.#session.on('error', (error) => this.#lose(error));
-    this.#session.on('goaway', () => this.#lose(null));
-    this.#session.on('close', () => this.#lose(null));
   }
 
   /** Sends one request and returns its response. @throws KvError */
@@ -102,11 +86,11 @@ export class Connection {
     request: NoInfer<Draft<Request>>,
   ): Promise<Headed<Response>> {
     return new Promise((resolve, reject) => {
-      const stream = this.#request(method, {
+      const asked = this.#requestOf(method, {
         onMessage: resolve,
         onEnd: (error) => reject(error ?? new KvError('CONNECTION_LOST', 'a call got no answer')),
       });
-      this.#upload(stream, frameOf(method.request.encode(request)));
+      this.#grpc.call(asked, method.request.encode(request));
     });
   }
 
@@ -115,12 +99,10 @@ export class Connection {
     method: Method<Request, Response>,
     handlers: StreamHandlers<Response>,
   ): EtcdStream<Request> {
-    const stream = this.#request(method, handlers);
+    const call = this.#grpc.stream(this.#requestOf(method, handlers));
     return {
-      send(request) {
-        if (stream.writable) stream.write(frameOf(method.request.encode(request)));
-      },
-      close: () => stream.close(http2.constants.NGHTTP2_CANCEL),
+      send: (request) => call.send(method.request.encode(request)),
+      close: () => call.close(),
     };
   }
 
@@ -139,102 +121,59 @@ export class Connection {
 
   /** Pending and later calls fail with CONNECTION_LOST. Twice is safe. */
   close(): void {
-    this.#isClosed = true;
     for (const end of this.#pauses) end();
-    this.#session.destroy();
-    this.#dialled.socket.destroy();
+    this.#grpc.close();
   }
 
-  /** Sends in pieces, so that a slow link shows progress. */
-  #upload(stream: http2.ClientHttp2Stream, bytes: Uint8Array): void {
-    const { pieceBytes } = CLERK_LIMITS;
-    if (!stream.writable) return;
-    if (bytes.length <= pieceBytes) stream.end(bytes);
-    else {
-      stream.write(bytes.subarray(0, pieceBytes), () => {
+  #requestOf<Request, Response extends MaybeHeaded>(
+    { path, response, isLocal = false }: Method<Request, Response>,
+    handlers: StreamHandlers<Response>,
+  ): CallRequest {
+    if (!this.#grpc.isOpen) throw this.#lossOf(this.#grpc.lossOf(CLOSED));
+    return {
+      path,
+      headers: isLocal ? {} : { hasleader: 'true' },
+      onMessage: ({ buffer, byteOffset, length }) => {
         this.#handlers.onProgress();
-        this.#upload(stream, bytes.subarray(pieceBytes));
-      });
+        // `slice` must copy, and that of a Buffer does not.
+        const message = response.decode(new Uint8Array(buffer, byteOffset, length));
+        const { header } = message;
+        if (header === null) throw new DecodeError('no header', 0);
+        this.#handlers.onHeader(header);
+        handlers.onMessage({ ...message, header });
+      },
+      onEnd: (ending) => handlers.onEnd(this.#errorOf(ending)),
+    };
+  }
+
+  #errorOf(ending: Ending): KvError | null {
+    switch (ending.type) {
+      case 'loss':
+        return this.#lossOf(ending);
+      case 'status':
+        return refusalOf(ending.status);
+      case 'notGrpc': {
+        const { headers } = ending;
+        if (headers['grpc-status'] !== undefined) return refusalOf(statusOf(headers));
+        return new KvError('BAD_PEER', `answered with HTTP status ${headers[':status']}, not gRPC`);
+      }
+      case 'badMessage': {
+        const { cause } = ending;
+        return cause instanceof DecodeError
+          ? new KvError('BAD_PEER', `unreadable message: ${cause.message}`, { cause })
+          : new KvError('TOO_LARGE', `etcd sent ${cause.message}; ask for less`, { cause });
+      }
     }
   }
 
-  #request<Request, Response extends MaybeHeaded>(
-    { path, response, isLocal = false }: Method<Request, Response>,
-    handlers: StreamHandlers<Response>,
-  ): http2.ClientHttp2Stream {
-    if (this.#session.destroyed || this.#session.closed) throw this.#lossOf(null);
-    const leader = isLocal ? {} : { hasleader: 'true' };
-    const stream = this.#session.request({ ...this.#headers, ...leader, ':path': path });
-    const frames = new FrameReader(ON_ETCD_LIMITS.messageBytesMax);
-    /** Undefined until the status has come. */
-    let ending: KvError | null | undefined;
-    let isOver = false;
-    const end = (error: KvError | null): void => {
-      if (isOver) return;
-      isOver = true;
-      if (error !== null || stream.writable) stream.close(http2.constants.NGHTTP2_CANCEL);
-      handlers.onEnd(error);
-    };
-    const finish = (cause?: Error): void =>
-      end(ending === undefined ? this.#lossOf(cause ?? null) : ending);
-    stream.on('response', (headers) => {
-      if (headers['grpc-status'] !== undefined) end(endingOf(headers));
-      else if (headers['content-type']?.startsWith('application/grpc') !== true) {
-        end(new KvError('BAD_PEER', `answered with HTTP status ${headers[':status']}, not gRPC`));
-      }
-    });
-    stream.on('trailers', (trailers) => {
-      ending = endingOf(trailers);
-    });
-    stream.on('data', (chunk: Buffer) => {
-      if (isOver) return;
-      this.#handlers.onProgress();
-      try {
-        // `slice` must copy, and that of a Buffer does not.
-        const bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
-        for (const frame of frames.push(bytes)) {
-          handlers.onMessage(this.#headed(response.decode(frame)));
-        }
-      } catch (error) {
-        end(unreadable(error));
-      }
-    });
-    for (const event of ['error', 'end', 'close']) stream.on(event, finish);
-    return stream;
-  }
-
-  #headed<Response extends MaybeHeaded>(message: Response): Headed<Response> {
-    const { header } = message;
-    if (header === null) throw new DecodeError('no header', 0);
-    this.#handlers.onHeader(header);
-    return { ...message, header };
-  }
-
-  #lose(cause: Error | null): void {
-    if (this.#isClosed) return;
-    this.close();
-    this.#handlers.onLost(this.#lossOf(cause));
-  }
-
-  #lossOf(error: Error | null): KvError {
-    // A call that waited for the connection carries the error of the connection as its cause.
-    const cause: NodeJS.ErrnoException | null = error?.cause instanceof Error ? error.cause : error;
-    const said = cause?.message || cause?.code || 'the connection was closed';
-    if (this.#isGreeted) return new KvError('CONNECTION_LOST', said, { cause });
-    return new KvError('UNREACHABLE', this.#dialled.problem(cause) ?? said, { cause });
+  /** Before its greeting, the member was asked only who it is. */
+  #lossOf({ why, cause }: Loss): KvError {
+    const code = this.#grpc.isGreeted ? 'CONNECTION_LOST' : 'UNREACHABLE';
+    return new KvError(code, why ?? CLOSED, { cause });
   }
 }
 
-function endingOf(headers: http2.IncomingHttpHeaders): KvError | null {
-  const code = String(headers['grpc-status']);
-  const message = percentDecoded(String(headers['grpc-message'] ?? `gRPC status ${code}`));
-  return code === '0' ? null : errorOfStatus({ code, message, quorateCode: null });
-}
-
-function unreadable(cause: unknown): KvError {
-  if (cause instanceof FrameError) {
-    return new KvError('TOO_LARGE', `etcd sent ${cause.message}; ask for less`, { cause });
-  }
-  if (!(cause instanceof DecodeError)) throw cause;
-  return new KvError('BAD_PEER', `unreadable message: ${cause.message}`, { cause });
+function refusalOf({ code, message }: GrpcStatus): KvError | null {
+  if (code === OK) return null;
+  return errorOfStatus({ code, message: message || `gRPC status ${code}`, quorateCode: null });
 }

@@ -1,9 +1,6 @@
 import { ERRORS, type ErrorCode, type ErrorResult, KvError } from '../../api/index.ts';
 import { wantsLogin } from '../credentials.ts';
-import { accessCodeOf, type GrpcStatus } from '../grpc-status.ts';
-
-const INVALID_ARGUMENT = '3';
-const UNIMPLEMENTED = '12';
+import { accessCodeOf, type GrpcStatus, INVALID_ARGUMENT, UNIMPLEMENTED } from '../grpc-status.ts';
 
 const TOO_MANY =
   "it needs more conditions or steps than etcd's --max-txn-ops allows (default: 128); " +

@@ -9,7 +9,7 @@
  *   answers.ts                           its answer, from the response or from the history
  *   leases.ts                            calls that fit into no transaction
  *   watches.ts  watcher.ts               polls for changes, on etcd's watch streams
- *   connection.ts  methods.ts  kv.ts  errors.ts   gRPC, and etcd's messages and errors
+ *   connection.ts  methods.ts  kv.ts  errors.ts   etcd's methods, messages and errors
  */
 import { KvError, type MemberStatus } from '../../api/index.ts';
 import type { ChannelFactory, PendingStatus } from '../channel.ts';
