@@ -2,7 +2,7 @@
  * A virtual world for the production code. `openMember`, `Member` (log recovery, replica, state
  * machine, service), `ExecuteSession` and `Clerk` run unchanged. One seed determines every event of
  * their clock, network and disk. A run has a safety phase with many concurrent faults, a liveness
- * phase in which only a majority heals, and a verdict. See docs/SIMULATION.md.
+ * phase in which only a majority heals, and a verdict. See docs/internals/SIMULATION.md.
  *
  *   simulate.ts        one run           plan.ts       the choices drawn from its seed
  *   campaign.ts        many runs      runner.ts, worker.ts   in this or other processes
@@ -25,6 +25,7 @@
  *   address-books.ts, members-note.ts   each member's view of addresses and membership
  *   utterances.ts      interprets the members' log lines and exit reasons
  *   clerk-actor.ts     an application with a clerk   etcd-actor.ts, single-calls.ts   one without
+ *   step-draws.ts      random transactions of every step and condition
  *   watch-actor.ts     an application that watches
  *   holder-actor.ts    an application that keeps leases, locks and elections
  *   faults.ts          schedules faults     inject.ts        picks targets and applies faults

@@ -1,17 +1,24 @@
 import {
   type Alarm,
   type AlarmKind,
+  COMMANDS_LEVEL,
   type ErrorCode,
   encodeAnswer,
   isAlarmCommand,
-  needsStepsLevel,
-  STEPS_LEVEL,
+  levelOf,
+  namesOfLevel,
 } from '../../api/index.ts';
 import { decoded, mayAddData, mayChangeData, type Quota } from '../upkeep/quota.ts';
 
 const FULL = refusal(
   'NO_SPACE',
-  'database space exceeded: delete keys and compact, or raise --quota-backend-bytes',
+  'database space exceeded: live data fill the quota; delete keys, or raise --quota-backend-bytes',
+);
+
+const FULL_WITH_HISTORY = refusal(
+  'NO_SPACE',
+  'database space exceeded: delete keys and compact, shorten --auto-compaction-retention, or ' +
+    'raise --quota-backend-bytes',
 );
 
 /** An alarm that was raised by hand must be disarmed by hand. */
@@ -21,11 +28,13 @@ const RAISED: Readonly<Record<AlarmKind, Uint8Array>> = {
 };
 
 /** The clerk retries this one, because a new cluster reaches the level within a moment. */
-const TOO_NEW = refusal(
-  'OVERLOADED',
-  `increment, move and unchangedSince need feature level ${STEPS_LEVEL}: start and upgrade all ` +
-    'members (quorate status)',
-);
+function tooNew(level: number): Uint8Array {
+  const names = namesOfLevel(level);
+  const last = names.pop();
+  const subject = names.length === 0 ? `${last} needs` : `${names.join(', ')} and ${last} need`;
+  const advice = 'start and upgrade all members (quorate status)';
+  return refusal('OVERLOADED', `${subject} feature level ${level}: ${advice}`);
+}
 
 function refusal(code: ErrorCode, message: string): Uint8Array {
   return encodeAnswer({ type: 'error', code, message, leader: null });
@@ -45,19 +54,20 @@ interface Admission {
 /**
  * The refusal of an encoded command; null if it may enter the log. The leader checks before it
  * proposes, so an alarm changes no result of the state machine. Other members do not check, because
- * they may not know yet that an alarm was disarmed.
+ * they may not know yet that an alarm was disarmed, or that space was freed.
  */
 export function refusalOf(
   command: Uint8Array,
   { quota, diskRefusal = null, alarms, level, leads }: Admission,
 ): Uint8Array | null {
-  const early = level < STEPS_LEVEL ? decoded(command) : null;
-  if (early !== null && needsStepsLevel(early) && leads()) return TOO_NEW;
+  const early = level < COMMANDS_LEVEL ? decoded(command) : null;
+  if (early !== null && level < levelOf(early) && leads()) return tooNew(levelOf(early));
   if (alarms.length > 0 && !isAlarmCommand(command) && leads()) {
     const isRaised = (kind: AlarmKind): boolean => alarms.some((alarm) => alarm.kind === kind);
     if (isRaised('corrupt') && mayChangeData(command)) return RAISED.corrupt;
     if (isRaised('noSpace') && mayAddData(command)) return RAISED.noSpace;
   }
   if (diskRefusal !== null && mayAddData(command)) return diskRefusal;
-  return quota.refuses(command) ? FULL : null;
+  if (!quota.refuses(command) || !leads()) return null;
+  return quota.keepsHistory ? FULL_WITH_HISTORY : FULL;
 }
