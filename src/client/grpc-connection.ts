@@ -123,7 +123,7 @@ export class GrpcConnection {
 
   /** False once no call can start. */
   get isOpen(): boolean {
-    return !this.#session.destroyed && !this.#session.closed;
+    return !this.#isClosed && !this.#session.destroyed && !this.#session.closed;
   }
 
   /** Starts a call with one request. The connection must be open. */
@@ -150,8 +150,9 @@ export class GrpcConnection {
     this.#isClosed = true;
     this.#pingTimer?.cancel();
     this.#ping.stop();
-    this.#session.destroy();
     this.#dialled.socket.destroy();
+    // Node 20 can corrupt its heap if a session is destroyed while it reads a frame.
+    setImmediate(() => this.#session.destroy());
   }
 
   /** Describes a failure of this connection. */
@@ -253,10 +254,7 @@ export class GrpcCall {
 
   /** Cancels the call, and leaves the connection open. Safe to call twice. */
   close(): void {
-    // Node 20 corrupts its heap if one receive callback resets a stream and destroys its session.
-    setImmediate(() => {
-      if (!this.#stream.destroyed) this.#stream.close(http2.constants.NGHTTP2_CANCEL);
-    });
+    this.#stream.close(http2.constants.NGHTTP2_CANCEL);
   }
 
   /** Ends the call with the loss, or with the server's error if it sent one. */
