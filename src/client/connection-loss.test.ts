@@ -3,6 +3,7 @@ import net from 'node:net';
 import { afterEach, describe, expect, it } from 'vitest';
 import type { KvError } from '../api/index.ts';
 import { systemClock, systemRandom } from '../io/index.ts';
+import { deferred } from '../lib/index.ts';
 import type { ChannelFactory } from './channel.ts';
 import { dialer } from './dial.ts';
 import { parseEndpoint } from './endpoint.ts';
@@ -151,6 +152,23 @@ describe('a change', () => {
       code: NOT_SENT,
       message: `${endpoints}: silent for 500 ms`,
     });
+  });
+
+  it('does not reach a member whose greeting is lost', async () => {
+    const received: Uint8Array[] = [];
+    const left = deferred<void>();
+    const member = await GrpcServer.start((stream) => {
+      stream.on('data', (bytes: Uint8Array) => received.push(bytes)).on('close', left.resolve);
+    });
+    closers.push(() => member.close());
+    const endpoints = await tcp((near) => {
+      const far = net.connect(parseEndpoint(member.address));
+      near.pipe(far.resume().on('error', () => near.destroy()));
+    });
+    const failed = changeMembers({ endpoints, timeoutMs: 1 }, CHANGE);
+    await expect(failed).rejects.toMatchObject({ code: NOT_SENT });
+    await left.promise;
+    expect(received).toEqual([]);
   });
 
   it('may have been sent if the server is silent after its greeting', async () => {

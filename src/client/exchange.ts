@@ -8,7 +8,7 @@ import { MemberCall, type MemberIo, type MemberRequest } from './member-call.ts'
 import { Silence } from './silence.ts';
 
 /** How long a caller waits for a member, and its errors when it stops waiting. */
-export interface Patience {
+export interface Wait {
   readonly signal: AbortSignal | undefined;
   readonly cancelled: readonly [code: ErrorCode, message: string];
   /** Milliseconds that the member may be silent, before and after its greeting. */
@@ -25,7 +25,7 @@ export interface Patience {
  */
 export class Exchange {
   readonly #place: string;
-  readonly #patience: Patience;
+  readonly #wait: Wait;
   readonly #silence: Silence;
   readonly #waiting: Uint8Array[] = [];
   readonly call: MemberCall;
@@ -37,14 +37,14 @@ export class Exchange {
   /** Wakes the caller that waits for the next answer. */
   #wake: (() => void) | null = null;
 
-  constructor(endpoint: Endpoint, io: MemberIo, request: MemberRequest, patience: Patience) {
+  constructor(endpoint: Endpoint, io: MemberIo, request: MemberRequest, wait: Wait) {
     this.#place = endpointText(endpoint);
-    this.#patience = patience;
+    this.#wait = wait;
     this.#silence = new Silence(io.clock, {
-      allowedMs: () => patience.allowedMs(this.call.isGreeted),
+      allowedMs: () => wait.allowedMs(this.call.isGreeted),
       onSilent: (allowedMs) => {
-        const said = patience.silentMessage ?? `silent for ${Math.round(allowedMs)} ms`;
-        const code = patience.silentCode(this.call.isGreeted);
+        const said = wait.silentMessage ?? `silent for ${Math.round(allowedMs)} ms`;
+        const code = wait.silentCode(this.call.isGreeted);
         this.#finish(new KvError(code, `${this.#place}: ${said}`));
       },
     });
@@ -57,7 +57,7 @@ export class Exchange {
       },
       onProgress: () => {
         this.#silence.heard();
-        patience.onProgress?.();
+        wait.onProgress?.();
       },
       onEnd: (error, status) => {
         this.status = status;
@@ -68,7 +68,7 @@ export class Exchange {
 
   /** The next answer; null after the status OK. @throws KvError, and the call is then closed. */
   async next(): Promise<Uint8Array | null> {
-    const { signal } = this.#patience;
+    const { signal } = this.#wait;
     if (signal?.aborted === true) this.#cancel();
     if (this.#waiting.length === 0 && this.#end === null) {
       this.#silence.listen();
@@ -97,7 +97,7 @@ export class Exchange {
   /** Discards the answers that were not taken, so the call can no longer count as complete. */
   #cancel(): void {
     if (this.#waiting.splice(0).length > 0) this.#end = null;
-    this.#finish(new KvError(...this.#patience.cancelled));
+    this.#finish(new KvError(...this.#wait.cancelled));
   }
 
   #finish(end: 'complete' | KvError): void {

@@ -41,8 +41,9 @@ export interface MemberRequest {
   /** The only request. Null for a stream, which sends only after the member's first message. */
   readonly message: Uint8Array | null;
   /**
-   * The request may change something, so a loss is CONNECTION_LOST from the member's greeting on.
-   * Otherwise a loss is UNREACHABLE until the response begins. Default: false.
+   * The request may change something, so it is sent only after the member's greeting. A loss is
+   * UNREACHABLE before that, and CONNECTION_LOST after. For other requests, a loss is UNREACHABLE
+   * until the response begins. Default: false.
    */
   readonly mayChange?: boolean;
   /** Bytes that the member may send before they are read. Default: `receiveWindowBytes`. */
@@ -121,12 +122,17 @@ export class MemberCall {
 
   #open(token: string | null): void {
     const { path, message, windowBytes = CLERK_LIMITS.receiveWindowBytes } = this.#request;
+    let held = this.#request.mayChange === true ? message : null;
     const connection = new GrpcConnection(this.#endpoint, this.#io, {
       headers: token === null ? {} : { authorization: token },
       pings: true,
       messageBytesMax: MESSAGE_BYTES_MAX,
       windowBytes,
       onProgress: () => {
+        if (held !== null && connection.isGreeted) {
+          this.#call?.end(held);
+          held = null;
+        }
         if (!this.#isClosed) this.#handlers.onProgress?.();
       },
     });
@@ -140,7 +146,7 @@ export class MemberCall {
       },
       onEnd: (ending) => this.#end(ending),
     });
-    if (message !== null) this.#call.end(message);
+    if (message !== null && held === null) this.#call.end(message);
   }
 
   #end(ending: Ending): void {

@@ -8,7 +8,7 @@ import { type Clock, systemClock } from '../io/index.ts';
 import { expectObject, expectSignal } from './arguments.ts';
 import { eitherOf } from './either-signal.ts';
 import { endpointText } from './endpoint.ts';
-import { Exchange, type Patience } from './exchange.ts';
+import { Exchange, type Wait } from './exchange.ts';
 import { Leavable } from './leavable.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { decoded } from './member-call.ts';
@@ -61,14 +61,14 @@ async function* chunksOf(
     message: encodeSnapshotRequest({ local }),
     windowBytes: CLERK_LIMITS.snapshotWindowBytes,
   };
-  const patience: Patience = {
+  const wait: Wait = {
     signal,
     cancelled: ['CANCELLED_NOT_APPLIED', 'the snapshot was cancelled'],
     allowedMs: () => timeoutMs,
     silentCode: () => 'DEADLINE_NOT_APPLIED',
   };
   for (const endpoint of endpoints) {
-    const exchange = new Exchange(endpoint, io, request, patience);
+    const exchange = new Exchange(endpoint, io, request, wait);
     const length = new SnapshotLength();
     let mayAskAnother = endpoint !== endpoints.at(-1);
     try {

@@ -3,7 +3,7 @@ import { type Clock, systemClock } from '../io/index.ts';
 import type { ClerkAuth } from './credentials.ts';
 import { type ClerkTls, dialer } from './dial.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
-import { Exchange, type Patience } from './exchange.ts';
+import { Exchange, type Wait } from './exchange.ts';
 import type { GrpcStatus } from './grpc-status.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { type Login, loginOf } from './login.ts';
@@ -53,7 +53,7 @@ export async function askFirst<T>(options: UnaryOptions, question: Question<T>):
   refuseUnknownOptions(options);
   const { endpoints, timeoutMs, io } = reachOf(options, systemClock);
   const connectMs = Math.max(CONNECT_MS_MIN, timeoutMs / endpoints.length);
-  const patience: Patience = {
+  const wait: Wait = {
     signal: options.signal,
     cancelled: ['CANCELLED_UNKNOWN', 'the request was cancelled'],
     allowedMs: (isGreeted) => (isGreeted ? timeoutMs + GRACE_MS : connectMs),
@@ -62,7 +62,7 @@ export async function askFirst<T>(options: UnaryOptions, question: Question<T>):
   const failures: KvError[] = [];
   for (const endpoint of endpoints) {
     try {
-      return await askOne(endpoint, io, question, patience);
+      return await askOne(endpoint, io, question, wait);
     } catch (error) {
       if (!(error instanceof KvError) || !mayAskAnother(error, question)) throw error;
       failures.push(error);
@@ -84,14 +84,9 @@ async function askOne<T>(
   endpoint: Endpoint,
   io: MemberIo,
   { path, request, read, refusalOf }: Question<T>,
-  patience: Patience,
+  wait: Wait,
 ): Promise<T> {
-  const exchange = new Exchange(
-    endpoint,
-    io,
-    { path, message: request, mayChange: true },
-    patience,
-  );
+  const exchange = new Exchange(endpoint, io, { path, message: request, mayChange: true }, wait);
   let answer: Uint8Array | null;
   try {
     answer = await exchange.only();
