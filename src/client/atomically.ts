@@ -1,15 +1,18 @@
 import { API_LIMITS, KvError, validateOperation } from '../api/index.ts';
+import type { OptionNames } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import { expected, expectFunction } from './arguments.ts';
 import { Attempt } from './attempt.ts';
-import { type CallOptions, type Core, refuse } from './core.ts';
+import { CALL_NAMES, type CallOptions, type Core, refuse } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { refuseOf } from './option-names.ts';
 import { pause } from './pause.ts';
 import {
   deleteOf,
+  EXPIRING_NAMES,
   type Expiring,
   hasOwnLife,
+  INCREMENT_NAMES,
   type IncrementFields,
   incrementOf,
   integer,
@@ -19,6 +22,7 @@ import {
 } from './request.ts';
 import { expectType } from './result.ts';
 import {
+  type As,
   type Bytes,
   bytesOf,
   type Format,
@@ -40,6 +44,13 @@ export interface AtomicOptions extends CallOptions {
 
 /** Options of `clerk.update`. Without `lease` and `ttlMs` the key keeps its lease. */
 export interface UpdateOptions<A extends ValueAs> extends AtomicOptions, Format<A>, Expiring {}
+
+const ATOMIC_NAMES: OptionNames<AtomicOptions> = { ...CALL_NAMES, retryForMs: true };
+const UPDATE_NAMES: OptionNames<UpdateOptions<As>> = {
+  ...ATOMIC_NAMES,
+  ...EXPIRING_NAMES,
+  as: true,
+};
 
 export interface UpdateOutcome<A extends ValueAs = 'text'> {
   readonly revision: number;
@@ -76,7 +87,7 @@ export async function atomically<T, D extends ValueAs>(
   work: (tx: Transaction<D>) => T | Promise<T>,
   options: AtomicOptions,
 ): Promise<T> {
-  refuseOf('atomically', options);
+  refuseOf('atomically', options, ATOMIC_NAMES);
   expectFunction(work, 'atomically');
   const { result } = await untilCommitted(core, 'atomically', options, async (attempt) => {
     let isOver = false;
@@ -102,18 +113,18 @@ function transactionOf<D extends ValueAs>(core: Core, open: () => Attempt): Tran
   };
   return {
     async get(key: Bytes, options: Format<ValueAs> = {}) {
-      refuseOf('tx.get', options);
+      refuseOf('tx.get', options, { as: true });
       const [row] = await open().read(rangeOf(bytesOf(key, 'key'), {}));
       return row === undefined ? null : valueFrom(row, formatOf(core, options));
     },
     async range(span, options = {}) {
-      refuseOf('tx.range', options);
+      refuseOf('tx.range', options, { as: true, limit: true });
       const as = formatOf(core, options);
       const rows = await open().read(rangeOf(span, options));
       return rows.map((row) => ({ key: outOf(row.key, as, 'the key'), value: valueFrom(row, as) }));
     },
     put(key, value, options = {}) {
-      refuseOf('tx.put', options);
+      refuseOf('tx.put', options, { as: true, ...EXPIRING_NAMES });
       open().put(putOf(key, value, options, formatOf(core, options)));
       checkRoom('tx.put');
     },
@@ -124,7 +135,7 @@ function transactionOf<D extends ValueAs>(core: Core, open: () => Attempt): Tran
       checkRoom('tx.delete');
     },
     increment(key, options = {}) {
-      refuseOf('tx.increment', options);
+      refuseOf('tx.increment', options, INCREMENT_NAMES);
       open().change(incrementOf(key, options));
       checkRoom('tx.increment');
     },
@@ -142,7 +153,7 @@ export async function update<A extends ValueAs>(
   change: Updater<A>,
   options: UpdateOptions<A>,
 ): Promise<UpdateOutcome<A>> {
-  refuseOf('update', options);
+  refuseOf('update', options, UPDATE_NAMES);
   expectFunction(change, 'update');
   const read = rangeOf(bytesOf(key, 'key'), {});
   const { result, revision } = await untilCommitted(core, 'update', options, async (attempt) => {

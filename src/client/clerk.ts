@@ -11,12 +11,14 @@ import {
   update,
 } from './atomically.ts';
 import type { Candidate } from './candidacy.ts';
-import { type CallOptions, ClerkCore, type ClerkIo, type Core } from './core.ts';
-import { dialer } from './dial.ts';
+import { CALL_NAMES, type CallOptions, ClerkCore, type ClerkIo, type Core } from './core.ts';
+import { dialer, TLS_NAMES } from './dial.ts';
 import {
   campaign,
   type ElectOptions,
+  ENTER_NAMES,
   type Leadership,
+  OBSERVE_NAMES,
   type ObserveOptions,
   observeLeaders,
 } from './election.ts';
@@ -28,8 +30,8 @@ import { acquireLock, Lock, type LockOptions } from './lock.ts';
 import { loginOf } from './login.ts';
 import { namespaced } from './namespace.ts';
 import type { OpenedSession } from './opening.ts';
-import { refuseOf, screenOf } from './option-names.ts';
-import { type ClerkOptions, checkOptions } from './options.ts';
+import { RISKY, refuseOf, screenOf } from './option-names.ts';
+import { type ClerkOptions, CONNECT_NAMES, checkOptions } from './options.ts';
 import type { GetOptions, ReadOptions } from './queries.ts';
 import * as queries from './queries.ts';
 import type { Expiring, RangeOptions, Span, TxnRequest } from './request.ts';
@@ -57,7 +59,7 @@ import {
   type ValueAs,
   valueFrom,
 } from './text.ts';
-import { openWatch, type Watch, type WatchOptions } from './watch.ts';
+import { openWatch, WATCH_NAMES, type Watch, type WatchOptions } from './watch.ts';
 import type { PrevOptions, WriteOptions } from './writes.ts';
 import * as writes from './writes.ts';
 
@@ -282,7 +284,7 @@ export class Clerk<D extends ValueAs = 'text'> {
   /** A view whose values are JSON of type `T`, which is not checked. */
   within<T>(prefix: Bytes, ...options: JsonOptions<D, unknown>): Clerk<Json<T>>;
   within(prefix: Bytes, options: Format<ValueAs> = {}): unknown {
-    refuseOf('within', options);
+    refuseOf('within', options, { as: true });
     const as = formatOf(this.#core, options);
     return new Clerk(namespaced(this.#core, bytesOf(prefix, 'prefix'), as));
   }
@@ -315,7 +317,7 @@ export class Clerk<D extends ValueAs = 'text'> {
    * @throws KvError as a read.
    */
   async watch<A extends ValueAs = D>(span: Span, options: WatchOptions<A> = {}): Promise<Watch<A>> {
-    screenOf('watch', options);
+    screenOf('watch', options, WATCH_NAMES, RISKY.bound);
     return await openWatch(this.#core, span, options);
   }
 
@@ -336,13 +338,13 @@ export class Clerk<D extends ValueAs = 'text'> {
    * @throws KvError LEASE_LOST if the lease ends; CANCELLED_* if the signal aborts.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    screenOf('lock', options);
+    screenOf('lock', options, ENTER_NAMES, RISKY.expiry);
     return await acquireLock(this.#candidate, name, options);
   }
 
   /** Takes a lock if nobody holds it or waits for it; null otherwise. */
   async tryLock(name: string, options: LockOptions & CallOptions = {}): Promise<Lock | null> {
-    refuseOf('tryLock', options);
+    refuseOf('tryLock', options, { ...ENTER_NAMES, ...CALL_NAMES });
     return await Lock.take(this.#candidate.clerk, name, options);
   }
 
@@ -351,7 +353,7 @@ export class Clerk<D extends ValueAs = 'text'> {
    * @throws KvError as `lock`.
    */
   async elect(name: string, value: Bytes, options: ElectOptions = {}): Promise<Leadership> {
-    screenOf('elect', options);
+    screenOf('elect', options, ENTER_NAMES, RISKY.expiry);
     return await campaign(this.#candidate, { name, value }, options);
   }
 
@@ -360,13 +362,13 @@ export class Clerk<D extends ValueAs = 'text'> {
     name: string,
     options: ObserveOptions<A> = {},
   ): AsyncGenerator<Entry<A>, void, undefined> {
-    screenOf('observe', options);
+    screenOf('observe', options, OBSERVE_NAMES);
     return observeLeaders(this.#candidate, name, options);
   }
 
   /** The status of the member at `endpoint`, or of the connected one. */
   async status(endpoint: string | null = null, options: CallOptions = {}): Promise<MemberStatus> {
-    screenOf('status', options);
+    screenOf('status', options, CALL_NAMES);
     const parsed = endpoint === null ? null : this.#core.endpointOf(endpoint);
     return await this.#core.status(parsed, options);
   }
@@ -399,8 +401,8 @@ export async function createClerk<D extends ValueAs = 'text'>(
   options: ClerkOptions<D>,
   io: ClerkIo,
 ): Promise<Clerk<D>> {
-  screenOf('Clerk.connect', options);
-  screenOf('Clerk.connect, tls', options.tls ?? {});
+  screenOf('Clerk.connect', options, CONNECT_NAMES);
+  screenOf('Clerk.connect, tls', options.tls ?? {}, TLS_NAMES);
   const checked = checkOptions(options);
   const { signal } = options;
   const core = new ClerkCore(checked, io);

@@ -10,7 +10,7 @@ import {
   validateOperation,
   validateQuery,
 } from '../api/index.ts';
-import type { Clock, Random } from '../io/index.ts';
+import type { Clock, OptionNames, Random } from '../io/index.ts';
 import { expectSignal } from './arguments.ts';
 import { Call, type Patience } from './call.ts';
 import type { ChannelFactory, PendingStatus } from './channel.ts';
@@ -51,6 +51,8 @@ export interface CallOptions {
   /** How long to wait, milliseconds. Default: the clerk's `requestTimeoutMs`. */
   readonly timeoutMs?: number;
 }
+
+export const CALL_NAMES: OptionNames<CallOptions> = { signal: true, timeoutMs: true };
 
 /** A `ClerkCore`, or a namespace of one. */
 export type Core = Omit<ClerkCore, 'open'>;

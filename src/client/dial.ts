@@ -6,7 +6,7 @@ import {
   type TLSSocket,
 } from 'node:tls';
 import { KvError } from '../api/index.ts';
-import { TLS_PROTOCOL } from '../io/index.ts';
+import { type OptionNames, TLS_PROTOCOL } from '../io/index.ts';
 import type { Endpoint } from './endpoint.ts';
 
 /** Trust and client identity for `https` endpoints. All values are PEM. */
@@ -19,6 +19,13 @@ export interface ClerkTls {
   /** Skip certificate verification. For tests only. Default: false. */
   readonly insecureSkipVerify?: boolean;
 }
+
+export const TLS_NAMES: OptionNames<ClerkTls> = {
+  ca: true,
+  cert: true,
+  key: true,
+  insecureSkipVerify: true,
+};
 
 /** A socket that is connecting. */
 export interface Dialled {

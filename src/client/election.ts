@@ -1,4 +1,5 @@
 import { KvError } from '../api/index.ts';
+import type { OptionNames } from '../io/index.ts';
 import { expectSignal } from './arguments.ts';
 import { Candidacy, type CandidacyOptions, type Candidate, checkQueueName } from './candidacy.ts';
 import type { Clerk } from './clerk.ts';
@@ -6,10 +7,12 @@ import { eitherOf } from './either-signal.ts';
 import { Leavable } from './leavable.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { Entry } from './result.ts';
-import type { Bytes, ValueAs } from './text.ts';
+import type { As, Bytes, ValueAs } from './text.ts';
 
 /** Options of `clerk.elect`. */
 export type ElectOptions = CandidacyOptions;
+
+export const ENTER_NAMES: OptionNames<ElectOptions> = { ttlMs: true, lease: true, signal: true };
 
 /** Options of `clerk.observe`. */
 export interface ObserveOptions<A extends ValueAs> {
@@ -17,6 +20,8 @@ export interface ObserveOptions<A extends ValueAs> {
   /** Default: `text`. */
   readonly as?: A;
 }
+
+export const OBSERVE_NAMES: OptionNames<ObserveOptions<As>> = { signal: true, as: true };
 
 /**
  * Leadership of an election, held while its lease lives. An earlier leader may not know yet that it

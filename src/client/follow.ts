@@ -1,6 +1,6 @@
 import { KvError, type Range } from '../api/index.ts';
-import { onAbort, type Timer } from '../io/index.ts';
-import type { CallOptions, Core } from './core.ts';
+import { type OptionNames, onAbort, type Timer } from '../io/index.ts';
+import { CALL_NAMES, type CallOptions, type Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { Listeners } from './listeners.ts';
 import { type MapChange, Mirror } from './mirror.ts';
@@ -9,7 +9,7 @@ import { checkTimeout } from './options.ts';
 import { pause } from './pause.ts';
 import { integer, rangeOf, type Span } from './request.ts';
 import { pagesOf } from './scan.ts';
-import { type Format, formatOf, type Value, type ValueAs } from './text.ts';
+import { type As, type Format, formatOf, type Value, type ValueAs } from './text.ts';
 import { fetchRevisions } from './watch.ts';
 
 /** Options of `clerk.follow`. `timeoutMs` applies to the first load; `signal` closes the map. */
@@ -17,6 +17,12 @@ export interface FollowOptions<A extends ValueAs> extends CallOptions, Format<A>
   /** The map is stale after this long without an answer, ≥ 100 ms. Default: 10,000. */
   readonly staleAfterMs?: number;
 }
+
+const FOLLOW_NAMES: OptionNames<FollowOptions<As>> = {
+  ...CALL_NAMES,
+  as: true,
+  staleAfterMs: true,
+};
 
 /** The events of a `LiveMap`, each with the argument of its listeners. */
 export interface LiveMapEvents<V> {
@@ -72,7 +78,7 @@ export class LiveMap<A extends ValueAs = 'text'> {
     span: Span,
     options: FollowOptions<A>,
   ): Promise<LiveMap<A>> {
-    refuseOf('follow', options);
+    refuseOf('follow', options, FOLLOW_NAMES);
     const map = new LiveMap(core, span, options);
     await map.#load(options);
     void map.#run(options.signal);

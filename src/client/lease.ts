@@ -1,10 +1,10 @@
 import { KvError } from '../api/index.ts';
-import type { Random, Timer } from '../io/index.ts';
+import type { OptionNames, Random, Timer } from '../io/index.ts';
 import { expectObject } from './arguments.ts';
-import type { CallOptions, Core } from './core.ts';
+import { CALL_NAMES, type CallOptions, type Core } from './core.ts';
 import { withJson } from './json-ids.ts';
 import { CLERK_LIMITS } from './limits.ts';
-import { screenOf } from './option-names.ts';
+import { RISKY, screenOf } from './option-names.ts';
 import { integer, leaseId } from './request.ts';
 import { expectType } from './result.ts';
 import { type As, type Out, outOf } from './text.ts';
@@ -16,6 +16,8 @@ export interface GrantOptions extends CallOptions {
   /** 64 bits, not 0. Default: a random one. */
   readonly id?: bigint;
 }
+
+const GRANT_NAMES: OptionNames<GrantOptions> = { ...CALL_NAMES, ttlMs: true, id: true };
 
 export interface GrantOutcome {
   readonly id: bigint;
@@ -57,7 +59,7 @@ export class Leases {
    */
   async grant(options: GrantOptions): Promise<GrantOutcome> {
     expectObject(options, 'lease grant, options such as { ttlMs: 10000 }');
-    screenOf('lease grant', options);
+    screenOf('lease grant', options, GRANT_NAMES, RISKY.expiry);
     const id = leaseId(options.id ?? randomLeaseId(this.#core.random));
     const ttlMs = integer(options.ttlMs, 'ttlMs', 1);
     const operation = { type: 'leaseGrant', lease: id, ttlMs } as const;
@@ -71,7 +73,7 @@ export class Leases {
    * @throws KvError LEASE_NOT_FOUND.
    */
   async keepAlive(id: bigint, options: CallOptions = {}): Promise<number> {
-    screenOf('lease keep-alive', options);
+    screenOf('lease keep-alive', options, CALL_NAMES);
     const what = 'lease keep-alive';
     const operation = { type: 'leaseKeepAlive', lease: leaseId(id) } as const;
     const answer = await this.#core.repeat(what, operation, options);
@@ -83,7 +85,7 @@ export class Leases {
    * @throws KvError LEASE_NOT_FOUND.
    */
   async revoke(id: bigint, options: CallOptions = {}): Promise<RevokeOutcome> {
-    screenOf('lease revoke', options);
+    screenOf('lease revoke', options, CALL_NAMES);
     const operation = { type: 'leaseRevoke', lease: leaseId(id) } as const;
     const { answer } = await this.#core.write('lease revoke', operation, options);
     const revoked = expectType(answer, 'leaseRevoke', { what: 'lease revoke', repeatedSeq: null });
@@ -95,7 +97,7 @@ export class Leases {
     id: bigint,
     options: CallOptions & { readonly keys?: boolean; readonly as?: A } = {},
   ): Promise<LeaseStatus<A> | null> {
-    screenOf('lease time to live', options);
+    screenOf('lease time to live', options, { ...CALL_NAMES, keys: true, as: true });
     const what = 'lease time to live';
     const { keys = false, as = 'text' as A } = options;
     const query = { type: 'leaseTimeToLive', lease: leaseId(id), keys } as const;
@@ -113,7 +115,7 @@ export class Leases {
 
   /** Ids of all leases, ascending. */
   async list(options: CallOptions = {}): Promise<readonly bigint[]> {
-    screenOf('lease list', options);
+    screenOf('lease list', options, CALL_NAMES);
     const query = { serializable: false, query: { type: 'leases' } } as const;
     const answer = await this.#core.ask('lease list', query, options);
     const { leases } = expectType(answer, 'leases', { what: 'lease list', repeatedSeq: null });

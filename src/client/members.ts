@@ -13,9 +13,8 @@ import { EMPTY_BYTES } from '../lib/index.ts';
 import { tryParseEndpoint } from './endpoint.ts';
 import { expectChange, expectKind, type Fields } from './fields.ts';
 import { withJson } from './json-ids.ts';
-import { refuseUnknownOptions } from './option-names.ts';
 import { checkOptions } from './options.ts';
-import { askFirst, type UnaryOptions } from './unary.ts';
+import { askFirst, refuseUnknownOptions, type UnaryOptions } from './unary.ts';
 
 /** The cluster's members, as one of them knows them. */
 export type ClusterMembers = KnownMembers;

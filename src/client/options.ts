@@ -1,4 +1,5 @@
 import { API_LIMITS, KvError } from '../api/index.ts';
+import type { OptionNames } from '../io/index.ts';
 import { expected, expectSignal, shown } from './arguments.ts';
 import type { ClerkAuth } from './credentials.ts';
 import type { ClerkTls } from './dial.ts';
@@ -49,6 +50,19 @@ export interface ClerkOptions<D extends ValueAs = 'text'> {
   /** Cancels connecting, and has no effect afterwards. */
   readonly signal?: AbortSignal;
 }
+
+export const CONNECT_NAMES: OptionNames<ClerkOptions> = {
+  endpoints: true,
+  store: true,
+  tls: true,
+  auth: true,
+  session: true,
+  sessionTtlMs: true,
+  requestTimeoutMs: true,
+  discover: true,
+  as: true,
+  signal: true,
+};
 
 /** Validated options, with defaults filled in. */
 export interface CheckedOptions {

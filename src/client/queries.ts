@@ -1,10 +1,11 @@
 import { decodeAnswer, type KeyValue, KvError, type Range, type Txn } from '../api/index.ts';
+import type { OptionNames } from '../io/index.ts';
 import { expected } from './arguments.ts';
-import type { CallOptions, Core } from './core.ts';
+import { CALL_NAMES, type CallOptions, type Core } from './core.ts';
 import { Leases } from './lease.ts';
 import { CLERK_LIMITS } from './limits.ts';
-import { refuseOf, screenOf } from './option-names.ts';
-import { integer, type RangeOptions, rangeOf, type Span } from './request.ts';
+import { RISKY, refuseOf, screenOf } from './option-names.ts';
+import { integer, RANGE_NAMES, type RangeOptions, rangeOf, type Span } from './request.ts';
 import {
   expectType,
   type RangeOutcome,
@@ -13,6 +14,7 @@ import {
   resolutionOf,
 } from './result.ts';
 import {
+  type As,
   type Bytes,
   bytesOf,
   type Format,
@@ -32,6 +34,9 @@ export interface ReadOptions<A extends ValueAs> extends CallOptions, Format<A> {
   readonly serializable?: boolean;
 }
 
+const READ_NAMES: OptionNames<ReadOptions<As>> = { ...CALL_NAMES, as: true, serializable: true };
+const GET_NAMES = { ...READ_NAMES, revision: true };
+
 /** Options for reading single keys. */
 export interface GetOptions<A extends ValueAs>
   extends ReadOptions<A>,
@@ -43,7 +48,7 @@ export async function getOne(
   key: Bytes,
   options: GetOptions<ValueAs>,
 ): Promise<KeyValue | null> {
-  screenOf('get', options);
+  screenOf('get', options, GET_NAMES, RISKY.revision);
   const { revision, serializable = false } = options;
   const range = rangeOf(bytesOf(key, 'key'), revision === undefined ? {} : { revision });
   const answer = await core.ask('get', { serializable, query: range }, options);
@@ -56,7 +61,7 @@ export async function getMany<A extends ValueAs>(
   keys: readonly Bytes[],
   options: GetOptions<A>,
 ): Promise<(Value<A> | null)[]> {
-  refuseOf('getMany', options);
+  refuseOf('getMany', options, GET_NAMES);
   if (!Array.isArray(keys)) throw expected('getMany', 'an array of keys', keys);
   const ranges = Array.from(keys, (key) => rangeOf(bytesOf(key, 'key'), options));
   const values: (Value<A> | null)[] = [];
@@ -106,7 +111,7 @@ async function readTogether(
 
 /** See `clerk.ttl`. */
 export async function ttl(core: Core, key: Bytes, options: CallOptions): Promise<number | null> {
-  refuseOf('ttl', options);
+  refuseOf('ttl', options, CALL_NAMES);
   const query = rangeOf(bytesOf(key, 'key'), { keysOnly: true });
   let ended: bigint | null = null;
   for (;;) {
@@ -124,7 +129,7 @@ export async function ttl(core: Core, key: Bytes, options: CallOptions): Promise
 
 /** See `clerk.ready`. A read of a key needs a login and a majority, also on etcd. */
 export async function ready(core: Core, options: CallOptions): Promise<void> {
-  refuseOf('ready', options);
+  refuseOf('ready', options, CALL_NAMES);
   const query = rangeOf('ready', { countOnly: true });
   try {
     await core.ask('ready', { serializable: false, query }, options);
@@ -140,7 +145,7 @@ export async function range<A extends ValueAs>(
   span: Span,
   options: ReadOptions<A> & RangeOptions,
 ): Promise<RangeOutcome<A>> {
-  screenOf('range', options);
+  screenOf('range', options, { ...READ_NAMES, ...RANGE_NAMES }, RISKY.bound);
   const query = { serializable: options.serializable ?? false, query: rangeOf(span, options) };
   const answer = await core.ask('range', query, options);
   const result = expectType(answer, 'range', wanted('range', {}));
@@ -153,7 +158,7 @@ export async function resolve(
   seq: number,
   options: CallOptions & { readonly sessionId?: number },
 ): Promise<Resolution> {
-  screenOf('resolve', options);
+  screenOf('resolve', options, { ...CALL_NAMES, sessionId: true });
   integer(seq, 'seq', 1);
   const ownId = core.session?.id;
   const sessionId = options.sessionId ?? ownId;

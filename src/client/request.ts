@@ -17,9 +17,10 @@ import {
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
+import type { OptionNames } from '../io/index.ts';
 import { compareBytes, equalBytes, isBytes } from '../lib/index.ts';
 import { expected, expectObject } from './arguments.ts';
-import { INCREMENT, MOVE, refuseUnknown, screenOf } from './option-names.ts';
+import { RISKY, refuseUnknown, screenOf } from './option-names.ts';
 import { type Bytes, bytesOf, type ValueAs, valueBytes } from './text.ts';
 
 /**
@@ -56,6 +57,19 @@ export interface RangeOptions {
   readonly maxCreateRevision?: number;
 }
 
+export const RANGE_NAMES: OptionNames<RangeOptions> = {
+  limit: true,
+  revision: true,
+  keysOnly: true,
+  countOnly: true,
+  sortBy: true,
+  descending: true,
+  minModRevision: true,
+  maxModRevision: true,
+  minCreateRevision: true,
+  maxCreateRevision: true,
+};
+
 /**
  * A condition that compares every key of a span with the operand. A missing single key has all
  * numbers 0, and fails any `value` condition. So `{ key: 'k', version: 0 }` tests for absence.
@@ -87,11 +101,15 @@ export interface Expiring extends OnLease {
   readonly ttlMs?: number;
 }
 
+export const EXPIRING_NAMES: OptionNames<Expiring> = { lease: true, ttlMs: true };
+
 /** `lease` and `ttlMs` apply only if the counter is created. */
 export interface IncrementFields extends Expiring {
   /** An integer; may be negative. Default: 1. */
   readonly by?: number;
 }
+
+export const INCREMENT_NAMES: OptionNames<IncrementFields> = { by: true, ...EXPIRING_NAMES };
 
 export interface MoveFields {
   /** At most this many keys, 1 to 1,000; fewer once they hold 1 MiB. Default: 1. */
@@ -101,6 +119,8 @@ export interface MoveFields {
   /** The lease of the moved keys. Default: each keeps its own. */
   readonly lease?: bigint;
 }
+
+export const MOVE_NAMES: OptionNames<MoveFields> = { limit: true, strip: true, lease: true };
 
 /** One step of a transaction. */
 export type Step<V = Bytes> =
@@ -120,11 +140,25 @@ export interface TxnRequest<V = Bytes> {
   readonly failure?: readonly Step<V>[];
 }
 
+const TXN_NAMES: OptionNames<TxnRequest> = { compares: true, success: true, failure: true };
+const PUT_STEP_NAMES = { put: true, value: true, prevKv: true, ...EXPIRING_NAMES };
+const RANGE_STEP_NAMES = { ...RANGE_NAMES, range: true };
+const CONDITION_NAMES = {
+  key: true,
+  is: true,
+  value: true,
+  version: true,
+  createRevision: true,
+  modRevision: true,
+  lease: true,
+  unchangedSince: true,
+};
+
 /** @throws KvError INVALID_ARGUMENT for an invalid span. */
 export function keyRangeOf(span: Span): KeyRange {
   if (typeof span === 'string' || isBytes(span)) return singleKey(bytesOf(span, 'key'));
   if (typeof span === 'object' && span !== null) {
-    screenOf('span', span);
+    screenOf('span', span, { prefix: true, from: true, to: true }, RISKY.span);
     const to = span.to === undefined ? null : bytesOf(span.to, 'to');
     if ('prefix' in span) {
       const all = prefixRange(bytesOf(span.prefix, 'prefix'));
@@ -268,7 +302,7 @@ export function txnOf(request: TxnRequest<unknown>, as: ValueAs): Txn {
     const said = `txn: expected { compares, success, failure }, got ${request}`;
     throw new KvError('INVALID_ARGUMENT', said);
   }
-  screenOf('txn, request', request);
+  screenOf('txn, request', request, TXN_NAMES, RISKY.write);
   return {
     type: 'txn',
     compares: listOf(request.compares, 'compares').flatMap((each) => comparesOf(each, as)),
@@ -305,11 +339,11 @@ const STEPS: {
   ) => Extract<TxnOperation, { type: Type }>;
 } = {
   put(step, as) {
-    screenOf('txn, put', step);
+    screenOf('txn, put', step, PUT_STEP_NAMES, RISKY.step);
     return putOf(step.put, step.value, step, as);
   },
   append(step) {
-    screenOf('txn, append', step);
+    screenOf('txn, append', step, { append: true, value: true }, RISKY.step);
     return {
       type: 'append',
       key: bytesOf(step.append, 'key'),
@@ -317,23 +351,23 @@ const STEPS: {
     };
   },
   delete(step) {
-    screenOf('txn, delete', step);
+    screenOf('txn, delete', step, { delete: true, prevKv: true }, RISKY.step);
     return deleteOf(step.delete, step.prevKv ?? false);
   },
   range(step) {
-    screenOf('txn, range', step);
+    screenOf('txn, range', step, RANGE_STEP_NAMES, RISKY.rangeStep);
     return rangeOf(step.range, step);
   },
   txn(step, as) {
-    screenOf('txn, txn', step);
+    screenOf('txn, txn', step, { txn: true }, RISKY.step);
     return txnOf(step.txn, as);
   },
   increment(step) {
-    refuseUnknown('txn, increment: ', step, { increment: true, ...INCREMENT });
+    refuseUnknown('txn, increment: ', step, { increment: true, ...INCREMENT_NAMES });
     return incrementOf(step.increment, step);
   },
   move(step) {
-    refuseUnknown('txn, move: ', step, { move: true, to: true, ...MOVE });
+    refuseUnknown('txn, move: ', step, { move: true, to: true, ...MOVE_NAMES });
     return moveOf(step.move, step.to, step);
   },
 };
@@ -347,7 +381,7 @@ function stepOf(step: Step<unknown>, as: ValueAs): TxnOperation {
 
 /** One compare for each operand, so that none is dropped. */
 function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[] {
-  screenOf('txn, condition', condition);
+  screenOf('txn, condition', condition, CONDITION_NAMES, RISKY.condition);
   const range = keyRangeOf(condition.key);
   const relation = condition.is ?? 'equal';
   if (!['equal', 'notEqual', 'greater', 'less'].includes(relation)) {

@@ -1,10 +1,11 @@
 import { KvError, keyAfter, type Range, type RangeResult } from '../api/index.ts';
-import type { CallOptions, Core } from './core.ts';
+import type { OptionNames } from '../io/index.ts';
+import { CALL_NAMES, type CallOptions, type Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { refuseOf } from './option-names.ts';
 import { type RangeOptions, rangeOf, type Span } from './request.ts';
 import { type Entry, entryOf, expectType } from './result.ts';
-import { type Format, formatOf, type ValueAs } from './text.ts';
+import { type As, type Format, formatOf, type ValueAs } from './text.ts';
 
 /** Options of `clerk.scan`. `timeoutMs` applies to each page. */
 export interface ScanOptions<A extends ValueAs>
@@ -12,13 +13,22 @@ export interface ScanOptions<A extends ValueAs>
     Format<A>,
     Pick<RangeOptions, 'limit' | 'revision' | 'keysOnly' | 'descending'> {}
 
+const SCAN_NAMES: OptionNames<ScanOptions<As>> = {
+  ...CALL_NAMES,
+  as: true,
+  limit: true,
+  revision: true,
+  keysOnly: true,
+  descending: true,
+};
+
 /** See `clerk.scan`. */
 export async function* scan<A extends ValueAs>(
   core: Core,
   span: Span,
   options: ScanOptions<A>,
 ): AsyncGenerator<Entry<A>, void, undefined> {
-  refuseOf('scan', options);
+  refuseOf('scan', options, SCAN_NAMES);
   const as = formatOf(core, options);
   for await (const { kvs } of pagesOf(core, 'scan', rangeOf(span, options), options)) {
     for (const kv of kvs) yield entryOf(kv, as);

@@ -4,7 +4,7 @@ import {
   KvError,
   type SnapshotChunk,
 } from '../api/index.ts';
-import { type Clock, systemClock } from '../io/index.ts';
+import { type Clock, type OptionNames, systemClock } from '../io/index.ts';
 import { expectObject, expectSignal } from './arguments.ts';
 import { eitherOf } from './either-signal.ts';
 import { endpointText } from './endpoint.ts';
@@ -14,7 +14,7 @@ import { CLERK_LIMITS } from './limits.ts';
 import { decoded } from './member-call.ts';
 import { screenOf } from './option-names.ts';
 import { SnapshotLength } from './snapshot-length.ts';
-import { reachOf, type UnaryOptions } from './unary.ts';
+import { reachOf, UNARY_NAMES, type UnaryOptions } from './unary.ts';
 
 export type { SnapshotChunk };
 
@@ -28,6 +28,12 @@ export interface FetchSnapshotOptions extends UnaryOptions {
   readonly clock?: Clock;
 }
 
+const SNAPSHOT_NAMES: OptionNames<FetchSnapshotOptions> = {
+  ...UNARY_NAMES,
+  local: true,
+  clock: true,
+};
+
 /**
  * Streams one member's current state (docs/internals/SNAPSHOT.md) while writes continue. The member
  * waits for a slow reader, but gives up after 30 s without progress. The stream ends without an
@@ -38,7 +44,7 @@ export interface FetchSnapshotOptions extends UnaryOptions {
 export function fetchSnapshot(
   options: FetchSnapshotOptions,
 ): AsyncGenerator<SnapshotChunk, void, undefined> {
-  screenOf('fetchSnapshot', options);
+  screenOf('fetchSnapshot', options, SNAPSHOT_NAMES);
   return new Leavable(async function* (leaving) {
     expectObject(options, 'options');
     expectSignal(options.signal);

@@ -1,5 +1,7 @@
 import { ERRORS, KvError } from '../api/index.ts';
-import { type Clock, systemClock } from '../io/index.ts';
+import { type Clock, type OptionNames, systemClock } from '../io/index.ts';
+import { expectObject, expectSignal } from './arguments.ts';
+import { CALL_NAMES } from './core.ts';
 import type { ClerkAuth } from './credentials.ts';
 import { type ClerkTls, dialer } from './dial.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
@@ -8,7 +10,7 @@ import type { GrpcStatus } from './grpc-status.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { type Login, loginOf } from './login.ts';
 import { decoded, type MemberIo } from './member-call.ts';
-import { refuseUnknownOptions } from './option-names.ts';
+import { refuseUnknown } from './option-names.ts';
 import { checkOptions } from './options.ts';
 
 /*
@@ -26,6 +28,13 @@ export interface UnaryOptions {
   readonly timeoutMs?: number;
   readonly signal?: AbortSignal;
 }
+
+export const UNARY_NAMES: OptionNames<UnaryOptions> = {
+  ...CALL_NAMES,
+  endpoints: true,
+  tls: true,
+  auth: true,
+};
 
 export interface Question<T> {
   /** Path of the method. */
@@ -109,4 +118,11 @@ export function reachOf(
   });
   const io = { clock, dial: dialer(tls), login: loginOf(auth) };
   return { endpoints: checked.endpoints, timeoutMs: checked.requestTimeoutMs, io };
+}
+
+/** @throws KvError INVALID_ARGUMENT */
+export function refuseUnknownOptions(options: UnaryOptions): void {
+  expectObject(options, 'options');
+  expectSignal(options.signal);
+  refuseUnknown('', options, UNARY_NAMES);
 }

@@ -5,13 +5,13 @@ import {
   KvError,
   validateQuery,
 } from '../api/index.ts';
-import { onAbort } from '../io/index.ts';
+import { type OptionNames, onAbort } from '../io/index.ts';
 import { expectSignal } from './arguments.ts';
-import { type CallOptions, type Core, refuse } from './core.ts';
+import { CALL_NAMES, type CallOptions, type Core, refuse } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { integer, keyRangeOf, type Span } from './request.ts';
 import { type Entry, entryOf, expectType } from './result.ts';
-import { formatOf, type Out, outOf, type ValueAs } from './text.ts';
+import { type As, formatOf, type Out, outOf, type ValueAs } from './text.ts';
 
 /** Options of `clerk.watch`. */
 export interface WatchOptions<A extends ValueAs> extends CallOptions {
@@ -27,6 +27,14 @@ export interface WatchOptions<A extends ValueAs> extends CallOptions {
   /** Default: the clerk's format. */
   readonly as?: A;
 }
+
+export const WATCH_NAMES: OptionNames<WatchOptions<As>> = {
+  ...CALL_NAMES,
+  fromRevision: true,
+  prevKv: true,
+  progress: true,
+  as: true,
+};
 
 /** One change to one key. */
 export type WatchEvent<A extends ValueAs = 'text'> = {

@@ -6,15 +6,19 @@ import {
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
-import type { CallOptions, Core } from './core.ts';
-import { refuseOf, screenOf } from './option-names.ts';
+import type { OptionNames } from '../io/index.ts';
+import { CALL_NAMES, type CallOptions, type Core } from './core.ts';
+import { RISKY, refuseOf, screenOf } from './option-names.ts';
 import {
   deleteOf,
+  EXPIRING_NAMES,
   type Expiring,
   hasOwnLife,
+  INCREMENT_NAMES,
   type IncrementFields,
   incrementOf,
   integer,
+  MOVE_NAMES,
   type MoveFields,
   moveOf,
   putOf,
@@ -35,7 +39,15 @@ import {
   stepOutcomeOf,
   type TxnOutcome,
 } from './result.ts';
-import { type Bytes, bytesOf, type Format, formatOf, type ValueAs, valueBytes } from './text.ts';
+import {
+  type As,
+  type Bytes,
+  bytesOf,
+  type Format,
+  formatOf,
+  type ValueAs,
+  valueBytes,
+} from './text.ts';
 
 /* Writes that are one command each, so that they run exactly once and in order. */
 
@@ -49,11 +61,16 @@ export interface WriteOptions extends CallOptions {
   readonly seq?: number;
 }
 
+const WRITE_NAMES: OptionNames<WriteOptions> = { ...CALL_NAMES, seq: true };
+
 /** Options of writes that can return previous values. */
 export interface PrevOptions<A extends ValueAs> extends WriteOptions, Format<A> {
   /** Return the previous entries. Default: false. */
   readonly prevKv?: boolean;
 }
+
+const PREV_NAMES: OptionNames<PrevOptions<As>> = { ...WRITE_NAMES, as: true, prevKv: true };
+const PUT_NAMES = { ...PREV_NAMES, ...EXPIRING_NAMES };
 
 export interface TouchOutcome {
   readonly seq: number;
@@ -83,6 +100,8 @@ export interface MoveOutcome<A extends ValueAs = 'text'> {
 /** Options of `putIfAbsent` and `compareAndSet`. */
 export interface SetOptions<A extends ValueAs> extends WriteOptions, Format<A>, Expiring {}
 
+const SET_NAMES: OptionNames<SetOptions<As>> = { ...WRITE_NAMES, ...EXPIRING_NAMES, as: true };
+
 export interface SetOutcome<A extends ValueAs = 'text'> {
   readonly seq: number;
   readonly revision: number;
@@ -98,7 +117,7 @@ export async function put<A extends ValueAs>(
   { key, value }: { readonly key: Bytes; readonly value: unknown },
   options: PrevOptions<A> & Expiring,
 ): Promise<PutOutcome<A>> {
-  screenOf('put', options);
+  screenOf('put', options, PUT_NAMES, RISKY.write);
   const put = putOf(key, value, options, formatOf(core, options));
   const { seq, answer } = await core.write('put', put, options);
   const { revision, prevKv } = expectType(answer, 'put', wanted('put', options));
@@ -112,7 +131,7 @@ export async function append(
   { key, value }: { readonly key: Bytes; readonly value: Bytes },
   options: WriteOptions,
 ): Promise<AppendOutcome> {
-  screenOf('append', options);
+  screenOf('append', options, WRITE_NAMES, RISKY.write);
   const operation = { key: bytesOf(key, 'key'), value: bytesOf(value, 'value') };
   const written = await core.write('append', { type: 'append', ...operation }, options);
   const result = expectType(written.answer, 'append', wanted('append', options));
@@ -125,7 +144,7 @@ export async function deleteSpan<A extends ValueAs>(
   span: Span,
   options: PrevOptions<A>,
 ): Promise<DeleteOutcome<A>> {
-  screenOf('delete', options);
+  screenOf('delete', options, PREV_NAMES, RISKY.write);
   const operation = deleteOf(span, options.prevKv ?? false);
   const written = await core.write('delete', operation, options);
   const { revision, deleted, prevKvs } = expectType(
@@ -145,7 +164,7 @@ export async function txn<A extends ValueAs>(
   request: TxnRequest<unknown>,
   options: WriteOptions & Format<A>,
 ): Promise<TxnOutcome<A>> {
-  screenOf('txn', options);
+  screenOf('txn', options, { ...WRITE_NAMES, as: true }, RISKY.write);
   const txn = txnOf(request, formatOf(core, options));
   const written = await core.write('txn', txn, options);
   const result = expectType(written.answer, 'txn', wanted('txn', options));
@@ -161,7 +180,7 @@ export async function compact(
   revision: number,
   options: WriteOptions,
 ): Promise<CompactOutcome> {
-  screenOf('compact', options);
+  screenOf('compact', options, WRITE_NAMES, RISKY.compact);
   integer(revision, 'revision', 1);
   const written = await core.write('compact', { type: 'compact', revision }, options);
   const result = expectType(written.answer, 'compact', wanted('compact', options));
@@ -174,7 +193,7 @@ export async function touch(
   { key, ttlMs }: { readonly key: Bytes; readonly ttlMs: number },
   options: CallOptions,
 ): Promise<TouchOutcome> {
-  refuseOf('touch', options);
+  refuseOf('touch', options, CALL_NAMES);
   const expiring = { ttlMs: integer(ttlMs, 'ttlMs', 1) };
   const put = putOf(key, '', expiring, 'text');
   const exists: Compare = {
@@ -199,7 +218,7 @@ export async function increment(
   key: Bytes,
   options: IncrementOptions,
 ): Promise<IncrementOutcome> {
-  refuseOf('increment', options);
+  refuseOf('increment', options, { ...WRITE_NAMES, ...INCREMENT_NAMES });
   const step = incrementOf(key, options);
   const { seq, result } = await writeStep(core, step, options);
   const { revision, value } = expectType(result, 'increment', wanted('increment', options));
@@ -212,7 +231,7 @@ export async function move<A extends ValueAs>(
   { span, to }: { readonly span: Span; readonly to: Bytes },
   options: MoveOptions<A>,
 ): Promise<MoveOutcome<A>> {
-  refuseOf('move', options);
+  refuseOf('move', options, { ...WRITE_NAMES, ...MOVE_NAMES, as: true });
   const { seq, result } = await writeStep(core, moveOf(span, to, options), options);
   const { revision, kvs } = expectType(result, 'move', wanted('move', options));
   const entries = afterWrite('move', () => kvs.map((kv) => entryOf(kv, formatOf(core, options))));
@@ -237,7 +256,7 @@ export async function putIf<A extends ValueAs>(
   given: { readonly key: Bytes; readonly expected: unknown; readonly value: unknown },
   options: SetOptions<A>,
 ): Promise<SetOutcome<A>> {
-  refuseOf(what, options);
+  refuseOf(what, options, SET_NAMES);
   const as = formatOf(core, options);
   const operand: Compare['operand'] =
     given.expected === null
