@@ -7,8 +7,8 @@
  *   npm run bench -- watchers
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Clerk } from '../dist/client/index.js';
 import { WATCH_REQUEST, WATCH_RESPONSE } from '../dist/api/etcd/watch.js';
+import { Clerk } from '../dist/client/index.js';
 import {
   connect,
   framed,
