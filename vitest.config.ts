@@ -1,8 +1,8 @@
 import { configDefaults, defineConfig } from 'vitest/config';
 import { SEEDED } from './test/seeded.ts';
 
-const DATA = 'src/{kv,wal,store,checker}/*.test.ts';
-const LONG = ['src/sim/*.test.ts', 'test/**/*.test.ts'] as const;
+const DATA = 'src/{kv,kv/access,wal,store,checker}/*.test.ts';
+const LONG = ['src/sim/{,world/,oracles/}*.test.ts', 'test/**/*.test.ts'] as const;
 
 /**
  * Many real processes, or long simulations. `npm test` leaves them out to stay short. They run
@@ -17,9 +17,9 @@ const WIDE = [
   'test/virtual/{kv-b,kv-memory,kv-scripted,raft-c-persistence,raft-d-snapshots}.test.ts',
   'src/sim/{campaign,members,planted,rejoin,shorten,simulate,watches,access/access,page/page}.test.ts',
   'src/{checker/oracle,grpc/fuzz,server/snapshots/export,store/packing,wal/compaction}.test.ts',
-  'src/{api/fuzz,kv/quotas,kv/reopened,raft/testing/fuzz,server/snapshots/import,wal/damage}.test.ts',
+  'src/{api/fuzz,kv/access/quotas,kv/reopened,raft/testing/fuzz,server/snapshots/import,wal/damage}.test.ts',
   'src/store/{durable-store,first-state,image,snapshot}.test.ts',
-  'src/cli/{heap-growth,init,sim}.test.ts',
+  'src/cli/{serve/heap-growth,commands/init,commands/sim}.test.ts',
   'src/**/*.system.test.ts',
 ] as const;
 

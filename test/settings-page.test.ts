@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { ETCD_FLAGS } from '../src/cli/etcd-flags.ts';
+import { ETCD_FLAGS } from '../src/cli/serve/etcd-flags.ts';
 import { defaultOf, type Setting } from '../src/server/settings/kinds.ts';
 import { SETTINGS } from '../src/server/settings/table.ts';
 

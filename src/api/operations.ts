@@ -23,7 +23,7 @@ import {
 /*
  * One row for each operation, transaction step and condition. Validation, feature levels, the
  * quota, the audit log, kept answers and the clerk's namespaces read these rows. Rights are not
- * here: `kv/guard.ts` spells them out.
+ * here: `kv/access/guard.ts` spells them out.
  */
 
 /**

@@ -12,65 +12,95 @@ type Entry = readonly [summary: string, load: () => Promise<MakeCommand>];
  */
 const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
   Keys: {
-    get: ['print the value of a key', async () => (await import('./get.ts')).getCommand],
-    put: ['set a key', async () => (await import('./put.ts')).putCommand],
-    del: ['delete a key, a range or a prefix', async () => (await import('./del.ts')).delCommand],
-    range: ['list keys and values', async () => (await import('./range.ts')).rangeCommand],
-    watch: ['print changes as they happen', async () => (await import('./watch.ts')).watchCommand],
-    append: ['add to the end of a value', async () => (await import('./append.ts')).appendCommand],
-    txn: ['run a transaction', async () => (await import('./txn.ts')).txnCommand],
+    get: ['print the value of a key', async () => (await import('./commands/get.ts')).getCommand],
+    put: ['set a key', async () => (await import('./commands/put.ts')).putCommand],
+    del: [
+      'delete a key, a range or a prefix',
+      async () => (await import('./commands/del.ts')).delCommand,
+    ],
+    range: ['list keys and values', async () => (await import('./commands/range.ts')).rangeCommand],
+    watch: [
+      'print changes as they happen',
+      async () => (await import('./commands/watch.ts')).watchCommand,
+    ],
+    append: [
+      'add to the end of a value',
+      async () => (await import('./commands/append.ts')).appendCommand,
+    ],
+    txn: ['run a transaction', async () => (await import('./commands/txn.ts')).txnCommand],
   },
   Coordination: {
     lease: [
       'grant, renew and revoke leases',
-      async () => (await import('./lease.ts')).leaseCommand,
+      async () => (await import('./commands/lease.ts')).leaseCommand,
     ],
-    lock: ['hold a lock while a command runs', async () => (await import('./lock.ts')).lockCommand],
-    elect: ['join or observe an election', async () => (await import('./elect.ts')).electCommand],
+    lock: [
+      'hold a lock while a command runs',
+      async () => (await import('./commands/lock.ts')).lockCommand,
+    ],
+    elect: [
+      'join or observe an election',
+      async () => (await import('./commands/elect.ts')).electCommand,
+    ],
     resolve: [
       'tell whether a command ran',
-      async () => (await import('./resolve.ts')).resolveCommand,
+      async () => (await import('./commands/resolve.ts')).resolveCommand,
     ],
   },
   'Running members': {
-    local: ['run a cluster on this machine', async () => (await import('./local.ts')).localCommand],
-    init: ['prepare a secure cluster', async () => (await import('./init.ts')).initCommand],
-    serve: ['run one member of a cluster', async () => (await import('./serve.ts')).serveCommand],
+    local: [
+      'run a cluster on this machine',
+      async () => (await import('./serve/local.ts')).localCommand,
+    ],
+    init: [
+      'prepare a secure cluster',
+      async () => (await import('./commands/init.ts')).initCommand,
+    ],
+    serve: [
+      'run one member of a cluster',
+      async () => (await import('./serve/serve.ts')).serveCommand,
+    ],
   },
   'Operating a cluster': {
     status: [
       'show the state of each member',
-      async () => (await import('./status.ts')).statusCommand,
+      async () => (await import('./commands/status.ts')).statusCommand,
     ],
     doctor: [
       'find problems and their next step',
-      async () => (await import('./doctor.ts')).doctorCommand,
+      async () => (await import('./commands/doctor.ts')).doctorCommand,
     ],
     member: [
       'list, add and remove members',
-      async () => (await import('./member.ts')).memberCommand,
+      async () => (await import('./admin/member.ts')).memberCommand,
     ],
     snapshot: [
       'save, verify and restore backups',
-      async () => (await import('./snapshot.ts')).snapshotCommand,
+      async () => (await import('./admin/snapshot.ts')).snapshotCommand,
     ],
     'move-leader': [
       'let another member lead',
-      async () => (await import('./move-leader.ts')).moveLeaderCommand,
+      async () => (await import('./admin/move-leader.ts')).moveLeaderCommand,
     ],
-    compact: ['discard old history', async () => (await import('./compact.ts')).compactCommand],
+    compact: [
+      'discard old history',
+      async () => (await import('./commands/compact.ts')).compactCommand,
+    ],
     recover: [
       'continue after a lost majority',
-      async () => (await import('./recover.ts')).recoverCommand,
+      async () => (await import('./admin/recover.ts')).recoverCommand,
     ],
   },
   Access: {
-    user: ['manage users and passwords', async () => (await import('./user.ts')).userCommand],
-    role: ['manage roles and their rights', async () => (await import('./role.ts')).roleCommand],
-    auth: ['turn logins on or off', async () => (await import('./auth.ts')).authCommand],
+    user: ['manage users and passwords', async () => (await import('./admin/user.ts')).userCommand],
+    role: [
+      'manage roles and their rights',
+      async () => (await import('./admin/role.ts')).roleCommand,
+    ],
+    auth: ['turn logins on or off', async () => (await import('./admin/auth.ts')).authCommand],
     quota: [
       'limit the bytes under a prefix',
-      async () => (await import('./quota.ts')).quotaCommand,
+      async () => (await import('./admin/quota.ts')).quotaCommand,
     ],
   },
   Tools: {
@@ -78,11 +108,14 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
       'test a local cluster under faults',
       async () => (await import('./demo/index.ts')).demoCommand,
     ],
-    sim: ['test in a simulated world', async () => (await import('./sim.ts')).simCommand],
-    check: ['judge a recorded history', async () => (await import('./check.ts')).checkCommand],
+    sim: ['test in a simulated world', async () => (await import('./commands/sim.ts')).simCommand],
+    check: [
+      'judge a recorded history',
+      async () => (await import('./commands/check.ts')).checkCommand,
+    ],
     completion: [
       'print a completion script',
-      async () => (await import('./completion.ts')).completionCommand,
+      async () => (await import('./commands/completion.ts')).completionCommand,
     ],
   },
 };

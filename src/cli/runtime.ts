@@ -1,6 +1,6 @@
 import type { Log } from '../io/index.ts';
 import { reasonOf } from './exit.ts';
-import { isCollectionWarning } from './regular-collections.ts';
+import { isCollectionWarning } from './serve/regular-collections.ts';
 
 /** Last day of support of each major version of Node (nodejs/Release, schedule.json). */
 const END_OF_LIFE: ReadonlyMap<number, string> = new Map([

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { checkOptions } from '../server/index.ts';
 import type { Flag } from '../server/settings/index.ts';
 import { CliError, EXIT } from './exit.ts';
+import { serverOptions } from './serve/server-options.ts';
 import { readSettings, resolveSettings, withSource } from './serve-settings.ts';
-import { serverOptions } from './server-options.ts';
 
 type Flags = Partial<Record<Flag, string>>;
 

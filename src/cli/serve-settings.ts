@@ -1,9 +1,9 @@
 import type { SettingValues } from '../server/settings/index.ts';
-import type { ConfigFile } from './config-file.ts';
-import { ETCD_FLAGS, type EtcdFlag } from './etcd-flags.ts';
 import { CliError, EXIT, oneLine, reasonOf } from './exit.ts';
+import type { ConfigFile } from './serve/config-file.ts';
+import { ETCD_FLAGS, type EtcdFlag } from './serve/etcd-flags.ts';
+import { unknownVariables } from './serve/unknown-variables.ts';
 import { flagOf, namesOf, SETTING_NAMES, variableOf } from './setting-names.ts';
-import { unknownVariables } from './unknown-variables.ts';
 
 /** Texts by name; one that was not given is missing. */
 export type Texts = Readonly<Record<string, string | undefined>>;

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { parseDurationMs } from '../lib/index.ts';
 import * as parse from '../server/settings/parse.ts';
-import { parseConfig } from './config-file.ts';
+import { parseConfig } from './serve/config-file.ts';
 import { readSettings } from './serve-settings.ts';
 
 const item = fc.stringMatching(/^[a-z0-9.:/-]{1,12}$/);

@@ -1,4 +1,4 @@
-import { ETCD_FLAGS, EXPERIMENTAL } from './etcd-flags.ts';
+import { ETCD_FLAGS, EXPERIMENTAL } from './serve/etcd-flags.ts';
 import { SERVE_FLAGS, type ServeFlag } from './serve-flags.ts';
 
 /** Every setting that `serve` knows: ours, and those that only etcd has. */

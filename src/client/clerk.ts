@@ -10,9 +10,10 @@ import {
   type Updater,
   update,
 } from './atomically.ts';
-import type { Candidate } from './candidacy.ts';
-import { CALL_NAMES, type CallOptions, ClerkCore, type ClerkIo, type Core } from './core.ts';
-import { dialer, TLS_NAMES } from './dial.ts';
+import { dialer, TLS_NAMES } from './connection/dial.ts';
+import { grpcChannels } from './connection/grpc-channel.ts';
+import { loginOf } from './connection/login.ts';
+import type { Candidate } from './coordination/candidacy.ts';
 import {
   campaign,
   type ElectOptions,
@@ -21,15 +22,14 @@ import {
   OBSERVE_NAMES,
   type ObserveOptions,
   observeLeaders,
-} from './election.ts';
+} from './coordination/election.ts';
+import { type FollowOptions, LiveMap } from './coordination/follow.ts';
+import { type GrantOptions, holdLease, type Lease, Leases } from './coordination/lease.ts';
+import { acquireLock, Lock, type LockOptions } from './coordination/lock.ts';
+import { openWatch, WATCH_NAMES, type Watch, type WatchOptions } from './coordination/watch.ts';
+import { CALL_NAMES, type CallOptions, ClerkCore, type ClerkIo, type Core } from './core.ts';
 import type { ClerkEvents } from './events.ts';
-import { type FollowOptions, LiveMap } from './follow.ts';
-import { grpcChannels } from './grpc-channel.ts';
-import { type GrantOptions, holdLease, type Lease, Leases } from './lease.ts';
-import { acquireLock, Lock, type LockOptions } from './lock.ts';
-import { loginOf } from './login.ts';
 import { namespaced } from './namespace.ts';
-import type { OpenedSession } from './opening.ts';
 import { RISKY, refuseOf, screenOf } from './option-names.ts';
 import { type ClerkOptions, CONNECT_NAMES, checkOptions } from './options.ts';
 import type { GetOptions, ReadOptions } from './queries.ts';
@@ -47,6 +47,7 @@ import {
   type TxnOutcome,
 } from './result.ts';
 import { type ScanOptions, scan } from './scan.ts';
+import type { OpenedSession } from './session/opening.ts';
 import {
   type Bytes,
   bytesOf,
@@ -59,7 +60,6 @@ import {
   type ValueAs,
   valueFrom,
 } from './text.ts';
-import { openWatch, WATCH_NAMES, type Watch, type WatchOptions } from './watch.ts';
 import type { PrevOptions, WriteOptions } from './writes.ts';
 import * as writes from './writes.ts';
 

@@ -12,30 +12,30 @@ import {
 } from '../api/index.ts';
 import type { Clock, OptionNames, Random } from '../io/index.ts';
 import { expectSignal } from './arguments.ts';
-import { Call, type Patience } from './call.ts';
-import type { ChannelFactory, PendingStatus } from './channel.ts';
 import { clarify } from './clarify.ts';
-import { type Endpoint, parseEndpoint } from './endpoint.ts';
+import type { ChannelFactory, PendingStatus } from './connection/channel.ts';
+import { type Endpoint, parseEndpoint } from './connection/endpoint.ts';
+import { Link } from './connection/link.ts';
+import { Roster } from './connection/roster.ts';
+import { Suspensions } from './coordination/suspensions.ts';
+import { Waiters } from './coordination/waiters.ts';
 import { type ClerkEvents, ObservedChannels } from './events.ts';
-import { Expiries } from './expiries.ts';
 import { answerTo, forCaller } from './for-caller.ts';
 import { withJson } from './json-ids.ts';
 import { CLERK_LIMITS } from './limits.ts';
-import { Link } from './link.ts';
 import type { Listeners } from './listeners.ts';
-import type { OpenedSession } from './opening.ts';
 import { type CheckedOptions, checkTimeout } from './options.ts';
-import { Reads } from './reads.ts';
-import { givenUpError } from './refusals.ts';
 import { integer } from './request.ts';
 import type { Resolution } from './result.ts';
-import { Roster } from './roster.ts';
-import { ClientSession } from './session.ts';
-import { Suspensions } from './suspensions.ts';
+import { Call, type Patience } from './session/call.ts';
+import { Expiries } from './session/expiries.ts';
+import type { OpenedSession } from './session/opening.ts';
+import { Reads } from './session/reads.ts';
+import { givenUpError } from './session/refusals.ts';
+import { ClientSession } from './session/session.ts';
+import type { Written } from './session/write-queue.ts';
 import { measured } from './telemetry.ts';
 import type { ValueAs } from './text.ts';
-import { Waiters } from './waiters.ts';
-import type { Written } from './write-queue.ts';
 
 /** A clerk's clock, randomness and channels. */
 export interface ClerkIo {

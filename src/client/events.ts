@@ -1,7 +1,7 @@
 import { decodeAnswer, type KvError } from '../api/index.ts';
 import { DecodeError } from '../lib/index.ts';
-import type { ChannelFactory, ChannelHandlers, ClerkChannel } from './channel.ts';
-import { type Endpoint, endpointText } from './endpoint.ts';
+import type { ChannelFactory, ChannelHandlers, ClerkChannel } from './connection/channel.ts';
+import { type Endpoint, endpointText } from './connection/endpoint.ts';
 import { withJson } from './json-ids.ts';
 import { Listeners } from './listeners.ts';
 import { countEvent } from './telemetry.ts';

@@ -53,34 +53,7 @@ export {
   fetchRolesOf,
   fetchUsers,
   type NewUser,
-} from './access.ts';
-export type {
-  AtomicOptions,
-  Transaction,
-  UpdateOptions,
-  UpdateOutcome,
-  Updater,
-} from './atomically.ts';
-export type { ChannelFactory, ChannelHandlers, ClerkChannel, PendingStatus } from './channel.ts';
-export { Clerk, createClerk } from './clerk.ts';
-export type { CallOptions, ClerkIo } from './core.ts';
-export type { ClerkAuth, Secret } from './credentials.ts';
-export type { ClerkTls } from './dial.ts';
-export type { ElectOptions, Leadership, ObserveOptions } from './election.ts';
-export { type Endpoint, endpointText, parseEndpoint } from './endpoint.ts';
-export type { ClerkEvents, MemberEvent } from './events.ts';
-export type { FollowOptions, LiveMap, LiveMapEvents } from './follow.ts';
-export { grpcChannels } from './grpc-channel.ts';
-export type {
-  GrantOptions,
-  GrantOutcome,
-  Lease,
-  LeaseStatus,
-  Leases,
-  RevokeOutcome,
-} from './lease.ts';
-export type { Lock, LockOptions } from './lock.ts';
-export { Login } from './login.ts';
+} from './admin/access.ts';
 export {
   type ClusterMembers,
   changeMembers,
@@ -88,12 +61,46 @@ export {
   type MemberChange,
   type MembersOptions,
   moveLeader,
-} from './members.ts';
-export type { MapChange } from './mirror.ts';
-export type { OpenedSession } from './opening.ts';
+} from './admin/members.ts';
+export { changeQuota, fetchQuotas } from './admin/quotas.ts';
+export { type FetchSnapshotOptions, fetchSnapshot, type SnapshotChunk } from './admin/snapshot.ts';
+export { fetchUserLimits, limitUser } from './admin/user-limits.ts';
+export type {
+  AtomicOptions,
+  Transaction,
+  UpdateOptions,
+  UpdateOutcome,
+  Updater,
+} from './atomically.ts';
+export { Clerk, createClerk } from './clerk.ts';
+export type {
+  ChannelFactory,
+  ChannelHandlers,
+  ClerkChannel,
+  PendingStatus,
+} from './connection/channel.ts';
+export type { ClerkAuth, Secret } from './connection/credentials.ts';
+export type { ClerkTls } from './connection/dial.ts';
+export { type Endpoint, endpointText, parseEndpoint } from './connection/endpoint.ts';
+export { grpcChannels } from './connection/grpc-channel.ts';
+export { Login } from './connection/login.ts';
+export type { ElectOptions, Leadership, ObserveOptions } from './coordination/election.ts';
+export type { FollowOptions, LiveMap, LiveMapEvents } from './coordination/follow.ts';
+export type {
+  GrantOptions,
+  GrantOutcome,
+  Lease,
+  LeaseStatus,
+  Leases,
+  RevokeOutcome,
+} from './coordination/lease.ts';
+export type { Lock, LockOptions } from './coordination/lock.ts';
+export type { MapChange } from './coordination/mirror.ts';
+export type { Watch, WatchBatch, WatchEvent, WatchOptions } from './coordination/watch.ts';
+export type { CallOptions, ClerkIo } from './core.ts';
+export type { ClerkEvents, MemberEvent } from './events.ts';
 export type { ClerkOptions } from './options.ts';
 export type { GetOptions, ReadOptions } from './queries.ts';
-export { changeQuota, fetchQuotas } from './quotas.ts';
 export type {
   Condition,
   Expiring,
@@ -116,10 +123,8 @@ export type {
   TxnOutcome,
 } from './result.ts';
 export type { ScanOptions } from './scan.ts';
-export { type FetchSnapshotOptions, fetchSnapshot, type SnapshotChunk } from './snapshot.ts';
+export type { OpenedSession } from './session/opening.ts';
 export type { As, Bytes, Format, Input, Json, Out, Value, ValueAs } from './text.ts';
-export { fetchUserLimits, limitUser } from './user-limits.ts';
-export type { Watch, WatchBatch, WatchEvent, WatchOptions } from './watch.ts';
 export type {
   IncrementOptions,
   IncrementOutcome,

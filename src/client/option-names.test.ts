@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { fetchMembers } from './admin/members.ts';
+import { limitUser } from './admin/user-limits.ts';
 import type { Clerk } from './clerk.ts';
-import { fetchMembers } from './members.ts';
 import { MachineWorld } from './testing/machine-world.ts';
-import { limitUser } from './user-limits.ts';
 
 const warnings: string[] = [];
 

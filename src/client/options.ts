@@ -1,12 +1,12 @@
 import { API_LIMITS, KvError } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { expected, expectSignal, shown } from './arguments.ts';
-import type { ClerkAuth } from './credentials.ts';
-import type { ClerkTls } from './dial.ts';
-import { type Endpoint, endpointText, parseEndpoint, refuseLogin } from './endpoint.ts';
+import type { ClerkAuth } from './connection/credentials.ts';
+import type { ClerkTls } from './connection/dial.ts';
+import { type Endpoint, endpointText, parseEndpoint, refuseLogin } from './connection/endpoint.ts';
+import type { Login } from './connection/login.ts';
 import { CLERK_LIMITS } from './limits.ts';
-import type { Login } from './login.ts';
-import type { SessionOptions } from './opening.ts';
+import type { SessionOptions } from './session/opening.ts';
 import { bytesOf, expectFormat, type ValueAs } from './text.ts';
 
 /** A clerk's connection, login and session options. */

@@ -1,7 +1,7 @@
 import type { Role, User } from '../api/index.ts';
 import { assert, ByteWriter, type OrderedStore } from '../lib/index.ts';
-import { isSoundPermission } from './auth.ts';
-import { encodeAuthRow, encodeRoleRow, encodeUserRow, nameKey } from './auth-rows.ts';
+import { isSoundPermission } from './access/auth.ts';
+import { encodeAuthRow, encodeRoleRow, encodeUserRow, nameKey } from './access/auth-rows.ts';
 import { Leases } from './leases.ts';
 import { KV_LIMITS } from './limits.ts';
 import { FIRST_REVISION, FIRST_SESSION_ID, writeCounters, writePositionRow } from './position.ts';

@@ -29,6 +29,7 @@
  *   tables.ts          the tables with their incremental hash; formats: docs/internals/STATE.md
  */
 
+export type { Rights } from './access/permissions.ts';
 export type { CommandBatch } from './batch.ts';
 export { StateCensus } from './census.ts';
 export {
@@ -47,7 +48,6 @@ export {
   MEMBERS_LEVEL,
   type Members,
 } from './members.ts';
-export type { Rights } from './permissions.ts';
 export {
   configurationRow,
   type KvPosition,

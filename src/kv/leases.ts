@@ -6,8 +6,8 @@ import {
   type LeaseTimeToLiveResult,
 } from '../api/index.ts';
 import { assert, ByteReader, ByteWriter, EMPTY_BYTES } from '../lib/index.ts';
+import { LeaseChecks } from './access/lease-checks.ts';
 import { Deadlines } from './deadlines.ts';
-import { LeaseChecks } from './lease-checks.ts';
 import { type KvLimits, TIME_MARK_LIMITS } from './limits.ts';
 import { attachedKeyOf, attachmentKey, attachmentsOf, leaseKey, leaseOf } from './rows.ts';
 import type { StateTime } from './state-time.ts';

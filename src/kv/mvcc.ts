@@ -16,13 +16,13 @@ import {
   type RangeResult,
 } from '../api/index.ts';
 import { assert, ByteWriter, EMPTY_BYTES, type RangeSpan } from '../lib/index.ts';
+import { Quotas } from './access/quotas.ts';
 import { changesFrom } from './changes.ts';
 import { deletionsSince } from './deletions.ts';
 import type { Leases } from './leases.ts';
 import { COUNT_LIMITS, type KvLimits } from './limits.ts';
 import { keysAt, valueAt } from './mvcc-past.ts';
 import { PastCounts } from './past-counts.ts';
-import { Quotas } from './quotas.ts';
 import { type FoundKey, isInKeyOrder, type Selection, select, selectFirst } from './range.ts';
 import {
   ABSENT,

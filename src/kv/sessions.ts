@@ -10,11 +10,11 @@ import {
   type SessionRef,
 } from '../api/index.ts';
 import { assert, ByteWriter } from '../lib/index.ts';
+import type { UserRights } from './access/guard.ts';
+import type { Rights } from './access/permissions.ts';
 import { Deadlines } from './deadlines.ts';
-import type { UserRights } from './guard.ts';
 import { mayRead, OWNERS_LEVEL, readAnswerRow } from './kept-answers.ts';
 import type { KvLimits } from './limits.ts';
-import type { Rights } from './permissions.ts';
 import { answerKey, sessionKey } from './rows.ts';
 import {
   isAnonymous,

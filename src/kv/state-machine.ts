@@ -26,8 +26,9 @@ import {
   validateQuery,
 } from '../api/index.ts';
 import { assert, ByteWriter, type OrderedStore, unreachable } from '../lib/index.ts';
+import { AUTH_LEVEL, Auth } from './access/auth.ts';
+import { Guard, type Sender, type UserRights } from './access/guard.ts';
 import { ALARMS_LEVEL, Alarms } from './alarms.ts';
-import { AUTH_LEVEL, Auth } from './auth.ts';
 import type { CommandBatch } from './batch.ts';
 import {
   afterClusterCommand,
@@ -41,7 +42,6 @@ import {
   writeClusterRow,
 } from './cluster.ts';
 import { Compaction } from './compaction.ts';
-import { Guard, type Sender, type UserRights } from './guard.ts';
 import { answerRow } from './kept-answers.ts';
 import { changeLease, endLease, fixLeases, type LeaseParts } from './lease-commands.ts';
 import { Leases } from './leases.ts';

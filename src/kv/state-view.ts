@@ -15,10 +15,10 @@ import {
   readAuthRow,
   readRoleRow,
   readUserRow,
-} from './auth-rows.ts';
+} from './access/auth-rows.ts';
+import { type Rights, rightsOf } from './access/permissions.ts';
 import { readLease } from './leases.ts';
 import { changeAt, lastChangesAt } from './mvcc-past.ts';
-import { type Rights, rightsOf } from './permissions.ts';
 import { readCounters } from './position.ts';
 import type { FoundKey } from './range.ts';
 import {

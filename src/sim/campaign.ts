@@ -1,7 +1,7 @@
 import { Counters } from './counters.ts';
 import { CALLS, Matrix } from './matrix.ts';
+import { STEP_REFUSALS } from './oracles/replay-steps.ts';
 import { FAULT_KINDS, FOUNDER_LOSSES, type PlanChanges, REPLACEMENTS } from './plan.ts';
-import { STEP_REFUSALS } from './replay-steps.ts';
 import type { Report, Runner } from './runner.ts';
 
 /** The first run and one in this many are run twice. */

@@ -45,7 +45,7 @@ export { BUGS, type Bug } from './bugs/all.ts';
 export { patched } from './bugs/patch.ts';
 export { type Campaign, runCampaign } from './campaign.ts';
 export { Counters } from './counters.ts';
-export type { FaultRecord } from './faults.ts';
+export type { FaultRecord } from './faults/faults.ts';
 export { type Caught, hunt } from './hunt.ts';
 export { CALLS, Matrix } from './matrix.ts';
 export { runPage } from './page/page.ts';

@@ -1,16 +1,16 @@
 import type { MemberReply } from '../api/index.ts';
-import { linksOf } from './links.ts';
-import { readEverything } from './liveness.ts';
-import { peerUrlOf } from './members-note.ts';
+import { type Probed, Probes } from './actors/probes.ts';
+import { changeOnce } from './actors/single-calls.ts';
+import { readEverything } from './oracles/liveness.ts';
 import type { FounderLoss, Plan } from './plan.ts';
-import { type Probed, Probes } from './probes.ts';
 import { type Replaced, type SequelOptions, setSequel } from './replacement.ts';
-import type { SimMember } from './sim-member.ts';
-import { changeOnce } from './single-calls.ts';
 import type { Stage } from './stage.ts';
-import { Stream } from './streams.ts';
 import { Violation } from './violation.ts';
-import type { World } from './world.ts';
+import { linksOf } from './world/links.ts';
+import { peerUrlOf } from './world/members-note.ts';
+import type { SimMember } from './world/sim-member.ts';
+import { Stream } from './world/streams.ts';
+import type { World } from './world/world.ts';
 
 /** Timeout of each step in a healthy cluster. */
 const STEP_WITHIN_MS = 60_000;

@@ -1,9 +1,9 @@
 import type { ReplicaTiming } from '../replica/index.ts';
 import { type AccessPlan, drawAccess } from './access/plan.ts';
-import type { ClientQuality, StreamLimits } from './client-network.ts';
-import type { LinkQuality } from './peer-network.ts';
-import type { DiskSpeed } from './sim-disk.ts';
-import { Stream } from './streams.ts';
+import type { ClientQuality, StreamLimits } from './world/client-network.ts';
+import type { LinkQuality } from './world/peer-network.ts';
+import type { DiskSpeed } from './world/sim-disk.ts';
+import { Stream } from './world/streams.ts';
 
 /** Everything that can be done to a cluster and its clients. */
 export const FAULT_KINDS = [

@@ -2,7 +2,7 @@ import type { KvService } from '../api/index.ts';
 import type { ChannelFactory } from '../client/index.ts';
 import type { Clock, Disk } from '../io/index.ts';
 import type { Transport, TransportHandlers } from '../transport/index.ts';
-import type { Device } from './sim-disk.ts';
+import type { Device } from './world/sim-disk.ts';
 
 /**
  * Wrappers that plant bugs around the production code, to prove that the simulator can find them.

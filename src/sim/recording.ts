@@ -1,4 +1,4 @@
-import type { Ending } from './history.ts';
+import type { Ending } from './oracles/history.ts';
 
 /** A member's state during a time span. */
 export interface MemberSpan {

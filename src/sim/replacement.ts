@@ -1,15 +1,15 @@
 import type { Member } from '../server/index.ts';
-import { LifeOracle } from './life-oracle.ts';
-import { readEverything } from './liveness.ts';
+import { Tenant } from './actors/tenant-actor.ts';
+import { LifeOracle } from './oracles/life-oracle.ts';
+import { readEverything } from './oracles/liveness.ts';
 import type { Plan, Replacement } from './plan.ts';
 import type { Planted } from './planted.ts';
-import { restoredDisk } from './restored-disk.ts';
-import type { SimMember } from './sim-member.ts';
 import { type Stage, setStage } from './stage.ts';
-import type { Stream } from './streams.ts';
-import { Tenant } from './tenant-actor.ts';
 import { Violation } from './violation.ts';
-import type { TraceSink, World } from './world.ts';
+import { restoredDisk } from './world/restored-disk.ts';
+import type { SimMember } from './world/sim-member.ts';
+import type { Stream } from './world/streams.ts';
+import type { TraceSink, World } from './world/world.ts';
 
 /** The disk that a machine gets while all members are down. */
 type Disk = 'own' | 'empty' | 'restored';

@@ -1,18 +1,18 @@
 import { crc32 } from 'node:zlib';
 import { checkAppends, checkLinearizable } from '../checker/index.ts';
 import type { Counters } from './counters.ts';
-import { type FaultRecord, Faults } from './faults.ts';
-import type { History } from './history.ts';
-import { proveLiveness } from './liveness.ts';
+import { type FaultRecord, Faults } from './faults/faults.ts';
 import { loseFounders } from './lost-founders.ts';
 import type { Matrix } from './matrix.ts';
+import type { History } from './oracles/history.ts';
+import { proveLiveness } from './oracles/liveness.ts';
 import { DRIFT_MIN, drawPlan, type Plan, type PlanChanges } from './plan.ts';
 import type { Planted } from './planted.ts';
 import type { Recording } from './recording.ts';
 import { type Replaced, replaceCluster, type SequelOptions } from './replacement.ts';
 import { type Stage, setStage } from './stage.ts';
 import { Violation } from './violation.ts';
-import type { TraceSink } from './world.ts';
+import type { TraceSink } from './world/world.ts';
 
 /** How a run is made. */
 export interface SimulateOptions extends PlanChanges {

@@ -7,7 +7,7 @@ import { Command } from 'commander';
 import { ProcessCluster } from '../cluster/index.ts';
 import { CliError, EXIT, type ExitCode, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
-import { numberFlag, withoutSettings } from '../local.ts';
+import { numberFlag, withoutSettings } from '../serve/local.ts';
 import { liveDisplay, plainDisplay } from './display.ts';
 import { verdictLines } from './report.ts';
 import { show, untilAborted } from './show.ts';

@@ -1,8 +1,8 @@
 import { readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { quoted } from '../client-command.ts';
-import { readConfigFile } from '../config-file.ts';
 import { usageError } from '../exit.ts';
+import { readConfigFile } from '../serve/config-file.ts';
 import { openAuthorities } from './certificates.ts';
 import { type ClusterPlan, configText, MEMBER_FILES } from './config-text.ts';
 import { addFiles } from './directory.ts';

@@ -10,10 +10,10 @@ import {
 } from '../../api/index.ts';
 import type { Random } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
-import type { ChannelHandlers, ClerkChannel } from '../channel.ts';
-import { denialBy } from '../credentials.ts';
-import { type Endpoint, endpointText } from '../endpoint.ts';
-import { type MemberIo, withToken } from '../member-call.ts';
+import type { ChannelHandlers, ClerkChannel } from '../connection/channel.ts';
+import { denialBy } from '../connection/credentials.ts';
+import { type Endpoint, endpointText } from '../connection/endpoint.ts';
+import { type MemberIo, withToken } from '../connection/member-call.ts';
 import { Connection } from './connection.ts';
 import { nullOn } from './errors.ts';
 import { Executor } from './executor.ts';

@@ -2,15 +2,15 @@ import type { ResponseHeader } from '../../api/etcd/common.ts';
 import { KvError } from '../../api/index.ts';
 import type { Clock } from '../../io/index.ts';
 import { DecodeError, type Draft, type MessageType } from '../../lib/index.ts';
-import type { Endpoint } from '../endpoint.ts';
+import type { Endpoint } from '../connection/endpoint.ts';
 import {
   type CallRequest,
   type ConnectionIo,
   type Ending,
   GrpcConnection,
   type Loss,
-} from '../grpc-connection.ts';
-import { type GrpcStatus, OK, statusOf } from '../grpc-status.ts';
+} from '../connection/grpc-connection.ts';
+import { type GrpcStatus, OK, statusOf } from '../connection/grpc-status.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { errorOfStatus } from './errors.ts';
 import { ON_ETCD_LIMITS } from './limits.ts';

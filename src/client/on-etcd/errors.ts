@@ -1,6 +1,11 @@
 import { ERRORS, type ErrorCode, type ErrorResult, KvError } from '../../api/index.ts';
-import { wantsLogin } from '../credentials.ts';
-import { accessCodeOf, type GrpcStatus, INVALID_ARGUMENT, UNIMPLEMENTED } from '../grpc-status.ts';
+import { wantsLogin } from '../connection/credentials.ts';
+import {
+  accessCodeOf,
+  type GrpcStatus,
+  INVALID_ARGUMENT,
+  UNIMPLEMENTED,
+} from '../connection/grpc-status.ts';
 
 const TOO_MANY =
   "it needs more conditions or steps than etcd's --max-txn-ops allows (default: 128); " +

@@ -12,9 +12,9 @@
  *   connection.ts  methods.ts  kv.ts  errors.ts   etcd's methods, messages and errors
  */
 import { KvError, type MemberStatus } from '../../api/index.ts';
-import type { ChannelFactory, PendingStatus } from '../channel.ts';
-import { wantsLogin } from '../credentials.ts';
-import { type Endpoint, endpointText } from '../endpoint.ts';
+import type { ChannelFactory, PendingStatus } from '../connection/channel.ts';
+import { wantsLogin } from '../connection/credentials.ts';
+import { type Endpoint, endpointText } from '../connection/endpoint.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { EtcdChannel, type EtcdIo } from './channel.ts';
 

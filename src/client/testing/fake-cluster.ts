@@ -11,8 +11,8 @@ import {
   type Withdraw,
 } from '../../api/index.ts';
 import type { ManualClock } from '../../io/testing/manual-clock.ts';
-import type { ChannelFactory, ChannelHandlers, ClerkChannel } from '../channel.ts';
-import { type Endpoint, endpointText } from '../endpoint.ts';
+import type { ChannelFactory, ChannelHandlers, ClerkChannel } from '../connection/channel.ts';
+import { type Endpoint, endpointText } from '../connection/endpoint.ts';
 import { FakeStore, refusal } from './fake-store.ts';
 
 /** One way, milliseconds. */

@@ -8,7 +8,7 @@ import {
   encodeStatus,
   type MemberStatus,
 } from '../../api/index.ts';
-import { FrameReader, frameOf } from '../grpc-frames.ts';
+import { FrameReader, frameOf } from '../connection/grpc-frames.ts';
 import { FakeStore } from './fake-store.ts';
 
 /** A one-member cluster on a real socket, on Node's own HTTP/2 server. */

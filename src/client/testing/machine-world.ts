@@ -1,8 +1,8 @@
 import type { Operation } from '../../api/index.ts';
 import type { KvLimits } from '../../kv/index.ts';
+import type { Watch, WatchBatch } from '../coordination/watch.ts';
 import type { OnLease } from '../request.ts';
 import { type Bytes, bytesOf } from '../text.ts';
-import type { Watch, WatchBatch } from '../watch.ts';
 import { MachineBackend } from './machine-backend.ts';
 import { World } from './world.ts';
 

@@ -5,12 +5,12 @@ import {
   type Permission,
 } from '../../api/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
-import type { ClientNetwork } from '../client-network.ts';
-import type { Process } from '../process.ts';
-import type { Replay } from '../replay.ts';
-import { callOnce } from '../single-calls.ts';
-import type { Stream } from '../streams.ts';
-import type { World } from '../world.ts';
+import { callOnce } from '../actors/single-calls.ts';
+import type { Replay } from '../oracles/replay.ts';
+import type { ClientNetwork } from '../world/client-network.ts';
+import type { Process } from '../world/process.ts';
+import type { Stream } from '../world/streams.ts';
+import type { World } from '../world/world.ts';
 import { verdictIn } from './judge.ts';
 import type { AccessPlan } from './plan.ts';
 

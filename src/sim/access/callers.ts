@@ -1,7 +1,7 @@
 import { type Caller, encodeCall, type KvService, type Reply } from '../../api/index.ts';
 import { serviceOf } from '../../server/index.ts';
-import type { ClientDoor } from '../client-network.ts';
-import type { Replay } from '../replay.ts';
+import type { Replay } from '../oracles/replay.ts';
+import type { ClientDoor } from '../world/client-network.ts';
 import { type AccessJudge, verdictIn } from './judge.ts';
 
 /** Upper bound on the size of a refusal. */

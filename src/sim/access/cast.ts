@@ -1,6 +1,6 @@
-import type { ClientDoor } from '../client-network.ts';
 import type { Counters } from '../counters.ts';
 import type { Plan } from '../plan.ts';
+import type { ClientDoor } from '../world/client-network.ts';
 import { type AccessParts, AdminActor } from './admin-actor.ts';
 import { Callers } from './callers.ts';
 import { AccessJudge } from './judge.ts';

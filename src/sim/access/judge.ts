@@ -7,9 +7,9 @@ import {
   type Query,
 } from '../../api/index.ts';
 import type { Counters } from '../counters.ts';
-import type { Replay, Verdict } from '../replay.ts';
+import type { Replay, Verdict } from '../oracles/replay.ts';
 import { Violation } from '../violation.ts';
-import type { World } from '../world.ts';
+import type { World } from '../world/world.ts';
 import { needsOfQuery } from './needs.ts';
 import { DENIALS, denialOf, mayDo, ownerOf, type Rights } from './rights.ts';
 

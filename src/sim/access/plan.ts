@@ -1,4 +1,4 @@
-import type { Stream } from '../streams.ts';
+import type { Stream } from '../world/streams.ts';
 
 /** Access control in a run: who there is, and how often an administrator changes something. */
 export interface AccessPlan {

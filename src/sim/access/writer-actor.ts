@@ -11,9 +11,9 @@ import {
   type TxnOperation,
 } from '../../api/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
-import type { Process } from '../process.ts';
-import { callOnce } from '../single-calls.ts';
-import type { Stream } from '../streams.ts';
+import { callOnce } from '../actors/single-calls.ts';
+import type { Process } from '../world/process.ts';
+import type { Stream } from '../world/streams.ts';
 import type { AccessParts } from './admin-actor.ts';
 import type { AccessWriterPlan } from './plan.ts';
 

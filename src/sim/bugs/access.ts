@@ -23,7 +23,7 @@ const CHECKED_EARLY = `const { range } = query.query;
 /** Access control bugs, planted as patches (see inside.ts). */
 export const ACCESS_BUGS: readonly Bug[] = [
   bug('the rights of a user are cached over a change', {
-    file: 'kv/auth.js',
+    file: 'kv/access/auth.js',
     find: '#forgetRights(prefix, name) {',
     put: '#forgetRights(prefix, name) { return;',
   }),
@@ -58,7 +58,7 @@ export const ACCESS_BUGS: readonly Bug[] = [
     put: 'true ?',
   }),
   bug('a user who is added again keeps the old proof', {
-    file: 'kv/auth.js',
+    file: 'kv/access/auth.js',
     find: 'roles: [], since: this.#next',
     put: 'roles: [], since: 0',
   }),
@@ -68,17 +68,17 @@ export const ACCESS_BUGS: readonly Bug[] = [
     put: `if (result.code !== 'PERMISSION_DENIED') this.#sessions.record(admission.session, row);`,
   }),
   bug('a proof is good again after access control was off', {
-    file: 'kv/auth.js',
+    file: 'kv/access/auth.js',
     find: 'enabled: false, since: this.#state.revision + 1',
     put: 'enabled: false',
   }),
   bug('a range is allowed to those who may read its first key', {
-    file: 'kv/permissions.js',
+    file: 'kv/access/permissions.js',
     find: 'return range.to === null ? allowed.to === null : isWithinEnd(range.to, allowed.to);',
     put: 'return true;',
   }),
   bug('a role that is deleted comes back to its users', {
-    file: 'kv/auth.js',
+    file: 'kv/access/auth.js',
     find: 'for (const user of holders) {',
     put: 'for (const user of []) {',
   }),

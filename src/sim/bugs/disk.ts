@@ -1,5 +1,5 @@
 import type { Clock, Disk, DiskFile } from '../../io/index.ts';
-import type { Device } from '../sim-disk.ts';
+import type { Device } from '../world/sim-disk.ts';
 import { type Bug, everyNth } from './bug.ts';
 
 const BLOCK_BYTES = 4096;

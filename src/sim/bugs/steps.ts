@@ -117,7 +117,9 @@ export const STEP_BUGS: readonly Bug[] = [
   ]),
   {
     name: 'the step move needs no right to its target',
-    patches: [{ file: 'kv/guard.js', find: '[step.range, movedRange(step)]', put: '[step.range]' }],
+    patches: [
+      { file: 'kv/access/guard.js', find: '[step.range, movedRange(step)]', put: '[step.range]' },
+    ],
     run: { access: true, faults: [] },
   },
 ];

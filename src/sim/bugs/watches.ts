@@ -71,7 +71,7 @@ export const WATCH_BUGS: readonly Bug[] = [
     name: 'a watch goes on with the revision that it ended with',
     patches: [
       {
-        file: 'client/watch.js',
+        file: 'client/coordination/watch.js',
         find: 'place = { from: page.next, skip: page.skip };',
         put: 'place = { from: Math.max(place.from, page.next - 1), skip: page.skip };',
       },

@@ -1,0 +1,51 @@
+import { KvError, type MembersOptions, parseEndpoint } from '../../client/index.ts';
+import { type ClientFlags, callerOptions, endpointsOf, tlsOf } from '../client-command.ts';
+import { CliError, EXIT, oneLine, usageError } from '../exit.ts';
+import type { Host } from '../host.ts';
+
+/* Shared by `quorate user`, `role` and `auth`. */
+
+/** Connection options for a command about users or roles. */
+export async function accessOptions(flags: ClientFlags, host: Host): Promise<MembersOptions> {
+  const tls = await tlsOf(flags, host);
+  const endpoints = endpointsOf(flags, host);
+  for (const endpoint of endpoints) checkEndpoint(endpoint, tls !== undefined);
+  return { ...callerOptions(flags, host), endpoints, tls };
+}
+
+/** Checked early, so that any later INVALID_ARGUMENT comes from the cluster. */
+function checkEndpoint(text: string, isTls: boolean): void {
+  try {
+    parseEndpoint(text, isTls);
+  } catch (error) {
+    throw error instanceof KvError ? usageError(oneLine(error.message)) : error;
+  }
+}
+
+/** Runs a question or a change; the error says whether anything was changed. */
+export async function answered<T>(run: () => Promise<T>): Promise<T> {
+  try {
+    return await run();
+  } catch (error) {
+    if (!(error instanceof KvError)) throw error;
+    const message = oneLine(error.message);
+    if (error.outcome !== 'unknown') throw new CliError(EXIT.failed, message, { cause: error });
+    const said = `${message} (outcome unknown: see quorate user list and quorate role list)`;
+    throw new CliError(EXIT.unknown, said, { cause: error });
+  }
+}
+
+/** A name of a user or role. */
+export function nameOf(what: 'user' | 'role', text: string): string {
+  if (text !== '') return text;
+  throw usageError(`the ${what}'s name is empty`);
+}
+
+/** `text` for people, `value` for `-w json`. */
+export async function print(
+  { writeOut }: ClientFlags,
+  host: Host,
+  { text, value }: { readonly text: string; readonly value: object },
+): Promise<void> {
+  await host.out(writeOut === 'json' ? `${JSON.stringify(value)}\n` : text);
+}

@@ -1,0 +1,95 @@
+import { Command } from 'commander';
+import {
+  changeAccess,
+  fetchAccessStatus,
+  KvError,
+  type MembersOptions,
+} from '../../client/index.ts';
+import { type ClientFlags, clientCommand } from '../client-command.ts';
+import { EXIT, type ExitCode } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { accessOptions, answered, print } from './access-call.ts';
+
+const HELP = `
+From then on every client has to log in, and may do what its roles allow. The user root is needed
+first: it can do everything, and switch this off again.
+
+Example:
+  quorate user add root
+  quorate auth enable
+  quorate put greeting hello --user root`;
+
+type Finish = (code: ExitCode) => void;
+
+/** `quorate auth enable|disable|status`. */
+export function authCommand(host: Host, finish: Finish): Command {
+  return new Command('auth')
+    .description('Whether clients have to log in.')
+    .addCommand(enableCommand(host, finish))
+    .addCommand(disableCommand(host, finish))
+    .addCommand(statusCommand(host, finish))
+    .addHelpText('after', HELP);
+}
+
+function enableCommand(host: Host, finish: Finish): Command {
+  return clientCommand('enable', 'Lets in only clients that log in. Needs the user root.')
+    .addHelpText('after', HELP)
+    .action(async (flags: ClientFlags) => {
+      const options = await accessOptions(flags, host);
+      await answered(() => enable(options));
+      await print(flags, host, { text: 'Authentication Enabled\n', value: { enabled: true } });
+      finish(EXIT.ok);
+    });
+}
+
+/** The user root gets the role root if it lacks it, as with etcdctl. */
+async function enable(options: MembersOptions): Promise<void> {
+  try {
+    await changeAccess(options, { type: 'enable' });
+  } catch (error) {
+    if (isRefusal(error, 'root user does not exist')) {
+      const said = 'access control needs the user root; add it first: quorate user add root';
+      throw new KvError('INVALID_ARGUMENT', said, { cause: error });
+    }
+    if (!isRefusal(error, 'root user does not have root role')) throw error;
+    await addRootRole(options);
+    await changeAccess(options, { type: 'grantRole', user: 'root', role: 'root' });
+    await changeAccess(options, { type: 'enable' });
+  }
+}
+
+async function addRootRole(options: MembersOptions): Promise<void> {
+  try {
+    await changeAccess(options, { type: 'addRole', name: 'root' });
+  } catch (error) {
+    if (!isRefusal(error, 'role name already exists')) throw error;
+  }
+}
+
+function isRefusal(error: unknown, text: string): boolean {
+  return error instanceof KvError && error.message === text;
+}
+
+function disableCommand(host: Host, finish: Finish): Command {
+  return clientCommand('disable', 'Lets everybody in. Users and roles are kept.').action(
+    async (flags: ClientFlags) => {
+      const options = await accessOptions(flags, host);
+      await answered(() => changeAccess(options, { type: 'disable' }));
+      await print(flags, host, { text: 'Authentication Disabled\n', value: { enabled: false } });
+      finish(EXIT.ok);
+    },
+  );
+}
+
+function statusCommand(host: Host, finish: Finish): Command {
+  return clientCommand('status', 'Says whether clients have to log in.').action(
+    async (flags: ClientFlags) => {
+      const options = await accessOptions(flags, host);
+      const status = await answered(() => fetchAccessStatus(options));
+      const { enabled, authRevision } = status;
+      const text = `Authentication Status: ${enabled}\nAuthRevision: ${authRevision}\n`;
+      await print(flags, host, { text, value: status });
+      finish(EXIT.ok);
+    },
+  );
+}

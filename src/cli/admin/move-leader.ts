@@ -1,0 +1,35 @@
+import type { Command } from 'commander';
+import { fetchMembers, moveLeader } from '../../client/index.ts';
+import { type ClientFlags, clientCommand } from '../client-command.ts';
+import { EXIT, type ExitCode } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { id } from '../output.ts';
+import { asked, changed, membersOptions } from './member-call.ts';
+import { memberOf, memberText } from './member-words.ts';
+
+const EXAMPLES = `
+Writes wait for a moment, and none fails. Any endpoint will do.
+
+Examples:
+  quorate move-leader
+  quorate move-leader m2`;
+
+/** `quorate move-leader [MEMBER]`. */
+export function moveLeaderCommand(host: Host, finish: (code: ExitCode) => void): Command {
+  return clientCommand('move-leader', 'Lets another member lead.')
+    .argument('[member]', 'its name or id (default: the one that can take over best)')
+    .addHelpText('after', EXAMPLES)
+    .action(async (wanted: string | undefined, flags: ClientFlags) => {
+      const options = await membersOptions(flags, host);
+      const known = await asked(() => fetchMembers(options));
+      const to = wanted === undefined ? null : memberOf(known, wanted).memberId;
+      const memberId = await changed(() => moveLeader(options, to));
+      const name = known.members.find((member) => member.memberId === memberId)?.name ?? '';
+      await host.out(
+        flags.writeOut === 'json'
+          ? `${JSON.stringify({ leader: { ID: id(memberId), name } })}\n`
+          : `${memberText({ memberId, name })} leads now\n`,
+      );
+      finish(EXIT.ok);
+    });
+}

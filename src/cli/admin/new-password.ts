@@ -1,0 +1,60 @@
+import type { Command } from 'commander';
+import type { ClientFlags } from '../client-command.ts';
+import { usageError } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { PASSWORD_WARNING } from '../login.ts';
+import { askPassword, isTerminal, readPasswordFile } from '../password-input.ts';
+
+/** Flags that say where a new password comes from. */
+export interface NewPasswordFlags extends ClientFlags {
+  /** `false`: standard input, as etcdctl has it. */
+  readonly interactive: string | boolean;
+  readonly newUserPassword?: string;
+  readonly newUserPasswordFile?: string;
+}
+
+/** A command that sets a password. */
+export function withNewPassword(command: Command): Command {
+  return command
+    .option('--interactive [BOOL]', 'false: read it from standard input, not the terminal', true)
+    .option('--new-user-password <PASSWORD>', 'the new one; others on this machine can read it')
+    .option('--new-user-password-file <FILE>', 'holds the new one; - for standard input');
+}
+
+/** `beside`: the password given after the name; null for none. */
+export async function newPassword(
+  user: string,
+  flags: NewPasswordFlags,
+  { beside, host }: { readonly beside: string | null; readonly host: Host },
+): Promise<string> {
+  const { newUserPassword: given, newUserPasswordFile: path } = flags;
+  const isFromInput = !isTrue(flags.interactive);
+  const places = [beside !== null, given !== undefined, path !== undefined, isFromInput];
+  if (places.filter((isGiven) => isGiven).length > 1) {
+    throw usageError('the new password is given twice');
+  }
+  const shown = beside ?? given;
+  if (shown !== undefined) {
+    if (shown === '') throw usageError('the new password is empty');
+    host.err(PASSWORD_WARNING);
+    return shown;
+  }
+  if (path !== undefined) {
+    return await readPasswordFile({ path, source: '--new-user-password-file' }, host);
+  }
+  if (isFromInput) return await readPasswordFile({ path: '-', source: '--interactive' }, host);
+  if (!isTerminal(host.stdin)) {
+    throw usageError('there is no terminal to ask for the new password: --interactive=false');
+  }
+  const password = await askPassword(`Password of ${user}: `, host);
+  if (password === '') throw usageError('the new password is empty');
+  const again = `Type password of ${user} again for confirmation: `;
+  if ((await askPassword(again, host)) === password) return password;
+  throw usageError('the two passwords differ; nothing was changed');
+}
+
+function isTrue(value: string | boolean): boolean {
+  if (value === true || value === 'true') return true;
+  if (value === 'false') return false;
+  throw usageError('--interactive: expected true or false');
+}

@@ -1,0 +1,96 @@
+import { Command } from 'commander';
+import { changeQuota, fetchQuotas, type Quota } from '../../client/index.ts';
+import { byteSizeText, parseByteSize } from '../byte-size.ts';
+import { type ClientFlags, clientCommand } from '../client-command.ts';
+import { EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { accessOptions, answered, print } from './access-call.ts';
+
+const HELP = `
+A write that would exceed the quota is refused. Deletes always pass. Keys and their current values
+count, but their history does not. To limit a user, set a quota on the prefix of that user's keys.
+
+Examples:
+  quorate quota set orders/ 500MiB
+  quorate quota list
+  quorate quota delete orders/`;
+
+type Finish = (code: ExitCode) => void;
+
+/** `quorate quota set|list|delete`. */
+export function quotaCommand(host: Host, finish: Finish): Command {
+  return new Command('quota')
+    .description('How many bytes the keys under a prefix may take.')
+    .addCommand(setCommand(host, finish))
+    .addCommand(listCommand(host, finish))
+    .addCommand(deleteCommand(host, finish))
+    .addHelpText('after', HELP);
+}
+
+function setCommand(host: Host, finish: Finish): Command {
+  return clientCommand('set', 'Sets or changes a quota.')
+    .argument('<prefix>', 'the beginning of the keys; "" for all keys')
+    .argument('<size>', 'such as 4096, 500MiB or 2GB')
+    .action(async (prefix: string, size: string, flags: ClientFlags) => {
+      const limitBytes = parseByteSize(size);
+      if (limitBytes === null || limitBytes === 0) {
+        const advice = 'write bytes from 1 on, such as 4096, 500MiB or 2GB';
+        throw usageError(`'${oneLine(size)}' is not a size: ${advice}`);
+      }
+      const options = await accessOptions(flags, host);
+      await answered(() => changeQuota(options, { prefix: Buffer.from(prefix), limitBytes }));
+      const text = `Keys under ${quoted(prefix)} may take ${byteSizeText(limitBytes)}\n`;
+      await print(flags, host, {
+        text,
+        value: { prefix: base64(prefix), limit_bytes: limitBytes },
+      });
+      finish(EXIT.ok);
+    });
+}
+
+function listCommand(host: Host, finish: Finish): Command {
+  return clientCommand('list', 'Prints all quotas, and what is used of them.').action(
+    async (flags: ClientFlags) => {
+      const options = await accessOptions(flags, host);
+      const quotas = await answered(() => fetchQuotas(options));
+      const value = { quotas: quotas.map(quotaJson) };
+      await print(flags, host, { text: quotas.map(quotaText).join(''), value });
+      finish(EXIT.ok);
+    },
+  );
+}
+
+function deleteCommand(host: Host, finish: Finish): Command {
+  return clientCommand('delete', 'Deletes a quota; the keys stay.')
+    .argument('<prefix>')
+    .action(async (prefix: string, flags: ClientFlags) => {
+      const options = await accessOptions(flags, host);
+      await answered(() => changeQuota(options, { prefix: Buffer.from(prefix), limitBytes: null }));
+      const text = `Quota of ${quoted(prefix)} deleted\n`;
+      await print(flags, host, { text, value: { prefix: base64(prefix) } });
+      finish(EXIT.ok);
+    });
+}
+
+function quotaText({ prefix, limitBytes, usedBytes, isCounting }: Quota): string {
+  const used = `${byteSizeText(usedBytes)} of ${byteSizeText(limitBytes)}`;
+  const more = isCounting ? ', and older keys are still being counted' : '';
+  return `${quoted(Buffer.from(prefix).toString())} ${used}${more}\n`;
+}
+
+function quotaJson({ prefix, limitBytes, usedBytes, isCounting }: Quota): object {
+  return {
+    prefix: base64(prefix),
+    limit_bytes: limitBytes,
+    used_bytes: usedBytes,
+    counting: isCounting,
+  };
+}
+
+function base64(bytes: string | Uint8Array): string {
+  return Buffer.from(bytes as Uint8Array).toString('base64');
+}
+
+function quoted(prefix: string): string {
+  return `"${oneLine(prefix)}"`;
+}

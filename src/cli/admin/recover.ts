@@ -1,0 +1,113 @@
+import { Command } from 'commander';
+import type { Survivor } from '../../server/index.ts';
+import { confirm } from '../confirm.ts';
+import { EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { id } from '../output.ts';
+import { isTerminal } from '../password-input.ts';
+import { withMeantDataDir } from '../serve/data-dir.ts';
+import { startFailure } from '../serve/start-failure.ts';
+import { resolveSettings } from '../serve-settings.ts';
+
+const HELP = `
+For the day when the majority of the members is lost for good. While a majority can be started
+again, start it: nothing is lost then. If several members are left, run this on the one whose log
+ends with the highest term, and among those with the highest entry.
+
+The directory becomes that of a cluster of one, with everything that is in the member's log. Members
+that still have data of the old cluster are refused, and keep them. The command shows what the
+directory holds, and asks before it changes anything.
+
+Example:
+  quorate recover --data-dir /var/lib/quorate
+  quorate serve --data-dir /var/lib/quorate ...
+  quorate serve --name m4 --data-dir EMPTY --join http://10.0.0.1:2379 ...     on other machines`;
+
+/** `quorate recover`: a survivor becomes a cluster of its own. */
+export function recoverCommand(host: Host, finish: (code: ExitCode) => void): Command {
+  return new Command('recover')
+    .description('Makes a cluster of one out of a member that has lost the majority for good.')
+    .option('--data-dir <DIR>', 'the data directory of the survivor')
+    .option('--yes', 'do not ask')
+    .addHelpText('after', HELP)
+    .action(async ({ dataDir, yes }: { dataDir?: string; yes?: boolean }) => {
+      finish(await recover(host, { dataDir, isAgreed: yes === true }));
+    });
+}
+
+async function recover(
+  host: Host,
+  given: { readonly dataDir: string | undefined; readonly isAgreed: boolean },
+): Promise<ExitCode> {
+  const { environment } = host;
+  const { QUORATE_DATA_DIR, ETCD_DATA_DIR } = environment;
+  const written = resolveSettings(
+    given.dataDir === undefined ? {} : { 'data-dir': given.dataDir },
+    { QUORATE_DATA_DIR, ETCD_DATA_DIR },
+  );
+  const resolved = await withMeantDataDir(written).catch((error: unknown) => {
+    throw startFailure(error, written);
+  });
+  for (const warning of resolved.warnings) host.err(`warning: ${warning}`);
+  const dataDir = resolved.settings['data-dir'];
+  if (dataDir === undefined) throw usageError('--data-dir: name the directory of the survivor');
+  // Loaded here, so that the other commands start without it.
+  const { openSurvivor } = await import('../../server/index.ts');
+  const { silentLog, systemDisk } = await import('../../io/index.ts');
+  try {
+    const opened = await openSurvivor({ dataDir, disk: systemDisk, log: silentLog });
+    try {
+      const { survivor } = opened;
+      await host.out(`${described(survivor).join('\n')}\n`);
+      if (!given.isAgreed && !(await isConfirmed(survivor, host))) {
+        host.err('nothing was changed');
+        return EXIT.failed;
+      }
+      await opened.recover();
+      await host.out(`${done(survivor)}\n`);
+      return EXIT.ok;
+    } finally {
+      await opened.close();
+    }
+  } catch (error) {
+    throw startFailure(error, resolved);
+  }
+}
+
+function described(survivor: Survivor): string[] {
+  const { name, memberId, clusterId, dataDir, revision, keys, uncertain, doubts } = survivor;
+  const { lastTerm, lastIndex, written, others } = survivor;
+  const end = `entry ${lastIndex} of term ${lastTerm}, written ${written.toISOString()}`;
+  return [
+    `${oneLine(dataDir)}: member '${oneLine(name)}' (${id(memberId)}) of cluster ${id(clusterId)}`,
+    `  It holds ${keys} keys at revision ${revision}. Its log ends with ${end}.`,
+    ...(uncertain === 0
+      ? []
+      : [
+          `  It cannot tell whether its last ${uncertain} entries were acknowledged; all are kept.`,
+        ]),
+    '  Writes that other members acknowledged after that are missing.',
+    ...doubts.map((doubt) => `  ${doubt}`),
+    ...(others.length === 0
+      ? ['  It is the only member.']
+      : [
+          '  These members must never start again with their data:',
+          ...others.map((each) => `    ${oneLine(each)}`),
+        ]),
+  ];
+}
+
+function done({ dataDir }: Survivor): string {
+  return (
+    `It is a cluster of its own now. Start it: quorate serve --data-dir ${oneLine(dataDir)} ...\n` +
+    'Then add members: quorate serve --name NAME --data-dir EMPTY --join URL ...'
+  );
+}
+
+/** @throws CliError where nobody can answer. */
+async function isConfirmed({ name }: Survivor, host: Host): Promise<boolean> {
+  if (!isTerminal(host.stdin)) {
+    throw usageError('--yes: is needed without a terminal; nothing was changed');
+  }
+  return await confirm(`Make '${oneLine(name)}' a cluster of its own?`, host);
+}

@@ -1,0 +1,137 @@
+import { Command } from 'commander';
+import type { Restored, RestoredMember } from '../../server/index.ts';
+import { type Flag, SETTINGS, type SettingValues } from '../../server/settings/index.ts';
+import { CliError, EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { id } from '../output.ts';
+import { withMeantDataDir } from '../serve/data-dir.ts';
+import { startFailure } from '../serve/start-failure.ts';
+import { flagOption } from '../serve-flags.ts';
+import { resolveSettings } from '../serve-settings.ts';
+import { showProgress } from './snapshot-progress.ts';
+
+/** The flags of `serve` that say who a member is; its directory is made for that member alone. */
+const FLAGS = [
+  'name',
+  'data-dir',
+  'initial-cluster',
+  'initial-cluster-token',
+  'initial-advertise-peer-urls',
+] as const satisfies readonly Flag[];
+
+const EXAMPLES = `
+Makes the data directory of one member of a new cluster that begins with the state in the file.
+Run it for every member with the same file and flags, then start each. The new cluster has a life
+of its own: members that still have other data are refused, and keep them.
+
+Clients of etcd only know revisions, and would wait for those that they have seen already. Make
+their watches end with --bump-revision 1000000000 --mark-compacted: more than the old cluster has
+written since the snapshot.
+
+A file of etcd's (etcdctl snapshot save, or a copy of DATA-DIR/member/snap/db with
+--skip-hash-check) is taken too: keys, their history and revisions, users and roles, and leases,
+which get their whole time to live.
+
+The directory must be new or empty. The file is verified from end to end before anything is
+written, and the directory gets its name when all is on the disk.
+
+Example, on 10.0.0.1:
+  quorate snapshot restore backup.snap --name m1 --data-dir /var/lib/quorate \\
+    --initial-cluster-token second-life --initial-advertise-peer-urls http://10.0.0.1:2380 \\
+    --initial-cluster m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380`;
+
+/** `quorate snapshot restore FILE`. */
+export function restoreCommand(host: Host, finish: (code: ExitCode) => void): Command {
+  const command = new Command('restore')
+    .description("Makes a member's data directory from a snapshot.")
+    .argument('<file>', 'the snapshot')
+    .option('--skip-hash-check', "accept etcd's file without checking its SHA-256")
+    .option('--bump-revision <count>', 'add this to the revision; needs --mark-compacted')
+    .option('--mark-compacted', 'old revisions count as compacted, so that old watchers end')
+    .addHelpText('after', EXAMPLES);
+  for (const name of FLAGS) command.addOption(flagOption(name, SETTINGS[name]));
+  return command.action(async (file: string, _options: unknown, self: Command) => {
+    finish(await restore(file, self, host));
+  });
+}
+
+async function restore(file: string, command: Command, host: Host): Promise<ExitCode> {
+  const given: Partial<Record<Flag, string>> = {};
+  for (const name of FLAGS) {
+    const option = command.options.find((each) => each.name() === name);
+    const value: unknown = command.getOptionValue(option?.attributeName() ?? name);
+    if (typeof value === 'string') given[name] = value;
+  }
+  const bumpRevision = revisionBump(command);
+  const written = resolveSettings(given, host.environment);
+  const resolved = await withMeantDataDir(written).catch((error: unknown) => {
+    throw startFailure(error, written);
+  });
+  for (const warning of resolved.warnings) host.err(`warning: ${warning}`);
+  // Loaded here, so that the other commands start without it.
+  const { restoreMember, SnapshotError } = await import('../../server/index.ts');
+  const progress = showProgress('restoring');
+  const { signal } = host;
+  let restored: Restored;
+  try {
+    const onProgress = progress.update;
+    restored = await restoreMember({
+      file,
+      member: memberOf(resolved.settings),
+      skipHashCheck: command.getOptionValue('skipHashCheck') === true,
+      ...(bumpRevision === null ? {} : { bumpRevision }),
+      onProgress,
+      signal,
+    });
+  } catch (error) {
+    if (signal.aborted) return EXIT.interrupted;
+    if (error instanceof SnapshotError) {
+      const said = `${oneLine(error.message)} (nothing was restored)`;
+      throw new CliError(EXIT.failed, said, { cause: error });
+    }
+    throw startFailure(error, resolved);
+  } finally {
+    progress.stop();
+  }
+  await host.out(line(restored));
+  return EXIT.ok;
+}
+
+/** As with etcdutl, neither flag goes without the other. */
+function revisionBump(command: Command): number | null {
+  const count: unknown = command.getOptionValue('bumpRevision');
+  const isMarked = command.getOptionValue('markCompacted') === true;
+  if (count === undefined && !isMarked) return null;
+  if (typeof count !== 'string' || !isMarked) {
+    throw usageError('--bump-revision and --mark-compacted go together: give both');
+  }
+  if (/^[1-9][0-9]{0,12}$/.test(count)) return Number(count);
+  throw usageError(`--bump-revision: '${count}' is not a whole number from 1`);
+}
+
+function memberOf(settings: SettingValues): RestoredMember {
+  const options = {
+    name: settings.name,
+    dataDir: settings['data-dir'],
+    initialCluster: settings['initial-cluster'],
+    initialClusterToken: settings['initial-cluster-token'],
+    initialAdvertisePeerUrls: settings['initial-advertise-peer-urls'],
+  };
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(given) as RestoredMember;
+}
+
+function line({ dataDir, clusterId, memberId, position, keys }: Restored): string {
+  const { revision, index, term, stateHash } = position;
+  const words = [
+    oneLine(dataDir),
+    `cluster=${id(clusterId)}`,
+    `member=${id(memberId)}`,
+    `revision=${revision}`,
+    `keys=${keys}`,
+    `index=${index}`,
+    `term=${term}`,
+    `hash=${stateHash}`,
+  ];
+  return `${words.join('  ')}\n`;
+}

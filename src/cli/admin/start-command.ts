@@ -1,0 +1,85 @@
+import {
+  fetchAccessStatus,
+  fetchMembers,
+  KvError,
+  type MemberRecord,
+  type MembersOptions,
+  parseEndpoint,
+} from '../../client/index.ts';
+import { quoted } from '../client-command.ts';
+import { idText } from './member-words.ts';
+
+/* The command that `quorate member add` prints. Words in capitals stand for files. */
+
+/** A refused certificate is retried until this timeout. */
+const PROBE_MS = 1_000;
+
+/** The credentials that a cluster requires from its clients. */
+export interface Demands {
+  readonly needsLogin: boolean;
+  readonly needsCertificate: boolean;
+}
+
+/** Finds the demands of a cluster that has just accepted a change from this caller. */
+export async function demandsOf(options: MembersOptions): Promise<Demands> {
+  const { cert, key: _key, ...tls } = options.tls ?? {};
+  const hasCertificate = cert !== undefined;
+  // A failed question counts as a demand, so that the new member is not more open than the others.
+  const needsLogin =
+    (hasCertificate || options.auth !== undefined) &&
+    (await fetchAccessStatus(options).then(({ enabled }) => enabled, isKvError));
+  const needsCertificate =
+    hasCertificate &&
+    (await fetchMembers({ ...options, tls, timeoutMs: PROBE_MS }).then(
+      () => false,
+      (error: unknown) => isKvError(error) && error.code !== 'LOGIN_REQUIRED',
+    ));
+  return { needsLogin, needsCertificate };
+}
+
+/** @throws any other error. */
+function isKvError(error: unknown): error is KvError {
+  if (error instanceof KvError) return true;
+  throw error;
+}
+
+/**
+ * The command that starts a member that was just added. Its client port is the one below its peer
+ * port, as etcd and `quorate local` have them. `user` has the role root.
+ */
+export function startCommand(
+  added: Pick<MemberRecord, 'name' | 'peerUrls' | 'role' | 'replaces'>,
+  others: readonly MemberRecord[],
+  { needsLogin, needsCertificate, user }: Demands & { readonly user: string },
+): string {
+  const { name, peerUrls, role, replaces } = added;
+  const join = others.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const isTls = join.some(isHttps);
+  const clientUrls = peerUrls.map((url) => {
+    const { host, port } = parseEndpoint(url);
+    const place = `${host.includes(':') ? `[${host}]` : host}:${Math.max(1, port - 1)}`;
+    return `${isTls ? 'https' : 'http'}://${place}`;
+  });
+  return [
+    'quorate serve',
+    `--name ${quoted(name)}`,
+    `--data-dir ${quoted(`${name}.quorate`)}`,
+    `--listen-peer-urls ${quoted(peerUrls.join(','))}`,
+    `--listen-client-urls ${quoted(clientUrls.join(','))}`,
+    peerUrls.some(isHttps) &&
+      '--peer-cert-file PEER_CERT_FILE --peer-key-file PEER_KEY_FILE ' +
+        '--peer-trusted-ca-file PEER_CA_FILE',
+    isTls && '--cert-file CERT_FILE --key-file KEY_FILE --trusted-ca-file CA_FILE',
+    isTls && !needsCertificate && '--client-cert-optional',
+    `--join ${quoted(join.join(','))}`,
+    needsLogin && `--join-user ${quoted(user)} --join-password-file PASSWORD_FILE`,
+    replaces !== null && `--replace ${idText(replaces)}`,
+    role === 'learner' && '--learner',
+  ]
+    .filter((words) => words !== false)
+    .join(' ');
+}
+
+function isHttps(url: string): boolean {
+  return /^https:/i.test(url);
+}

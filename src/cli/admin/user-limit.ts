@@ -1,0 +1,81 @@
+import type { Command } from 'commander';
+import { LIMIT_NAMES, type LimitName, type LimitsChange, USER_LIMIT_MAX } from '../../api/index.ts';
+import { limitUser, type UserLimits } from '../../client/index.ts';
+import { type ClientFlags, clientCommand } from '../client-command.ts';
+import { EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { accessOptions, answered, nameOf, print } from './access-call.ts';
+
+const FLAGS: Readonly<Record<LimitName, string>> = {
+  requestsPerSecond: '--requests-per-second',
+  watches: '--watches',
+  connections: '--connections',
+};
+
+const HELP = `
+Each member counts for itself. 0 or none lifts a limit, and those that are not named stay.
+
+Examples:
+  quorate user limit ann --requests-per-second 500 --watches 100
+  quorate user limit ann --watches none`;
+
+type LimitFlags = ClientFlags & Readonly<Partial<Record<LimitName, string>>>;
+
+/** `quorate user limit` */
+export function limitCommand(host: Host, finish: (code: ExitCode) => void): Command {
+  return clientCommand('limit', 'Limits what a user may use at each member.')
+    .argument('<name>')
+    .option(`${FLAGS.requestsPerSecond} <N>`, 'requests, also those on streams; short bursts pass')
+    .option(`${FLAGS.watches} <N>`, 'watches that are open')
+    .option(`${FLAGS.connections} <N>`, 'connections that are open')
+    .addHelpText('after', HELP)
+    .action(async (text: string, flags: LimitFlags) => {
+      const user = nameOf('user', text);
+      const limits = changeOf(flags);
+      const options = await accessOptions(flags, host);
+      await answered(() => limitUser(options, user, limits));
+      const value = { user, limits: limitsJson(limits) };
+      await print(flags, host, { text: `Limits of user ${oneLine(user)} updated\n`, value });
+      finish(EXIT.ok);
+    });
+}
+
+function changeOf(flags: LimitFlags): LimitsChange {
+  const change: Partial<Record<LimitName, number | null>> = {};
+  for (const name of LIMIT_NAMES) {
+    const text = flags[name];
+    if (text !== undefined) change[name] = limitOf(FLAGS[name], text);
+  }
+  if (Object.keys(change).length > 0) return change;
+  throw usageError(`no limit is named: give one of ${Object.values(FLAGS).join(', ')}`);
+}
+
+function limitOf(flag: string, text: string): number | null {
+  const limit = /^none$/i.test(text.trim()) ? 0 : Number(/^\s*(\d{1,16})\s*$/.exec(text)?.[1]);
+  if (limit <= USER_LIMIT_MAX) return limit || null;
+  const said = `'${oneLine(text)}' is not a whole number from 1 to ${USER_LIMIT_MAX}`;
+  throw usageError(`${flag}: ${said}, or none`);
+}
+
+const WORDS: Readonly<Record<LimitName, string>> = {
+  requestsPerSecond: 'requests per second',
+  watches: 'watches',
+  connections: 'connections',
+};
+
+/** A line; nothing for a user without limits, so that the output is that of etcdctl. */
+export function limitsText(limits: UserLimits): string {
+  const said = LIMIT_NAMES.flatMap((name) => {
+    const limit = limits[name];
+    return limit === null ? [] : [`${limit} ${WORDS[name]}`];
+  });
+  return said.length === 0 ? '' : `Limits at each member: ${said.join(', ')}\n`;
+}
+
+/** For `-w json`; null: lifted. */
+export function limitsJson(limits: LimitsChange): Record<string, number | null> {
+  const named = LIMIT_NAMES.filter((name) => limits[name] !== undefined);
+  return Object.fromEntries(
+    named.map((name) => [FLAGS[name].slice(2).replaceAll('-', '_'), limits[name] ?? null]),
+  );
+}

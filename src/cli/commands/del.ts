@@ -1,0 +1,58 @@
+import type { Command } from 'commander';
+import { argumentBytes, keyBytes } from '../bytes-input.ts';
+import { type WriteFlags, write, writeCommand } from '../client-command.ts';
+import { confirm } from '../confirm.ts';
+import { CliError, EXIT, type ExitCode, usageError } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { formatResult } from '../output.ts';
+import { isTerminal } from '../password-input.ts';
+import { spanOf } from './span.ts';
+
+const EXAMPLES = `
+Prints how many keys were deleted. For a range, it names the revision before on standard error.
+
+Examples:
+  quorate del greeting
+  quorate del a c                 all keys from a on, below c
+  quorate del user/ --prefix`;
+
+interface DelFlags extends WriteFlags {
+  readonly prefix?: true;
+  readonly yes?: true;
+}
+
+/** `quorate del KEY [RANGE_END]`. */
+export function delCommand(host: Host, finish: (code: ExitCode) => void): Command {
+  return writeCommand('del', 'Deletes a key, a range of keys, or all keys with a prefix.')
+    .argument('<key>')
+    .argument('[range_end]', 'delete from <key> up to here, this key not included')
+    .option('--prefix', 'delete all keys that begin with <key>')
+    .option('--yes', 'delete all keys without asking on a terminal')
+    .addHelpText('after', EXAMPLES)
+    .action(async (key: string, rangeEnd: string | undefined, flags: DelFlags) => {
+      const prefix = flags.prefix === true;
+      if (prefix && rangeEnd !== undefined) throw usageError('--prefix: takes no RANGE_END');
+      const span = spanOf({
+        key: prefix ? argumentBytes('key', key) : keyBytes(key),
+        end: rangeEnd === undefined ? null : argumentBytes('range end', rangeEnd),
+        prefix,
+        fromKey: false,
+      });
+      const asks = prefix && key === '' && flags.yes !== true && isTerminal(host.stdin);
+      if (asks && !(await confirm('The prefix is empty. Delete ALL keys?', host))) {
+        throw new CliError(EXIT.failed, 'not confirmed; nothing was deleted');
+      }
+      finish(
+        await write(flags, host, async (clerk, options) => {
+          const outcome = await clerk.delete(span, { ...options, as: 'bytes' });
+          if ((prefix || rangeEnd !== undefined) && outcome.deleted > 0) {
+            const before = outcome.revision - 1;
+            host.err(
+              `revision before: ${before} (quorate range --rev ${before} reads the old keys)`,
+            );
+          }
+          return formatResult({ type: 'delete', ...outcome }, flags.writeOut);
+        }),
+      );
+    });
+}

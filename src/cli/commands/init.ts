@@ -1,0 +1,152 @@
+import { resolve } from 'node:path';
+import { Command } from 'commander';
+import { quoted } from '../client-command.ts';
+import { EXIT, type ExitCode, usageError } from '../exit.ts';
+import type { Host } from '../host.ts';
+import type { ClusterPlan } from '../init/config-text.ts';
+import type { MemberPlan } from '../init/member-plan.ts';
+
+/** Where a member finds its files and keeps its data, if they do not stay where they are made. */
+const INSTALLED = { files: '/etc/quorate', data: '/var/lib/quorate' } as const;
+
+const EXAMPLES = `
+Makes what a cluster needs to be safe from its first start: certificates for both ports of each
+member, a configuration file for each, and a user root with a password and a certificate. Nothing
+is ever overwritten.
+
+Without --host: one member, for this machine alone. Otherwise give --host once for each member,
+with all names and addresses of its machine.
+
+A user may log in with a certificate instead of a password: --user makes one. A later run can add
+users, and members to the running cluster.
+
+Examples:
+  quorate init ./cluster
+  quorate init ./cluster --host db1.example,10.0.0.1 --host db2.example --host db3.example
+  quorate init ./cluster --user ann`;
+
+interface InitFlags {
+  readonly host: readonly string[];
+  readonly user: readonly string[];
+  readonly renew?: true;
+  readonly clientPort: string;
+  readonly peerPort: string;
+  readonly installDir?: string;
+  readonly dataDir?: string;
+}
+
+/** `quorate init DIR`. */
+export function initCommand(host: Host, finish: (code: ExitCode) => void): Command {
+  const collect = (text: string, before: readonly string[]): readonly string[] => [...before, text];
+  return new Command('init')
+    .description('Prepares a cluster with TLS and access control.')
+    .argument('<dir>', 'where to write the files: a new or an empty directory')
+    .option('--host <HOSTS>', 'names and addresses of a member; once for each member', collect, [])
+    .option('--user <NAME>', 'make a certificate for that user too, also later', collect, [])
+    .option('--renew', 'replace the certificates of an earlier run by new ones')
+    .option('--client-port <PORT>', 'where members serve clients', '2379')
+    .option('--peer-port <PORT>', 'where members serve each other', '2380')
+    .option(
+      '--install-dir <DIR>',
+      `where members find their files (default: ${INSTALLED.files}; a single one: here)`,
+    )
+    .option(
+      '--data-dir <DIR>',
+      `where members keep their data (default: ${INSTALLED.data}; a single one: here)`,
+    )
+    .addHelpText('after', EXAMPLES)
+    .action(async (directory: string, flags: InitFlags) => {
+      finish(await init(directory, flags, host));
+    });
+}
+
+async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCode> {
+  if (given === '') throw usageError('the directory has no name');
+  const directory = resolve(given);
+  // Loaded here, so that the other commands start without them.
+  const { planMembers } = await import('../init/member-plan.ts');
+  const { CLUSTER_FILES, makeFiles } = await import('../init/make-files.ts');
+  const { lookInto, writeFiles } = await import('../init/directory.ts');
+  const { report } = await import('../init/report.ts');
+  const { addUsers, checkUserNames } = await import('../init/certificates.ts');
+  const members = planMembers(flags.host);
+  const { directoryOf, dataDir } = placesOf(directory, members, flags);
+  const clientPort = portIn('--client-port', flags.clientPort);
+  const peerPort = portIn('--peer-port', flags.peerPort);
+  if (clientPort === peerPort) {
+    throw usageError(`--peer-port: ${peerPort} is the client port: name another`);
+  }
+  checkUserNames(flags.user);
+  const cluster = { members, clientPort, peerPort, dataDir };
+  if ((await lookInto(directory, CLUSTER_FILES.clientCa)) === 'made') {
+    if (flags.renew === true) return await renew(directory, host);
+    return await extend(directory, cluster, flags, host);
+  }
+  if (flags.renew === true) throw usageError(`--renew: ${quoted(directory)} holds no certificates`);
+  const made = await makeFiles(cluster, directoryOf);
+  await writeFiles(directory, made.texts, CLUSTER_FILES.clientCa);
+  await addUsers(directory, flags.user);
+  await host.out(report({ directory, cluster, directoryOf, made }));
+  return EXIT.ok;
+}
+
+async function renew(directory: string, host: Host): Promise<ExitCode> {
+  const { renewAll } = await import('../init/certificates.ts');
+  const files = await renewAll(directory);
+  const advice = 'copy them to where the old ones are in use: members need no restart';
+  await host.out(`${files.join('\n')}\n\nThese have new certificates and keys: ${advice}\n`);
+  return EXIT.ok;
+}
+
+/** Adds members and users that are not there yet, and changes nothing else. */
+async function extend(
+  directory: string,
+  cluster: Omit<ClusterPlan, 'token'>,
+  flags: InitFlags,
+  host: Host,
+): Promise<ExitCode> {
+  const { addMembers } = await import('../init/add-members.ts');
+  const { addUsers } = await import('../init/certificates.ts');
+  const places = {
+    files: resolve(flags.installDir ?? INSTALLED.files),
+    data: resolve(flags.dataDir ?? INSTALLED.data),
+  };
+  const wanted = flags.host.length === 0 ? [] : cluster.members;
+  const lines = [
+    ...(await addMembers(directory, { ...cluster, members: wanted }, places)),
+    ...(flags.user.length === 0 ? [] : await addUsers(directory, flags.user)),
+  ];
+  if (lines.length === 0) {
+    lines.push(`${quoted(directory)} was prepared before: nothing was changed`);
+  }
+  await host.out(`${lines.join('\n')}\n`);
+  return EXIT.ok;
+}
+
+/** Where the files and the data of members will lie on their machines. */
+function placesOf(
+  directory: string,
+  members: readonly MemberPlan[],
+  { installDir, dataDir }: InitFlags,
+): { readonly directoryOf: (member: MemberPlan) => string; readonly dataDir: string } {
+  const [only, ...others] = members;
+  for (const [flag, path] of Object.entries({
+    '--install-dir': installDir,
+    '--data-dir': dataDir,
+  })) {
+    if (path === '') throw usageError(`${flag}: is empty; name a directory or leave it out`);
+  }
+  const staysHere = installDir === undefined && others.length === 0 && only !== undefined;
+  const here = (member: MemberPlan): string => resolve(directory, member.name);
+  const installed = resolve(installDir ?? INSTALLED.files);
+  return {
+    directoryOf: staysHere ? here : () => installed,
+    dataDir: resolve(dataDir ?? (staysHere ? resolve(here(only), 'data') : INSTALLED.data)),
+  };
+}
+
+function portIn(flag: string, text: string): number {
+  const port = /^\d{1,5}$/.test(text) ? Number(text) : 0;
+  if (port >= 1 && port <= 65_535) return port;
+  throw usageError(`${flag}: '${text}' is not a port: give a number from 1 to 65535`);
+}

@@ -1,0 +1,53 @@
+import { expect, test } from 'vitest';
+import { KvError, type MemberStatus } from '../../client/index.ts';
+import { asTable, type Report } from './status.ts';
+
+function report(name: string, status: Partial<MemberStatus>): Report {
+  return {
+    endpoint: `${name}.example:2379`,
+    status: {
+      clusterId: 1n,
+      memberId: 2n,
+      name,
+      version: '1.0.0',
+      role: 'follower',
+      leader: null,
+      term: 3,
+      commitIndex: 120,
+      appliedIndex: 120,
+      revision: 99,
+      stateHash: 'aa',
+      sessions: 0,
+      logBytes: 4096,
+      ...status,
+    },
+  };
+}
+
+const GONE: Report = { endpoint: 'c:1', status: new KvError('STOPPING', 'gone') };
+
+test('on a terminal, a table shows versions and the level, and what holds it back', () => {
+  const awaited = ['b: its build knows level 1 only: upgrade it'];
+  const leader = report('a', { role: 'leader', level: 1, awaited });
+  expect(asTable([leader, report('b', { version: '0.9.0' }), GONE]).split('\n')).toEqual([
+    'ENDPOINT        NAME  ROLE      VERSION  LEVEL  TERM  APPLIED  REVISION',
+    'a.example:2379  a     leader    1.0.0    1      3     120      99',
+    'b.example:2379  b     follower  0.9.0    1      3     120      99',
+    'c:1             unreachable: gone',
+    '',
+    'The cluster stays at feature level 1 until these members can follow:',
+    '  b: its build knows level 1 only: upgrade it',
+    '',
+  ]);
+});
+
+test('a leader of the first release is named, though it does not know levels', () => {
+  const table = asTable([report('a', { role: 'leader' }), report('b', { level: 1 })]);
+  expect(table).toMatch(/stays at feature level 1 until.*\n {2}a: its build knows level 1 only/);
+});
+
+test('below the table stands the level alone when nothing holds it back', () => {
+  const level = 2;
+  expect(asTable([report('a', { role: 'leader', level })])).toMatch(/at feature level 2\.\n$/);
+  expect(asTable([report('b', { level })])).toMatch(/leader is not among these endpoints\.\n$/);
+});

@@ -1,0 +1,144 @@
+import type { Command } from 'commander';
+import { KvError, type MemberStatus } from '../../client/index.ts';
+import {
+  type ClientFlags,
+  callerOptions,
+  callOptions,
+  clientCommand,
+  connect,
+  endpointsOf,
+  tlsOf,
+} from '../client-command.ts';
+import { findMembers, placeOf } from '../doctor/examine.ts';
+import { EXIT, type ExitCode, oneLine } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { id, statusJson, statusLine } from '../output.ts';
+
+const EXAMPLES = `
+One line for each endpoint. An endpoint that does not answer is listed with the reason, and the
+exit code is 1. On a terminal the lines are a table of all members, as with --cluster.
+
+Example:
+  quorate status --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379`;
+
+/** An endpoint's status, or why it gave none. */
+export interface Report {
+  readonly endpoint: string;
+  readonly status: MemberStatus | KvError;
+}
+
+interface StatusFlags extends ClientFlags {
+  readonly cluster?: boolean;
+}
+
+/** `quorate status`. */
+export function statusCommand(host: Host, finish: (code: ExitCode) => void): Command {
+  return clientCommand('status', 'Shows each member as it sees itself.')
+    .option('--cluster', 'also ask the members that --endpoints leaves out')
+    .addHelpText('after', EXAMPLES)
+    .action(async (flags: StatusFlags) => finish(await status(flags, host)));
+}
+
+async function status(flags: StatusFlags, host: Host): Promise<ExitCode> {
+  const options = callOptions(flags, host);
+  const clerk = await connect(flags, host, null);
+  const ask = async (endpoint: string): Promise<Report> => {
+    try {
+      return { endpoint, status: await clerk.status(endpoint, options) };
+    } catch (error) {
+      if (error instanceof KvError) return { endpoint, status: error };
+      throw error;
+    }
+  };
+  try {
+    const named = await Promise.all(endpointsOf(flags, host).map(ask));
+    // Scripts expect one line for each endpoint that they named.
+    const isWhole = flags.cluster === true || (host.isTerminal && flags.writeOut !== 'json');
+    const others = isWhole ? await otherEndpoints(named, flags, host) : [];
+    const reports = [...named, ...(await Promise.all(others.map(ask)))];
+    const asText = host.isTerminal ? asTable : asLines;
+    await host.out(flags.writeOut === 'json' ? asJson(reports) : asText(reports));
+    return reports.some((report) => report.status instanceof KvError) ? EXIT.failed : EXIT.ok;
+  } finally {
+    await clerk.close();
+  }
+}
+
+/** One URL of each member that the reports leave out. Empty if no member gives its list. */
+async function otherEndpoints(
+  reports: readonly Report[],
+  flags: ClientFlags,
+  host: Host,
+): Promise<readonly string[]> {
+  const answers = reports.flatMap(({ endpoint, status }) =>
+    status instanceof KvError ? [] : [{ endpoint, status }],
+  );
+  const tls = await tlsOf(flags, host);
+  const { members } = await findMembers(answers, { ...callerOptions(flags, host), tls });
+  const asked = new Set(reports.map(({ endpoint }) => placeOf(endpoint, tls)));
+  return members
+    .filter((member) => !answers.some(({ status }) => id(status.memberId) === member.id))
+    .filter(({ clientUrls }) => !clientUrls.some((url) => asked.has(placeOf(url, tls))))
+    .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+}
+
+const HEAD = ['ENDPOINT', 'NAME', 'ROLE', 'VERSION', 'LEVEL', 'TERM', 'APPLIED', 'REVISION'];
+
+/** For a person. Scripts read the lines. */
+export function asTable(reports: readonly Report[]): string {
+  const rows = [HEAD, ...reports.map(cellsOf)];
+  const widths = HEAD.map((_, at) =>
+    Math.max(...rows.filter((row) => row.length > 2).map((row) => (row[at] ?? '').length)),
+  );
+  const widest = Math.max(...rows.map(([endpoint = '']) => endpoint.length));
+  const lines = rows.map((row) =>
+    row.map((cell, at) => cell.padEnd(at === 0 ? widest : (widths[at] ?? 0))).join('  '),
+  );
+  return `${[...lines.map((line) => line.trimEnd()), '', ...levelWords(reports)].join('\n')}\n`;
+}
+
+function cellsOf({ endpoint, status }: Report): readonly string[] {
+  if (status instanceof KvError) return [endpoint, `unreachable: ${oneLine(status.message)}`];
+  const { name, role, version, level = 1, term, appliedIndex, revision } = status;
+  const numbers = [level, term, appliedIndex, revision].map(String);
+  return [endpoint, oneLine(name), role, oneLine(version), ...numbers];
+}
+
+/** The level of the cluster, and what holds it back, which only the leader knows. */
+function levelWords(reports: readonly Report[]): readonly string[] {
+  const statuses = reports.flatMap(({ status }) => (status instanceof KvError ? [] : [status]));
+  const leader = statuses.find(({ role }) => role === 'leader');
+  if (leader === undefined) return ['The leader is not among these endpoints.'];
+  const { level = 1, awaited = reasonsOfOld(statuses) } = leader;
+  if (awaited.length === 0) return [`The cluster is at feature level ${level}.`];
+  return [
+    `The cluster stays at feature level ${level} until these members can follow:`,
+    ...awaited.map((reason) => `  ${oneLine(reason)}`),
+  ];
+}
+
+/** A leader of the first release does not know that such builds block the feature level. */
+function reasonsOfOld(statuses: readonly MemberStatus[]): readonly string[] {
+  const old = statuses.filter(({ level }) => level === undefined);
+  if (old.length === statuses.length) return [];
+  return old.map(({ name }) => `${name}: its build knows level 1 only: upgrade it`);
+}
+
+function asLines(reports: readonly Report[]): string {
+  return reports
+    .map(({ endpoint, status }) =>
+      status instanceof KvError
+        ? `${endpoint}  unreachable: ${oneLine(status.message)}\n`
+        : `${statusLine(endpoint, status)}\n`,
+    )
+    .join('');
+}
+
+function asJson(reports: readonly Report[]): string {
+  const items = reports.map(({ endpoint, status }) =>
+    status instanceof KvError
+      ? { endpoint, error: oneLine(status.message) }
+      : { endpoint, status: statusJson(status) },
+  );
+  return `${JSON.stringify(items)}\n`;
+}

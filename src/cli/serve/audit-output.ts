@@ -1,0 +1,19 @@
+import { auditLine, type ServerOptions } from '../../server/index.ts';
+import type { ProcessLog } from './log.ts';
+import { placeNamed } from './log-outputs.ts';
+
+const STANDARD_OUTPUT_FD = 1;
+
+/**
+ * `--audit-log -`, `stdout` and `stderr` share the log's sink and its limits. A file needs no sink,
+ * because the server writes it.
+ */
+export function auditOptions(
+  name: string | undefined,
+  log: Pick<ProcessLog, 'linesTo'>,
+): Pick<ServerOptions, 'auditLog'> {
+  const fd = name === '-' ? STANDARD_OUTPUT_FD : placeNamed(name ?? '');
+  if (fd === null) return {};
+  const write = log.linesTo(fd);
+  return { auditLog: (entry) => write(auditLine(entry)) };
+}

@@ -1,0 +1,71 @@
+import { usageError } from '../exit.ts';
+import { type ResolvedSettings, type Texts, withSource } from '../serve-settings.ts';
+
+/*
+ * Environment files pass on more than people mean: `docker run --env-file` keeps quotes, Windows
+ * adds a CR, and systemd keeps a comment. Each makes a valid name of another, empty directory.
+ */
+
+/** A comment at the end of a line, or a quote without its partner. */
+const UNCLEAR = /\s#|^["']|["']$/;
+
+/**
+ * Replaces the data directory by the one that was meant. A name under which a member already has
+ * data is kept as written, with a warning.
+ * @throws CliError (usage) if the meaning is unclear; DiskError.
+ */
+export async function withMeantDataDir<T extends ResolvedSettings>(resolved: T): Promise<T> {
+  const { settings, variables, warnings } = resolved;
+  const written = settings['data-dir'];
+  if (written === undefined) return resolved;
+  const meant = withoutPadding(written);
+  const isVariable = variables.get('data-dir')?.secret === written;
+  const isUnclear = isVariable && UNCLEAR.test(meant);
+  if (meant === written && !isUnclear) return resolved;
+  const line = (text: string): string => withSource(`--data-dir: ${text}`, variables);
+  const { hasData } = await import('../../server/index.ts');
+  if (await hasData({ dataDir: written })) {
+    const warning = line(
+      `${JSON.stringify(written)} has quotes, spaces or a comment, and is used as written ` +
+        'because it holds data: stop the member, move the data, and correct the value',
+    );
+    return { ...resolved, warnings: [...warnings, warning] };
+  }
+  if (meant === '') throw usageError(line('is empty; give it a value or leave it out'));
+  if (isUnclear) {
+    throw usageError(
+      line('has a comment or an unmatched quote: remove it, or give such a name as a flag'),
+    );
+  }
+  return { ...resolved, settings: { ...settings, 'data-dir': meant } };
+}
+
+/**
+ * Refuses a first start in QUORATE_DATA_DIR while ETCD_DATA_DIR has data. The packaged unit sets
+ * the first variable, and a settings file from etcd sets the second.
+ * @throws CliError (usage); DiskError.
+ */
+export async function refuseOverriddenData(
+  { variables }: ResolvedSettings,
+  environment: Texts,
+): Promise<void> {
+  const written = environment['ETCD_DATA_DIR'] ?? '';
+  if (variables.get('data-dir')?.label !== 'QUORATE_DATA_DIR' || written === '') return;
+  const { layoutOf } = await import('../../server/index.ts');
+  const { systemDisk } = await import('../../io/index.ts');
+  const own = withoutPadding(environment['QUORATE_DATA_DIR'] ?? '');
+  const meant = withoutPadding(written.replace(/\s#.*/s, ''));
+  if (meant === own) return;
+  for (const directory of new Set([written, meant])) {
+    if ((await layoutOf(systemDisk, directory)) === null) continue;
+    throw usageError(
+      '--data-dir: ETCD_DATA_DIR names a directory with data, but QUORATE_DATA_DIR overrides it ' +
+        'with an empty one: set QUORATE_DATA_DIR to that directory, or unset ETCD_DATA_DIR',
+    );
+  }
+}
+
+/** Removes surrounding white space, and one pair of quotes. */
+function withoutPadding(text: string): string {
+  return text.trim().replace(/^(["'])(.*)\1$/s, '$2');
+}

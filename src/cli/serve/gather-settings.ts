@@ -1,0 +1,99 @@
+import type { ServerOptions } from '../../server/index.ts';
+import { SERVER_DEFAULTS } from '../../server/settings/index.ts';
+import { CliError, EXIT, reasonOf } from '../exit.ts';
+import type { Host } from '../host.ts';
+import {
+  type ReadSettings,
+  type ResolvedSettings,
+  readSettings,
+  refuseProblems,
+  type Texts,
+  withSource,
+} from '../serve-settings.ts';
+import { variableOf } from '../setting-names.ts';
+import type { ConfigFile } from './config-file.ts';
+import { refuseOverriddenData, withMeantDataDir } from './data-dir.ts';
+import type { Dns } from './dns-discovery.ts';
+import type { ServeArguments } from './serve-arguments.ts';
+import { serverOptions } from './server-options.ts';
+
+const CONFIG_VARIABLES = (['QUORATE', 'ETCD'] as const).map((prefix) =>
+  variableOf('config-file', prefix),
+);
+
+/**
+ * Combines the settings from flags, variables, the configuration file and the DNS.
+ * `dns` defaults to the system's resolver.
+ * @throws CliError (usage) with a line for each thing that is wrong; CliError (failed) if the data
+ *   directory cannot be read.
+ */
+export async function gatherSettings(
+  command: Pick<ServeArguments, 'texts' | 'problems'>,
+  { environment, signal }: Pick<Host, 'environment' | 'signal'>,
+  dns?: Dns,
+): Promise<ResolvedSettings> {
+  const flags = command.texts;
+  const file = await configFileOf(flags, environment);
+  const written = readSettings({ flags, environment, file });
+  // Loaded here, so that the other commands start without it.
+  const { checkOptions, hasData } = await import('../../server/index.ts');
+  const { startFailure } = await import('./start-failure.ts');
+  const fail = (error: unknown): never => {
+    throw startFailure(error, written);
+  };
+  const read = await withMeantDataDir(written).catch(fail);
+  const problems = [...command.problems, ...read.problems];
+  const tell = ({ message }: Error): void => {
+    problems.push(withSource(message, read.variables));
+  };
+  let options: ServerOptions = {};
+  try {
+    options = serverOptions(read.settings);
+  } catch (error) {
+    if (!(error instanceof CliError)) throw error;
+    tell(error);
+  }
+  for (const error of await checkOptions(options)) tell(error);
+  const isFirstStart = !(await hasData(options).catch(fail));
+  if (isFirstStart) problems.push(...read.foundingProblems);
+  refuseProblems(problems);
+  if (isFirstStart) await refuseOverriddenData(read, environment).catch(fail);
+  if (isFirstStart) return discovered(read, options, { dns, signal });
+  const unneeded = read.foundingProblems.map((line) => line.replace(/:.*/, ''));
+  if (unneeded.length === 0) return read;
+  const warning = `${unneeded.join(', ')}: ignored because the member has data`;
+  return { ...read, warnings: [...read.warnings, warning] };
+}
+
+async function configFileOf(flags: Texts, environment: Texts): Promise<ConfigFile | null> {
+  const variable = CONFIG_VARIABLES.find((name) => (environment[name] ?? '') !== '');
+  const path = flags['config-file'] ?? environment[variable ?? ''] ?? '';
+  if (path === '') return null;
+  const { readConfigFile } = await import('./config-file.ts');
+  return readConfigFile(path);
+}
+
+/** Adds the members from SRV records, if discovery is configured. */
+async function discovered(
+  read: ReadSettings,
+  options: ServerOptions,
+  { dns, signal }: { readonly dns: Dns | undefined; readonly signal: AbortSignal },
+): Promise<ResolvedSettings> {
+  const { settings, variables } = read;
+  const domain = settings['discovery-srv'];
+  if (domain === undefined) return read;
+  const { discoverMembers, systemDns } = await import('./dns-discovery.ts');
+  const { name = SERVER_DEFAULTS.name, listenPeerUrls = SERVER_DEFAULTS.listenPeerUrls } = options;
+  const peerUrls = options.initialAdvertisePeerUrls ?? listenPeerUrls;
+  const discovery = { domain, service: settings['discovery-srv-name'], name, peerUrls };
+  if (options.initialCluster !== undefined) {
+    refuseProblems(['--discovery-srv: --initial-cluster names the members too: leave one out']);
+  }
+  try {
+    const members = await discoverMembers(discovery, dns ?? systemDns(signal));
+    return { ...read, settings: { ...settings, 'initial-cluster': members } };
+  } catch (cause) {
+    const line = withSource(`--discovery-srv: ${reasonOf(cause)}`, variables);
+    throw new CliError(EXIT.failed, line, { cause });
+  }
+}

@@ -1,0 +1,152 @@
+import { type Command, Option } from 'commander';
+import type { Server } from '../../server/index.ts';
+import { SETTINGS } from '../../server/settings/index.ts';
+import { isStatusQuestion, type MemberMessage } from '../cluster/control.ts';
+import { EXIT, type ExitCode, reasonOf } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { flagOption } from '../serve-flags.ts';
+import { flagOf, namesOf, SETTING_NAMES } from '../setting-names.ts';
+import { readVersion } from '../version.ts';
+import { gatherSettings } from './gather-settings.ts';
+import { ServeArguments } from './serve-arguments.ts';
+import { serverOptions } from './server-options.ts';
+
+/** How long the last log lines may take to leave, milliseconds. */
+const FLUSH_MS = 1_000;
+
+const EXAMPLES = `
+Without flags: a single member on ports 2379 (clients) and 2380 (members).
+
+Examples:
+  quorate serve --data-dir /var/lib/quorate
+  quorate serve --name m1 --data-dir /var/lib/quorate \\
+    --listen-client-urls http://10.0.0.1:2379 --listen-peer-urls http://10.0.0.1:2380 \\
+    --initial-cluster m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380
+
+Every flag is also a variable: --data-dir is QUORATE_DATA_DIR, or ETCD_DATA_DIR as for etcd.
+A flag wins over QUORATE_..., and that over ETCD_.... Flags, variables and configuration files that
+were written for etcd work as they are.`;
+
+/** `quorate serve`: one member of a cluster, in the foreground. */
+export function serveCommand(host: Host, finish: (code: ExitCode) => void): Command {
+  const command = new ServeArguments('serve')
+    .description('Runs one member of a cluster until it is told to stop (Ctrl-C or SIGTERM).')
+    .version(readVersion(), '--version', 'print the version')
+    .addHelpText('after', EXAMPLES);
+  for (const setting of SETTING_NAMES) {
+    const flag = flagOf(setting);
+    for (const name of namesOf(setting)) {
+      const ofEtcd = new Option(`--${name} [value]`).preset('true').hideHelp();
+      command.addOption(flag === undefined ? ofEtcd : flagOption(name, flag));
+    }
+  }
+  return command.action(async () => {
+    finish(await serve(command, host));
+  });
+}
+
+async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
+  const resolved = await gatherSettings(command, host);
+  const { settings } = resolved;
+  // Loaded here, so that the other commands start without it.
+  const { MemberRemovedError, startServer } = await import('../../server/index.ts');
+  const { processLog } = await import('./log.ts');
+  const { openLogOutputs } = await import('./log-outputs.ts');
+  const { endOfLifeWarning, guardProcess } = await import('../runtime.ts');
+  const { letHeapGrow } = await import('./heap-growth.ts');
+  const { collectRegularly } = await import('./regular-collections.ts');
+  const format = settings['log-format'];
+  const outputs = openLogOutputs(settings['log-outputs']).map((fd) => ({ fd, format }));
+  const level = settings['log-level'] ?? SETTINGS['log-level'].default;
+  const log = processLog({ outputs, level });
+  guardProcess(log);
+  letHeapGrow();
+  collectRegularly();
+  for (const warning of resolved.warnings) log.warn(warning);
+  const endOfLife = endOfLifeWarning(process.version, Date.now());
+  if (endOfLife !== null) log.warn(endOfLife);
+
+  const { auditOptions } = await import('./audit-output.ts');
+  const { heedSignals } = await import('./signals.ts');
+  const { serviceManager } = await import('./service-manager.ts');
+  const manager = serviceManager(host.environment, log);
+  const signal = AbortSignal.any([host.signal, parentGone(), heedSignals(log)]);
+  let server: Server;
+  try {
+    const audit = auditOptions(settings['audit-log'], log);
+    server = await startServer({ ...serverOptions(settings), ...audit, log, signal });
+  } catch (error) {
+    const isRemoved = error instanceof MemberRemovedError;
+    if (isRemoved) log.warn(reasonOf(error));
+    else if (signal.aborted) log.info(`stopping before it served: ${signal.reason}`);
+    await log.flush(FLUSH_MS);
+    if (signal.aborted || isRemoved) return EXIT.ok;
+    const { startFailure } = await import('./start-failure.ts');
+    throw startFailure(error, resolved);
+  }
+  log.info('serving', {
+    member: settings.name ?? SETTINGS.name.default,
+    memberId: server.memberId,
+    clusterId: server.clusterId,
+    clientUrls: server.clientUrls,
+    peerUrls: server.peerUrls,
+    processId: process.pid,
+  });
+  reportToParent(server);
+  void server.ready.then(() => {
+    log.info('ready: a leader is known');
+    manager.ready();
+  });
+
+  const reason = await Promise.race([server.stopped, interruption(signal)]);
+  manager.stopping();
+  const isRemoved = reason instanceof MemberRemovedError;
+  if (typeof reason === 'string') log.info(`stopping: ${reason}`);
+  else if (isRemoved) log.warn(reasonOf(reason));
+  else log.error(`stopped: ${reasonOf(reason)}`, { error: reason });
+  const closed = server.close().then(
+    () => null,
+    (error: Error) => error,
+  );
+  const failure = (await closed) ?? (await server.stopped);
+  if (failure === null) log.info('closed');
+  else if (typeof reason === 'string') log.error(`shutdown failed: ${reasonOf(failure)}`);
+  await log.flush(FLUSH_MS);
+  return failure === null || isRemoved ? EXIT.ok : EXIT.failed;
+}
+
+/**
+ * Aborts when the process of ours that started this one is gone, also after a SIGKILL: members must
+ * not outlive it.
+ */
+function parentGone(): AbortSignal {
+  const gone = new AbortController();
+  if (process.send !== undefined) {
+    process.on('disconnect', () => gone.abort('the process that started this one is gone'));
+  }
+  return gone.signal;
+}
+
+/** When another process of ours started this one: tells it when we serve, answers its questions. */
+function reportToParent(server: Server): void {
+  if (process.send === undefined) return;
+  const tell = (message: MemberMessage): void => {
+    // A failure can be ignored, because 'disconnect' follows.
+    if (process.connected) process.send?.(message, undefined, undefined, () => {});
+  };
+  process.on('message', (message) => {
+    if (!isStatusQuestion(message)) return;
+    tell({ type: 'status', requestId: message.requestId, status: server.status() });
+  });
+  const { memberId, clientUrls, peerUrls } = server;
+  tell({ type: 'listening', memberId, clientUrls, peerUrls });
+  void server.ready.then(() => tell({ type: 'ready' }));
+}
+
+function interruption(signal: AbortSignal): Promise<string> {
+  return new Promise((resolve) => {
+    const said = (): void => resolve(String(signal.reason));
+    if (signal.aborted) said();
+    else signal.addEventListener('abort', said);
+  });
+}

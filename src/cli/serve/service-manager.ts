@@ -1,0 +1,102 @@
+import { execFile } from 'node:child_process';
+import type { Log } from '../../io/index.ts';
+import { reasonOf } from '../exit.ts';
+import { type SendDatagram, unixDatagrams } from './unix-datagram.ts';
+
+/*
+ * Notifications to systemd, as in sd_notify(3):
+ *
+ *   start            nothing yet; while other members are awaited, ask for more time every 10 s
+ *   a leader known   READY=1, then WATCHDOG=1 twice per watchdog period
+ *   stop             STOPPING=1
+ */
+
+/** While other members are awaited: how often systemd is asked for more time, and for how much. */
+const EXTEND_EVERY_MS = 10_000;
+const EXTEND_BY_MS = 90_000;
+/** Delay and number of retries when systemd's queue is full. */
+const RETRY_MS = 100;
+const TRIES_MAX = 50;
+
+/** The service manager that supervises this process, if there is one. */
+export interface ServiceManager {
+  /** The member serves. */
+  ready(): void;
+  /** It begins to stop. */
+  stopping(): void;
+}
+
+/** Ways to send a message. Tests replace them. */
+export interface Ways {
+  /** From this process itself; null where the machine or the installation has no such way. */
+  readonly datagram: SendDatagram | null;
+  /** By the command `systemd-notify`. */
+  readonly command: (lines: readonly string[], done: (error: Error | null) => void) => void;
+}
+
+const SILENT: ServiceManager = { ready() {}, stopping() {} };
+
+/** Speaks with systemd when it started this process as a unit of `Type=notify`. */
+export function serviceManager(
+  environment: Readonly<Record<string, string | undefined>>,
+  log: Pick<Log, 'warn'>,
+  ways: Ways = { datagram: unixDatagrams(), command: notifyCommand },
+): ServiceManager {
+  const socket = environment['NOTIFY_SOCKET'] ?? '';
+  if (socket === '') return SILENT;
+  const tell = (...lines: string[]): void => send({ socket, lines, log, ways }, TRIES_MAX);
+  const extend = setInterval(() => {
+    tell(`EXTEND_TIMEOUT_USEC=${EXTEND_BY_MS * 1_000}`, 'STATUS=waiting for other members');
+  }, EXTEND_EVERY_MS);
+  extend.unref();
+  let watchdog: NodeJS.Timeout | null = null;
+  return {
+    ready() {
+      clearInterval(extend);
+      tell('READY=1', 'STATUS=serving');
+      const everyMs = watchdogMs(environment);
+      if (everyMs === null) return;
+      watchdog = setInterval(() => tell('WATCHDOG=1'), everyMs);
+      watchdog.unref();
+    },
+    stopping() {
+      clearInterval(extend);
+      // Watchdog pings continue, because systemd still expects them and must end a hung stop.
+      tell('STOPPING=1', 'STATUS=stopping');
+    },
+  };
+}
+
+/** Half the watchdog period; null if there is no watchdog for this process. */
+function watchdogMs(environment: Readonly<Record<string, string | undefined>>): number | null {
+  const { WATCHDOG_USEC: usec = '', WATCHDOG_PID: pid = '' } = environment;
+  if (!/^[1-9]\d{0,14}$/.test(usec) || (pid !== '' && pid !== String(process.pid))) return null;
+  return Math.max(1, Math.floor(Number(usec) / 2_000));
+}
+
+interface Message {
+  readonly socket: string;
+  readonly lines: readonly string[];
+  readonly log: Pick<Log, 'warn'>;
+  readonly ways: Ways;
+}
+
+function send(message: Message, triesLeft: number): void {
+  const { socket, lines, log, ways } = message;
+  const fail = (reason: string): void =>
+    log.warn(`systemd could not be told ${lines[0]} at NOTIFY_SOCKET: ${reason}`);
+  if (ways.datagram === null) {
+    return ways.command(lines, (error) => {
+      if (error !== null) fail(reasonOf(error));
+    });
+  }
+  const outcome = ways.datagram(socket, lines.join('\n'));
+  if (outcome === 'sent') return;
+  if (outcome !== 'full' || triesLeft === 1) return fail(outcome);
+  setTimeout(() => send(message, triesLeft - 1), RETRY_MS).unref();
+}
+
+/** Notifies on behalf of this process, because by default systemd accepts only the main one. */
+function notifyCommand(lines: readonly string[], done: (error: Error | null) => void): void {
+  execFile('systemd-notify', [`--pid=${process.pid}`, ...lines], done);
+}

@@ -1,0 +1,58 @@
+import { suggest } from '../../lib/index.ts';
+import { namesOf, SETTING_NAMES, variableOf } from '../setting-names.ts';
+
+/** Variables of the client commands, of what they start, and of etcd's program and images. */
+const OTHER_VARIABLES = [
+  'QUORATE_ENDPOINTS',
+  'QUORATE_CACERT',
+  'QUORATE_CERT',
+  'QUORATE_KEY',
+  'QUORATE_INSECURE_SKIP_TLS_VERIFY',
+  'QUORATE_LOCK_KEY',
+  'QUORATE_LOCK_TOKEN',
+  'ETCD_LOCK_KEY',
+  'ETCD_LOCK_REV',
+  'ETCD_UNSUPPORTED_ARCH',
+  'ETCD_VERSION',
+] as const;
+
+const PREFIXES = (['QUORATE', 'ETCD'] as const).map((prefix) => {
+  const settings = SETTING_NAMES.flatMap((name) =>
+    namesOf(name).map((each) => variableOf(each, prefix)),
+  );
+  return { prefix, settings, known: new Set<string>([...settings, ...OTHER_VARIABLES]) };
+});
+
+/**
+ * One line for each variable that looks like a mistyped setting, and one for all others that begin
+ * as ours do. Never with their values, which may be passwords.
+ */
+export function unknownVariables(
+  environment: Readonly<Record<string, string | undefined>>,
+): string[] {
+  const warnings: string[] = [];
+  const others: string[] = [];
+  for (const [variable, value = ''] of Object.entries(environment)) {
+    const ours = PREFIXES.find(({ prefix }) => variable.startsWith(`${prefix}_`));
+    if (ours === undefined || value === '' || ours.known.has(variable)) continue;
+    if (isServiceLink(variable, value)) continue;
+    // Compare without the prefix, which would lengthen the word and allow looser guesses.
+    const { length } = ours.prefix;
+    const words = ours.settings.map((name) => name.slice(length));
+    const meant = suggest(variable.slice(length), words);
+    if (meant === null) others.push(variable);
+    else
+      warnings.push(`${variable} is not known and ignored (did you mean ${ours.prefix}${meant}?)`);
+  }
+  if (others.length > 0) warnings.push(`variables that are not settings: ${others.join(', ')}`);
+  return warnings;
+}
+
+/** Kubernetes tells every container in this way where a service is, such as one named `etcd`. */
+function isServiceLink(variable: string, value: string): boolean {
+  return (
+    /_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$/.test(variable) ||
+    /_PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$/.test(variable) ||
+    /^(tcp|udp|sctp):\/\//.test(value)
+  );
+}

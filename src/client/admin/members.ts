@@ -1,0 +1,114 @@
+import {
+  decodeAnswer,
+  decodeChangeMembersResult,
+  decodeMembers,
+  decodeMoveLeaderResult,
+  encodeChangeMembers,
+  encodeMoveLeader,
+  type KnownMembers,
+  KvError,
+  type MemberRequest,
+} from '../../api/index.ts';
+import { EMPTY_BYTES } from '../../lib/index.ts';
+import { tryParseEndpoint } from '../connection/endpoint.ts';
+import { askFirst, refuseUnknownOptions, type UnaryOptions } from '../connection/unary.ts';
+import { withJson } from '../json-ids.ts';
+import { checkOptions } from '../options.ts';
+import { expectChange, expectKind, type Fields } from './fields.ts';
+
+/** The cluster's members, as one of them knows them. */
+export type ClusterMembers = KnownMembers;
+
+/** A member to add, remove, move to another address, or promote from learner to voter. */
+export type MemberChange = MemberRequest;
+
+export type MembersOptions = UnaryOptions;
+
+const CHANGES: Readonly<Record<MemberChange['type'], Fields>> = {
+  add: { name: 'text', peerUrls: 'texts', isLearner: 'boolean', replaces: 'idOrNull' },
+  remove: { memberId: 'id' },
+  update: { memberId: 'id', peerUrls: 'texts' },
+  promote: { memberId: 'id' },
+};
+
+const SERVICE = '/quorate.v1.Maintenance';
+/** Limit on leader hints, because members may name each other during a leader change. */
+const HINTS_MAX = 8;
+
+/**
+ * Lists the members known to the first endpoint that answers. Works without a leader.
+ * @throws KvError: as `askFirst`.
+ */
+export async function fetchMembers(options: MembersOptions): Promise<ClusterMembers> {
+  const path = `${SERVICE}/Members`;
+  return await askFirst(options, {
+    path,
+    request: EMPTY_BYTES,
+    read: (bytes) => withJson(decodeMembers(bytes)),
+    isRepeatable: true,
+  });
+}
+
+/**
+ * Changes the members of the cluster; resolves when that is committed.
+ * @returns the id of the member that was added or changed
+ * @throws KvError: MEMBERS_UNCHANGED with the reason; others as `askFirst`.
+ */
+export async function changeMembers(
+  options: MembersOptions,
+  change: MemberChange,
+): Promise<bigint> {
+  expectChange(change, CHANGES);
+  const path = `${SERVICE}/ChangeMembers`;
+  return await askFirst(options, {
+    path,
+    request: encodeChangeMembers(change),
+    read: readChange,
+    isRepeatable: false,
+  });
+}
+
+function readChange(bytes: Uint8Array): bigint {
+  const result = decodeChangeMembersResult(bytes);
+  if (result.type === 'changed') return result.memberId;
+  if (result.type === 'refused') throw new KvError('MEMBERS_UNCHANGED', result.text);
+  const answer = decodeAnswer(result.answer);
+  if (answer.type !== 'error') throw new KvError('BAD_PEER', `the answer is a ${answer.type}`);
+  throw new KvError(answer.code, answer.message);
+}
+
+/**
+ * Transfers leadership to a member, or to the best successor if `to` is null. Any endpoint works,
+ * because it names the leader.
+ * @returns the id of the new leader
+ * @throws KvError: MEMBERS_UNCHANGED with the reason; others as `askFirst`.
+ */
+export async function moveLeader(options: MembersOptions, to: bigint | null): Promise<bigint> {
+  refuseUnknownOptions(options);
+  checkOptions({ endpoints: options.endpoints });
+  expectKind(to, 'to', 'idOrNull');
+  const question = {
+    path: `${SERVICE}/MoveLeader`,
+    request: encodeMoveLeader(to ?? 0n),
+    read: decodeMoveLeaderResult,
+    // Without a target, a retry would cause a second transfer.
+    isRepeatable: to !== null,
+  };
+  let given = endpointsOf(options);
+  let hinted: readonly string[] = [];
+  for (let hints = 0; hints <= HINTS_MAX; hints++) {
+    const result = await askFirst({ ...options, endpoints: [...hinted, ...given] }, question);
+    if (result.type === 'moved') return result.leader;
+    if (result.type === 'refused') throw new KvError('MEMBERS_UNCHANGED', result.text);
+    hinted = result.leader.clientUrls.filter((url) => tryParseEndpoint(url) !== null);
+    // If the leader's advertised address is unreachable, another endpoint may lead to it.
+    given = [...given.slice(1), ...given.slice(0, 1)];
+  }
+  throw new KvError('MEMBERS_UNCHANGED', 'the leader cannot be found at these endpoints');
+}
+
+function endpointsOf({ endpoints }: MembersOptions): readonly string[] {
+  return typeof endpoints === 'string'
+    ? endpoints.split(',').filter((text) => text.trim())
+    : endpoints;
+}

@@ -1,0 +1,92 @@
+import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from '../../api/etcd/auth.ts';
+import { KvError } from '../../api/index.ts';
+import type { Timer } from '../../io/index.ts';
+import { DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import { type Endpoint, endpointText } from './endpoint.ts';
+import { Exchange } from './exchange.ts';
+import type { ConnectionIo } from './grpc-connection.ts';
+import type { GrpcStatus } from './grpc-status.ts';
+
+const FAILED_PRECONDITION = '9';
+
+export interface Credentials {
+  readonly user: string;
+  readonly password: string;
+}
+
+/** Progress reports and cancellation for a login. */
+export interface LoginWait {
+  readonly signal: AbortSignal;
+  /** Reports that the member is alive while it checks the password. */
+  onProgress(): void;
+}
+
+/**
+ * Asks a member for a token, as etcd's clients do. Null if it requires no login.
+ * @throws KvError: LOGIN_REQUIRED for a wrong user or password; UNREACHABLE, CONNECTION_LOST or
+ *   BAD_PEER if another member may work; CANCELLED_NOT_APPLIED if the signal aborts.
+ */
+export async function authenticate(
+  endpoint: Endpoint,
+  { clock, dial }: ConnectionIo,
+  { user, password }: Credentials,
+  { signal, onProgress }: LoginWait,
+): Promise<string | null> {
+  const message = AUTHENTICATE_REQUEST.encode({ name: user, password });
+  const request = { path: '/etcdserverpb.Auth/Authenticate', message };
+  const exchange = new Exchange(endpoint, { clock, dial, login: null }, request, {
+    signal,
+    cancelled: ['CANCELLED_NOT_APPLIED', 'the login was cancelled'],
+    allowedMs: () => CLERK_LIMITS.loginTimeoutMs,
+    silentCode: () => 'UNREACHABLE',
+    silentMessage: 'no answer to the login',
+    onProgress,
+  });
+  // The caller's shorter timeout applies to connecting, but not to the check of the password.
+  const beatLater = (): Timer =>
+    clock.setTimer(CLERK_LIMITS.loginBeatMs, () => {
+      beat = beatLater();
+      if (exchange.call.isGreeted) onProgress();
+    });
+  let beat = beatLater();
+  try {
+    const token = tokenIn((await exchange.only()) ?? EMPTY_BYTES);
+    if (token !== '') return token;
+    throw new KvError('BAD_PEER', `${endpointText(endpoint)}: the login gave no token`);
+  } catch (error) {
+    const { status } = exchange;
+    if (status !== null && isNotEnabled(status)) return null;
+    throw error instanceof KvError ? failureOf(error, status, user) : error;
+  } finally {
+    beat.cancel();
+  }
+}
+
+/** Empty if the answer has no token or is malformed. */
+function tokenIn(answer: Uint8Array): string {
+  try {
+    return AUTHENTICATE_RESPONSE.decode(answer).token;
+  } catch (error) {
+    if (error instanceof DecodeError) return '';
+    throw error;
+  }
+}
+
+function isNotEnabled({ code, message }: GrpcStatus): boolean {
+  return code === FAILED_PRECONDITION && message.endsWith('authentication is not enabled');
+}
+
+/** etcd uses different codes, but the same text, for a wrong password and a user without one. */
+const DENIED = /(authentication failed, |(?=too many wrong passwords))(?<why>.*)$/;
+
+function failureOf(error: KvError, status: GrpcStatus | null, user: string): KvError {
+  const why = DENIED.exec(status?.message ?? '')?.groups?.['why'];
+  if (why !== undefined) {
+    const said = `cannot log in as ${JSON.stringify(user)}: ${why}`;
+    return new KvError('LOGIN_REQUIRED', said, { cause: error });
+  }
+  // A lost login leaves no outcome in doubt, because the actual call was not sent.
+  if (error.code !== 'CONNECTION_LOST') return error;
+  return new KvError('UNREACHABLE', error.message, { cause: error });
+}

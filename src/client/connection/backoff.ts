@@ -1,0 +1,82 @@
+import type { Clock, Random } from '../../io/index.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import type { Urgency } from '../session/source.ts';
+
+/**
+ * Delay before the next attempt. The first retry is immediate. Then delays double, up to a fraction
+ * of the outage so far. Short delays find a new leader quickly. Long ones protect a recovering
+ * cluster from thousands of clerks.
+ */
+export class Backoff {
+  readonly #clock: Clock;
+  readonly #random: Random;
+  /** Failures and refusals since the cluster last served. */
+  #failures = 0;
+  /** Time of the first of these failures; null for none. */
+  #sinceMs: number | null = null;
+  #notBeforeMs = 0;
+  /** When the next detour is due; null before the second failure. */
+  #detourMs: number | null = null;
+
+  constructor(clock: Clock, random: Random) {
+    this.#clock = clock;
+    this.#random = random;
+  }
+
+  /** Milliseconds until the next attempt may start. */
+  get delayMs(): number {
+    return Math.max(0, this.#notBeforeMs - this.#clock.nowMs());
+  }
+
+  /** Another try has failed. */
+  failed(urgency: Urgency): void {
+    const doublings = this.#failures - 1;
+    this.#failures++;
+    const nowMs = this.#clock.nowMs();
+    this.#sinceMs ??= nowMs;
+    // The first failure may be an idle connection that closed long before the next call.
+    if (doublings >= 0) this.#detourMs ??= nowMs + CLERK_LIMITS.detourMs;
+    const fullMs =
+      doublings < 0
+        ? 0
+        : Math.min(
+            CLERK_LIMITS.backoffFirstMs * 2 ** Math.min(doublings, 30),
+            longestMs(nowMs - this.#sinceMs, urgency),
+          );
+    // Jitter of 50 to 100%, so clerks that failed together do not retry together.
+    const jitter = 0.5 + this.#random.uint32() / 2 ** 33;
+    this.#notBeforeMs = nowMs + fullMs * jitter;
+  }
+
+  /** A healthy member asked us to retry later. This always causes a delay. */
+  postponed(urgency: Urgency): void {
+    this.#failures = Math.max(1, this.#failures);
+    this.failed(urgency);
+  }
+
+  /** Call after a successful answer. */
+  served(): void {
+    this.#failures = 0;
+    this.#sinceMs = null;
+    this.#detourMs = null;
+  }
+
+  /** True once per interval of a long outage. The usual members may be cut off from the rest. */
+  takeDetour(): boolean {
+    if (this.#detourMs === null || this.#clock.nowMs() < this.#detourMs) return false;
+    this.#detourMs = null;
+    return true;
+  }
+
+  /** Shortens a long background delay, because a caller is now waiting. */
+  hurry(): void {
+    const soonestMs = this.#clock.nowMs() + CLERK_LIMITS.backoffFirstMs;
+    this.#notBeforeMs = Math.min(this.#notBeforeMs, soonestMs);
+  }
+}
+
+function longestMs(awayMs: number, urgency: Urgency): number {
+  const { backoffMaxMs, backoffAwayMaxMs, backoffIdleMaxMs, backoffShareOfOutage } = CLERK_LIMITS;
+  const mostMs = urgency === 'caller' ? backoffAwayMaxMs : backoffIdleMaxMs;
+  return Math.min(mostMs, Math.max(backoffMaxMs, awayMs * backoffShareOfOutage));
+}

@@ -1,0 +1,52 @@
+import type {
+  ExecuteRequest,
+  Hello,
+  IdentifiedAnswer,
+  KvError,
+  MemberStatus,
+} from '../../api/index.ts';
+import type { Endpoint } from './endpoint.ts';
+
+/** A channel's callbacks. Never called from inside `open`, `send` or `close`. */
+export interface ChannelHandlers {
+  /** The member's first message: nothing is sent before it. */
+  onHello(hello: Hello): void;
+  /** Encoded answers, each to the request of that id. */
+  onReplies(replies: readonly IdentifiedAnswer[]): void;
+  /** Called once, last, if the channel ends by itself. The error names endpoint and reason. */
+  onClose(error: KvError): void;
+  /**
+   * Reports progress without a message: a connection step finished, part of a large message
+   * arrived, or `unsentBytes` fell.
+   */
+  onProgress?(): void;
+}
+
+/** One `Execute` stream to one member. */
+export interface ClerkChannel {
+  /** Sends requests in order, as one message. Only between hello and the end. */
+  send(requests: readonly ExecuteRequest[]): void;
+  /** Ends the channel at once; no handler is called any more. Safe to call twice. */
+  close(): void;
+  /**
+   * Call after the member refused the login. True if the next channel will have a new token. Absent
+   * if no token can be obtained.
+   */
+  renew?(): boolean;
+  /** Bytes passed to `send` and not known to have arrived. Absent if they are not tracked. */
+  readonly unsentBytes?: number;
+}
+
+/** A pending status request. */
+export interface PendingStatus {
+  /** Cancels the request. `done` is not called. */
+  cancel(): void;
+}
+
+/** How the clerk reaches members: HTTP/2 in production, a virtual network in simulations. */
+export interface ChannelFactory {
+  /** Starts connecting, and reports to the handlers. The caller must enforce a timeout. */
+  open(endpoint: Endpoint, handlers: ChannelHandlers): ClerkChannel;
+  /** Asks one member about itself; `done` is called at most once, not from inside this call. */
+  status(endpoint: Endpoint, done: (result: MemberStatus | KvError) => void): PendingStatus;
+}

@@ -1,0 +1,65 @@
+import { type Hello, KvError } from '../../api/index.ts';
+import type { Place } from './roster.ts';
+
+/**
+ * Identifies the clerk's cluster. The cluster id derives from flags, while its life is random. A
+ * restored or recreated cluster has a new life, but often the same id.
+ */
+export class ClusterIdentity {
+  #clusterId: bigint | null = null;
+  /** Null until a member reports one. */
+  #life: string | null = null;
+  /** The previous life, while the replacing cluster has not reported its own. */
+  #formerLife: string | null = null;
+  /** Addresses at which members of this cluster have answered. */
+  readonly #homes = new Set<Place>();
+  readonly #onReplaced: (error: KvError) => void;
+
+  /** `onReplaced` is called when the clerk switches to another cluster. */
+  constructor(onReplaced: (error: KvError) => void) {
+    this.#onReplaced = onReplaced;
+  }
+
+  /** Checks a member's hello. Null if the clerk may use this member. */
+  problemOf(place: Place, hello: Hello): KvError | null {
+    const { clusterId, life = null } = hello;
+    const known = this.#clusterId ?? clusterId;
+    const hasOtherLife =
+      this.#life === null ? life !== null && life === this.#formerLife : life !== this.#life;
+    if (clusterId !== known || hasOtherLife) {
+      if (!this.#isSuccessor(place, hello, known)) {
+        return new KvError('BAD_PEER', `${place.text}: ${strangeness(hello, known)}`);
+      }
+      this.#homes.clear();
+      this.#formerLife = this.#life;
+      this.#life = null;
+      const said = `${place.text}: the cluster was restored or recreated`;
+      this.#onReplaced(new KvError('CLUSTER_REPLACED', said));
+    }
+    this.#clusterId = clusterId;
+    this.#life = life ?? this.#life;
+    this.#homes.add(place);
+    return null;
+  }
+
+  /**
+   * Whether the member's cluster has replaced the old one. An abandoned cluster has no leader. A
+   * follower without a life may still be catching up. A cluster with another id must use an address
+   * of the old one.
+   */
+  #isSuccessor(place: Place, { clusterId, life, part }: Hello, known: bigint): boolean {
+    if (clusterId !== known) {
+      return this.#homes.has(place) && life !== undefined && part !== undefined;
+    }
+    return part === 'leads' || (part === 'follows' && life !== undefined);
+  }
+}
+
+function strangeness({ clusterId, life }: Hello, known: bigint): string {
+  if (clusterId !== known) {
+    return `belongs to another cluster: ${clusterId.toString(16)}, not ${known.toString(16)}`;
+  }
+  return life === undefined
+    ? 'does not know the life of the cluster yet'
+    : 'belongs to another life of the cluster';
+}

@@ -1,0 +1,74 @@
+import { KvError } from '../../api/index.ts';
+import { withoutLogin } from '../../lib/index.ts';
+import { expected } from '../arguments.ts';
+
+/** A member's client address. */
+export interface Endpoint {
+  /** DNS name or IP address, v6 without brackets. */
+  readonly host: string;
+  /** 1 … 65535. */
+  readonly port: number;
+  readonly tls: boolean;
+}
+
+const HOST_PORT = /^(?:\[([0-9A-Fa-f:.]+(?:%[\w.-]+)?)\]|([^\s:[\]/@?#]+)):(\d{1,5})$/;
+
+/** Schemes may be written in capitals (RFC 3986, section 3.1). */
+const URL_OF_IT = /^http(s?):\/\/(.*?)\/?$/is;
+
+/**
+ * Reads `host:port`, `[v6]:port` or an `http://` or `https://` URL of either. Without a scheme,
+ * `bareTls` decides (as etcd: TLS if keys or certificates are given).
+ * @throws KvError INVALID_ARGUMENT that names what is wrong, in one line.
+ */
+export function parseEndpoint(text: string, bareTls = false): Endpoint {
+  refuseLogin(String(text));
+  const [, secure, rest] = URL_OF_IT.exec(text) ?? [];
+  const match = HOST_PORT.exec(rest ?? text);
+  const host = match?.[1] ?? match?.[2];
+  const port = Number(match?.[3]);
+  if (host === undefined || !(port >= 1 && port <= 65_535)) {
+    if (typeof text !== 'string')
+      throw expected('endpoint', "a string such as '127.0.0.1:2379'", text);
+    throw new KvError(
+      'INVALID_ARGUMENT',
+      `endpoint ${quote(text)}: expected host:port, [v6]:port, http://… or https://host:port`,
+    );
+  }
+  const endpoint = { host, port, tls: secure === undefined ? bareTls : secure !== '' };
+  if (URL.canParse(`http://${authorityOf(endpoint)}`)) return endpoint;
+  const said = `${quote(host)} is neither a host name nor an IP address`;
+  throw new KvError('INVALID_ARGUMENT', `endpoint ${quote(text)}: ${said}`);
+}
+
+/** @throws KvError INVALID_ARGUMENT, without the password, if the text has a login. */
+export function refuseLogin(text: string): void {
+  if (!text.includes('@')) return;
+  const said = 'expected no login here: use the option auth, or the flag --user';
+  throw new KvError('INVALID_ARGUMENT', `endpoint ${quote(withoutLogin(text))}: ${said}`);
+}
+
+/** The endpoint of a member's advertised URL; null when this client cannot use it. */
+export function tryParseEndpoint(text: string): Endpoint | null {
+  try {
+    return parseEndpoint(text);
+  } catch (error) {
+    if (error instanceof KvError) return null;
+    throw error;
+  }
+}
+
+/** `host:port` for a URL, without any IPv6 zone such as in `fe80::1%eth0` (RFC 6874). */
+export function authorityOf({ host, port }: Endpoint): string {
+  return `${host.includes(':') ? `[${host.replace(/%.*/, '')}]` : host}:${port}`;
+}
+
+/** The canonical text: `host:port` or `https://host:port`, with IPv6 addresses in brackets. */
+export function endpointText({ host, port, tls }: Endpoint): string {
+  const place = `${host.includes(':') ? `[${host}]` : host}:${port}`;
+  return tls ? `https://${place}` : place;
+}
+
+function quote(text: string): string {
+  return JSON.stringify(text.length > 100 ? `${text.slice(0, 100)}…` : text);
+}

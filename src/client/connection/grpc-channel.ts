@@ -1,0 +1,68 @@
+import {
+  decodeExecuteReply,
+  decodeStatus,
+  encodeExecuteRequests,
+  KvError,
+  type MemberStatus,
+} from '../../api/index.ts';
+import type { Clock } from '../../io/index.ts';
+import { EMPTY_BYTES } from '../../lib/index.ts';
+import type { ChannelFactory, ChannelHandlers, ClerkChannel, PendingStatus } from './channel.ts';
+import { type Dial, dialer } from './dial.ts';
+import { type Endpoint, endpointText } from './endpoint.ts';
+import type { Login } from './login.ts';
+import { MemberCall, type MemberIo } from './member-call.ts';
+
+/** Channels over gRPC: `quorate.v1.Clerk` on Node's HTTP/2 client. */
+export function grpcChannels(
+  clock: Clock,
+  dial: Dial = dialer(undefined),
+  login: Login | null = null,
+): ChannelFactory {
+  const io = { clock, dial, login };
+  return {
+    open: (endpoint, handlers) => openExecute(endpoint, io, handlers),
+    status: (endpoint, done) => askStatus(endpoint, io, done),
+  };
+}
+
+function openExecute(endpoint: Endpoint, io: MemberIo, handlers: ChannelHandlers): ClerkChannel {
+  const place = endpointText(endpoint);
+  const request = { path: '/quorate.v1.Clerk/Execute', message: null };
+  const call = new MemberCall(endpoint, io, request, {
+    onMessage(message) {
+      const reply = decodeExecuteReply(message);
+      if (reply.type === 'hello') handlers.onHello(reply);
+      else handlers.onReplies(reply.replies);
+    },
+    onEnd(error) {
+      handlers.onClose(error ?? new KvError('CONNECTION_LOST', `${place}: ended the stream`));
+    },
+    onProgress: () => handlers.onProgress?.(),
+  });
+  return {
+    send: (requests) => call.wire?.send(encodeExecuteRequests(requests)),
+    get unsentBytes() {
+      return call.wire?.unsentBytes ?? 0;
+    },
+    renew: () => call.renew(),
+    close: () => call.close(),
+  };
+}
+
+function askStatus(
+  endpoint: Endpoint,
+  io: MemberIo,
+  done: (result: MemberStatus | KvError) => void,
+): PendingStatus {
+  const place = endpointText(endpoint);
+  let result: MemberStatus | KvError = new KvError('BAD_PEER', `${place}: no status in the answer`);
+  const request = { path: '/quorate.v1.Clerk/Status', message: EMPTY_BYTES };
+  const call = new MemberCall(endpoint, io, request, {
+    onMessage(message) {
+      result = decodeStatus(message);
+    },
+    onEnd: (error) => done(error ?? result),
+  });
+  return { cancel: () => call.close() };
+}

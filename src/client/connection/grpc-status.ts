@@ -1,0 +1,43 @@
+import type { IncomingHttpHeaders } from 'node:http2';
+import { unescape as percentDecoded } from 'node:querystring';
+import type { ErrorCode } from '../../api/index.ts';
+
+/** How a server ends a call. */
+export interface GrpcStatus {
+  /** A gRPC status number, or `missing`. */
+  readonly code: string;
+  readonly message: string;
+  /** Our code, if the server named it. */
+  readonly quorateCode: string | null;
+}
+
+export const OK = '0';
+export const INVALID_ARGUMENT = '3';
+const PERMISSION_DENIED = '7';
+export const UNIMPLEMENTED = '12';
+const UNAUTHENTICATED = '16';
+
+export function statusOf(headers: IncomingHttpHeaders): GrpcStatus {
+  return {
+    code: String(headers['grpc-status'] ?? 'missing'),
+    message: percentDecoded(String(headers['grpc-message'] ?? '')),
+    quorateCode: headers['quorate-code']?.toString() ?? null,
+  };
+}
+
+const ACCESS_CODES: ReadonlySet<string> = new Set<ErrorCode>([
+  'LOGIN_REQUIRED',
+  'TOKEN_INVALID',
+  'TOKEN_OLD',
+  'PERMISSION_DENIED',
+]);
+
+/** Our code for an access refusal; null for other statuses. etcd's are recognised by their text. */
+export function accessCodeOf({ code, message, quorateCode }: GrpcStatus): ErrorCode | null {
+  if (quorateCode !== null && ACCESS_CODES.has(quorateCode)) return quorateCode as ErrorCode;
+  if (code === UNAUTHENTICATED) return 'TOKEN_INVALID';
+  if (code === PERMISSION_DENIED) return 'PERMISSION_DENIED';
+  if (code !== INVALID_ARGUMENT) return null;
+  if (message.endsWith('revision of auth store is old')) return 'TOKEN_OLD';
+  return message.endsWith('user name is empty') ? 'LOGIN_REQUIRED' : null;
+}

@@ -1,0 +1,423 @@
+import {
+  type Answer,
+  decodeAnswer,
+  type Hello,
+  type IdentifiedAnswer,
+  KvError,
+  type LeaderHint,
+} from '../../api/index.ts';
+import type { Clock, Random, Timer } from '../../io/index.ts';
+import { DecodeError } from '../../lib/index.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import { Outbox } from '../session/outbox.ts';
+import type { Source, Urgency, Verdict } from '../session/source.ts';
+import { Backoff } from './backoff.ts';
+import type { ChannelFactory, ClerkChannel } from './channel.ts';
+import { ClusterIdentity } from './cluster-identity.ts';
+import { denialBy, wantsLogin } from './credentials.ts';
+import type { Place, Roster } from './roster.ts';
+import { Silence } from './silence.ts';
+
+/** A member's refusal, with its leader hint. */
+interface Refusal {
+  readonly error: KvError;
+  readonly hint: LeaderHint | null;
+}
+
+/** A delay before the next attempt. A new caller shortens a background delay. */
+interface Pause {
+  readonly timer: Timer;
+  readonly urgency: Urgency;
+}
+
+/**
+ *   idle ──work──▶ waiting ──backoff──▶ connecting ──hello──▶ open ─┐
+ *    ▲               ▲                      │                  │    │ refused: pause
+ *    └── no work ────┴────── failed ────────┴──────────────────┘    └─▶ (still open, probing)
+ */
+type State =
+  | { readonly type: 'idle' }
+  | { readonly type: 'waiting'; readonly pause: Pause }
+  | { readonly type: 'connecting'; readonly channel: ClerkChannel; readonly place: Place }
+  | {
+      readonly type: 'open';
+      readonly channel: ClerkChannel;
+      readonly place: Place;
+      /** One request at a time, until a member has shown that it serves. */
+      probing: boolean;
+      /** Nothing is sent before it ends. */
+      pause: Pause | null;
+    }
+  | { readonly type: 'closed' };
+
+/**
+ * A clerk's single connection, to the leader once that is found. It pulls requests from its sources
+ * and sends one message per turn. After a refusal, silence or disconnect, it follows a leader hint
+ * at once. Without a hint, it tries the members in turn, with growing random pauses.
+ */
+export class Link {
+  readonly #clock: Clock;
+  readonly #channels: ChannelFactory;
+  readonly #roster: Roster;
+  readonly #outbox: Outbox;
+  #state: State = { type: 'idle' };
+  #flushing = false;
+  readonly #silence: Silence;
+  /** Silences in a row. */
+  #silences = 0;
+  readonly #backoff: Backoff;
+  #hintsInRow = 0;
+  /** Where the next connection goes; null lets the roster choose. */
+  #target: Place | null = null;
+  readonly #identity: ClusterIdentity;
+  readonly #onDenied: (error: KvError) => void;
+  /** Consecutive logins that were not followed by a final answer. */
+  #logins = 0;
+  #trouble: KvError | null = null;
+
+  constructor(options: {
+    readonly clock: Clock;
+    readonly random: Random;
+    readonly channels: ChannelFactory;
+    readonly roster: Roster;
+    /** In order of precedence. */
+    readonly sources: readonly Source[];
+    /** Called when the cluster was restored or recreated. */
+    readonly onReplaced: (error: KvError) => void;
+    /** Called when the members reject the login. The link idles until the next call. */
+    readonly onDenied: (error: KvError) => void;
+  }) {
+    this.#onDenied = options.onDenied;
+    this.#identity = new ClusterIdentity(options.onReplaced);
+    this.#clock = options.clock;
+    this.#backoff = new Backoff(options.clock, options.random);
+    this.#silence = new Silence(options.clock, {
+      allowedMs: () => this.#silenceMsMax(),
+      onSilent: (allowedMs) => this.#silent(allowedMs),
+    });
+    this.#channels = options.channels;
+    this.#roster = options.roster;
+    this.#outbox = new Outbox(options.sources, () => this.#silence.listen());
+  }
+
+  /** The last attempt's error; null if it succeeded. */
+  get trouble(): KvError | null {
+    return this.#trouble;
+  }
+
+  /** The member that is connected or being connected; otherwise null. */
+  get place(): Place | null {
+    const { type } = this.#state;
+    return type === 'open' || type === 'connecting' ? this.#state.place : null;
+  }
+
+  /** A channel is open and its member has said hello. */
+  get isOpen(): boolean {
+    return this.#state.type === 'open';
+  }
+
+  /** Sends new work at the end of this turn, or as soon as a member is reached. */
+  wake(): void {
+    const state = this.#state;
+    if (state.type === 'idle') this.#connectSoon();
+    else if (state.type === 'waiting') {
+      if (this.#cutShort(state.pause)) this.#connectSoon();
+    } else if (state.type === 'open') {
+      if (state.pause === null) this.#flushSoon();
+      else if (this.#cutShort(state.pause)) this.#pause();
+    }
+  }
+
+  /** Cancels a sent request, so that the member can stop holding it. */
+  withdraw(id: number): void {
+    this.#outbox.withdraw(id);
+    this.wake();
+  }
+
+  /** Ends a long background pause; false if the pause is unchanged. */
+  #cutShort(pause: Pause): boolean {
+    if (pause.urgency === 'caller' || this.#outbox.urgency() !== 'caller') return false;
+    pause.timer.cancel();
+    this.#backoff.hurry();
+    return true;
+  }
+
+  /** Closes the connection and all timers. Requests in flight are lost. Safe to call twice. */
+  close(): void {
+    if (this.#state.type === 'closed') return;
+    this.#leave();
+    this.#state = { type: 'closed' };
+  }
+
+  // ── connecting ───────────────────────────────────────────────────────────────────────────────
+
+  #connectSoon(): void {
+    const urgency = this.#outbox.urgency();
+    if (urgency === 'none') {
+      this.#state = { type: 'idle' };
+      return;
+    }
+    const timer = this.#clock.setTimer(this.#backoff.delayMs, () => this.#connect());
+    this.#state = { type: 'waiting', pause: { timer, urgency } };
+  }
+
+  #connect(): void {
+    if (this.#outbox.urgency() === 'none') {
+      this.#state = { type: 'idle' };
+      return;
+    }
+    const place =
+      this.#target ?? this.#roster.next(this.#clock.nowMs(), this.#backoff.takeDetour());
+    this.#target = null;
+    this.#roster.used(place);
+    // Ignore events from a channel that is no longer the current one.
+    const present = (run: () => void) => {
+      const state = this.#state;
+      if ((state.type === 'connecting' || state.type === 'open') && state.channel === channel)
+        run();
+    };
+    const channel: ClerkChannel = this.#channels.open(place.endpoint, {
+      onHello: (hello) => present(() => this.#welcome(place, channel, hello)),
+      onReplies: (replies) => present(() => this.#receive(place, replies)),
+      onClose: (error) => present(() => this.#closed(place, error)),
+      onProgress: () => present(() => this.#moved()),
+    });
+    this.#state = { type: 'connecting', channel, place };
+    this.#silence.listen();
+  }
+
+  #welcome(place: Place, channel: ClerkChannel, hello: Hello): void {
+    const isNews = hello.isNews === true;
+    if ((this.#state.type === 'connecting') === isNews) {
+      this.#fail(place, new KvError('BAD_PEER', `${place.text}: said hello twice, or too late`));
+      return;
+    }
+    const stranger = this.#identity.problemOf(place, hello);
+    if (stranger !== null) {
+      this.#fail(place, stranger);
+      return;
+    }
+    this.#roster.learn(hello.memberUrls ?? []);
+    if (isNews) return;
+    this.#silence.stop();
+    this.#roster.met(place, hello.memberId);
+    this.#state = { type: 'open', channel, place, probing: true, pause: null };
+    this.#flushSoon();
+  }
+
+  // ── sending ──────────────────────────────────────────────────────────────────────────────────
+
+  #flushSoon(): void {
+    if (this.#flushing) return;
+    this.#flushing = true;
+    this.#clock.defer(() => {
+      this.#flushing = false;
+      this.#flush();
+    });
+  }
+
+  #flush(): void {
+    const state = this.#state;
+    if (state.type !== 'open' || state.pause !== null) return;
+    this.#outbox.flush(state.channel, state.probing);
+  }
+
+  /** Part of a message arrived at either end, so the link is alive and may have room. */
+  #moved(): void {
+    this.#silence.heard();
+    if (this.#state.type === 'open') this.#flushSoon();
+  }
+
+  /** The current silence timeout; null while no traffic is expected. */
+  #silenceMsMax(): number | null {
+    if (this.#state.type === 'connecting') return this.#patient(CLERK_LIMITS.connectTimeoutMs);
+    const { waitMs } = this.#outbox;
+    if (this.#state.type !== 'open' || waitMs === null) return null;
+    return this.#patient(CLERK_LIMITS.attemptTimeoutMs) + waitMs;
+  }
+
+  #patient(baseMs: number): number {
+    const doublings = Math.floor(this.#silences / CLERK_LIMITS.silencesPerDoubling);
+    return baseMs * 2 ** Math.min(doublings, CLERK_LIMITS.patienceDoublingsMax);
+  }
+
+  #silent(allowedMs: number): void {
+    const state = this.#state;
+    if (state.type !== 'connecting' && state.type !== 'open') return;
+    this.#silences++;
+    const [code, what] =
+      state.type === 'open'
+        ? (['CONNECTION_LOST', 'no answer'] as const)
+        : (['UNREACHABLE', 'no answer to the connection attempt'] as const);
+    const said = `${state.place.text}: ${what} within ${allowedMs} ms`;
+    this.#fail(state.place, new KvError(code, said));
+  }
+
+  // ── receiving ────────────────────────────────────────────────────────────────────────────────
+
+  #receive(place: Place, replies: readonly IdentifiedAnswer[]): void {
+    this.#silence.heard();
+    const seen = new Set<Verdict>();
+    let refusal: Refusal | null = null as Refusal | null;
+    let denial: KvError | null = null;
+    for (const reply of replies) {
+      const outgoing = this.#outbox.find(reply.id);
+      if (outgoing === undefined) continue; // nobody waits for it any more
+      const answer = decodeOrError(reply.answer);
+      if (answer instanceof DecodeError) {
+        const said = `${place.text}: unreadable answer: ${answer.message}`;
+        this.#fail(place, new KvError('BAD_PEER', said, { cause: answer }));
+        return;
+      }
+      this.#outbox.settle(reply.id, outgoing);
+      if (answer.type === 'error' && wantsLogin(answer.code)) {
+        denial = denialBy(place.text, answer.code, answer.message);
+        // The request is valid and was not executed. Retry it after the login.
+        outgoing.answered({ ...answer, code: 'STOPPING' });
+        continue;
+      }
+      const verdict = outgoing.answered(answer);
+      seen.add(verdict);
+      if (answer.type === 'error' && (verdict === 'elsewhere' || verdict === 'later')) {
+        const error = new KvError(answer.code, `${place.text}: ${answer.message}`);
+        refusal = { error, hint: answer.leader ?? refusal?.hint ?? null };
+      }
+    }
+    if (denial === null) this.#judge(place, seen, refusal);
+    else this.#denied(place, denial);
+  }
+
+  /** Acts once on all answers of a message. */
+  #judge(place: Place, seen: ReadonlySet<Verdict>, refusal: Refusal | null): void {
+    if (seen.has('done')) this.#hintsInRow = 0;
+    // Any member can serve a watch. For a caller, only a leader's answer ends the outage.
+    const isBack = seen.has('done') || (seen.has('local') && this.#outbox.urgency() !== 'caller');
+    if (isBack) this.#backoff.served();
+    if (seen.has('done') || seen.has('local')) {
+      this.#logins = 0;
+      this.#silences = 0;
+      this.#roster.served(place);
+      if (this.#state.type === 'open') this.#state.probing = false;
+    }
+    if (refusal !== null) {
+      this.#trouble = refusal.error;
+      this.#refused(place, seen.has('elsewhere'), refusal.hint);
+      return;
+    }
+    if (seen.has('done')) this.#trouble = null;
+    this.#flushSoon();
+  }
+
+  #refused(place: Place, elsewhere: boolean, hint: LeaderHint | null): void {
+    const nowMs = this.#clock.nowMs();
+    if (!elsewhere) {
+      this.#hintsInRow = 0;
+      this.#backoff.postponed(this.#outbox.urgency());
+      this.#pause();
+      return;
+    }
+    const leader = hint === null ? null : this.#roster.find(hint, nowMs);
+    const followsHint =
+      leader !== null && leader !== place && this.#hintsInRow < CLERK_LIMITS.hintsInRowMax;
+    if (followsHint) this.#hintsInRow++;
+    else this.#backOff();
+    const isDetour = !followsHint && this.#backoff.takeDetour();
+    const target = followsHint ? leader : this.#roster.next(nowMs, isDetour);
+    // Behind a load balancer or a DNS name, a new connection may reach another member.
+    if (target === place && !isDetour) {
+      this.#pause();
+      return;
+    }
+    this.#leave();
+    this.#target = target;
+    this.#connectSoon();
+  }
+
+  /** Stays connected, sends nothing for a while, then probes. */
+  #pause(): void {
+    const state = this.#state;
+    if (state.type !== 'open') return;
+    state.pause?.timer.cancel();
+    state.probing = true;
+    const timer = this.#clock.setTimer(this.#backoff.delayMs, () => {
+      state.pause = null;
+      this.#roster.used(state.place);
+      this.#flush();
+    });
+    state.pause = { timer, urgency: this.#outbox.urgency() };
+  }
+
+  // ── leaving ──────────────────────────────────────────────────────────────────────────────────
+
+  /**
+   * Handles a channel that ended by itself. A member that has just served is retried once first,
+   * because a broken connection is more likely than a dead member.
+   */
+  #closed(place: Place, error: KvError): void {
+    if (wantsLogin(error.code) || error.code === 'PERMISSION_DENIED') {
+      this.#denied(place, error);
+      return;
+    }
+    const hasServed = this.#state.type === 'open' && !this.#state.probing;
+    if (!hasServed || error.code === 'BAD_PEER') {
+      this.#fail(place, error);
+      return;
+    }
+    this.#trouble = error;
+    this.#leave();
+    this.#backOff();
+    this.#target = place;
+    this.#connectSoon();
+  }
+
+  /** Handles a refused login. Logs in again and reconnects, if that may help. */
+  #denied(place: Place, error: KvError): void {
+    const state = this.#state;
+    const channel = state.type === 'open' || state.type === 'connecting' ? state.channel : null;
+    const mayReturn = this.#logins < CLERK_LIMITS.loginsInRowMax && channel?.renew?.() === true;
+    this.#trouble = error;
+    this.#leave();
+    this.#backOff();
+    if (mayReturn) {
+      this.#logins++;
+      this.#target = place;
+      this.#connectSoon();
+    } else {
+      this.#logins = 0;
+      this.#onDenied(error);
+    }
+  }
+
+  /** Leaves an unusable member, and tries another if there is work. */
+  #fail(place: Place, error: KvError): void {
+    this.#trouble = error;
+    this.#roster.failed(place, this.#clock.nowMs());
+    this.#leave();
+    this.#backOff();
+    this.#connectSoon();
+  }
+
+  #backOff(): void {
+    this.#hintsInRow = 0;
+    this.#backoff.failed(this.#outbox.urgency());
+  }
+
+  #leave(): void {
+    const state = this.#state;
+    this.#state = { type: 'idle' };
+    if (state.type === 'waiting') state.pause.timer.cancel();
+    if (state.type === 'open') state.pause?.timer.cancel();
+    if (state.type === 'connecting' || state.type === 'open') state.channel.close();
+    this.#silence.stop();
+    this.#outbox.loseAll();
+  }
+}
+
+function decodeOrError(bytes: Uint8Array): Answer | DecodeError {
+  try {
+    return decodeAnswer(bytes);
+  } catch (error) {
+    if (error instanceof DecodeError) return error;
+    throw error;
+  }
+}

@@ -1,0 +1,155 @@
+import { KvError } from '../../api/index.ts';
+import type { Clock } from '../../io/index.ts';
+import { recognizeCopies } from '../../lib/index.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import { authenticate, type LoginWait } from './authenticate.ts';
+import { type ClerkAuth, checkAuth, readSecret, type Secret, tokenOf } from './credentials.ts';
+import { type Endpoint, endpointText } from './endpoint.ts';
+import type { ConnectionIo } from './grpc-connection.ts';
+import type { LoginHandlers } from './member-call.ts';
+
+/** A login in progress, shared by all calls that need a token from that member. */
+interface Attempt {
+  readonly waiting: Set<LoginHandlers>;
+  readonly controller: AbortController;
+}
+
+interface Refused {
+  readonly password: string;
+  readonly error: KvError;
+}
+
+/**
+ * One login for many calls. They share the token, which is valid on all members. A refused token is
+ * replaced, and calls that fail together cause only one new login.
+ */
+export class Login {
+  readonly #auth: ClerkAuth;
+  /** Null: nobody has to log in. Undefined: not known, or refused. */
+  #token: string | null | undefined;
+  #refusedToken: string | null = null;
+  /** A member accepted a password. */
+  #hasLoggedIn = false;
+  readonly #attempts = new Map<string, Attempt>();
+
+  /** @throws KvError INVALID_ARGUMENT */
+  constructor(auth: ClerkAuth) {
+    this.#auth = checkAuth(auth);
+  }
+
+  /** The token for the next call; null: none is needed; undefined: `ask` first. */
+  get token(): string | null | undefined {
+    return this.#token;
+  }
+
+  /** Gets a token from the member at `endpoint`. Returns a cancel function. */
+  ask(endpoint: Endpoint, io: ConnectionIo, handlers: LoginHandlers): () => void {
+    const place = endpointText(endpoint);
+    const attempt = this.#attempts.get(place) ?? this.#start(endpoint, io);
+    attempt.waiting.add(handlers);
+    return () => {
+      attempt.waiting.delete(handlers);
+      if (attempt.waiting.size > 0 || this.#attempts.get(place) !== attempt) return;
+      this.#attempts.delete(place);
+      attempt.controller.abort();
+    };
+  }
+
+  /** Reports a refused token. False if no other token can be obtained. */
+  renew(token: string | null): boolean {
+    if (this.#token === token) this.#token = undefined;
+    if (!('token' in this.#auth)) return true;
+    this.#refusedToken = token;
+    return typeof this.#auth.token !== 'string';
+  }
+
+  #start(endpoint: Endpoint, io: ConnectionIo): Attempt {
+    const attempt: Attempt = { waiting: new Set(), controller: new AbortController() };
+    const place = endpointText(endpoint);
+    this.#attempts.set(place, attempt);
+    const end = (tell: (handlers: LoginHandlers) => void): void => {
+      if (this.#attempts.get(place) !== attempt) return; // nobody waits any more
+      this.#attempts.delete(place);
+      for (const handlers of attempt.waiting) tell(handlers);
+    };
+    const onProgress = (): void => {
+      for (const handlers of attempt.waiting) handlers.onProgress();
+    };
+    this.#logIn(endpoint, io, { signal: attempt.controller.signal, onProgress }).then(
+      (token) => {
+        this.#token = token;
+        end((handlers) => handlers.onToken(token));
+      },
+      (error: unknown) => {
+        const failure =
+          error instanceof KvError
+            ? error
+            : new KvError('LOGIN_REQUIRED', 'cannot log in', { cause: error });
+        end((handlers) => handlers.onFail(failure));
+      },
+    );
+    return attempt;
+  }
+
+  async #logIn(endpoint: Endpoint, io: ConnectionIo, wait: LoginWait): Promise<string | null> {
+    const auth = this.#auth;
+    if (!('token' in auth)) return await this.#authenticate(endpoint, io, auth, wait);
+    const token = tokenOf(await readSecret(auth.token, 'token'));
+    if (token !== this.#refusedToken) return token;
+    throw new KvError(
+      'TOKEN_INVALID',
+      'cannot log in: the token is refused, and there is no other',
+    );
+  }
+
+  /**
+   * A password may change shortly before its file does. So if a password stops working, this polls
+   * the function for a new one. It does not resend the rejected password.
+   */
+  async #authenticate(
+    endpoint: Endpoint,
+    io: ConnectionIo,
+    { user, password: secret }: { readonly user: string; readonly password: Secret },
+    wait: LoginWait,
+  ): Promise<string | null> {
+    const untilMs = io.clock.nowMs() + CLERK_LIMITS.passwordChangeMs;
+    let refused = null as Refused | null;
+    for (;;) {
+      const password = await readSecret(secret, 'password');
+      if (password !== refused?.password) {
+        try {
+          const token = await authenticate(endpoint, io, { user, password }, wait);
+          this.#hasLoggedIn ||= token !== null;
+          return token;
+        } catch (error) {
+          if (!(error instanceof KvError) || error.code !== 'LOGIN_REQUIRED') throw error;
+          refused = { password, error };
+        }
+      }
+      const mayChange = typeof secret === 'function' && this.#hasLoggedIn;
+      if (!mayChange || io.clock.nowMs() >= untilMs || wait.signal.aborted) throw refused.error;
+      wait.onProgress();
+      await pause(io.clock, wait.signal);
+    }
+  }
+}
+recognizeCopies(Login, 'Login');
+
+/** Converts the `auth` option to a `Login`. An existing `Login` is shared. */
+export function loginOf(auth: ClerkAuth | Login | undefined): Login | null {
+  if (auth === undefined) return null;
+  return auth instanceof Login ? auth : new Login(auth);
+}
+
+/** Waits `loginBeatMs`, or until the signal aborts. */
+function pause(clock: Clock, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      signal.removeEventListener('abort', end);
+      resolve();
+    };
+    const timer = clock.setTimer(CLERK_LIMITS.loginBeatMs, end);
+    signal.addEventListener('abort', end);
+  });
+}

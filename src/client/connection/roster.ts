@@ -1,0 +1,145 @@
+import type { LeaderHint } from '../../api/index.ts';
+import type { Random } from '../../io/index.ts';
+import { assert } from '../../lib/index.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import { type Endpoint, endpointText, tryParseEndpoint } from './endpoint.ts';
+
+/** A member's address and what this clerk has seen there. */
+export interface Place {
+  readonly endpoint: Endpoint;
+  /** `host:port`. */
+  readonly text: string;
+  /** Given by the application; others were learnt from hints and may be forgotten. */
+  readonly configured: boolean;
+  /** Known only from the member list, so it may be unreachable for this clerk. */
+  isSpare: boolean;
+  /** The member that last said hello there; null before any hello. */
+  memberId: bigint | null;
+  /** Order of its last use; null for never. */
+  usedAt: number | null;
+  /** Time of the last failure, in monotonic milliseconds; null if none, or cleared since. */
+  failedAtMs: number | null;
+}
+
+/** Tracks the known members and chooses the next one to try. */
+export class Roster {
+  readonly #places = new Map<string, Place>();
+  readonly #discover: boolean;
+  /** The application requires TLS, so hints to plain endpoints are ignored. */
+  readonly #tlsOnly: boolean;
+  #uses = 0;
+
+  /** `discover`: follow hints to members outside `endpoints`. */
+  constructor(options: {
+    readonly endpoints: readonly Endpoint[];
+    readonly discover: boolean;
+    readonly random: Random;
+  }) {
+    assert(options.endpoints.length > 0, 'a roster needs an endpoint');
+    this.#discover = options.discover;
+    this.#tlsOnly = options.endpoints.every(({ tls }) => tls);
+    // A random start spreads many clerks over the members; the leader's hint brings them together.
+    const start = options.random.uint32() % options.endpoints.length;
+    const rotated = [...options.endpoints.slice(start), ...options.endpoints.slice(0, start)];
+    for (const endpoint of rotated) this.#add(endpoint, true);
+  }
+
+  /**
+   * Chooses a member when no leader is known. Prefers members without a recent failure, then the
+   * least recently used. Chooses a spare only if all others failed recently, or on a detour.
+   */
+  next(nowMs: number, isDetour = false): Place {
+    let best: Place | null = null;
+    for (const place of this.#places.values()) {
+      if (best === null || this.#before(place, best, { nowMs, isDetour })) best = place;
+    }
+    assert(best !== null, 'the roster is empty');
+    return best;
+  }
+
+  /** The hinted leader's address; null if it is unknown, unusable or failed recently. */
+  find(hint: LeaderHint, nowMs: number): Place | null {
+    for (const place of this.#places.values()) {
+      if (place.memberId === hint.memberId && this.#healthy(place, nowMs)) return place;
+    }
+    // It may have been started again under another address.
+    if (!this.#discover) return null;
+    for (const url of hint.clientUrls) {
+      const endpoint = tryParseEndpoint(url);
+      if (endpoint === null || (this.#tlsOnly && !endpoint.tls)) continue;
+      const place = this.#places.get(endpointText(endpoint)) ?? this.#add(endpoint, false);
+      place.isSpare = false;
+      if (this.#healthy(place, nowMs)) return place;
+    }
+    return null;
+  }
+
+  /** Records the members' current addresses. */
+  learn(urls: readonly string[]): void {
+    if (!this.#discover) return;
+    for (const url of urls) {
+      const endpoint = tryParseEndpoint(url);
+      if (endpoint === null || (this.#tlsOnly && !endpoint.tls)) continue;
+      if (!this.#places.has(endpointText(endpoint))) this.#add(endpoint, false).isSpare = true;
+    }
+  }
+
+  /** Marks the address as just used. */
+  used(place: Place): void {
+    place.usedAt = ++this.#uses;
+  }
+
+  /** Records which member answers at an address. Members and addresses map one to one. */
+  met(place: Place, memberId: bigint): void {
+    for (const other of this.#places.values()) {
+      if (other.memberId === memberId) other.memberId = null;
+    }
+    place.memberId = memberId;
+  }
+
+  /** Records that the member was unreachable, silent, or sent invalid data. */
+  failed(place: Place, nowMs: number): void {
+    place.failedAtMs = nowMs;
+  }
+
+  /** Records a successful answer. */
+  served(place: Place): void {
+    place.failedAtMs = null;
+  }
+
+  #healthy(place: Place, nowMs: number): boolean {
+    return place.failedAtMs === null || nowMs - place.failedAtMs >= CLERK_LIMITS.failedRecentlyMs;
+  }
+
+  #before(a: Place, b: Place, { nowMs, isDetour }: { nowMs: number; isDetour: boolean }): boolean {
+    const healthyA = this.#healthy(a, nowMs);
+    if (healthyA !== this.#healthy(b, nowMs)) return healthyA;
+    if (healthyA && !isDetour && a.isSpare !== b.isSpare) return b.isSpare;
+    return (a.usedAt ?? 0) < (b.usedAt ?? 0);
+  }
+
+  #add(endpoint: Endpoint, configured: boolean): Place {
+    const text = endpointText(endpoint);
+    if (this.#places.size >= CLERK_LIMITS.endpointsMax) this.#forgetOne();
+    const place: Place = {
+      endpoint,
+      text,
+      configured,
+      isSpare: false,
+      memberId: null,
+      usedAt: null,
+      failedAtMs: null,
+    };
+    this.#places.set(text, place);
+    return place;
+  }
+
+  /** Drops the oldest place that the application did not give. */
+  #forgetOne(): void {
+    for (const place of this.#places.values()) {
+      if (place.configured) continue;
+      this.#places.delete(place.text);
+      return;
+    }
+  }
+}

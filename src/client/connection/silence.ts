@@ -1,0 +1,69 @@
+import type { Clock, Timer } from '../../io/index.ts';
+import { setDeadline } from '../session/deadline.ts';
+
+/** Detects a silent peer. After a pause of this process, the timeout restarts once. */
+export class Silence {
+  readonly #clock: Clock;
+  readonly #allowedMs: () => number | null;
+  readonly #onSilent: (allowedMs: number) => void;
+  #heardAtMs = 0;
+  #timer: Timer | null = null;
+  /** True if the timeout was already restarted after a process pause. */
+  #isExcused = false;
+
+  /**
+   * `allowedMs` returns the current timeout, or null to stop listening. `onSilent` receives the
+   * timeout that expired, and listening then stops too.
+   */
+  constructor(
+    clock: Clock,
+    options: {
+      readonly allowedMs: () => number | null;
+      readonly onSilent: (allowedMs: number) => void;
+    },
+  ) {
+    this.#clock = clock;
+    this.#allowedMs = options.allowedMs;
+    this.#onSilent = options.onSilent;
+  }
+
+  /** Silence counts from now on. */
+  listen(): void {
+    this.stop();
+    this.heard();
+    this.#wait();
+  }
+
+  /** A sign of life. */
+  heard(): void {
+    this.#heardAtMs = this.#clock.nowMs();
+    this.#isExcused = false;
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = null;
+  }
+
+  #wait(): void {
+    const allowedMs = this.#allowedMs();
+    if (allowedMs === null) return;
+    const restMs = Math.max(0, this.#heardAtMs + allowedMs - this.#clock.nowMs());
+    this.#timer = setDeadline(this.#clock, restMs, (lateMs) => this.#look(lateMs));
+  }
+
+  #look(lateMs: number): void {
+    this.#timer = null;
+    const allowedMs = this.#allowedMs();
+    if (allowedMs === null) return;
+    const nowMs = this.#clock.nowMs();
+    if (lateMs > allowedMs / 2 && !this.#isExcused) {
+      // The request may not even have been sent yet.
+      this.#heardAtMs = nowMs;
+      this.#isExcused = true;
+    }
+    // The same sum as in `#wait`. Another rounding could set timers of 0 ms for ever.
+    if (nowMs < this.#heardAtMs + allowedMs) this.#wait();
+    else this.#onSilent(allowedMs);
+  }
+}

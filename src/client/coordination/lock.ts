@@ -1,0 +1,32 @@
+import { EMPTY_BYTES } from '../../lib/index.ts';
+import { Candidacy, type CandidacyOptions, type Candidate } from './candidacy.ts';
+
+/** Options of `clerk.lock`. */
+export type LockOptions = CandidacyOptions;
+
+/**
+ * A held lock. Its key stays first in the lock's queue while its lease lives.
+ *
+ * A lease alone cannot guarantee mutual exclusion. The holder may pause past the expiry, and then
+ * continue as if it held the lock. So pass `fencingToken` to the protected resource, which must
+ * refuse a token smaller than one it has seen. Within Quorate, add `condition` to each transaction
+ * under the lock.
+ */
+export class Lock extends Candidacy {
+  /**
+   * Releases the lock to the next waiter. Safe to call twice, or after losing the lock.
+   * @throws KvError if the release is not confirmed. The lock then ends with its lease.
+   */
+  release(): Promise<void> {
+    return this.leave();
+  }
+}
+
+/** Waits for a lock. @throws KvError as `Candidacy.reach`. */
+export async function acquireLock(
+  candidate: Candidate,
+  name: string,
+  options: LockOptions,
+): Promise<Lock> {
+  return await Lock.reach(candidate, { name, value: EMPTY_BYTES }, options);
+}

@@ -1,0 +1,105 @@
+import { API_LIMITS, KvError, type Operation, type TxnOperation } from '../../api/index.ts';
+import { randomLeaseId } from '../coordination/lease.ts';
+import type { Core } from '../core.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+
+/** A lease for the keys that expire at about the same time. */
+interface Shared {
+  readonly id: bigint;
+  /** Its deadline on the wall clock. Unlike the clerk's clock, that runs on during a suspend. */
+  readonly wallMs: number;
+  keys: number;
+  /** Deadline for retrying the grant, on the clerk's clock; null once granted. */
+  triedUntilMs: number | null;
+}
+
+interface Call {
+  readonly timeoutMs?: number;
+  readonly seq?: number;
+}
+
+type Granter = Pick<Core, 'clock' | 'random' | 'write'>;
+
+/**
+ * Leases for keys with `ttlMs`. Deadlines are rounded up so that keys share leases: one lease for
+ * each put would fill the cluster's table of leases. A grant is not awaited. It precedes the write
+ * in the session, so the write keeps its place in the order of the calls.
+ *
+ * The write itself names its `ttlMs` too. From feature level 3 on, the cluster then counts that
+ * time from the commit. etcd and older clusters need the grant, and count from there.
+ */
+export class Expiries {
+  readonly #core: Granter;
+  readonly #requestTimeoutMs: number;
+  readonly #byDeadlineMs = new Map<number, Shared>();
+
+  constructor(core: Granter, requestTimeoutMs: number) {
+    this.#core = core;
+    this.#requestTimeoutMs = requestTimeoutMs;
+  }
+
+  /**
+   * Gives each step with `ttlMs` its lease. Call it just before the operation is queued.
+   * @throws KvError INVALID_ARGUMENT
+   */
+  withLeases<T extends Operation | TxnOperation>(operation: T, call: Call): T {
+    if (operation.type === 'txn') {
+      const success = operation.success.map((step) => this.withLeases(step, call));
+      const failure = operation.failure.map((step) => this.withLeases(step, call));
+      return { ...operation, success, failure };
+    }
+    if (operation.type !== 'put' && operation.type !== 'increment') return operation;
+    if (operation.ttlMs === undefined) return operation;
+    if (call.seq !== undefined) {
+      const said = 'ttlMs cannot be used with seq, because its lease needs a seq too: pass a lease';
+      throw new KvError('INVALID_ARGUMENT', said);
+    }
+    return { ...operation, lease: this.#leaseFor(operation.ttlMs, call.timeoutMs) };
+  }
+
+  /** A lease that lives at least `ttlMs` from now, for a write that waits `timeoutMs`. */
+  #leaseFor(ttlMs: number, timeoutMs = this.#requestTimeoutMs): bigint {
+    const { expiryStepsPerLife, expiryKeysPerLeaseMax, expiryTtlMsMin } = CLERK_LIMITS;
+    const nowMs = this.#core.clock.nowMs();
+    const lifeMs = Math.max(ttlMs, expiryTtlMsMin);
+    const stepMs = 2 ** Math.floor(Math.log2(lifeMs / expiryStepsPerLife));
+    const deadlineMs = Math.ceil((nowMs + lifeMs) / stepMs) * stepMs;
+    const known = this.#byDeadlineMs.get(deadlineMs);
+    const fits =
+      known !== undefined &&
+      known.wallMs >= this.#core.clock.wallMs() + lifeMs &&
+      known.keys < expiryKeysPerLeaseMax &&
+      (known.triedUntilMs === null || known.triedUntilMs >= nowMs + timeoutMs);
+    const shared = fits ? known : this.#grant({ deadlineMs, nowMs, timeoutMs });
+    shared.keys++;
+    return shared.id;
+  }
+
+  /** A lease may be gone early: it was revoked, or the cluster was replaced. */
+  forget(): void {
+    this.#byDeadlineMs.clear();
+  }
+
+  #grant(times: Readonly<Record<'deadlineMs' | 'nowMs' | 'timeoutMs', number>>): Shared {
+    const { deadlineMs, nowMs } = times;
+    // Twice the write's timeout, so that later writes can rely on this grant too.
+    const timeoutMs = Math.min(2 * times.timeoutMs, CLERK_LIMITS.timeoutMsMax);
+    const id = randomLeaseId(this.#core.random);
+    const wallMs = this.#core.clock.wallMs() + deadlineMs - nowMs;
+    const shared: Shared = { id, wallMs, keys: 0, triedUntilMs: nowMs + timeoutMs };
+    if (this.#byDeadlineMs.size >= CLERK_LIMITS.expiriesKept) this.forget();
+    this.#byDeadlineMs.set(deadlineMs, shared);
+    const ttlMs = Math.min(Math.ceil(deadlineMs - nowMs), API_LIMITS.leaseTtlMsMax);
+    this.#core.write('lease grant', { type: 'leaseGrant', lease: id, ttlMs }, { timeoutMs }).then(
+      () => {
+        shared.triedUntilMs = null;
+      },
+      (error: unknown) => {
+        // The writes on this lease tell their callers if they fail too.
+        if (!(error instanceof KvError)) throw error;
+        this.#byDeadlineMs.delete(deadlineMs);
+      },
+    );
+    return shared;
+  }
+}

@@ -1,0 +1,126 @@
+import { API_LIMITS, type ExecuteRequest } from '../../api/index.ts';
+import { IntMap } from '../../lib/index.ts';
+import type { ClerkChannel } from '../connection/channel.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import type { Outgoing, Source, Urgency } from './source.ts';
+
+const WITHDRAWAL = { type: 'withdrawal' } as const;
+
+/** Pulls requests from their sources, batches them into messages, and tracks those in flight. */
+export class Outbox {
+  readonly #onWaiting: () => void;
+  /** The first one always goes first. The others take turns on a full channel. */
+  readonly #sources: readonly Source[];
+  readonly #inFlight = new IntMap<Outgoing>();
+  /** Requests in flight that the member must answer without waiting. */
+  #promptCount = 0;
+  #lastId = 0;
+  /** Ids of cancelled requests that the member has not been told about yet. */
+  #withdrawn: number[] = [];
+  /** Which of the others to ask first. Rotates whenever the channel is full. */
+  #firstSource = 0;
+
+  /** `onWaiting`: an answer is due from now on. */
+  constructor(sources: readonly Source[], onWaiting: () => void) {
+    this.#sources = sources;
+    this.#onWaiting = onWaiting;
+  }
+
+  /** How long the member may delay its next answer, milliseconds; null if none is expected. */
+  get waitMs(): number | null {
+    if (this.#inFlight.size === 0) return null;
+    if (this.#promptCount > 0) return 0;
+    let longestMs = 0;
+    for (const { waitMs = 0 } of this.#inFlight.values()) longestMs = Math.max(longestMs, waitMs);
+    return longestMs;
+  }
+
+  urgency(): Urgency {
+    let most: Urgency = 'none';
+    for (const source of this.#sources) {
+      const urgency = source.urgency();
+      if (urgency === 'caller') return 'caller';
+      if (urgency === 'background') most = 'background';
+    }
+    return most;
+  }
+
+  /** The next message tells the member to stop waiting with this query. */
+  withdraw(id: number): void {
+    this.#withdrawn.push(id);
+  }
+
+  /** The request in flight with this id, if any. */
+  find(id: number): Outgoing | undefined {
+    return this.#inFlight.get(id);
+  }
+
+  /** Forgets a request whose answer has arrived. */
+  settle(id: number, outgoing: Outgoing): void {
+    this.#inFlight.delete(id);
+    if (outgoing.waitMs === undefined) this.#promptCount--;
+  }
+
+  /** The channel has ended: all requests in flight go back to their sources. */
+  loseAll(): void {
+    const lost = this.#inFlight.values();
+    this.#inFlight.clear();
+    this.#promptCount = 0;
+    this.#withdrawn = [];
+    for (const outgoing of lost) outgoing.lost();
+  }
+
+  /** Sends all that the channel has room for; only one request at a time while `probing`. */
+  flush(channel: ClerkChannel, probing: boolean): void {
+    let batch: ExecuteRequest[] = this.#withdrawn.map((id) => ({ id, body: WITHDRAWAL }));
+    this.#withdrawn = [];
+    let batchBytes = 0;
+    while (!(probing && this.#promptCount > 0)) {
+      if ((channel.unsentBytes ?? 0) >= CLERK_LIMITS.unsentBytesMax) {
+        // Sources take turns, so that many writes on a slow link do not block the reads.
+        this.#firstSource = (this.#firstSource + 1) % (this.#sources.length - 1);
+        break;
+      }
+      const outgoing = this.#nextOutgoing();
+      if (outgoing === null) {
+        this.#firstSource = 0;
+        break;
+      }
+      const id = this.#expect(outgoing);
+      const full =
+        batch.length === API_LIMITS.streamMessageRequestsMax ||
+        batchBytes + outgoing.bytes > CLERK_LIMITS.messageBytesMax;
+      if (full && batch.length > 0) {
+        channel.send(batch);
+        batch = [];
+        batchBytes = 0;
+      }
+      batch.push({ id, body: outgoing.body });
+      batchBytes += outgoing.bytes;
+    }
+    if (batch.length > 0) channel.send(batch);
+  }
+
+  /** Registers a request and returns its id. The first prompt request starts the silence timer. */
+  #expect(outgoing: Outgoing): number {
+    const isPrompt = outgoing.waitMs === undefined;
+    const isFirst = isPrompt ? this.#promptCount === 0 : this.#inFlight.size === 0;
+    if (isPrompt) this.#promptCount++;
+    const id = ++this.#lastId;
+    this.#inFlight.set(id, outgoing);
+    outgoing.sent?.(id);
+    if (isFirst) this.#onWaiting();
+    return id;
+  }
+
+  #nextOutgoing(): Outgoing | null {
+    const { length } = this.#sources;
+    for (let at = 0; at < length; at++) {
+      const index = at === 0 ? 0 : 1 + ((this.#firstSource + at - 1) % (length - 1));
+      const source = this.#sources[index] as Source;
+      const outgoing = source.next();
+      if (outgoing !== null) return outgoing;
+    }
+    return null;
+  }
+}

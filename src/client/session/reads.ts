@@ -1,0 +1,171 @@
+import { type Answer, ERRORS, type ExecuteRequest, KvError } from '../../api/index.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import { Call, type GiveUpReason, type Patience } from './call.ts';
+import { Fifo } from './fifo.ts';
+import { type CommandPlace, givenUpError } from './refusals.ts';
+import type { Outgoing, Source, Urgency, Verdict } from './source.ts';
+
+/** Framing and fields of a query, estimated. */
+const QUERY_BYTES = 64;
+
+/** A request that is safe to repeat and reorder. */
+export interface Question {
+  /** For messages: "get", "range", … */
+  readonly what: string;
+  readonly body: ExecuteRequest['body'];
+  /** Any member may answer, so an answer does not identify the leader. */
+  readonly local: boolean;
+  /** Milliseconds that a member may delay the answer. If absent, it must answer at once. */
+  readonly waitMs?: number;
+  /** The executed command whose stored answer is requested; null for other requests. */
+  readonly executed: CommandPlace | null;
+  /** Receives a final error before the caller does. */
+  readonly onError?: (error: KvError) => void;
+}
+
+interface Read extends Question {
+  readonly call: Call<Answer>;
+  /** Request id of a long poll while it is at a member; otherwise null. */
+  sentAs: number | null;
+}
+
+/** Requests outside the session's order: queries, and repetitions of commands long executed. */
+export class Reads implements Source {
+  readonly #unsent = new Fifo<Read>();
+  #inFlightCount = 0;
+  /** Reads whose caller still waits, sent or not. */
+  readonly #waiting = new Set<Read>();
+  readonly #trouble: () => KvError | null;
+  readonly #withdraw: (id: number) => void;
+  readonly #inFlightMax: number;
+  readonly #waitingUrgency: Urgency;
+
+  /**
+   * - `trouble` returns the last connection error, for messages.
+   * - `withdraw` cancels an abandoned request that waits at a member.
+   * - `urgency` applies to all these reads.
+   */
+  constructor({
+    trouble,
+    withdraw,
+    inFlightMax,
+    urgency,
+  }: {
+    readonly trouble: () => KvError | null;
+    readonly withdraw: (id: number) => void;
+    readonly inFlightMax: number;
+    readonly urgency: Exclude<Urgency, 'none'>;
+  }) {
+    this.#trouble = trouble;
+    this.#withdraw = withdraw;
+    this.#inFlightMax = inFlightMax;
+    this.#waitingUrgency = urgency;
+  }
+
+  /** @throws KvError OVERLOADED when too many reads wait. */
+  ask(question: Question, patience: Patience): Promise<Answer> {
+    const { readsQueueMax } = CLERK_LIMITS;
+    if (this.#waiting.size >= readsQueueMax) {
+      const kind = this.#waitingUrgency === 'caller' ? 'reads' : 'watches';
+      const said = `${question.what}: ${readsQueueMax} ${kind} are pending: await some first`;
+      throw new KvError('OVERLOADED', said);
+    }
+    const call: Call<Answer> = new Call<Answer>(patience, (reason) => {
+      this.#forget(read);
+      if (read.sentAs !== null) this.#withdraw(read.sentAs);
+      return givenUpError({
+        what: question.what,
+        reason,
+        call,
+        inDoubt: question.executed !== null,
+        place: question.executed,
+        trouble: this.#trouble(),
+      });
+    });
+    const read: Read = { call, sentAs: null, ...question };
+    this.#waiting.add(read);
+    this.#unsent.push(read);
+    this.#unsent.compact(this.#waiting.size, (waiting) => !waiting.call.settled);
+    return call.promise;
+  }
+
+  next(): Outgoing | null {
+    while (this.#inFlightCount < this.#inFlightMax) {
+      const read = this.#unsent.shift();
+      if (read === null) return null;
+      if (!read.call.settled) return this.#send(read);
+    }
+    return null;
+  }
+
+  urgency(): Urgency {
+    return this.#waiting.size > 0 ? this.#waitingUrgency : 'none';
+  }
+
+  /** Every caller stops waiting. */
+  giveUpAll(reason: GiveUpReason): void {
+    for (const read of [...this.#waiting]) read.call.giveUp(reason);
+    this.#unsent.drain();
+  }
+
+  /** Every caller gets this error. */
+  rejectAll(error: KvError): void {
+    for (const read of [...this.#waiting]) {
+      this.#forget(read);
+      read.call.reject(new KvError(error.code, `${read.what}: ${error.message}`, { cause: error }));
+    }
+    this.#unsent.drain();
+  }
+
+  #send(read: Read): Outgoing {
+    this.#inFlightCount++;
+    const { body, waitMs } = read;
+    const sent = (id: number): void => {
+      read.sentAs = id;
+    };
+    const ended = (): void => {
+      this.#inFlightCount--;
+      read.sentAs = null;
+    };
+    return {
+      body,
+      bytes: body.type === 'command' ? body.command.length : QUERY_BYTES,
+      ...(waitMs === undefined ? {} : { waitMs, sent }),
+      answered: (answer) => {
+        ended();
+        return this.#answered(read, answer);
+      },
+      lost: () => {
+        ended();
+        this.#retry(read);
+      },
+    };
+  }
+
+  #answered(read: Read, answer: Answer): Verdict {
+    if (answer.type !== 'error') {
+      this.#forget(read);
+      read.call.resolve(answer);
+      return read.local ? 'local' : 'done';
+    }
+    const { retry } = ERRORS[answer.code];
+    if (retry !== 'never') {
+      this.#retry(read);
+      return retry;
+    }
+    this.#forget(read);
+    const { compactRevision = null } = answer;
+    const error = new KvError(answer.code, `${read.what}: ${answer.message}`, { compactRevision });
+    read.onError?.(error);
+    read.call.reject(error);
+    return read.local ? 'local' : 'done';
+  }
+
+  #retry(read: Read): void {
+    if (!read.call.settled) this.#unsent.push(read);
+  }
+
+  #forget(read: Read): void {
+    this.#waiting.delete(read);
+  }
+}

@@ -1,0 +1,84 @@
+import { ERRORS, type ErrorCode, type ErrorResult, KvError, type Retry } from '../../api/index.ts';
+import type { Call, GiveUpReason } from './call.ts';
+
+/** A command's place in a session, for messages. */
+export interface CommandPlace {
+  readonly sessionId: number;
+  readonly seq: number;
+}
+
+/**
+ * Whether a retry under the same seq can help. The session stores `LEASES_FULL` as the seq's
+ * answer, so only a new command can succeed later.
+ */
+export function retryOfSeq(code: ErrorCode): Retry {
+  return code === 'LEASES_FULL' ? 'never' : ERRORS[code].retry;
+}
+
+/** Error for a call that was given up. The outcome depends on what was sent. */
+export function givenUpError(facts: {
+  /** "put", "get", … */
+  readonly what: string;
+  readonly reason: GiveUpReason;
+  readonly call: Pick<Call<unknown>, 'timeoutMs' | 'abortReason'>;
+  /** An attempt was sent and not definitely refused. */
+  readonly inDoubt: boolean;
+  /** null before a seq was taken. */
+  readonly place: CommandPlace | null;
+  /** Why the last try to reach a member failed. */
+  readonly trouble: KvError | null;
+}): KvError {
+  const { what, reason, call, inDoubt, place, trouble } = facts;
+  const why = trouble === null ? '' : `; last error: ${trouble.message}`;
+  const end = inDoubt ? unknownEnd(place) : 'not applied';
+  switch (reason) {
+    case 'deadline':
+      return new KvError(
+        inDoubt ? 'DEADLINE_UNKNOWN' : 'DEADLINE_NOT_APPLIED',
+        `${what}: no answer within ${call.timeoutMs} ms, ${end}${why}`,
+        { cause: trouble ?? undefined },
+      );
+    case 'abort':
+      return new KvError(
+        inDoubt ? 'CANCELLED_UNKNOWN' : 'CANCELLED_NOT_APPLIED',
+        `${what}: cancelled, ${end}`,
+        { cause: call.abortReason },
+      );
+    case 'closed':
+      return new KvError(
+        inDoubt ? 'CANCELLED_UNKNOWN' : 'CLOSED',
+        `${what}: the clerk was closed, ${end}`,
+      );
+  }
+}
+
+/** The error of a call when the cluster refuses the login. */
+export function deniedError(facts: {
+  readonly what: string;
+  readonly error: KvError;
+  /** An attempt was sent before, and not definitely refused. */
+  readonly inDoubt: boolean;
+  readonly place: CommandPlace | null;
+}): KvError {
+  const { what, error, inDoubt, place } = facts;
+  const said = `${what}: ${error.message}`;
+  if (!inDoubt) return new KvError(error.code, said, { cause: error });
+  return new KvError('CONNECTION_LOST', `${said}; ${unknownEnd(place)}`, { cause: error });
+}
+
+function unknownEnd(place: CommandPlace | null): string {
+  if (place === null) return 'it may have been applied';
+  const { sessionId, seq } = place;
+  return `it may have been applied: ask resolve(${seq}) of session ${sessionId}`;
+}
+
+/** Describes the loss of a session, with its name if it has one. */
+export function sessionLoss(
+  { id, name }: { readonly id: number; readonly name: string | null },
+  { code, message }: ErrorResult,
+): KvError {
+  const session = `session ${name === null ? id : JSON.stringify(name)}`;
+  if (code !== 'SESSION_FENCED') return new KvError(code, `${session}: ${message}`);
+  const why = 'another clerk was opened later under the same name';
+  return new KvError(code, `${session} was taken over: ${why}`);
+}

@@ -1,0 +1,474 @@
+import {
+  type Answer,
+  ERRORS,
+  type ErrorResult,
+  encodeCommand,
+  isQuotaRefusal,
+  KvError,
+  type Operation,
+} from '../../api/index.ts';
+import type { Random } from '../../io/index.ts';
+import { assert } from '../../lib/index.ts';
+import { CLERK_LIMITS } from '../limits.ts';
+import { type Resolution, resolutionOf } from '../result.ts';
+import { Call, type GiveUpReason, type Patience } from './call.ts';
+import { Endings } from './endings.ts';
+import { type OpenedSession, Opening, type SessionOptions } from './opening.ts';
+import { deniedError, givenUpError, retryOfSeq, sessionLoss } from './refusals.ts';
+import type { Outgoing, Source, Urgency, Verdict } from './source.ts';
+import { SeqWindow, type Slot } from './window.ts';
+import { type Write, WriteQueue, type Written } from './write-queue.ts';
+
+/** A session that is open, and its commands under way. */
+interface Live {
+  readonly info: OpenedSession;
+  readonly window: SeqWindow<Write>;
+  readonly endings: Endings;
+  /** A seq whose final answer this version could not decode. The seq may still be unused. */
+  unreadableSeq: number | null;
+}
+
+/**
+ *   none ─a write─▶ opening ─answer─▶ open ─expired, fenced─▶ losing ─all attempts back─▶ none
+ *                                      │                                               └▶ fenced
+ *                                      └─end()─▶ ending
+ */
+type State =
+  | { readonly type: 'none' }
+  | { readonly type: 'opening'; readonly opening: Opening }
+  | { readonly type: 'open'; readonly live: Live }
+  | {
+      readonly type: 'losing';
+      readonly live: Live;
+      readonly error: KvError;
+      /** The next session's opening, if a caller already waits for it. */
+      opening: Opening | null;
+    }
+  | { readonly type: 'fenced'; readonly error: KvError }
+  | { readonly type: 'ending'; readonly live: Live; readonly done: () => void; sent: boolean };
+
+const SKIP: Operation = { type: 'skip' };
+/** Framing and fields of a command without its keys and values, estimated. */
+const COMMAND_BYTES = 64;
+
+/**
+ * A clerk's writes. Each takes one seq, in call order, and is retried under it until its outcome is
+ * certain. A `skip` replaces a given-up command. If the command ran, the skip gets its stored
+ * answer. Otherwise the command can never run.
+ */
+export class ClientSession implements Source {
+  readonly #options: SessionOptions;
+  readonly #random: Random;
+  readonly #trouble: () => KvError | null;
+  readonly #queue = new WriteQueue();
+  #state: State = { type: 'none' };
+  /** Writes in the window whose caller still waits. */
+  #windowCount = 0;
+  /** Their bytes. */
+  #windowBytes = 0;
+
+  /** `trouble`: why the last try to reach a member failed, for messages. */
+  constructor(options: SessionOptions, random: Random, trouble: () => KvError | null) {
+    this.#options = options;
+    this.#random = random;
+    this.#trouble = trouble;
+  }
+
+  /** The session in use; null while there is none. */
+  get opened(): OpenedSession | null {
+    return this.#state.type === 'open' ? this.#state.live.info : null;
+  }
+
+  // ── for callers ──────────────────────────────────────────────────────────────────────────────
+
+  /** Waits until a session is open. @throws KvError SESSION_FENCED after a takeover. */
+  open(patience: Patience): Promise<OpenedSession> {
+    this.#refuseFenced('open');
+    if (this.#state.type === 'open') return Promise.resolve(this.#state.live.info);
+    if (this.#state.type !== 'losing') return this.#startOpening().wait(patience);
+    this.#state.opening ??= this.#newOpening();
+    return this.#state.opening.wait(patience);
+  }
+
+  /**
+   * Queues a write.
+   * @throws KvError OVERLOADED if the queue is full; SESSION_FENCED after a takeover; OUT_OF_ORDER
+   *   if `wantedSeq` is beyond the next seq; INVALID_ARGUMENT if it is pending.
+   */
+  write(
+    request: Pick<Write, 'what' | 'operation' | 'bytes' | 'wantedSeq'>,
+    patience: Patience,
+  ): Promise<Written> {
+    const { what, operation, wantedSeq } = request;
+    this.#refuseFenced(what);
+    if (wantedSeq !== null) this.#checkWanted(what, wantedSeq);
+    const bytes = request.bytes + COMMAND_BYTES;
+    this.#queue.checkRoom(what, bytes);
+    const call = new Call<Written>(patience, (reason) => this.#giveUp(write, reason));
+    const write: Write = { what, operation, wantedSeq, bytes, call, slot: null };
+    this.#queue.push(write);
+    return call.promise;
+  }
+
+  /** The command of this seq was executed, and its answer came to this clerk or an earlier one. */
+  hasAnswered(seq: number): boolean {
+    return this.#state.type === 'open' && seq <= this.#state.live.window.answeredSeq;
+  }
+
+  /** Fetches the stored answer of an executed seq. It is a skip, which even a full member takes. */
+  encodeRepetition(seq: number): Uint8Array {
+    assert(this.#state.type === 'open' && this.hasAnswered(seq), 'not executed yet', { seq });
+    return encodeInSession(this.#state.live, seq, ackedSeqFor(seq, true, seq - 1), SKIP);
+  }
+
+  /** Waits for the outcome of a command in this session. Null if the cluster must be asked. */
+  ending(seq: number, patience: Patience): Promise<Resolution | null> | null {
+    const state = this.#state;
+    if (state.type !== 'open' && state.type !== 'losing') return null;
+    const { endings, info, window } = state.live;
+    const known = endings.get(seq);
+    if (known !== null) return Promise.resolve(known);
+    if (window.get(seq) === null) return null;
+    return endings.follow({ sessionId: info.id, seq }, patience);
+  }
+
+  /** Every caller stops waiting. */
+  giveUpAll(reason: GiveUpReason): void {
+    const state = this.#state;
+    if (state.type === 'open' || state.type === 'losing') {
+      for (const slot of state.live.window.slots()) slot.item?.call.giveUp(reason);
+      state.live.endings.giveUpAll(reason);
+    }
+    if (state.type === 'losing') state.opening?.giveUpAll(reason);
+    if (state.type === 'opening') state.opening.giveUpAll(reason);
+    this.#queue.giveUpAll(reason);
+  }
+
+  /** Rejects all calls after a refused login. Commands that may have run become skips. */
+  denyAll(error: KvError): void {
+    const state = this.#state;
+    if (state.type === 'opening') state.opening.rejectAll(error);
+    if (state.type === 'ending') state.done();
+    if (state.type === 'open' || state.type === 'losing') {
+      const { endings, info, window } = state.live;
+      for (const slot of window.slots()) {
+        const { item, seq, doubt } = slot;
+        if (item === null) continue;
+        const place = { sessionId: info.id, seq };
+        this.#detach(slot);
+        item.call.reject(deniedError({ what: item.what, error, inDoubt: doubt, place }));
+      }
+      endings.rejectAll(error);
+    }
+    if (state.type === 'losing') state.opening?.rejectAll(error);
+    this.#queue.rejectAll(({ what }) => deniedError({ what, error, inDoubt: false, place: null }));
+  }
+
+  /** Asks the cluster to end an anonymous session. Calls `done` after the attempt. */
+  end(done: () => void): void {
+    const state = this.#state;
+    if (state.type === 'open' && state.live.info.name === null) {
+      this.#state = { type: 'ending', live: state.live, done, sent: false };
+    } else {
+      done();
+    }
+  }
+
+  // ── for the link ─────────────────────────────────────────────────────────────────────────────
+
+  next(): Outgoing | null {
+    const state = this.#state;
+    switch (state.type) {
+      case 'none':
+        if (this.#queue.count === 0) return null;
+        this.#startOpening();
+        return this.next();
+      case 'opening':
+        return state.opening.next((end) => this.#endOpening(end));
+      case 'open': {
+        if (state.live.window.blocked) return null;
+        const slot = state.live.window.nextToSend() ?? this.#admit(state.live);
+        return slot === null ? null : this.#send(state.live, slot);
+      }
+      case 'ending':
+        return state.sent ? null : this.#sendClose(state);
+      default:
+        return null;
+    }
+  }
+
+  urgency(): Urgency {
+    const state = this.#state;
+    if (this.#queue.count > 0 || this.#windowCount > 0) return 'caller';
+    if (state.type === 'opening') return state.opening.hasCallers ? 'caller' : 'none';
+    if (state.type === 'ending') return state.sent ? 'none' : 'caller';
+    if (state.type !== 'open' && state.type !== 'losing') return 'none';
+    if (state.live.endings.hasFollowers) return 'caller';
+    return state.live.window.size > 0 ? 'background' : 'none';
+  }
+
+  /** Handles a report that the session is gone or taken over. Stale reports are ignored. */
+  lose(session: OpenedSession, error: KvError): void {
+    if (this.#state.type !== 'open' || this.#state.live.info !== session) return;
+    this.#state = { type: 'losing', live: this.#state.live, error, opening: null };
+    this.#maybeFinishLoss();
+  }
+
+  // ── opening ──────────────────────────────────────────────────────────────────────────────────
+
+  #startOpening(): Opening {
+    if (this.#state.type === 'opening') return this.#state.opening;
+    const opening = this.#newOpening();
+    this.#state = { type: 'opening', opening };
+    return opening;
+  }
+
+  #newOpening(): Opening {
+    return new Opening(this.#options, this.#random, this.#trouble);
+  }
+
+  #endOpening(end: OpenedSession | KvError): void {
+    if (end instanceof KvError) {
+      this.#state = { type: 'none' };
+      this.#queue.rejectAll((write) => refused(write.what, end.code, end.message, end));
+      return;
+    }
+    const window = new SeqWindow<Write>(end.lastSeq);
+    const live: Live = { info: end, window, endings: new Endings(), unreadableSeq: null };
+    this.#state = { type: 'open', live };
+  }
+
+  // ── one command ──────────────────────────────────────────────────────────────────────────────
+
+  #checkWanted(what: string, seq: number): void {
+    assert(this.#state.type === 'open', 'a seq of no open session', { seq });
+    const { info, window } = this.#state.live;
+    const next = window.nextSeq + this.#queue.count;
+    if (seq === next) return;
+    const session = `session ${JSON.stringify(info.name)}`;
+    if (seq > next) throw outOfOrder(what, seq, next);
+    const said = `${what}: seq ${seq} of ${session} is pending in this clerk`;
+    throw new KvError('INVALID_ARGUMENT', said);
+  }
+
+  /** Gives the next queued write its seq; null when none waits or the window is full. */
+  #admit(live: Live): Slot<Write> | null {
+    const { window } = live;
+    while (window.span < CLERK_LIMITS.windowRequestsMax) {
+      const roomBytes =
+        this.#windowCount === 0
+          ? Number.MAX_SAFE_INTEGER
+          : CLERK_LIMITS.windowBytesMax - this.#windowBytes;
+      const write = this.#queue.take(roomBytes);
+      if (write === null) return null;
+      if (write.wantedSeq !== null && write.wantedSeq !== window.nextSeq) {
+        write.call.reject(outOfOrder(write.what, write.wantedSeq, window.nextSeq));
+        continue;
+      }
+      this.#windowCount++;
+      this.#windowBytes += write.bytes;
+      write.slot = window.add(write);
+      return write.slot;
+    }
+    return null;
+  }
+
+  #send(live: Live, slot: Slot<Write>): Outgoing {
+    const { window } = live;
+    const isSkip = slot.item === null;
+    const wanted = slot.item !== null && slot.item.wantedSeq !== null;
+    const ackedSeq = ackedSeqFor(slot.seq, wanted, window.answeredSeq);
+    const command = encodeInSession(live, slot.seq, ackedSeq, slot.item?.operation ?? SKIP);
+    window.markSent(slot);
+    return {
+      body: { type: 'command', command },
+      bytes: command.length,
+      answered: (answer) => {
+        const verdict =
+          answer.type === 'error'
+            ? this.#answeredError(live, slot, answer, isSkip)
+            : this.#answeredForGood(live, slot, answer);
+        this.#maybeFinishLoss();
+        return verdict;
+      },
+      lost: () => {
+        window.takeBack(slot, true);
+        this.#maybeFinishLoss();
+      },
+    };
+  }
+
+  #answeredForGood(live: Live, slot: Slot<Write>, answer: Answer): Verdict {
+    const write = slot.item;
+    this.#detach(slot);
+    live.window.answer(slot);
+    if (write === null || live.endings.hasFollowers) {
+      const ending = hidesOutcome(slot, answer) ? null : resolutionOf(answer);
+      live.endings.ended(slot.seq, ending, write === null);
+    }
+    write?.call.resolve({ seq: slot.seq, answer });
+    return 'done';
+  }
+
+  /** `isSkip` describes the attempt. Its write may have been given up since it was sent. */
+  #answeredError(live: Live, slot: Slot<Write>, answer: ErrorResult, isSkip: boolean): Verdict {
+    const { window } = live;
+    const { outcome } = ERRORS[answer.code];
+    const retry = retryOfSeq(answer.code);
+    switch (answer.code) {
+      case 'SESSION_EXPIRED':
+      case 'SESSION_UNKNOWN':
+      case 'SESSION_FENCED':
+        window.takeBack(slot, false);
+        this.lose(live.info, sessionLoss(live.info, answer));
+        return 'done';
+      case 'OUT_OF_ORDER': {
+        const isHead = slot.seq === window.answeredSeq + 1;
+        window.takeBack(slot, false);
+        if (!isHead) return 'again';
+        if (live.unreadableSeq === window.answeredSeq) {
+          const said = `session ${live.info.id}: ${answer.message}`;
+          this.lose(live.info, new KvError('SESSION_LOST_UNKNOWN', said));
+        }
+        return 'later';
+      }
+    }
+    if (isSkip && (retry === 'never' || answer.code === 'BAD_PEER')) {
+      // The given-up command or its skip used up the seq. These two codes may leave it unused.
+      const isOpen = answer.code === 'BAD_PEER' || answer.code === 'PERMISSION_DENIED';
+      if (isOpen) live.unreadableSeq = slot.seq;
+      return this.#answeredForGood(live, slot, answer);
+    }
+    // A full member refuses before proposing, which says nothing about an earlier attempt.
+    const mayHaveRun = answer.code === 'NO_SPACE' && slot.doubt && !isQuotaRefusal(answer);
+    window.takeBack(slot, outcome === 'unknown');
+    if (mayHaveRun) return 'later';
+    if (retry !== 'never') return retry;
+    // A final refusal may or may not use up the seq. A skip makes sure that it is used.
+    const { item, seq } = slot;
+    this.#detach(slot);
+    const inDoubt = hidesOutcome(slot, answer);
+    const error = new KvError(answer.code, answer.message);
+    const place = { sessionId: live.info.id, seq };
+    item?.call.reject(deniedError({ what: item.what, error, inDoubt, place }));
+    return 'done';
+  }
+
+  /** Gives a write up. It is dropped if it was never sent, and otherwise becomes a skip. */
+  #giveUp(write: Write, reason: GiveUpReason): KvError {
+    const { slot, call, what } = write;
+    const facts = { what, reason, call, trouble: this.#trouble() };
+    const state = this.#state;
+    if (slot === null) {
+      this.#queue.forget(write);
+      return givenUpError({ ...facts, inDoubt: false, place: null });
+    }
+    assert(state.type === 'open' || state.type === 'losing', 'a place without a session');
+    const place = { sessionId: state.live.info.id, seq: slot.seq };
+    this.#detach(slot);
+    return givenUpError({ ...facts, inDoubt: slot.sent || slot.doubt, place });
+  }
+
+  #detach(slot: Slot<Write>): void {
+    if (slot.item === null) return;
+    this.#windowCount--;
+    this.#windowBytes -= slot.item.bytes;
+    slot.item = null;
+  }
+
+  // ── losing and ending ────────────────────────────────────────────────────────────────────────
+
+  #refuseFenced(what: string): void {
+    if (this.#state.type !== 'fenced') return;
+    const { error } = this.#state;
+    throw refused(what, 'SESSION_FENCED', `${error.message}; open a new clerk`, error);
+  }
+
+  /** Waits for all attempts to return, because only then are the commands in doubt known. */
+  #maybeFinishLoss(): void {
+    if (this.#state.type !== 'losing' || this.#state.live.window.sentCount > 0) return;
+    const { live, error, opening } = this.#state;
+    const isFenced = error.code === 'SESSION_FENCED';
+    if (isFenced) {
+      this.#state = { type: 'fenced', error };
+      opening?.rejectAll(error);
+    } else {
+      this.#state = opening === null ? { type: 'none' } : { type: 'opening', opening };
+    }
+    const slots = [...live.window.slots()].filter((slot) => slot.item !== null);
+    const inDoubt = slots.some((slot) => slot.doubt);
+    const writes: Write[] = [];
+    for (const slot of slots) {
+      if (slot.item !== null) writes.push(slot.item);
+      this.#detach(slot);
+    }
+    const lost = refused('resolve', 'SESSION_LOST_UNKNOWN', error.message, error);
+    live.endings.rejectAll(lost);
+    if (live.info.name === null && !inDoubt && !isFenced) {
+      for (const write of writes) write.slot = null;
+      this.#queue.unshift(writes);
+      return;
+    }
+    for (const { what, call, slot } of writes) {
+      const code = slot?.doubt === true ? 'SESSION_LOST_UNKNOWN' : definiteCode(error);
+      call.reject(refused(what, code, error.message, error));
+    }
+    this.#queue.rejectAll(({ what }) => refused(what, definiteCode(error), error.message, error));
+  }
+
+  #sendClose(state: Extract<State, { type: 'ending' }>): Outgoing {
+    state.sent = true;
+    const { id, incarnation } = state.live.info;
+    const command = encodeCommand({ type: 'closeSession', sessionId: id, incarnation });
+    return {
+      body: { type: 'command', command },
+      bytes: command.length,
+      answered: () => {
+        state.done();
+        return 'done';
+      },
+      lost: state.done,
+    };
+  }
+}
+
+/** The member refuses a user without rights before it looks for an earlier attempt. */
+function hidesOutcome(slot: Slot<Write>, answer: Answer): boolean {
+  return slot.doubt && answer.type === 'error' && answer.code === 'PERMISSION_DENIED';
+}
+
+function encodeInSession(
+  live: Live,
+  seq: number,
+  ackedSeq: number,
+  operation: Operation,
+): Uint8Array {
+  const { id, incarnation } = live.info;
+  const session = { sessionId: id, incarnation, seq, ackedSeq };
+  return encodeCommand({ type: 'operation', session, operation });
+}
+
+/**
+ * The `ackedSeq` to send with a command. With caller-chosen seqs, some answers stay unacknowledged,
+ * because the caller may ask for them again after a restart.
+ */
+function ackedSeqFor(seq: number, wanted: boolean, answeredSeq: number): number {
+  const ackedSeq = Math.min(answeredSeq, seq - 1);
+  return wanted
+    ? Math.max(0, Math.min(ackedSeq, seq - 1 - CLERK_LIMITS.explicitSeqKept))
+    : ackedSeq;
+}
+
+function refused(what: string, code: KvError['code'], message: string, cause?: KvError): KvError {
+  return new KvError(code, `${what}: ${message}`, { cause });
+}
+
+function outOfOrder(what: string, seq: number, next: number): KvError {
+  const said = `${what}: seq ${seq} leaves a gap, the next one is ${next}`;
+  return new KvError('OUT_OF_ORDER', said);
+}
+
+/** Error code for a command of a lost session that definitely did not run. */
+function definiteCode(error: KvError): KvError['code'] {
+  return error.code === 'SESSION_FENCED' ? 'SESSION_FENCED' : 'SESSION_EXPIRED';
+}

@@ -1,0 +1,52 @@
+import type { OpenAskLink } from '../../server/index.ts';
+import type { Peer } from '../../transport/index.ts';
+import type { Holdings } from './holdings.ts';
+import type { MemberParts } from './member-parts.ts';
+import type { PeerEndpoint } from './peer-network.ts';
+import type { Host, Port } from './peer-ports.ts';
+
+interface Asker extends Pick<Port, 'onCaller'> {
+  readonly host: Host;
+  readonly holdings: Holdings;
+  readonly peers: readonly Peer[];
+}
+
+/** A member's network links while it queries its peers, before its replica exists. */
+export function askLinks(
+  { host, holdings, peers, onCaller }: Asker,
+  { world, network, ports, config }: MemberParts,
+): OpenAskLink {
+  const { id, process } = host;
+  return async (onMessage, lineage) => {
+    const endpoint: PeerEndpoint = {
+      process,
+      asks: true,
+      peers,
+      handlers: {
+        onMessage: (message) => {
+          // An answer may be enough.
+          world.movePromises();
+          onMessage(message);
+        },
+        onBulk: () => {},
+        onUnreachable: () => {},
+      },
+    };
+    network.attach(id, endpoint);
+    const closed = holdings.hold('links to ask');
+    const transport = network.transport(id, endpoint, () => ({ name: '', clientUrls: [] }));
+    transport.setLineage(lineage);
+    const { clusterId } = config;
+    const speaker = { clusterId, lineage: () => lineage, peers: () => peers, members: () => null };
+    const closePort = ports.open({ ...host, speaker, onCaller });
+    return {
+      send: (messages) => transport.send(messages),
+      lineageOf: (peer) => transport.lineageOf(peer),
+      close: async () => {
+        network.detach(id, endpoint);
+        closePort();
+        closed();
+      },
+    };
+  };
+}

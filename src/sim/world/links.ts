@@ -1,0 +1,14 @@
+import type { Stage } from '../stage.ts';
+import type { SimMember } from './sim-member.ts';
+
+/** The directed links between a member and all others. */
+export function linksOf(
+  { members }: Pick<Stage, 'members'>,
+  member: SimMember,
+  which: 'outgoing' | 'incoming' | 'all',
+): [SimMember, SimMember][] {
+  const others = members.filter((other) => other !== member);
+  const outgoing = others.map((other): [SimMember, SimMember] => [member, other]);
+  const incoming = others.map((other): [SimMember, SimMember] => [other, member]);
+  return [...(which === 'incoming' ? [] : outgoing), ...(which === 'outgoing' ? [] : incoming)];
+}
