@@ -9,6 +9,9 @@ const SRC = join(ROOT, 'src');
 const FILE_LINES_MAX = 500;
 const FUNCTION_LINES_MAX = 70;
 const LINE_CHARACTERS_MAX = 100;
+const FOLDER_FILES_MAX = 40;
+/** Files with one longer function, which only connects parts and would not get clearer if split. */
+const WITH_LONG_FUNCTION = ['sim/stage.ts'];
 /** Entries beside `index.ts`, which let a program load less. */
 const OTHER_ENTRIES = /^(server\/(shared|settings\/index)|etcd\/file\/index|api\/etcd\/\w+)\.ts$/;
 const DOORS_AND_SERVER = /^(server\/|(grpc|gateway|etcd|dashboard)\/index)/;
@@ -120,7 +123,17 @@ test(`no line has more than ${LINE_CHARACTERS_MAX} characters`, () => {
 
 test(`no function of production code has more than ${FUNCTION_LINES_MAX} lines`, () => {
   const long = production.flatMap((file) => functions(file.ast)).filter(isLong);
-  expect(long).toEqual([]);
+  const others = long.filter(({ at }) => !WITH_LONG_FUNCTION.some((path) => at.startsWith(path)));
+  expect(others).toEqual([]);
+  expect(long).toHaveLength(WITH_LONG_FUNCTION.length);
+});
+
+test(`no folder holds more than ${FOLDER_FILES_MAX} production files directly`, () => {
+  const folders = production.map(({ path }) => dirname(path));
+  const crowded = [...new Set(folders)].filter(
+    (folder) => folders.filter((each) => each === folder).length > FOLDER_FILES_MAX,
+  );
+  expect(crowded).toEqual([]);
 });
 
 describe('raft and kv are pure', () => {

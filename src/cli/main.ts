@@ -1,8 +1,12 @@
 #!/usr/bin/env node
 /**
- * The `quorate` command: one file per subcommand, all thin. `commands.ts` lists them. `program.ts`
- * turns every failure into one line and an exit code (`exit.ts`); `host.ts` is the process as a
- * command sees it; `cluster/` starts and torments member processes.
+ * The `quorate` command. `commands.ts` lists the subcommands, and `program.ts` turns every failure
+ * into one line and an exit code. `host.ts` is the process as a command sees it.
+ *
+ *   commands/   keys, leases, locks, status and the tools of proof; with doctor/ and init/
+ *   admin/      members, users, roles, quotas, snapshots and recovery
+ *   serve/      `serve` and `local`: variables, the YAML file, logs and signals
+ *   cluster/    starts and kills member processes, for demo/ and for tests
  */
 import { processHost } from './host.ts';
 import { run } from './program.ts';

@@ -2,30 +2,15 @@
  * The client library. A `Clerk` talks to a cluster over one stream to its leader. It executes every
  * command exactly once, in call order.
  *
- *   Clerk        text and bytes in, plain results out            clerk.ts request.ts result.ts
- *   put, txn, increment, ttlMs, …   one command each             writes.ts expiries.ts
- *   get, getMany, ttl, ready, …     reads                        queries.ts
- *   atomically, update   optimistic transactions                 atomically.ts attempt.ts
- *   scan, LiveMap   a span in pages; kept up to date             scan.ts follow.ts mirror.ts
- *   within       a prefix on every key                           namespace.ts
- *   on, OpenTelemetry   events, spans and metrics                events.ts telemetry.ts
- *   ClerkCore    deadlines, signals, closing                     core.ts call.ts
- *   ClientSession, Reads   queue requests, interpret answers     session.ts window.ts reads.ts
- *   Link         the connection: member choice and failover      link.ts roster.ts backoff.ts
- *   Outbox       batches requests, and tracks those in flight    outbox.ts
- *   Silence, Deadline   timeouts for slow links and busy processes   silence.ts deadline.ts
- *   Watch        a cursor in the history                         watch.ts
- *   Leases, Lease   by id; held and kept alive                   lease.ts
- *   Lock, Leadership   a queue of leased keys, as in etcd        lock.ts election.ts candidacy.ts
- *   Waiters, Suspensions   one asker per queue; a machine's sleep   waiters.ts suspensions.ts
- *   fetchSnapshot   a member's whole state as a stream           snapshot.ts
- *   fetchMembers, changeMembers, moveLeader   membership         members.ts unary.ts
- *   Login, MemberCall   one login token for all calls            login.ts member-call.ts
- *   changeAccess, fetchUsers, …   users, roles and their rights  access.ts user-limits.ts quotas.ts
- *   store: 'etcd'   the same channel on an etcd cluster          on-etcd/
- *   ClerkChannel an Execute stream: gRPC, or a virtual network   channel.ts grpc-channel.ts
- *   Exchange     timeout and abort of a call outside the session   exchange.ts
- *   GrpcConnection   HTTP/2 under every call, also on etcd       grpc-connection.ts upload.ts
+ *   clerk.ts request.ts result.ts   `Clerk`: text and bytes in, plain results out
+ *   writes.ts queries.ts scan.ts    its methods; atomically.ts attempt.ts: optimistic transactions
+ *   core.ts namespace.ts            deadlines, signals and closing; the prefix of `within`
+ *   events.ts telemetry.ts          events, spans and metrics
+ *   session/        queues requests, numbers commands, batches them and interprets answers
+ *   connection/     member choice, failover, logins, and HTTP/2 under every call
+ *   coordination/   leases, locks, elections, watches and live maps
+ *   admin/          members, users, quotas and snapshots
+ *   on-etcd/        the same channel on an etcd cluster
  *
  * A command takes the session's next seq when it is first sent. It is retried under that seq, in
  * order, until its outcome is known. If the caller stops waiting (deadline, signal), the error says

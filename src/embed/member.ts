@@ -44,7 +44,14 @@ export class EmbeddedMember<M> {
     this.#parts = parts;
     this.#hasLife = directory.life !== null;
     this.replica = new Replica({
-      ...{ id, wal, stateMachine, clock, random, log, timing, onFailure },
+      id,
+      wal,
+      stateMachine,
+      clock,
+      random,
+      log,
+      timing,
+      onFailure,
       compaction: { entriesMax: config.snapshotCount },
       send: (messages) => transport.send(messages),
       sendBulk: (message) => transport.sendBulk(message),
@@ -119,7 +126,9 @@ export class EmbeddedMember<M> {
       await new Promise<void>((resolve) => clock.setTimer(timing.tickMs, resolve));
     }
     await handOver({
-      ...{ memberId, clock, timing },
+      memberId,
+      clock,
+      timing,
       successors: () => this.replica.successors,
       isConnected: (id) => transport.connectedPeers().includes(id),
       leader: () => this.replica.status().leader,

@@ -93,7 +93,12 @@ export async function askFloorTerm(
   let isReported = false;
   const { floorTerm } = await askTerms(
     {
-      ...{ name, memberId, directory, clock, log, signal },
+      name,
+      memberId,
+      directory,
+      clock,
+      log,
+      signal,
       voters: confState.voters,
       others: others.map((member) => member.memberId),
       isNew: true,

@@ -68,7 +68,9 @@ async function open<M extends Machine>(
   };
   const peers = { config, network: await openNetwork(tls, config, closers) };
   const directory = await openDirectory({
-    ...{ config, closers, onFailure },
+    config,
+    closers,
+    onFailure,
     machine: sessions,
     askFloorTerm: () => askFloorTerm(peers, signal),
   });

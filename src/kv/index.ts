@@ -9,7 +9,6 @@
  *   mvcc.ts, txn.ts    revisions, versions, history; compares and atomicity
  *   leases.ts          leases and their attached keys; expiry by log time
  *   lease-commands.ts  changes leases and their keys together
- *   lease-checks.ts    checks a user's rights against the keys of leases
  *   deadlines.ts       finds the next lease or session to expire
  *   state-time.ts      the effect of log time and terms on leases and sessions
  *   changes.ts         the history as a watch reads it
@@ -17,11 +16,7 @@
  *   cluster.ts         feature level and life of the cluster; the command that sets them
  *   alarms.ts          manually raised alarms
  *   members.ts         current and removed members
- *   auth.ts            users and roles, and the commands that change them
- *   quotas.ts          byte limits for key prefixes
- *   permissions.ts     the combined rights of a user's roles
- *   guard.ts           checks those rights before a command or query runs
- *   tokens.ts          hashes of login tokens
+ *   access/            users, roles, tokens and quotas; guard.ts checks each command's rights
  *   position.ts        a state's log position and format version, read from its rows
  *   import.ts          builds a state from another store's history
  *   census.ts          counts and hashes a state's rows

@@ -119,7 +119,13 @@ export class Replica {
   #openKeeper(): StateKeeper {
     const { id, stateMachine, wal, log, sendBulk } = this.#options;
     return new StateKeeper({
-      ...{ id, machine: stateMachine, raft: this.#raft, wal, clock: this.#awake, log, sendBulk },
+      id,
+      machine: stateMachine,
+      raft: this.#raft,
+      wal,
+      clock: this.#awake,
+      log,
+      sendBulk,
       limits: { ...COMPACTION_LIMITS, ...this.#options.compaction },
       snapshotLimits: { ...SNAPSHOT_LIMITS, ...this.#options.snapshotLimits },
       flushStalledMs: this.#limits.flushStalledMs,

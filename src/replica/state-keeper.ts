@@ -69,13 +69,22 @@ export class StateKeeper {
     const { id, machine, wal, clock, log, guard, schedule, snapshotLimits: limits } = options;
     const firstConf: ConfState = wal.recovery.confState;
     this.#sender = new SnapshotSender({
-      ...{ id, clock, log, limits, firstConf, schedule },
+      id,
+      clock,
+      log,
+      limits,
+      firstConf,
+      schedule,
       read: (plain) => machine.readSnapshot({ plain, wake: schedule }),
       send: options.sendBulk,
       onEnd: (to, delivered) => options.raft.reportSnapshot(to, delivered),
     });
     this.#receiver = new SnapshotReceiver({
-      ...{ id, clock, log, limits, guard },
+      id,
+      clock,
+      log,
+      limits,
+      guard,
       open: (done) => machine.receiveSnapshot(done),
       send: options.sendBulk,
       onReceived: (snapshot) => this.#offer(snapshot),

@@ -261,7 +261,10 @@ function memberOptions(parts: Parts) {
   const { config, io, choices, diskTimes } = parts;
   const engines: Engines = config.dataDir === null ? memoryEngines() : lmdbEngines();
   return {
-    ...{ config, io, engines, ...choices },
+    config,
+    io,
+    engines,
+    ...choices,
     openLink: askLinks(parts, choices.onCaller),
     askCaller: askCaller.bind(null, parts),
     timers: stateTimers(diskTimes),
@@ -290,7 +293,8 @@ function reportWaitOf(
   { config: { dataDir, memberId }, io, closers }: Parts,
 ): void {
   const end = reportWaiting({
-    ...{ ...io, dataDir },
+    ...io,
+    dataDir,
     others: () => member.members.members.filter((each) => each.memberId !== memberId),
     hears: () => member.status().leader !== null || links()?.connectedPeers().length !== 0,
   });

@@ -70,7 +70,8 @@ export async function replaceCluster(
 /** The stage for a cluster that may have several lives. */
 export function setSequel(plan: Plan, options: SequelOptions): Stage {
   return setStage(planOf(plan), {
-    ...{ ...options, recording: null },
+    ...options,
+    recording: null,
     oracleOf: (names, counters) => new LifeOracle(names, counters),
   });
 }
@@ -82,7 +83,11 @@ function planOf(plan: Plan): Plan {
     ...plan,
     peers: { ...peers, loss: 0, duplicate: 0, late: 0, survivesRestart: false },
     clients: { ...clients, mute: 0, breakOnReply: 0, breakOnRequest: 0, noReset: 0 },
-    ...{ faults: [], clerks: [], etcdClients: [], watchers: [], holders: [] },
+    faults: [],
+    clerks: [],
+    etcdClients: [],
+    watchers: [],
+    holders: [],
     access: null,
   };
 }

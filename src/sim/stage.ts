@@ -88,7 +88,12 @@ export function setStage(
   const snapshotWatchers: Stage['snapshotWatchers'] = new Set();
   const fleet: Fleet = new Fleet(names, {
     ...shared,
-    ...{ network: peers, ports: new PeerPorts(world, peers), clients, names, hosts, config },
+    network: peers,
+    ports: new PeerPorts(world, peers),
+    clients,
+    names,
+    hosts,
+    config,
     mayFoundAgain: options.oracleOf !== undefined,
     disk: plan.disk,
     segmentBytes: plan.segmentBytes,
@@ -116,9 +121,24 @@ export function setStage(
   );
   const observer = { network: clients, endpoints };
   return {
-    ...{ plan, world, counters, matrix, oracle, history, replay },
-    ...{ peers, clients, fleet, members: fleet.members, snapshotWatchers },
-    ...{ clerks, etcdClients, watchers, holders, access, observer },
+    plan,
+    world,
+    counters,
+    matrix,
+    oracle,
+    history,
+    replay,
+    peers,
+    clients,
+    fleet,
+    members: fleet.members,
+    snapshotWatchers,
+    clerks,
+    etcdClients,
+    watchers,
+    holders,
+    access,
+    observer,
   };
 }
 

@@ -122,8 +122,13 @@ export class LoadClerk {
     const { name: clerk } = this;
     const key = this.#appendKey();
     const command: Command = {
-      ...{ clerk, seq: 0, type: 'append', key, text: `<${clerk} refused>` },
-      ...{ outcome: 'notApplied', answer: null },
+      clerk,
+      seq: 0,
+      type: 'append',
+      key,
+      text: `<${clerk} refused>`,
+      outcome: 'notApplied',
+      answer: null,
     };
     this.commands.push(command);
     return command;

@@ -141,8 +141,12 @@ export class DemoPage {
     response.on('close', () => closed.abort());
     const answer = await new Promise<IncomingMessage>((resolve, reject) => {
       const onward = request({
-        ...{ host: HOST, port: this.#cluster.ports.get(name)?.client, agent: false },
-        ...{ method: 'POST', path: asked.url, headers: { 'content-type': 'application/json' } },
+        host: HOST,
+        port: this.#cluster.ports.get(name)?.client,
+        agent: false,
+        method: 'POST',
+        path: asked.url,
+        headers: { 'content-type': 'application/json' },
         signal: AbortSignal.any([left.signal, closed.signal]),
       });
       asked.pipe(onward.on('response', resolve).on('error', reject));

@@ -229,7 +229,8 @@ export class ExecuteSession {
     const part = role === 'leader' && life !== undefined ? 'leads' : 'follows';
     send(
       encodeHello({
-        ...{ clusterId, memberId },
+        clusterId,
+        memberId,
         ...(typeof life === 'string' ? { life } : {}),
         ...(leader === null ? {} : { part }),
         ...(memberUrls === undefined ? {} : { memberUrls }),

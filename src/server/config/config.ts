@@ -241,7 +241,8 @@ function peerOf(
   const [address, ...alsoAt] = urls as [Place, ...Place[]];
   const maybeAt = listedPlaces(options, member).map((place) => bindAddress(place, localhost));
   return {
-    ...{ memberId, address },
+    memberId,
+    address,
     ...(alsoAt.length > 0 && { alsoAt }),
     ...(maybeAt.length > 0 && { maybeAt }),
   };

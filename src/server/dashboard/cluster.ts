@@ -34,7 +34,11 @@ export function clusterOf(member: Member, survey: Survey, atMs: number): Cluster
     next: kind === 'majority-lost' ? `${caution} ${next}` : next,
   }));
   return {
-    ...{ atMs, self: memberId.toString(16), term, revision, sessions },
+    atMs,
+    self: memberId.toString(16),
+    term,
+    revision,
+    sessions,
     keys: member.keys.count,
     stateBytes: member.state.usage().usedBytes,
     membersHash: membersHashOf(member),
@@ -87,7 +91,10 @@ function rowsOf(member: Member, survey: Survey, { present, missing }: Examinatio
       role: found.role !== 'voter' ? found.role : role === 'preCandidate' ? 'candidate' : role,
       figures: {
         version: level === undefined ? `${version}, first release` : version,
-        ...{ term, commitIndex, appliedIndex, lag: committed - appliedIndex },
+        term,
+        commitIndex,
+        appliedIndex,
+        lag: committed - appliedIndex,
         diskMs: seconds ? seconds * 1000 : null,
         networkMs: tripsMs[0] ?? null,
         memoryBytes: found.metrics?.value('process_resident_memory_bytes') ?? null,

@@ -73,7 +73,10 @@ export function openDashboard(parts: DashboardParts): Dashboard {
   const activity = options.dashboard === false ? null : new Activity(member, io.clock);
   let report: Promise<typeof import('./report.ts')> | undefined;
   const peers = new PeerCalls({
-    ...{ memberId: config.memberId, clock: io.clock, links, onDefect },
+    memberId: config.memberId,
+    clock: io.clock,
+    links,
+    onDefect,
     async answer(question) {
       report ??= import('./report.ts');
       return (await report).answerPeer(sources, question);

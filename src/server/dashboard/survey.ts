@@ -131,8 +131,13 @@ export class Survey {
 
 function unknown(): Surveyed {
   return {
-    ...{ latest: null, reason: 'no reply yet', tripsMs: [], events: [] },
-    ...{ activity: { points: [], slow: [], busy: [] }, isAsked: false, firstRelease: null },
+    latest: null,
+    reason: 'no reply yet',
+    tripsMs: [],
+    events: [],
+    activity: { points: [], slow: [], busy: [] },
+    isAsked: false,
+    firstRelease: null,
   };
 }
 

@@ -90,7 +90,9 @@ export class Timeline {
     const lines = [...(await readFile(this.#path, 'latin1')).matchAll(LINE)];
     this.#linesInFile = lines.length;
     this.events = lines.slice(-eventsMax).map(([, atMs, kind, member = '', term]) => ({
-      ...{ atMs: Number(atMs), kind: kind as Kind, member },
+      atMs: Number(atMs),
+      kind: kind as Kind,
+      member,
       ...(term === undefined ? {} : { term: Number(term) }),
     }));
   }

@@ -125,7 +125,10 @@ export class Member {
     const parts = this.#serviceParts();
     const feed = new MemberFeed(parts);
     this.#changes = openChanges({
-      ...{ options, service: parts, state, roster: this.#roster },
+      options,
+      service: parts,
+      state,
+      roster: this.#roster,
       transport: () => this.#transport,
       isConnected: (id) => this.#isConnected(id),
       handOver: () => this.handOver(),
@@ -135,7 +138,9 @@ export class Member {
     this.#service = createService(parts, this.hub);
     this.#forwarder = this.#createForwarder(parts);
     this.#snapshots = new MemberSnapshots({
-      ...{ options, state, replica: this.#replica },
+      options,
+      state,
+      replica: this.#replica,
       members: () => this.state.members(),
       onDamage: (finding) => this.#stopDamaged(finding),
     });

@@ -27,7 +27,11 @@ export function openChanges(parts: ChangesParts): MemberChanges {
   const { replica } = service;
   const leads = (): boolean => replica.status().role === 'leader';
   return new MemberChanges({
-    ...{ ...io, memberId: config.memberId, leads, isConnected, handOver },
+    ...io,
+    memberId: config.memberId,
+    leads,
+    isConnected,
+    handOver,
     isStrict: config.isStrictReconfig ?? true,
     requestTimeoutMs: config.timing.requestTimeoutMs,
     mayDecide: () => leads() && state.appliedTerm === replica.status().term,

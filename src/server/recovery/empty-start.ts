@@ -60,7 +60,12 @@ export async function startEmpty<T>(
   const isCallable =
     options.listenPeerUrls !== undefined && listenPeers.every(({ port }) => port > 0);
   return await seek({
-    ...{ seeker, clock: io.clock, log: io.log, signal: options.signal, note, open },
+    seeker,
+    clock: io.clock,
+    log: io.log,
+    signal: options.signal,
+    note,
+    open,
     isPatient: options.initialCluster !== undefined,
     askJoin: () => askClientPorts(options, options.join ?? []),
     askPeer: (url) => askPeer(parts, url),

@@ -66,8 +66,12 @@ async function force(parts: ForceParts, dataDir: string): Promise<boolean> {
     }
     await opened.recover();
     log.warn(`${FLAG}: a cluster of its own now. From now on, ${LEAVE_OUT}`, {
-      ...{ revision, keys, doubts },
-      ...{ lastTerm, lastIndex, written: written.toISOString() },
+      revision,
+      keys,
+      doubts,
+      lastTerm,
+      lastIndex,
+      written: written.toISOString(),
       neverStartAgain: others,
     });
     return true;

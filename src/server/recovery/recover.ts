@@ -101,7 +101,9 @@ export async function openOwnSurvivor(options: SurvivorOptions): Promise<OpenedS
     const { index, term } = state.durable;
     let onFailure = (_error: Error): void => {};
     const wal = await openWal({
-      ...{ ...place, clock: systemClock, identity: { clusterId, memberId } },
+      ...place,
+      clock: systemClock,
+      identity: { clusterId, memberId },
       confState: ALONE(memberId),
       base: index === 0 ? null : { index, term },
       onFailure: (error) => onFailure(error),
@@ -201,11 +203,16 @@ function survey(parts: Parts, { index: lastIndex, term: lastTerm, conf }: Replay
     doubts.push('It had lost its data before, and was not up to date again.');
   }
   return {
-    ...{ memberId, clusterId, dataDir, lastIndex, doubts },
+    memberId,
+    clusterId,
+    dataDir,
+    lastIndex,
+    doubts,
     name: self?.name || SERVER_DEFAULTS.name,
     revision: machine.revision,
     keys: machine.keys,
-    ...{ lastTerm, written },
+    lastTerm,
+    written,
     uncertain: Math.max(0, lastIndex - (wal.recovery.hardState?.commitIndex ?? 0)),
     others: records
       .filter((member) => member.memberId !== memberId)
@@ -261,7 +268,10 @@ async function begin(parts: Parts, { index, nextTerm: term, conf }: Replayed): P
   const firstVoters = state.machine.members?.firstVoters ?? [memberId];
   const token = noted?.token ?? null;
   await keepMembership(disk, dataDir, {
-    ...{ clusterId, memberId, token, firstVoters },
+    clusterId,
+    memberId,
+    token,
+    firstVoters,
     members: [{ name, memberId, peerUrls }],
   });
 }

@@ -41,8 +41,11 @@ export type Sender = Caller | null | undefined;
 export type Need = 'root' | ({ readonly access: 'read' | 'write' } & Span);
 
 export const NO_RIGHTS: Rights = {
-  ...{ enabled: false, revision: 1, since: 0 },
-  ...{ users: new Map(), roles: new Map() },
+  enabled: false,
+  revision: 1,
+  since: 0,
+  users: new Map(),
+  roles: new Map(),
 };
 
 /** The reason to deny every request of a sender. Null if its login is valid or not required. */

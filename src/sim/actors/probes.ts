@@ -94,7 +94,8 @@ export class Probes {
 
 const READ = {
   ...({ type: 'range', range: singleKey(MARK), limit: null, revision: null } as const),
-  ...{ keysOnly: false, countOnly: false },
+  keysOnly: false,
+  countOnly: false,
 };
 
 /** A put in either branch of a transaction that looks for the mark. */

@@ -284,7 +284,9 @@ export class WatchActor {
     const { watched, prevKv, from } = wish;
     const judge = new WatchJudge(wish, { replay, counters, who: this.plan.name });
     const watch = await clerk.watch('key' in watched ? watched.key : watched, {
-      ...{ prevKv, as: 'bytes', progress: how.progress },
+      prevKv,
+      as: 'bytes',
+      progress: how.progress,
       ...(from === null ? {} : { fromRevision: from }),
     });
     judge.opened(watch.nextRevision);

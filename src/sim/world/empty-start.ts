@@ -79,7 +79,10 @@ class Seeking {
     this.#isAware = noted !== null;
     return await seek({
       seeker: { ...flags, name: host.name, peerUrls: host.place.urls, noted },
-      ...{ clock: io.clock, log: io.log, signal: undefined, isPatient: true },
+      clock: io.clock,
+      log: io.log,
+      signal: undefined,
+      isPatient: true,
       askJoin: async () => {
         const known = await this.#askJoin();
         return known === null || flags.hasLogin ? known : 'locked';

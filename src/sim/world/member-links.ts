@@ -29,7 +29,9 @@ export function optionsOf(starting: Starting, parts: MemberParts): OpenMemberOpt
   const { process, name, id: memberId } = host;
   const { signal, onCaller = () => {} } = opening ?? {};
   return {
-    ...{ io, engines, signal },
+    io,
+    engines,
+    signal,
     config: { ...parts.config, ...note.config, name, memberId, dataDir },
     clientUrls: () => [`http://${name}:1`],
     walLimits: { segmentBytes: parts.segmentBytes },

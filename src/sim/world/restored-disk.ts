@@ -49,7 +49,12 @@ export async function restoredDisk(restoration: Restoration): Promise<RestoredDi
   await fresh.adopt();
   await home.close();
   const wal = await openWal({
-    ...{ disk: image, clock: systemClock, log, directory, identity, confState },
+    disk: image,
+    clock: systemClock,
+    log,
+    directory,
+    identity,
+    confState,
     onFailure: (error) => {
       throw error;
     },
