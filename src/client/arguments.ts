@@ -36,3 +36,16 @@ export function expectSignal(signal: AbortSignal | undefined): void {
   if (signal == null || typeof signal.addEventListener === 'function') return;
   throw expected('signal', 'an AbortSignal, such as controller.signal', signal);
 }
+
+/** As they come from query strings and variables, too. */
+const FLAGS = new Map<unknown, boolean>([
+  ...[true, 1, 'true', '1'].map((value) => [value, true] as const),
+  ...[false, 0, 'false', '0', '', null, undefined].map((value) => [value, false] as const),
+]);
+
+/** An option that is off by default. @throws KvError INVALID_ARGUMENT */
+export function flagOf(value: unknown, what: string): boolean {
+  const flag = FLAGS.get(value);
+  if (flag === undefined) throw expected(what, 'true or false', value);
+  return flag;
+}

@@ -401,7 +401,7 @@ export async function createClerk<D extends ValueAs = 'text'>(
   options: ClerkOptions<D>,
   io: ClerkIo,
 ): Promise<Clerk<D>> {
-  screenOf('Clerk.connect', options, CONNECT_NAMES);
+  screenOf('Clerk.connect', options, CONNECT_NAMES, RISKY.namespace);
   screenOf('Clerk.connect, tls', options.tls ?? {}, TLS_NAMES);
   const checked = checkOptions(options);
   const { signal } = options;

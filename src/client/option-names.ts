@@ -28,8 +28,8 @@ const GUARDS =
 const REVISIONS = 'rev|revision';
 const BOUNDS =
   `${REVISIONS}|prefix|range|from|to|start|end|since|until|before|after|[gl]te?|limit|offset|` +
-  'count|^(min|max)$';
-const EXPIRIES = 'ttl(ms)?|expir[a-z]*|ex|px|max age|lease';
+  'count|suffix|pattern|glob|reverse|desc|order|^(min|max)$';
+const EXPIRIES = '(keep)?ttl(ms)?|lifetime|expir[a-z]*|ex|px|max age|lease';
 /** A step with two of these would run only one. */
 const STEPS = STEP_TYPES.join('|').replace(/[A-Z]/g, ' $&').toLowerCase();
 
@@ -48,6 +48,7 @@ export const RISKY = {
   revision: anyOf(REVISIONS),
   bound: anyOf(BOUNDS),
   expiry: anyOf(EXPIRIES),
+  namespace: anyOf('prefix|namespace'),
 } as const;
 
 /**

@@ -1,6 +1,6 @@
 import { decodeAnswer, type KeyValue, KvError, type Range, type Txn } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
-import { expected } from './arguments.ts';
+import { expected, flagOf } from './arguments.ts';
 import { Leases } from './coordination/lease.ts';
 import { CALL_NAMES, type CallOptions, type Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
@@ -49,7 +49,8 @@ export async function getOne(
   options: GetOptions<ValueAs>,
 ): Promise<KeyValue | null> {
   screenOf('get', options, GET_NAMES, RISKY.revision);
-  const { revision, serializable = false } = options;
+  const { revision } = options;
+  const serializable = flagOf(options.serializable, 'serializable');
   const range = rangeOf(bytesOf(key, 'key'), revision === undefined ? {} : { revision });
   const answer = await core.ask('get', { serializable, query: range }, options);
   return expectType(answer, 'range', wanted('get', {})).kvs[0] ?? null;
@@ -146,7 +147,10 @@ export async function range<A extends ValueAs>(
   options: ReadOptions<A> & RangeOptions,
 ): Promise<RangeOutcome<A>> {
   screenOf('range', options, { ...READ_NAMES, ...RANGE_NAMES }, RISKY.bound);
-  const query = { serializable: options.serializable ?? false, query: rangeOf(span, options) };
+  const query = {
+    serializable: flagOf(options.serializable, 'serializable'),
+    query: rangeOf(span, options),
+  };
   const answer = await core.ask('range', query, options);
   const result = expectType(answer, 'range', wanted('range', {}));
   return rangeOutcomeOf(result, formatOf(core, options));

@@ -19,7 +19,7 @@ import {
 } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { compareBytes, equalBytes, isBytes } from '../lib/index.ts';
-import { expected, expectObject } from './arguments.ts';
+import { expected, expectObject, flagOf } from './arguments.ts';
 import { RISKY, refuseUnknown, screenOf } from './option-names.ts';
 import { type Bytes, bytesOf, type ValueAs, valueBytes } from './text.ts';
 
@@ -188,8 +188,8 @@ export function rangeOf(span: Span, options: RangeOptions): Range {
     range: keyRangeOf(span),
     limit: optionalInteger(options.limit, 'limit', 1),
     revision: optionalInteger(options.revision, 'revision', 1),
-    keysOnly: options.keysOnly ?? false,
-    countOnly: options.countOnly ?? false,
+    keysOnly: flagOf(options.keysOnly, 'keysOnly'),
+    countOnly: flagOf(options.countOnly, 'countOnly'),
     ...orderOf(options),
     ...boundsOf(options),
   };
@@ -206,7 +206,7 @@ export function putOf(
     type: 'put',
     key: bytesOf(key, 'key'),
     value: valueBytes(value, as),
-    prevKv: options.prevKv ?? false,
+    prevKv: flagOf(options.prevKv, 'prevKv'),
   } as const;
   return withLease(put, options);
 }
@@ -264,7 +264,9 @@ export function leaseId(id: bigint): bigint {
   throw new KvError('INVALID_ARGUMENT', said);
 }
 
-function orderOf({ sortBy, descending = false }: RangeOptions): Pick<Range, 'order'> {
+function orderOf(options: RangeOptions): Pick<Range, 'order'> {
+  const { sortBy } = options;
+  const descending = flagOf(options.descending, 'descending');
   if (sortBy === undefined && !descending) return {};
   const target = sortBy ?? 'key';
   if (!SORT_TARGETS.includes(target)) {
@@ -352,7 +354,7 @@ const STEPS: {
   },
   delete(step) {
     screenOf('txn, delete', step, { delete: true, prevKv: true }, RISKY.step);
-    return deleteOf(step.delete, step.prevKv ?? false);
+    return deleteOf(step.delete, flagOf(step.prevKv, 'prevKv'));
   },
   range(step) {
     screenOf('txn, range', step, RANGE_STEP_NAMES, RISKY.rangeStep);

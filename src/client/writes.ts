@@ -7,6 +7,7 @@ import {
   type TxnOperation,
 } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
+import { expected, flagOf } from './arguments.ts';
 import { CALL_NAMES, type CallOptions, type Core } from './core.ts';
 import { RISKY, refuseOf, screenOf } from './option-names.ts';
 import {
@@ -117,6 +118,10 @@ export async function put<A extends ValueAs>(
   { key, value }: { readonly key: Bytes; readonly value: unknown },
   options: PrevOptions<A> & Expiring,
 ): Promise<PutOutcome<A>> {
+  // Other clients take a time to live here.
+  if (typeof options === 'number' || typeof options === 'string') {
+    throw expected('put, options', 'an object such as { ttlMs: 5000 }', options);
+  }
   screenOf('put', options, PUT_NAMES, RISKY.write);
   const put = putOf(key, value, options, formatOf(core, options));
   const { seq, answer } = await core.write('put', put, options);
@@ -145,7 +150,7 @@ export async function deleteSpan<A extends ValueAs>(
   options: PrevOptions<A>,
 ): Promise<DeleteOutcome<A>> {
   screenOf('delete', options, PREV_NAMES, RISKY.write);
-  const operation = deleteOf(span, options.prevKv ?? false);
+  const operation = deleteOf(span, flagOf(options.prevKv, 'prevKv'));
   const written = await core.write('delete', operation, options);
   const { revision, deleted, prevKvs } = expectType(
     written.answer,

@@ -2,7 +2,7 @@ import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clerk, LockOptions } from '../client/index.ts';
 import { check, checkClerk, checkOptions, FUNCTION, NAME, STRING } from './arguments.ts';
-import { isInterruption } from './failures.ts';
+import { isInterruption, whenThereIsRoom } from './failures.ts';
 import { type Held, HOLD_RULES, type HoldOptions, holding } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
@@ -68,7 +68,9 @@ export async function lead(
   for (;;) {
     let workSignal: AbortSignal | null = null;
     try {
-      const { key, lease, fencingToken } = await clerk.elect(name, value, queueOptions(options));
+      const { key, lease, fencingToken } = await whenThereIsRoom(what, signal, () =>
+        clerk.elect(name, value, queueOptions(options)),
+      );
       const hold = { what, key, value, lease, fencingToken };
       return await holding(clerk, hold, signal, async (held) => {
         workSignal = held.signal;

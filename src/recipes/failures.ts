@@ -1,4 +1,6 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type ErrorCode, KvError } from '../api/index.ts';
+import { RECIPE_LIMITS } from './limits.ts';
 
 /** True for a `KvError` with one of the codes. */
 export function hasCode(error: unknown, ...codes: readonly ErrorCode[]): error is KvError {
@@ -18,6 +20,26 @@ export function isLeaseEnd(error: unknown): error is KvError {
 export function isInterruption(error: unknown, work: AbortSignal | null): error is KvError {
   if (isLeaseEnd(error)) return work === null || work.aborted;
   return hasCode(error, 'SESSION_EXPIRED', 'SESSION_UNKNOWN', 'SESSION_LOST_UNKNOWN');
+}
+
+/**
+ * Repeats a write of a recipe that runs unattended, while the quota or the disk is full. Space
+ * often comes back by itself, and a rejection would end the recipe for good.
+ */
+export async function whenThereIsRoom<T>(
+  what: string,
+  signal: AbortSignal | undefined,
+  write: () => Promise<T>,
+): Promise<T> {
+  for (let isTold = false; ; isTold = true) {
+    try {
+      return await write();
+    } catch (error) {
+      if (!hasCode(error, 'NO_SPACE')) throw error;
+      if (!isTold) warn(`${what} waits for space`, error);
+    }
+    await sleep(RECIPE_LIMITS.spacePauseMs, undefined, { signal });
+  }
 }
 
 /** The first line of an error's message. */

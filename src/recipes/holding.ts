@@ -1,5 +1,6 @@
 import { KvError } from '../api/index.ts';
 import type { CallOptions, Clerk, Condition, Lease, Transaction } from '../client/index.ts';
+import { onAbort } from '../io/index.ts';
 import { LEASE_TTL, type Rules, SIGNAL } from './arguments.ts';
 import { hasCode, isLeaseEnd } from './failures.ts';
 import { RECIPE_LIMITS } from './limits.ts';
@@ -81,7 +82,7 @@ export async function holding<T>(
         return await body(tx);
       }, patiently(signal))
       .catch(explain);
-  for (const source of sources) source.addEventListener('abort', forward);
+  const forgets = sources.map((source) => onAbort(source, forward));
   try {
     forward();
     signal.throwIfAborted();
@@ -92,7 +93,7 @@ export async function holding<T>(
     if (isLeaseEnd(error) && !signal.aborted) await atomically(() => {});
     return explain(error);
   } finally {
-    for (const source of sources) source.removeEventListener('abort', forward);
+    for (const forget of forgets) forget();
     await release(lease);
   }
 }

@@ -19,6 +19,8 @@ export const RECIPE_LIMITS = {
   searchedKeysMax: 100,
   /** Pause before a former leader campaigns again. */
   campaignPauseMs: 100,
+  /** Pause before an unattended recipe repeats a write that got NO_SPACE. */
+  spacePauseMs: 1_000,
   /** A schedule reads the wall clock at least this often, because that clock can jump. */
   clockCheckMs: 10_000,
   /** Characters of an Idempotency-Key header. */

@@ -14,7 +14,7 @@ import {
 } from './arguments.ts';
 import { latestDue, parseCron } from './due-times.ts';
 import { lead } from './exclusive.ts';
-import { isInterruption, warn } from './failures.ts';
+import { isInterruption, warn, whenThereIsRoom } from './failures.ts';
 import { type Held, HOLD_RULES, type HoldOptions, type Run } from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
@@ -111,14 +111,14 @@ export async function schedule(
  */
 async function takeOver(held: Held, job: Job): Promise<Date> {
   const now = new Date();
-  const { last, former } = await held.atomically((tx) => readOrStart(tx, job, now));
+  const { last, former } = await record(held, (tx) => readOrStart(tx, job, now));
   if (former === null) return last;
   let first = former.nextRun(last);
   while (first !== null && first <= now) {
     first = former.nextRun(await runOverdue(held, job, former, { first, now }));
   }
   const start = last > now ? last : now;
-  await held.atomically((tx) => {
+  await record(held, (tx) => {
     tx.put(job.lastKey, start.toISOString());
     tx.put(job.patternKey, job.pattern);
   });
@@ -149,11 +149,12 @@ function foreignKey(key: string, expected: string, options: ErrorOptions = {}): 
 
 /** Makes one of the runs from `first` to `now`, and returns its due time. */
 async function runOverdue(
-  { atomically, signal, fencingToken }: Held,
+  held: Held,
   job: Job,
   times: Cron,
   overdue: { first: Date; now: Date },
 ): Promise<Date> {
+  const { atomically, signal, fencingToken } = held;
   const { work, onError } = job;
   const dueAt = job.catchUp === 'all' ? overdue.first : latestDue(times, overdue);
   const finish = (tx: Transaction): void => tx.put(job.lastKey, dueAt.toISOString());
@@ -168,9 +169,14 @@ async function runOverdue(
     if (signal.aborted || isInterruption(error, signal)) throw error;
     await atomically(() => {});
     await onError(error, new Date(dueAt));
-    await atomically(finish);
+    await record(held, finish);
   }
   return dueAt;
+}
+
+/** A transaction on the schedule's own keys. */
+function record<T>(held: Held, body: (tx: Transaction) => T | Promise<T>): Promise<T> {
+  return whenThereIsRoom('schedule', held.signal, () => held.atomically(body));
 }
 
 /** Work that blocks the event loop loses the leadership in every attempt. */

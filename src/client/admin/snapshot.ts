@@ -5,7 +5,7 @@ import {
   type SnapshotChunk,
 } from '../../api/index.ts';
 import { type Clock, type OptionNames, systemClock } from '../../io/index.ts';
-import { expectObject, expectSignal } from '../arguments.ts';
+import { expectObject, expectSignal, flagOf } from '../arguments.ts';
 import { endpointText } from '../connection/endpoint.ts';
 import { Exchange, type Wait } from '../connection/exchange.ts';
 import { decoded } from '../connection/member-call.ts';
@@ -60,7 +60,8 @@ export function fetchSnapshot(
 async function* chunksOf(
   options: FetchSnapshotOptions,
 ): AsyncGenerator<SnapshotChunk, void, undefined> {
-  const { local = false, signal, clock = systemClock } = options;
+  const local = flagOf(options.local, 'local');
+  const { signal, clock = systemClock } = options;
   const { endpoints, timeoutMs, io } = reachOf(options, clock);
   const request = {
     path: '/quorate.v1.Maintenance/Snapshot',

@@ -1,12 +1,13 @@
 import { KvError } from '../../api/index.ts';
-import type { OptionNames, Random, Timer } from '../../io/index.ts';
-import { expectObject } from '../arguments.ts';
+import type { OptionNames, Timer } from '../../io/index.ts';
+import { expectObject, flagOf } from '../arguments.ts';
 import { CALL_NAMES, type CallOptions, type Core } from '../core.ts';
 import { withJson } from '../json-ids.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { RISKY, screenOf } from '../option-names.ts';
 import { integer, leaseId } from '../request.ts';
 import { expectType } from '../result.ts';
+import { randomLeaseId } from '../session/expiries.ts';
 import { type As, type Out, outOf } from '../text.ts';
 
 /** Options for granting a lease. */
@@ -99,7 +100,8 @@ export class Leases {
   ): Promise<LeaseStatus<A> | null> {
     screenOf('lease time to live', options, { ...CALL_NAMES, keys: true, as: true });
     const what = 'lease time to live';
-    const { keys = false, as = 'text' as A } = options;
+    const { as = 'text' as A } = options;
+    const keys = flagOf(options.keys, 'keys');
     const query = { type: 'leaseTimeToLive', lease: leaseId(id), keys } as const;
     try {
       const answer = await this.#core.ask(what, { serializable: false, query }, options);
@@ -121,12 +123,6 @@ export class Leases {
     const { leases } = expectType(answer, 'leases', { what: 'lease list', repeatedSeq: null });
     return withJson(leases);
   }
-}
-
-/** A random id of 63 bits, so that it is positive for etcd's clients, whose ids are signed. */
-export function randomLeaseId(random: Random): bigint {
-  const bits = new DataView(random.bytes(8).buffer).getBigUint64(0);
-  return BigInt.asUintN(63, bits) | 1n;
 }
 
 /**

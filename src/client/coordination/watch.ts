@@ -6,7 +6,7 @@ import {
   validateQuery,
 } from '../../api/index.ts';
 import { type OptionNames, onAbort } from '../../io/index.ts';
-import { expectSignal } from '../arguments.ts';
+import { expectSignal, flagOf } from '../arguments.ts';
 import { CALL_NAMES, type CallOptions, type Core, refuse } from '../core.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { integer, keyRangeOf, type Span } from '../request.ts';
@@ -136,7 +136,7 @@ export class Watch<A extends ValueAs = 'text'> implements AsyncIterableIterator<
   async #fetch(): Promise<WatchBatch<A>> {
     const asked = {
       range: keyRangeOf(this.#span),
-      prevKv: this.#options.prevKv ?? false,
+      prevKv: flagOf(this.#options.prevKv, 'prevKv'),
       waitMs: CLERK_LIMITS.watchWaitMs,
       cluster: this.#replacement,
       signal: this.#ending.signal,
@@ -168,7 +168,8 @@ export async function openWatch<A extends ValueAs>(
 ): Promise<Watch<A>> {
   expectSignal(options.signal);
   const range = keyRangeOf(span);
-  const { fromRevision, prevKv = false } = options;
+  const { fromRevision } = options;
+  const prevKv = flagOf(options.prevKv, 'prevKv');
   const query = { type: 'changes', range, from: null, skip: 0, prevKv, waitMs: 0 } as const;
   if (fromRevision !== undefined) {
     const from = integer(fromRevision, 'fromRevision', 1);

@@ -1,5 +1,5 @@
 import { API_LIMITS, KvError, type Operation, type TxnOperation } from '../../api/index.ts';
-import { randomLeaseId } from '../coordination/lease.ts';
+import type { Random } from '../../io/index.ts';
 import type { Core } from '../core.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 
@@ -102,4 +102,10 @@ export class Expiries {
     );
     return shared;
   }
+}
+
+/** A random id of 63 bits, so that it is positive for etcd's clients, whose ids are signed. */
+export function randomLeaseId(random: Random): bigint {
+  const bits = new DataView(random.bytes(8).buffer).getBigUint64(0);
+  return BigInt.asUintN(63, bits) | 1n;
 }
