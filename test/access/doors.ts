@@ -227,7 +227,7 @@ function bodyOf(asked: Asked): ExecuteRequest['body'] {
   }
 }
 
-function operationOf(step: AskedStep): Exclude<TxnOperation, { type: 'increment' | 'move' }> {
+function operationOf(step: AskedStep): Extract<TxnOperation, { type: AskedStep['type'] }> {
   switch (step.type) {
     case 'range': {
       const all = { limit: null, revision: null, keysOnly: false, countOnly: false };
