@@ -3,10 +3,8 @@
 // declarations are marked as CommonJS, and each entry gets an ES module that re-exports them.
 // A second copy would not do: a `Clerk` of one copy is not assignable to that of the other.
 import { readFileSync, writeFileSync } from 'node:fs';
-import { basename } from 'node:path';
 
 writeFileSync('dist/types/package.json', '{ "type": "commonjs" }\n');
 for (const { types } of Object.values(JSON.parse(readFileSync('package.json', 'utf8')).exports)) {
-  if (types === undefined) continue;
-  writeFileSync(types.default, `export * from './${basename(types.require, '.d.ts')}.js';\n`);
+  if (types !== undefined) writeFileSync(types.default, "export * from './index.js';\n");
 }

@@ -13,7 +13,8 @@ const FOLDER_FILES_MAX = 40;
 /** Files with one longer function, which only connects parts and would not get clearer if split. */
 const WITH_LONG_FUNCTION = ['sim/stage.ts'];
 /** Entries beside `index.ts`, which let a program load less. */
-const OTHER_ENTRIES = /^(server\/(shared|settings\/index)|etcd\/file\/index|api\/etcd\/\w+)\.ts$/;
+const OTHER_ENTRIES =
+  /^(server\/(internal|shared|settings\/index)|etcd\/file\/index|api\/etcd\/\w+)\.ts$/;
 const DOORS_AND_SERVER = /^(server\/|(grpc|gateway|etcd|dashboard)\/index)/;
 
 interface SourceFile {

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { startServer } from '../server/index.ts';
+import { startServer } from '../server/internal.ts';
 import { findFreePorts, LinkProxy, ProcessCluster } from './cluster/index.ts';
 import { EXIT } from './exit.ts';
 import { run } from './program.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { checkOptions } from '../server/index.ts';
+import { checkOptions } from '../server/internal.ts';
 import type { Flag } from '../server/settings/index.ts';
 import { CliError, EXIT } from './exit.ts';
 import { serverOptions } from './serve/server-options.ts';

@@ -2,31 +2,14 @@
  * The composition root. server.ts builds one member from its settings, on the machine's io or on
  * another one. ARCHITECTURE.md lists the folders, and who may import whom.
  *
- *   index.ts    the entry for the command and the simulator
- *   public.ts   the entry `quorate/server`, with deprecated.ts
- *   shared.ts   the entry for `embed`
+ * This file is the public `quorate/server`, and gains an export only when the docs describe it.
+ * The command and the simulator enter by internal.ts, and `embed` by shared.ts.
  */
 
-export { lineOf as auditLine } from './access/audit.ts';
-export { serviceOf } from './access/caller-service.ts';
 export { newRootPassword } from './access/root-password.ts';
-export { ExecuteSession } from './calls/execute-session.ts';
 export { checkOptions } from './config/check-options.ts';
-export { hasData } from './config/config.ts';
-export { ownerAdvice } from './config/data-owner.ts';
-export { Member } from './member/member.ts';
-export type { MemberOptions } from './member/member-options.ts';
-export { EmptyLifeError } from './member/older-life.ts';
-export type { AskLink, OpenAskLink } from './membership/ask-terms.ts';
-export { JoinError } from './membership/join.ts';
-export { keepMembership, readNote } from './membership/members-file.ts';
-export type { Membership } from './membership/membership.ts';
+export * from './deprecated.ts';
 export { MemberRemovedError } from './membership/removed.ts';
-export { type Opening, seek } from './membership/seek.ts';
-export { discardLife } from './recovery/discard.ts';
-export { LOCAL_FILE, layoutOf, wrongLayout } from './recovery/foreign-data.ts';
-export { type OpenedSurvivor, openSurvivor, type Survivor } from './recovery/recover.ts';
-export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 export { type Server, startServer } from './server.ts';
 export type { AuditEntry } from './settings/audit-entry.ts';
 export { SERVER_DEFAULTS } from './settings/derived.ts';

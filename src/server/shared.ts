@@ -1,6 +1,6 @@
 /**
  * The parts of a member that do not depend on its state machine, for `embed`. They are not in
- * index.ts, because that file loads LMDB.
+ * internal.ts, because that file loads LMDB.
  */
 
 export { Closers } from './base/closers.ts';

@@ -1,4 +1,4 @@
-import type { Member } from '../server/index.ts';
+import type { Member } from '../server/internal.ts';
 import { Tenant } from './actors/tenant-actor.ts';
 import { LifeOracle } from './oracles/life-oracle.ts';
 import { readEverything } from './oracles/liveness.ts';

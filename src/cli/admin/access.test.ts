@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { type Server, startServer } from '../../server/index.ts';
+import { type Server, startServer } from '../../server/internal.ts';
 import { EXIT, type ExitCode } from '../exit.ts';
 import { PASSWORD_WARNING } from '../login.ts';
 import { run } from '../program.ts';

@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import type { Survivor } from '../../server/index.ts';
+import type { Survivor } from '../../server/internal.ts';
 import { confirm } from '../confirm.ts';
 import { EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
@@ -52,7 +52,7 @@ async function recover(
   const dataDir = resolved.settings['data-dir'];
   if (dataDir === undefined) throw usageError('--data-dir: name the directory of the survivor');
   // Loaded here, so that the other commands start without it.
-  const { openSurvivor } = await import('../../server/index.ts');
+  const { openSurvivor } = await import('../../server/internal.ts');
   const { silentLog, systemDisk } = await import('../../io/index.ts');
   try {
     const opened = await openSurvivor({ dataDir, disk: systemDisk, log: silentLog });

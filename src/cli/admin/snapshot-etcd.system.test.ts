@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Clerk } from '../../client/index.ts';
-import { startServer } from '../../server/index.ts';
+import { startServer } from '../../server/internal.ts';
 import { findFreePorts } from '../cluster/index.ts';
 import { EXIT, type ExitCode } from '../exit.ts';
 import { run } from '../program.ts';

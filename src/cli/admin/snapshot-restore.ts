@@ -1,5 +1,5 @@
 import { Command } from 'commander';
-import type { Restored, RestoredMember } from '../../server/index.ts';
+import type { Restored, RestoredMember } from '../../server/internal.ts';
 import { type Flag, SETTINGS, type SettingValues } from '../../server/settings/index.ts';
 import { CliError, EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
@@ -69,7 +69,7 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
   });
   for (const warning of resolved.warnings) host.err(`warning: ${warning}`);
   // Loaded here, so that the other commands start without it.
-  const { restoreMember, SnapshotError } = await import('../../server/index.ts');
+  const { restoreMember, SnapshotError } = await import('../../server/internal.ts');
   const progress = showProgress('restoring');
   const { signal } = host;
   let restored: Restored;

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { fetchSnapshot, KvError } from '../../client/index.ts';
 import { deferred } from '../../lib/index.ts';
-import type { SnapshotSummary } from '../../server/index.ts';
+import type { SnapshotSummary } from '../../server/internal.ts';
 import {
   type ClientFlags,
   callerOptions,
@@ -81,7 +81,7 @@ async function receive(
   options.signal?.addEventListener('abort', stop);
   try {
     // Loaded here, so that the other commands start without it.
-    const { SnapshotCheck } = await import('../../server/index.ts');
+    const { SnapshotCheck } = await import('../../server/internal.ts');
     const check = new SnapshotCheck();
     let bytes = 0;
     for await (const { data, estimatedBytes } of fetchSnapshot(options)) {

@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { Caller } from '../../etcd/testing/caller.ts';
 import * as call from '../../etcd/testing/exchanges.ts';
 import { utf8Bytes } from '../../lib/index.ts';
-import { type Server, startServer } from '../../server/index.ts';
+import { type Server, startServer } from '../../server/internal.ts';
 import { EXIT } from '../exit.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';

@@ -1,4 +1,4 @@
-import type { DatabaseSummary, SnapshotSummary } from '../../server/index.ts';
+import type { DatabaseSummary, SnapshotSummary } from '../../server/internal.ts';
 import { oneLine } from '../exit.ts';
 import { id, type OutputFormat } from '../output.ts';
 

@@ -14,7 +14,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { encodeSnapshotChunk } from '../../api/index.ts';
 import { Clerk } from '../../client/index.ts';
 import { GrpcServer } from '../../client/testing/grpc-server.ts';
-import { type Server, startServer } from '../../server/index.ts';
+import { type Server, startServer } from '../../server/internal.ts';
 import { makeSnapshot } from '../../server/testing/snapshot.ts';
 import { findFreePorts } from '../cluster/index.ts';
 import { EXIT, type ExitCode } from '../exit.ts';

@@ -51,7 +51,7 @@ function statusCommand(host: Host, finish: (code: ExitCode) => void): Command {
 
 async function status(file: string, flags: StatusFlags, host: Host): Promise<ExitCode> {
   // Loaded here, so that the other commands start without it.
-  const server = await import('../../server/index.ts');
+  const server = await import('../../server/internal.ts');
   const progress = showProgress('verifying');
   const { signal } = host;
   try {

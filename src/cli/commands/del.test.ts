@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Clerk } from '../../client/index.ts';
-import { startServer } from '../../server/index.ts';
+import { startServer } from '../../server/internal.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
 

@@ -12,7 +12,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import { checkOptions } from '../../server/index.ts';
+import { checkOptions } from '../../server/internal.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { checkUserNames } from '../init/certificates.ts';
 import { run } from '../program.ts';

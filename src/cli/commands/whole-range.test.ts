@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { Clerk } from '../../client/index.ts';
-import { startServer } from '../../server/index.ts';
+import { startServer } from '../../server/internal.ts';
 import { wholeRange } from './range.ts';
 
 test('a range above what one answer holds is whole, in the order that was asked for', async () => {

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Clerk } from '../../client/index.ts';
 import { Prng } from '../../lib/index.ts';
-import { type Server, startServer } from '../../server/index.ts';
+import { type Server, startServer } from '../../server/internal.ts';
 import { LinkProxy } from '../cluster/index.ts';
 import { readAll } from './collect.ts';
 import { LoadClerk } from './load.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { fetchSnapshot } from '../../client/index.ts';
 import type { Problem } from '../../doctor/index.ts';
-import { restoreMember, startServer } from '../../server/index.ts';
+import { restoreMember, startServer } from '../../server/internal.ts';
 import { Members } from '../../server/testing/members.ts';
 import { findFreePorts } from '../cluster/index.ts';
 import { run } from '../program.ts';

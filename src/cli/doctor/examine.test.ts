@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, test } from 'vitest';
-import { type Server, type ServerOptions, startServer } from '../../server/index.ts';
+import { type Server, type ServerOptions, startServer } from '../../server/internal.ts';
 import { findFreePorts } from '../cluster/index.ts';
 import { EXIT } from '../exit.ts';
 import { run } from '../program.ts';

@@ -1,4 +1,4 @@
-import { auditLine, type ServerOptions } from '../../server/index.ts';
+import { auditLine, type ServerOptions } from '../../server/internal.ts';
 import type { ProcessLog } from './log.ts';
 import { placeNamed } from './log-outputs.ts';
 

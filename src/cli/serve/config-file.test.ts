@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { checkOptions } from '../../server/index.ts';
+import { checkOptions } from '../../server/internal.ts';
 import { type ReadSettings, readSettings } from '../serve-settings.ts';
 import { type ConfigFile, parseConfig, readConfigFile } from './config-file.ts';
 import { gatherSettings } from './gather-settings.ts';

@@ -23,7 +23,7 @@ export async function withMeantDataDir<T extends ResolvedSettings>(resolved: T):
   const isUnclear = isVariable && UNCLEAR.test(meant);
   if (meant === written && !isUnclear) return resolved;
   const line = (text: string): string => withSource(`--data-dir: ${text}`, variables);
-  const { hasData } = await import('../../server/index.ts');
+  const { hasData } = await import('../../server/internal.ts');
   if (await hasData({ dataDir: written })) {
     const warning = line(
       `${JSON.stringify(written)} has quotes, spaces or a comment, and is used as written ` +
@@ -51,7 +51,7 @@ export async function refuseOverriddenData(
 ): Promise<void> {
   const written = environment['ETCD_DATA_DIR'] ?? '';
   if (variables.get('data-dir')?.label !== 'QUORATE_DATA_DIR' || written === '') return;
-  const { layoutOf } = await import('../../server/index.ts');
+  const { layoutOf } = await import('../../server/internal.ts');
   const { systemDisk } = await import('../../io/index.ts');
   const own = withoutPadding(environment['QUORATE_DATA_DIR'] ?? '');
   const meant = withoutPadding(written.replace(/\s#.*/s, ''));

@@ -1,6 +1,6 @@
 import { Resolver } from 'node:dns/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { checkOptions } from '../../server/index.ts';
+import { checkOptions } from '../../server/internal.ts';
 import { DnsServer } from '../testing/dns-server.ts';
 import { type Discovery, type Dns, discoverMembers } from './dns-discovery.ts';
 import { gatherSettings } from './gather-settings.ts';

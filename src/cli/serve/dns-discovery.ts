@@ -1,6 +1,6 @@
 import type { SrvRecord } from 'node:dns';
 import { lookup, Resolver } from 'node:dns/promises';
-import type { InitialMember } from '../../server/index.ts';
+import type { InitialMember } from '../../server/internal.ts';
 
 /** The lookups that discovery needs. */
 export interface Dns {

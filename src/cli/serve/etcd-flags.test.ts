@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { checkOptions } from '../../server/index.ts';
+import { checkOptions } from '../../server/internal.ts';
 import { type ReadSettings, readSettings } from '../serve-settings.ts';
 import { flagOf, namesOf, variableOf } from '../setting-names.ts';
 import { ETCD_FLAGS } from './etcd-flags.ts';

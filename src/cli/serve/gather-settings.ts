@@ -1,4 +1,4 @@
-import type { ServerOptions } from '../../server/index.ts';
+import type { ServerOptions } from '../../server/internal.ts';
 import { SERVER_DEFAULTS } from '../../server/settings/index.ts';
 import { CliError, EXIT, reasonOf } from '../exit.ts';
 import type { Host } from '../host.ts';
@@ -36,7 +36,7 @@ export async function gatherSettings(
   const file = await configFileOf(flags, environment);
   const written = readSettings({ flags, environment, file });
   // Loaded here, so that the other commands start without it.
-  const { checkOptions, hasData } = await import('../../server/index.ts');
+  const { checkOptions, hasData } = await import('../../server/internal.ts');
   const { startFailure } = await import('./start-failure.ts');
   const fail = (error: unknown): never => {
     throw startFailure(error, written);

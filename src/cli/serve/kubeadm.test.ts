@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
 import { Authority } from '../../io/testing/authority.ts';
-import { checkOptions, startServer } from '../../server/index.ts';
+import { checkOptions, startServer } from '../../server/internal.ts';
 import { findFreePorts } from '../cluster/index.ts';
 import { readSettings } from '../serve-settings.ts';
 import { serverOptions } from './server-options.ts';

@@ -30,7 +30,7 @@ export interface LocalState {
  */
 export async function prepareLocal(request: LocalRequest): Promise<LocalState> {
   // Loaded here, so that the other commands start without it.
-  const { LOCAL_FILE } = await import('../../server/index.ts');
+  const { LOCAL_FILE } = await import('../../server/internal.ts');
   const path = join(request.directory, LOCAL_FILE);
   const known = existsSync(path) ? readState(path) : null;
   if (known === null) await refuseOtherLayout(request.directory);
@@ -49,7 +49,7 @@ export async function prepareLocal(request: LocalRequest): Promise<LocalState> {
 
 /** New members would start empty beside the data that the user wants to see. */
 async function refuseOtherLayout(directory: string): Promise<void> {
-  const { layoutOf, wrongLayout } = await import('../../server/index.ts');
+  const { layoutOf, wrongLayout } = await import('../../server/internal.ts');
   const { systemDisk } = await import('../../io/index.ts');
   const layout = await layoutOf(systemDisk, directory).catch((error: unknown) => {
     throw unusable(error);

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, expect, inject, test } from 'vitest';
-import { startServer } from '../../server/index.ts';
+import { startServer } from '../../server/internal.ts';
 import { GLIBC_MIN } from '../../store/lmdb-package.ts';
 
 const MAIN = inject('quorateMain');

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import type { Server } from '../../server/index.ts';
+import type { Server } from '../../server/internal.ts';
 import { SETTINGS } from '../../server/settings/index.ts';
 import { isStatusQuestion, type MemberMessage } from '../cluster/control.ts';
 import { EXIT, type ExitCode, reasonOf } from '../exit.ts';
@@ -49,7 +49,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const resolved = await gatherSettings(command, host);
   const { settings } = resolved;
   // Loaded here, so that the other commands start without it.
-  const { MemberRemovedError, startServer } = await import('../../server/index.ts');
+  const { MemberRemovedError, startServer } = await import('../../server/internal.ts');
   const { processLog } = await import('./log.ts');
   const { openLogOutputs } = await import('./log-outputs.ts');
   const { endOfLifeWarning, guardProcess } = await import('../runtime.ts');

@@ -1,4 +1,4 @@
-import type { ServerOptions } from '../../server/index.ts';
+import type { ServerOptions } from '../../server/internal.ts';
 import { optionsOf, type SettingValues } from '../../server/settings/index.ts';
 import { usageError } from '../exit.ts';
 import { passwordIn } from '../password-input.ts';

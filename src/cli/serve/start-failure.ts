@@ -1,5 +1,5 @@
 import { DiskError } from '../../io/index.ts';
-import { ConfigError, ownerAdvice } from '../../server/index.ts';
+import { ConfigError, ownerAdvice } from '../../server/internal.ts';
 import { SERVER_DEFAULTS, type SettingValues } from '../../server/settings/index.ts';
 import { CliError, EXIT, oneLine } from '../exit.ts';
 import { type ResolvedSettings, withSource } from '../serve-settings.ts';

@@ -1,5 +1,5 @@
 import { type Caller, encodeCall, type KvService, type Reply } from '../../api/index.ts';
-import { serviceOf } from '../../server/index.ts';
+import { serviceOf } from '../../server/internal.ts';
 import type { Replay } from '../oracles/replay.ts';
 import type { ClientDoor } from '../world/client-network.ts';
 import { type AccessJudge, verdictIn } from './judge.ts';

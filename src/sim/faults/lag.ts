@@ -1,5 +1,5 @@
 import type { MemberId } from '../../raft/index.ts';
-import type { Member } from '../../server/index.ts';
+import type { Member } from '../../server/internal.ts';
 import type { MemberParts } from '../world/member-parts.ts';
 
 /** A member is far behind if its state lacks this many committed entries. */

@@ -18,7 +18,7 @@ import type {
   ClerkChannel,
   Endpoint,
 } from '../../client/index.ts';
-import { ExecuteSession } from '../../server/index.ts';
+import { ExecuteSession } from '../../server/internal.ts';
 import type { Counters } from '../counters.ts';
 import { type ClientCall, callsIn } from '../matrix.ts';
 import { Violation } from '../violation.ts';

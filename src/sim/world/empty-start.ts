@@ -10,7 +10,7 @@ import {
   type Opening,
   readNote,
   seek,
-} from '../../server/index.ts';
+} from '../../server/internal.ts';
 import type { Caller } from '../../transport/index.ts';
 import { changeOnce } from '../actors/single-calls.ts';
 import type { Flags, MemberParts } from './member-parts.ts';

@@ -1,5 +1,5 @@
 import type { MemberId } from '../../raft/index.ts';
-import type { Member, MemberOptions, Opening, OpenMemberOptions } from '../../server/index.ts';
+import type { Member, MemberOptions, Opening, OpenMemberOptions } from '../../server/internal.ts';
 import type { Peer, Transport, TransportHandlers } from '../../transport/index.ts';
 import { keptAnswers } from '../oracles/kept-answers.ts';
 import { watched } from '../oracles/patience.ts';

@@ -1,5 +1,5 @@
 import type { MemberId } from '../../raft/index.ts';
-import type { MemberOptions, Membership } from '../../server/index.ts';
+import type { MemberOptions, Membership } from '../../server/internal.ts';
 import type { Counters } from '../counters.ts';
 import type { SnapshotPhase } from '../faults/snapshot-watch.ts';
 import type { Oracle } from '../oracles/oracle.ts';

@@ -9,7 +9,7 @@ import {
   MemberRemovedError,
   type Opening,
   openMember,
-} from '../../server/index.ts';
+} from '../../server/internal.ts';
 import { FLOODING_USER } from '../access/plan.ts';
 import { Lag } from '../faults/lag.ts';
 import { SnapshotWatch } from '../faults/snapshot-watch.ts';
