@@ -3,9 +3,10 @@ import type { OptionNames } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import { expected, expectFunction } from './arguments.ts';
 import { Attempt } from './attempt.ts';
-import { CALL_NAMES, type CallOptions, type Core, refuse } from './core.ts';
+import { type Core, refuse } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { refuseOf } from './option-names.ts';
+import { CALL_NAMES, type CallOptions } from './options.ts';
 import { pause } from './pause.ts';
 import {
   deleteOf,

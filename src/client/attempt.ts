@@ -18,7 +18,8 @@ import {
 } from '../api/index.ts';
 import { bytesKey, compareBytes, concatBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { keyText } from './clarify.ts';
-import type { CallOptions, Core } from './core.ts';
+import type { Core } from './core.ts';
+import type { CallOptions } from './options.ts';
 import { pagesOf } from './scan.ts';
 
 /** A stored key, or one that this attempt has put. */

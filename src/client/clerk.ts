@@ -27,11 +27,17 @@ import { type FollowOptions, LiveMap } from './coordination/follow.ts';
 import { type GrantOptions, holdLease, type Lease, Leases } from './coordination/lease.ts';
 import { acquireLock, Lock, type LockOptions } from './coordination/lock.ts';
 import { openWatch, WATCH_NAMES, type Watch, type WatchOptions } from './coordination/watch.ts';
-import { CALL_NAMES, type CallOptions, ClerkCore, type ClerkIo, type Core } from './core.ts';
+import { ClerkCore, type ClerkIo, type Core } from './core.ts';
 import type { ClerkEvents } from './events.ts';
 import { namespaced } from './namespace.ts';
 import { RISKY, refuseOf, screenOf } from './option-names.ts';
-import { type ClerkOptions, CONNECT_NAMES, checkOptions } from './options.ts';
+import {
+  CALL_NAMES,
+  type CallOptions,
+  type ClerkOptions,
+  CONNECT_NAMES,
+  checkOptions,
+} from './options.ts';
 import type { GetOptions, ReadOptions } from './queries.ts';
 import * as queries from './queries.ts';
 import type { Expiring, RangeOptions, Span, TxnRequest } from './request.ts';

@@ -10,7 +10,7 @@ import {
   validateOperation,
   validateQuery,
 } from '../api/index.ts';
-import type { Clock, OptionNames, Random } from '../io/index.ts';
+import type { Clock, Random } from '../io/index.ts';
 import { expectSignal } from './arguments.ts';
 import { clarify } from './clarify.ts';
 import type { ChannelFactory, PendingStatus } from './connection/channel.ts';
@@ -24,7 +24,7 @@ import { answerTo, forCaller } from './for-caller.ts';
 import { withJson } from './json-ids.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import type { Listeners } from './listeners.ts';
-import { type CheckedOptions, checkTimeout } from './options.ts';
+import { type CallOptions, type CheckedOptions, checkTimeout } from './options.ts';
 import { integer } from './request.ts';
 import type { Resolution } from './result.ts';
 import { Call, type Patience } from './session/call.ts';
@@ -43,16 +43,6 @@ export interface ClerkIo {
   readonly random: Random;
   readonly channels: ChannelFactory;
 }
-
-/** Options of every call. */
-export interface CallOptions {
-  /** Cancels the request, unless its answer has already arrived. */
-  readonly signal?: AbortSignal;
-  /** How long to wait, milliseconds. Default: the clerk's `requestTimeoutMs`. */
-  readonly timeoutMs?: number;
-}
-
-export const CALL_NAMES: OptionNames<CallOptions> = { signal: true, timeoutMs: true };
 
 /** A `ClerkCore`, or a namespace of one. */
 export type Core = Omit<ClerkCore, 'open'>;

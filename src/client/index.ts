@@ -82,9 +82,9 @@ export type {
 export type { Lock, LockOptions } from './coordination/lock.ts';
 export type { MapChange } from './coordination/mirror.ts';
 export type { Watch, WatchBatch, WatchEvent, WatchOptions } from './coordination/watch.ts';
-export type { CallOptions, ClerkIo } from './core.ts';
+export type { ClerkIo } from './core.ts';
 export type { ClerkEvents, MemberEvent } from './events.ts';
-export type { ClerkOptions } from './options.ts';
+export type { CallOptions, ClerkOptions } from './options.ts';
 export type { GetOptions, ReadOptions } from './queries.ts';
 export type {
   Condition,

@@ -64,6 +64,16 @@ export const CONNECT_NAMES: OptionNames<ClerkOptions> = {
   signal: true,
 };
 
+/** Options of every call. */
+export interface CallOptions {
+  /** Cancels the request, unless its answer has already arrived. */
+  readonly signal?: AbortSignal;
+  /** How long to wait, milliseconds. Default: the clerk's `requestTimeoutMs`. */
+  readonly timeoutMs?: number;
+}
+
+export const CALL_NAMES: OptionNames<CallOptions> = { signal: true, timeoutMs: true };
+
 /** Validated options, with defaults filled in. */
 export interface CheckedOptions {
   readonly endpoints: readonly Endpoint[];

@@ -2,9 +2,10 @@ import { decodeAnswer, type KeyValue, KvError, type Range, type Txn } from '../a
 import type { OptionNames } from '../io/index.ts';
 import { expected } from './arguments.ts';
 import { Leases } from './coordination/lease.ts';
-import { CALL_NAMES, type CallOptions, type Core } from './core.ts';
+import type { Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { RISKY, refuseOf, screenOf } from './option-names.ts';
+import { CALL_NAMES, type CallOptions } from './options.ts';
 import { integer, RANGE_NAMES, type RangeOptions, rangeOf, type Span } from './request.ts';
 import {
   expectType,

@@ -1,8 +1,9 @@
 import { KvError, keyAfter, type Range, type RangeResult } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
-import { CALL_NAMES, type CallOptions, type Core } from './core.ts';
+import type { Core } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
 import { refuseOf } from './option-names.ts';
+import { CALL_NAMES, type CallOptions } from './options.ts';
 import { type RangeOptions, rangeOf, type Span } from './request.ts';
 import { type Entry, entryOf, expectType } from './result.ts';
 import { type As, type Format, formatOf, type ValueAs } from './text.ts';

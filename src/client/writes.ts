@@ -7,8 +7,9 @@ import {
   type TxnOperation,
 } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
-import { CALL_NAMES, type CallOptions, type Core } from './core.ts';
+import type { Core } from './core.ts';
 import { RISKY, refuseOf, screenOf } from './option-names.ts';
+import { CALL_NAMES, type CallOptions } from './options.ts';
 import {
   deleteOf,
   EXPIRING_NAMES,

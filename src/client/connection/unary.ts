@@ -1,10 +1,9 @@
 import { ERRORS, KvError } from '../../api/index.ts';
 import { type Clock, type OptionNames, systemClock } from '../../io/index.ts';
 import { expectObject, expectSignal } from '../arguments.ts';
-import { CALL_NAMES } from '../core.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { refuseUnknown } from '../option-names.ts';
-import { checkOptions } from '../options.ts';
+import { CALL_NAMES, checkOptions } from '../options.ts';
 import type { ClerkAuth } from './credentials.ts';
 import { type ClerkTls, dialer } from './dial.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';

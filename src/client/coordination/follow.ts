@@ -1,10 +1,10 @@
 import { KvError, type Range } from '../../api/index.ts';
 import { type OptionNames, onAbort, type Timer } from '../../io/index.ts';
-import { CALL_NAMES, type CallOptions, type Core } from '../core.ts';
+import type { Core } from '../core.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { Listeners } from '../listeners.ts';
 import { refuseOf } from '../option-names.ts';
-import { checkTimeout } from '../options.ts';
+import { CALL_NAMES, type CallOptions, checkTimeout } from '../options.ts';
 import { pause } from '../pause.ts';
 import { integer, rangeOf, type Span } from '../request.ts';
 import { pagesOf } from '../scan.ts';

@@ -1,10 +1,11 @@
 import { KvError } from '../../api/index.ts';
 import type { OptionNames, Random, Timer } from '../../io/index.ts';
 import { expectObject } from '../arguments.ts';
-import { CALL_NAMES, type CallOptions, type Core } from '../core.ts';
+import type { Core } from '../core.ts';
 import { withJson } from '../json-ids.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { RISKY, screenOf } from '../option-names.ts';
+import { CALL_NAMES, type CallOptions } from '../options.ts';
 import { integer, leaseId } from '../request.ts';
 import { expectType } from '../result.ts';
 import { type As, type Out, outOf } from '../text.ts';

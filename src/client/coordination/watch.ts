@@ -7,8 +7,9 @@ import {
 } from '../../api/index.ts';
 import { type OptionNames, onAbort } from '../../io/index.ts';
 import { expectSignal } from '../arguments.ts';
-import { CALL_NAMES, type CallOptions, type Core, refuse } from '../core.ts';
+import { type Core, refuse } from '../core.ts';
 import { CLERK_LIMITS } from '../limits.ts';
+import { CALL_NAMES, type CallOptions } from '../options.ts';
 import { integer, keyRangeOf, type Span } from '../request.ts';
 import { type Entry, entryOf, expectType } from '../result.ts';
 import { type As, formatOf, type Out, outOf, type ValueAs } from '../text.ts';
