@@ -8,8 +8,9 @@ import {
 } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { expected, flagOf } from './arguments.ts';
-import { CALL_NAMES, type CallOptions, type Core } from './core.ts';
+import type { Core } from './core.ts';
 import { RISKY, refuseOf, screenOf } from './option-names.ts';
+import { CALL_NAMES, type CallOptions } from './options.ts';
 import {
   deleteOf,
   EXPIRING_NAMES,
