@@ -1,5 +1,5 @@
 import { createRequire } from 'node:module';
-import { PASSWORD_COST } from '../base/limits.ts';
+import { PASSWORD_COST } from '../base/password-cost.ts';
 
 /** Hashes and checks passwords on the calling thread. Hashes are bcrypt's texts. */
 export interface SyncBcrypt {

@@ -1,4 +1,4 @@
-import { copyFileSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -28,14 +28,14 @@ function open(options: PasswordOptions): PasswordHasher {
 
 /** The thread's program, in a place where only `bcryptjs` is installed. */
 function programWithoutNative(): URL {
-  for (const file of ['passwords-worker.js', 'bcrypt.js']) {
-    copyFileSync(join(COMPILED, file), join(directory, file));
+  for (const file of ['access/passwords-worker.js', 'access/bcrypt.js', 'base/password-cost.js']) {
+    cpSync(join(COMPILED, '..', file), join(directory, file));
   }
   writeFileSync(join(directory, 'package.json'), '{ "type": "module" }');
   mkdirSync(join(directory, 'node_modules'));
   const installed = fileURLToPath(new URL('../../../node_modules/bcryptjs', import.meta.url));
   symlinkSync(installed, join(directory, 'node_modules', 'bcryptjs'));
-  return pathToFileURL(join(directory, 'passwords-worker.js'));
+  return pathToFileURL(join(directory, 'access/passwords-worker.js'));
 }
 
 /** A thread that runs `code` for each `password`. `done` sends a result. */

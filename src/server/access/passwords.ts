@@ -1,6 +1,6 @@
 import { isBcryptHash } from '../../etcd/file/index.ts';
 import { type Deferred, deferred } from '../../lib/index.ts';
-import { PASSWORD_COST } from '../base/limits.ts';
+import { PASSWORD_COST } from '../base/password-cost.ts';
 import { costOf, decoyHash, significantPart } from './bcrypt.ts';
 import { FairQueue } from './fair-queue.ts';
 import { stopped, tooCostly } from './login-errors.ts';

@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { PASSWORD_COST } from '../base/limits.ts';
+import { PASSWORD_COST } from '../base/password-cost.ts';
 import { loadBcrypt } from './bcrypt.ts';
 
 /** Letters and digits that nobody mixes up; no shell and no URL treats them in a special way. */

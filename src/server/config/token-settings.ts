@@ -1,5 +1,5 @@
 import { createPublicKey, type KeyObject } from 'node:crypto';
-import { PASSWORD_COST } from '../base/limits.ts';
+import { PASSWORD_COST } from '../base/password-cost.ts';
 import { type JwtKeys, SIGN_METHODS, type SignMethod } from '../jwt/jwt.ts';
 import { allowsMethod } from '../jwt/jwt-pss.ts';
 import { readPrivateKey, readPublicKey, readSecret } from '../jwt/key-files.ts';

@@ -1,7 +1,7 @@
 import { API_LIMITS } from '../../api/index.ts';
 import { ETCD_LIMITS } from '../../etcd/index.ts';
 import { GRPC_LIMITS } from '../../grpc/index.ts';
-import { PASSWORD_COST } from '../base/limits.ts';
+import { PASSWORD_COST } from '../base/password-cost.ts';
 import { between, from, milliseconds, orOff, TOKEN_LIFE, UP_TO_A_DAY } from './bounds.ts';
 import { gatesWithoutMeaning } from './feature-gates.ts';
 import * as kind from './kinds.ts';
