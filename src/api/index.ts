@@ -67,7 +67,6 @@ export {
   prefixRange,
   rangeEndOf,
   singleKey,
-  withPrefix,
 } from './key-range.ts';
 export { API_LIMITS } from './limits.ts';
 export {
