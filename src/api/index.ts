@@ -69,7 +69,6 @@ export {
   prefixRange,
   rangeEndOf,
   singleKey,
-  withPrefix,
 } from './key-range.ts';
 export { API_LIMITS } from './limits.ts';
 export {
