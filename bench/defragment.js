@@ -1,65 +1,57 @@
-/*
- * Gives back 2 of 4 GB under load: deletes every other hundred keys, compacts and defragments.
- * Needs 7 GB of disk space. See large-member.js for the flags.
- *
- *   npm run bench -- defragment
- */
 import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { COMPACTION_REQUEST } from '../dist/etcd/messages/kv.js';
-import {
-  call,
-  fillDirectly,
-  keyOf,
-  range,
-  say,
-  sayLoadAlone,
-  under,
-  underLoad,
-  withMember,
-} from './large-member.js';
+import { connect, memberOf, NO_QUOTA, startCluster, startMember } from './harness/clusters.js';
+import { call, fill, leaderOf, range, under } from './harness/etcd-api.js';
+import { expectCount, print, printColumns } from './harness/figures.js';
+import { printUnderLoad } from './harness/load.js';
+import { keyOf, repeat } from './harness/loops.js';
+import { sum } from './harness/machine.js';
+import { COMPACTION_REQUEST } from './harness/messages.js';
+import { count, define } from './harness/options.js';
 
 const GROUP_KEYS = 100;
-const PAUSE_GOAL_MS = 20;
+const VALUE_BYTES = 8_000;
 
-/** @param {string[]} args @returns {Promise<number>} the exit code */
-export async function benchDefragment(args) {
-  return await withMember(args, async (member) => {
-    const groups = 2 * Math.round(2_500 * member.scale);
-    const keys = groups * GROUP_KEYS;
-    const keyAt = (n) => keyOf(keyOf('data', Math.floor(n / GROUP_KEYS)), n);
-    await fillDirectly(member, { keys, valueBytes: 8_000, keyAt });
-    await sayLoadAlone(member);
-    const beforeMb = stateMb(member.directory);
+export const benchmark = define({
+  title: 'giving back half of a large state, under load',
+  method: `
+One member deletes every other hundred keys, compacts and defragments, beside a light load.
+It needs free disk space of twice the size.`,
+  options: { mb: count('size of the values, MB', { full: 4_000, short: 4 }) },
+  async run({ mb }) {
+    const pairs = Math.ceil((mb * 1e6) / (2 * GROUP_KEYS * VALUE_BYTES));
+    const cluster = await startCluster({ size: 1, flags: NO_QUOTA });
+    const { member, url } = memberOf(cluster, 0);
+    await fill(cluster, {
+      keys: 2 * pairs * GROUP_KEYS,
+      valueBytes: VALUE_BYTES,
+      keyAt: (n) => keyOf(keyOf('key', Math.floor(n / GROUP_KEYS)), n),
+    });
+    // A restart drops the garbage and the caches that the writes have left.
+    await member.close();
+    await startMember(member);
+    const clerk = await connect(cluster);
+    const baseline = stateMb(cluster.directory);
     const steps = {
-      async delete() {
-        for (let group = 0; group < groups; group += 2) {
-          await member.clerk.delete({ prefix: keyOf('data', group) });
-        }
-      },
+      delete: () => repeat({ calls: pairs }, (n) => clerk.delete({ prefix: keyOf('key', 2 * n) })),
       async compact() {
-        const { revision } = (await range(member, under('none'))).header;
-        await call(member, 'KV/Compact', COMPACTION_REQUEST.encode({ revision, physical: true }));
+        const { revision } = await leaderOf(cluster);
+        const request = COMPACTION_REQUEST.encode({ revision, physical: true });
+        await call(url, '/etcdserverpb.KV/Compact', request);
       },
-      defragment: () => call(member, 'Maintenance/Defragment'),
+      defragment: () => call(url, '/etcdserverpb.Maintenance/Defragment'),
     };
-    const results = [];
-    for (const [name, step] of Object.entries(steps)) {
-      const { reads, text } = await underLoad(member, step);
-      const isMet = reads.max <= PAUSE_GOAL_MS;
-      results.push(say(`${name}: ${text}`, `pause ≤ ${PAUSE_GOAL_MS} ms`, isMet));
-    }
-    const { count } = await range(member, { ...under('data'), count_only: true });
-    if (count !== keys / 2) throw new Error(`${count} keys are left instead of ${keys / 2}`);
-    const afterMb = stateMb(member.directory);
-    const sizes = `the state took ${beforeMb} MB, and now takes ${afterMb} MB`;
-    return [...results, say(sizes, '≤ 55 %', afterMb <= 0.55 * beforeMb)];
-  });
-}
+    await printUnderLoad(clerk, steps, { readMax: '≤ 20' });
+    const left = await range(url, { ...under('key'), limit: 1 });
+    expectCount('keys', { got: left.count, wanted: pairs * GROUP_KEYS });
+    printColumns('after', 'before');
+    print('state on disk, MB', stateMb(cluster.directory), { baseline, goal: '≤ 0.55 ×' });
+  },
+});
 
 /** @param {string} directory */
 function stateMb(directory) {
-  const names = readdirSync(directory, { recursive: true }).filter((name) => /\.lmdb$/.test(name));
-  const blocks = names.reduce((sum, name) => sum + statSync(join(directory, name)).blocks, 0);
-  return Math.round((512 * blocks) / 1e6);
+  const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
+  const files = names.filter((name) => name.endsWith('.lmdb'));
+  return sum(files.map((name) => 512 * statSync(join(directory, name)).blocks)) / 1e6;
 }

@@ -1,17 +1,16 @@
-/*
- * HashKV of 1 GiB, and its effect on other requests. See large-member.js for the flags.
- *
- *   npm run bench -- hash
- */
-import { call, fill, keyOf, say, sayLoadAlone, underLoad, withMember } from './large-member.js';
+import { connect, memberOf, NO_QUOTA, startCluster } from './harness/clusters.js';
+import { call, fill } from './harness/etcd-api.js';
+import { printUnderLoad } from './harness/load.js';
+import { count, define } from './harness/options.js';
 
-/** @param {string[]} args @returns {Promise<number>} the exit code */
-export async function benchHash(args) {
-  return await withMember(args, async (member) => {
-    const keys = Math.round(2 ** 20 * member.scale);
-    await fill(member, { keys, valueBytes: 1024, keyAt: (n) => keyOf('data', n) });
-    await sayLoadAlone(member);
-    const { ms, reads, text } = await underLoad(member, () => call(member, 'Maintenance/HashKV'));
-    return [say(`HashKV: ${text}`, '≤ 5 s, reads p99 ≤ 20 ms', ms <= 5_000 && reads.p99 <= 20)];
-  });
-}
+export const benchmark = define({
+  title: 'HashKV of a large state',
+  method: 'One member hashes values of 1 KiB, beside a light load.',
+  options: { mib: count('size of the values, MiB', { full: 1_024, short: 2 }) },
+  async run({ mib }) {
+    const cluster = await startCluster({ size: 1, flags: NO_QUOTA });
+    await fill(cluster, { keys: 1_024 * mib, valueBytes: 1_024 });
+    const HashKV = () => call(memberOf(cluster, 0).url, '/etcdserverpb.Maintenance/HashKV');
+    await printUnderLoad(await connect(cluster), { HashKV }, { seconds: '≤ 5', readP99: '≤ 20' });
+  },
+});

@@ -1,80 +1,51 @@
-/*
- * Workers that take jobs from one queue with `move`, and `scan` at two sizes.
- *
- *   npm run bench -- queue
- *
- * Fifty workers on one queue are compared with fifty that have a queue each.
- */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
-import { ProcessCluster } from '../dist/cli/cluster/index.js';
-import { Clerk } from '../dist/client/index.js';
+import { connect, startCluster } from './harness/clusters.js';
+import { fill } from './harness/etcd-api.js';
+import { alternate, expectCount, print, printColumns } from './harness/figures.js';
+import { keyOf, timeMs } from './harness/loops.js';
+import { count, define, sized } from './harness/options.js';
 
-const WORKERS = 50;
-const JOBS = 10_000;
-const ROUNDS = 3;
+export const benchmark = define({
+  title: 'workers on one queue, and scans',
+  method: `
+Each worker is a clerk that takes jobs with \`move\`. Workers on one queue are compared with
+workers that have a queue each. Then one clerk scans two spans of different sizes.`,
+  options: {
+    workers: count('workers', { full: 50, short: 5 }),
+    jobs: count('jobs a round', { full: 10_000, short: 100 }),
+    rounds: count('rounds', { full: 3, short: 1 }),
+  },
+  async run({ workers, jobs, rounds }) {
+    const cluster = await startCluster({ size: sized({ full: 3, short: 1 }) });
+    const clerks = await Promise.all(Array.from({ length: workers }, () => connect(cluster)));
+    const plan = { rounds, sides: [...new Set([workers, 1])], warmsUp: true };
+    const figures = await alternate(plan, async (queues, round) => {
+      /** @param {number} n */
+      const queueOf = (n) => `${round}-${queues}/${n % queues}`;
+      await fill(cluster, { keys: jobs, valueBytes: 3, keyAt: (n) => keyOf(queueOf(n), n) });
+      let got = 0;
+      const ms = await timeMs(() =>
+        Promise.all(
+          clerks.map(async (clerk, n) => {
+            const [queue, done] = [{ prefix: `${queueOf(n)}/` }, `${round}-${queues}/done/`];
+            while ((await clerk.move(queue, done)).entries.length > 0) got++;
+          }),
+        ),
+      );
+      expectCount('jobs', { got, wanted: jobs });
+      return { rate: (1_000 * jobs) / ms };
+    });
+    printColumns('one queue', 'a queue each');
+    print('jobs per second', figures(1, 'rate'), { baseline: figures(workers, 'rate') });
 
-const directory = mkdtempSync(join(process.env.QUORATE_BENCH_DIR ?? tmpdir(), 'quorate-queue-'));
-const main = fileURLToPath(new URL('../dist/cli/main.js', import.meta.url));
-const cluster = await ProcessCluster.start({
-  command: [process.execPath, main, 'serve'],
-  directory,
+    const clerk = await connect(cluster);
+    for (const keys of [2 * jobs, 20 * jobs]) {
+      await fill(cluster, { keys, valueBytes: 3, keyAt: (n) => keyOf(`scan${keys}`, n) });
+      let got = 0;
+      const ms = await timeMs(async () => {
+        for await (const _entry of clerk.scan({ prefix: `scan${keys}/` })) got++;
+      });
+      expectCount('keys', { got, wanted: keys });
+      print(`scan of ${keys} keys, per second`, (1_000 * keys) / ms);
+    }
+  },
 });
-const options = { endpoints: cluster.endpoints, requestTimeoutMs: 60_000 };
-const clerks = await Promise.all(Array.from({ length: WORKERS }, () => Clerk.connect(options)));
-try {
-  await jobsPerSecond('warm/', 1);
-  for (let round = 0; round < ROUNDS; round++) {
-    const apart = await jobsPerSecond(`apart${round}/`, WORKERS);
-    const shared = await jobsPerSecond(`shared${round}/`, 1);
-    const ratio = (shared / apart).toFixed(2);
-    console.log(`jobs a second: ${shared} from one queue, ${apart} from ${WORKERS}: ${ratio} ×`);
-  }
-  for (const keys of [20_000, 200_000]) {
-    console.log(`scan of ${keys} keys: ${await scannedPerSecond(keys)} a second`);
-  }
-} finally {
-  await Promise.all(clerks.map((clerk) => clerk.close()));
-  await cluster.close();
-  rmSync(directory, { recursive: true, force: true });
-}
-
-/** @param {number} count @param {(n: number) => string} prefixOf */
-async function fill(count, prefixOf) {
-  for (let from = 0; from < count; from += 2_000) {
-    const numbers = Array.from({ length: 2_000 }, (_, n) => from + n);
-    await Promise.all(numbers.map((n) => clerks[0].put(`${prefixOf(n)}${1e6 + n}`, 'job')));
-  }
-}
-
-/** @param {string} name @param {number} queues */
-async function jobsPerSecond(name, queues) {
-  await fill(JOBS, (n) => `${name}${n % queues}/`);
-  const startMs = performance.now();
-  let taken = 0;
-  await Promise.all(
-    clerks.map(async (clerk, n) => {
-      const queue = { prefix: `${name}${n % queues}/` };
-      while ((await clerk.move(queue, `${name}done/`)).entries.length > 0) taken++;
-    }),
-  );
-  return rateOf({ done: taken, wanted: JOBS, startMs });
-}
-
-/** @param {number} keys */
-async function scannedPerSecond(keys) {
-  const prefix = `scan${keys}/`;
-  await fill(keys, () => prefix);
-  const startMs = performance.now();
-  let seen = 0;
-  for await (const _entry of clerks[0].scan({ prefix })) seen++;
-  return rateOf({ done: seen, wanted: keys, startMs });
-}
-
-/** @param {{ done: number, wanted: number, startMs: number }} work */
-function rateOf({ done, wanted, startMs }) {
-  if (done !== wanted) throw new Error(`got ${done} keys instead of ${wanted}`);
-  return Math.round((1000 * done) / (performance.now() - startMs));
-}

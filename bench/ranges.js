@@ -1,105 +1,82 @@
-/*
- * Ranges with a limit in ten million keys, compared with the same in 10,000. Every answer's count
- * is checked. See large-member.js for the flags.
- *
- *   npm run bench -- ranges
+import { connect, memberOf, NO_QUOTA, startCluster, startMember } from './harness/clusters.js';
+import { fill, range, under } from './harness/etcd-api.js';
+import { alternate, expectCount, print, printColumns } from './harness/figures.js';
+import { keyOf, median, timeMs } from './harness/loops.js';
+import { memoryMib } from './harness/machine.js';
+import { count, define, sized } from './harness/options.js';
+
+/**
+ * @typedef {{ url: string, clerk: import('./harness/clusters.js').Clerk }} Doors
+ * @typedef {{ prefix: string, keys: number, deleted: number }} Span
  */
-import {
-  fillDirectly,
-  keyOf,
-  memoryMb,
-  range,
-  say,
-  summary,
-  timeOf,
-  under,
-  withMember,
-} from './large-member.js';
 
-const FEW_KEYS = 10_000;
 const PAGE_KEYS = 500;
-const POLLS = 300;
-const RATIO_GOAL = 2;
 
-/** @typedef {import('./large-member.js').Member} Member */
-/** @typedef {{ name: string, keys: number, deleted: number }} Prefix */
-
-/** @param {string[]} args @returns {Promise<number>} the exit code */
-export async function benchRanges(args) {
-  return await withMember(args, async (member) => {
-    const keys = Math.round(10_000_000 * member.scale);
-    const warm = { name: 'warm', keys: FEW_KEYS, deleted: 0 };
-    const few = { ...warm, name: 'few' };
-    const many = { name: 'many', keys, deleted: keys > 200_000 ? 100_000 : FEW_KEYS };
-    for (const prefix of [warm, few, many]) {
-      const keyAt = (n) => keyOf(prefix.name, n);
-      await fillDirectly(member, { ...prefix, valueBytes: 128, keyAt });
+export const benchmark = define({
+  title: 'ranges with a limit among many keys, and among few',
+  method: `
+One member holds both spans. It serves pages of 500 keys at a past revision, as Kubernetes lists.
+Then it serves the first key of each span, after a hundredth of the large one was deleted.
+Every answer's count is checked.`,
+  options: {
+    keys: count('keys of the large span', { full: 10_000_000, short: 4_000, min: 4_000 }),
+    rounds: count('rounds', { full: 3, short: 1 }),
+  },
+  async run({ keys, rounds }) {
+    const cluster = await startCluster({ size: 1, flags: NO_QUOTA });
+    const { member, url } = memberOf(cluster, 0);
+    const few = { prefix: 'few', keys: sized({ full: 10_000, short: 2_000 }), deleted: 0 };
+    const many = { prefix: 'many', keys, deleted: 0 };
+    const plan = { rounds, sides: [few, many], warmsUp: true };
+    for (const span of plan.sides) {
+      await fill(cluster, { ...span, valueBytes: 128, keyAt: (n) => keyOf(span.prefix, n) });
     }
-    const firstMs = await timeOf(() => range(member, { ...under('many'), limit: 1 }));
-    say(`the first count took ${firstMs.toFixed(0)} ms; the member holds ${memoryMb(member)} MB`);
-    const works = {
-      [`a page of ${PAGE_KEYS} at a past revision`]: readPages,
-      [`the first key after ${many.deleted} deletions`]: pollHead,
-    };
-    const results = [];
-    for (const [name, work] of Object.entries(works)) {
-      await work(member, warm);
-      const small = await work(member, few);
-      const large = await work(member, many);
-      const text = `${name}: ${large.text}; among ${FEW_KEYS} keys: ${small.text}`;
-      results.push(say(text, `p50 ≤ ${RATIO_GOAL} ×`, large.p50 <= RATIO_GOAL * small.p50));
+    // A restart drops the garbage and the caches that the writes have left.
+    await member.close();
+    await startMember(member);
+    const doors = { url, clerk: await connect(cluster) };
+    print('the first count, ms', await timeMs(() => range(url, { ...under('many'), limit: 1 })));
+    print('anonymous memory after it, MiB', memoryMib(member).anonymous);
+
+    const pages = await alternate(plan, (span) => readPages(doors, span));
+    for (; many.deleted < keys / 100; many.deleted += 1_000) {
+      await doors.clerk.delete({ prefix: keyOf('many', many.deleted).slice(0, -3) });
     }
-    await putRate(member, warm);
-    for (const prefix of [few, many]) {
-      say(`random puts among ${prefix.keys} keys: ${await putRate(member, prefix)} a second`);
-    }
-    return results;
-  });
-}
+    const label = `first key after ${many.deleted} deletions, p50, ms`;
+    const heads = await alternate(plan, (span) => pollHead(doors, span));
+    printColumns(`among ${keys} keys`, `among ${few.keys}`);
+    print('a page, p50, ms', pages(many, 'p50'), { baseline: pages(few, 'p50'), goal: '≤ 2 ×' });
+    print(label, heads(many, 'p50'), { baseline: heads(few, 'p50'), goal: '≤ 2 ×' });
+  },
+});
 
-/** With 1,000 outstanding. @param {Member} member @param {Prefix} prefix */
-async function putRate({ clerk }, { name, keys }) {
-  const value = new Uint8Array(128);
-  const endMs = performance.now() + 4_000;
-  let puts = 0;
-  const write = async () => {
-    while (performance.now() < endMs) await clerk.put(keyOf(name, (puts++ * 7_919) % keys), value);
-  };
-  const ms = await timeOf(() => Promise.all(Array.from({ length: 1_000 }, write)));
-  return Math.round((1000 * puts) / ms);
-}
-
-/** Lists as Kubernetes does, while keys change. @param {Member} member @param {Prefix} prefix */
-async function readPages(member, { name, keys }) {
-  const request = { ...under(name), limit: PAGE_KEYS, revision: 0 };
-  const times = [];
-  for (let seen = 0; seen < FEW_KEYS; seen += PAGE_KEYS) {
-    const { kvs, header } = await timedRange(member, request, { count: keys - seen, times });
-    request.key = Buffer.concat([kvs.at(-1).key, Buffer.of(0)]);
-    request.revision ||= header.revision;
-    await member.clerk.put(keyOf(name, keys - 1), 'changed');
+/** Lists the first pages while keys change. @param {Doors} doors @param {Span} span */
+async function readPages({ url, clerk }, { prefix, keys }) {
+  const { header } = await range(url, { ...under(prefix), limit: 1 });
+  const page = { ...under(prefix), limit: PAGE_KEYS, revision: header?.revision ?? 0 };
+  const latenciesMs = [];
+  for (let seen = 0; seen < Math.min(keys, 10_000); seen += PAGE_KEYS) {
+    await clerk.put(keyOf(prefix, keys - 1), 'changed');
+    const key = seen === 0 ? page.key : Buffer.from(`${keyOf(prefix, seen - 1)}\0`);
+    latenciesMs.push(await rangeMs(url, { ...page, key }, keys - seen));
   }
-  return summary(times);
+  return { p50: median(latenciesMs) };
 }
 
-/** Takes jobs from the head of a queue. @param {Member} member @param {Prefix} prefix */
-async function pollHead(member, { name, keys, deleted }) {
-  for (let n = 0; n < deleted; n += 1_000) {
-    await member.clerk.delete({ prefix: keyOf(name, n).slice(0, -3) });
+/** Takes jobs from the head of a queue. @param {Doors} doors @param {Span} span */
+async function pollHead({ url, clerk }, span) {
+  const latenciesMs = [];
+  while (latenciesMs.length < sized({ full: 100, short: 10 })) {
+    const head = { ...under(span.prefix), limit: 1 };
+    latenciesMs.push(await rangeMs(url, head, span.keys - span.deleted));
+    await clerk.delete(keyOf(span.prefix, span.deleted++));
   }
-  const times = [];
-  for (let n = deleted; n < deleted + POLLS; n++) {
-    await timedRange(member, { ...under(name), limit: 1 }, { count: keys - n, times });
-    await member.clerk.delete(keyOf(name, n));
-  }
-  return summary(times);
+  return { p50: median(latenciesMs) };
 }
 
-/** @param {Member} member @param {object} request @param {{ count: number, times: number[] }} to */
-async function timedRange(member, request, { count, times }) {
-  const startMs = performance.now();
-  const answer = await range(member, request);
-  times.push(performance.now() - startMs);
-  if (answer.count !== count) throw new Error(`the count is ${answer.count} instead of ${count}`);
-  return answer;
+/** @param {string} url @param {Parameters<typeof range>[1]} request @param {number} wanted */
+function rangeMs(url, request, wanted) {
+  return timeMs(async () =>
+    expectCount('keys', { got: (await range(url, request)).count, wanted }),
+  );
 }

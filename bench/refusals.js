@@ -1,30 +1,16 @@
-/**
- * Measures what a member spends on a request above a limit. Needs Linux.
- *
- *   npm run bench -- refusals
- *   npm run bench -- refusals --rounds 1 --dist OTHER/dist
- *
- * Each request goes to a new member with a heap of 256 MiB and an audit log, so its code is cold.
- * The figures are the member's CPU time, and the growth of its peak resident memory.
- */
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect as connectHttp2 } from 'node:http2';
 import { connect } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
-import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
-import { processorUs } from './builds.js';
-import { importFrom, post } from './clusters.js';
-import { median } from './measure.js';
-import { UsageError } from './usage.js';
+import { newDirectory } from './harness/clean-up.js';
+import { closeCluster, memberOf, startCluster } from './harness/clusters.js';
+import { openCall, post } from './harness/etcd-api.js';
+import { alternate, print } from './harness/figures.js';
+import { sleep } from './harness/loops.js';
+import { countCpu, memoryMib, resetPeak } from './harness/machine.js';
+import { count, define, settings, sized } from './harness/options.js';
 
-const GOAL = { processorMs: 200, memoryMiB: 50 };
-/** Work that follows the refusal, such as discarding the rest, counts too. */
-const AFTERMATH_MS = 300;
 /** Its first 200 or so requests are valid and get their answers, so the goal does not cover it. */
 const PARTLY_SERVED = 'clerk: 10,000 transactions, some served';
 const TXN = '/etcdserverpb.KV/Txn';
@@ -32,7 +18,7 @@ const WATCH = '/etcdserverpb.Watch/Watch';
 const EXECUTE = '/quorate.v1.Clerk/Execute';
 const LOGIN = '/etcdserverpb.Auth/Authenticate';
 
-/** A protobuf field of bytes. */
+/** A protobuf field of bytes. @param {number} number @param {Buffer} bytes */
 function field(number, bytes) {
   const head = [(number << 3) | 2];
   let rest = bytes.length;
@@ -40,11 +26,14 @@ function field(number, bytes) {
   return Buffer.concat([Buffer.from([...head, rest]), bytes]);
 }
 
+/** @param {number} count @param {Buffer} bytes */
 const times = (count, bytes) => Buffer.alloc(count * bytes.length, bytes);
+/** @param {number} count */
 const steps = (count) => times(count, Buffer.of(0x12, 0));
+/** @param {number} length */
 const text = (length) => Buffer.alloc(length, 'x');
-const readOf = (key) => field(2, field(4, field(1, key)));
-const query = field(1, field(3, field(7, times(128, readOf(text(1))))));
+const read = field(2, field(4, field(1, text(1))));
+const query = field(1, field(3, field(7, times(128, read))));
 
 /** @type {Record<string, (port: number) => Promise<string>>} Each resolves with the answer. */
 const REQUESTS = {
@@ -72,79 +61,68 @@ const REQUESTS = {
     webSocket(port, times(16_000_000, Buffer.of(0, 0x80, 0, 0, 0, 0)).fill(1, 0, 1)),
 };
 
-/** Resolves with an exit code: 0 if every request met the goal in every round. */
-export async function benchRefusals(argv) {
-  const dist = { type: 'string', default: fileURLToPath(new URL('../dist', import.meta.url)) };
-  const options = { rounds: { type: 'string', default: '3' }, dist };
-  const { values } = parseArgs({ args: argv, options });
-  const rounds = Number(values.rounds);
-  if (!Number.isInteger(rounds) || rounds < 1) throw new UsageError('--rounds takes a count');
-  let isMet = true;
-  for (const [name, send] of Object.entries(REQUESTS)) {
-    const runs = [];
-    for (let round = 0; round < rounds; round++) runs.push(await measure(values.dist, send));
-    const figures = Object.entries(GOAL).map(([figure, goal]) => {
-      const all = runs.map((run) => run[figure]);
-      isMet &&= name === PARTLY_SERVED || Math.max(...all) <= goal;
-      return `${median(all)} (${Math.min(...all)} to ${Math.max(...all)})`.padStart(17);
+export const benchmark = define({
+  title: 'the cost of requests above a limit',
+  method: `
+Each request goes to a new member with a heap of 256 MiB and an audit log, so its code is cold.
+The figures are the member's CPU time, and the growth of its peak resident memory.`,
+  options: { rounds: count('rounds', { full: 3, short: 1 }) },
+  async run({ rounds }) {
+    const shared = settings.short ? await start() : null;
+    const sides = Object.entries(REQUESTS).map(([name, send]) => ({ name, send, answer: '' }));
+    const figures = await alternate({ rounds, sides }, async (side) => {
+      const cluster = shared ?? (await start());
+      const { member, url } = memberOf(cluster, 0);
+      resetPeak(member);
+      const [used, { peak }] = [countCpu([member]), memoryMib(member)];
+      side.answer = await side.send(Number(new URL(url).port));
+      // Work that follows the refusal, such as discarding the rest, counts too.
+      await settle();
+      const cost = { cpuMs: used().cpuMs, grownMib: memoryMib(member).peak - peak };
+      if (shared === null) await closeCluster(cluster);
+      return cost;
     });
-    console.log(`${name.padEnd(40)}${figures[0]} ms${figures[1]} MiB  ${runs[0].answer}`);
-  }
-  console.log(`goal ${GOAL.processorMs} ms and ${GOAL.memoryMiB} MiB: ${isMet ? 'met' : 'missed'}`);
-  return isMet ? 0 : 1;
+    for (const side of sides) {
+      console.log(`${side.name}: ${side.answer.slice(0, 70)}`);
+      /** @param {import('./harness/figures.js').Goal} goal */
+      const bound = (goal) => (side.name === PARTLY_SERVED ? {} : { goal, inEveryRound: true });
+      print('CPU time, ms', figures(side, 'cpuMs'), bound('≤ 200'));
+      print('more memory, MiB', figures(side, 'grownMib'), bound('≤ 50'));
+    }
+  },
+});
+
+async function start() {
+  const flags = ['--audit-log', join(newDirectory(), 'audit')];
+  const cluster = await startCluster({ size: 1, flags, nodeFlags: ['--max-old-space-size=256'] });
+  const { url } = memberOf(cluster, 0);
+  await post(url, 'kv/put', { key: 'YQ==' });
+  // The first visit loads the dashboard's code.
+  await (await fetch(`${url}/dashboard/`)).arrayBuffer();
+  await settle();
+  return cluster;
 }
 
-async function measure(dist, send) {
-  const directory = mkdtempSync(join(process.env.QUORATE_BENCH_DIR ?? tmpdir(), 'quorate-bench-'));
-  const { ProcessCluster } = await importFrom(dist, 'cli/cluster');
-  const serve = [join(dist, 'cli/main.js'), 'serve', `--audit-log=${join(directory, 'audit')}`];
-  const command = [process.execPath, '--max-old-space-size=256', ...serve];
-  const cluster = await ProcessCluster.start({ command, directory, members: 1 });
-  try {
-    const [{ pid }] = cluster.members.values();
-    const [clientUrl] = cluster.endpoints;
-    await post(clientUrl, 'kv/put', { body: { key: 'YQ==' } });
-    // The first visit loads the dashboard's code.
-    await (await fetch(`${clientUrl}/dashboard/`)).arrayBuffer();
-    await sleep(AFTERMATH_MS);
-    // Resets the peak to the present size.
-    writeFileSync(`/proc/${pid}/clear_refs`, '5');
-    const before = usage(pid);
-    const answer = await send(Number(new URL(clientUrl).port));
-    await sleep(AFTERMATH_MS);
-    const after = usage(pid);
-    const [processorMs, memoryMiB] = after.map((value, at) => Math.round(value - before[at]));
-    return { processorMs, memoryMiB, answer: answer.slice(0, 70) };
-  } finally {
-    await cluster.close();
-    rmSync(directory, { recursive: true, force: true });
-  }
+function settle() {
+  return sleep(sized({ full: 300, short: 0 }));
 }
 
-/** CPU time in milliseconds, and peak resident memory in MiB. */
-function usage(pid) {
-  const { user, system } = processorUs({ pids: [pid] });
-  const [, kiB] = /VmHWM:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'));
-  return [(user + system) / 1_000, kiB / 1_024];
-}
-
-/** Sends one message. Resolves with the status, or with the first refusal among the answers. */
+/**
+ * Sends one message. Resolves with the status, or with the first refusal among the answers.
+ * @param {number} port @param {string} path @param {Buffer} bytes @returns {Promise<string>}
+ */
 async function grpc(port, path, bytes, isCompressed = false) {
   const session = connectHttp2(`http://127.0.0.1:${port}`, { maxSessionMemory: 1_000 });
-  const stream = session.request({
-    ':method': 'POST',
-    ':path': path,
-    'content-type': 'application/grpc',
-    ...(isCompressed ? { 'grpc-encoding': 'gzip' } : {}),
-  });
+  const stream = openCall(session, path, isCompressed ? { 'grpc-encoding': 'gzip' } : {});
   const prefix = Buffer.of(Number(isCompressed), 0, 0, 0, 0);
   prefix.writeUInt32BE(bytes.length, 1);
   stream.write(prefix);
   stream.end(bytes);
   try {
     return await new Promise((resolve, reject) => {
+      /** @param {import('node:http2').IncomingHttpHeaders} fields */
       const onHeaders = (fields) =>
-        'grpc-status' in fields && resolve(fields['grpc-message'] ?? '');
+        'grpc-status' in fields && resolve(String(fields['grpc-message'] ?? ''));
       stream.on('response', onHeaders).on('trailers', onHeaders).on('error', reject);
       stream.on('close', () => reject(new Error(`${path} got no answer`)));
       stream.on('data', (data) => {
@@ -157,27 +135,32 @@ async function grpc(port, path, bytes, isCompressed = false) {
   }
 }
 
+/** @param {number} port @param {string} path @param {Buffer} body */
 function json(port, path, body) {
   const head = `content-type: application/json\r\ncontent-length: ${body.length}`;
   return raw(port, `POST ${path} HTTP/1.1\r\n${head}`, body);
 }
 
+/** @param {number} port @param {Buffer} frames */
 function webSocket(port, frames) {
   const key = 'sec-websocket-version: 13\r\nsec-websocket-key: AAAAAAAAAAAAAAAAAAAAAA==';
   const head = `connection: upgrade\r\nupgrade: websocket\r\n${key}`;
   return raw(port, `GET /v3/watch HTTP/1.1\r\n${head}`, frames);
 }
 
-/** Sends for as long as the member takes bytes. Resolves with the first line of the answer. */
+/**
+ * Sends for as long as the member takes bytes. Resolves with the first line of the answer.
+ * @param {number} port @param {string} head @param {Buffer} body
+ */
 async function raw(port, head, body) {
   const socket = connect({ port, host: '127.0.0.1', allowHalfOpen: true });
   await once(socket, 'connect');
   let answer = '';
   socket.on('data', (bytes) => {
-    answer ||= String(bytes).split('\r')[0];
+    answer ||= String(bytes).replace(/\r.*/s, '');
   });
   socket.on('error', (error) => {
-    answer ||= error.code;
+    answer ||= error.message;
   });
   socket.write(`${head}\r\nhost: 127.0.0.1\r\n\r\n`);
   socket.end(body);

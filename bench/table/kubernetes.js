@@ -5,29 +5,26 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { request } from 'node:https';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { importFrom, startProgram } from '../clusters.js';
-import { median } from '../measure.js';
+import { findFreePorts } from '../harness/build.js';
+import { foreignServer, startMember } from '../harness/clusters.js';
+import { repeat } from '../harness/loops.js';
 
-export const KUBE_APISERVER = process.env.KUBE_APISERVER || 'kube-apiserver';
+export const KUBE_APISERVER = process.env['KUBE_APISERVER'] || 'kube-apiserver';
 const HOST = '127.0.0.1';
 const NAMESPACE = '/api/v1/namespaces/default';
 
 /** @typedef {(method: string, path: string, body?: object) => Promise<string>} Call */
 
-/**
- * @param {import('./round.js').Run} run
- * @param {(call: Call) => Promise<void>} use runs while the API server is up
- */
-export async function withApiServer({ cluster, directory, dist }, use) {
-  const { findFreePorts } = await importFrom(dist, 'cli/cluster');
+/** @param {import('../harness/clusters.js').Cluster} cluster */
+export async function startApiServer({ urls, directory }) {
   const [port] = await findFreePorts(1);
   const token = randomUUID();
   const [keyPath, tokensPath] = [join(directory, 'accounts.key'), join(directory, 'tokens.csv')];
   const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
   writeFileSync(keyPath, privateKey.export({ type: 'sec1', format: 'pem' }));
   writeFileSync(tokensPath, `${token},bench,bench,system:masters\n`);
-  const server = startProgram(KUBE_APISERVER, join(directory, 'kube-apiserver.log'), {
-    'etcd-servers': cluster.urls.join(','),
+  const flags = {
+    'etcd-servers': urls.join(','),
     'bind-address': HOST,
     'advertise-address': HOST,
     'endpoint-reconciler-type': 'none', // The other types refuse a loopback address.
@@ -39,22 +36,21 @@ export async function withApiServer({ cluster, directory, dist }, use) {
     'service-account-key-file': keyPath,
     'service-account-signing-key-file': keyPath,
     'service-cluster-ip-range': '192.0.2.0/24', // These addresses are only stored, never dialed.
-  });
+  };
   // The server creates its certificate while it starts.
   const connect = () =>
     clientOf({ port, token, ca: readFileSync(join(directory, 'apiserver.crt'), 'utf8') });
-  try {
-    await server.ready(async () => {
-      for (const path of ['/readyz', NAMESPACE]) await connect()('GET', path);
-      return true;
-    });
-    await use(connect());
-  } finally {
-    await server.kill();
-  }
+  const isReady = async () => {
+    for (const path of ['/readyz', NAMESPACE]) await connect()('GET', path);
+    return true;
+  };
+  const logPath = join(directory, 'kube-apiserver.log');
+  const server = foreignServer(KUBE_APISERVER, { flags, logPath, isReady });
+  await startMember(server);
+  return { server, call: connect() };
 }
 
-/** @param {{ port: number, token: string, ca: string }} server @returns {Call} */
+/** @param {{ port: number | undefined, token: string, ca: string }} server @returns {Call} */
 function clientOf({ port, token, ca }) {
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
   return async (method, path, body) => {
@@ -70,22 +66,24 @@ function clientOf({ port, token, ca }) {
 /**
  * Creates `count` ConfigMaps, then updates them, then reads them. Returns the median times.
  * @param {Call} call @param {number} count
- * @returns {Promise<{ create: number, update: number, get: number }>}
  */
 export async function configMapsMs(call, count) {
-  const maps = Array.from({ length: count }, () => ({ metadata: { name: randomUUID() } }));
+  const names = Array.from({ length: count }, () => randomUUID());
+  /** @type {string[]} The server's last answer about each map. */
+  const answers = [];
+  /** @param {string} method @param {string} value */
   const time = async (method, value) => {
-    const latenciesMs = [];
-    for (const [at, map] of maps.entries()) {
-      const path = `${NAMESPACE}/configmaps${method === 'POST' ? '' : `/${map.metadata.name}`}`;
-      const body = method === 'GET' ? undefined : { ...map, data: { value } };
-      const startMs = performance.now();
-      const said = await call(method, path, body);
-      latenciesMs.push(performance.now() - startMs);
-      maps[at] = JSON.parse(said);
-      if (maps[at].data.value !== value) throw new Error(`${method} ${path} is wrong: ${said}`);
-    }
-    return median(latenciesMs);
+    const bodies = names.map((name, at) => ({
+      ...(method === 'POST' ? { metadata: { name } } : JSON.parse(answers[at] ?? '')),
+      data: { value },
+    }));
+    const { p50 } = await repeat({ calls: count }, async (at) => {
+      const path = `${NAMESPACE}/configmaps${method === 'POST' ? '' : `/${names[at]}`}`;
+      answers[at] = await call(method, path, method === 'GET' ? undefined : bodies[at]);
+    });
+    const wrong = answers.find((answer) => JSON.parse(answer).data.value !== value);
+    if (wrong !== undefined) throw new Error(`${method} of a ConfigMap is wrong: ${wrong}`);
+    return p50;
   };
   const [first, second] = ['a'.repeat(128), 'b'.repeat(128)];
   return {

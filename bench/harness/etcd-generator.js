@@ -1,9 +1,10 @@
 /*
- * Loads a gRPC server on loopback with unary calls. It takes a Load and prints a Result, as JSON.
+ * A process that loads a gRPC server on loopback with unary calls. It answers a Load with a Result.
  *
  * It shares the cores with the server, so it allocates nothing per call. It patches prebuilt frames
  * and reads only the frame headers of answers.
  */
+import { once } from 'node:events';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 
@@ -13,9 +14,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
  * @property {string} path
  * @property {string} message The request in hex, at most 16,000 bytes.
  * @property {{ at: number, count: number }} [keys] Two bytes of the message cycle through `count`.
- * @property {string} [token] From a login.
+ * @property {string | undefined} [token] From a login.
  * @property {number} connections
- * @property {number} streams Calls outstanding on each connection.
+ * @property {number} streams Calls outstanding on each connection; 1 if an answer exceeds a frame.
  * @property {number} [everyMs] Paces the calls and records their latencies. Needs `streams: 1`.
  * @property {number} warmUpSeconds
  * @property {number} seconds
@@ -35,13 +36,14 @@ const [END_STREAM, ACK, END_HEADERS] = [1, 1, 4];
 const HEAD_BYTES = 9;
 const INITIAL_WINDOW_BYTES = 65_535;
 const CREDIT_BYTES = 2 ** 28;
+const INITIAL_WINDOW_SIZE = Buffer.of(0, 4);
 const PREFIX_BYTES = 5;
 /** An election fails the pending calls. The load stops only if failures far exceed successes. */
 const REFUSED_EXCESS_MAX = 10_000;
 const EMPTY = Buffer.alloc(0);
 
-/** @type {Load} */
-const load = JSON.parse(process.argv[2]);
+process.on('disconnect', () => process.exit());
+const [load] = /** @type {[Load]} */ (await once(process, 'message'));
 const message = Buffer.from(load.message, 'hex');
 const body = Buffer.concat([Buffer.of(0), uint32(message.length), message]);
 
@@ -54,6 +56,7 @@ const FIELDS = [
   ...(load.token === undefined ? [] : [['token', load.token]]),
 ];
 const POST_HTTP = [0x83, 0x86];
+/** @param {string} text */
 const literal = (text) => [text.length, ...Buffer.from(text)];
 const first = requestOf(FIELDS.flatMap((field) => [0x40, ...field.flatMap(literal)]));
 const template = requestOf(FIELDS.map((_, i) => 0x80 | (61 + FIELDS.length - i)));
@@ -61,6 +64,7 @@ const dataAt = template.length - body.length - HEAD_BYTES;
 const messageAt = dataAt + HEAD_BYTES + PREFIX_BYTES;
 const input = Buffer.alloc(256 * 1024);
 const newBatch = () => Buffer.alloc(template.length * load.streams, template);
+/** @type {number[]} */
 const latenciesMs = [];
 let batch = newBatch();
 let sent = 0;
@@ -81,12 +85,13 @@ class Connection {
   #sentMs = performance.now();
 
   constructor() {
-    const onread = { buffer: input, callback: (length) => this.#read(length) };
+    const onread = { buffer: input, callback: this.#read.bind(this) };
     this.#socket = connect({ port: load.port, host: '127.0.0.1', noDelay: true, onread });
     this.#socket.on('end', () => this.#socket.destroy(new Error('the server has disconnected')));
     const preface = Buffer.from('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n');
     const credit = frame(WINDOW_UPDATE, uint32(2 * CREDIT_BYTES));
-    this.#socket.write(Buffer.concat([preface, frame(SETTINGS, EMPTY), credit, first]));
+    const settings = frame(SETTINGS, Buffer.concat([INITIAL_WINDOW_SIZE, uint32(CREDIT_BYTES)]));
+    this.#socket.write(Buffer.concat([preface, settings, credit, first]));
     sent++;
   }
 
@@ -116,14 +121,14 @@ class Connection {
     const bytes = end === length ? input : Buffer.concat([this.#rest, input], end);
     let at = 0;
     while (at + HEAD_BYTES <= end) {
-      const size = (bytes[at] << 16) | (bytes[at + 1] << 8) | bytes[at + 2];
+      const size = bytes.readUInt32BE(at) >>> 8;
       const next = at + HEAD_BYTES + size;
       if (next > end) break;
       if (bytes[at + 3] === DATA) {
         this.#owedBytes += size;
-        this.#messages++;
+        if (this.#messages < load.streams) this.#messages++;
       } else if (bytes[at + 3] !== HEADERS) this.#handleControl(bytes.subarray(at, next));
-      else if ((bytes[at + 4] & END_STREAM) !== 0) this.#handleTrailers();
+      else if ((bytes.readUInt8(at + 4) & END_STREAM) !== 0) this.#handleTrailers();
       at = next;
     }
     this.#rest = at === end ? EMPTY : Buffer.from(bytes.subarray(at, end));
@@ -132,6 +137,7 @@ class Connection {
       this.#owedBytes = 0;
     }
     this.send();
+    return true;
   }
 
   #handleTrailers() {
@@ -143,22 +149,23 @@ class Connection {
     this.#messages--;
     done++;
     if (load.everyMs === undefined) this.#due++;
-    else this.#pace();
+    else this.#pace(load.everyMs);
   }
 
-  #pace() {
+  /** @param {number} everyMs */
+  #pace(everyMs) {
     const latencyMs = performance.now() - this.#sentMs;
     latenciesMs.push(latencyMs);
     const sendNext = () => {
       this.#due++;
       this.send();
     };
-    setTimeout(sendNext, Math.max(0, load.everyMs - latencyMs));
+    setTimeout(sendNext, Math.max(0, everyMs - latencyMs));
   }
 
   /** @param {Buffer} bytes one frame */
   #handleControl(bytes) {
-    const type = bytes[3];
+    const type = bytes.readUInt8(3);
     if (type === WINDOW_UPDATE && bytes.readUInt32BE(5) === 0) {
       this.#windowBytes += bytes.readUInt32BE(HEAD_BYTES);
     } else if ((type === SETTINGS || type === PING) && bytes[4] !== ACK) {
@@ -186,8 +193,9 @@ const { user, system } = process.cpuUsage(before.cpu);
 // Pending calls would disturb the next measurement.
 isLoading = false;
 while (done + refused < sent) await sleep(5);
+/** @type {Result} */
 const result = { done, refused, perSecond, cpuUs: (user + system) / calls, latenciesMs };
-process.stdout.write(JSON.stringify(result), () => process.exit(0));
+process.send?.(result);
 
 /** @param {number[]} fields in HPACK */
 function requestOf(fields) {

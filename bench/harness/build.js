@@ -1,0 +1,11 @@
+/** Imports this build's entry files, with the types of their sources. */
+
+/** @param {string} folder */
+const load = (folder) => import(new URL(`../../dist/${folder}/index.js`, import.meta.url).href);
+
+/** @type {typeof import('../../src/cli/cluster/index.ts')} */
+export const { findFreePorts, MemberProcess, ProcessCluster } = await load('cli/cluster');
+/** @type {typeof import('../../src/client/index.ts')} */
+export const { fetchMembers, fetchSnapshot, Login, limitUser } = await load('client');
+/** @type {typeof import('../../src/lib/index.ts')} */
+export const { bool, bytes, int, list, MessageType, message, string } = await load('lib');

@@ -1,0 +1,151 @@
+/**
+ * Loads a cluster. Each load gets a new process, so that no system or round profits from a client
+ * that V8 has optimized.
+ */
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { leaderOf } from './etcd-api.js';
+import { print } from './figures.js';
+import { keyOf, repeat, sleep, VALUE } from './loops.js';
+import { countCpu } from './machine.js';
+import { PUT_REQUEST, RANGE_REQUEST } from './messages.js';
+import { sized } from './options.js';
+
+/**
+ * @import { Clerk, Cluster } from './clusters.js'
+ * @import { Load as ClerkLoad } from './clerk-generator.js'
+ * @import { Load as EtcdLoad, Result } from './etcd-generator.js'
+ * @typedef {Pick<EtcdLoad, 'path' | 'message'>} Call
+ */
+
+const ANSWER_MS_MAX = 300_000;
+const key = Buffer.from(keyOf('key', 0));
+
+/** A put of 128 bytes under a key of 16. */
+export const PUT = callOf('Put', PUT_REQUEST.encode({ key, value: VALUE }));
+/** A linearizable read of that key. */
+export const GET = callOf('Range', RANGE_REQUEST.encode({ key }));
+/** Varies the last two bytes of that key, which follows two bytes of protobuf. */
+export const MANY_KEYS = { at: key.length, count: 10_000 };
+
+/** @param {string} method of etcd's KV service @param {Uint8Array} message @returns {Call} */
+export function callOf(method, message) {
+  return { path: `/etcdserverpb.KV/${method}`, message: Buffer.from(message).toString('hex') };
+}
+
+/**
+ * Starts a program that answers each message with one. It must exit when it is disconnected.
+ * @template Request, Answer @param {URL} file
+ */
+export function startGenerator(file) {
+  const child = fork(file);
+  const exited = once(child, 'exit');
+  return {
+    /** @param {Request & object} request @returns {Promise<Answer>} */
+    async ask(request) {
+      child.send(request);
+      const answered = once(child, 'message', { signal: AbortSignal.timeout(ANSWER_MS_MAX) });
+      const [answer] = await Promise.race([answered, exited.then(() => [])]);
+      if (answer === undefined) throw new Error(`${file} has exited`);
+      return answer;
+    },
+    async close() {
+      child.kill('SIGKILL');
+      await exited;
+    },
+  };
+}
+
+/**
+ * Loads one member through etcd's API. By default, 1,000 calls are outstanding.
+ * @param {string} url @param {Call & Partial<EtcdLoad>} load @returns {Promise<Result>}
+ */
+export async function etcdLoad(url, load) {
+  const generator = startGenerator(new URL('./etcd-generator.js', import.meta.url));
+  const shape = sized({
+    full: { connections: 50, streams: 20 },
+    short: { connections: 10, streams: 10 },
+  });
+  const port = Number(new URL(url).port);
+  const result = await generator.ask({ port, ...shape, warmUpSeconds: 0, seconds: 0, ...load });
+  await generator.close();
+  return result;
+}
+
+/**
+ * Loads the leader, and checks that each put made a revision.
+ * @param {Cluster} cluster @param {Call & Partial<EtcdLoad>} load
+ */
+export async function leaderLoad(cluster, load) {
+  const { store, token } = cluster;
+  const before = await leaderOf(cluster);
+  const result = await etcdLoad(before.url, { token, ...load });
+  const after = await leaderOf(cluster);
+  if (after.url !== before.url) console.log(`warning: the leader of ${store} changed under load`);
+  if (result.refused > 0) console.log(`warning: ${result.refused} calls failed and do not count`);
+  const made = after.revision - before.revision;
+  if (load.path === PUT.path && made < result.done) {
+    throw new Error(`${store}: ${result.done} puts made ${made} revisions`);
+  }
+  return result;
+}
+
+/**
+ * Returns the CPU time of all members per call, in microseconds. A busy machine disturbs it less
+ * than the rate.
+ * @param {Cluster} cluster @param {Call} call @param {number} callsMin
+ */
+export async function costPerCall(cluster, call, callsMin) {
+  const used = countCpu(cluster.members);
+  const { done, perSecond } = await leaderLoad(cluster, { ...call, callsMin });
+  const { userMs, systemMs, cpuMs } = used();
+  const us = 1_000 / done;
+  return { userUs: userMs * us, systemUs: systemMs * us, cpuUs: cpuMs * us, perSecond };
+}
+
+/**
+ * Starts a process with one clerk, which can run several loads.
+ * @param {Cluster} cluster @param {import('../../src/client/index.ts').ClerkAuth} [auth]
+ */
+export function startClerkLoad({ dist, urls, store }, auth) {
+  const { ask, close } = startGenerator(new URL('./clerk-generator.js', import.meta.url));
+  const options = { endpoints: urls, store, auth };
+  /** @param {ClerkLoad} load @returns {Promise<{ calls: number, perSecond: number, p50: number }>} */
+  const run = (load) => ask({ dist, options, load });
+  return { run, close };
+}
+
+/** @param {Cluster} cluster @param {ClerkLoad} load */
+export function clerkLoad(cluster, load) {
+  const { run, close } = startClerkLoad(cluster);
+  return run(load).finally(close);
+}
+
+/**
+ * Runs each step beside four writers and a reader, and prints their latencies. The first step shows
+ * the load alone. Reads wait only for the event loop, so the longest one bounds its pauses.
+ * @param {Clerk} clerk
+ * @param {Record<string, () => Promise<unknown>>} steps
+ * @param {Partial<Record<'seconds' | 'readP99' | 'readMax', import('./figures.js').Goal>>} goals
+ */
+export async function printUnderLoad(clerk, steps, goals) {
+  const rest = () => sleep(sized({ full: 2_000, short: 100 }));
+  /** @param {Promise<unknown>} during */
+  const load = (during) =>
+    Promise.all([
+      repeat({ during, restMs: 2 }, () => clerk.get('probe', { serializable: true })),
+      repeat({ during, restMs: 2, outstanding: 4 }, (n) =>
+        clerk.put(keyOf('load', n % 1_000), VALUE),
+      ),
+    ]);
+  await load(rest());
+  for (const [name, step] of Object.entries({ 'the load alone': rest, ...steps })) {
+    const [reads, puts] = await load(step());
+    const { seconds, readP99, readMax } = step === rest ? {} : goals;
+    print(`${name}, s`, reads.ms / 1_000, { goal: seconds });
+    print('  p99 of reads, ms', reads.p99, { goal: readP99 });
+    print('  longest read, ms', reads.max, { goal: readMax });
+    print('  p99 of puts, ms', puts.p99);
+    print('  longest put, ms', puts.max);
+  }
+}
