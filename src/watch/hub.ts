@@ -1,0 +1,477 @@
+import {
+  type AuthState,
+  type ChangeEvent,
+  type ChangesPage,
+  type KeyRange,
+  KvError,
+  type StateFeed,
+} from '../api/index.ts';
+import type { Clock, Timer } from '../io/index.ts';
+import { compareBytes } from '../lib/index.ts';
+import { WATCH_LIMITS, type WatchLimits } from './limits.ts';
+import { QuietRanges } from './quiet-ranges.ts';
+import { type RangeGroup, RangeIndex } from './range-index.ts';
+
+/** Delay before retrying followers that a slow client blocks. */
+const LATER_MS = 50;
+/**
+ * A message costs far more than an event. So after sending the same events to many followers, the
+ * hub rests, and their next messages carry several events.
+ */
+const COPIES_PER_REST_MS = 10;
+const REST_MS_MAX = 10;
+
+const EVERYTHING: KeyRange = { from: new Uint8Array(0), to: null };
+
+/** Dependencies of the hub. */
+export interface WatchHubParts {
+  readonly feed: StateFeed;
+  readonly clock: Clock;
+  /** Returns a new object after each change to users, roles or permissions. */
+  readonly auth: () => AuthState;
+  /** Takes an exception that belongs to no follower. */
+  readonly onDefect: (error: unknown) => void;
+  /** Default WATCH_LIMITS. */
+  readonly limits?: Partial<WatchLimits>;
+}
+
+/** A reader that follows the history. Its methods may add and remove followers. */
+export interface Follower {
+  readonly range: KeyRange;
+  /** If false, its events may still carry previous values. */
+  readonly prevKv: boolean;
+  /** True while it accepts no events. Call `WatchHub.resume` when that ends. */
+  isBlocked(): boolean;
+  /** Takes its next events, up to `revision`. Their bytes are valid only during the call. */
+  onEvents(events: readonly ChangeEvent[], revision: number): void;
+  /** Its next changes were compacted. The hub has removed it. */
+  onCompacted(compactRevision: number): void;
+  /** `onEvents` or the read of its page has thrown. The hub has removed it, and serves the others. */
+  onFailure(error: unknown): void;
+  /** Users, roles or permissions have changed. Called before any further event. */
+  onRightsChanged?(): void;
+}
+
+/** Statistics about the watchers. */
+export interface WatcherCounts {
+  readonly watchers: number;
+  /** Watchers that have not caught up. */
+  readonly slow: number;
+  /** Total revisions pending for the slow watchers. */
+  readonly pending: number;
+}
+
+/**
+ * A follower's position in the history.
+ * - `live`: it has all changes up to the hub's revision, even if `next` is lower.
+ * - `lagging`: it needs older changes.
+ * - `blocked`: it needs older changes, but its client has to read first.
+ */
+interface Cursor {
+  readonly follower: Follower;
+  readonly range: KeyRange;
+  state: 'live' | 'lagging' | 'blocked' | 'removed';
+  /** It wants no change below this revision. */
+  next: number;
+}
+
+/** The exception of a read. */
+interface Failure {
+  readonly error: unknown;
+}
+
+/**
+ * Hands the history to its followers. Nothing is queued: a follower is a cursor that advances when
+ * its client can accept more. Live followers share one read, and a change costs nothing for those
+ * that do not watch its key. Lagging followers share pages too, if they are close to each other.
+ */
+export class WatchHub {
+  readonly feed: StateFeed;
+  /** Exceptions in its timers go to `onDefect`. */
+  readonly clock: Pick<Clock, 'setTimer' | 'defer' | 'nowMs'>;
+  readonly limits: WatchLimits;
+  readonly #parts: WatchHubParts;
+  readonly #quiet: QuietRanges;
+  readonly #cursors = new Map<Follower, Cursor>();
+  readonly #index = new RangeIndex<Cursor>();
+  /** In round-robin order. */
+  readonly #lagging = new Set<Cursor>();
+  readonly #blocked = new Set<Cursor>();
+  #afterTurn = new Set<() => void>();
+  /** The number of followers that want previous values. */
+  #prevKvs = 0;
+  /** The revision that live followers have reached. */
+  #revision = 0;
+  /** The auth state that all followers were last checked against. */
+  #checked: AuthState | null = null;
+  #isScheduled = false;
+  #isClosed = false;
+  /** True if the next page for lagging followers goes to the one that lags most. */
+  #isTurnOfLast = false;
+  /** When the last turn ended with pages left to read; null if it left none. */
+  #pausedMs: number | null = null;
+  /** True if a blocked follower may accept events again. */
+  #mayResume = false;
+  #later: Timer | null = null;
+  #rest: Timer | null = null;
+  /** Null while the hub has no reason to read the history. */
+  #unsubscribe: (() => void) | null = null;
+
+  constructor(parts: WatchHubParts) {
+    const { clock } = parts;
+    this.#parts = parts;
+    this.feed = parts.feed;
+    this.clock = {
+      nowMs: () => clock.nowMs(),
+      setTimer: (delayMs, run) => clock.setTimer(delayMs, () => this.#contained(run)),
+      defer: (run) => clock.defer(() => this.#contained(run)),
+    };
+    this.limits = { ...WATCH_LIMITS, ...parts.limits };
+    this.#quiet = new QuietRanges(this.limits);
+  }
+
+  /** The follower gets the changes from revision `from` on, never during this call. */
+  add(follower: Follower, from: number): void {
+    this.#start();
+    const cursor: Cursor = { follower, range: follower.range, state: 'live', next: from };
+    this.#cursors.set(follower, cursor);
+    this.#index.add(cursor);
+    if (follower.prevKv) this.#prevKvs++;
+    this.#moveTo(cursor, from);
+    if (cursor.state === 'lagging') this.#schedule();
+  }
+
+  /** Safe to call twice. */
+  remove(follower: Follower): void {
+    const cursor = this.#cursors.get(follower);
+    if (cursor === undefined) return;
+    this.#cursors.delete(follower);
+    this.#index.remove(cursor);
+    if (follower.prevKv) this.#prevKvs--;
+    this.#become(cursor, 'removed');
+    this.#maybeStop();
+  }
+
+  /**
+   * Remembers for a while that the range has no change from revision `from` up to `revision`. The
+   * caller must know that, and must not change the range's bytes.
+   */
+  noteQuiet(range: KeyRange, from: number): void {
+    this.#start();
+    this.#quiet.note(range, { from, nowMs: this.clock.nowMs() });
+  }
+
+  /** The first revision at or after `from` that may have changed the range. Reads nothing. */
+  skipQuiet(range: KeyRange, from: number): number {
+    return this.#quiet.skip(range, { from, unread: this.#revision + 1 });
+  }
+
+  /** Serves the live followers now. Call it before the history that they need is compacted. */
+  catchUp(): void {
+    this.#contained(() => {
+      this.#checkRights();
+      while (this.hasNews) this.#serveLive();
+    });
+  }
+
+  /** Stops reading, before the state closes. Followers are not told. Safe to call twice. */
+  close(): void {
+    this.#isClosed = true;
+    this.#stop();
+  }
+
+  /** The revision that live followers have reached. Valid while there is a follower. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  /** True if there are new changes that the hub has yet to read. */
+  get hasNews(): boolean {
+    return this.#unsubscribe !== null && this.feed.revision > this.#revision;
+  }
+
+  /** True if all followers have got all their changes. */
+  get isIdle(): boolean {
+    return this.#lagging.size === 0 && this.#blocked.size === 0 && !this.hasNews;
+  }
+
+  /** True if the follower has got all its changes up to the newest revision. */
+  isSynced(follower: Follower): boolean {
+    const next = this.positionOf(follower);
+    return next !== null && next > this.feed.revision;
+  }
+
+  /** The follower has got all its changes below this revision. Null if it was removed. */
+  positionOf(follower: Follower): number | null {
+    const cursor = this.#cursors.get(follower);
+    return cursor === undefined ? null : this.#nextOf(cursor);
+  }
+
+  count(): WatcherCounts {
+    const { revision } = this.feed;
+    const places = Array.from(this.#cursors.values(), (cursor) => this.#nextOf(cursor));
+    const slow = places.filter((next) => next <= revision);
+    const pending = slow.reduce((sum, next) => sum + revision - next + 1, 0);
+    return { watchers: places.length, slow: slow.length, pending };
+  }
+
+  /** Retries the blocked followers. */
+  resume(): void {
+    this.#mayResume = true;
+    this.#schedule();
+  }
+
+  /** The same after a delay. */
+  resumeLater(): void {
+    this.#later ??= this.clock.setTimer(LATER_MS, () => {
+      this.#later = null;
+      this.resume();
+    });
+  }
+
+  /** Calls the listener once, after followers have next had a chance to advance. */
+  afterTurn(listener: () => void): void {
+    this.#afterTurn.add(listener);
+  }
+
+  #start(): void {
+    if (this.#unsubscribe !== null || this.#isClosed) return;
+    this.#revision = this.feed.revision;
+    this.#checked = this.#parts.auth();
+    this.#unsubscribe = this.feed.onApplied(() => {
+      if (this.#rest === null && this.hasNews) this.#schedule();
+    });
+  }
+
+  #maybeStop(): void {
+    if (this.#cursors.size === 0 && this.#quiet.isEmpty) this.#stop();
+  }
+
+  #stop(): void {
+    this.#quiet.clear();
+    this.#later?.cancel();
+    this.#later = null;
+    this.#rest?.cancel();
+    this.#rest = null;
+    this.#unsubscribe?.();
+    this.#unsubscribe = null;
+  }
+
+  /** An exception must not reach the replica's loop or the event loop. */
+  #contained(run: () => void): void {
+    try {
+      run();
+    } catch (error) {
+      this.#parts.onDefect(error);
+    }
+  }
+
+  #schedule(): void {
+    if (this.#isScheduled) return;
+    this.#isScheduled = true;
+    this.clock.defer(() => {
+      this.#isScheduled = false;
+      this.#run();
+    });
+  }
+
+  #run(): void {
+    if (this.#isClosed) return;
+    this.#quiet.expire(this.clock.nowMs());
+    this.#maybeStop();
+    this.#checkRights();
+    if (this.#mayResume) this.#unblock();
+    this.#servePages();
+    if (this.#afterTurn.size === 0) return;
+    const listeners = this.#afterTurn;
+    this.#afterTurn = new Set();
+    for (const listener of listeners) this.#contained(listener);
+  }
+
+  #checkRights(): void {
+    const auth = this.#parts.auth();
+    if (auth === this.#checked) return;
+    this.#checked = auth;
+    for (const follower of this.#cursors.keys()) follower.onRightsChanged?.();
+  }
+
+  /** A backlog gets as much time as all other work, so that neither starves the other. */
+  #servePages(): void {
+    const { clock, limits } = this;
+    const startMs = clock.nowMs();
+    const endMs = startMs + (startMs - (this.#pausedMs ?? startMs));
+    this.#pausedMs = null;
+    for (let pages = 0; pages < limits.pagesPerTurnMax; pages++) {
+      if (this.hasNews) this.#serveLive();
+      this.#serveLagging();
+      if (!this.hasNews && this.#lagging.size === 0) return;
+      if (clock.nowMs() > endMs) break;
+    }
+    this.#pausedMs = clock.nowMs();
+    this.#schedule();
+  }
+
+  #unblock(): void {
+    this.#mayResume = false;
+    for (const cursor of this.#blocked) {
+      if (!cursor.follower.isBlocked()) this.#moveTo(cursor, cursor.next);
+    }
+  }
+
+  #serveLive(): void {
+    const from = this.#revision + 1;
+    const page = this.#read({ from, range: EVERYTHING, prevKv: this.#prevKvs > 0 });
+    if (page === null || 'error' in page) return this.#skipUnreadable(page);
+    // Set this first, so that a follower added meanwhile is live only if it starts after the page.
+    this.#revision = page.next - 1;
+    this.#quiet.see(page.events);
+    const messages = this.#deliver(page, (cursor) => cursor.state === 'live');
+    this.#restAfter(messages - page.events.length);
+  }
+
+  /** Goes on after the newest revision. Live followers now lag, and each learns its own fate. */
+  #skipUnreadable(failure: Failure | null): void {
+    const from = this.#revision + 1;
+    this.#revision = this.feed.revision;
+    this.#quiet.clear();
+    for (const cursor of this.#cursors.values()) {
+      if (cursor.state === 'live') this.#moveTo(cursor, Math.max(cursor.next, from));
+    }
+    this.#schedule();
+    if (failure !== null) this.#parts.onDefect(failure.error);
+  }
+
+  #restAfter(copies: number): void {
+    if (copies < COPIES_PER_REST_MS || this.#cursors.size === 0) return;
+    const restMs = Math.min(REST_MS_MAX, Math.floor(copies / COPIES_PER_REST_MS));
+    this.#rest ??= this.clock.setTimer(restMs, () => {
+      this.#rest = null;
+      if (this.hasNews) this.#schedule();
+    });
+  }
+
+  /** Reads one page at or shortly before one lagging follower, for all that it helps. */
+  #serveLagging(): void {
+    if (this.#lagging.size === 0) return;
+    const lagging = [...this.#lagging];
+    // Followers take turns. Every second page helps the last one to join those ahead of it.
+    const chosen = lagging.reduce(this.#isTurnOfLast ? earlier : (first) => first);
+    this.#isTurnOfLast = !this.#isTurnOfLast;
+    const reach = this.limits.pageChangesMax;
+    const near = lagging.filter(({ next }) => Math.abs(next - chosen.next) < reach);
+    const page = this.#read({
+      from: near.reduce(earlier).next,
+      range: near.every(({ range }) => isSame(range, chosen.range)) ? chosen.range : EVERYTHING,
+      prevKv: near.some(({ follower }) => follower.prevKv),
+    });
+    if (page === null) return this.#removeCompacted();
+    if ('error' in page) {
+      for (const { follower } of near) this.#fail(follower, page.error);
+      return;
+    }
+    const served = new Set(near.filter(({ next }) => next < page.next));
+    this.#deliver(page, (cursor) => served.has(cursor));
+    for (const cursor of served) if (cursor.state === 'lagging') this.#moveTo(cursor, page.next);
+  }
+
+  #removeCompacted(): void {
+    const { compactRevision } = this.feed;
+    for (const { follower, next } of this.#lagging) {
+      if (next >= compactRevision) continue;
+      this.remove(follower);
+      follower.onCompacted(compactRevision);
+    }
+  }
+
+  /** Returns the number of followers that got events. */
+  #deliver(page: ChangesPage, isServed: (cursor: Cursor) => boolean): number {
+    let served = 0;
+    for (const [{ items }, events] of this.#byGroup(page.events)) {
+      // Followers at one position get the same array, so that they can share its encoding.
+      const tails = new Map<number, readonly ChangeEvent[]>();
+      for (const cursor of items) {
+        if (!isServed(cursor)) continue;
+        const wanted = tails.get(cursor.next) ?? eventsFrom(events, cursor.next);
+        tails.set(cursor.next, wanted);
+        const [first] = wanted;
+        if (first === undefined) continue;
+        if (cursor.follower.isBlocked()) {
+          cursor.next = first.kv.modRevision;
+          this.#become(cursor, 'blocked');
+          continue;
+        }
+        this.#tell(cursor.follower, wanted, page.next - 1);
+        served++;
+      }
+    }
+    return served;
+  }
+
+  #tell(follower: Follower, events: readonly ChangeEvent[], revision: number): void {
+    try {
+      follower.onEvents(events, revision);
+    } catch (error) {
+      this.#fail(follower, error);
+    }
+  }
+
+  #fail(follower: Follower, error: unknown): void {
+    this.remove(follower);
+    follower.onFailure(error);
+  }
+
+  #byGroup(events: readonly ChangeEvent[]): Map<RangeGroup<Cursor>, ChangeEvent[]> {
+    const byGroup = new Map<RangeGroup<Cursor>, ChangeEvent[]>();
+    for (const event of events) {
+      for (const group of this.#index.groupsOf(event.kv.key)) {
+        const known = byGroup.get(group);
+        if (known === undefined) byGroup.set(group, [event]);
+        else known.push(event);
+      }
+    }
+    return byGroup;
+  }
+
+  /** Null if `from` is compacted. */
+  #read(wanted: { from: number; range: KeyRange; prevKv: boolean }): ChangesPage | Failure | null {
+    const { pageChangesMax: changesMax, pageBytesMax: bytesMax } = this.limits;
+    try {
+      return this.feed.changes({ ...wanted, changesMax, bytesMax });
+    } catch (error) {
+      return error instanceof KvError && error.code === 'COMPACTED' ? null : { error };
+    }
+  }
+
+  #nextOf({ state, next }: Cursor): number {
+    return state === 'live' ? Math.max(next, this.#revision + 1) : next;
+  }
+
+  #moveTo(cursor: Cursor, next: number): void {
+    cursor.next = next;
+    this.#become(cursor, next > this.#revision ? 'live' : 'lagging');
+  }
+
+  #become(cursor: Cursor, state: Cursor['state']): void {
+    if (cursor.state === 'lagging') this.#lagging.delete(cursor);
+    if (cursor.state === 'blocked') this.#blocked.delete(cursor);
+    cursor.state = state;
+    if (state === 'lagging') this.#lagging.add(cursor);
+    if (state === 'blocked') this.#blocked.add(cursor);
+  }
+}
+
+function earlier(a: Cursor, b: Cursor): Cursor {
+  return b.next < a.next ? b : a;
+}
+
+function isSame(a: KeyRange, b: KeyRange): boolean {
+  if (compareBytes(a.from, b.from) !== 0) return false;
+  return a.to === null || b.to === null ? a.to === b.to : compareBytes(a.to, b.to) === 0;
+}
+
+/** Returns the same array if it can. */
+function eventsFrom(events: readonly ChangeEvent[], revision: number): readonly ChangeEvent[] {
+  const at = events.findIndex(({ kv }) => kv.modRevision >= revision);
+  if (at === 0) return events;
+  return at < 0 ? [] : events.slice(at);
+}
