@@ -7,6 +7,7 @@ import { keyOf, sleep, steadily, VALUE } from './harness/loops.js';
 import { sum } from './harness/machine.js';
 import { count, define, settings, sized } from './harness/options.js';
 
+/** @import { Timing } from './harness/loops.js' */
 /** @typedef {'alone' | 'a clerk' | "etcd's API"} Side */
 
 /** @type {Side[]} */
@@ -82,7 +83,7 @@ async function prepare(cluster, seconds) {
 
 /**
  * @param {string} title
- * @param {(side: Side, figure: 'busy' | keyof import('./harness/loops.js').Timing) => number[]} figures
+ * @param {(side: Side, figure: 'busy' | keyof Timing) => number[]} figures
  * @param {{ goal?: import('./harness/figures.js').Goal }} bound
  */
 function report(title, figures, bound = {}) {

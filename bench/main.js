@@ -23,7 +23,7 @@ const args = process.argv.slice(2);
 const given = args[0]?.startsWith('-') ? undefined : args.shift();
 try {
   if (args.includes('--help') || args.includes('-h')) await printHelp();
-  else for (const name of given === 'all' ? NAMES : [given ?? 'table']) await run(name);
+  else await run(given ?? 'table');
   process.exit();
 } catch (error) {
   if (!(error instanceof UsageError)) throw error;
@@ -37,7 +37,7 @@ async function run(name) {
   const benchmark = await load(name);
   const options = parseOptions(benchmark, args);
   const note = settings.short ? ' (a smoke run: do not quote it)' : '';
-  console.log(`\n${name}: ${benchmark.title}${note}`);
+  console.log(`${name}: ${benchmark.title}${note}`);
   await benchmark.run(options);
   await closeClusters();
 }
@@ -49,9 +49,9 @@ async function load(name) {
 }
 
 async function printHelp() {
-  if (given !== undefined && given !== 'all') return console.log(helpOf(await load(given)));
+  if (given !== undefined) return console.log(helpOf(await load(given)));
   console.log('Usage: npm run bench -- [NAME] [OPTIONS]. Each NAME has its own --help.\n');
   for (const name of NAMES) console.log(`  ${name.padEnd(12)}${(await load(name)).title}`);
-  console.log(`  ${'all'.padEnd(12)}each of these in turn\n\nThe default is the table.\n`);
+  console.log('\nThe default is the table.\n');
   console.log(helpOf(await load('table')));
 }

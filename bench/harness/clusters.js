@@ -145,7 +145,7 @@ async function createEtcd(directory, size) {
 /**
  * Controls a server that is not ours.
  * @param {string} program
- * @param {{ flags: object, logPath: string, isReady: (signal: AbortSignal) => Promise<boolean> }} spec
+ * @param {{ flags: object, logPath: string, isReady(signal: AbortSignal): Promise<boolean> }} spec
  * @returns {Member}
  */
 export function foreignServer(program, { flags, logPath, isReady }) {

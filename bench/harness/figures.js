@@ -85,7 +85,7 @@ export function printLatencies(figures, { side, base, goal }) {
   print('p99 of all puts, ms', p99(side), { baseline: p99(base), goal });
 }
 
-/** Stops a scenario with a wrong result. @param {string} what @param {{ got: number, wanted: number }} count */
+/** @param {string} what @param {{ got: number, wanted: number }} count */
 export function expectCount(what, { got, wanted }) {
   if (got !== wanted) throw new Error(`got ${got} ${what} instead of ${wanted}`);
 }

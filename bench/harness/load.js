@@ -110,7 +110,7 @@ export async function costPerCall(cluster, call, callsMin) {
 export function startClerkLoad({ dist, urls, store }, auth) {
   const { ask, close } = startGenerator(new URL('./clerk-generator.js', import.meta.url));
   const options = { endpoints: urls, store, auth };
-  /** @param {ClerkLoad} load @returns {Promise<{ calls: number, perSecond: number, p50: number }>} */
+  /** @param {ClerkLoad} load @returns {Promise<Record<'calls' | 'perSecond' | 'p50', number>>} */
   const run = (load) => ask({ dist, options, load });
   return { run, close };
 }

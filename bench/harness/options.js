@@ -20,8 +20,10 @@ import { parseArgs } from 'node:util';
  * @property {string} method How it measures, for the help.
  * @property {O} options
  * @property {boolean} [takesOperands]
- * @property {(options: { [K in keyof O]: O[K]['full'] } & { operands: string[] }) => Promise<void>} run
+ * @property {(given: { [K in keyof O]: O[K]['full'] } & Operands) => Promise<void>} run
  */
+
+/** @typedef {{ operands: string[] }} Operands The arguments that are no options. */
 
 /** A mistake in the command. It is printed as one line, and the exit code is 2. */
 export class UsageError extends Error {}

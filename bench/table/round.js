@@ -8,9 +8,10 @@ import { settings, sized } from '../harness/options.js';
 import { configMapsMs, startApiServer } from './kubernetes.js';
 
 /**
- * @typedef {{ store: import('../harness/clusters.js').Store, rows: Set<string>, kills: number }} Plan
+ * @import { Cluster, Store } from '../harness/clusters.js'
+ * @typedef {{ store: Store, rows: Set<string>, kills: number }} Plan
  * @typedef {Record<string, number | number[]>} Figures
- * @typedef {Plan & { cluster: import('../harness/clusters.js').Cluster, figures: Figures }} Run
+ * @typedef {Plan & { cluster: Cluster, figures: Figures }} Run
  */
 
 const BURST_PUTS = { quorate: 100_000, etcd: 10_000 };

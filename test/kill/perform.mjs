@@ -1,6 +1,6 @@
 /**
  * Performs an operation of a recorded history (docs/internals/CHECKER.md) on a clerk. Plain
- * JavaScript, since it runs in processes of its own (clerk-process.mjs) and in the benchmark.
+ * JavaScript, since it runs in processes of its own (clerk-process.mjs).
  *
  * @param clerk a `Clerk`
  * @param operation one of the checker's: get, put, append, or txn of these
