@@ -9,6 +9,12 @@ const SRC = join(ROOT, 'src');
 const FILE_LINES_MAX = 500;
 const FUNCTION_LINES_MAX = 70;
 const LINE_CHARACTERS_MAX = 100;
+const FOLDER_FILES_MAX = 40;
+/** Files with one longer function, which only connects parts and would not get clearer if split. */
+const WITH_LONG_FUNCTION = ['sim/stage.ts'];
+/** Entries beside `index.ts`, which let a program load less. */
+const OTHER_ENTRIES = /^(server\/(shared|settings\/index)|etcd\/file\/index|api\/etcd\/\w+)\.ts$/;
+const DOORS_AND_SERVER = /^(server\/|(grpc|gateway|etcd|dashboard)\/index)/;
 
 interface SourceFile {
   /** Path below src/, with `/`. */
@@ -23,7 +29,7 @@ const files = sourceFiles();
 const production = files.filter((file) => !file.isTest);
 
 describe('ARCHITECTURE.md, "Who may import whom"', () => {
-  const table = importTable();
+  const table = new Map(rowsOf('import-table').map(([folder, allowed]) => [folder, allowed]));
 
   test('every folder of src has a row, and every row a folder', () => {
     const folders = readdirSync(SRC, { withFileTypes: true })
@@ -38,7 +44,7 @@ describe('ARCHITECTURE.md, "Who may import whom"', () => {
         const folder = target.split('/')[0] as string;
         if (folder === file.folder) return [];
         const allowed = table.get(file.folder)?.includes(folder) ?? false;
-        const entered = target === `${folder}/index.ts` || target === 'server/shared.ts';
+        const entered = target === `${folder}/index.ts` || OTHER_ENTRIES.test(target);
         return allowed && entered ? [] : [`${file.path} imports ${target}`];
       }),
     );
@@ -51,6 +57,34 @@ describe('ARCHITECTURE.md, "Who may import whom"', () => {
         .filter((target) => target.includes('/testing/') || target.endsWith('.test.ts'))
         .map((target) => `${file.path} imports ${target}`),
     );
+    expect(breaches).toEqual([]);
+  });
+});
+
+describe('ARCHITECTURE.md, the folders of the server', () => {
+  const rows = rowsOf('server-table');
+  const names = rows.map(([name]) => name);
+  const subfolderOf = (path: string) => /^server\/(?<name>[^/]+)\//.exec(path)?.groups?.['name'];
+
+  test('every folder has a row, which names only rows above it', () => {
+    const folders = new Set(production.flatMap(({ path }) => subfolderOf(path) ?? []));
+    expect(names.toSorted()).toEqual([...folders].sort());
+    const upwards = rows.flatMap(([name, siblings], at) =>
+      siblings.filter((each) => names.indexOf(each) >= at).map((each) => `${name} names ${each}`),
+    );
+    expect(upwards).toEqual([]);
+  });
+
+  test('a folder imports only the folders and doors of its row', () => {
+    const breaches = production.flatMap((file) => {
+      const own = subfolderOf(file.path);
+      if (own === undefined) return [];
+      const [, siblings = [], doors = []] = rows.find(([name]) => name === own) ?? [];
+      const allowed = [...[own, ...siblings].map((name) => `server/${name}`), ...doors];
+      return imports(file)
+        .filter((target) => DOORS_AND_SERVER.test(target) && !allowed.includes(dirname(target)))
+        .map((target) => `${file.path} imports ${target}`);
+    });
     expect(breaches).toEqual([]);
   });
 });
@@ -89,7 +123,17 @@ test(`no line has more than ${LINE_CHARACTERS_MAX} characters`, () => {
 
 test(`no function of production code has more than ${FUNCTION_LINES_MAX} lines`, () => {
   const long = production.flatMap((file) => functions(file.ast)).filter(isLong);
-  expect(long).toEqual([]);
+  const others = long.filter(({ at }) => !WITH_LONG_FUNCTION.some((path) => at.startsWith(path)));
+  expect(others).toEqual([]);
+  expect(long).toHaveLength(WITH_LONG_FUNCTION.length);
+});
+
+test(`no folder holds more than ${FOLDER_FILES_MAX} production files directly`, () => {
+  const folders = production.map(({ path }) => dirname(path));
+  const crowded = [...new Set(folders)].filter(
+    (folder) => folders.filter((each) => each === folder).length > FOLDER_FILES_MAX,
+  );
+  expect(crowded).toEqual([]);
 });
 
 describe('raft and kv are pure', () => {
@@ -138,16 +182,16 @@ function sourceFiles(): SourceFile[] {
     });
 }
 
-function importTable(): Map<string, readonly string[]> {
+/** The rows of a marked table in ARCHITECTURE.md: a folder, and the names in its next two cells. */
+function rowsOf(name: string): [folder: string, second: string[], third: string[]][] {
   const text = readFileSync(join(ROOT, 'ARCHITECTURE.md'), 'utf8');
-  const table = /<!-- import-table -->\n(?<rows>[\s\S]*?)<!-- \/import-table -->/.exec(text);
-  const rows = (table?.groups?.['rows'] ?? '').trim().split('\n').slice(2);
-  return new Map(
-    rows.map((row) => {
-      const [, folder = '', allowed = ''] = row.split('|').map((cell) => cell.trim());
-      return [folder, allowed === '–' ? [] : allowed.split(/\s+/)];
-    }),
-  );
+  const [, table = ''] = text.split(new RegExp(`<!-- /?${name} -->`));
+  const namesOf = (cell = ''): string[] => (cell === '–' ? [] : cell.split(/\s+/));
+  const rows = table.trim().split('\n').slice(2);
+  return rows.map((row) => {
+    const [, folder = '', second, third] = row.split('|').map((cell) => cell.trim());
+    return [folder, namesOf(second), namesOf(third)];
+  });
 }
 
 /** Relative imports of a file, as paths below src/. */

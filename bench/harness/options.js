@@ -124,7 +124,7 @@ export function helpOf(benchmark) {
     const usage = `--${name} ${isCount ? 'N' : parse === undefined ? '' : 'TEXT'}`;
     return `  ${usage.padEnd(18)}${about}${isCount ? ` [${full}]` : ''}`;
   });
-  return `${benchmark.title}\n\n${benchmark.method.trim()}\n\n${lines.join('\n')}
+  return `${benchmark.title}\n\n${benchmark.method.replace(/^\n/, '')}\n\n${lines.join('\n')}
 
 A figure is the median of the rounds, followed by the least and the greatest.
 The exit code is 1 if a goal was missed.

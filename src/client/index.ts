@@ -2,28 +2,15 @@
  * The client library. A `Clerk` talks to a cluster over one stream to its leader. It executes every
  * command exactly once, in call order.
  *
- *   Clerk        text and bytes in, plain results out            clerk.ts request.ts result.ts
- *   put, txn, increment, ttlMs, …   one command each             writes.ts expiries.ts
- *   get, getMany, ttl, ready, …     reads                        queries.ts
- *   atomically, update   optimistic transactions                 atomically.ts attempt.ts
- *   scan, LiveMap   a span in pages; kept up to date             scan.ts follow.ts mirror.ts
- *   within       a prefix on every key                           namespace.ts
- *   on, OpenTelemetry   events, spans and metrics                events.ts telemetry.ts
- *   ClerkCore    deadlines, signals, closing                     core.ts call.ts
- *   ClientSession, Reads   queue requests, interpret answers     session.ts window.ts reads.ts
- *   Link         the connection: member choice and failover      link.ts roster.ts backoff.ts
- *   Outbox       batches requests, and tracks those in flight    outbox.ts
- *   Silence, Deadline   timeouts for slow links and busy processes   silence.ts deadline.ts
- *   Watch        a cursor in the history                         watch.ts
- *   Leases, Lease   by id; held and kept alive                   lease.ts
- *   Lock, Leadership   a queue of leased keys, as in etcd        lock.ts election.ts candidacy.ts
- *   Waiters, Suspensions   one asker per queue; a machine's sleep   waiters.ts suspensions.ts
- *   fetchSnapshot   a member's whole state as a stream           snapshot.ts
- *   fetchMembers, changeMembers, moveLeader   membership         members.ts unary.ts
- *   Login, MemberCall   one login token for all calls            login.ts member-call.ts
- *   changeAccess, fetchUsers, …   users, roles and their rights  access.ts user-limits.ts quotas.ts
- *   store: 'etcd'   the same channel on an etcd cluster          on-etcd/
- *   ClerkChannel an Execute stream: gRPC, or a virtual network   channel.ts grpc-*.ts upload.ts
+ *   clerk.ts request.ts result.ts   `Clerk`: text and bytes in, plain results out
+ *   writes.ts queries.ts scan.ts    its methods; atomically.ts attempt.ts: optimistic transactions
+ *   core.ts namespace.ts            deadlines, signals and closing; the prefix of `within`
+ *   events.ts telemetry.ts          events, spans and metrics
+ *   session/        queues requests, numbers commands, batches them and interprets answers
+ *   connection/     member choice, failover, logins, and HTTP/2 under every call
+ *   coordination/   leases, locks, elections, watches and live maps
+ *   admin/          members, users, quotas and snapshots
+ *   on-etcd/        the same channel on an etcd cluster
  *
  * A command takes the session's next seq when it is first sent. It is retried under that seq, in
  * order, until its outcome is known. If the caller stops waiting (deadline, signal), the error says
@@ -51,34 +38,7 @@ export {
   fetchRolesOf,
   fetchUsers,
   type NewUser,
-} from './access.ts';
-export type {
-  AtomicOptions,
-  Transaction,
-  UpdateOptions,
-  UpdateOutcome,
-  Updater,
-} from './atomically.ts';
-export type { ChannelFactory, ChannelHandlers, ClerkChannel, PendingStatus } from './channel.ts';
-export { Clerk, createClerk } from './clerk.ts';
-export type { CallOptions, ClerkIo } from './core.ts';
-export type { ClerkAuth, Secret } from './credentials.ts';
-export type { ClerkTls } from './dial.ts';
-export type { ElectOptions, Leadership, ObserveOptions } from './election.ts';
-export { type Endpoint, endpointText, parseEndpoint } from './endpoint.ts';
-export type { ClerkEvents, MemberEvent } from './events.ts';
-export type { FollowOptions, LiveMap, LiveMapEvents } from './follow.ts';
-export { grpcChannels } from './grpc-channel.ts';
-export type {
-  GrantOptions,
-  GrantOutcome,
-  Lease,
-  LeaseStatus,
-  Leases,
-  RevokeOutcome,
-} from './lease.ts';
-export type { Lock, LockOptions } from './lock.ts';
-export { Login } from './login.ts';
+} from './admin/access.ts';
 export {
   type ClusterMembers,
   changeMembers,
@@ -86,12 +46,46 @@ export {
   type MemberChange,
   type MembersOptions,
   moveLeader,
-} from './members.ts';
-export type { MapChange } from './mirror.ts';
-export type { OpenedSession } from './opening.ts';
+} from './admin/members.ts';
+export { changeQuota, fetchQuotas } from './admin/quotas.ts';
+export { type FetchSnapshotOptions, fetchSnapshot, type SnapshotChunk } from './admin/snapshot.ts';
+export { fetchUserLimits, limitUser } from './admin/user-limits.ts';
+export type {
+  AtomicOptions,
+  Transaction,
+  UpdateOptions,
+  UpdateOutcome,
+  Updater,
+} from './atomically.ts';
+export { Clerk, createClerk } from './clerk.ts';
+export type {
+  ChannelFactory,
+  ChannelHandlers,
+  ClerkChannel,
+  PendingStatus,
+} from './connection/channel.ts';
+export type { ClerkAuth, Secret } from './connection/credentials.ts';
+export type { ClerkTls } from './connection/dial.ts';
+export { type Endpoint, endpointText, parseEndpoint } from './connection/endpoint.ts';
+export { grpcChannels } from './connection/grpc-channel.ts';
+export { Login } from './connection/login.ts';
+export type { ElectOptions, Leadership, ObserveOptions } from './coordination/election.ts';
+export type { FollowOptions, LiveMap, LiveMapEvents } from './coordination/follow.ts';
+export type {
+  GrantOptions,
+  GrantOutcome,
+  Lease,
+  LeaseStatus,
+  Leases,
+  RevokeOutcome,
+} from './coordination/lease.ts';
+export type { Lock, LockOptions } from './coordination/lock.ts';
+export type { MapChange } from './coordination/mirror.ts';
+export type { Watch, WatchBatch, WatchEvent, WatchOptions } from './coordination/watch.ts';
+export type { CallOptions, ClerkIo } from './core.ts';
+export type { ClerkEvents, MemberEvent } from './events.ts';
 export type { ClerkOptions } from './options.ts';
 export type { GetOptions, ReadOptions } from './queries.ts';
-export { changeQuota, fetchQuotas } from './quotas.ts';
 export type {
   Condition,
   Expiring,
@@ -114,10 +108,8 @@ export type {
   TxnOutcome,
 } from './result.ts';
 export type { ScanOptions } from './scan.ts';
-export { type FetchSnapshotOptions, fetchSnapshot, type SnapshotChunk } from './snapshot.ts';
+export type { OpenedSession } from './session/opening.ts';
 export type { As, Bytes, Format, Input, Json, Out, Value, ValueAs } from './text.ts';
-export { fetchUserLimits, limitUser } from './user-limits.ts';
-export type { Watch, WatchBatch, WatchEvent, WatchOptions } from './watch.ts';
 export type {
   IncrementOptions,
   IncrementOutcome,

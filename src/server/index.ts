@@ -1,48 +1,41 @@
 /**
- * The composition root. server.ts builds one member from its configuration (config.ts, options.ts),
- * on the machine's io or on another one.
+ * The composition root. server.ts builds one member from its settings, on the machine's io or on
+ * another one. ARCHITECTURE.md lists the folders, and who may import whom.
  *
- *   member/       the running member: state, services, forwarding to the leader, followers
- *   doors/        client ports: HTTP, TLS and the clerk's stream
- *   calls/        the table of all methods, and the pipeline from any door to their handlers
- *   access/       logins, limits per user, the audit log
- *   membership/   the list of members: an empty member's search for its cluster, joining, changes
- *   recovery/     starting after a lost disk, or after a lost majority
- *   snapshots/    backups, restores and etcd's files
- *   upkeep/       quota, disk space, automatic compaction, scrubbing
- *   metrics/      Prometheus metrics
- *   dashboard/    the records and answers behind the page at `/`
- *   divergence.ts compares this member's state with the others'
+ *   index.ts    the entry for the command and the simulator
+ *   public.ts   the entry `quorate/server`, with deprecated.ts
+ *   shared.ts   the entry for `embed`
  */
 
-export { type AuditEntry, lineOf as auditLine } from './access/audit.ts';
+export { lineOf as auditLine } from './access/audit.ts';
 export { serviceOf } from './access/caller-service.ts';
 export { newRootPassword } from './access/root-password.ts';
-export { checkOptions } from './check-options.ts';
-export { hasData } from './config.ts';
-export { ownerAdvice } from './data-owner.ts';
-export { ExecuteSession } from './doors/execute-session.ts';
-export { LOCAL_FILE, layoutOf, wrongLayout } from './foreign-data.ts';
+export { ExecuteSession } from './calls/execute-session.ts';
+export { checkOptions } from './config/check-options.ts';
+export { hasData } from './config/config.ts';
+export { ownerAdvice } from './config/data-owner.ts';
 export { Member } from './member/member.ts';
 export type { MemberOptions } from './member/member-options.ts';
 export { EmptyLifeError } from './member/older-life.ts';
+export type { AskLink, OpenAskLink } from './membership/ask-terms.ts';
 export { JoinError } from './membership/join.ts';
 export { keepMembership, readNote } from './membership/members-file.ts';
 export type { Membership } from './membership/membership.ts';
 export { MemberRemovedError } from './membership/removed.ts';
 export { type Opening, seek } from './membership/seek.ts';
+export { discardLife } from './recovery/discard.ts';
+export { LOCAL_FILE, layoutOf, wrongLayout } from './recovery/foreign-data.ts';
+export { type OpenedSurvivor, openSurvivor, type Survivor } from './recovery/recover.ts';
+export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
+export { type Server, startServer } from './server.ts';
+export type { AuditEntry } from './settings/audit-entry.ts';
+export { SERVER_DEFAULTS } from './settings/derived.ts';
 export {
   ConfigError,
   type InitialMember,
   type JwtOptions,
-  SERVER_DEFAULTS,
   type ServerOptions,
-} from './options.ts';
-export type { AskLink, OpenAskLink } from './recovery/ask-terms.ts';
-export { discardLife } from './recovery/discard.ts';
-export { type OpenedSurvivor, openSurvivor, type Survivor } from './recovery/recover.ts';
-export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
-export { type Server, startServer } from './server.ts';
+} from './settings/options.ts';
 export { checkDatabaseFile, type DatabaseSummary, isDatabaseFile } from './snapshots/database.ts';
 export {
   checkSnapshotFile,

@@ -12,42 +12,43 @@ import {
 import type { Members } from '../kv/index.ts';
 import { deferred } from '../lib/index.ts';
 import type { MemberId } from '../raft/index.ts';
-import { type Engines, lmdbEngines, memoryEngines } from '../store/index.ts';
+import { type Engines, lmdbEngines, loadLmdb, memoryEngines } from '../store/index.ts';
 import type { PeerTransport } from '../transport/index.ts';
 import { type Audit, openAudit } from './access/audit.ts';
 import { readRootHash } from './access/first-root.ts';
 import { startAccess } from './access/start.ts';
+import { Closers } from './base/closers.ts';
 import { Defects } from './calls/defects.ts';
-import { Closers } from './closers.ts';
-import { readConfig, type ServerConfig } from './config.ts';
+import { readConfig, type ServerConfig } from './config/config.ts';
+import { refuseOthersFiles } from './config/data-owner.ts';
+import { openSecured, type SecuredPorts } from './config/secured-ports.ts';
+import { resolveTls } from './config/tls.ts';
 import { openDashboard } from './dashboard/open.ts';
 import { Timeline } from './dashboard/timeline.ts';
-import { refuseOthersFiles } from './data-owner.ts';
 import { openDoors } from './doors/open-doors.ts';
-import { openSecured, type SecuredPorts } from './doors/secured-ports.ts';
 import { type ServiceLimits, serviceLimits } from './doors/service-limits.ts';
-import { resolveTls } from './doors/tls.ts';
-import { refuseForeignData } from './foreign-data.ts';
 import type { Member } from './member/member.ts';
 import { EmptyLifeError } from './member/older-life.ts';
 import { askLinks, type OnCaller, openPeerTransport } from './member/peer-links.ts';
 import { reportWaiting } from './member/waiting.ts';
-import { askCaller, startEmpty } from './membership/empty-start.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
 import { findsItself } from './membership/membership.ts';
 import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
 import { watchPeers } from './metrics/peers.ts';
 import { timedDisk } from './metrics/timed-disk.ts';
-import { meantOptions } from './option-names.ts';
-import type { ServerOptions } from './options.ts';
-import { dialableUrls } from './own-address.ts';
 import { type ConnectClerk, ownClerks } from './own-clerks.ts';
 import { discardLife } from './recovery/discard.ts';
+import { askCaller, startEmpty } from './recovery/empty-start.ts';
 import { forceNewCluster } from './recovery/force-new-cluster.ts';
+import { refuseForeignData } from './recovery/foreign-data.ts';
 import { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
+import { boundErrors, withDefaults } from './settings/derived.ts';
+import { meantOptions } from './settings/meant-options.ts';
+import type { ServerOptions } from './settings/options.ts';
+import { dialableUrls } from './settings/own-address.ts';
+import { formatUrl } from './settings/url.ts';
 import { segmentBytesOf } from './upkeep/disk-space.ts';
-import { formatUrl } from './url.ts';
 
 /** A running member. */
 export interface Server {
@@ -84,6 +85,8 @@ export interface Server {
  */
 export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
   const options = meantOptions(wanted);
+  const [outOfBounds] = boundErrors(options);
+  if (outOfBounds !== undefined) throw outOfBounds;
   const given: Io = {
     clock: systemClock,
     disk: typeof options.dataDir === 'object' ? memoryDisk() : systemDisk,
@@ -95,6 +98,8 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
   await refuseOthersFiles(options);
   const config = await readConfig(options, given.disk);
   const tls = resolveTls(options, config);
+  // A system that cannot run LMDB must be refused before this member writes or joins.
+  if (config.dataDir !== null) await loadLmdb();
   for (const warning of config.warnings) given.log.warn(warning);
   if (tls.peer?.askCertificate === false) {
     given.log.warn(
@@ -112,14 +117,14 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
   const io: Io = { ...given, disk, log: timeline.log };
   const closers = new Closers();
   try {
-    const { truncateDamagedLog = false, signal } = options;
+    const { truncateDamagedLog, auditLogLevel, signal } = withDefaults(options);
     const choices = { truncateDamagedLog, signal };
     const limits = serviceLimits(options);
     await checkPlaces(config, io);
     const secured = await openSecured({ tls, io, closers });
     const rootHash = await readRootHash(options.initialRootHashFile);
     const decided = await maybeAlone(options, { config, secured, io });
-    const audit = await openAudit(options.auditLog, options.auditLogLevel, io);
+    const audit = await openAudit(options.auditLog, auditLogLevel, io);
     closers.add(() => audit.close());
     const parts = { audit, config: decided, secured, io, closers, choices, limits, rootHash };
     const all = { ...parts, options, timeline, diskTimes: times };
@@ -256,7 +261,10 @@ function memberOptions(parts: Parts) {
   const { config, io, choices, diskTimes } = parts;
   const engines: Engines = config.dataDir === null ? memoryEngines() : lmdbEngines();
   return {
-    ...{ config, io, engines, ...choices },
+    config,
+    io,
+    engines,
+    ...choices,
     openLink: askLinks(parts, choices.onCaller),
     askCaller: askCaller.bind(null, parts),
     timers: stateTimers(diskTimes),
@@ -285,15 +293,19 @@ function reportWaitOf(
   { config: { dataDir, memberId }, io, closers }: Parts,
 ): void {
   const end = reportWaiting({
-    ...{ ...io, dataDir },
+    ...io,
+    dataDir,
     others: () => member.members.members.filter((each) => each.memberId !== memberId),
     hears: () => member.status().leader !== null || links()?.connectedPeers().length !== 0,
   });
   closers.add(async () => end());
 }
 
-function otherMembers({ etcd }: Member): MemberId[] {
-  return etcd.members().flatMap(({ memberId }) => (memberId === etcd.memberId ? [] : [memberId]));
+function otherMembers({ state, requests }: Member): MemberId[] {
+  return state
+    .members()
+    .map(({ memberId }) => memberId)
+    .filter((id) => id !== requests.memberId);
 }
 
 /** Rejects with the system's error when another process listens there. */

@@ -1,15 +1,15 @@
 import type { Member } from '../server/index.ts';
-import { LifeOracle } from './life-oracle.ts';
-import { readEverything } from './liveness.ts';
+import { Tenant } from './actors/tenant-actor.ts';
+import { LifeOracle } from './oracles/life-oracle.ts';
+import { readEverything } from './oracles/liveness.ts';
 import type { Plan, Replacement } from './plan.ts';
 import type { Planted } from './planted.ts';
-import { restoredDisk } from './restored-disk.ts';
-import type { SimMember } from './sim-member.ts';
 import { type Stage, setStage } from './stage.ts';
-import type { Stream } from './streams.ts';
-import { Tenant } from './tenant-actor.ts';
 import { Violation } from './violation.ts';
-import type { TraceSink, World } from './world.ts';
+import { restoredDisk } from './world/restored-disk.ts';
+import type { SimMember } from './world/sim-member.ts';
+import type { Stream } from './world/streams.ts';
+import type { TraceSink, World } from './world/world.ts';
 
 /** The disk that a machine gets while all members are down. */
 type Disk = 'own' | 'empty' | 'restored';
@@ -70,7 +70,8 @@ export async function replaceCluster(
 /** The stage for a cluster that may have several lives. */
 export function setSequel(plan: Plan, options: SequelOptions): Stage {
   return setStage(planOf(plan), {
-    ...{ ...options, recording: null },
+    ...options,
+    recording: null,
     oracleOf: (names, counters) => new LifeOracle(names, counters),
   });
 }
@@ -82,7 +83,11 @@ function planOf(plan: Plan): Plan {
     ...plan,
     peers: { ...peers, loss: 0, duplicate: 0, late: 0, survivesRestart: false },
     clients: { ...clients, mute: 0, breakOnReply: 0, breakOnRequest: 0, noReset: 0 },
-    ...{ faults: [], clerks: [], etcdClients: [], watchers: [], holders: [] },
+    faults: [],
+    clerks: [],
+    etcdClients: [],
+    watchers: [],
+    holders: [],
     access: null,
   };
 }

@@ -1,28 +1,28 @@
 import { decodeMemberCommand, type MemberRole } from '../api/index.ts';
 import type { Entry, MemberId } from '../raft/index.ts';
 import { type AccessCast, accessCast, seenFrom } from './access/cast.ts';
-import { ClerkActor } from './clerk-actor.ts';
-import { ClientNetwork } from './client-network.ts';
+import { ClerkActor } from './actors/clerk-actor.ts';
+import { EtcdActor } from './actors/etcd-actor.ts';
+import { HolderActor, type HolderParts } from './actors/holder-actor.ts';
+import { WatchActor, type WatchParts, type WatchPlace } from './actors/watch-actor.ts';
 import { Counters } from './counters.ts';
-import { EtcdActor } from './etcd-actor.ts';
-import { Fleet } from './fleet.ts';
-import { History } from './history.ts';
-import { HolderActor, type HolderParts } from './holder-actor.ts';
-import { LeaseJudge } from './lease-judge.ts';
+import type { SnapshotPhase } from './faults/snapshot-watch.ts';
 import { Matrix } from './matrix.ts';
-import type { MemberParts } from './member-parts.ts';
-import { Oracle } from './oracle.ts';
-import { PeerNetwork } from './peer-network.ts';
-import { PeerPorts } from './peer-ports.ts';
+import { History } from './oracles/history.ts';
+import { LeaseJudge } from './oracles/lease-judge.ts';
+import { Oracle } from './oracles/oracle.ts';
+import { Replay } from './oracles/replay.ts';
+import { Twins } from './oracles/twins.ts';
 import type { Plan } from './plan.ts';
 import type { Planted } from './planted.ts';
 import type { Recording } from './recording.ts';
-import { Replay } from './replay.ts';
-import type { SimMember } from './sim-member.ts';
-import type { SnapshotPhase } from './snapshot-watch.ts';
-import { Twins } from './twins.ts';
-import { WatchActor, type WatchParts, type WatchPlace } from './watch-actor.ts';
-import { type TraceSink, World } from './world.ts';
+import { ClientNetwork } from './world/client-network.ts';
+import { Fleet } from './world/fleet.ts';
+import type { MemberParts } from './world/member-parts.ts';
+import { PeerNetwork } from './world/peer-network.ts';
+import { PeerPorts } from './world/peer-ports.ts';
+import type { SimMember } from './world/sim-member.ts';
+import { type TraceSink, World } from './world/world.ts';
 
 /** A block of the log: the least that an entry takes in a file. */
 const BLOCK_BYTES = 4096;
@@ -88,7 +88,12 @@ export function setStage(
   const snapshotWatchers: Stage['snapshotWatchers'] = new Set();
   const fleet: Fleet = new Fleet(names, {
     ...shared,
-    ...{ network: peers, ports: new PeerPorts(world, peers), clients, names, hosts, config },
+    network: peers,
+    ports: new PeerPorts(world, peers),
+    clients,
+    names,
+    hosts,
+    config,
     mayFoundAgain: options.oracleOf !== undefined,
     disk: plan.disk,
     segmentBytes: plan.segmentBytes,
@@ -116,9 +121,24 @@ export function setStage(
   );
   const observer = { network: clients, endpoints };
   return {
-    ...{ plan, world, counters, matrix, oracle, history, replay },
-    ...{ peers, clients, fleet, members: fleet.members, snapshotWatchers },
-    ...{ clerks, etcdClients, watchers, holders, access, observer },
+    plan,
+    world,
+    counters,
+    matrix,
+    oracle,
+    history,
+    replay,
+    peers,
+    clients,
+    fleet,
+    members: fleet.members,
+    snapshotWatchers,
+    clerks,
+    etcdClients,
+    watchers,
+    holders,
+    access,
+    observer,
   };
 }
 

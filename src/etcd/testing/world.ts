@@ -1,16 +1,16 @@
+import { WATCH_RESPONSE, type WatchResponse } from '../../api/etcd/watch.ts';
 import type { StateFeed } from '../../api/index.ts';
 import { encodeCommand, type Operation } from '../../api/index.ts';
 import { GrpcError, type GrpcStream } from '../../grpc/index.ts';
-import { ManualClock } from '../../grpc/testing/manual-clock.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { KvStateMachine, StateView } from '../../kv/index.ts';
 import { rethrow } from '../../lib/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import { fragileStore } from '../../store/testing/index.ts';
 import { WatchHub, type WatchLimits } from '../../watch/index.ts';
 import type { EtcdContext, EtcdMember } from '../context.ts';
+import type { StateRows } from '../file/state-rows.ts';
 import { ETCD_LIMITS, type EtcdLimits } from '../limits.ts';
-import { WATCH_RESPONSE, type WatchResponse } from '../messages/watch.ts';
-import type { StateRows } from '../state-rows.ts';
 
 /** A state machine and a service context in one process, with a manual clock. */
 export class WatchWorld {

@@ -1,12 +1,13 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test, vi } from 'vitest';
-import { kvMessages, watchMessages } from '../../etcd/index.ts';
+import * as kvMessages from '../../api/etcd/kv.ts';
+import * as watchMessages from '../../api/etcd/watch.ts';
 import * as call from '../../etcd/testing/exchanges.ts';
 import { GATEWAY_LIMITS } from '../../gateway/limits.ts';
 import { post } from '../../gateway/testing/post.ts';
 import { message } from '../../grpc/testing/frames.ts';
 import { ProtoWriter, utf8Bytes } from '../../lib/index.ts';
-import { DOOR_LIMITS } from '../limits.ts';
+import { DOOR_LIMITS } from '../base/limits.ts';
 import { CALL_LIMITS } from './limits.ts';
 import { b64, testMember } from './testing/member.ts';
 

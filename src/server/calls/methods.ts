@@ -1,9 +1,9 @@
+import { ALARM_ACTION } from '../../api/etcd/cluster.ts';
 import { API_LIMITS } from '../../api/index.ts';
 import {
   AUTH,
   asQueueError,
   CLUSTER,
-  clusterMessages,
   countSteps,
   ELECTION,
   HEALTH,
@@ -19,11 +19,11 @@ import { GrpcError } from '../../grpc/index.ts';
 import { LIMITS } from '../access/limits-service.ts';
 import { PAGE } from '../dashboard/handlers.ts';
 import { DASHBOARD_LIMITS } from '../dashboard/limits.ts';
-import { CLERK, malformed } from '../doors/clerk-service.ts';
-import { MEMBERS } from '../membership/members-service.ts';
-import { SNAPSHOT } from '../snapshots/service.ts';
+import { CLERK, malformed } from './clerk-service.ts';
 import { CALL_LIMITS } from './limits.ts';
+import { MEMBERS } from './members-service.ts';
 import { type Dialect, type Row, row, service } from './row.ts';
+import { SNAPSHOT } from './snapshot-service.ts';
 import * as target from './targets.ts';
 
 /* All methods of a member. A call that is not in this table is refused. row.ts explains a row. */
@@ -148,7 +148,7 @@ const OPERATIONS = [
       need: 'login',
       audit: 'admin',
       // Monitors list alarms all the time.
-      auditOf: ({ action }) => (action === clusterMessages.ALARM_ACTION.GET ? 'all' : 'admin'),
+      auditOf: ({ action }) => (action === ALARM_ACTION.GET ? 'all' : 'admin'),
       routes: ['maintenance/alarm'],
       target: ({ memberID }) => target.id({ ID: memberID }),
     }),

@@ -12,12 +12,12 @@ import type { GrpcMethod } from '../../grpc/index.ts';
 import type { Io } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
 import type { PeerTransport, TransportHandlers } from '../../transport/index.ts';
-import type { Closers } from '../closers.ts';
-import type { ServerConfig } from '../config.ts';
-import type { SecuredPorts } from '../doors/secured-ports.ts';
+import type { Closers } from '../base/closers.ts';
+import type { ServerConfig } from '../config/config.ts';
+import type { SecuredPorts } from '../config/secured-ports.ts';
 import type { Member } from '../member/member.ts';
 import type { DiskTimes } from '../metrics/disk.ts';
-import type { ServerOptions } from '../options.ts';
+import type { ServerOptions } from '../settings/options.ts';
 import { Activity } from './activity.ts';
 import type { Pages } from './handlers.ts';
 import { PeerCalls } from './peer-calls.ts';
@@ -73,7 +73,10 @@ export function openDashboard(parts: DashboardParts): Dashboard {
   const activity = options.dashboard === false ? null : new Activity(member, io.clock);
   let report: Promise<typeof import('./report.ts')> | undefined;
   const peers = new PeerCalls({
-    ...{ memberId: config.memberId, clock: io.clock, links, onDefect },
+    memberId: config.memberId,
+    clock: io.clock,
+    links,
+    onDefect,
     async answer(question) {
       report ??= import('./report.ts');
       return (await report).answerPeer(sources, question);

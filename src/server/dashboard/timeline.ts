@@ -1,13 +1,13 @@
 import { appendFile, readFile, writeFile } from 'node:fs/promises';
 import type { TimelineEvent } from '../../dashboard/index.ts';
 import type { Io, Log, LogFields } from '../../io/index.ts';
+import { TIMELINE_FILE } from '../base/file-names.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 
 /*
  * The file TIMELINE has one event a line: `MILLISECONDS KIND MEMBER [TERM];`. No decision depends
  * on it, so it is not synced, and damaged lines are skipped.
  */
-export const TIMELINE_FILE = 'TIMELINE';
 
 type Kind = TimelineEvent['kind'];
 
@@ -90,7 +90,9 @@ export class Timeline {
     const lines = [...(await readFile(this.#path, 'latin1')).matchAll(LINE)];
     this.#linesInFile = lines.length;
     this.events = lines.slice(-eventsMax).map(([, atMs, kind, member = '', term]) => ({
-      ...{ atMs: Number(atMs), kind: kind as Kind, member },
+      atMs: Number(atMs),
+      kind: kind as Kind,
+      member,
       ...(term === undefined ? {} : { term: Number(term) }),
     }));
   }

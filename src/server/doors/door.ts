@@ -11,16 +11,15 @@ import type { UpgradeRequest } from '../../gateway/index.ts';
 import type { GrpcServer } from '../../grpc/index.ts';
 import {
   type Address,
-  type AllowedNames,
   type Clock,
   createTlsServer,
   type Log,
   systemClock,
   type Timer,
-  type TlsMaterial,
 } from '../../io/index.ts';
 import { concatBytes } from '../../lib/index.ts';
-import { DOOR_LIMITS, type DoorLimits } from '../limits.ts';
+import { DOOR_LIMITS, type DoorLimits } from '../base/limits.ts';
+import type { DoorTls } from '../config/secured-ports.ts';
 import { asksForWebSocket, type Protocol, protocolOf } from './sniff.ts';
 
 /** The port for clients: gRPC and HTTP/1.1 side by side. */
@@ -34,16 +33,6 @@ export interface Door {
   drain(): Promise<void>;
   /** Stops accepting and closes all connections except gRPC's, which its server closes. */
   close(): Promise<void>;
-}
-
-/** The TLS settings of a door. */
-export interface DoorTls {
-  readonly material: TlsMaterial;
-  /** Clients must show a certificate of the trusted authority. */
-  readonly askCertificate: boolean;
-  /** Clients without a certificate are accepted, too. */
-  readonly mayShowNone: boolean;
-  readonly allowed: AllowedNames;
 }
 
 export interface DoorOptions {

@@ -7,6 +7,7 @@ import {
   type HttpExchange,
   NOT_LISTENING,
 } from '../../gateway/index.ts';
+import type { HealthTally } from '../metrics/metrics.ts';
 
 export interface HttpHandlerOptions {
   readonly status: () => MemberStatus;
@@ -26,12 +27,6 @@ export interface HttpHandlerOptions {
   readonly metrics: () => Promise<string>;
   /** Called when a page fails. Default: only the client is told. */
   readonly onDefect?: (error: unknown) => void;
-}
-
-/** How often a member was found healthy, and how often not. */
-export interface HealthTally {
-  successes: number;
-  failures: number;
 }
 
 interface Page {

@@ -1,6 +1,5 @@
 import { setMaxListeners } from 'node:events';
 import type { RequestListener } from 'node:http';
-import { alarmNames } from '../../etcd/index.ts';
 import {
   createGateway,
   http2Exchange,
@@ -14,28 +13,31 @@ import type { Members } from '../../kv/index.ts';
 import type { PeerTransport } from '../../transport/index.ts';
 import type { Audit } from '../access/audit.ts';
 import { UNSETTLED } from '../access/first-root.ts';
+import { PasswordHasher } from '../access/passwords.ts';
 import { type Access, openLogin } from '../access/start.ts';
+import type { Closers } from '../base/closers.ts';
+import { DOOR_LIMITS } from '../base/limits.ts';
+import { VERSION } from '../base/version.ts';
 import { containedClock, type Defects } from '../calls/defects.ts';
+import type { Threads } from '../calls/etcd-member.ts';
+import { KeysHasher } from '../calls/keys-hash.ts';
 import { heldBytesMax } from '../calls/limits.ts';
 import { type Calls, openCalls } from '../calls/open.ts';
-import type { Closers } from '../closers.ts';
-import type { ServerConfig } from '../config.ts';
+import type { ServerConfig } from '../config/config.ts';
+import { certificateEnds, type SecuredPorts, tlsOf } from '../config/secured-ports.ts';
+import { unrecordedUrls } from '../config/unrecorded-urls.ts';
 import type { Dashboard } from '../dashboard/open.ts';
-import { DOOR_LIMITS } from '../limits.ts';
 import type { Member } from '../member/member.ts';
-import { unrecordedUrls } from '../membership/unrecorded-urls.ts';
 import type { DiskTimes } from '../metrics/disk.ts';
-import { openMetricsDoors } from '../metrics/doors.ts';
-import { createMetrics, type MetricSources } from '../metrics/metrics.ts';
+import { createMetrics, type HealthTally, type MetricSources } from '../metrics/metrics.ts';
 import type { WatchedPeers } from '../metrics/peers.ts';
-import { formatUrl } from '../url.ts';
-import { VERSION } from '../version.ts';
+import { formatUrl } from '../settings/url.ts';
 import { allowOrigins, forHost } from './browsers.ts';
 import { connectionsMaxOf, readDescriptors } from './descriptors.ts';
 import { type Door, type DoorOptions, openDoor } from './door.ts';
-import { createHttpHandler, type HealthTally, type HttpHandlerOptions } from './http.ts';
+import { createHttpHandler, type HttpHandlerOptions } from './http.ts';
+import { openMetricsDoors } from './metrics-doors.ts';
 import { readProbe } from './readiness.ts';
-import { certificateEnds, type SecuredPorts, tlsOf } from './secured-ports.ts';
 import type { ServiceLimits } from './service-limits.ts';
 
 interface DoorParts {
@@ -70,11 +72,18 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
   const { config, secured, io, closers, member, dashboard } = parts;
   const onDefect = parts.defects.report;
   const clock = containedClock(io.clock, onDefect);
-  const login = openLogin({ member, io, tokens: config.access.tokens });
+  const threads = openThreads(parts);
+  const login = openLogin({
+    member,
+    io,
+    tokens: config.access.tokens,
+    passwords: threads.passwords,
+  });
   const calls = openCalls({
     ...parts,
     limits: parts.limits.etcd,
     login,
+    threads,
     isSettled: parts.access.isSettled,
     tokenTtlMs: config.access.tokens.ttlMs,
     sampled: dashboard.sampled,
@@ -85,7 +94,7 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
   const health: HealthTally = { successes: 0, failures: 0 };
   const live = { health, calls: () => grpc.tallies, heldBytes: () => held.used };
   const pages: HttpHandlerOptions = {
-    ...probeSources(member, parts.access),
+    ...probeSources(member, parts.access, calls),
     health,
     version: VERSION,
     metrics: createMetrics({ ...metricSources(parts, calls), ...live }),
@@ -128,15 +137,24 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
   return { urls, drain };
 }
 
+function openThreads({ config, io, member, closers }: DoorParts): Threads {
+  const keys = new KeysHasher(member.state, io.log);
+  const passwords = new PasswordHasher({ cost: config.access.passwordCost });
+  closers.add(async () => {
+    keys.close();
+    passwords.close();
+  });
+  return { keys, passwords };
+}
+
 /** Sources that `/health` and `/readyz` read. */
-function probeSources(member: Member, { isSettled }: Access) {
-  const { etcd } = member;
+function probeSources(member: Member, { isSettled }: Access, calls: Calls) {
   const read = readProbe(member.service);
   const isOwnVote = ({ memberId, role }: Members['members'][number]): boolean =>
-    memberId === etcd.memberId && role === 'voter';
+    memberId === member.requests.memberId && role === 'voter';
   return {
     status: () => member.status(),
-    alarms: () => alarmNames(etcd),
+    alarms: () => calls.alarms(),
     read: async () => (isSettled() ? await read() : UNSETTLED),
     hasVote: () => member.members.members.some(isOwnVote),
   };
@@ -172,7 +190,8 @@ function metricSources(
       strays: () => links()?.strayPeers() ?? [],
       unrecordedUrls: () => unrecordedUrls(config, member.members.members),
     },
-    etcd: member.etcd,
+    state: member.state,
+    isLearner: () => member.requests.isLearner,
     keys: () => member.keys,
     quotaBytes: config.quotaBytes,
     disagreeingMembers: () => member.disagreeing.length,

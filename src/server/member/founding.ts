@@ -11,6 +11,7 @@ import { hex } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import { conflictBetween, type Lineage } from '../../transport/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
+import type { Awaited } from '../membership/missing-founders.ts';
 
 /*
  * The leader raises the cluster's feature level and gives it its life
@@ -35,14 +36,6 @@ const PATIENCE_MS = 30_000;
 const REPORT_EVERY_MS = 3_600_000;
 
 const LIFE_BYTES = 16;
-
-/** A voter that delays the next step. */
-export interface Awaited {
-  readonly memberId: MemberId;
-  /** `build`: it is too old. `level`: it has not reached the cluster's. `life`: it has another. */
-  readonly cause: 'unseen' | 'build' | 'level' | 'life';
-  readonly reason: string;
-}
 
 type Delay = Omit<Awaited, 'memberId'>;
 

@@ -2,11 +2,11 @@ import type { MemberId } from '../../raft/index.ts';
 import type { Transport } from '../../transport/index.ts';
 import { addressTrial } from '../membership/address-trial.ts';
 import { MemberChanges } from '../membership/member-changes.ts';
+import type { Awaited } from '../membership/missing-founders.ts';
 import type { Roster } from '../membership/roster.ts';
-import type { Awaited } from './founding.ts';
+import type { MemberState } from '../state/state.ts';
 import type { MemberOptions } from './member-options.ts';
 import { encodeRefusal, type ServiceParts } from './service.ts';
-import type { MemberState } from './state.ts';
 
 interface ChangesParts {
   readonly options: MemberOptions;
@@ -27,7 +27,11 @@ export function openChanges(parts: ChangesParts): MemberChanges {
   const { replica } = service;
   const leads = (): boolean => replica.status().role === 'leader';
   return new MemberChanges({
-    ...{ ...io, memberId: config.memberId, leads, isConnected, handOver },
+    ...io,
+    memberId: config.memberId,
+    leads,
+    isConnected,
+    handOver,
     isStrict: config.isStrictReconfig ?? true,
     requestTimeoutMs: config.timing.requestTimeoutMs,
     mayDecide: () => leads() && state.appliedTerm === replica.status().term,

@@ -1,9 +1,9 @@
 import { advise } from '../../advice/index.ts';
 import type { Disk, Io } from '../../io/index.ts';
-import type { ServerConfig } from '../config.ts';
+import type { ServerConfig } from '../config/config.ts';
+import { askTerms, type OpenAskLink } from '../membership/ask-terms.ts';
 import { readMembership } from '../membership/members-file.ts';
-import { ConfigError } from '../options.ts';
-import { askTerms, type OpenAskLink } from './ask-terms.ts';
+import { ConfigError } from '../settings/options.ts';
 import { majorityOf } from './floor.ts';
 import { type OpenedSurvivor, openOwnSurvivor } from './recover.ts';
 
@@ -66,8 +66,12 @@ async function force(parts: ForceParts, dataDir: string): Promise<boolean> {
     }
     await opened.recover();
     log.warn(`${FLAG}: a cluster of its own now. From now on, ${LEAVE_OUT}`, {
-      ...{ revision, keys, doubts },
-      ...{ lastTerm, lastIndex, written: written.toISOString() },
+      revision,
+      keys,
+      doubts,
+      lastTerm,
+      lastIndex,
+      written: written.toISOString(),
       neverStartAgain: others,
     });
     return true;

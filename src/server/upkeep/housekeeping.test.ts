@@ -1,12 +1,12 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type Command, decodeAnswer, encodeCommand, type Operation } from '../../api/index.ts';
 import { memoryDisk, silentLog } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { del, inSession, span } from '../../kv/testing/harness.ts';
 import { utf8Bytes } from '../../lib/index.ts';
-import { VirtualClock } from '../../replica/testing/virtual-clock.ts';
 import { memoryEngines } from '../../store/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
-import { MemberState } from '../member/state.ts';
+import { MemberState } from '../state/state.ts';
 import type { AutoCompactionPolicy } from './auto-compaction.ts';
 import { Housekeeping } from './housekeeping.ts';
 
@@ -15,14 +15,14 @@ const QUOTA_BYTES = 1024 * 1024;
 /** With one of these each minute the quota would be reached after two hours. */
 const VALUE = new Uint8Array(QUOTA_BYTES / 120);
 
-let clock: VirtualClock;
+let clock: ManualClock;
 let state: MemberState;
 let housekeeping: Housekeeping;
 let warnings: string[];
 let index: number;
 
 beforeEach(async () => {
-  clock = new VirtualClock();
+  clock = new ManualClock();
   warnings = [];
   index = 0;
   const parts = { disk: memoryDisk(), engines: memoryEngines(), log: silentLog, clusterId: 5n };
@@ -119,7 +119,7 @@ function store(count: number, keyOf: (n: number) => string): void {
   for (let n = 0; n < count; n++) execute(commandOf(putOf(keyOf(n))));
 }
 
-test('a writer of two quotas a second waits, is never refused, and causes one warning', async () => {
+test('a fast writer waits, is never refused, and causes one warning', async () => {
   keepHouse(null);
   const outcomes: string[] = [];
   for (let sent = 0; sent < 800; ) {

@@ -16,7 +16,8 @@ export function testPipeline(parts: Partial<PipelineParts> = {}, scope: object =
     clock,
     access: {
       state,
-      refusalOf: ({ user }) => (user === 'root' ? null : new KvError('PERMISSION_DENIED', '')),
+      refusalOf: (caller) =>
+        caller?.user === 'root' ? null : new KvError('PERMISSION_DENIED', ''),
     },
     isSettled: () => true,
     callerOf() {
