@@ -20,7 +20,6 @@ export { alarmNames } from './alarm-service.ts';
 export { AUTH, accessRefusal, changeAccess } from './auth-service.ts';
 export { CLUSTER } from './cluster-service.ts';
 export type { EtcdMember, WatchCount } from './context.ts';
-export type { OpenState } from './database-hash.ts';
 export { ELECTION } from './election-service.ts';
 export { errorOf, etcdError, limitReached } from './errors.ts';
 export { HEALTH } from './health-service.ts';

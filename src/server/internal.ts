@@ -10,7 +10,7 @@ export { ownerAdvice } from './config/data-owner.ts';
 export { Member } from './member/member.ts';
 export type { MemberOptions } from './member/member-options.ts';
 export { EmptyLifeError } from './member/older-life.ts';
-export type { AskLink, OpenAskLink } from './membership/ask-terms.ts';
+export type { OpenAskLink } from './membership/ask-terms.ts';
 export { JoinError } from './membership/join.ts';
 export { keepMembership, readNote } from './membership/members-file.ts';
 export type { Membership } from './membership/membership.ts';
@@ -18,15 +18,12 @@ export { MemberRemovedError } from './membership/removed.ts';
 export { type Opening, seek } from './membership/seek.ts';
 export { discardLife } from './recovery/discard.ts';
 export { LOCAL_FILE, layoutOf, wrongLayout } from './recovery/foreign-data.ts';
-export { type OpenedSurvivor, openSurvivor, type Survivor } from './recovery/recover.ts';
+export { openSurvivor, type Survivor } from './recovery/recover.ts';
 export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
 export { type Server, startServer } from './server.ts';
-export type { AuditEntry } from './settings/audit-entry.ts';
-export { SERVER_DEFAULTS } from './settings/derived.ts';
 export {
   ConfigError,
   type InitialMember,
-  type JwtOptions,
   type ServerOptions,
 } from './settings/options.ts';
 export { checkDatabaseFile, type DatabaseSummary, isDatabaseFile } from './snapshots/database.ts';
@@ -34,12 +31,10 @@ export {
   checkSnapshotFile,
   SnapshotCheck,
   SnapshotError,
-  type SnapshotFileOptions,
   type SnapshotSummary,
 } from './snapshots/file.ts';
 export {
   type Restored,
   type RestoredMember,
-  type RestoreOptions,
   restoreMember,
 } from './snapshots/restore.ts';
