@@ -241,8 +241,12 @@ class Succession {
       const what = `${wrong.key} was ${wrong.ending} by the new cluster, which says otherwise`;
       throw new Violation('clerks notice a replaced cluster', what);
     }
-    for (const { told, watchEnded } of this.#tenants) {
-      const missed = watchEnded ? undefined : acknowledged.find(({ key }) => !told.has(key));
+    for (const tenant of this.#tenants) {
+      const untold = () =>
+        tenant.watchEnded ? undefined : acknowledged.find(({ key }) => !tenant.told.has(key));
+      // Members that were suspended may have begun to serve only a moment ago.
+      await this.#stage.world.run(ENDS_WITHIN_MS, () => untold() === undefined);
+      const missed = untold();
       if (missed === undefined) continue;
       const what = `nobody was told of ${missed.key}, nor that the cluster was replaced`;
       throw new Violation('watches end with their cluster', what);

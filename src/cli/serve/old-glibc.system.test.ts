@@ -40,7 +40,7 @@ test('on an old glibc, `quorate serve` says so in one line, and writes nothing',
 });
 
 test('on an old glibc, the server can be imported, and `startServer` rejects', async () => {
-  const entry = new URL('../../server/index.js', pathToFileURL(MAIN));
+  const entry = new URL('../server/index.js', pathToFileURL(MAIN));
   const program = `const { startServer } = await import('${entry}');
     await startServer({ listenClientUrls: ['${ANY}'], listenPeerUrls: ['${ANY}'] })
       .catch((error) => console.error('error:', error.message));`;

@@ -11,9 +11,10 @@ function recordOf(memberId: bigint): MemberRecord {
 }
 
 /** Whether member 1 of the founders 1 and 2 is suspended by a caller that it has greeted before. */
-function isSuspendedBy(from: bigint, { isCatchingUp = false } = {}): boolean {
+function isSuspendedBy(from: bigint, { isCatchingUp = false, isRebuilt = false } = {}): boolean {
   const machine = {
-    life: isCatchingUp ? null : lifeOf('new'),
+    level: isRebuilt ? 3 : 1,
+    life: isCatchingUp || isRebuilt ? null : lifeOf('new'),
     members: null,
     ...{ revision: 5, leases: 0, auth: { state: { enabled: false, revision: 1 } } },
   } as OlderLifeParts['state']['machine'];
@@ -42,4 +43,8 @@ test('a caller that has been a member of this life suspends nothing', () => {
 
 test('a member that has joined a cluster and is catching up is never suspended', () => {
   expect(isSuspendedBy(3n, { isCatchingUp: true })).toBe(false);
+});
+
+test('a member whose state is rebuilt from the log is not suspended by its own cluster', () => {
+  expect(isSuspendedBy(3n, { isRebuilt: true })).toBe(false);
 });

@@ -4,9 +4,10 @@ import type { Clock, Log } from '../../io/index.ts';
 import type { KvStateMachine } from '../../kv/index.ts';
 import { recognizeCopies } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import type { Caller } from '../../transport/index.ts';
+import { type Caller, conflictBetween } from '../../transport/index.ts';
 import type { Membership } from '../membership/membership.ts';
 import { membershipIn, recordOf } from '../membership/place.ts';
+import { lineageOf } from './founding.ts';
 
 /*
  * A member founded a cluster from an empty directory, and an older cluster calls that lists it. So
@@ -148,7 +149,7 @@ export class OlderLife {
   /** False if this member's life was made on purpose, or if the caller has left that life. */
   #mayBeOlder({ clusterId, from, lineage }: Caller): boolean {
     const { state, members } = this.#parts;
-    const { life, members: recorded } = state.machine;
+    const { level, life, members: recorded } = state.machine;
     if (lineage.life === null || lineage.life.isProvisional) return false;
     // This member has founded nothing. It is catching up, and the caller dials its former id.
     if (life === null && this.#parts.isRecorded) return false;
@@ -156,6 +157,8 @@ export class OlderLife {
     const { members: now = [], firstVoters = [], removed = [] } = recorded ?? {};
     if (removed.length > 0 || now.length > firstVoters.length) return false;
     if (clusterId !== this.#parts.clusterId) return true;
+    // A state that is rebuilt from the log reports its old lineage until it is flushed.
+    if (conflictBetween(lineageOf({ level, life }, false), lineage) === null) return false;
     const record = members().find(({ memberId }) => memberId === from);
     return !this.#isFellow(from) && (record?.clientUrls.length ?? 0) === 0;
   }

@@ -179,7 +179,8 @@ export class SimMember {
     const open = (opening?: Opening): Promise<Member> => {
       if (opening !== undefined) note.begin(opening.membership);
       const own = { host, holdings, note, dataDir, io, engines, opening };
-      const options = optionsOf(own, this.#parts);
+      const onDefect = (error: unknown): void => this.#exit(process, error);
+      const options = { ...optionsOf(own, this.#parts), onDefect };
       return openMember(options, (error) => {
         if (error instanceof EmptyLifeError) this.#discard(options, error);
         else this.#exit(process, error);
