@@ -129,11 +129,12 @@ describe('the packed package, installed on', () => {
       expect(await typeErrors(programs, flags, place)).toBe('');
     });
 
-    test('lets CommonJS require every entry, and loads LMDB only for the server', async () => {
+    test('lets CommonJS require every entry, and loads LMDB only when a member starts', async () => {
       copyFileSync(REQUIRE, join(place.cwd, 'require.cjs'));
       const others = ENTRIES.filter((entry) => entry !== 'quorate/server');
       expect(await run('node', ['require.cjs', ...others], place)).toBe('');
-      expect(await run('node', ['require.cjs', 'quorate/server'], place)).toContain('lmdb');
+      expect(await run('node', ['require.cjs', 'quorate/server'], place)).not.toContain('lmdb');
+      expect(await run('node', ['require.cjs', 'lmdb'], place)).toContain('lmdb');
     });
 
     test('has no source maps and no links to them, because it has no sources', () => {
