@@ -38,7 +38,7 @@ export interface ConnectionOptions {
 /** The connection or the stream broke. The owner decides whether its request may have run. */
 export interface Loss {
   readonly type: 'loss';
-  /** What this side observed. */
+  /** Describes the failure as this client saw it. */
   readonly said: string;
   /** The reason, if the socket or HTTP/2 gave one. */
   readonly why: string | null;

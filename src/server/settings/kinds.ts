@@ -22,7 +22,7 @@ export interface Kind<T> {
   urlsIn?(value: T): readonly string[];
 }
 
-/** What a row adds to its kind. It may also replace parts of the kind. */
+/** The fields of one setting. They may also override those of its kind. */
 export interface Row<T> extends Partial<Kind<T>> {
   readonly help: string;
   /** In the option's unit. */
