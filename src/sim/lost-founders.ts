@@ -250,7 +250,11 @@ class Loss {
       const isVoter = member?.lineage.voters?.includes(id) === true;
       return isVoter && member.lineage.life?.id === this.#firstLife;
     };
-    await this.#await('a founder without data returns', () => this.#victims.every(isBack));
+    const areBack = (): boolean => this.#victims.every(isBack);
+    if (await this.#world.run(STEP_WITHIN_MS / 2, areBack)) return;
+    // With a tiny log, the probes may fill it faster than a snapshot travels.
+    this.#probes.mayWrite = () => false;
+    await this.#await('a founder without data returns', areBack);
   }
 
   /** @param calledFromMs null if the founders could know of the first life from their start */

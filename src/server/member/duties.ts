@@ -139,11 +139,11 @@ function openRoom(parts: DutyParts): Room {
 }
 
 function openOlderLife(parts: DutyParts): OlderLife {
-  const { options, replica, roster, transport, onEmptyLife } = parts;
+  const { options, recovery, replica, roster, transport, onEmptyLife } = parts;
   return new OlderLife({
     ...commonOf(parts),
     clusterId: options.config.clusterId,
-    isRecorded: options.config.isRecorded === true,
+    hasJoined: options.config.isRecorded === true || recovery.rejoinFloorTerm !== null,
     members: () => roster.members,
     hasGreeted: (id) => (transport()?.peerInfo(id) ?? null) !== null,
     isIdle: () => replica.status().parked === 0,

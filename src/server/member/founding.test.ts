@@ -18,6 +18,7 @@ class Scene {
   readonly told: Lineage[] = [];
   readonly lines: string[] = [];
   leads = true;
+  others = [2n, 3n];
   givenUp: bigint[] = [];
   readonly founding: Founding;
 
@@ -29,7 +30,7 @@ class Scene {
       log: { debug: say, info: say, warn: say, error: say },
       random: seededRandom(1),
       state: this.state,
-      others: () => [2n, 3n],
+      others: () => this.others,
       voters: () => [1n, 2n, 3n],
       isEmpty: false,
       isDiskFull: () => false,
@@ -47,6 +48,13 @@ class Scene {
   apply(machine: ClusterState): void {
     this.state.machine = machine;
     this.founding.afterApply();
+  }
+
+  /** Returns the callbacks of the flushes that begin from now on. */
+  holdFlushes(): ((error: null) => void)[] {
+    const held: ((error: null) => void)[] = [];
+    this.state.flush = (done) => void held.push(done);
+    return held;
   }
 
   meet(id: bigint, cluster: ClusterState): void {
@@ -86,6 +94,33 @@ test('the level rises when all members know it; the life comes when all have it'
   scene.apply({ level: 3, life: LIFE });
   expect(scene.told.at(-1)?.life).toEqual(LIFE);
   expect([scene.next(), scene.founding.awaited]).toEqual([[], []]);
+});
+
+test('the life waits until the level is durable on the leader too', () => {
+  scene = new Scene();
+  const flushes = scene.holdFlushes();
+  scene.apply({ level: 3, life: null });
+  scene.meet(2n, { level: 3, life: null });
+  scene.meet(3n, { level: 3, life: null });
+  expect(scene.next()).toEqual([]);
+  for (const done of flushes) done(null);
+  expect(scene.next()).toEqual([GIVE_LIFE]);
+});
+
+test('a member that replays both steps never reports the first, which admits every life', () => {
+  scene = new Scene();
+  const flushes = scene.holdFlushes();
+  scene.apply({ level: 3, life: null });
+  scene.apply({ level: 3, life: LIFE });
+  for (const done of flushes) done(null);
+  expect(scene.told.map(({ life }) => life)).toEqual([LIFE]);
+});
+
+test('a sole founder takes both steps in one command', () => {
+  scene = new Scene();
+  scene.others = [];
+  scene.founding.leadershipChanged();
+  expect(scene.proposed).toEqual([expect.stringMatching(`^${GIVE_LIFE}[0-9a-f]{32}$`)]);
 });
 
 test('a cluster stays at level 2 until its last member of that build is upgraded', () => {

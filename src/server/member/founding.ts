@@ -24,7 +24,8 @@ import type { Awaited } from '../membership/missing-founders.ts';
  * A level rises to the highest that all members know, also after the life was given.
  *
  * The first step is a step of its own, so that a member without a life and with data is known to
- * belong to the cluster: it has reached level 2.
+ * belong to the cluster: it has reached level 2. Such a member admits every life, so a sole founder
+ * takes both steps at once.
  *
  * The first step skips missing voters that an operator removes or replaces. The second step never
  * does: it waits until they have left.
@@ -119,6 +120,8 @@ export class Founding {
     state.flush((error) => {
       // The replica gets the error at its own next flush, and stops.
       if (error !== null) return;
+      // A replayed first step would admit other lives until the second one is flushed.
+      if (cluster.life === null && this.#seen.life !== null) return;
       this.#told = cluster;
       tell(this.lineage);
     });
@@ -153,15 +156,19 @@ export class Founding {
 
   /** The next command for the cluster; null: nothing to do, or somebody is awaited. */
   #next(): ClusterCommand | null {
-    const { state, random, givenUp } = this.#parts;
+    const { state, random, givenUp, others } = this.#parts;
     const { level, life } = state.machine;
     const newLife = (): string => hex(random.bytes(LIFE_BYTES));
     this.#awaited = [];
     // Only members that were restored from the same snapshot, or are empty, have come this far.
     if (life?.isProvisional === true) return { level, life: newLife(), isProvisional: false };
+    if (life === null && others().length === 0) {
+      return { level: LEVEL_MAX, life: newLife(), isProvisional: false };
+    }
     if (life === null && level > 1) {
       this.#await((lineage) => (lineage.level > 1 ? null : BEHIND));
-      return this.#awaited.length > 0 ? null : { level, life: newLife(), isProvisional: false };
+      const isDurableOnAll = this.#awaited.length === 0 && this.#told.level > 1;
+      return isDurableOnAll ? { level, life: newLife(), isProvisional: false } : null;
     }
     if (level >= LEVEL_MAX) return null;
     let next = LEVEL_MAX;

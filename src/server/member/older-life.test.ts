@@ -21,7 +21,7 @@ function isSuspendedBy(from: bigint, { isCatchingUp = false, isRebuilt = false }
   const olderLife = new OlderLife({
     ...{ clock: systemClock, log: silentLog, clusterId: 7n, memberId: 1n, state: { machine } },
     members: () => [recordOf(1n), recordOf(2n)],
-    isRecorded: isCatchingUp,
+    hasJoined: isCatchingUp,
     hasGreeted: () => true,
     isIdle: () => true,
     askCaller: async () => null,

@@ -47,8 +47,8 @@ export interface OlderLifeParts {
   readonly log: Log;
   readonly clusterId: bigint;
   readonly memberId: MemberId;
-  /** Its members come from the records of a cluster that has run. */
-  readonly isRecorded: boolean;
+  /** It has the member records of a cluster that has run, or returned to one without its data. */
+  readonly hasJoined: boolean;
   readonly state: {
     readonly machine: Pick<
       KvStateMachine,
@@ -100,9 +100,9 @@ export class OlderLife {
    * recovered calls nobody, so this is the only sign of it.
    */
   refusedBy(from: MemberId): void {
-    const { state, members, isRecorded, clock } = this.#parts;
+    const { state, members, hasJoined, clock } = this.#parts;
     // The level rises only when all founders have met.
-    if (state.machine.level > 1 || isRecorded || this.#isFellow(from)) return;
+    if (state.machine.level > 1 || hasJoined || this.#isFellow(from)) return;
     const name = members().find(({ memberId }) => memberId === from)?.name ?? from.toString(16);
     const caller = this.#claim?.caller ?? { from, info: { name, clientUrls: [] } };
     this.#claim = { caller, membership: null, atMs: clock.nowMs() };
@@ -152,7 +152,7 @@ export class OlderLife {
     const { level, life, members: recorded } = state.machine;
     if (lineage.life === null || lineage.life.isProvisional) return false;
     // This member has founded nothing. It is catching up, and the caller dials its former id.
-    if (life === null && this.#parts.isRecorded) return false;
+    if (life === null && this.#parts.hasJoined) return false;
     if (life !== null && (life.isProvisional || life.previous !== null)) return false;
     const { members: now = [], firstVoters = [], removed = [] } = recorded ?? {};
     if (removed.length > 0 || now.length > firstVoters.length) return false;
