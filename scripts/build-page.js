@@ -5,8 +5,8 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gzipSync } from 'node:zlib';
 import { build } from 'rolldown';
+import { licensesOf } from './licenses.js';
 
-const BUNDLED = ['preact', 'uplot', 'diff'];
 const PACKED_BYTES_MAX = 150_000;
 
 const root = fileURLToPath(new URL('..', import.meta.url));
@@ -20,9 +20,7 @@ const { output } = await build({
   write: false,
   output: { minify: true },
 });
-const licenses = BUNDLED.map((name) => `${name}\n\n${read(folderOf(name), 'LICENSE')}`).join(
-  '\n\n',
-);
+const licenses = licensesOf(output);
 const files = {
   'index.html': read(root, 'web', 'index.html'),
   'icon.svg': read(root, 'web', 'icon.svg'),

@@ -1,14 +1,18 @@
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import ts from 'typescript';
 
-/** Hash of each compiled file's source, by its path below `src`. */
+/** The bundle depends on these files, beside the sources. */
+const BUNDLE_INPUTS = ['package-lock.json', 'scripts/bundle.js', 'scripts/licenses.js'];
+
+/** Hash of each compiled file's source, by its path below `src`; `bundle` covers all inputs. */
 type Hashes = Readonly<Record<string, string>>;
 
 /**
- * Compiles `src` file by file into `outDir`, without checking types. Files whose source has not
- * changed since the last call are left alone: most calls then take a tenth of a second.
+ * Compiles `src` file by file into `outDir`, without checking types, and bundles the command. Files
+ * whose source has not changed are left alone: most calls then take a tenth of a second.
  */
 export function compile({
   root,
@@ -32,6 +36,13 @@ export function compile({
     const { outputText } = ts.transpileModule(source, { compilerOptions, fileName: name });
     mkdirSync(dirname(join(outDir, name)), { recursive: true });
     writeFileSync(outputOf(outDir, name), outputText);
+  }
+  const inputs = BUNDLE_INPUTS.map((name) => readFileSync(join(root, name), 'utf8'));
+  after['bundle'] = createHash('sha256')
+    .update(JSON.stringify([after, inputs]))
+    .digest('hex');
+  if (after['bundle'] !== before['bundle']) {
+    execFileSync(process.execPath, [join(root, 'scripts', 'bundle.js'), outDir]);
   }
   for (const name of Object.keys(before)) {
     if (after[name] === undefined) rmSync(outputOf(outDir, name), { force: true });

@@ -7,8 +7,13 @@
  *   admin/      members, users, roles, quotas, snapshots and recovery
  *   serve/      `serve` and `local`: variables, the YAML file, logs and signals
  *   cluster/    starts and kills member processes, for demo/ and for tests
+ *
+ * The build replaces this file's module with the bundle of `scripts/bundle.js`.
  */
+import { EXIT } from './exit.ts';
 import { processHost } from './host.ts';
 import { run } from './program.ts';
 
-process.exit(await run(process.argv.slice(2), processHost()));
+// The bundle cannot await here. A command that never finishes must still not report success.
+process.exitCode = EXIT.unknown;
+void run(process.argv.slice(2), processHost()).then((code) => process.exit(code));

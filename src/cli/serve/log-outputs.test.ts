@@ -28,7 +28,7 @@ test('every line goes to all outputs, behind what a file has already', async () 
   const paths = ['a', 'b'].map((name) => join(directory, name));
   writeFileSync(paths[0] ?? '', 'earlier\n');
   const outputs = openLogOutputs(paths).map((fd) => ({ fd }));
-  const log = processLog({ outputs, level: 'info' });
+  const log = await processLog({ outputs, level: 'info' });
   log.info('hello', { id: 255n });
   log.debug('not this one');
   await log.flush(5_000);

@@ -21,7 +21,7 @@ import { afterEach, beforeEach, describe, expect, inject, test } from 'vitest';
  */
 const CHATTERBOX = `
 const { processLog } = await import(process.env.LOG_MODULE);
-const log = processLog({ outputs: [{ fd: 2, format: 'json' }], level: 'info' });
+const log = await processLog({ outputs: [{ fd: 2, format: 'json' }], level: 'info' });
 const LINES = Number(process.env.LINES);
 let lines = 0, longestMs = 0, lastMs = performance.now();
 function turn() {

@@ -1,4 +1,3 @@
-import { createRequire } from 'node:module';
 import { isatty } from 'node:tty';
 import { pino } from 'pino';
 import { adaptedLog, type Log } from '../../io/index.ts';
@@ -24,11 +23,11 @@ export interface LogOutput {
 }
 
 /** The log of a process: pino's lines, each to every output, through sinks that never block. */
-export function processLog(options: {
+export async function processLog(options: {
   outputs: readonly LogOutput[];
   level: LogLevel;
-}): ProcessLog {
-  const outputs = options.outputs.map((output) => ({ ...openOutput(output), fd: output.fd }));
+}): Promise<ProcessLog> {
+  const outputs = await Promise.all(options.outputs.map(openOutput));
   const others: { readonly fd: number; readonly sink: LogSink }[] = [];
   const logger = pino(
     {
@@ -50,31 +49,31 @@ export function processLog(options: {
     },
     linesTo(fd) {
       const used = [...outputs, ...others].find((each) => each.fd === fd);
-      const { sink } = used ?? openOutput({ fd, format: 'json' });
+      const sink = used?.sink ?? new LogSink(fd, lossLine);
       if (used === undefined) others.push({ fd, sink });
       return (line) => sink.write(line);
     },
   };
 }
 
-function openOutput({ fd, format = isatty(fd) ? 'pretty' : 'json' }: LogOutput): {
+async function openOutput({ fd, format = isatty(fd) ? 'pretty' : 'json' }: LogOutput): Promise<{
+  readonly fd: number;
   readonly sink: LogSink;
   readonly write: (line: string) => string;
-} {
-  const write = format === 'pretty' ? prettyLines(fd) : (line: string) => line;
-  const lossLine = (lines: number): string => {
-    const time = new Date().toISOString();
-    const msg = 'log lines lost: their reader did not keep up';
-    return write(`${JSON.stringify({ level: 'warn', time, lines, msg })}\n`);
-  };
-  return { sink: new LogSink(fd, lossLine), write };
+}> {
+  const write = format === 'pretty' ? await prettyLines(fd) : (line: string) => line;
+  return { fd, sink: new LogSink(fd, (lines) => write(lossLine(lines))), write };
 }
 
-function prettyLines(fd: number): (line: string) => string {
+function lossLine(lines: number): string {
+  const time = new Date().toISOString();
+  const msg = 'log lines lost: their reader did not keep up';
+  return `${JSON.stringify({ level: 'warn', time, lines, msg })}\n`;
+}
+
+async function prettyLines(fd: number): Promise<(line: string) => string> {
   // Loaded on demand, because a service logs JSON.
-  const { prettyFactory }: typeof import('pino-pretty') = createRequire(import.meta.url)(
-    'pino-pretty',
-  );
+  const { prettyFactory } = await import('pino-pretty');
   const pretty = prettyFactory({
     colorize: isatty(fd) && process.env['NO_COLOR'] === undefined,
     translateTime: 'SYS:HH:MM:ss.l',

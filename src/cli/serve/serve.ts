@@ -58,7 +58,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const format = settings['log-format'];
   const outputs = openLogOutputs(settings['log-outputs']).map((fd) => ({ fd, format }));
   const level = settings['log-level'] ?? SETTINGS['log-level'].default;
-  const log = processLog({ outputs, level });
+  const log = await processLog({ outputs, level });
   guardProcess(log);
   letHeapGrow();
   collectRegularly();

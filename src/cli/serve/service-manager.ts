@@ -40,10 +40,11 @@ const SILENT: ServiceManager = { ready() {}, stopping() {} };
 export function serviceManager(
   environment: Readonly<Record<string, string | undefined>>,
   log: Pick<Log, 'warn'>,
-  ways: Ways = { datagram: unixDatagrams(), command: notifyCommand },
+  givenWays?: Ways,
 ): ServiceManager {
   const socket = environment['NOTIFY_SOCKET'] ?? '';
   if (socket === '') return SILENT;
+  const ways = givenWays ?? { datagram: unixDatagrams(), command: notifyCommand };
   const tell = (...lines: string[]): void => send({ socket, lines, log, ways }, TRIES_MAX);
   const extend = setInterval(() => {
     tell(`EXTEND_TIMEOUT_USEC=${EXTEND_BY_MS * 1_000}`, 'STATUS=waiting for other members');

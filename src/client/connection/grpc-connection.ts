@@ -1,4 +1,12 @@
-import http2 from 'node:http2';
+import {
+  type ClientHttp2Session,
+  type ClientHttp2Stream,
+  connect,
+  constants,
+  type IncomingHttpHeaders,
+  type IncomingHttpStatusHeader,
+  type OutgoingHttpHeaders,
+} from 'node:http2';
 import type { Clock, Timer } from '../../io/index.ts';
 import { DecodeError } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
@@ -21,7 +29,7 @@ export interface ConnectionIo {
 /** The callbacks of a connection and of its calls never run inside one of their methods. */
 export interface ConnectionOptions {
   /** Headers of every call. */
-  readonly headers: http2.OutgoingHttpHeaders;
+  readonly headers: OutgoingHttpHeaders;
   /** PINGs detect a dead connection while it is idle, and confirm the pieces of an upload. */
   readonly pings: boolean;
   readonly messageBytesMax: number;
@@ -53,13 +61,13 @@ export interface Loss {
 export type Ending =
   | Loss
   | { readonly type: 'status'; readonly status: GrpcStatus; readonly isInsideMessage: boolean }
-  | { readonly type: 'notGrpc'; readonly headers: http2.IncomingHttpHeaders }
+  | { readonly type: 'notGrpc'; readonly headers: IncomingHttpHeaders }
   | { readonly type: 'badMessage'; readonly cause: FrameError | DecodeError };
 
 export interface CallRequest {
   readonly path: string;
   /** Headers beside those of the connection. */
-  readonly headers?: http2.OutgoingHttpHeaders;
+  readonly headers?: OutgoingHttpHeaders;
   /** May throw DecodeError, which ends the call. */
   onMessage(message: Uint8Array): void;
   /** Called once and last, also after the call or its connection was closed. */
@@ -69,9 +77,9 @@ export interface CallRequest {
 /** One HTTP/2 connection for gRPC calls, to a member of Quorate or of etcd. */
 export class GrpcConnection {
   readonly options: ConnectionOptions;
-  readonly #headers: http2.OutgoingHttpHeaders;
+  readonly #headers: OutgoingHttpHeaders;
   readonly #dialled: Dialled;
-  readonly #session: http2.ClientHttp2Session;
+  readonly #session: ClientHttp2Session;
   readonly #calls = new Set<GrpcCall>();
   #pingTimer: Timer | null = null;
   /** Times the silence after a PING. Any incoming byte counts as a reply. */
@@ -92,7 +100,7 @@ export class GrpcConnection {
     this.#dialled = dial(endpoint);
     const { socket } = this.#dialled;
     // Node needs a URL. A placeholder cannot fail to parse, and each request names the real host.
-    this.#session = http2.connect(endpoint.tls ? 'https://member' : 'http://member', {
+    this.#session = connect(endpoint.tls ? 'https://member' : 'http://member', {
       createConnection: () => socket,
       settings: { enablePush: false, initialWindowSize: windowBytes },
       maxOutstandingPings: PINGS_MAX,
@@ -194,7 +202,7 @@ export class GrpcConnection {
 /** One call of a connection. */
 export class GrpcCall {
   readonly #connection: GrpcConnection;
-  readonly #stream: http2.ClientHttp2Stream;
+  readonly #stream: ClientHttp2Stream;
   readonly #upload: Upload;
   readonly #request: CallRequest;
   readonly #frames: FrameReader;
@@ -205,7 +213,7 @@ export class GrpcCall {
 
   constructor(
     connection: GrpcConnection,
-    stream: http2.ClientHttp2Stream,
+    stream: ClientHttp2Stream,
     upload: Upload,
     request: CallRequest,
   ) {
@@ -254,17 +262,17 @@ export class GrpcCall {
 
   /** Cancels the call, and leaves the connection open. Safe to call twice. */
   close(): void {
-    this.#stream.close(http2.constants.NGHTTP2_CANCEL);
+    this.#stream.close(constants.NGHTTP2_CANCEL);
   }
 
   /** Ends the call with the loss, or with the server's error if it sent one. */
   lose(loss: Loss): void {
-    const isRefused = this.#stream.rstCode === http2.constants.NGHTTP2_REFUSED_STREAM;
+    const isRefused = this.#stream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
     if (this.#status !== null && this.#status.code !== OK) this.#finish(this.#status);
     else this.#end({ ...loss, isAnswering: this.#isAnswering, isRefused });
   }
 
-  #onResponse(headers: http2.IncomingHttpHeaders & http2.IncomingHttpStatusHeader): void {
+  #onResponse(headers: IncomingHttpHeaders & IncomingHttpStatusHeader): void {
     const isGrpc = headers['content-type']?.startsWith('application/grpc') === true;
     this.#isAnswering = true;
     if (headers[':status'] !== 200 || !isGrpc) this.#end({ type: 'notGrpc', headers });
@@ -284,7 +292,7 @@ export class GrpcCall {
     }
   }
 
-  #onStatus(headers: http2.IncomingHttpHeaders): void {
+  #onStatus(headers: IncomingHttpHeaders): void {
     this.#status = statusOf(headers);
     this.#stream.resume();
   }

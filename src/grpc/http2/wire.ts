@@ -16,7 +16,8 @@ export interface Wire
 
 /** The common name of a certificate that the trusted authority has signed; null: there is none. */
 export function commonNameOf(socket: Socket): string | null {
-  if (!(socket instanceof TLSSocket) || !socket.authorized) return null;
+  // The first test keeps a plain member from loading Node's TLS.
+  if (!('encrypted' in socket && socket instanceof TLSSocket) || !socket.authorized) return null;
   const { subject } = socket.getPeerCertificate();
   // A certificate can have several, or no subject at all.
   const name: unknown = subject?.CN;

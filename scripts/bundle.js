@@ -1,0 +1,98 @@
+// Bundles the command into DIST/bundle, and lets DIST/cli/main.js start it. Usage: bundle.js [DIST]
+//
+// Each `import()` becomes a file that loads on first use. The files are CommonJS, which Node loads
+// with less time and memory. They are not minified, so stack traces keep their names.
+// Libraries, threads and the simulator's workers run the compiler's modules, which stay in DIST.
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join, relative, sep } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { build } from 'rolldown';
+import { licensesOf } from './licenses.js';
+
+const root = fileURLToPath(new URL('..', import.meta.url));
+const sources = join(root, 'src', sep);
+const dist = process.argv[2] ?? join(root, 'dist');
+
+/** Installed packages stay outside, except these: each start would load dozens of their files. */
+const INLINED = ['@opentelemetry/api', 'prom-client'];
+
+/** Modules of Node that cost time or memory, and that many runs never call. */
+const DEFERRED = [
+  ...['child_process', 'crypto', 'dns', 'dns/promises', 'http', 'http2', 'https', 'os'],
+  ...['perf_hooks', 'readline', 'readline/promises', 'tls', 'v8', 'worker_threads', 'zlib'],
+];
+
+const MAIN = `#!/usr/bin/env node
+import { createRequire } from 'node:module';
+
+createRequire(import.meta.url)('../bundle/main.cjs');
+`;
+
+/** A bundled module keeps the URL of its compiled file, so it finds threads and pages from there. */
+const keepUrls = {
+  name: 'keep-urls',
+  transform: {
+    filter: { code: 'import.meta.url' },
+    handler(code, id) {
+      if (!id.startsWith(sources)) throw new Error(`${id} needs its own URL: do not bundle it`);
+      const path = JSON.stringify(`/../${relative(sources, id).replace(/ts$/, 'js')}`);
+      const url = `require('node:url').pathToFileURL(__dirname + ${path}).href`;
+      return code.replaceAll('import.meta.url', url);
+    },
+  },
+};
+
+/** The package lmdb is one file for `require`, and many for `import`. */
+const requireLmdb = {
+  name: 'require-lmdb',
+  renderChunk: (code) => code.replaceAll('import("lmdb")', 'require("lmdb")'),
+};
+
+/** The variable of a deferred module holds a proxy, until the first access loads the module. */
+const deferBuiltins = {
+  name: 'defer-builtins',
+  renderChunk: (code) =>
+    code.replace(
+      /\b(?:const|let|var) ([\w$]+) = (require\("(?:node:)?([\w/]+)"\));/g,
+      (line, variable, load, name) =>
+        // A default import copies the module's names at once.
+        DEFERRED.includes(name) && !code.includes(`__toESM(${variable}`)
+          ? `let ${variable} = new Proxy({}, { get: (_, key) => (${variable} = ${load})[key] });`
+          : line,
+    ),
+};
+
+/** V8 keeps the text of each file. One character beyond Latin-1 would double its size. */
+function narrowed(code) {
+  const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  return code.replace(/[\u0080-\uffff]/g, escaped);
+}
+
+const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+const { output } = await build({
+  cwd: root,
+  input: join(sources, 'cli', 'main.ts'),
+  platform: 'node',
+  transform: { target: 'node20.19' },
+  external: Object.keys(dependencies).filter((name) => !INLINED.includes(name)),
+  resolve: { mainFields: ['module', 'main'], conditionNames: ['esnext', 'node', 'default'] },
+  // Our modules do nothing on import, so an `index.ts` brings only the names that are used.
+  treeshake: { moduleSideEffects: (id, isExternal) => !isExternal && !id.startsWith(sources) },
+  plugins: [keepUrls, requireLmdb, deferBuiltins],
+  write: false,
+  output: {
+    format: 'cjs',
+    strict: true,
+    comments: false,
+    minify: false,
+    entryFileNames: '[name].cjs',
+    chunkFileNames: '[name].cjs',
+  },
+});
+
+const target = join(dist, 'bundle');
+rmSync(target, { recursive: true, force: true });
+mkdirSync(target, { recursive: true });
+for (const { fileName, code } of output) writeFileSync(join(target, fileName), narrowed(code));
+writeFileSync(join(target, 'LICENSES.txt'), licensesOf(output));
+writeFileSync(join(dist, 'cli', 'main.js'), MAIN);
