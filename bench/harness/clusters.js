@@ -27,6 +27,7 @@ import { settings } from './options.js';
  * @property {string[]} urls For clients, in the order of `members`.
  * @property {Member[]} members
  * @property {Clerk[]} clerks They close with the cluster.
+ * @property {number} failedCalls Counts the calls of `leaderLoad` and `followerLoad` that failed.
  * @property {string} [token] For calls through etcd's API, once login is on.
  *
  * @typedef {object} ClusterOptions
@@ -54,7 +55,7 @@ export async function startCluster(options = {}) {
   };
   const parts = await (store === 'etcd' ? createEtcd(directory, size) : create());
   /** @type {Cluster} */
-  const cluster = { store, dist, directory, clerks: [], ...parts };
+  const cluster = { store, dist, directory, clerks: [], failedCalls: 0, ...parts };
   open.add(cluster);
   await Promise.all(cluster.members.map(startMember));
   return cluster;

@@ -32,7 +32,8 @@ export function leaderOf(cluster) {
       if (cluster.members[at]?.pid === null) continue;
       const { header, leader } = await post(url, 'maintenance/status', {}, cluster.token);
       if (header.member_id !== leader) continue;
-      return { ...memberOf(cluster, at), revision: Number(header.revision) };
+      const [revision, term] = [Number(header.revision), Number(header.raft_term)];
+      return { ...memberOf(cluster, at), at, revision, term };
     }
     return null;
   });

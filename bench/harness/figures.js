@@ -56,7 +56,7 @@ export function printColumns(measured, baseline) {
 export function print(label, figure, { baseline = [], goal, inEveryRound = false } = {}) {
   const [values, bases] = [[figure].flat(), [baseline].flat()];
   const ratios = bases.map((base, round) => (values[round] ?? NaN) / base);
-  const cells = [spreadOf(values), spreadOf(bases), spreadOf(ratios)];
+  const cells = [spreadOf(values), spreadOf(bases), bases.includes(0) ? '' : spreadOf(ratios)];
   const judged = goal?.endsWith('×') ? ratios : values;
   if (goal !== undefined && judged.length > 0 && !settings.short) {
     const bound = Number.parseFloat(goal.slice(2));

@@ -4,6 +4,7 @@
  */
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
+import { memberOf } from './clusters.js';
 import { leaderOf } from './etcd-api.js';
 import { print } from './figures.js';
 import { keyOf, repeat, sleep, VALUE } from './loops.js';
@@ -72,14 +73,26 @@ export async function etcdLoad(url, load) {
   return result;
 }
 
+/** @param {Cluster} cluster @param {Call & Partial<EtcdLoad>} load */
+export function leaderLoad(cluster, load) {
+  return checkedLoad(cluster, load, (leader) => leader);
+}
+
+/** @param {Cluster} cluster @param {Call & Partial<EtcdLoad>} load */
+export function followerLoad(cluster, load) {
+  return checkedLoad(cluster, load, (leader) => (leader + 1) % cluster.members.length);
+}
+
 /**
- * Loads the leader, and checks that each put made a revision.
+ * Loads one member, and checks that each put made a revision.
  * @param {Cluster} cluster @param {Call & Partial<EtcdLoad>} load
+ * @param {(leader: number) => number} choose Returns the member's position, given the leader's.
  */
-export async function leaderLoad(cluster, load) {
+async function checkedLoad(cluster, load, choose) {
   const { store, token } = cluster;
   const before = await leaderOf(cluster);
-  const result = await etcdLoad(before.url, { token, ...load });
+  const result = await etcdLoad(memberOf(cluster, choose(before.at)).url, { token, ...load });
+  cluster.failedCalls += result.refused;
   const after = await leaderOf(cluster);
   if (after.url !== before.url) console.log(`warning: the leader of ${store} changed under load`);
   if (result.refused > 0) console.log(`warning: ${result.refused} calls failed and do not count`);

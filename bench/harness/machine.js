@@ -16,18 +16,26 @@ const TICK_MS = 10;
  * @param {Member[]} members
  */
 export function countCpu(members) {
-  /** @param {number} field counted from the first after the name, which may contain spaces */
-  const ms = (field) =>
-    sum(
-      members.map((member) =>
-        Number(readOf(member, 'stat').replace(/.*\) /s, '').split(' ')[field]),
-      ),
-    ) * TICK_MS;
+  /** @param {number} field */
+  const ms = (field) => sum(members.map((member) => statMs(member, field)));
   const [user, system] = [ms(11), ms(12)];
   return () => {
     const [userMs, systemMs] = [ms(11) - user, ms(12) - system];
     return { userMs, systemMs, cpuMs: userMs + systemMs };
   };
+}
+
+/** Returns the CPU time of this process's children that have exited, in steps of 10 ms. */
+export function childrenCpuMs() {
+  return statMs(process, 13) + statMs(process, 14);
+}
+
+/**
+ * @param {Pick<Member, 'pid'>} member
+ * @param {number} field counted from the first after the name, which may contain spaces
+ */
+function statMs(member, field) {
+  return TICK_MS * Number(readOf(member, 'stat').replace(/.*\) /s, '').split(' ')[field]);
 }
 
 /**
@@ -99,7 +107,7 @@ export function sum(values) {
   return values.reduce((total, value) => total + value, 0);
 }
 
-/** @param {Member} member @param {string} file */
+/** @param {Pick<Member, 'pid'>} member @param {string} file */
 function readOf({ pid }, file) {
   if (!HAS_STATUS) throw new UsageError("this benchmark needs Linux's /proc");
   const text = readProc(`${pid}/${file}`);

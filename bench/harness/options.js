@@ -34,7 +34,7 @@ const THIS_BUILD = fileURLToPath(new URL('../../dist', import.meta.url));
 export const settings = { short: false, dist: THIS_BUILD, profile: '' };
 const SHARED = {
   short: flag('a smoke run: tiny sizes, and no goals'),
-  dist: { ...text('another build of the members and clerks'), parse: distOf },
+  dist: build('another build of the members and clerks'),
   profile: text("a directory for the members' CPU profiles"),
 };
 
@@ -51,6 +51,11 @@ export function flag(about) {
 /** @param {string} about @returns {Option<string>} */
 function text(about) {
   return { about, full: '', short: '', parse: (given) => given };
+}
+
+/** The path of a build's `dist`; empty if not given. @param {string} about */
+export function build(about) {
+  return { ...text(about), parse: distOf };
 }
 
 /**

@@ -1,45 +1,113 @@
 /** One round of one system: which loads run on which cluster, in which order and for how long. */
-import { closeCluster, connect, startCluster, startMember } from '../harness/clusters.js';
+import { execFile } from 'node:child_process';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import {
+  closeCluster,
+  connect,
+  startCluster,
+  startMember,
+  versionOf,
+} from '../harness/clusters.js';
 import { leaderOf, post } from '../harness/etcd-api.js';
-import { clerkLoad, GET, leaderLoad, MANY_KEYS, PUT } from '../harness/load.js';
+import { clerkLoad, followerLoad, GET, leaderLoad, MANY_KEYS, PUT } from '../harness/load.js';
 import { median, percentile, repeat, sleep } from '../harness/loops.js';
-import { cpuPercent, memoryMib } from '../harness/machine.js';
+import { childrenCpuMs, cpuPercent, memoryMib } from '../harness/machine.js';
 import { settings, sized } from '../harness/options.js';
 import { configMapsMs, startApiServer } from './kubernetes.js';
 
 /**
  * @import { Cluster, Store } from '../harness/clusters.js'
- * @typedef {{ store: Store, rows: Set<string>, kills: number }} Plan
+ * @typedef {{ store: Store, dist: string, rows: Set<string>, kills: number }} Plan
  * @typedef {Record<string, number | number[]>} Figures
  * @typedef {Plan & { cluster: Cluster, figures: Figures }} Run
  */
 
 const BURST_PUTS = { quorate: 100_000, etcd: 10_000 };
+const SINGLE_PUTS = { quorate: 4_000, etcd: 200 };
+const ONE_AT_A_TIME = { connections: 1, streams: 1 };
 /** The course lab allows this much time for each sequential append. */
 const LAB_BOUND_MS = 100 / 3;
 
-/** @param {Plan} plan */
+/** @param {Plan} plan @returns {Promise<Figures>} */
 export async function measureRound(plan) {
-  const { store, rows, kills } = plan;
-  const hasLoads = [...rows].some((row) => row !== 'kubernetes' && row !== 'failover');
-  const [cold, warm] = hasLoads ? [[measureCold], [measureWarm]] : [[], []];
-  const appends = rows.has('appends') ? [measureFirstAppends] : [];
-  const failover = rows.has('failover') && kills > 0 ? [measureFailover] : [];
-  const kubernetes = rows.has('kubernetes') ? [measureKubernetes] : [];
-  // Each list of steps gets a new cluster, because one cold load would warm up the next.
-  // etcd compiles no code at run time, so it needs fewer clusters.
-  const lists =
-    settings.short || store === 'etcd'
-      ? [[...cold, ...appends, ...warm, ...failover], kubernetes]
-      : [[...cold, ...warm], [...appends, ...failover], kubernetes];
+  const { store, dist, rows, kills } = plan;
   /** @type {Figures} */
   const figures = {};
-  for (const steps of lists.filter((list) => list.length > 0)) {
-    const cluster = await startCluster({ store });
-    for (const step of steps) await step({ ...plan, cluster, figures });
+  const [startsMs, totals] = [/** @type {number[]} */ ([]), { elections: 0, failedCalls: 0 }];
+  for (const steps of stepsByCluster(plan)) {
+    const startMs = performance.now();
+    const cluster = await startCluster({ store, dist });
+    startsMs.push(performance.now() - startMs);
+    const run = { ...plan, cluster, figures };
+    const { term } = await leaderOf(cluster);
+    for (const step of steps) await step(run);
+    totals.elections += (await leaderOf(cluster)).term - term;
+    totals.failedCalls += cluster.failedCalls;
+    if (rows.has('failover') && kills > 0 && startsMs.length === 1) await measureFailover(run);
     await closeCluster(cluster);
   }
-  return figures;
+  return { ...figures, ...totals, start: median(startsMs) / 1_000 };
+}
+
+/**
+ * Each list of steps gets a new cluster, because one cold load would warm up the next. etcd
+ * compiles no code at run time, so it needs fewer clusters. The first one serves the failover too.
+ * @param {Plan} plan
+ */
+function stepsByCluster({ store, rows }) {
+  /** @param {(run: Run) => Promise<void>} step @param {string[]} wanted */
+  const ifAny = (step, wanted) => (wanted.some((row) => rows.has(row)) ? [step] : []);
+  const cold = ifAny(measureCold, ['low-rate', 'idle', 'memory']);
+  const warm = ifAny(measureWarm, [
+    'low-rate',
+    'idle',
+    'memory',
+    'puts',
+    'gets',
+    'appends',
+    'steady',
+  ]);
+  const aged = ifAny(measureAged, ['low-rate', 'follower']);
+  const brief = [...ifAny(measureFirstAppends, ['appends']), ...ifAny(measureCommand, ['command'])];
+  const kubernetes = ifAny(measureKubernetes, ['kubernetes']);
+  const lists =
+    settings.short || store === 'etcd'
+      ? [[...cold, ...brief, ...aged, ...warm], kubernetes]
+      : [brief, [...cold, ...warm], aged, kubernetes];
+  const needed = lists.filter((steps) => steps.length > 0);
+  return needed.length > 0 ? needed : [[]];
+}
+
+/** A member that has served single puts for minutes has optimized their path. @param {Run} run */
+async function measureAged(run) {
+  const { store, rows, cluster, figures } = run;
+  const callsMin = sized({ full: SINGLE_PUTS[store], short: 1 });
+  /** @param {typeof leaderLoad} load */
+  const agedMs = async (load) => {
+    await load(cluster, { ...PUT, ...ONE_AT_A_TIME, callsMin });
+    return lowRateMs(run, load);
+  };
+  if (rows.has('low-rate')) figures['aged.lowRate'] = await agedMs(leaderLoad);
+  if (!rows.has('follower')) return;
+  figures['follower.lowRate'] = await agedMs(followerLoad);
+  const times = { warmUpSeconds: scaled(store === 'etcd' ? 0.2 : 1.5), seconds: scaled(1.5) };
+  const { perSecond } = await followerLoad(cluster, { ...PUT, ...times, keys: MANY_KEYS });
+  figures['follower.puts'] = perSecond;
+}
+
+/** @param {Run} run */
+async function measureCommand({ store, dist, cluster, figures }) {
+  if (store === 'etcd' && versionOf('etcdctl') === null) return;
+  const put = ['put', 'command', 'value', '--endpoints', cluster.urls.join(',')];
+  const [program, args] =
+    store === 'etcd' ? ['etcdctl', put] : [process.execPath, [join(dist, 'cli/main.js'), ...put]];
+  // Inherited variables could name a proxy or another cluster.
+  const options = { env: { PATH: process.env['PATH'] }, timeout: 60_000 };
+  const calls = sized({ full: 5, short: 1 });
+  const beforeMs = childrenCpuMs();
+  await repeat({ calls }, () => promisify(execFile)(program, args, options));
+  figures['command'] = (childrenCpuMs() - beforeMs) / calls;
 }
 
 /** @param {Run} run */
@@ -76,8 +144,8 @@ async function measureWarm(run) {
 /** @param {Run} run */
 async function measurePuts({ store, rows, cluster, figures }) {
   const put = { ...PUT, warmUpSeconds: scaled(0.2) };
-  const spread = await leaderLoad(cluster, { ...put, seconds: scaled(1), keys: MANY_KEYS });
-  const { perSecond, cpuUs } = await leaderLoad(cluster, { ...put, seconds: scaled(2) });
+  const spread = await leaderLoad(cluster, { ...put, seconds: scaled(3), keys: MANY_KEYS });
+  const { perSecond, cpuUs } = await leaderLoad(cluster, { ...put, seconds: scaled(1) });
   Object.assign(figures, { 'warm.puts': perSecond, putsLoadUs: cpuUs });
   // On etcd, a clerk sends one write at a time. etcd's own protocol is the fair comparison.
   figures['warm.clerk'] = figures['warm.spreadPuts'] = spread.perSecond;
@@ -168,10 +236,10 @@ function burst({ cluster, store }) {
 }
 
 /** @param {Run} run */
-async function lowRateMs({ cluster }) {
-  const shape = { connections: 1, streams: 1, everyMs: 50 };
+async function lowRateMs({ cluster }, load = leaderLoad) {
+  const shape = { ...ONE_AT_A_TIME, everyMs: 50 };
   const times = { warmUpSeconds: scaled(0.2), seconds: scaled(2) };
-  return median((await leaderLoad(cluster, { ...PUT, ...shape, ...times })).latenciesMs);
+  return median((await load(cluster, { ...PUT, ...shape, ...times })).latenciesMs);
 }
 
 /** @param {Run} run @param {import('../harness/loops.js').Loop} [warmUp] */

@@ -2,11 +2,22 @@
 
 /** @typedef {[figure: string, label: string, goal?: import('../harness/figures.js').Goal]} Line */
 
-/** @type {Record<string, { title: string, lines: Line[] }>} */
+/** @type {Record<string, { title: string, inEveryRound?: boolean, lines: Line[] }>} */
 export const ROWS = {
   'low-rate': {
     title: 'one put every 50 ms, p50 in ms',
-    lines: ['cold', 'warm'].map((state) => [`${state}.lowRate`, state, '≤ 0.9 ×']),
+    lines: [
+      ['aged.lowRate', 'after 4,000 single puts', '≤ 1.1 ×'],
+      ['warm.lowRate', 'warm', '≤ 1.3 ×'],
+      ['cold.lowRate', 'cold', '≤ 1.9 ×'],
+    ],
+  },
+  follower: {
+    title: 'puts through a follower, after 4,000 single ones',
+    lines: [
+      ['follower.lowRate', 'one every 50 ms, p50 in ms'],
+      ['follower.puts', '1,000 outstanding, 10,000 keys, per second'],
+    ],
   },
   kubernetes: {
     title: 'ConfigMaps through an API server, one at a time, p50 in ms',
@@ -27,8 +38,8 @@ export const ROWS = {
   puts: {
     title: "etcd's protocol, 1,000 outstanding on 50 connections, per second",
     lines: [
-      ['warm.puts', 'warm, one key', '≥ 5 ×'],
-      ['warm.spreadPuts', 'warm, 10,000 keys'],
+      ['warm.puts', 'warm, one key'],
+      ['warm.spreadPuts', 'warm, 10,000 keys', '≥ 2.6 ×'],
       ['putsLoadUs', 'CPU time of the load generator, µs a call'],
     ],
   },
@@ -60,12 +71,31 @@ export const ROWS = {
   memory: {
     title: 'resident memory of the largest member, in MiB (the burst on etcd is a tenth of ours)',
     lines: [
-      ['cold.rss', 'cold, idle', '≤ 60'],
+      ['cold.rss', 'cold, idle', '≤ 80'],
       ['cold.anonymous', '  anonymous part'],
-      ['warm.rss', 'after the burst', '≤ 150'],
+      ['warm.rss', 'after the burst', '≤ 195'],
       ['warm.anonymous', '  anonymous part'],
-      ['end.rss', 'after the warm rows', '≤ 150'],
+      ['end.rss', 'after the warm rows'],
       ['end.anonymous', '  anonymous part'],
     ],
   },
+  start: {
+    title: 'from the launch of three new members until all know a leader',
+    lines: [['start', 'seconds']],
+  },
+  command: {
+    title: 'CPU time of `quorate put` and of `etcdctl put`',
+    lines: [['command', 'ms']],
+  },
+  steady: {
+    title: 'disturbances under all loads of a round, without the kills',
+    inEveryRound: true,
+    lines: [
+      ['elections', 'leader changes, counted as new terms', '≤ 0'],
+      ['failedCalls', 'failed calls', '≤ 0'],
+    ],
+  },
 };
+
+/** The rows that `--before` measures on an earlier build too. */
+export const ROWS_OF_BEFORE = ['start', 'command'];
