@@ -34,7 +34,15 @@ function majorityValue(
   reachedBy: (voter: MemberId) => number,
 ): number | null {
   if (voters.length === 0) return null;
-  const values = voters.map(reachedBy).sort((a, b) => b - a);
+  // An insertion sort, descending. For so few values, `sort` spends most of its time on setup.
+  const values: number[] = [];
+  for (const voter of voters) {
+    const value = reachedBy(voter);
+    let at = values.length;
+    for (; at > 0 && (values[at - 1] as number) < value; at--)
+      values[at] = values[at - 1] as number;
+    values[at] = value;
+  }
   return values[majorityOf(voters.length) - 1] ?? null;
 }
 

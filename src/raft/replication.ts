@@ -125,6 +125,7 @@ export function handleHeartbeatReply({ log }: State, peer: Progress): void {
 export function advanceCommit(state: State, role: LeaderRole): void {
   const { log, term } = state;
   const before = log.commitIndex;
+  if (before === log.lastIndex) return;
   const index = quorumValue(log.conf, (voter) =>
     voter === state.id ? log.durableIndex : (role.peers.get(voter)?.matchIndex ?? 0),
   );

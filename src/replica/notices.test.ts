@@ -63,6 +63,13 @@ describe('What only says how far the log is committed', () => {
     expect(sent).toEqual([[notice(2n, 5)], [notice(3n, 5)]]);
   });
 
+  test('is not delayed for a member that expects it, but the one after it is', () => {
+    notices.expect(2n);
+    notices.sift([entries(2n, 4)]);
+    expect(notices.sift([notice(2n, 5), notice(3n, 5)])).toEqual([notice(2n, 5)]);
+    expect(notices.sift([notice(2n, 6)])).toEqual([]);
+  });
+
   test('leaves in front of the answer to a read that waits for it', () => {
     notices.sift([notice(2n, 5)]);
     expect(notices.sift([readIndexReply(2n)])).toEqual([notice(2n, 5), readIndexReply(2n)]);

@@ -1,5 +1,5 @@
 import type { Clock, Timer } from '../io/index.ts';
-import type { AppendEntries, MemberId, Message } from '../raft/index.ts';
+import type { AppendEntries, MemberId, Message, Ready } from '../raft/index.ts';
 
 /**
  * Briefly delays empty AppendEntries, which only carry the commit index. While clients keep
@@ -13,7 +13,11 @@ export class CommitNotices {
   readonly #send: (messages: readonly Message[]) => void;
   /** The latest notice for each member that is owed one. */
   readonly #held = new Map<MemberId, AppendEntries>();
+  /** Members whose next notice is not delayed. */
+  readonly #waiting = new Set<MemberId>();
   #timer: Timer | null = null;
+  /** This follower's last acknowledgement; null before the first. */
+  #acknowledged: { readonly term: number; readonly matchIndex: number } | null = null;
 
   constructor(options: {
     clock: Clock;
@@ -32,7 +36,7 @@ export class CommitNotices {
     for (const message of messages) {
       if (message.type === 'appendEntries') {
         this.#held.delete(message.to);
-        if (message.entries.length === 0) {
+        if (message.entries.length === 0 && !this.#waiting.delete(message.to)) {
           this.#hold(message);
           continue;
         }
@@ -43,6 +47,29 @@ export class CommitNotices {
       leaving.push(message);
     }
     return leaving;
+  }
+
+  /**
+   * Returns the messages of a durable Ready, without replies to notices. Such a reply repeats the
+   * last acknowledgement. If that one was lost, the leader asks again after each heartbeat. A
+   * question that brings no new commit index is always answered.
+   */
+  repliesOf({
+    messagesAfterAppend,
+    hardState,
+  }: Pick<Ready, 'messagesAfterAppend' | 'hardState'>): readonly Message[] {
+    return messagesAfterAppend.filter((message) => {
+      if (message.type !== 'appendEntriesReply' || !message.accepted) return true;
+      const last = this.#acknowledged;
+      this.#acknowledged = message;
+      const isRepeated = last?.term === message.term && last.matchIndex === message.matchIndex;
+      return !isRepeated || hardState === null;
+    });
+  }
+
+  /** Lets this member's next notice leave without delay. */
+  expect(memberId: MemberId): void {
+    this.#waiting.add(memberId);
   }
 
   /** Sends this member's notice at once, because the member waits for it. */
@@ -56,6 +83,7 @@ export class CommitNotices {
   /** Discards the delayed notices. */
   drop(): void {
     this.#held.clear();
+    this.#waiting.clear();
     this.#timer?.cancel();
     this.#timer = null;
   }

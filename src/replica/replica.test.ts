@@ -30,6 +30,35 @@ describe('commands', () => {
     expect(leader.machine.entries).toBe(1);
   });
 
+  test('a follower acknowledges a write once, and does not answer the notice of its commit', () => {
+    group = new Group({ size: 3, seed: 2 });
+    group.commit('first', 3);
+    group.clock.advance(200);
+    let replies = 0;
+    group.filter = ({ type }) => {
+      if (type === 'appendEntriesReply') replies++;
+      // A heartbeat during the write would make the leader ask again.
+      return type !== 'heartbeatReply';
+    };
+    group.commit('second', 3);
+    group.clock.advance(20);
+    expect(replies).toBe(2);
+  });
+
+  test('a leader learns of a lost acknowledgement without further writes', () => {
+    group = new Group({ size: 3, seed: 2 });
+    const { replica } = group.leader();
+    const unheard = group.followers()[0]?.id ?? 0n;
+    group.commit('first', 3);
+    group.filter = ({ type, from }) => type !== 'appendEntriesReply' || from !== unheard;
+    group.commit('second', 3);
+    const { lastIndex } = replica.status();
+    expect(replica.progressOf(unheard)?.matchIndex).toBeLessThan(lastIndex);
+    group.filter = () => true;
+    group.clock.advance(200);
+    expect(replica.progressOf(unheard)?.matchIndex).toBe(lastIndex);
+  });
+
   test('a lone member decides alone, after its own disk', () => {
     group = new Group({ size: 1, seed: 3 });
     const leader = group.leader();

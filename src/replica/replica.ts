@@ -39,7 +39,7 @@ import { Ticker } from './ticker.ts';
 /**
  * The driver of one member: the only place where core, disk, network and state machine meet.
  * Everything that arrives during one turn of the event loop is handled together at its end:
- * one log entry, one read round, one Ready.
+ * one log entry, one read round, one Ready. Only the messages of a single write do not wait.
  */
 export class Replica {
   readonly #options: ReplicaOptions;
@@ -225,13 +225,19 @@ export class Replica {
       this.#ticker.catchUp();
       const admitted = this.#keeper.admit(message);
       if (admitted !== null) this.#raft.step(admitted);
+      if (this.#isAlone(message)) this.#turn();
+      else this.#schedule();
     });
-    this.#schedule();
   }
 
   /** Log time as a leader here would stamp it now, whole milliseconds. */
   logTimeMs(): number {
     return this.#logTime.stampMs();
+  }
+
+  /** A member has forwarded a command. It gets the next commit before this leader applies it. */
+  expectCommit(memberId: MemberId): void {
+    this.#notices.expect(memberId);
   }
 
   /** Sends the commit index at once to a member that is waiting to apply it. */
@@ -298,6 +304,13 @@ export class Replica {
     });
   }
 
+  /** True for a step of a single write, which would gain nothing by waiting for more input. */
+  #isAlone({ type }: Message): boolean {
+    if (type !== 'appendEntries' && type !== 'appendEntriesReply') return false;
+    // A follower learns of a commit with the next entry, so it may hold two.
+    return !this.#turnScheduled && this.#raft.lastIndex - this.#applied <= 2;
+  }
+
   #turn(): void {
     this.#ticker.catchUp();
     for (const proposal of this.#proposals.take()) this.#proposeEntry(proposal);
@@ -342,10 +355,10 @@ export class Replica {
   #durable(ready: Ready): void {
     if (this.#stopped) return;
     this.#guard(() => {
-      this.#send(ready.messagesAfterAppend);
+      this.#send(this.#notices.repliesOf(ready));
       this.#raft.appended(ready);
       if (ready.snapshot !== null) this.#installed(ready.snapshot);
-      if (ready.mustSync || this.#raft.hasReady()) this.#schedule();
+      if (ready.snapshot !== null || this.#raft.hasReady()) this.#schedule();
     });
   }
 

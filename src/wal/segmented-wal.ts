@@ -317,8 +317,10 @@ export class SegmentedWal implements Wal {
     this.#pool.giveBack(group.writer);
     this.#maybePrepare();
     // Start the next write first, so the disk works while the callbacks run.
-    this.#kick();
+    if (this.#queue.length > 0) this.#kick();
     for (const done of group.dones) done();
+    // An idle log sets its timer only now, after the acknowledgements have left.
+    this.#kick();
   }
 
   /** Marks replaced entries in earlier segments as obsolete. */

@@ -32,6 +32,7 @@ class World {
   mayTellIndex = true;
   /** Members that were told at once how far the log is committed. */
   readonly told: MemberId[] = [];
+  readonly expecting: MemberId[] = [];
 
   constructor(limits: Partial<ForwardLimits> = {}) {
     for (const id of [1n, 2n]) this.members.set(id, this.#member(id, limits));
@@ -50,6 +51,7 @@ class World {
       isConnected: () => this.hasLinks,
       appliedIndex: () => this.applied.get(memberId) ?? 1_000,
       mayTellIndex: () => this.mayTellIndex,
+      expectCommit: (to) => void this.expecting.push(to),
       announceCommit: (to) => void this.told.push(to),
       refusals: REFUSALS,
       limits,
@@ -98,7 +100,7 @@ function askedBehind(world: World): string[] {
 test('a follower answers when it has applied the command itself, which it learns at once', () => {
   const world = new World();
   const answers = askedBehind(world);
-  expect(world.told).toEqual([2n]);
+  expect([world.expecting, world.told]).toEqual([[2n], [2n]]);
   world.members.get(2n)?.applied(9);
   expect(answers).toEqual([]);
   world.members.get(2n)?.applied(10);

@@ -39,6 +39,8 @@ export interface ForwarderParts {
   readonly appliedIndex: () => number;
   /** Whether all members understand a reply that carries an index. */
   readonly mayTellIndex: () => boolean;
+  /** That member will wait for the next commit. */
+  readonly expectCommit: (memberId: MemberId) => void;
   /** Tells that member at once how far the log is committed. */
   readonly announceCommit: (memberId: MemberId) => void;
   /** True while there is a link to that member. */
@@ -66,10 +68,11 @@ interface Pending extends Request {
   readonly id: number;
   readonly leader: MemberId;
   readonly term: number;
+  deadlineMs: number;
   /** The answer if the deadline passes first. */
-  readonly refusal: Uint8Array;
+  refusal: Uint8Array;
   /** The leader's answer, held until this member has applied the command; null: none yet. */
-  readonly answer: Uint8Array | null;
+  answer: Uint8Array | null;
 }
 
 /**
@@ -99,6 +102,8 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   #waiting: (() => void)[] = [];
   /** This turn's answers to commands that peers forwarded. */
   readonly #answers = new Map<MemberId, ForwardAnswer[]>();
+  /** Commands that peers forwarded, and that have no answer yet. */
+  #serving = 0;
   /** Size of the commands that are queued, pending or waiting. */
   #bytes = 0;
   /**
@@ -155,7 +160,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
       if (pending.term >= term || pending.refusal === refusal) continue;
       if (pending.answer !== null) continue;
       if (!isConnected(pending.leader)) this.#end(id, refusal);
-      else this.#pending.set(id, { ...pending, refusal, deadlineMs: Math.min(deadlineMs, endMs) });
+      else Object.assign(pending, { refusal, deadlineMs: Math.min(deadlineMs, endMs) });
     }
     for (const attempt of this.#waiting.splice(0)) attempt();
   }
@@ -234,6 +239,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     const index = message.appliedIndex ?? 0;
     const isApplied = index <= this.#parts.appliedIndex();
     const ids: number[] = [];
+    const endMs = this.#parts.clock.nowMs() + this.#limits.applyWaitMs;
     for (const { id, answer } of message.answers) {
       const pending = this.#pending.get(id);
       if (pending === undefined || pending.leader !== message.from) continue;
@@ -243,18 +249,12 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
       } else if (isApplied) {
         this.#end(id, answer);
       } else {
-        this.#keep(pending, answer);
+        pending.answer = answer;
+        pending.deadlineMs = Math.min(pending.deadlineMs, endMs);
         ids.push(id);
       }
     }
     if (ids.length > 0) this.#answered.push({ index, ids });
-  }
-
-  /** Holds an answer back until `applied`, within bounds. */
-  #keep(pending: Pending, answer: Uint8Array): void {
-    const endMs = this.#parts.clock.nowMs() + this.#limits.applyWaitMs;
-    const deadlineMs = Math.min(pending.deadlineMs, endMs);
-    this.#pending.set(pending.id, { ...pending, answer, deadlineMs });
   }
 
   /** This member has applied the log up to `index`. */
@@ -268,12 +268,15 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   }
 
   #serve({ from, firstId, commands }: Forward): void {
+    this.#parts.expectCommit(from);
+    this.#serving += commands.length;
     for (const [i, command] of commands.entries()) {
       this.#parts.execute(command, (answer) => {
         const answers = this.#answers.get(from) ?? [];
-        this.#answers.set(from, answers);
+        if (answers.length === 0) this.#answers.set(from, answers);
         answers.push({ id: firstId + i, answer });
-        this.#schedule();
+        if (--this.#serving === 0) this.#sendAnswers();
+        else this.#schedule();
       });
     }
   }

@@ -176,6 +176,7 @@ export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): For
     leadership: () => replica.status(),
     // A member of the first builds does not join a cluster of level 2.
     mayTellIndex: () => machine().level > 1,
+    expectCommit: (memberId) => replica.expectCommit(memberId),
     announceCommit: (memberId) => replica.announceCommit(memberId),
     execute: executorOf(parts, { isBarred: isInternal, refuse }),
     read: readerOf(parts, refuse),
