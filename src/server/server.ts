@@ -108,11 +108,7 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
     );
   }
   const times = diskTimes();
-  const disk = timedDisk(given.disk, (seconds, bytes) => {
-    times.walWrite.observe(seconds);
-    times.recentWrites.add(seconds);
-    times.walBytes.inc(bytes);
-  });
+  const disk = timedDisk(given.disk, times.onDurable);
   const timeline = new Timeline(given);
   const io: Io = { ...given, disk, log: timeline.log };
   const closers = new Closers();

@@ -16,6 +16,9 @@ const { samplesPerPoint, slowMs, slowCallsMax, prefixesMax } = DASHBOARD_LIMITS;
 const SLASH = 0x2f;
 /** One stall delays many calls. They must not displace all earlier slow calls. */
 const SLOW_PER_POINT_MAX = 3;
+/** Bounds of the samples that wait to be decoded: their count, and the size of each command. */
+const UNREAD_MAX = 32;
+const UNREAD_BYTES_MAX = 64 * 1024;
 
 type Asked = Operation | TxnOperation | Query['query'];
 
@@ -32,6 +35,8 @@ export class Sampler {
   #weight = 1;
   #countdown = 1;
   #interval = newInterval();
+  /** Samples are decoded together, because under a light load each call is one. */
+  readonly #unread: Sample[] = [];
 
   constructor(clock: Pick<Clock, 'nowMs' | 'wallMs'>) {
     this.#clock = clock;
@@ -40,10 +45,7 @@ export class Sampler {
   around(service: KvService): KvService {
     return {
       execute: (command, reply) =>
-        service.execute(
-          command,
-          --this.#countdown > 0 ? reply : this.#timed(operationOf(command), reply),
-        ),
+        service.execute(command, --this.#countdown > 0 ? reply : this.#timed(command, reply)),
       read: (query, reply) =>
         service.read(query, --this.#countdown > 0 ? reply : this.#timed(query.query, reply)),
       status: () => service.status(),
@@ -52,6 +54,7 @@ export class Sampler {
 
   /** Ends an interval, and returns its latencies in ascending order. */
   endInterval(seconds: number): readonly number[] {
+    this.#readSamples();
     const { calls, durationsMs, prefixes, slow } = this.#interval;
     this.#interval = newInterval();
     this.#stride = Math.max(1, calls / samplesPerPoint);
@@ -72,30 +75,50 @@ export class Sampler {
     this.#countdown = this.#weight;
   }
 
-  #timed(asked: Asked | null, reply: Reply): Reply {
+  #timed(request: Sample['request'], reply: Reply): Reply {
     const [interval, weight] = [this.#interval, this.#weight];
     interval.calls += weight;
     // A sudden load gets only a few more samples.
     if (++interval.samples % (2 * samplesPerPoint) === 0) this.#stride *= 8;
     this.#drawNext();
+    const isCommand = request instanceof Uint8Array;
     // A watch waits on purpose.
-    if (asked === null || asked.type === 'changes') return reply;
-    const { type } = asked;
-    const key = Buffer.from(keyOf(asked).subarray(0, API_LIMITS.keyBytesMax));
-    for (const prefix of prefixesOf(key)) {
-      interval.prefixes.set(prefix, (interval.prefixes.get(prefix) ?? 0) + weight);
-    }
+    if (!isCommand && request.type === 'changes') return reply;
+    const isLarge = isCommand && request.length > UNREAD_BYTES_MAX;
     const startMs = this.#clock.nowMs();
     return (answer) => {
       const ms = this.#clock.nowMs() - startMs;
-      const { durationsMs, slow } = this.#interval;
-      durationsMs.push(ms);
-      if (ms >= slowMs) {
-        slow.push({ atMs: this.#clock.wallMs(), ms, type, key: key.toString('base64') });
-      }
+      const slowAtMs = ms >= slowMs ? this.#clock.wallMs() : null;
+      const count = this.#unread.push({ request, weight, ms, slowAtMs });
       reply(answer);
+      if (isLarge || count >= UNREAD_MAX) this.#readSamples();
     };
   }
+
+  #readSamples(): void {
+    const { prefixes, durationsMs, slow } = this.#interval;
+    for (const { request, weight, ms, slowAtMs } of this.#unread.splice(0)) {
+      const asked = request instanceof Uint8Array ? operationOf(request) : request;
+      if (asked === null) continue;
+      const key = Buffer.from(keyOf(asked).subarray(0, API_LIMITS.keyBytesMax));
+      for (const prefix of prefixesOf(key)) {
+        prefixes.set(prefix, (prefixes.get(prefix) ?? 0) + weight);
+      }
+      durationsMs.push(ms);
+      if (slowAtMs === null) continue;
+      slow.push({ atMs: slowAtMs, ms, type: asked.type, key: key.toString('base64') });
+    }
+  }
+}
+
+/** An answered call. */
+interface Sample {
+  /** An encoded command, or a query. */
+  readonly request: Uint8Array | Query['query'];
+  readonly weight: number;
+  readonly ms: number;
+  /** Wall time of the answer; null unless the call was slow. */
+  readonly slowAtMs: number | null;
 }
 
 interface Interval {

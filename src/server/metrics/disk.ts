@@ -2,9 +2,12 @@ import { performance } from 'node:perf_hooks';
 import { Counter, Gauge, Histogram, type Registry } from 'prom-client';
 import type { StateTimers } from '../state/state.ts';
 import { RecentTimes } from './recent-times.ts';
+import type { OnDurable } from './timed-disk.ts';
 
 /** Disk metrics with etcd's names and buckets. Durations are in seconds. */
 export interface DiskTimes {
+  /** Counts a durable write to the log. */
+  readonly onDurable: OnDurable;
   /** Bytes written to the log. */
   readonly walBytes: Counter;
   /** Entries of the log that took long to apply. */
@@ -22,11 +25,26 @@ export interface DiskTimes {
 /** As etcd: an entry that takes longer is slow, milliseconds. */
 const SLOW_APPLY_MS = 100;
 
+/** Writes are counted together, because prom-client would delay each single put. */
+const UNCOUNTED_MAX = 256;
+
 export function diskTimes(): DiskTimes {
-  return {
+  const uncounted: { readonly seconds: number; readonly bytes: number }[] = [];
+  const collect = (): void => {
+    for (const { seconds, bytes } of uncounted.splice(0)) {
+      times.walWrite.observe(seconds);
+      times.walBytes.inc(bytes);
+    }
+  };
+  const times: DiskTimes = {
+    onDurable(seconds, bytes) {
+      times.recentWrites.add(seconds);
+      if (uncounted.push({ seconds, bytes }) === UNCOUNTED_MAX) collect();
+    },
     walBytes: new Counter({
       name: 'etcd_disk_wal_write_bytes_total',
       help: 'Bytes written to the log.',
+      collect,
       registers: [],
     }),
     slowApplies: new Counter({
@@ -37,6 +55,7 @@ export function diskTimes(): DiskTimes {
     walWrite: new Histogram({
       name: 'etcd_disk_wal_fsync_duration_seconds',
       help: 'Durable writes to the log.',
+      collect,
       buckets: doubling(0.001, 14),
       registers: [],
     }),
@@ -54,6 +73,7 @@ export function diskTimes(): DiskTimes {
       registers: [],
     }),
   };
+  return times;
 }
 
 /** Lets the state measure itself. */
