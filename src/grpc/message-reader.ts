@@ -94,7 +94,11 @@ export class MessageReader {
     if (this.#prefixBytes === 0) this.#length = 0;
     while (this.#prefixBytes < PREFIX_BYTES) {
       const byte = this.#chunk[this.#at];
-      if (byte === undefined) return false;
+      if (byte === undefined) {
+        // A pending call must not keep the socket's buffer alive.
+        this.push(EMPTY_BYTES);
+        return false;
+      }
       if (this.#prefixBytes === 0) this.#compressedFlag = byte;
       else this.#length = this.#length * 256 + byte;
       this.#at++;

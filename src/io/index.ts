@@ -49,3 +49,4 @@ export interface Io {
   readonly network: Network;
   readonly random: Random;
 }
+export { checksumOf } from './checksum.ts';

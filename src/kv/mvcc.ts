@@ -70,6 +70,7 @@ export class Mvcc {
   readonly #limits: KvLimits;
   readonly #leases: Leases;
   readonly #row = new ByteWriter();
+  readonly #keyRow = new ByteWriter();
   readonly #changeKey = new Uint8Array(CHANGE_KEY_BYTES);
   #revision: number;
   /** Changes of the command in progress; each makes a sub-revision. */
@@ -443,9 +444,9 @@ export class Mvcc {
     row.raw(head);
     row.raw(tail);
     this.#putChange(change);
-    row.clear();
-    writeKeyRow(row, after);
-    this.#tables.put('keys', key, row.view(), old);
+    this.#keyRow.clear();
+    writeKeyRow(this.#keyRow, after);
+    this.#tables.put('keys', key, this.#keyRow.view(), old);
   }
 
   /** @throws KvError NO_SPACE before anything has changed. */

@@ -11,6 +11,17 @@ describe('murmur128', () => {
     expect(murmur128(text('0'), 0)).toBe('0ab2409ea5eb34f8a5eb34f8a5eb34f8');
   });
 
+  test.each([
+    [4095, 'd2de0e98c16105fd31cede1cd8de345f'],
+    [4096, '100654312708640a7b019a03bf88db6b'],
+    [4097, '341672ecf6265da7e6a33569f79274bb'],
+    [8192, '1152ecf38ddb619559da556c12b98be1'],
+    [10007, 'd4ef7358c5faa48036e55c3f3023ba40'],
+  ])('gives the digest of released builds for %i bytes', (length, digest) => {
+    const bytes = Uint8Array.from({ length }, (_, i) => i % 251);
+    expect(murmur128(bytes, 7)).toBe(digest);
+  });
+
   test('distinguishes lengths of zero bytes, block and tail alike', () => {
     const digests = new Set<string>();
     for (let length = 0; length <= 40; length++) digests.add(murmur128(new Uint8Array(length), 1));

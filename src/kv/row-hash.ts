@@ -1,4 +1,4 @@
-import { assert } from '../lib/index.ts';
+import { assert, copyBytes } from '../lib/index.ts';
 
 /** Four 32-bit lanes. */
 export const ROW_SET_HASH_BYTES = 16;
@@ -106,42 +106,62 @@ export function murmur128(bytes: Uint8Array, seed: number): string {
   return hexOfLanes(lanes);
 }
 
+const BLOCK_BYTES = 16;
+const PIECE_BYTES = 4096;
+/** Input is copied here, because reading whole words saves more than the copy costs. */
+const PIECE = new Uint8Array(PIECE_BYTES + BLOCK_BYTES);
+const WORDS = new DataView(PIECE.buffer);
+
 /** MurmurHash3_x86_128 with a seed for each lane; the lanes are replaced by the hash. */
 function absorb(lanes: Int32Array, bytes: Uint8Array): void {
+  let rest = bytes;
+  for (; rest.length > PIECE_BYTES; rest = rest.subarray(PIECE_BYTES)) {
+    PIECE.set(rest.subarray(0, PIECE_BYTES));
+    absorbBlocks(lanes, PIECE_BYTES);
+  }
+  const { length } = rest;
+  copyBytes(PIECE, 0, rest);
+  // The last block is padded with zeros.
+  WORDS.setFloat64(length, 0);
+  WORDS.setFloat64(length + 8, 0);
+  const blocksEnd = length & -BLOCK_BYTES;
+  if (blocksEnd > 0) absorbBlocks(lanes, blocksEnd);
+  absorbTail(lanes, blocksEnd, bytes.length);
+}
+
+function absorbBlocks(lanes: Int32Array, end: number): void {
+  const words = WORDS;
   let h1 = lanes[0] as number;
   let h2 = lanes[1] as number;
   let h3 = lanes[2] as number;
   let h4 = lanes[3] as number;
-  const length = bytes.length;
-  const blocksEnd = length - (length % 16);
-  for (let i = 0; i < blocksEnd; i += 16) {
-    h1 = rotate(h1 ^ mix1(word(bytes, i)), 19);
+  for (let i = 0; i < end; i += BLOCK_BYTES) {
+    h1 = rotate(h1 ^ mix1(words.getInt32(i, true)), 19);
     h1 = (Math.imul((h1 + h2) | 0, 5) + 0x561ccd1b) | 0;
-    h2 = rotate(h2 ^ mix2(word(bytes, i + 4)), 17);
+    h2 = rotate(h2 ^ mix2(words.getInt32(i + 4, true)), 17);
     h2 = (Math.imul((h2 + h3) | 0, 5) + 0x0bcaa747) | 0;
-    h3 = rotate(h3 ^ mix3(word(bytes, i + 8)), 15);
+    h3 = rotate(h3 ^ mix3(words.getInt32(i + 8, true)), 15);
     h3 = (Math.imul((h3 + h4) | 0, 5) + 0x96cd1c35) | 0;
-    h4 = rotate(h4 ^ mix4(word(bytes, i + 12)), 13);
+    h4 = rotate(h4 ^ mix4(words.getInt32(i + 12, true)), 13);
     h4 = (Math.imul((h4 + h1) | 0, 5) + 0x32ac3b17) | 0;
   }
-  h1 ^= mix1(tailWord(bytes, blocksEnd));
-  h2 ^= mix2(tailWord(bytes, blocksEnd + 4));
-  h3 ^= mix3(tailWord(bytes, blocksEnd + 8));
-  h4 ^= mix4(tailWord(bytes, blocksEnd + 12));
+  lanes[0] = h1;
+  lanes[1] = h2;
+  lanes[2] = h3;
+  lanes[3] = h4;
+}
 
-  h1 ^= length;
-  h2 ^= length;
-  h3 ^= length;
-  h4 ^= length;
+/** Takes the padded block at `at`, and finishes the hash of an input of `length` bytes. */
+function absorbTail(lanes: Int32Array, at: number, length: number): void {
+  let h1 = (lanes[0] as number) ^ mix1(WORDS.getInt32(at, true)) ^ length;
+  let h2 = (lanes[1] as number) ^ mix2(WORDS.getInt32(at + 4, true)) ^ length;
+  let h3 = (lanes[2] as number) ^ mix3(WORDS.getInt32(at + 8, true)) ^ length;
+  let h4 = (lanes[3] as number) ^ mix4(WORDS.getInt32(at + 12, true)) ^ length;
   h1 = (h1 + h2 + h3 + h4) | 0;
-  h2 = (h2 + h1) | 0;
-  h3 = (h3 + h1) | 0;
-  h4 = (h4 + h1) | 0;
-  h1 = finish(h1);
-  h2 = finish(h2);
-  h3 = finish(h3);
-  h4 = finish(h4);
-  h1 = (h1 + h2 + h3 + h4) | 0;
+  h2 = finish((h2 + h1) | 0);
+  h3 = finish((h3 + h1) | 0);
+  h4 = finish((h4 + h1) | 0);
+  h1 = (finish(h1) + h2 + h3 + h4) | 0;
   lanes[0] = h1;
   lanes[1] = h2 + h1;
   lanes[2] = h3 + h1;
@@ -172,26 +192,6 @@ function finish(x: number): number {
   let h = Math.imul(x ^ (x >>> 16), 0x85ebca6b);
   h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
   return h ^ (h >>> 16);
-}
-
-/** Four bytes, little-endian. */
-function word(bytes: Uint8Array, at: number): number {
-  return (
-    (bytes[at] as number) |
-    ((bytes[at + 1] as number) << 8) |
-    ((bytes[at + 2] as number) << 16) |
-    ((bytes[at + 3] as number) << 24)
-  );
-}
-
-/** Like `word`, but pads with zeros past the end. */
-function tailWord(bytes: Uint8Array, at: number): number {
-  if (at + 4 <= bytes.length) return word(bytes, at);
-  let value = 0;
-  for (let i = bytes.length - 1; i >= at; i--) {
-    value = (value << 8) | (bytes[i] as number);
-  }
-  return value;
 }
 
 function hexOfLanes(lanes: Int32Array): string {

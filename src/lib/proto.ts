@@ -2,6 +2,7 @@ import { assert } from './assert.ts';
 import { copyBytes } from './bytes.ts';
 import { DecodeError } from './reader.ts';
 import { utf8Bytes, utf8String } from './utf8.ts';
+import { setVarint } from './writer.ts';
 
 /*
  * The protobuf wire format (https://protobuf.dev/programming-guides/encoding), as far as proto3
@@ -22,8 +23,6 @@ const FIXED32 = 5;
 
 /** A buffer that grew beyond this is given back after the message. */
 const RETAINED_BYTES_MAX = 256 * 1024;
-/** Numbers up to this are shifted. Larger ones are divided, which is slower. */
-const UINT31_MAX = 0x7fff_ffff;
 /** Longest varint of a uint64. */
 const VARINT_BYTES_MAX = 10;
 /** Messages up to this size share one allocation, like Node's Buffers. That saves 400 ns each. */
@@ -180,12 +179,7 @@ export class ProtoWriter {
 
   /** The caller has reserved the room. */
   #varint(value: number): void {
-    let rest = value;
-    for (; rest > UINT31_MAX; rest = Math.floor(rest / 0x80)) {
-      this.#bytes[this.#length++] = (rest % 0x80) | 0x80;
-    }
-    for (; rest >= 0x80; rest >>= 7) this.#bytes[this.#length++] = (rest & 0x7f) | 0x80;
-    this.#bytes[this.#length++] = rest;
+    this.#length = setVarint(this.#bytes, this.#length, value);
   }
 
   #reserve(bytes: number): void {

@@ -1,9 +1,19 @@
 import { assert } from './assert.ts';
-import { copyBytes } from './bytes.ts';
+import { copyBytes, EMPTY_BYTES } from './bytes.ts';
 
 const CAPACITY_MIN_BYTES = 64;
 /** Numbers up to this are shifted. Larger ones are divided, which is slower. */
 const UINT31_MAX = 0x7fff_ffff;
+
+/** Writes a LEB128 varint at `start`, where there must be room. Returns its end. */
+export function setVarint(bytes: Uint8Array, start: number, value: number): number {
+  let at = start;
+  let rest = value;
+  for (; rest > UINT31_MAX; rest = Math.floor(rest / 0x80)) bytes[at++] = (rest % 0x80) | 0x80;
+  for (; rest >= 0x80; rest >>= 7) bytes[at++] = (rest & 0x7f) | 0x80;
+  bytes[at] = rest;
+  return at + 1;
+}
 
 /**
  * Writes our own binary formats (log, peer frames) into one growing buffer.
@@ -15,6 +25,8 @@ export class ByteWriter {
   /** The buffer of `#bytes`. Asking the array for it costs as much as making a view. */
   #buffer: ArrayBuffer;
   #length = 0;
+  /** The last result of `view`. Rows and messages often have the length of the one before. */
+  #written = EMPTY_BYTES;
 
   constructor(capacityBytes = CAPACITY_MIN_BYTES) {
     this.#buffer = new ArrayBuffer(Math.max(capacityBytes, CAPACITY_MIN_BYTES));
@@ -49,12 +61,7 @@ export class ByteWriter {
   varint(value: number): void {
     if (!Number.isSafeInteger(value) || value < 0) assert(false, 'varint out of range', { value });
     this.#reserve(8);
-    let rest = value;
-    for (; rest > UINT31_MAX; rest = Math.floor(rest / 0x80)) {
-      this.#bytes[this.#length++] = (rest % 0x80) | 0x80;
-    }
-    for (; rest >= 0x80; rest >>= 7) this.#bytes[this.#length++] = (rest & 0x7f) | 0x80;
-    this.#bytes[this.#length++] = rest;
+    this.#length = setVarint(this.#bytes, this.#length, value);
   }
 
   bool(value: boolean): void {
@@ -82,7 +89,10 @@ export class ByteWriter {
 
   /** The written bytes as a view of the writer's buffer, valid until the next write. */
   view(): Uint8Array {
-    return new Uint8Array(this.#buffer, 0, this.#length);
+    if (this.#written.length !== this.#length || this.#length === 0) {
+      this.#written = new Uint8Array(this.#buffer, 0, this.#length);
+    }
+    return this.#written;
   }
 
   /** The written bytes as a copy that the caller owns. */
@@ -96,10 +106,14 @@ export class ByteWriter {
   }
 
   #reserve(bytes: number): void {
-    const needed = this.#length + bytes;
-    if (needed <= this.#bytes.length) return;
+    if (this.#length + bytes > this.#bytes.length) this.#grow(this.#length + bytes);
+  }
+
+  /** Apart from `#reserve`, which V8 inlines only while it is short. */
+  #grow(needed: number): void {
     const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
     grown.set(this.view());
+    this.#written = EMPTY_BYTES;
     this.#bytes = grown;
     this.#buffer = grown.buffer;
     this.#view = new DataView(this.#buffer);

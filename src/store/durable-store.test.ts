@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { afterEach, describe, expect, test } from 'vitest';
+import { afterEach, describe, expect, test, vi } from 'vitest';
 import { bytesKey, Prng } from '../lib/index.ts';
 import {
   type DurableStore,
@@ -10,6 +10,7 @@ import {
   type OrderedStore,
   StoreError,
 } from './index.ts';
+import { FLUSHED_BYTES_MAX } from './limits.ts';
 import { fragileStore, rowsOf, tempDirectory, testOrderedStore } from './testing/index.ts';
 
 const everything = { from: new Uint8Array(0), to: null };
@@ -184,6 +185,27 @@ describe('a durable store', () => {
     await flush(store);
     expect([...view.rows()].map(({ key }) => bytesKey(key))).toEqual(['a']);
     view.close();
+  });
+
+  test('the small tables of a large flush are read from memory, until the next flush', async () => {
+    const engine = await memoryEngines().open('/s', { create: true });
+    const store = durableStore(engine);
+    const reads = vi.spyOn(engine, 'get');
+    put(store, 'removed', '0');
+    await flush(store);
+    put(store, 'a', '1');
+    store.remove('t', text('removed'));
+    store.put('large', text('a'), new Uint8Array(FLUSHED_BYTES_MAX));
+    await flush(store);
+    expect(store.get('t', text('a'))).toEqual(text('1'));
+    expect(store.get('t', text('removed'))).toBeNull();
+    expect(store.get('large', text('a'))?.length).toBe(FLUSHED_BYTES_MAX);
+    expect(reads.mock.calls.map(([table]) => table)).toEqual(['large']);
+    put(store, 'a', '2');
+    const flushed = flush(store);
+    expect(store.get('t', text('a'))).toEqual(text('2'));
+    await flushed;
+    expect(store.get('t', text('a'))).toEqual(text('2'));
   });
 
   test('a damaged row throws when it is read, and no other does', async () => {

@@ -1,7 +1,7 @@
 import { assert, compareBytes } from '../lib/index.ts';
 import { Gaps, RemovedRun } from './gaps.ts';
 import { Layer, type LayerEntry } from './layer.ts';
-import { KEY_BYTES_MAX } from './limits.ts';
+import { FLUSHED_BYTES_MAX, KEY_BYTES_MAX } from './limits.ts';
 import type {
   CommitOptions,
   Done,
@@ -36,6 +36,8 @@ class OverlaidEngine implements DurableStore {
   readonly #engine: Engine;
   #active = new Layer();
   #flushing: Layer | null = null;
+  /** Small tables of the last flush. The engine has the same rows, but reads them more slowly. */
+  #flushed: Layer | null = null;
   /** Change count per table, so that an iteration can detect changes. */
   readonly #changes = new Map<string, { count: number }>();
   readonly #gaps = new Gaps(
@@ -111,6 +113,7 @@ class OverlaidEngine implements DurableStore {
     const committed: Done = (error) => {
       this.#flushing = null;
       this.#gaps.clear();
+      if (error === null && !this.#isClosed) this.#keepForReads(flushing);
       if (error !== null && !this.#isClosed) this.#takeBack(flushing);
       done(error);
     };
@@ -137,6 +140,7 @@ class OverlaidEngine implements DurableStore {
 
   close(): void {
     this.#isClosed = true;
+    this.#flushed = null;
     this.#active = new Layer();
   }
 
@@ -157,7 +161,15 @@ class OverlaidEngine implements DurableStore {
 
   #getBelow(table: string, key: Uint8Array): Uint8Array | null {
     const unflushed = this.#flushing?.get(table, key);
-    return unflushed === undefined ? this.#engine.get(table, key) : unflushed;
+    if (unflushed !== undefined) return unflushed;
+    const flushed = this.#flushed?.get(table, key);
+    return flushed === undefined ? this.#engine.get(table, key) : flushed;
+  }
+
+  /** Only a heavy load, which makes large flushes, is worth the memory. */
+  #keepForReads(flushed: Layer): void {
+    this.#flushed = flushed.bytes > FLUSHED_BYTES_MAX ? flushed : null;
+    this.#flushed?.shrinkTo(FLUSHED_BYTES_MAX);
   }
 
   /** After a failed flush, puts its changes back beneath the newer ones. */

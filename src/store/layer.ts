@@ -80,13 +80,26 @@ export class Layer {
     return more;
   }
 
+  /** The layer must not change during the iteration. */
   *changes(): Generator<Change, void, undefined> {
     for (const [table, tree] of this.#tables) {
-      for (const place of tree.places({ from: EMPTY_BYTES, to: null })) {
-        // Most answers of sessions come and go between two flushes.
-        if (place.page.mark(place.at) === (REMOVED | BELOW_ABSENT)) continue;
-        yield { table, key: keyOf(place), value: contentOf(place) };
+      for (const page of tree.pages()) {
+        for (let at = 0; at < page.size; at++) {
+          // Most answers of sessions come and go between two flushes.
+          if (page.mark(at) === (REMOVED | BELOW_ABSENT)) continue;
+          yield { table, key: page.key(at), value: contentOf({ page, at }) };
+        }
       }
+    }
+  }
+
+  /** Drops the largest tables, until the others take at most `bytesMax`. */
+  shrinkTo(bytesMax: number): void {
+    const sizes = Array.from(this.#tables, ([table, tree]) => ({ table, bytes: bytesOf(tree) }));
+    this.#bytes = 0;
+    for (const { table, bytes } of sizes.sort((a, b) => a.bytes - b.bytes)) {
+      if (this.#bytes + bytes > bytesMax) this.#tables.delete(table);
+      else this.#bytes += bytes;
     }
   }
 
@@ -97,6 +110,12 @@ export class Layer {
     this.#tables.set(table, tree);
     return tree;
   }
+}
+
+function bytesOf(tree: Tree): number {
+  let bytes = tree.size * ROW_OVERHEAD_BYTES;
+  for (const page of tree.pages()) bytes += page.usedBytes;
+  return bytes;
 }
 
 function keyOf({ page, at }: Place): Uint8Array {

@@ -13,6 +13,9 @@ export const TABLE_NAME_BYTES_MAX = 64;
 /** Approximate memory overhead of a row in an overlay. */
 export const ROW_OVERHEAD_BYTES = 64;
 
+/** Rows of the last flush that stay in memory for reads, in bytes with their overhead. */
+export const FLUSHED_BYTES_MAX = 2 * 1024 * 1024;
+
 /** A block of a snapshot is closed when its rows have this many bytes. */
 export const SNAPSHOT_BLOCK_BYTES = 64 * 1024;
 

@@ -154,7 +154,7 @@ export class Packer {
 
   /** The arguments must not change before `finish`. */
   change(key: Uint8Array, value: Uint8Array | null): void {
-    const [first] = this.#changes;
+    const first = this.#changes[0];
     if (first !== undefined && !isSameGroup(this.#packing, first.key, key)) this.finish();
     this.#changes.push({ key, value });
   }

@@ -1,4 +1,4 @@
-import { crc32 } from 'node:zlib';
+import { checksumOf } from '../io/index.ts';
 import { assert, copyBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { KEY_BYTES_MAX } from './limits.ts';
 import type { RawChange, RawSpan } from './raw-store.ts';
@@ -49,7 +49,7 @@ export function checkedValue(key: Uint8Array, stored: Uint8Array): Uint8Array | 
       ((stored[length + 2] as number) << 16) |
       ((stored[length + 3] as number) << 24)) >>>
     0;
-  return crc32(value, crc32(key)) === expected ? value : null;
+  return checksumOf(stored, 0, length, checksumOf(key, 0, key.length)) === expected ? value : null;
 }
 
 /** The same without verifying the checksum. */
@@ -63,33 +63,37 @@ export function uncheckedValue(stored: Uint8Array): Uint8Array {
  */
 export class RowPacker {
   #slab: Uint8Array = EMPTY_BYTES;
+  /** The buffer of `#slab`. A view made from it is cheaper than `subarray`. */
+  #buffer = this.#slab.buffer;
   #used = 0;
 
   pack(table: number, key: Uint8Array, value: Uint8Array | null): RawChange {
     assert(key.length <= KEY_BYTES_MAX, 'key is too long', { bytes: key.length, KEY_BYTES_MAX });
-    const keyEnd = 1 + key.length;
     if (value === null) return { key: rawKey(table, key), value: null };
+    const start = this.#take(1 + key.length + value.length + CHECKSUM_BYTES);
+    const keyEnd = start + 1 + key.length;
     const end = keyEnd + value.length;
-    const row = this.#take(end + CHECKSUM_BYTES);
-    row[0] = table;
-    copyBytes(row, 1, key);
-    copyBytes(row, keyEnd, value);
-    const checksum = crc32(row.subarray(0, end));
-    row[end] = checksum;
-    row[end + 1] = checksum >>> 8;
-    row[end + 2] = checksum >>> 16;
-    row[end + 3] = checksum >>> 24;
-    return { key: row.subarray(0, keyEnd), value: row.subarray(keyEnd) };
+    const slab = this.#slab;
+    slab[start] = table;
+    copyBytes(slab, start + 1, key);
+    copyBytes(slab, keyEnd, value);
+    const checksum = checksumOf(slab, start, end);
+    for (let i = 0; i < CHECKSUM_BYTES; i++) slab[end + i] = checksum >>> (8 * i);
+    return {
+      key: new Uint8Array(this.#buffer, start, keyEnd - start),
+      value: new Uint8Array(this.#buffer, keyEnd, value.length + CHECKSUM_BYTES),
+    };
   }
 
-  #take(length: number): Uint8Array {
+  /** Returns the offset of `length` free bytes in the slab, which may be a new one. */
+  #take(length: number): number {
     if (length > this.#slab.length - this.#used) {
-      if (length > SLAB_BYTES / 4) return new Uint8Array(length);
-      this.#slab = new Uint8Array(SLAB_BYTES);
+      // The spare room takes the small rows between large ones.
+      this.#slab = new Uint8Array(length > SLAB_BYTES / 4 ? length + SLAB_BYTES / 16 : SLAB_BYTES);
+      this.#buffer = this.#slab.buffer;
       this.#used = 0;
     }
-    const start = this.#used;
     this.#used += length;
-    return this.#slab.subarray(start, this.#used);
+    return this.#used - length;
   }
 }

@@ -143,6 +143,11 @@ export class Tree {
       yield { key: page.key(at), value: page.value(at) };
   }
 
+  /** All pages in order, valid until the tree changes. */
+  pages(): Page[] {
+    return pagesUnder(this.#root);
+  }
+
   *places(span: RangeSpan): Generator<Place, void, undefined> {
     const changes = this.#changes;
     const pages = span.reverse === true ? this.#pagesDown(span) : this.#pagesUp(span);
@@ -214,6 +219,10 @@ export class Tree {
     }
     return rank + node.lowerBound(key);
   }
+}
+
+function pagesUnder(node: Node): Page[] {
+  return node instanceof Page ? [node] : node.children.flatMap(pagesUnder);
 }
 
 function put(node: Node, entry: Entry): NewSibling | null {

@@ -1,4 +1,4 @@
-import { crc32 } from 'node:zlib';
+import { checksumOf } from '../io/index.ts';
 import { ByteReader, ByteWriter, briefCopy, DecodeError, EMPTY_BYTES } from '../lib/index.ts';
 import {
   BULK_KIND_MIN,
@@ -129,12 +129,12 @@ function beginFrame(writer: ByteWriter): number {
 
 /** `rest`: bytes of the payload that are not in the writer. */
 function endFrame(writer: ByteWriter, start: number, rest: Uint8Array = EMPTY_BYTES): void {
-  const frame = writer.view().subarray(start);
-  const checksum = crc32(frame.subarray(HEADER_BYTES));
-  writer.setU32(start, frame.length - HEADER_BYTES + rest.length);
-  // For an empty array without backing memory, zlib returns 0 and ignores the initial value.
-  writer.setU32(start + 4, rest.length === 0 ? checksum : crc32(rest, checksum));
-  writer.setU32(start + 8, crc32(frame.subarray(0, 8)));
+  const bytes = writer.view();
+  const payloadAt = start + HEADER_BYTES;
+  const checksum = checksumOf(bytes, payloadAt, bytes.length);
+  writer.setU32(start, bytes.length - payloadAt + rest.length);
+  writer.setU32(start + 4, checksumOf(rest, 0, rest.length, checksum));
+  writer.setU32(start + 8, checksumOf(bytes, start, start + 8));
 }
 
 /** A join buffer has at most this much room after the frame that is being joined. */
@@ -194,7 +194,8 @@ export class FrameReader {
     const length = this.#length;
     if (length === null || this.#end - this.#start < length) return this.#wait();
     const payload = this.#bytes.subarray(this.#start, this.#start + length);
-    if (crc32(payload) !== this.#crc) throw new DecodeError('payload checksum', this.#start);
+    if (checksumOf(payload, 0, length) !== this.#crc)
+      throw new DecodeError('payload checksum', this.#start);
     this.#start += length;
     this.#length = null;
     return payload;
@@ -207,7 +208,7 @@ export class FrameReader {
     const reader = new ByteReader(header);
     const length = reader.u32();
     const crc = reader.u32();
-    if (reader.u32() !== crc32(header.subarray(0, 8))) throw new DecodeError('header checksum', 0);
+    if (reader.u32() !== checksumOf(header, 0, 8)) throw new DecodeError('header checksum', 0);
     if (length === 0) throw new DecodeError('empty frame', 0);
     if (length > this.payloadBytesMax) {
       throw new DecodeError(`frame of ${length} bytes, at most ${this.payloadBytesMax}`, 0);

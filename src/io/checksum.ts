@@ -1,0 +1,21 @@
+import { crc32 } from 'node:zlib';
+
+/** Up to this size, a loop costs less than a view and a call into zlib. */
+const LOOP_BYTES_MAX = 48;
+const REVERSED_POLYNOMIAL = 0xedb8_8320;
+
+const REMAINDERS = Int32Array.from({ length: 256 }, (_, byte) => {
+  let rest = byte;
+  for (let bit = 0; bit < 8; bit++) rest = (rest >>> 1) ^ (-(rest & 1) & REVERSED_POLYNOMIAL);
+  return rest;
+});
+
+/** zlib's CRC-32 of the bytes from `start` to before `end`. It continues `previous`. */
+export function checksumOf(bytes: Uint8Array, start: number, end: number, previous = 0): number {
+  if (end - start > LOOP_BYTES_MAX) return crc32(bytes.subarray(start, end), previous);
+  let rest = ~previous;
+  for (let at = start; at < end; at++) {
+    rest = (rest >>> 8) ^ (REMAINDERS[(rest ^ (bytes[at] as number)) & 0xff] as number);
+  }
+  return ~rest >>> 0;
+}
