@@ -62,6 +62,22 @@ const deferBuiltins = {
     ),
 };
 
+const EXPORT_GETTER =
+  /Object\.defineProperty\(exports, ["']([\w$]+)["'], \{\s*enumerable: true,\s*get: function ?\(\) \{\s*return ([\w$]+);\s*\}\s*\}\);/g;
+/** The bundler declares a class with `var`. */
+const CONSTANT = /^(?:const |(?:async )?function\*? |var (?=[\w$]+ = class\b))([\w$]+)/gm;
+
+/** Files export their constants as values, because V8 inlines no call through these getters. */
+const exportValues = {
+  name: 'export-values',
+  renderChunk(code) {
+    const constants = new Set(Array.from(code.matchAll(CONSTANT), ([, name]) => name));
+    return code.replace(EXPORT_GETTER, (getter, name, local) =>
+      constants.has(local) ? `exports.${name} = ${local};` : getter,
+    );
+  },
+};
+
 /** V8 keeps the text of each file. One character beyond Latin-1 would double its size. */
 function narrowed(code) {
   const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
@@ -78,7 +94,7 @@ const { output } = await build({
   resolve: { mainFields: ['module', 'main'], conditionNames: ['esnext', 'node', 'default'] },
   // Our modules do nothing on import, so an `index.ts` brings only the names that are used.
   treeshake: { moduleSideEffects: (id, isExternal) => !isExternal && !id.startsWith(sources) },
-  plugins: [keepUrls, requireLmdb, deferBuiltins],
+  plugins: [keepUrls, requireLmdb, deferBuiltins, exportValues],
   write: false,
   output: {
     format: 'cjs',
