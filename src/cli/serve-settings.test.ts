@@ -209,6 +209,10 @@ describe('a value that goes further than this build', () => {
   test.each<[Flags, string]>([
     [{ 'max-txn-ops': '1000' }, '--max-txn-ops: 1000 is more than is possible: .* at most 128'],
     [{ 'max-request-bytes': '0x1000000' }, '--max-request-bytes: 16777216 .* at most 1572864'],
+    [
+      { 'feature-gates': 'FastLeaseKeepAlive=false,PriorityRequest=true' },
+      '--feature-gates: PriorityRequest ',
+    ],
     [{ 'feature-gates': 'LeaseCheckpoint=true,AllBeta=true' }, '--feature-gates: LeaseCheckpoint '],
   ])('%j is a warning', (flags, line) => {
     expect(resolveSettings(flags, {}).warnings).toEqual([

@@ -52,8 +52,8 @@ export function alarmsOf(member: EtcdMember): readonly AlarmMember[] {
 }
 
 /** The kinds of the raised alarms, without repetition. */
-export function alarmNames(member: EtcdMember): readonly ('NOSPACE' | 'CORRUPT')[] {
-  const kinds = new Set(alarmsOf(member).map(({ alarm }) => alarm));
+export function alarmNames(alarms: readonly AlarmMember[]): readonly ('NOSPACE' | 'CORRUPT')[] {
+  const kinds = new Set(alarms.map(({ alarm }) => alarm));
   const names = [ALARM_TYPE.NOSPACE, ALARM_TYPE.CORRUPT].filter((kind) => kinds.has(kind));
   return names.map((kind) => (kind === ALARM_TYPE.NOSPACE ? 'NOSPACE' : 'CORRUPT'));
 }

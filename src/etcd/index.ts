@@ -16,7 +16,7 @@
  *   *-service.ts            members, maintenance, health; users and roles
  */
 
-export { alarmNames } from './alarm-service.ts';
+export { alarmNames, alarmsOf } from './alarm-service.ts';
 export { AUTH, accessRefusal, changeAccess } from './auth-service.ts';
 export { CLUSTER } from './cluster-service.ts';
 export type { EtcdMember, WatchCount } from './context.ts';

@@ -26,6 +26,7 @@ import {
   txnOf,
   txnResponse,
 } from './kv-translate.ts';
+import { RANGE_STREAM } from './range-stream.ts';
 import { readRange, readTxn } from './reads.ts';
 import { operationUnary } from './session-writes.ts';
 import { encodedUnary, unary } from './unary.ts';
@@ -37,6 +38,7 @@ export const KV = {
     const { serializable } = request;
     readRange(scope, rangeOf(request), { serializable, reply });
   }),
+  RangeStream: RANGE_STREAM,
   Put: operationUnary(PUT_REQUEST, PUT_RESPONSE, {
     operationOf(request) {
       checkPut(request);

@@ -17,21 +17,28 @@ export type Parts = readonly (Uint8Array | RangePlan)[];
 
 /** Nests the parts in a field of another message. The field number must be below 16. */
 export function nested(field: number, parts: Parts): Parts {
-  const length = lengthOf(parts);
+  return [fieldHead(field, lengthOf(parts)), ...parts];
+}
+
+/** The tag and length that precede a field's bytes. */
+export function fieldHead(field: number, length: number): Uint8Array {
   const head = new Uint8Array(fieldBytes(length) - length);
   head[0] = (field << 3) | 2;
   let rest = length;
   for (let at = 1; at < head.length; at++, rest = Math.floor(rest / 0x80)) {
     head[at] = (rest % 0x80) | (at === head.length - 1 ? 0 : 0x80);
   }
-  return [head, ...parts];
+  return head;
 }
 
 function lengthOf(parts: Parts): number {
   return parts.reduce((sum, part) => sum + ('changes' in part ? part.bytes : part.length), 0);
 }
 
-/** Builds the message from the history on demand. */
+/**
+ * Builds the message from the history on demand. A piece holds whole keys. Encoded parts join the
+ * keys before them, because Kubernetes stops reading a RangeStream at the last key of its page.
+ */
 export class PlannedMessage implements MessageSource {
   readonly length: number;
   readonly #context: EtcdContext;
@@ -51,9 +58,9 @@ export class PlannedMessage implements MessageSource {
   next(): Uint8Array {
     const pieces: Uint8Array[] = [];
     let bytesLeft = this.#context.limits.readPageBytesMax;
-    while (bytesLeft > 0) {
+    for (;;) {
       const part = this.#parts[this.#part];
-      if (part === undefined) break;
+      if (part === undefined || (bytesLeft <= 0 && 'changes' in part)) break;
       const piece = 'changes' in part ? this.#keys(part, bytesLeft) : part;
       pieces.push(piece);
       bytesLeft -= piece.length;
@@ -102,4 +109,4 @@ export class PlannedMessage implements MessageSource {
 /** Cost of a key in a piece, besides its value, in bytes. */
 const KEY_BYTES = 512;
 
-const OVERTAKEN = etcdError('UNAVAILABLE', 'the answer was compacted before it was read');
+export const OVERTAKEN = etcdError('UNAVAILABLE', 'the answer was compacted before it was read');

@@ -2,7 +2,9 @@ import { expect, test } from 'vitest';
 import {
   RANGE_REQUEST,
   RANGE_RESPONSE,
+  RANGE_STREAM_RESPONSE,
   type RangeRequest,
+  type RangeResponse,
   TXN_REQUEST,
   TXN_RESPONSE,
   type TxnRequest,
@@ -15,7 +17,7 @@ import type { EtcdContext } from './context.ts';
 import { KV } from './kv-service.ts';
 import type { EtcdLimits } from './limits.ts';
 import { type EtcdScope, etcdScopes } from './scope.ts';
-import { WatchWorld } from './testing/world.ts';
+import { TestStream, WatchWorld } from './testing/world.ts';
 
 /* Large answers equal the state machine's, whatever happens while they are built and read. */
 
@@ -35,14 +37,7 @@ class ReadWorld extends WatchWorld {
     types: { request: MessageType<Request>; response: MessageType<Response> },
     options: { request: Draft<Request>; limits?: Partial<EtcdLimits> },
   ): Promise<Response> {
-    const service = {
-      read: (query: Query, reply: (answer: Uint8Array) => void) => reply(this.machine.query(query)),
-    };
-    const context = {
-      ...this.context,
-      member: Object.assign(Object.create(this.context.member), { service }),
-      limits: { ...this.context.limits, ...options.limits },
-    } as EtcdContext;
+    const context = this.#contextWith(options.limits);
     const method = KV[name] as UnaryHandler<EtcdScope, unknown>;
     const request = types.request.decode(types.request.encode(options.request));
     let bytes: Uint8Array | null = null;
@@ -65,6 +60,49 @@ class ReadWorld extends WatchWorld {
     }
     if (bytes === null) throw failure;
     return types.response.decode(bytes);
+  }
+
+  #contextWith(limits: Partial<EtcdLimits> = {}): EtcdContext {
+    const service = {
+      read: (query: Query, reply: (answer: Uint8Array) => void) => reply(this.machine.query(query)),
+    };
+    return {
+      ...this.context,
+      member: Object.assign(Object.create(this.context.member), { service }),
+      limits: { ...this.context.limits, ...limits },
+    };
+  }
+
+  /** Opens a RangeStream. Its client reads only when the test says so. */
+  stream(request: Draft<RangeRequest>) {
+    const chunks: RangeResponse[] = [];
+    const out = new TestStream();
+    const asked = RANGE_REQUEST.decode(RANGE_REQUEST.encode(request));
+    const events = KV.RangeStream.open(this.#contextWith(SMALL), asked, CALL, out);
+    const read = (): number => {
+      for (const bytes of out.takeBytes()) {
+        chunks.push(RANGE_STREAM_RESPONSE.decode(bytes).range_response as RangeResponse);
+      }
+      return chunks.length;
+    };
+    const rest = async (): Promise<RangeResponse[]> => {
+      while (out.ended === undefined) {
+        events.onDrain?.();
+        await this.turns(1);
+        read();
+      }
+      if (out.ended !== null) throw out.ended;
+      return chunks;
+    };
+    return { out, events, read, rest };
+  }
+
+  async turns(count: number): Promise<void> {
+    for (let turn = 0; turn < count; turn++) {
+      await new Promise((resolve) => setImmediate(resolve));
+      this.onTurn();
+      this.clock.advance(1);
+    }
   }
 
   async #collect(source: MessageSource): Promise<Uint8Array> {
@@ -200,4 +238,42 @@ test('large pages of a past revision have exact counts, without a scan of the re
     expect([count, more, kvs.length]).toEqual([900 - seen, true, 10]);
   }
   expect(turns).toBeLessThan(100);
+});
+
+test('the chunks of a stream add up to the range, and only the last has the totals', async () => {
+  const seed = 20_261_227;
+  const prng = new Prng(seed);
+  for (let round = 0; round < 40; round++) {
+    const world = filled(prng);
+    const request = randomRange(prng, world.machine.revision);
+    const expected = await world.call('Range', RANGE, { request });
+    world.onTurn = () => world.apply(randomOperation(prng));
+    const chunks = await world.stream(request).rest();
+    const kvs = chunks.flatMap((chunk) => chunk.kvs);
+    if (chunks.length > 1) expect(chunks.map((chunk) => chunk.kvs.length)).not.toContain(0);
+    expect({ ...chunks.pop(), kvs }, `seed ${seed}, round ${round}`).toEqual(expected);
+    for (const chunk of chunks)
+      expect(chunk).toMatchObject({ header: null, more: false, count: 0 });
+  }
+});
+
+test('a stream waits for its reader, and ends as compacted if its keys go meanwhile', async () => {
+  const world = filled(new Prng(7));
+  const stream = world.stream(EVERYTHING);
+  await world.turns(200);
+  expect(stream.read()).toBe(1);
+  world.apply({ type: 'delete', range: { from: utf8Bytes('k'), to: null }, prevKv: false });
+  world.apply({ type: 'compact', revision: world.machine.revision });
+  world.onTurn = () => world.apply();
+  await expect(stream.rest()).rejects.toThrow('required revision has been compacted');
+});
+
+test('a stream that nobody reads is ended, unless its client has left', async () => {
+  const world = filled(new Prng(8));
+  const [stalled, left] = [world.stream(EVERYTHING), world.stream(EVERYTHING)];
+  await world.turns(200);
+  left.events.onClosed();
+  world.clock.advance(60_000);
+  expect(stalled.out.ended?.message).toContain('the client does not read');
+  expect(left.out.ended).toBeUndefined();
 });

@@ -15,7 +15,7 @@ import { errorOf, expectType } from './errors.ts';
 import { encodeRangeResponse } from './kv-responses.ts';
 import { innerHeader, txnResponse } from './kv-translate.ts';
 import { nested, type Parts, PlannedMessage } from './planned-message.ts';
-import { planRange } from './range-plan.ts';
+import { planRange, type RangePlan } from './range-plan.ts';
 
 /*
  * Ranges and read-only transactions. A small answer is built at once. For a large one,
@@ -28,17 +28,20 @@ interface ReadOptions {
   readonly serializable: boolean;
 }
 
+interface RangeOptions extends ReadOptions {
+  readonly reply: GrpcReply;
+  /** True if the header of a large answer belongs into its last piece. */
+  readonly isHeaderLast?: boolean;
+}
+
 /** Answers a range. This hot path creates no promise for a small answer. */
-export function readRange(
-  context: EtcdContext,
-  range: Range,
-  { serializable, reply }: ReadOptions & { readonly reply: GrpcReply },
-): void {
+export function readRange(context: EtcdContext, range: Range, options: RangeOptions): void {
+  const { serializable, reply } = options;
   const answerBytesMax = context.limits.heldAnswerBytesMax;
   context.member.service.read({ serializable, answerBytesMax, query: range }, (bytes) => {
     try {
       const result = smallAnswer(bytes, 'range');
-      if (result === null) return answerLargeRange(context, range, reply);
+      if (result === null) return answerLargeRange(context, range, options);
       const header = headerOf(context, result.revision);
       reply.answer(encodeRangeResponse(result, header));
     } catch (error) {
@@ -47,8 +50,15 @@ export function readRange(
   });
 }
 
-function answerLargeRange(context: EtcdContext, range: Range, reply: GrpcReply): void {
-  planned(context, () => planLargeRange(context, range)).then(
+function answerLargeRange(context: EtcdContext, range: Range, options: RangeOptions): void {
+  const { reply, isHeaderLast = false } = options;
+  const plan = async (): Promise<Parts | null> => {
+    const parts = await planLargeRange(context, range);
+    if (parts === null || !isHeaderLast) return parts;
+    const [header, keys, totals] = parts;
+    return [keys, header, totals];
+  };
+  planned(context, plan).then(
     (message) => reply.answerFrom(message),
     (error: unknown) => reply.fail(error),
   );
@@ -92,7 +102,7 @@ async function planned(
 }
 
 /** Reads locally, because the first attempt confirmed that the state is recent enough. */
-async function planLargeRange(context: EtcdContext, range: Range): Promise<Parts | null> {
+async function planLargeRange(context: EtcdContext, range: Range): Promise<RangeParts | null> {
   // Current keys are counted up front. Keys at a past revision are counted while planning.
   if (range.revision !== null) {
     const { revision } = context.member.feed;
@@ -112,6 +122,8 @@ async function planLargeTxn(context: EtcdContext, txn: Txn): Promise<Parts | nul
   return txnParts(context, txn, { result, header: headerOf(context, result.revision) });
 }
 
+type RangeParts = readonly [header: Uint8Array, keys: RangePlan, totals: Uint8Array];
+
 interface RangeAt extends Pick<RangeResult, 'revision'> {
   readonly count: number | null;
   readonly header: Draft<ResponseHeader>;
@@ -122,7 +134,7 @@ async function rangeParts(
   context: EtcdContext,
   range: Range,
   { revision, count, header }: RangeAt,
-): Promise<Parts | null> {
+): Promise<RangeParts | null> {
   const plan = await planRange(context, range, { revision: range.revision ?? revision, count });
   if (plan === null && range.revision !== null) throw errorOf({ code: 'COMPACTED', message: '' });
   if (plan === null) return null;

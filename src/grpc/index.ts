@@ -45,4 +45,4 @@ export type {
 } from './method.ts';
 export { createGrpcServer, type GrpcServer } from './server.ts';
 export { GRPC_STATUS, GrpcError, type GrpcStatus, INTERNAL_ERROR, NO_ROOM } from './status.ts';
-export { HANDLING_SECONDS, type MethodTally } from './tally.ts';
+export { BUCKET_SECONDS, type MethodTally } from './tally.ts';

@@ -1,6 +1,7 @@
 import { gzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { GRPC_STATUS, GrpcError, type GrpcMethod, type GrpcStatus } from './index.ts';
+import { BUCKET_SECONDS, CallCounter } from './tally.ts';
 import { END_HEADERS, END_STREAM, type Fixture, fixture, openCall } from './testing/fixture.ts';
 import { frame, GREETING, message, request, u32 } from './testing/frames.ts';
 import { settled } from './testing/memory-wire.ts';
@@ -12,10 +13,11 @@ type Ends = Partial<Record<GrpcStatus, number>>;
 function counted({ server }: Fixture, path: string) {
   const tally = server.tallies.find((one) => one.path === path);
   if (tally === undefined) throw new Error(`nothing is counted for ${path}`);
-  const { handled, started, received, receivedBytes, sent, sentBytes, durations } = tally;
+  const { handled, started, received, receivedBytes, sent, sentBytes, succeeded, failed } = tally;
   // Every finished call has a duration.
   const total = (numbers: readonly number[]): number => numbers.reduce((a, b) => a + b, 0);
-  expect(total(durations)).toBe(total(handled));
+  expect(succeeded.countUpTo(Infinity)).toBe(handled[GRPC_STATUS.OK]);
+  expect(failed.countUpTo(Infinity)).toBe(total(handled.slice(1)));
   const ends: Ends = {};
   for (const [name, code] of Object.entries(GRPC_STATUS) as [GrpcStatus, number][]) {
     const count = handled[code] ?? 0;
@@ -131,4 +133,17 @@ describe('an open call is counted once, whoever ends it', () => {
     expect(sent).toBeLessThan(100);
     expect(sentBytes).toBe(900 * sent);
   });
+});
+
+test('one count of a duration fills every histogram exactly', () => {
+  const counter = new CallCounter(
+    '/t/Echo',
+    unaryMethod(async (bytes) => bytes),
+  );
+  const bounds = Object.values(BUCKET_SECONDS).flat();
+  const times = bounds.flatMap((bound) => [bound * 0.999, bound, bound * 1.001]);
+  for (const seconds of times) counter.end(GRPC_STATUS.OK, seconds);
+  for (const bound of [...bounds, Infinity]) {
+    expect(counter.succeeded.countUpTo(bound)).toBe(times.filter((each) => each <= bound).length);
+  }
 });

@@ -16,14 +16,47 @@ export interface MethodTally {
   /** Messages sent, and their bytes. */
   readonly sent: number;
   readonly sentBytes: number;
-  /** Finished calls by duration: one bucket per HANDLING_SECONDS entry, plus one for longer. */
-  readonly durations: readonly number[];
-  /** Total duration of the finished calls. */
-  readonly seconds: number;
+  /** Durations of the calls that ended with OK, and of the others. */
+  readonly succeeded: Readonly<Durations>;
+  readonly failed: Readonly<Durations>;
 }
 
-/** Upper bounds of the `durations` buckets in seconds, as in Go servers. */
-export const HANDLING_SECONDS = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10] as const;
+/** Upper bounds of the histograms that a tally can fill, in seconds. */
+export const BUCKET_SECONDS = {
+  /** As in Go servers. */
+  handling: [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
+  fromMillisecond: Array.from({ length: 14 }, (_, i) => 0.001 * 2 ** i),
+  fromTenthMillisecond: Array.from({ length: 20 }, (_, i) => 0.0001 * 2 ** i),
+} as const;
+
+const BOUNDS = [
+  ...Object.values(BUCKET_SECONDS)
+    .flat()
+    .sort((a, b) => a - b),
+  Infinity,
+];
+
+/** A histogram with all bounds of BUCKET_SECONDS, so that a call is counted only once. */
+class Durations {
+  readonly #counts = BOUNDS.map(() => 0);
+  /** The sum of all durations. */
+  seconds = 0;
+
+  add(seconds: number): void {
+    let at = 0;
+    while (seconds > (BOUNDS[at] as number)) at++;
+    this.#counts[at] = (this.#counts[at] as number) + 1;
+    this.seconds += seconds;
+  }
+
+  /** Calls that took at most this long. Exact for a bound of BUCKET_SECONDS, and for Infinity. */
+  countUpTo(seconds: number): number {
+    return this.#counts.reduce(
+      (sum, count, at) => ((BOUNDS[at] as number) <= seconds ? sum + count : sum),
+      0,
+    );
+  }
+}
 
 /** A writable tally. It uses plain numbers, because every message updates it. */
 export class CallCounter implements MethodTally {
@@ -35,8 +68,8 @@ export class CallCounter implements MethodTally {
   receivedBytes = 0;
   sent = 0;
   sentBytes = 0;
-  readonly durations: number[] = [...HANDLING_SECONDS, null].map(() => 0);
-  seconds = 0;
+  readonly succeeded = new Durations();
+  readonly failed = new Durations();
 
   constructor(path: string, { type }: GrpcMethod) {
     this.path = path;
@@ -53,10 +86,7 @@ export class CallCounter implements MethodTally {
   end(code: number, seconds: number): void {
     const known = code in this.handled ? code : GRPC_STATUS.UNKNOWN;
     this.handled[known] = (this.handled[known] ?? 0) + 1;
-    let duration = 0;
-    while (seconds > (HANDLING_SECONDS[duration] ?? Number.POSITIVE_INFINITY)) duration++;
-    this.durations[duration] = (this.durations[duration] ?? 0) + 1;
-    this.seconds += seconds;
+    (code === GRPC_STATUS.OK ? this.succeeded : this.failed).add(seconds);
   }
 }
 

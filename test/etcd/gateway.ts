@@ -2,7 +2,7 @@ import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Posted, PostStream, post } from '../../src/gateway/testing/post.ts';
 import { type Server, startServer } from '../../src/server/index.ts';
 import { RealEtcd } from './real-etcd.ts';
-import { httpStatusSince35, versionSince35 } from './since-3-5.ts';
+import { httpStatusSince35, NEW_METRICS, versionSince35 } from './since-3-5.ts';
 
 /*
  * Sends the same JSON requests to etcd's gateway and ours. Status and body must be equal. The
@@ -239,7 +239,9 @@ test('the pages that tools look at', async () => {
   expect(theirs?.version).toEqual({ etcdserver: '3.4.23', etcdcluster: '3.4.0' });
   const version = Object.values(theirs?.version as object).map(versionSince35);
   expect(Object.values(ours?.version as object)).toEqual(expect.arrayContaining(version));
-  const etcdNames = [...(ours?.metrics ?? [])].filter((name) => name.startsWith('etcd_'));
+  const etcdNames = [...(ours?.metrics ?? [])].filter(
+    (name) => name.startsWith('etcd_') && !NEW_METRICS.test(name),
+  );
   expect(etcdNames.filter((name) => theirs?.metrics.has(name) !== true)).toEqual([]);
   expect(ours?.metrics.has('process_resident_memory_bytes')).toBe(true);
 });

@@ -23,3 +23,7 @@ export function withoutNewFields(path: string, response: object): object {
   const added = NEW_FIELDS[path] ?? [];
   return Object.fromEntries(Object.entries(response).filter(([name]) => !added.includes(name)));
 }
+
+/** Metrics that etcd has gained since 3.4.23. */
+export const NEW_METRICS =
+  /_(healthcheck|(request|range)_duration|feature_enabled|defrag_inflight|server_alarms)/;

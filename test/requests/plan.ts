@@ -102,7 +102,7 @@ function countOf(dice: Dice, isBidi: boolean, oddity: number): number {
 /** A WebSocket cannot end its input, so its streams of requests stay open. */
 function neverEnds({ row, name }: Method, door: Door): boolean {
   if (row.type === 'bidi') return door === 'WebSocket' || name === 'Watch/Watch';
-  return row.type === 'serverStream' && !name.endsWith('/Snapshot');
+  return row.type === 'serverStream' && row.stream !== 'oneAnswer' && !name.endsWith('/Snapshot');
 }
 
 function pathOf(dice: Dice, { row }: Method, door: Door): string {

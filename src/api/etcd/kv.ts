@@ -40,6 +40,10 @@ export const RANGE_RESPONSE = new MessageType('RangeResponse', {
 });
 export type RangeResponse = MessageOf<typeof RANGE_RESPONSE>;
 
+export const RANGE_STREAM_RESPONSE = new MessageType('RangeStreamResponse', {
+  range_response: message(1, () => RANGE_RESPONSE),
+});
+
 export const PUT_REQUEST = new MessageType('PutRequest', {
   key: bytes(1),
   value: bytes(2),

@@ -90,6 +90,19 @@ export class Caller {
     );
   }
 
+  /** Calls a method that answers one request with a stream. */
+  async collect<Request, Response>(
+    exchange: Exchange<Request, Response>,
+    value: Draft<Request>,
+    metadata: Readonly<Record<string, string>> = {},
+  ): Promise<Outcome<Response[]>> {
+    const stream = this.stream(exchange, metadata);
+    stream.send(value);
+    stream.finish();
+    const ended = await stream.ended;
+    return ended.ok ? { ok: true, response: stream.take() } : ended;
+  }
+
   close(): void {
     this.#client.close();
   }
@@ -127,6 +140,11 @@ export class CallerStream<Request, Response> {
       });
     }
     return this.#received.shift() as Response;
+  }
+
+  /** The messages that have arrived. */
+  take(): Response[] {
+    return this.#received.splice(0);
   }
 
   /** Sends no more. */

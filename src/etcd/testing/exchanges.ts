@@ -20,6 +20,11 @@ export const RANGE = {
   request: kv.RANGE_REQUEST,
   response: kv.RANGE_RESPONSE,
 };
+export const RANGE_STREAM = {
+  path: `${KV}/RangeStream`,
+  request: kv.RANGE_REQUEST,
+  response: kv.RANGE_STREAM_RESPONSE,
+};
 export const PUT = { path: `${KV}/Put`, request: kv.PUT_REQUEST, response: kv.PUT_RESPONSE };
 export const DELETE_RANGE = {
   path: `${KV}/DeleteRange`,

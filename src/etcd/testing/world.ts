@@ -91,7 +91,7 @@ export class TestStream implements GrpcStream {
   readonly read: WatchResponse[] = [];
   ended: GrpcError | null | undefined;
   isCrowded = false;
-  #unread: Uint8Array[] = [];
+  readonly #unread: Uint8Array[] = [];
 
   get bufferedBytes(): number {
     return this.#unread.reduce((sum, message) => sum + message.length, 0);
@@ -114,10 +114,13 @@ export class TestStream implements GrpcStream {
 
   resume(): void {}
 
+  takeBytes(): Uint8Array[] {
+    return this.#unread.splice(0);
+  }
+
   /** Reads and returns all pending responses. */
   take(): WatchResponse[] {
-    const taken = this.#unread.map((message) => WATCH_RESPONSE.decode(message));
-    this.#unread = [];
+    const taken = this.takeBytes().map((message) => WATCH_RESPONSE.decode(message));
     this.read.push(...taken);
     return taken;
   }

@@ -76,9 +76,12 @@ const put = { key: Buffer.from('k'), value: Buffer.from('v') };
 
 test('requests far above the limit are refused with what to do; others are served', async () => {
   await limitUser(root, 'busy', { requestsPerSecond: 1 });
-  const answers = await Promise.all(
-    Array.from({ length: 50 }, () => caller.call(call.PUT, put, as('busy'))),
+  const puts = Array.from({ length: 50 }, () => caller.call(call.PUT, put, as('busy')));
+  const streams = Array.from({ length: 5 }, () =>
+    caller.collect(call.RANGE_STREAM, put, as('busy')),
   );
+  expect(await Promise.all(streams)).toContainEqual(expect.objectContaining({ code: 8 }));
+  const answers = await Promise.all(puts);
   const refused = answers.filter((answer) => !answer.ok);
   expect(refused.length).toBeGreaterThanOrEqual(25);
   expect(refused[0]).toMatchObject({

@@ -31,8 +31,10 @@ test('the table has the methods of the .proto files, with their types', () => {
   expect(served).toEqual({ ...declared(), '/etcdserverpb.Maintenance/Downgrade': 'unary' });
 });
 
-test("all of etcd's methods but health checks are served as JSON, each at its own URLs", () => {
-  const ofEtcd = paths(GRPC_ROWS).filter((path) => !/^\/(quorate|grpc\.health)\./.test(path));
+test("etcd's methods have their own URLs for JSON, except health checks and RangeStream", () => {
+  const ofEtcd = paths(GRPC_ROWS).filter(
+    (path) => !/^\/(quorate|grpc\.health)\.|RangeStream/.test(path),
+  );
   expect(paths(JSON_ROWS)).toEqual(ofEtcd);
   for (const { request, response } of JSON_ROWS) {
     expect([request, response]).toEqual([expect.any(MessageType), expect.any(MessageType)]);

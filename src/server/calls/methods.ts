@@ -54,6 +54,13 @@ const KEYS = [
       target: target.range,
       learners: ({ serializable }) => serializable,
     }),
+    RangeStream: row(KV.RangeStream, {
+      ...READS,
+      stream: 'oneAnswer',
+      target: target.range,
+      // Not every client retries a refused stream at another member.
+      learners: always,
+    }),
     Put: row(KV.Put, { ...WRITES, routes: ['kv/put'], target: target.key }),
     DeleteRange: row(KV.DeleteRange, {
       ...WRITES,

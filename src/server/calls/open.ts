@@ -1,4 +1,5 @@
-import { alarmNames } from '../../etcd/index.ts';
+import type { AlarmMember } from '../../api/etcd/cluster.ts';
+import { alarmsOf } from '../../etcd/index.ts';
 import type { GatewayMethod } from '../../gateway/index.ts';
 import type { GrpcMethod } from '../../grpc/index.ts';
 import type { WatcherCounts } from '../../watch/index.ts';
@@ -24,8 +25,8 @@ export interface Calls {
   /** By path. */
   readonly page: ReadonlyMap<string, GrpcMethod>;
   readonly usage: Pick<UserUsage, 'refusals' | 'deferrals'>;
-  /** Names of the alarms that etcd's API reports. */
-  readonly alarms: () => readonly string[];
+  /** The alarms that etcd's API reports. */
+  readonly alarms: () => readonly AlarmMember[];
   /** Watchers and queued waiters at this member. */
   readonly watchers: () => WatcherCounts;
 }
@@ -54,7 +55,7 @@ export function openCalls(parts: CallsParts): Calls {
     json,
     page: byPath(PAGE_ROWS),
     usage,
-    alarms: () => alarmNames(etcd),
+    alarms: () => alarmsOf(etcd),
     watchers: () => hub.count(),
   };
 }

@@ -206,7 +206,7 @@ export class Pipeline implements Stages {
     if (row.need === 'own' && access.refusalOf(caller, 'root') === null) return true;
     const isNewCall = row.type !== 'bidi' || request === OPENING;
     if (isNewCall) usage.countConnection(caller.user, door.connection);
-    if (row.type === 'unary') return usage.takeRequest(caller.user);
+    if (row.type === 'unary' || row.stream === 'oneAnswer') return usage.takeRequest(caller.user);
     if (!isNewCall && row.stream === 'batched') return true;
     const delayMs = usage.delayMs(caller.user);
     if (delayMs > 0 && !isNewCall) call.after(delayMs, call.wait());
@@ -244,7 +244,7 @@ export class Pipeline implements Stages {
     const scope = this.#parts.scopeOf(caller);
     // As in etcd, a learner answers only for its local state, so clients switch to another member.
     if (row.dialect.isEtcd && scope.member.isLearner && row.learners?.(request) !== true) {
-      throw NOT_FOR_LEARNERS;
+      throw notForLearners(call);
     }
     if (row.steps !== undefined && !door.hold(row.steps(request) * CALL_LIMITS.stepBytes)) {
       throw NO_ROOM;
@@ -303,7 +303,16 @@ function tooManyFields(row: Row): GrpcError {
   return row.tooManyFields ?? etcdError('INVALID_ARGUMENT', text, NOT_APPLIED);
 }
 
-const NOT_FOR_LEARNERS = etcdError('UNAVAILABLE', 'rpc not supported for learner');
+/**
+ * etcd's Go client retries a write elsewhere only if the code is that of its own version. It
+ * reopens a stream after UNAVAILABLE in every version.
+ */
+function notForLearners({ row, door }: Call): GrpcError {
+  const [major = 0, minor = 0] = (door.metadata('client-api-version') ?? '').split('.').map(Number);
+  const isSince36 = major > 3 || (major === 3 && minor >= 6);
+  const status = isSince36 && row.type === 'unary' ? 'FAILED_PRECONDITION' : 'UNAVAILABLE';
+  return etcdError(status, 'rpc not supported for learner');
+}
 
 const NOT_SETTLED = new GrpcError(
   'UNAVAILABLE',

@@ -37,13 +37,14 @@ export interface Rules<Request> {
   /** Rewords the refusal of a login. */
   loginRefusal?(error: GrpcError): GrpcError;
   /**
-   * For streams of requests:
+   * For streams:
    * - `opensWithoutLogin`: the stream opens for anybody, and refuses single requests
    * - `outlivesToken`: the login that opened the stream stays valid when its token expires. The
    *   state still refuses a user who was deleted, or has a new password
    * - `batched`: a message holds many requests, which the handler counts and reports one by one
+   * - `oneAnswer`: the responses are pieces of one answer, so the call waits for its user's rate
    */
-  readonly stream?: 'opensWithoutLogin' | 'outlivesToken' | 'batched';
+  readonly stream?: 'opensWithoutLogin' | 'outlivesToken' | 'batched' | 'oneAnswer';
 }
 
 /** The habits of a family of services. */

@@ -128,7 +128,8 @@ describe('HTTP/1.1', () => {
   });
 
   test('/version names the version of etcd that this is like, and the own one', async () => {
-    const body = '{"etcdserver":"3.5.28","etcdcluster":"3.5.0","quorate":"1.2.3"}\n';
+    const body =
+      '{"etcdserver":"3.5.28","etcdcluster":"3.5.0","storage":"3.5.0","quorate":"1.2.3"}\n';
     expect(await ask('/version')).toMatchObject({ status: 200, body });
   });
 

@@ -7,6 +7,7 @@ import {
   type HttpExchange,
   NOT_LISTENING,
 } from '../../gateway/index.ts';
+import type { HealthChecks } from '../metrics/conditions.ts';
 import type { HealthTally } from '../metrics/metrics.ts';
 
 export interface HttpHandlerOptions {
@@ -19,6 +20,8 @@ export interface HttpHandlerOptions {
   readonly alarms?: () => readonly string[];
   /** Counts the results of `/health`. */
   readonly health?: HealthTally;
+  /** Gets the result of each check of `/livez` and `/readyz`. */
+  readonly onChecked?: HealthChecks['record'];
   /** Serves the paths below GATEWAY_PREFIXES. Default: they are not served. */
   readonly gateway?: Gateway;
   /** The product's version. */
@@ -70,7 +73,7 @@ export function createHttpHandler(options: HttpHandlerOptions): (exchange: HttpE
     const query = new URLSearchParams(url.slice(path.length + 1));
     if (method !== 'GET' && method !== 'HEAD') return json(405, { error: 'method not allowed' });
     if (page !== undefined) return page(query);
-    return await checked(kind === 'livez' ? LIVENESS : readiness(options), check, query);
+    return await checked(options, { type: kind === 'livez' ? kind : 'readyz', name: check }, query);
   };
   return (exchange) => {
     if (
@@ -132,17 +135,22 @@ function readiness({ status, alarms, read, hasVote }: HttpHandlerOptions): Check
 
 /** As in etcd: `/readyz`, `/readyz/CHECK`, `?exclude=CHECK`, and `?verbose` to list all. */
 async function checked(
-  checks: Checks,
-  name: string | undefined,
+  options: HttpHandlerOptions,
+  { type, name }: { readonly type: 'livez' | 'readyz'; readonly name: string | undefined },
   query: URLSearchParams,
 ): Promise<Page> {
+  const checks = type === 'livez' ? LIVENESS : readiness(options);
   const excluded = query.getAll('exclude');
   const wanted =
     name === undefined
       ? checks.filter(([each]) => !excluded.includes(each))
       : checks.filter(([each]) => each === name);
   if (name !== undefined && wanted.length === 0) return json(404, { error: 'no such check' });
-  const results = await Promise.all(wanted.map(async ([each, run]) => [each, await run()]));
+  const results = await Promise.all(
+    wanted.map(async ([each, run]) => [each, await run()] as const),
+  );
+  for (const [each, failure] of results)
+    options.onChecked?.({ type, name: each }, failure === null);
   const isGood = results.every(([, failure]) => failure === null);
   if (isGood && !query.has('verbose')) return text(200, 'ok');
   const lines = results.map(([each, failure]) =>
@@ -151,9 +159,14 @@ async function checked(
   return isGood ? text(200, [...lines, 'ok'].join('\n')) : text(503, lines.join('\n'));
 }
 
-/** Clients of etcd look at the first two, and take `x.y.z` for a version. */
+/** Clients of etcd look at the first three, and take `x.y.z` for a version. */
 function versions(quorate: string): Readonly<Record<string, string>> {
-  return { etcdserver: ETCD_VERSION, etcdcluster: ETCD_CLUSTER_VERSION, quorate };
+  return {
+    etcdserver: ETCD_VERSION,
+    etcdcluster: ETCD_CLUSTER_VERSION,
+    storage: ETCD_CLUSTER_VERSION,
+    quorate,
+  };
 }
 
 function json(status: number, value: Readonly<Record<string, string>>): Page {

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
 import type { RequestListener } from 'node:http';
+import { alarmNames } from '../../etcd/index.ts';
 import {
   createGateway,
   http2Exchange,
@@ -28,6 +29,7 @@ import { certificateEnds, type SecuredPorts, tlsOf } from '../config/secured-por
 import { unrecordedUrls } from '../config/unrecorded-urls.ts';
 import type { Dashboard } from '../dashboard/open.ts';
 import type { Member } from '../member/member.ts';
+import { HealthChecks } from '../metrics/conditions.ts';
 import type { DiskTimes } from '../metrics/disk.ts';
 import { createMetrics, type HealthTally, type MetricSources } from '../metrics/metrics.ts';
 import type { WatchedPeers } from '../metrics/peers.ts';
@@ -91,15 +93,7 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
     onDefect,
   });
   const held = new Budget(heldBytesMax());
-  const health: HealthTally = { successes: 0, failures: 0 };
-  const live = { health, calls: () => grpc.tallies, heldBytes: () => held.used };
-  const pages: HttpHandlerOptions = {
-    ...probeSources(member, parts.access, calls),
-    health,
-    version: VERSION,
-    metrics: createMetrics({ ...metricSources(parts, calls), ...live }),
-    onDefect,
-  };
+  const pages = pagesOf(parts, calls, { calls: () => grpc.tallies, heldBytes: () => held.used });
   const gateway = createGateway({ methods: calls.json, clock, onDefect });
   const handle = allowOrigins(config.corsOrigins, createHttpHandler({ ...pages, gateway }));
   // The dashboard comes first, so that `--cors` does not open it to other sites.
@@ -147,6 +141,24 @@ function openThreads({ config, io, member, closers }: DoorParts): Threads {
   return { keys, passwords };
 }
 
+/** The options of the pages for operators. */
+function pagesOf(
+  parts: DoorParts,
+  calls: Calls,
+  live: Pick<MetricSources, 'calls' | 'heldBytes'>,
+): HttpHandlerOptions {
+  const health: HealthTally = { successes: 0, failures: 0 };
+  const checks = new HealthChecks();
+  return {
+    ...probeSources(parts.member, parts.access, calls),
+    health,
+    onChecked: checks.record,
+    version: VERSION,
+    metrics: createMetrics({ ...metricSources(parts, calls), ...live, health, checks }),
+    onDefect: parts.defects.report,
+  };
+}
+
 /** Sources that `/health` and `/readyz` read. */
 function probeSources(member: Member, { isSettled }: Access, calls: Calls) {
   const read = readProbe(member.service);
@@ -154,7 +166,7 @@ function probeSources(member: Member, { isSettled }: Access, calls: Calls) {
     memberId === member.requests.memberId && role === 'voter';
   return {
     status: () => member.status(),
-    alarms: () => calls.alarms(),
+    alarms: () => alarmNames(calls.alarms()),
     read: async () => (isSettled() ? await read() : UNSETTLED),
     hasVote: () => member.members.members.some(isOwnVote),
   };
@@ -164,8 +176,9 @@ function probeSources(member: Member, { isSettled }: Access, calls: Calls) {
 function metricSources(
   { config, io, secured, member, links, watched, diskTimes, defects }: DoorParts,
   calls: Calls,
-): Omit<MetricSources, 'health' | 'calls' | 'heldBytes'> {
+): Omit<MetricSources, 'health' | 'checks' | 'calls' | 'heldBytes'> {
   return {
+    alarms: calls.alarms,
     watchers: calls.watchers,
     refusedByLimit: calls.usage.refusals,
     deferredByLimit: () => calls.usage.deferrals,

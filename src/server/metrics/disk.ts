@@ -20,6 +20,8 @@ export interface DiskTimes {
   readonly commit: Histogram;
   /** One snapshot, from capturing its state until its reader finishes or leaves. */
   readonly snapshot: Histogram;
+  /** 1 while the state is defragmented. */
+  readonly defragmenting: Gauge;
 }
 
 /** As etcd: an entry that takes longer is slow, milliseconds. */
@@ -59,6 +61,11 @@ export function diskTimes(): DiskTimes {
       buckets: doubling(0.001, 14),
       registers: [],
     }),
+    defragmenting: new Gauge({
+      name: 'etcd_disk_defrag_inflight',
+      help: '1 while the state is defragmented.',
+      registers: [],
+    }),
     recentWrites: new RecentTimes(() => performance.now()),
     commit: new Histogram({
       name: 'etcd_disk_backend_commit_duration_seconds',
@@ -77,10 +84,17 @@ export function diskTimes(): DiskTimes {
 }
 
 /** Lets the state measure itself. */
-export function stateTimers({ commit, snapshot, slowApplies }: DiskTimes): StateTimers {
+export function stateTimers(times: DiskTimes): StateTimers {
+  const { commit, snapshot, slowApplies, defragmenting } = times;
+  let defragments = 0;
   return {
     flush: () => commit.startTimer(),
     snapshot: () => snapshot.startTimer(),
+    defragment() {
+      defragments++;
+      defragmenting.set(1);
+      return () => defragmenting.set(Math.min(--defragments, 1));
+    },
     apply() {
       const startMs = performance.now();
       return () => {
@@ -96,6 +110,7 @@ export function registerDisk(registry: Registry, times: DiskTimes): void {
   registry.registerMetric(times.slowApplies);
   registry.registerMetric(times.commit);
   registry.registerMetric(times.snapshot);
+  registry.registerMetric(times.defragmenting);
   new Gauge({
     name: 'quorate_wal_write_recent_seconds',
     help: 'Median (0.5) and longest (1) of the durable log writes of the last 20 seconds.',

@@ -1,7 +1,7 @@
 import {
+  BUCKET_SECONDS,
   GRPC_STATUS,
   type GrpcStatus,
-  HANDLING_SECONDS,
   type MethodTally,
 } from '../../grpc/index.ts';
 
@@ -71,21 +71,67 @@ export function grpcMetrics(tallies: readonly MethodTally[]): () => string {
   return () => `${families.map(textOf).join('\n')}\n${durationsOf(tallies)}`;
 }
 
-/** Only methods that were called, because all of them would double the page. */
 function durationsOf(tallies: readonly MethodTally[]): string {
-  const name = 'grpc_server_handling_seconds';
-  const text = [`# HELP ${name} How long calls took.\n# TYPE ${name} histogram\n`];
-  for (const tally of tallies) {
-    const count = tally.durations.reduce((sum, each) => sum + each, 0);
+  const requests = tallies.flatMap((tally) => {
+    const type = requestTypeOf(tally);
+    return type === null ? [] : bySuccess([tally], `,type="${type}"`);
+  });
+  const ranges = tallies.filter(({ path }) => path.startsWith('/etcdserverpb.KV/Range'));
+  return [
+    histogram('grpc_server_handling_seconds', {
+      help: 'How long calls took.',
+      bounds: BUCKET_SECONDS.handling,
+      rows: tallies.map((tally) => [labelsOf(tally), [tally.succeeded, tally.failed]]),
+    }),
+    histogram('etcd_server_request_duration_seconds', {
+      help: 'How long requests to the state took.',
+      bounds: BUCKET_SECONDS.fromMillisecond,
+      rows: requests,
+    }),
+    histogram('etcd_server_range_duration_seconds', {
+      help: 'How long ranges took.',
+      bounds: BUCKET_SECONDS.fromTenthMillisecond,
+      rows: bySuccess(ranges, ''),
+    }),
+  ].join('\n');
+}
+
+/** etcd's name for the method's request. Null if etcd does not time it. */
+function requestTypeOf({ path }: MethodTally): string | null {
+  const [, service, method = ''] = path.split('/');
+  if (service === 'etcdserverpb.KV') return method === 'Compact' ? 'Compaction' : method;
+  if (service === 'etcdserverpb.Auth') return method.startsWith('Auth') ? method : `Auth${method}`;
+  return ['LeaseGrant', 'LeaseRevoke', 'Alarm'].includes(method) ? method : null;
+}
+
+type HistogramRow = readonly [labels: string, parts: readonly MethodTally['failed'][]];
+
+interface Histogram {
+  readonly help: string;
+  readonly bounds: readonly number[];
+  readonly rows: readonly HistogramRow[];
+}
+
+function bySuccess(tallies: readonly MethodTally[], moreLabels: string): HistogramRow[] {
+  return [
+    [`success="false"${moreLabels}`, tallies.map(({ failed }) => failed)],
+    [`success="true"${moreLabels}`, tallies.map(({ succeeded }) => succeeded)],
+  ];
+}
+
+/** Omits rows without calls, because all of them would double the page. */
+function histogram(name: string, { help, bounds, rows }: Histogram): string {
+  const text = [`# HELP ${name} ${help}\n# TYPE ${name} histogram\n`];
+  for (const [labels, parts] of rows) {
+    const upTo = (bound: number): number =>
+      parts.reduce((sum, part) => sum + part.countUpTo(bound), 0);
+    const count = upTo(Infinity);
     if (count === 0) continue;
-    const labels = labelsOf(tally);
-    let below = 0;
-    for (const [i, bound] of HANDLING_SECONDS.entries()) {
-      below += tally.durations[i] ?? 0;
-      text.push(`${name}_bucket{${labels},le="${bound}"} ${below}\n`);
-    }
+    for (const bound of bounds)
+      text.push(`${name}_bucket{${labels},le="${bound}"} ${upTo(bound)}\n`);
+    const seconds = parts.reduce((sum, part) => sum + part.seconds, 0);
     text.push(`${name}_bucket{${labels},le="+Inf"} ${count}\n`);
-    text.push(`${name}_sum{${labels}} ${tally.seconds}\n${name}_count{${labels}} ${count}\n`);
+    text.push(`${name}_sum{${labels}} ${seconds}\n${name}_count{${labels}} ${count}\n`);
   }
   return text.join('');
 }

@@ -7,6 +7,7 @@ import { GRPC_STATUS } from '../../grpc/index.ts';
 import { TestClient } from '../../grpc/testing/client.ts';
 import { type Server, startServer } from '../server.ts';
 import type { ServerOptions } from '../settings/options.ts';
+import { diskTimes, stateTimers } from './disk.ts';
 
 const running: { close(): Promise<void> }[] = [];
 
@@ -124,6 +125,58 @@ describe('the metrics that dashboards of etcd read', () => {
     expect(await sick.json()).toEqual({ health: 'false', reason: 'ALARM CORRUPT' });
     expect((await fetch(`${urlOf(server)}/readyz`)).status).toBe(503);
     expect((await scrape(server)).get('etcd_server_health_failures')).toBe(1);
+  });
+
+  test('follow an alarm, and each check of the probes', async () => {
+    const server = await leader();
+    const probed = async (action: string) => {
+      const body = JSON.stringify({ action, alarm: 'CORRUPT', memberID: '171' });
+      await fetch(`${urlOf(server)}/v3/maintenance/alarm`, { method: 'POST', body });
+      await fetch(`${urlOf(server)}/readyz?exclude=non_learner`);
+      await fetch(`${urlOf(server)}/livez`);
+      const page = await scrape(server);
+      return [
+        'etcd_debugging_server_alarms{alarm_type="CORRUPT",server_id="ab"}',
+        'etcd_server_healthcheck{name="data_corruption",type="readyz"}',
+        'etcd_server_healthchecks_total{name="data_corruption",status="error",type="readyz"}',
+        'etcd_server_healthchecks_total{name="serializable_read",status="success",type="livez"}',
+        'etcd_server_healthcheck{name="non_learner",type="readyz"}',
+      ].map((name) => page.get(name));
+    };
+    expect(await probed('ACTIVATE')).toEqual([1, 0, 1, 1, undefined]);
+    expect(await probed('DEACTIVATE')).toEqual([undefined, 1, 1, 2, undefined]);
+  });
+
+  test('time requests by type and success, and tell the feature gates', async () => {
+    const server = await leader();
+    const client = grpcClient(server);
+    for (const path of ['KV/Put', 'KV/Range', 'KV/RangeStream']) {
+      await client.unary(`/etcdserverpb.${path}`, PUT);
+    }
+    for (const path of ['KV/Range', 'KV/Compact', 'Auth/UserList', 'Maintenance/Defragment']) {
+      await client.unary(`/etcdserverpb.${path}`, NO_BYTES);
+    }
+    expect(Object.fromEntries(await scrape(server))).toMatchObject({
+      'etcd_server_request_duration_seconds_bucket{success="true",type="Put",le="8.192"}': 1,
+      'etcd_server_request_duration_seconds_count{success="false",type="Compaction"}': 1,
+      'etcd_server_request_duration_seconds_count{success="true",type="AuthUserList"}': 1,
+      'etcd_server_range_duration_seconds_bucket{success="true",le="52.4288"}': 2,
+      'etcd_server_range_duration_seconds_count{success="false"}': 1,
+      'etcd_server_feature_enabled{name="InitialCorruptCheck",stage="ALPHA"}': 1,
+      'etcd_server_feature_enabled{name="FastLeaseKeepAlive",stage="BETA"}': 0,
+      etcd_disk_defrag_inflight: 0,
+    });
+  });
+
+  test('show a defragmentation until the last of several ends', async () => {
+    const times = diskTimes();
+    const timers = stateTimers(times);
+    const shown = async () => (await times.defragmenting.get()).values[0]?.value;
+    for (const end of [timers.defragment(), timers.defragment()]) {
+      expect(await shown()).toBe(1);
+      end();
+    }
+    expect(await shown()).toBe(0);
   });
 
   test('have etcd’s types', async () => {

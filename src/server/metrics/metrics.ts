@@ -1,4 +1,5 @@
 import { Counter, Gauge, Registry } from 'prom-client';
+import type { AlarmMember } from '../../api/etcd/cluster.ts';
 import { LIMIT_NAMES, type LimitName, type MemberStatus } from '../../api/index.ts';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../etcd/index.ts';
 import type { MethodTally } from '../../grpc/index.ts';
@@ -6,6 +7,7 @@ import type { WatcherCounts } from '../../watch/index.ts';
 import type { CertificateEnd } from '../config/secured-ports.ts';
 import type { LocalState } from '../member/faces.ts';
 import type { Member } from '../member/member.ts';
+import { type HealthChecks, registerAlarms, registerGates } from './conditions.ts';
 import { type DiskTimes, registerDisk } from './disk.ts';
 import { grpcMetrics } from './grpc.ts';
 import { type PeerSources, registerPeers } from './peers.ts';
@@ -57,6 +59,8 @@ export interface MetricSources {
   readonly lateHeartbeats: () => number;
   /** Answers to health requests. */
   readonly health: Readonly<HealthTally>;
+  readonly checks: HealthChecks;
+  readonly alarms: () => readonly AlarmMember[];
   readonly diskTimes: DiskTimes;
   /** Tallies of all gRPC methods; always the same objects. */
   readonly calls: () => readonly MethodTally[];
@@ -99,6 +103,9 @@ export function createMetrics(sources: MetricSources): () => Promise<string> {
     });
   }
   registerDisk(registry, sources.diskTimes);
+  sources.checks.register(registry);
+  registerAlarms(registry, sources.alarms);
+  registerGates(registry);
   registerLimits(registry, sources.refusedByLimit);
   const { memberId } = sources.status();
   registerPeers(registry, memberId, sources.peers);

@@ -1,17 +1,26 @@
 import { suggest } from '../../lib/index.ts';
 import * as parse from './parse.ts';
 
-/** Feature gates of etcd 3.6. A `met` feature is always on here. The others only tune etcd. */
-const GATES: ReadonlyMap<string, 'met' | 'ignored'> = new Map([
-  ['InitialCorruptCheck', 'met'],
-  ['CompactHashCheck', 'met'],
-  ['AllAlpha', 'met'],
-  ['AllBeta', 'met'],
-  ['LeaseCheckpoint', 'ignored'],
-  ['LeaseCheckpointPersist', 'ignored'],
-  ['SetMemberLocalAddr', 'ignored'],
-  ['StopGRPCServiceOnDefrag', 'ignored'],
-  ['TxnModeWriteWithSharedBuffer', 'ignored'],
+interface Gate {
+  readonly stage: 'ALPHA' | 'BETA';
+  /** A `met` feature is always on here. An `ignored` one only tunes etcd. A `group` sets others. */
+  readonly effect: 'met' | 'ignored' | 'group';
+}
+
+/** etcd's feature gates. */
+export const GATES: ReadonlyMap<string, Gate> = new Map([
+  ['AllAlpha', { stage: 'ALPHA', effect: 'group' }],
+  ['AllBeta', { stage: 'BETA', effect: 'group' }],
+  ['CompactHashCheck', { stage: 'ALPHA', effect: 'met' }],
+  ['InitialCorruptCheck', { stage: 'ALPHA', effect: 'met' }],
+  ['NonBlockingDefrag', { stage: 'BETA', effect: 'met' }],
+  ['FastLeaseKeepAlive', { stage: 'BETA', effect: 'ignored' }],
+  ['LeaseCheckpoint', { stage: 'ALPHA', effect: 'ignored' }],
+  ['LeaseCheckpointPersist', { stage: 'ALPHA', effect: 'ignored' }],
+  ['PriorityRequest', { stage: 'ALPHA', effect: 'ignored' }],
+  ['SetMemberLocalAddr', { stage: 'ALPHA', effect: 'ignored' }],
+  ['StopGRPCServiceOnDefrag', { stage: 'ALPHA', effect: 'ignored' }],
+  ['TxnModeWriteWithSharedBuffer', { stage: 'BETA', effect: 'ignored' }],
 ]);
 
 /** `A=true,B=false`. @throws Error for a gate that etcd does not have either. */
@@ -31,7 +40,9 @@ export function parseGates(text: string): ReadonlyMap<string, boolean> {
 
 /** A warning that names the enabled gates that Quorate ignores, or null if there are none. */
 export function gatesWithoutMeaning(gates: ReadonlyMap<string, boolean>): string | null {
-  const without = [...gates].filter(([name, isOn]) => isOn && GATES.get(name) === 'ignored');
+  const without = [...gates].filter(
+    ([name, isOn]) => isOn && GATES.get(name)?.effect === 'ignored',
+  );
   if (without.length === 0) return null;
   return `${without.map(([name]) => name).join(', ')} has no meaning here and is ignored`;
 }

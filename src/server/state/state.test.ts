@@ -125,7 +125,12 @@ test('flushes and snapshots are timed from their beginning to their end, once ea
     return () => void heard.push(`end of ${name}`);
   };
   const apply = () => () => undefined;
-  state.timers = { apply, flush: timer('flush'), snapshot: timer('snapshot') };
+  state.timers = {
+    apply,
+    flush: timer('flush'),
+    snapshot: timer('snapshot'),
+    defragment: timer('defragment'),
+  };
   slow.hold();
   state.apply(batch(1));
   const flushed = settled((done) => state.flush(done));
@@ -138,6 +143,8 @@ test('flushes and snapshots are timed from their beginning to their end, once ea
   reader.close();
   reader.close();
   expect(heard.slice(3)).toEqual(['end of snapshot']);
+  await state.defragment();
+  expect(heard.slice(-2)).toEqual(['defragment', 'end of defragment']);
   await state.close();
 });
 

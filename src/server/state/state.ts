@@ -63,6 +63,8 @@ export interface StateTimers {
   snapshot(): () => void;
   /** An entry of the log is applied. */
   apply(): () => void;
+  /** A defragmentation, whether it succeeds or not. */
+  defragment(): () => void;
 }
 
 /** The location and storage of a member's state. */
@@ -248,11 +250,13 @@ export class MemberState implements StateMachine {
   async defragment(): Promise<void> {
     const failure = await new Promise<Error | null>((resolve) => this.flush(resolve));
     if (failure !== null) throw failure;
-    await this.#home.defragment(() => {
+    const switched = (): void => {
       if (this.#closing !== null) return;
       this.onReplaced?.();
       this.onFlushed?.();
-    });
+    };
+    const ended = this.timers?.defragment();
+    await this.#home.defragment(switched).finally(ended);
   }
 
   /** Marks the stored state as damaged, so that the next start refuses it. */
