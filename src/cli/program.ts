@@ -1,5 +1,6 @@
 import { Command, CommanderError, Help } from 'commander';
 import { KvError } from '../api/index.ts';
+import { snapshotFirst } from './admin/snapshot-spelling.ts';
 import { COMMANDS, groupedHelp } from './commands.ts';
 import { CliError, EXIT, type ExitCode, oneLine, reasonOf } from './exit.ts';
 import { noSubcommand, unknownCommand, unknownFlag } from './hints.ts';
@@ -39,7 +40,7 @@ export async function run(argv: readonly string[], host: Host): Promise<ExitCode
     throwMistakes(command);
   }
   try {
-    await program.parseAsync([...goFlags(argv)], { from: 'user' });
+    await program.parseAsync(goFlags(snapshotFirst(argv, program)), { from: 'user' });
     return code;
   } catch (error) {
     return report(error, program, host);

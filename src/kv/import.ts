@@ -1,4 +1,4 @@
-import type { Role, User } from '../api/index.ts';
+import type { AuthState, Role, User } from '../api/index.ts';
 import { assert, ByteWriter, type OrderedStore } from '../lib/index.ts';
 import { isSoundPermission } from './access/auth.ts';
 import { encodeAuthRow, encodeRoleRow, encodeUserRow, nameKey } from './access/auth-rows.ts';
@@ -81,14 +81,14 @@ export class StateImport {
     this.#leases.grant({ type: 'leaseGrant', lease, ttlMs });
   }
 
-  /** Access control is disabled in the new state, even if the source had it enabled. */
-  setAuthRevision(revision: number): void {
-    this.#tables.put(
-      'counters',
-      AUTH_KEY,
-      encodeAuthRow({ enabled: false, revision, since: 1 }),
-      null,
-    );
+  /**
+   * If logins are required, the user `root` must have the role `root`. Signed tokens of an earlier
+   * revision then stay invalid, as they were in the source.
+   */
+  setAuth({ enabled, revision }: Pick<AuthState, 'enabled' | 'revision'>): void {
+    if (!enabled && revision === 1) return;
+    const row = encodeAuthRow({ enabled, revision, since: enabled ? revision : 1 });
+    this.#tables.put('counters', AUTH_KEY, row, null);
   }
 
   addUser(user: User): void {

@@ -233,22 +233,20 @@ test('users, roles and passwords move from an etcd to a member and back', async 
     await side.call(call.AUTH_ENABLE, {}),
   ];
   expect(steps.filter(({ ok }) => !ok)).toEqual([]);
-  const isProtected = path('protected.db');
-  await etcdctl(...root, 'snapshot', 'save', isProtected);
-  const host = new TestHost();
-  expect(await run(['snapshot', 'restore', isProtected, '--data-dir', path('m')], host)).toBe(1);
-  expect(host.errors.join()).toMatch('etcdctl auth disable');
-  await etcdctl(...root, 'auth', 'disable');
-  const file = path('open.db');
-  await etcdctl('--endpoints', address, 'snapshot', 'save', file);
+  const file = path('protected.db');
+  await etcdctl(...root, 'snapshot', 'save', file);
   const restored = await restoredMember(file);
-  await demand(restored.side, call.USER_ADD, { name: 'eve', password: 'two' });
-  await demand(restored.side, call.USER_GRANT_ROLE, { user: 'eve', role: 'reader' });
+  const refused = { text: 'etcdserver: user name is empty' };
+  expect(await restored.side.call(call.PUT, { key: utf8Bytes('k') })).toMatchObject(refused);
+  const here = ['--endpoints', restored.address, '--user', 'root:one'];
+  await etcdctl(...here, 'user', 'add', 'eve:two');
+  await etcdctl(...here, 'user', 'grant-role', 'eve', 'reader');
   const dataDir = path('etcd');
-  const back = await save(restored.address, path('back.db'));
+  const back = path('back.db');
+  await etcdctl(...here, 'snapshot', 'save', back);
   await etcdctl('snapshot', 'restore', back, '--data-dir', dataDir);
   const etcd = await realEtcd(dataDir);
-  await demand(etcd.side, call.AUTH_ENABLE, {});
+  expect(await etcd.side.call(call.PUT, { key: utf8Bytes('k') })).toMatchObject(refused);
   const as = (user: string, ...args: string[]) =>
     etcdctl('--endpoints', etcd.address, '--user', user, ...args);
   expect(await as('root:one', 'user', 'list')).toBe('eve\nroot\n');

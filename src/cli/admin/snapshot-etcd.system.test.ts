@@ -159,3 +159,50 @@ function flipped(at: number): Buffer {
   copy.writeUInt8(copy.readUInt8(at) ^ 1, at);
   return copy;
 }
+
+describe("the spellings of etcd's tools", () => {
+  async function typed(line: string) {
+    const host = new TestHost();
+    const words = line.split(' ').map((word) => word.replace('DIR', directory));
+    return { code: await run(words, host), output: host.output, errors: host.errors };
+  }
+
+  test.each([
+    '--write-out=table snapshot status DIR/etcd.db',
+    'snapshot -w table status DIR/etcd.db',
+    '--key snapshot snapshot status DIR/etcd.db -w=table',
+  ])('%s prints their table', async (line) => {
+    expect((await typed(line)).output.split('\n')).toEqual([
+      '+----------+----------+------------+------------+',
+      '|   HASH   | REVISION | TOTAL KEYS | TOTAL SIZE |',
+      '+----------+----------+------------+------------+',
+      '| b68a1a09 |       16 |        497 |      78 kB |',
+      '+----------+----------+------------+------------+',
+      '',
+    ]);
+  });
+
+  test('restore and save, with flags first and values for switches', async () => {
+    write('copy.db', bytes.subarray(0, -32));
+    const restore = '--data-dir DIR/spelt --wal-dir DIR/wal snapshot restore DIR/copy.db';
+    expect((await typed(`${restore} --skip-hash-check=false`)).code).toBe(EXIT.failed);
+    expect(await typed(`${restore} --skip-hash-check=true`)).toMatchObject({
+      code: EXIT.ok,
+      errors: ['warning: --wal-dir is ignored: the log lies in --data-dir'],
+    });
+    await using server = await started(join(directory, 'spelt'));
+    await typed(`--endpoints ${server.clientUrls[0]} snapshot save DIR/ours.snap`);
+    const { output } = await typed('-w table snapshot status DIR/ours.snap');
+    expect(output).toMatch(/^\| [0-9a-f]{32} \| +16 \| +245 \| +[\d.]+ kB \|$/m);
+  });
+
+  test.each([
+    ['--user a put snapshot save', "unknown flag '--user' here"],
+    ['--data-dri=x snapshot restore f', "did you mean '--data-dir'"],
+  ])('%s is refused', async (line, text) => {
+    expect(await typed(line)).toMatchObject({
+      code: EXIT.usage,
+      errors: [expect.stringContaining(text)],
+    });
+  });
+});

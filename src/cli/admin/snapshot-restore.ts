@@ -1,4 +1,4 @@
-import { Command } from 'commander';
+import { Command, Option } from 'commander';
 import type { Restored, RestoredMember } from '../../server/internal.ts';
 import { type Flag, SETTINGS, type SettingValues } from '../../server/settings/index.ts';
 import { CliError, EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
@@ -30,7 +30,7 @@ written since the snapshot.
 
 A file of etcd's (etcdctl snapshot save, or a copy of DATA-DIR/member/snap/db with
 --skip-hash-check) is taken too: keys, their history and revisions, users and roles, and leases,
-which get their whole time to live.
+which get their whole time to live. If clients had to log in there, they have to here.
 
 The directory must be new or empty. The file is verified from end to end before anything is
 written, and the directory gets its name when all is on the disk.
@@ -48,6 +48,7 @@ export function restoreCommand(host: Host, finish: (code: ExitCode) => void): Co
     .option('--skip-hash-check', "accept etcd's file without checking its SHA-256")
     .option('--bump-revision <count>', 'add this to the revision; needs --mark-compacted')
     .option('--mark-compacted', 'old revisions count as compacted, so that old watchers end')
+    .addOption(new Option('--wal-dir <DIR>').hideHelp())
     .addHelpText('after', EXAMPLES);
   for (const name of FLAGS) command.addOption(flagOption(name, SETTINGS[name]));
   return command.action(async (file: string, _options: unknown, self: Command) => {
@@ -68,6 +69,9 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
     throw startFailure(error, written);
   });
   for (const warning of resolved.warnings) host.err(`warning: ${warning}`);
+  if (command.getOptionValue('walDir')) {
+    host.err('warning: --wal-dir is ignored: the log lies in --data-dir');
+  }
   // Loaded here, so that the other commands start without it.
   const { restoreMember, SnapshotError } = await import('../../server/internal.ts');
   const progress = showProgress('restoring');

@@ -5,6 +5,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { Caller } from '../../etcd/testing/caller.ts';
 import * as call from '../../etcd/testing/exchanges.ts';
 import { utf8Bytes } from '../../lib/index.ts';
+import { b64, testMember } from '../../server/calls/testing/member.ts';
 import { type Server, startServer } from '../../server/internal.ts';
 import { EXIT } from '../exit.ts';
 import { run } from '../program.ts';
@@ -96,10 +97,27 @@ test('users and roles are in a snapshot, and in a file for etcd, and come back',
   }
 });
 
+test('a member from the file of a protected etcd is protected from its start', async () => {
+  const source = await testMember();
+  const oldToken = await source.enableLogins();
+  const { body } = await source.json('auth/authenticate', { name: 'root', password: 'secret' });
+  const file = join(directory, 'protected.db');
+  const headers = { authorization: (body as { token: string }).token };
+  writeFileSync(file, await databaseFrom(source.server, headers));
+  await restore(file, `${file}.member`);
+  const member = await testMember({ name: 'm1', dataDir: `${file}.member` });
+  const put = async (key: string, token?: string) =>
+    (await member.json('kv/put', { key: b64(key) }, token)).status;
+  expect([await put('ann/a'), await put('ann/a', oldToken)]).toEqual([400, 401]);
+  const ann = await member.clerk({ auth: { user: 'ann', password: 'secret' } });
+  await ann.put('ann/a', '1');
+  await expect(ann.put('b', '1')).rejects.toMatchObject({ code: 'PERMISSION_DENIED' });
+});
+
 /** Maintenance/Snapshot, by the gateway: a line of JSON for each piece. */
-async function databaseFrom(server: Server): Promise<Buffer> {
+async function databaseFrom(server: Server, headers = {}): Promise<Buffer> {
   const url = `${server.clientUrls[0]}/v3/maintenance/snapshot`;
-  const lines = (await (await fetch(url, { method: 'POST', body: '{}' })).text()).trim();
+  const lines = (await (await fetch(url, { method: 'POST', body: '{}', headers })).text()).trim();
   const pieces = lines.split('\n').map((line) => JSON.parse(line) as { result: { blob: string } });
   return Buffer.concat(pieces.map(({ result }) => Buffer.from(result.blob ?? '', 'base64')));
 }

@@ -2,8 +2,13 @@ import type { DatabaseSummary, SnapshotSummary } from '../../server/internal.ts'
 import { oneLine } from '../exit.ts';
 import { id, type OutputFormat } from '../output.ts';
 
-/** The summary of a verified snapshot: one line, or JSON. */
-export function summaryText(file: string, summary: SnapshotSummary, format: OutputFormat): string {
+export type StatusFormat = OutputFormat | 'table';
+
+/** The summary of a verified snapshot. */
+export function summaryText(file: string, summary: SnapshotSummary, format: StatusFormat): string {
+  const { position, keys, bytes } = summary;
+  if (format === 'table')
+    return table({ hash: position.stateHash, revision: position.revision, keys, bytes });
   return format === 'json' ? `${JSON.stringify(summaryJson(summary))}\n` : line(file, summary);
 }
 
@@ -42,9 +47,10 @@ function summaryJson({ position, ...summary }: SnapshotSummary): object {
 }
 
 /** The same for an etcd file. */
-export function databaseText(file: string, summary: DatabaseSummary, format: OutputFormat): string {
+export function databaseText(file: string, summary: DatabaseSummary, format: StatusFormat): string {
   const { revision, compactRevision, changes, leases, rows, bytes, sha256 } = summary;
   const hash = summary.hash.toString(16);
+  if (format === 'table') return table({ hash, revision, keys: rows, bytes });
   if (format === 'json') {
     const counts = { revision, compact_revision: compactRevision, changes, leases, rows, bytes };
     return `${JSON.stringify({ ...counts, hash, sha256 })}\n`;
@@ -62,4 +68,30 @@ export function databaseText(file: string, summary: DatabaseSummary, format: Out
     `sha256=${sha256 ?? 'none'}`,
   ];
   return `${words.join('  ')}\n`;
+}
+
+/** The columns and frame of `etcdutl snapshot status -w table`. */
+function table(row: { hash: string; revision: number; keys: number; bytes: number }): string {
+  const cells = {
+    HASH: row.hash,
+    REVISION: `${row.revision}`,
+    'TOTAL KEYS': `${row.keys}`,
+    'TOTAL SIZE': decimalSize(row.bytes),
+  };
+  const columns = Object.entries(cells).map(([title, cell]) => {
+    const width = Math.max(title.length, cell.length);
+    const centred = title.padStart(Math.floor((width + title.length) / 2)).padEnd(width);
+    return { rule: '-'.repeat(width), title: centred, cell: cell.padStart(width) };
+  });
+  const rule = `+-${columns.map((each) => each.rule).join('-+-')}-+\n`;
+  const lineOf = (part: 'title' | 'cell'): string =>
+    `| ${columns.map((each) => each[part]).join(' | ')} |\n`;
+  return rule + lineOf('title') + rule + lineOf('cell') + rule;
+}
+
+/** `78 kB`, `2.1 MB`. */
+function decimalSize(bytes: number): string {
+  const power = Math.floor((String(bytes).length - 1) / 3);
+  const value = bytes / 1000 ** power;
+  return `${value.toFixed(value < 9.95 ? 1 : 0)} ${['B', 'kB', 'MB', 'GB', 'TB'][power]}`;
 }

@@ -1,11 +1,10 @@
 import { Command, Option } from 'commander';
 import { CliError, EXIT, type ExitCode, oneLine } from '../exit.ts';
 import type { Host } from '../host.ts';
-import type { OutputFormat } from '../output.ts';
 import { showProgress } from './snapshot-progress.ts';
 import { restoreCommand } from './snapshot-restore.ts';
 import { saveCommand } from './snapshot-save.ts';
-import { databaseText, summaryText } from './snapshot-words.ts';
+import { databaseText, type StatusFormat, summaryText } from './snapshot-words.ts';
 
 const EXAMPLES = `
 Examples:
@@ -27,13 +26,21 @@ export function snapshotCommand(host: Host, finish: (code: ExitCode) => void): C
   return new Command('snapshot')
     .description('Saves, verifies and restores snapshots of a cluster.')
     .addCommand(saveCommand(host, finish))
-    .addCommand(statusCommand(host, finish))
-    .addCommand(restoreCommand(host, finish))
+    .addCommand(withUnusedFlags(statusCommand(host, finish)))
+    .addCommand(withUnusedFlags(restoreCommand(host, finish)))
     .addHelpText('after', EXAMPLES);
 }
 
+/** Scripts pass these to etcd's tools, where they do not change the result either. */
+const UNUSED_FLAGS = ['endpoints', 'cacert', 'cert', 'key', 'timeout', 'initial-memory-map-size'];
+
+function withUnusedFlags(command: Command): Command {
+  for (const name of UNUSED_FLAGS) command.addOption(new Option(`--${name} <VALUE>`).hideHelp());
+  return command;
+}
+
 interface StatusFlags {
-  readonly writeOut: OutputFormat;
+  readonly writeOut: StatusFormat;
 }
 
 function statusCommand(host: Host, finish: (code: ExitCode) => void): Command {
@@ -41,8 +48,8 @@ function statusCommand(host: Host, finish: (code: ExitCode) => void): Command {
     .description('Verifies a snapshot and says what it holds.')
     .argument('<file>', 'the snapshot')
     .addOption(
-      new Option('-w, --write-out <FORMAT>', 'simple or json')
-        .choices(['simple', 'json'])
+      new Option('-w, --write-out <FORMAT>', 'simple, json or table')
+        .choices(['simple', 'json', 'table'])
         .default('simple'),
     )
     .addHelpText('after', STATUS_EXAMPLES)

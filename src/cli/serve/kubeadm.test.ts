@@ -1,12 +1,15 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { get } from 'node:http';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { gunzipSync } from 'node:zlib';
 import { afterAll, expect, test } from 'vitest';
 import { Authority } from '../../io/testing/authority.ts';
 import { checkOptions, startServer } from '../../server/internal.ts';
 import { findFreePorts } from '../cluster/index.ts';
+import { run } from '../program.ts';
 import { readSettings } from '../serve-settings.ts';
+import { TestHost } from '../testing/host.ts';
 import { serverOptions } from './server-options.ts';
 
 /* The command lines that kubeadm writes for etcd, with its files and on free ports. */
@@ -81,4 +84,17 @@ test('a member started as by kubeadm answers its probes', async () => {
   for (const path of probes) {
     expect([path, await status(`${flags['listen-metrics-urls']}${path}`)]).toEqual([path, 200]);
   }
+});
+
+test("a restore that names no member starts with kubeadm's flags", async () => {
+  const [file, dataDir] = [join(directory, 'snapshot.db'), join(directory, 'restored')];
+  const golden = new URL('../../bbolt/golden/etcd-3.4.db.gz', import.meta.url);
+  writeFileSync(file, gunzipSync(readFileSync(golden)));
+  expect(await run(['--data-dir', dataDir, 'snapshot', 'restore', file], new TestHost())).toBe(0);
+  const flags = { ...(await flagsOf('1.34')), 'data-dir': dataDir };
+  const { settings } = readSettings({ flags, environment: {}, file: null });
+  expect(await checkOptions(serverOptions(settings))).toEqual([]);
+  await using server = await startServer(serverOptions(settings));
+  await server.ready;
+  expect(server.status()).toMatchObject({ role: 'leader', revision: 16 });
 });

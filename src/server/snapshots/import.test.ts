@@ -207,9 +207,9 @@ describe('a file is refused', () => {
     expect(await refusal(await databaseOf({ key: [], meta: [meta] }))).toMatch('no revision');
   });
 
-  test('when clients have to log in there', async () => {
+  test('when clients have to log in there, and nobody is root', async () => {
     const auth = [row('authEnabled', '\x01')];
-    expect(await refusal(await databaseOf({ auth, key: [] }))).toMatch('etcdctl auth disable');
+    expect(await refusal(await databaseOf({ auth, key: [] }))).toMatch('has no user root');
     const off = await databaseOf({ auth: [row('authEnabled', '\x00')], key: [] });
     expect((await imported(fileOf(off))).machine.revision).toBe(1);
   });
@@ -308,3 +308,14 @@ function changeRow(sizes: { revision: number; keyBytes: number; valueBytes: numb
   const parts = [bytes(0x0a, Buffer.alloc(keyBytes, 'k')), numbers];
   return { key, value: Buffer.concat([...parts, bytes(0x2a, Buffer.alloc(valueBytes))]) };
 }
+
+test('logins stay required, and signed tokens that were old in etcd stay old', async () => {
+  const row = (key: string, value: string) => ({
+    key: Buffer.from(key),
+    value: Buffer.from(value),
+  });
+  const auth = [row('authEnabled', '\x01'), row('authRevision', '\0\0\0\0\0\0\0\x07')];
+  const authUsers = [row('root', '\n\x04root\x1a\x04root')];
+  const world = await imported(fileOf(await databaseOf({ auth, authUsers, key: [] })));
+  expect(world.machine.auth.state).toEqual({ enabled: true, revision: 7, since: 7 });
+});

@@ -1,4 +1,4 @@
-import { API_LIMITS } from '../../api/index.ts';
+import { API_LIMITS, ROOT_ROLE } from '../../api/index.ts';
 import type { BoltBucket, BoltReader } from '../../bbolt/index.ts';
 import {
   readAuthRevision,
@@ -59,7 +59,7 @@ export async function verifyForImport(path: string, options: ImportOptions): Pro
 }
 
 /**
- * Imports keys, their history and leases from an etcd file into a new engine. The result depends
+ * Imports keys, history, leases and users from an etcd file into a new engine. The result depends
  * only on the file, so members that import the same file agree.
  * @throws SnapshotError (rejects), whose message begins with the path; StoreError; the signal's
  *   reason. The engine's content is then unusable.
@@ -129,11 +129,12 @@ class Taking {
   }
 
   *#takeUsers(buckets: ReadonlyMap<string, BoltBucket>): Generator<void, void, undefined> {
+    const auth = { enabled: false, revision: 1 };
     for (const row of buckets.get('auth')?.rows() ?? []) {
-      if (saysAuthEnabled(row)) throw new SnapshotError(AUTH_IS_ON);
-      const revision = readAuthRevision(row);
-      if (revision !== null && revision > 1) this.#state.setAuthRevision(revision);
+      auth.enabled ||= saysAuthEnabled(row);
+      auth.revision = readAuthRevision(row) ?? auth.revision;
     }
+    let hasRoot = false;
     let rows = 0;
     for (const row of buckets.get('authRoles')?.rows() ?? []) {
       refuseTooLongName(row.key);
@@ -142,9 +143,13 @@ class Taking {
     }
     for (const row of buckets.get('authUsers')?.rows() ?? []) {
       refuseTooLongName(row.key);
-      this.#state.addUser(readUser(row));
+      const user = readUser(row);
+      hasRoot ||= user.name === 'root' && user.roles.includes(ROOT_ROLE);
+      this.#state.addUser(user);
       if (++rows % TURN_ROWS === 0) yield;
     }
+    if (auth.enabled && !hasRoot) throw new SnapshotError(NO_ROOT);
+    this.#state.setAuth(auth);
   }
 
   *#takeLeases(bucket: BoltBucket | undefined): Generator<void, void, undefined> {
@@ -180,10 +185,8 @@ class Taking {
   }
 }
 
-const AUTH_IS_ON =
-  'its cluster requires clients to log in, and this one would not: run ' +
-  '`etcdctl auth disable` there, if that is meant, and take another snapshot; users and roles ' +
-  'stay in it';
+const NO_ROOT =
+  'it requires clients to log in, but has no user root with the role root: take another snapshot';
 
 function refuseTooLongName({ length }: Uint8Array): void {
   const { authNameBytesMax } = KV_LIMITS;
