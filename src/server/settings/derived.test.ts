@@ -14,7 +14,7 @@ test.each<[ServerOptions, string]>([
   [{ electionTimeoutMs: 50_001 }, '--election-timeout: 50001 ms is above 50000 ms'],
   [{ requestTimeoutMs: Number.NaN }, '--request-timeout: NaN'],
   [{ heartbeatIntervalMs: 200 }, 'at least 5 times'],
-  [{ quotaBackendBytes: 5 }, '--quota-backend-bytes: 5 is not possible'],
+  [{ quotaBackendBytes: 0.5 }, '--quota-backend-bytes: 0.5 is not possible'],
   [{ corruptCheckTimeMs: 1e9 }, 'is more than 24 hours'],
   [{ maxTxnOps: 0 }, '--max-txn-ops: 0 is not possible'],
   [{ maxRequestBytes: 1.5 }, '--max-request-bytes: 1.5'],

@@ -147,7 +147,8 @@ export const SETTINGS = {
     parse: parse.quota,
     help: 'state size at which new data is refused; 0: none',
     default: 2048 * MIB,
-    bounds: orOff(from(MIB), (bytes) => bytes <= 0),
+    bounds: orOff(from(1), (bytes) => bytes <= 0),
+    note: (bytes) => (bytes > 0 && bytes < MIB ? `${bytes} bytes hold hardly any data` : null),
   }),
   'max-request-bytes': kind.bytes('maxRequestBytes', {
     ...canOnlyLower(API_LIMITS.requestBytesMax, 'bytes of a key and its value'),
