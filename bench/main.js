@@ -16,7 +16,7 @@ import { helpOf, parseOptions, settings, UsageError } from './harness/options.js
 
 const NAMES = [
   ...['table', 'access', 'builds', 'dashboard', 'defragment', 'flood', 'hash', 'list', 'login'],
-  ...['queue', 'ranges', 'refusals', 'replace', 'state', 'watchers'],
+  ...['queue', 'ranges', 'refusals', 'replace', 'state', 'steady', 'watchers'],
 ];
 
 const args = process.argv.slice(2);

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net';
-import { type Clock, type Log, systemClock } from '../io/index.ts';
+import { type Clock, Intake, type Log, systemClock } from '../io/index.ts';
 import { type CallContext, ServerCall } from './call.ts';
 import { isGrpcContentType } from './headers.ts';
 import {
@@ -35,6 +35,8 @@ export interface GrpcServerOptions {
   readonly limits?: Partial<GrpcLimits>;
   /** Counts open calls and their input. Default: a budget of `heldBytesMax` for this server. */
   readonly held?: Budget;
+  /** Meters the input of sockets. Default: one for this server, which is never congested. */
+  readonly intake?: Intake;
   /** Default: the system clock. */
   readonly clock?: Clock;
   /** Handles non-gRPC requests. By default they are refused. */
@@ -51,6 +53,7 @@ class SocketGrpcServer implements GrpcServer {
   readonly tallies: readonly MethodTally[];
   readonly #context: CallContext;
   readonly #budgets: SharedBudgets;
+  readonly #intake: Intake;
   readonly #onOther: ((stream: Http2Stream) => void) | null;
   readonly #connections = new Set<Http2Connection>();
   /** Called when the last connection closes. */
@@ -64,6 +67,7 @@ class SocketGrpcServer implements GrpcServer {
       held: options.held ?? new Budget(limits.heldBytesMax),
       buffered: new Budget(limits.bufferedBytesMax),
     };
+    this.#intake = options.intake ?? new Intake(clock, () => false);
     this.#onOther = options.onOther ?? null;
     const counted = countedMethods(methods);
     this.tallies = [...counted.values()].map(({ counter }) => counter);
@@ -78,7 +82,7 @@ class SocketGrpcServer implements GrpcServer {
   }
 
   handleSocket(socket: Socket): void {
-    this.handleWire(socketWire(socket));
+    this.handleWire(socketWire(socket, this.#intake));
   }
 
   handleWire(wire: Wire): void {

@@ -10,10 +10,12 @@ import type { Network } from './network.ts';
 import type { Random } from './random.ts';
 
 export { awakeClock } from './awake-clock.ts';
+export { checksumOf } from './checksum.ts';
 export { type Clock, systemClock, type Timer } from './clock.ts';
 export { type Disk, DiskError, type DiskFile, type DiskLock } from './disk.ts';
 export { absolutePath, realPath } from './disk-path.ts';
 export { encryptedNetwork } from './encrypted-network.ts';
+export { Intake } from './intake.ts';
 export { type Log, type LogFields, silentLog } from './log.ts';
 export { memoryDisk } from './memory-disk.ts';
 export type { Address, Connection, ConnectionHandlers, Listener, Network } from './network.ts';
@@ -49,4 +51,3 @@ export interface Io {
   readonly network: Network;
   readonly random: Random;
 }
-export { checksumOf } from './checksum.ts';

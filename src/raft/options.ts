@@ -54,6 +54,6 @@ export const RAFT_LIMITS: RaftLimits = {
   inflightAppendsMax: 256,
   inflightBytesMax: 32 * 1024 * 1024,
   uncommittedBytesMax: 256 * 1024 * 1024,
-  applyBytesMax: 16 * 1024 * 1024,
+  applyBytesMax: 32 * 1024,
   pendingReadsMax: 64 * 1024,
 };

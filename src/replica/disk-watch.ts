@@ -1,39 +1,65 @@
-import type { Clock } from '../io/index.ts';
-import type { Wal } from '../wal/index.ts';
+import type { Raft } from '../raft/index.ts';
+import type { ReplicaOptions } from './options.ts';
 
-/** Knows how long the disk has been busy with a write. */
+type Parts = Pick<ReplicaOptions, 'id' | 'wal' | 'clock' | 'log' | 'timing'>;
+
+/** A commit is slow if it takes this share of the election timeout. */
+const SLOW_SHARE = 1 / 3;
+/** Saturated disks take turns at being the slowest, so a slow commit counts for this long. */
+const SLOW_KEPT_MS = 10_000;
+
+/** Makes a leader with a stalled disk step down, and reports a dead disk. */
 export class DiskWatch {
-  readonly #wal: Wal;
-  readonly #clock: Clock;
-  readonly #stalledMs: number;
+  readonly #parts: Parts;
+  readonly #raft: Raft;
+  readonly #deadMs: number;
   /** When the last process pause ended. No write could be seen to finish during it. */
   #awokeMs: number;
+  /** An uncommitted entry whose commit is timed; null if there is none. */
+  #probe: { readonly index: number; readonly sinceMs: number } | null = null;
+  /** When a commit was last slow; null if none was. */
+  #slowMs: number | null = null;
 
-  constructor(options: {
-    readonly wal: Wal;
-    readonly clock: Clock;
-    /** A write that takes this long means that the disk is dead. */
-    readonly stalledMs: number;
-  }) {
-    this.#wal = options.wal;
-    this.#clock = options.clock;
-    this.#stalledMs = options.stalledMs;
-    this.#awokeMs = options.clock.nowMs();
+  /** @param deadMs A write that takes this long means that the disk is dead. */
+  constructor(parts: Parts, raft: Raft, deadMs: number) {
+    this.#parts = parts;
+    this.#raft = raft;
+    this.#deadMs = deadMs;
+    this.#awokeMs = parts.clock.nowMs();
   }
 
   /** The process was paused until now. */
   awoke(): void {
-    this.#awokeMs = this.#clock.nowMs();
+    this.#awokeMs = this.#parts.clock.nowMs();
   }
 
-  /**
-   * How long the oldest write has been waiting, whole milliseconds; 0 when there is none.
-   * @throws Error when the disk is dead. One that is only full is not.
-   */
-  waitingMs(): number {
-    const sinceMs = this.#wal.waitingMs() ?? 0;
-    const waitingMs = Math.round(Math.min(sinceMs, this.#clock.nowMs() - this.#awokeMs));
-    if (waitingMs < this.#stalledMs || this.#wal.lacksRoom === true) return waitingMs;
-    throw new Error(`the disk has not finished a write for ${waitingMs} ms`);
+  /** @throws Error when the disk is dead. One that is only full is not. */
+  tick(): void {
+    const { id, wal, clock, log, timing } = this.#parts;
+    const raft = this.#raft;
+    const nowMs = clock.nowMs();
+    const waitingMs = Math.round(Math.min(wal.waitingMs() ?? 0, nowMs - this.#awokeMs));
+    if (waitingMs >= this.#deadMs && wal.lacksRoom !== true) {
+      throw new Error(`the disk has not finished a write for ${waitingMs} ms`);
+    }
+    this.#timeCommits(nowMs);
+    if (raft.role !== 'leader' || waitingMs < timing.electionTimeoutMs) return;
+    // The others commit without this disk. If they are slow too, no other leader would be faster.
+    const areAllSlow = this.#slowMs !== null && nowMs - this.#slowMs < SLOW_KEPT_MS;
+    if (areAllSlow && waitingMs < timing.requestTimeoutMs) return;
+    const { voters, outgoingVoters } = raft.confState;
+    if ([...voters, ...outgoingVoters].every((voter) => voter === id)) return;
+    log.warn('the disk is stalled: stepping down', { waitingMs });
+    raft.stepDown();
+  }
+
+  #timeCommits(nowMs: number): void {
+    const { role, commitIndex, lastIndex: index } = this.#raft;
+    if (role !== 'leader' || commitIndex === index) this.#probe = null;
+    else if (this.#probe === null || this.#probe.index <= commitIndex) {
+      this.#probe = { index, sinceMs: nowMs };
+    } else if (nowMs - this.#probe.sinceMs >= SLOW_SHARE * this.#parts.timing.electionTimeoutMs) {
+      this.#slowMs = nowMs;
+    }
   }
 }

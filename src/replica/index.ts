@@ -4,12 +4,12 @@
  * It applies committed, durable entries, and answers or refuses every waiting request. From time to
  * time it flushes the state and cuts the log. A follower that then lacks entries gets a snapshot.
  *
- *   replica.ts            the turn: commands, reads, Readies, time
+ *   replica.ts            the turn: commands, reads, Readies, time; apply.ts: one entry
  *   options.ts            a replica's dependencies; status.ts: its status
  *   batch.ts  parked.ts  reads.ts  log-time.ts  ticker.ts     pending requests and time
  *   notices.ts            delays messages that only carry the commit index
  *   disk-pipeline.ts      writes Readies and installs snapshots, in order
- *   disk-watch.ts         how long the disk takes, excluding process pauses
+ *   disk-watch.ts         judges a slow disk; backlog.ts: judges the waiting requests
  *   state-keeper.ts       flushes, cuts, transfers; compaction.ts: when, and how much
  *   snapshot-sender.ts    the leader's side of a transfer
  *   snapshot-receiver.ts  the other side
@@ -18,6 +18,8 @@
  *
  * It is generic over `StateMachine`, so you can replicate your own.
  */
+
+export type { Backlog } from './backlog.ts';
 export { type Batch, decodeBatch, encodeBatch } from './batch.ts';
 export {
   COMPACTION_LIMITS,

@@ -2,6 +2,15 @@
 export interface ReplicaLimits {
   /** Command bytes in one log entry; a turn's commands beyond it go into a second entry. */
   readonly entryBytesMax: number;
+  /** Commands in one log entry. An entry is applied whole, so both bounds keep turns short. */
+  readonly entryCommandsMax: number;
+  /** Time for applying entries in one turn, and again for serving reads. The rest waits. */
+  readonly turnMs: number;
+  /** A member is congested if this many requests wait, or commands of this size … */
+  readonly backlogCount: number;
+  readonly backlogBytes: number;
+  /** … or if one has waited for this share of the request timeout. */
+  readonly backlogTimeoutShare: number;
   /** Commands queued or parked at once; beyond it proposals are refused as overloaded. */
   readonly commandsMax: number;
   /** Bytes of commands queued in one turn. */
@@ -17,7 +26,12 @@ export interface ReplicaLimits {
 }
 
 export const REPLICA_LIMITS: ReplicaLimits = {
-  entryBytesMax: 4 * 1024 * 1024,
+  entryBytesMax: 64 * 1024,
+  entryCommandsMax: 512,
+  turnMs: 10,
+  backlogCount: 4_096,
+  backlogBytes: 4 * 1024 * 1024,
+  backlogTimeoutShare: 1 / 10,
   commandsMax: 200_000,
   queuedBytesMax: 256 * 1024 * 1024,
   readsMax: 200_000,

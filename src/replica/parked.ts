@@ -1,4 +1,5 @@
 import { assert } from '../lib/index.ts';
+import type { Backlog } from './backlog.ts';
 import type { ProposeOutcome, Refusal } from './outcome.ts';
 
 /** Receives a command's outcome, exactly once. */
@@ -8,6 +9,8 @@ interface ParkedEntry {
   readonly index: number;
   readonly term: number;
   readonly proposedMs: number;
+  /** Size of the commands. Default 0. */
+  readonly bytes?: number;
   /** One per command of the entry, by offset. */
   readonly waiters: readonly ProposeDone[];
 }
@@ -23,10 +26,16 @@ export class ParkedCommands {
    */
   #entries: ParkedEntry[] = [];
   #count = 0;
+  #bytes = 0;
 
   /** Commands that wait. */
   get count(): number {
     return this.#count;
+  }
+
+  backlog(nowMs: number): Backlog {
+    const ageMs = nowMs - (this.#entries[0]?.proposedMs ?? nowMs);
+    return { count: this.#count, bytes: this.#bytes, ageMs };
   }
 
   park(entry: ParkedEntry): void {
@@ -37,6 +46,7 @@ export class ParkedCommands {
     });
     this.#entries.push(entry);
     this.#count += entry.waiters.length;
+    this.#bytes += entry.bytes ?? 0;
   }
 
   /**
@@ -59,9 +69,10 @@ export class ParkedCommands {
     }
   }
 
-  /** Refuses all that wait. */
-  refuseAll(refusal: Refusal): void {
-    const entries = this.#entries.splice(0);
+  /** Refuses all that wait, except those up to `keptIndex`. */
+  refuseAll(refusal: Refusal, keptIndex = 0): void {
+    const kept = this.#entries.findLastIndex(({ index }) => index <= keptIndex) + 1;
+    const entries = this.#entries.splice(kept);
     this.#forget(entries);
     for (const entry of entries) refuse(entry, refusal);
   }
@@ -80,7 +91,10 @@ export class ParkedCommands {
 
   /** Call this before answering any waiter, because a waiter may park its next command. */
   #forget(entries: readonly ParkedEntry[]): void {
-    for (const entry of entries) this.#count -= entry.waiters.length;
+    for (const { waiters, bytes = 0 } of entries) {
+      this.#count -= waiters.length;
+      this.#bytes -= bytes;
+    }
     assert(this.#entries.length > 0 || this.#count === 0, 'parked commands drift', {
       count: this.#count,
     });

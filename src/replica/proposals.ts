@@ -1,4 +1,6 @@
+import type { Backlog } from './backlog.ts';
 import { batchBytes } from './batch.ts';
+import type { ReplicaLimits } from './limits.ts';
 import type { ProposeDone } from './parked.ts';
 
 /** The commands of one future log entry. */
@@ -13,13 +15,13 @@ export interface Proposal {
 
 /** Gathers the commands of one turn into as few entries as their size allows. */
 export class Proposals {
-  readonly #entryBytesMax: number;
+  readonly #limits: ReplicaLimits;
   #entries: Proposal[] = [];
   #count = 0;
   #bytes = 0;
 
-  constructor(entryBytesMax: number) {
-    this.#entryBytesMax = entryBytesMax;
+  constructor(limits: ReplicaLimits) {
+    this.#limits = limits;
   }
 
   /** Commands that wait. */
@@ -32,6 +34,10 @@ export class Proposals {
     return this.#bytes;
   }
 
+  backlog(): Backlog {
+    return { count: this.#count, bytes: this.#bytes, ageMs: 0 };
+  }
+
   /** Upper bound of their size in the log, with one more command. */
   logBytesWith(command: Uint8Array): number {
     return batchBytes(this.#bytes + command.length, this.#count + 1);
@@ -42,7 +48,9 @@ export class Proposals {
     this.#count++;
     this.#bytes += bytes;
     const last = this.#entries.at(-1);
-    if (last === undefined || last.bytes + bytes > this.#entryBytesMax) {
+    const { entryBytesMax, entryCommandsMax } = this.#limits;
+    const isFull = last === undefined || last.commands.length === entryCommandsMax;
+    if (isFull || last.bytes + bytes > entryBytesMax) {
       this.#entries.push({ commands: [command], waiters: [done], bytes, needsNewerBuild });
       return;
     }

@@ -21,13 +21,13 @@ describe('commands', () => {
     for (const member of group.members) expect(member.machine.applied).toEqual(['a', 'b', 'c']);
   });
 
-  test('all commands of one turn become one log entry', () => {
+  test('the commands of one turn share log entries, 512 to an entry', () => {
     group = new Group({ size: 3, seed: 2 });
     const leader = group.leader();
     for (let i = 0; i < 1000; i++) group.propose(leader, `c${i}`);
     group.clock.advance(200);
     expect(leader.machine.applied).toHaveLength(1000);
-    expect(leader.machine.entries).toBe(1);
+    expect(leader.machine.entries).toBe(2);
   });
 
   test('a follower acknowledges a write once, and does not answer the notice of its commit', () => {

@@ -1,5 +1,5 @@
 import { awakeClock, type Clock } from '../io/index.ts';
-import { assert, EMPTY_BYTES, InvariantViolation } from '../lib/index.ts';
+import { assert, InvariantViolation } from '../lib/index.ts';
 import {
   type ConfChange,
   type ConfState,
@@ -14,7 +14,9 @@ import {
   type SnapshotMeta,
 } from '../raft/index.ts';
 import type { SnapshotMessage } from '../transport/index.ts';
-import { decodeBatch, encodeBatch } from './batch.ts';
+import { applyEntry } from './apply.ts';
+import { type Backlog, isCongested } from './backlog.ts';
+import { encodeBatch } from './batch.ts';
 import { type DiskPipeline, openDiskPipeline } from './disk-pipeline.ts';
 import { DiskWatch } from './disk-watch.ts';
 import {
@@ -32,7 +34,6 @@ import { type Proposal, Proposals } from './proposals.ts';
 import { PendingReads, type ReadDone } from './reads.ts';
 import { raftStart } from './recovery.ts';
 import { StateKeeper } from './state-keeper.ts';
-import type { CommandBatch } from './state-machine.ts';
 import type { ReplicaStatus } from './status.ts';
 import { Ticker } from './ticker.ts';
 
@@ -69,7 +70,7 @@ export class Replica {
   constructor(options: ReplicaOptions) {
     this.#options = options;
     this.#limits = { ...REPLICA_LIMITS, ...options.limits };
-    this.#proposals = new Proposals(this.#limits.entryBytesMax);
+    this.#proposals = new Proposals(this.#limits);
     const { timing, wal, clock, stateMachine } = options;
     const electionTimeoutTicks = Math.max(2, Math.round(timing.electionTimeoutMs / timing.tickMs));
     this.#applied = stateMachine.durable.index;
@@ -90,8 +91,7 @@ export class Replica {
     const catchUpTicksMax = Math.floor(electionTimeoutTicks / 2);
     this.#awake = awakeClock(clock, (catchUpTicksMax + 1) * timing.tickMs);
     this.#logTime = new LogTime(() => this.#awake.nowMs(), stateMachine.logTimeMs);
-    const { diskStalledMs: stalledMs } = this.#limits;
-    this.#diskWatch = new DiskWatch({ wal, clock, stalledMs });
+    this.#diskWatch = new DiskWatch(options, this.#raft, this.#limits.diskStalledMs);
     this.#keeper = this.#openKeeper();
     this.#disk = openDiskPipeline({
       wal,
@@ -159,6 +159,18 @@ export class Replica {
       lateHeartbeats: this.#lateHeartbeats,
       parked: this.#parked.count + this.#proposals.count,
     };
+  }
+
+  /** True if further requests would only wait. `more` are those that wait outside the replica. */
+  isCongested(more: Backlog): boolean {
+    const nowMs = this.#awake.nowMs();
+    const own = [
+      this.#proposals.backlog(),
+      this.#parked.backlog(nowMs),
+      this.#reads.backlog(nowMs),
+    ];
+    const { requestTimeoutMs } = this.#options.timing;
+    return this.#keeper.isBehind || isCongested([more, ...own], this.#limits, requestTimeoutMs);
   }
 
   /**
@@ -321,7 +333,18 @@ export class Replica {
   }
 
   #handleReadies(): void {
-    while (!this.#stopped && this.#raft.hasReady()) this.#handleReady(this.#raft.ready());
+    this.#repeat(() => {
+      if (this.#raft.hasReady()) this.#handleReady(this.#raft.ready());
+      return this.#raft.hasReady();
+    });
+    if (this.#reads.count > 0) this.#repeat(() => this.#reads.serveNext(this.#applied));
+  }
+
+  /** Repeats a step until it returns false. Heartbeats must not wait, so it may take more turns. */
+  #repeat(step: () => boolean): void {
+    const { clock } = this.#options;
+    const endMs = clock.nowMs() + this.#limits.turnMs;
+    while (!this.#stopped && step()) if (clock.nowMs() >= endMs) return this.#schedule();
   }
 
   #handleReady(ready: Ready): void {
@@ -335,7 +358,6 @@ export class Replica {
     this.#disk.write(ready);
     for (const state of ready.readStates) this.#reads.confirm(state, this.#notLeader());
     for (const entry of ready.committedEntries) this.#apply(entry);
-    this.#reads.serve(this.#applied);
   }
 
   /** Raft's InstallSnapshot starts the transfer of the state, on the bulk lane. */
@@ -368,12 +390,11 @@ export class Replica {
     this.#applied = index;
     this.#logTime.applyMs(this.#options.stateMachine.logTimeMs);
     this.#keeper.installed();
-    this.#reads.serve(index);
   }
 
   // ── commands ─────────────────────────────────────────────────────────────────────────────────
 
-  #proposeEntry({ commands, waiters, needsNewerBuild }: Proposal): void {
+  #proposeEntry({ commands, waiters, bytes, needsNewerBuild }: Proposal): void {
     const data = encodeBatch({ timeMs: this.#logTime.stampMs(), commands, needsNewerBuild });
     const result = this.#raft.propose(data);
     if (!result.accepted) {
@@ -383,7 +404,7 @@ export class Replica {
       return;
     }
     const { index, term } = result;
-    this.#parked.park({ index, term, proposedMs: this.#awake.nowMs(), waiters });
+    this.#parked.park({ index, term, proposedMs: this.#awake.nowMs(), bytes, waiters });
   }
 
   #apply(entry: Entry): void {
@@ -392,30 +413,11 @@ export class Replica {
       applied: this.#applied,
     });
     const { index, term } = entry;
-    const batch = entry.kind === 'command' ? decodeBatch(entry.data) : null;
-    const timeMs =
-      batch === null
-        ? this.#logTime.appliedMs
-        : this.#logTime.applyMs(batch.timeMs, { leads: this.#raft.role === 'leader' });
-    const commands = batch?.commands ?? [];
-    // The first entry carries the configuration, so that every position includes one.
-    const brings = entry.kind === 'confChange' || index === 1;
-    const confState = brings ? this.#raft.confAt(index) : null;
-    const applied = { index, term, timeMs, commands, confState };
-    const answers =
-      entry.kind === 'confChange'
-        ? this.#applyChange(applied, entry.change)
-        : this.#options.stateMachine.apply(applied);
+    const answers = applyEntry(entry, this.#options.stateMachine, this.#raft, this.#logTime);
     this.#applied = index;
     this.#raft.applied(index);
     this.#keeper.applied(entry);
     this.#parked.resolve({ index, term, answers });
-  }
-
-  /** The proposer of a change waits for exactly one answer. */
-  #applyChange(batch: CommandBatch, { context }: ConfChange): Uint8Array[] {
-    this.#options.stateMachine.apply({ ...batch, context });
-    return [EMPTY_BYTES];
   }
 
   // ── leadership and time ──────────────────────────────────────────────────────────────────────
@@ -425,7 +427,12 @@ export class Replica {
     if (this.#leads && !leads) {
       this.#keeper.leadershipLost();
       this.#notices.drop();
-      this.#parked.refuseAll({ type: 'leadershipLost', leader: this.#raft.leader });
+      // Committed commands get their answers in the next turns.
+      const { leader, commitIndex, durableIndex } = this.#raft;
+      this.#parked.refuseAll(
+        { type: 'leadershipLost', leader },
+        Math.min(commitIndex, durableIndex),
+      );
     }
     this.#leads = leads;
     this.#options.onChange?.(this.status());
@@ -438,7 +445,7 @@ export class Replica {
     const deadlineMs = this.#awake.nowMs() - this.#options.timing.requestTimeoutMs;
     this.#parked.refuseOlderThan(deadlineMs);
     this.#reads.refuseOlderThan(deadlineMs);
-    this.#watchDisk();
+    this.#diskWatch.tick();
     this.#keeper.tick();
     this.#turn();
   }
@@ -447,17 +454,6 @@ export class Replica {
   #isWaiting(): boolean {
     const hasCallers = this.#parked.count + this.#reads.count > 0;
     return hasCallers || this.#keeper.isTransferring || this.#options.wal.waitingMs() !== null;
-  }
-
-  /** A leader with a stalled disk makes way for another voter. A dead disk ends the process. */
-  #watchDisk(): void {
-    const waitingMs = this.#diskWatch.waitingMs();
-    const isSlow = waitingMs >= this.#options.timing.electionTimeoutMs;
-    if (!isSlow || this.#raft.role !== 'leader') return;
-    const { voters, outgoingVoters } = this.#raft.confState;
-    if ([...voters, ...outgoingVoters].every((id) => id === this.#options.id)) return;
-    this.#options.log.warn('the disk is stalled: stepping down', { waitingMs });
-    this.#raft.stepDown();
   }
 
   #notLeader(): Refusal {

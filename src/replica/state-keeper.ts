@@ -106,6 +106,12 @@ export class StateKeeper {
     return this.sending > 0 || this.receiving;
   }
 
+  /** True while a flush runs and the next one is already due. Further writes would enlarge it. */
+  get isBehind(): boolean {
+    const { limits } = this.#options;
+    return this.#flushBeganMs !== null && this.#unflushed.logBytes >= limits.unflushedBytesMax;
+  }
+
   /** True when the log can't take `bytes` more before a flush has made room. */
   isFull(bytes: number): boolean {
     return isFull({ log: this.#options.raft.logBytes, more: bytes }, this.#options.limits);

@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import type { Connection, ConnectionHandlers } from '../../io/index.ts';
+import type { Connection, ConnectionHandlers, Intake } from '../../io/index.ts';
 
 /**
  * The byte stream under an HTTP/2 connection: a TCP or TLS socket, or what a simulation or a test
@@ -25,7 +25,7 @@ export function commonNameOf(socket: Socket): string | null {
 }
 
 /** An accepted socket (`node:net`, `node:tls`); bytes already read were unshifted to it. */
-export function socketWire(socket: Socket): Wire {
+export function socketWire(socket: Socket, intake: Intake): Wire {
   let failure: Error | null = null;
   socket.setNoDelay(true);
   // 'close' follows and tells the owner.
@@ -39,12 +39,20 @@ export function socketWire(socket: Socket): Wire {
       return socket.writableLength;
     },
     start(handlers: ConnectionHandlers) {
+      const inlet = intake.open({
+        deliver: (bytes) => handlers.onData(bytes),
+        pause: () => socket.pause(),
+        resume: () => socket.resume(),
+      });
       socket.on('data', (chunk: Buffer) => {
         // Views of a plain array are cheaper to make than those of a Buffer.
-        handlers.onData(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
+        inlet.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
       });
       socket.on('drain', () => handlers.onDrain?.());
-      socket.on('close', () => handlers.onClose(failure));
+      socket.on('close', () => {
+        inlet.close();
+        handlers.onClose(failure);
+      });
       // HTTP/2 does not use half-closed connections, so this client expects no more answers.
       socket.on('end', () => socket.destroySoon());
       if (socket.closed) process.nextTick(() => handlers.onClose(failure));

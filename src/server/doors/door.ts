@@ -13,6 +13,7 @@ import {
   type Address,
   type Clock,
   createTlsServer,
+  Intake,
   type Log,
   systemClock,
   type Timer,
@@ -45,6 +46,8 @@ export interface DoorOptions {
   readonly http: RequestListener;
   /** Serves connections that become WebSockets. Default: they are refused like other requests. */
   readonly webSocket?: (upgrade: UpgradeRequest) => void;
+  /** Meters HTTP/1.1 requests. Default: one for this door, which is never congested. */
+  readonly intake?: Intake;
   readonly log: Log;
   /** Reports a bug in `http` or `webSocket`. It has ended its connection. Default: logs it. */
   readonly onDefect?: (error: unknown) => void;
@@ -123,7 +126,7 @@ class SniffingDoor implements Door {
 
   constructor(options: DoorOptions) {
     const { listen, grpc, http, log, limits, clock = systemClock, tls = null } = options;
-    const { webSocket } = options;
+    const { webSocket, intake = new Intake(clock, () => false) } = options;
     this.address = listen;
     this.#grpc = grpc;
     this.#log = log;
@@ -143,7 +146,10 @@ class SniffingDoor implements Door {
       (request, response) =>
         this.#inTurn(request.socket, response, () => {
           this.#watchRequest(request, response);
-          this.#contain(request.socket, () => http(request, response));
+          intake.admit(Number(request.headers['content-length'] ?? 0), () => {
+            if (!request.socket.destroyed)
+              this.#contain(request.socket, () => http(request, response));
+          });
         }),
     );
     this.#webSockets = webSocket === undefined ? null : this.#createWebSockets(webSocket);

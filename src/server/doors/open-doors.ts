@@ -9,7 +9,7 @@ import {
   type UpgradeRequest,
 } from '../../gateway/index.ts';
 import { Budget, createGrpcServer } from '../../grpc/index.ts';
-import type { Io } from '../../io/index.ts';
+import { Intake, type Io } from '../../io/index.ts';
 import type { Members } from '../../kv/index.ts';
 import type { PeerTransport } from '../../transport/index.ts';
 import type { Audit } from '../access/audit.ts';
@@ -93,7 +93,9 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
     onDefect,
   });
   const held = new Budget(heldBytesMax());
-  const pages = pagesOf(parts, calls, { calls: () => grpc.tallies, heldBytes: () => held.used });
+  const intake = new Intake(clock, () => member.isCongested);
+  const live = { calls: () => grpc.tallies, heldBytes: () => held.used, intake };
+  const pages = pagesOf(parts, calls, live);
   const gateway = createGateway({ methods: calls.json, clock, onDefect });
   const handle = allowOrigins(config.corsOrigins, createHttpHandler({ ...pages, gateway }));
   // The dashboard comes first, so that `--cors` does not open it to other sites.
@@ -102,6 +104,7 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
     methods: calls.grpc,
     limits: parts.limits.grpc,
     held,
+    intake,
     log: io.log,
     clock,
     onOther: (stream) => withPage(http2Exchange(stream)),
@@ -117,7 +120,7 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
   const webSocket = (upgrade: UpgradeRequest): void =>
     serveWebSocket(upgrade, forHost(hostWhitelist, upgrade.request, handle), host);
   const limits = { connectionsMax: await connectionsMax(config, io) };
-  const options = { grpc, http, webSocket, log: io.log, limits, onDefect };
+  const options = { grpc, http, webSocket, intake, log: io.log, limits, onDefect };
   const { doors, urls } = await openPlaces(parts, options);
   const metricsParts = { ...parts, host, onDefect };
   await openMetricsDoors({ ...metricsParts, tlsOf: (place) => tlsOf(place, secured) }, pages);
@@ -145,7 +148,7 @@ function openThreads({ config, io, member, closers }: DoorParts): Threads {
 function pagesOf(
   parts: DoorParts,
   calls: Calls,
-  live: Pick<MetricSources, 'calls' | 'heldBytes'>,
+  live: Pick<MetricSources, 'calls' | 'heldBytes' | 'intake'>,
 ): HttpHandlerOptions {
   const health: HealthTally = { successes: 0, failures: 0 };
   const checks = new HealthChecks();
@@ -176,7 +179,7 @@ function probeSources(member: Member, { isSettled }: Access, calls: Calls) {
 function metricSources(
   { config, io, secured, member, links, watched, diskTimes, defects }: DoorParts,
   calls: Calls,
-): Omit<MetricSources, 'health' | 'checks' | 'calls' | 'heldBytes'> {
+): Omit<MetricSources, 'health' | 'checks' | 'calls' | 'heldBytes' | 'intake'> {
   return {
     alarms: calls.alarms,
     watchers: calls.watchers,

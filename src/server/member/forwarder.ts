@@ -2,6 +2,7 @@ import type { KvService, Query, Reply } from '../../api/index.ts';
 import type { Clock, Random, Timer } from '../../io/index.ts';
 import { assert, equalBytes, IntMap, rethrow } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
+import type { Backlog } from '../../replica/index.ts';
 import type { Forward, ForwardAnswer, ForwardReply } from '../../transport/index.ts';
 import { FORWARD_LIMITS, type ForwardLimits } from '../base/limits.ts';
 import { refusesOversized } from './oversized.ts';
@@ -111,6 +112,8 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
    * before the first id.
    */
   #nextId: number | null = null;
+  /** The age of the oldest pending command at the last look. */
+  #ageMs = 0;
   #isFlushing = false;
   #timer: Timer | null = null;
   #isClosed = false;
@@ -119,6 +122,12 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   constructor(parts: ForwarderParts) {
     this.#parts = parts;
     this.#limits = { ...FORWARD_LIMITS, ...parts.limits };
+  }
+
+  /** The commands on their way to a leader and back. */
+  get backlog(): Backlog {
+    const count = this.#queue.length + this.#pending.size + this.#waiting.length;
+    return { count, bytes: this.#bytes, ageMs: count === 0 ? 0 : this.#ageMs };
   }
 
   // ── this member's clients ────────────────────────────────────────────────────────────────────
@@ -358,9 +367,12 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
 
   /** Fails expired requests and retries the rest. */
   #look(): void {
-    const nowMs = this.#parts.clock.nowMs();
+    const { clock, requestTimeoutMs } = this.#parts;
+    const nowMs = clock.nowMs();
+    this.#ageMs = 0;
     for (const { id, deadlineMs, refusal, answer } of this.#pending.values()) {
       if (deadlineMs <= nowMs) this.#end(id, answer ?? refusal);
+      else if (answer === null) this.#ageMs ||= nowMs + requestTimeoutMs - deadlineMs;
     }
     for (const attempt of this.#waiting.splice(0)) attempt();
     if (this.#pending.size > 0) this.#arm();

@@ -359,6 +359,12 @@ export class Member {
     return this.#replica.status().parked;
   }
 
+  /** True while further requests would only wait, so the doors should read none. */
+  get isCongested(): boolean {
+    const { delayed } = this.#duties.housekeeping;
+    return delayed.isWaiting || this.#replica.isCongested(this.#forwarder.backlog);
+  }
+
   /** Leader changes since the start, including those from no leader to a leader. */
   get leaderChanges(): number {
     return this.#leaderChanges;

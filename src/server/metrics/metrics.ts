@@ -44,6 +44,7 @@ export interface MetricSources {
   readonly defects: () => number;
   /** Memory that open calls and their input take, as the budget counts it. */
   readonly heldBytes: () => number;
+  readonly intake: { readonly waiting: number };
   /** Members whose state is not this one's: etcd's CORRUPT alarm. */
   readonly disagreeingMembers: () => number;
   /** Whether a peer reported data of another life of the cluster. */
@@ -152,6 +153,7 @@ function ownGauges(sources: MetricSources): Readings {
       'Memory counted for open calls and their input.',
       sources.heldBytes,
     ],
+    ['quorate_clients_slowed', 'Connections whose input waits.', () => sources.intake.waiting],
     ['quorate_peers_connected', 'Established links to peers.', () => peers.connected().length],
     ['quorate_members_disagreeing', 'Members whose state differs.', disagreeingMembers],
     ['quorate_other_life_seen', '1 while a peer holds another life.', () => +sources.isApart()],

@@ -68,6 +68,11 @@ export class DelayedWrites {
     return this.#count;
   }
 
+  /** True while commands wait. */
+  get isWaiting(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /** True if the encoded command must be given to `add`. */
   mustWait(command: Uint8Array): boolean {
     const { isFreeing, revision } = this.#parts;

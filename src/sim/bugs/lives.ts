@@ -58,8 +58,8 @@ export const LIFE_BUGS: readonly Bug[] = [
       },
       {
         file: 'replica/disk-watch.js',
-        find: 'Math.min(sinceMs, this.#clock.nowMs() - this.#awokeMs)',
-        put: 'sinceMs',
+        find: 'Math.min(wal.waitingMs() ?? 0, nowMs - this.#awokeMs)',
+        put: 'wal.waitingMs() ?? 0',
       },
     ],
     run: { members: 3, safetyMs: 60_000, faults: ['freeze'] },

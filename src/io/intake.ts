@@ -1,0 +1,166 @@
+import { EMPTY_BYTES } from '../lib/index.ts';
+import type { Clock, Timer } from './clock.ts';
+
+const INTAKE_LIMITS = {
+  /** Time for clients' input, after which the peers' sockets and the timers get their turn. */
+  turnMs: 5,
+  /** A source's input is handled in pieces of this size: a full frame of HTTP/2. */
+  pieceBytes: 16 * 1024 + 9,
+  /** A source that sends no more than this within `lightPeriodMs` passes a congested member. */
+  lightBytes: 2 * 1024,
+  lightPeriodMs: 1_000,
+  /** The assumed cost of a request whose bytes Node reads by itself. */
+  requestMs: 0.2,
+  /** Time between two checks whether a congestion has ended. */
+  lookMs: 1,
+  /** One piece passes this often in any case, so that no source waits for ever. */
+  trickleMs: 100,
+} as const;
+
+/** A stream of a client's bytes. While it is paused, TCP slows the client down. */
+export interface Source {
+  /** Handles the next bytes. It must not throw. */
+  deliver(bytes: Uint8Array): void;
+  pause(): void;
+  resume(): void;
+}
+
+/** Takes the bytes of one source. */
+export interface Inlet {
+  push(bytes: Uint8Array): void;
+  /** Discards the bytes that still wait. */
+  close(): void;
+}
+
+interface Flow {
+  readonly source: Source;
+  /** Bytes that have arrived and wait, in order. The source is paused while there are any. */
+  readonly chunks: Uint8Array[];
+  /** Bytes that have arrived since `periodMs`. */
+  periodBytes: number;
+  periodMs: number;
+}
+
+/**
+ * Lets clients' input into a member only as fast as the member works it off (decision 0016).
+ * Waiting sources take turns. Light ones go first, so probes and keep-alives pass a flood.
+ */
+export class Intake {
+  readonly #clock: Clock;
+  readonly #isCongested: () => boolean;
+  /** Flows with waiting bytes, the next one first. */
+  readonly #light = new Set<Flow>();
+  readonly #heavy = new Set<Flow>();
+  /** Time spent on input since the intake last yielded. */
+  #spentMs = 0;
+  /** When a heavy flow was last served, or the first one began to wait. */
+  #trickledMs = 0;
+  #isDeferred = false;
+  #look: Timer | null = null;
+
+  /** @param isCongested true while the member has enough unfinished work. */
+  constructor(clock: Clock, isCongested: () => boolean) {
+    this.#clock = clock;
+    this.#isCongested = isCongested;
+  }
+
+  /** Sources whose input waits. */
+  get waiting(): number {
+    return this.#light.size + this.#heavy.size;
+  }
+
+  open(source: Source): Inlet {
+    const flow: Flow = { source, chunks: [], periodBytes: 0, periodMs: this.#clock.nowMs() };
+    return {
+      push: (bytes) => this.#push(flow, bytes),
+      close: () => {
+        flow.chunks.length = 0;
+        this.#light.delete(flow);
+        this.#heavy.delete(flow);
+      },
+    };
+  }
+
+  /** Calls `start` when it is the turn of a request with a body of this size. It must not throw. */
+  admit(bodyBytes: number, start: () => void): void {
+    const { requestMs, pieceBytes } = INTAKE_LIMITS;
+    const deliver = (): void => {
+      this.#spentMs += requestMs * (1 + bodyBytes / pieceBytes);
+      start();
+    };
+    const source = { deliver, pause() {}, resume() {} };
+    const periodMs = this.#clock.nowMs();
+    this.#push({ source, chunks: [], periodBytes: bodyBytes, periodMs }, EMPTY_BYTES);
+  }
+
+  #push(flow: Flow, bytes: Uint8Array): void {
+    if (flow.chunks.push(bytes) > 1) return;
+    const nowMs = this.#clock.nowMs();
+    if (nowMs - flow.periodMs >= INTAKE_LIMITS.lightPeriodMs) {
+      flow.periodMs = nowMs;
+      flow.periodBytes = 0;
+    }
+    flow.periodBytes += bytes.length;
+    const isLight = flow.periodBytes <= INTAKE_LIMITS.lightBytes;
+    const queue = isLight ? this.#light : this.#heavy;
+    while (queue.size === 0 && this.#hasTime() && (isLight || !this.#isCongested())) {
+      this.#deliver(flow);
+      if (flow.chunks.length === 0) return;
+    }
+    if (this.#heavy.size === 0) this.#trickledMs = nowMs;
+    flow.source.pause();
+    queue.add(flow);
+    this.#plan();
+  }
+
+  #hasTime(): boolean {
+    return this.#spentMs < INTAKE_LIMITS.turnMs;
+  }
+
+  #deliver({ chunks, source }: Flow): void {
+    const { pieceBytes } = INTAKE_LIMITS;
+    const chunk = chunks[0] as Uint8Array;
+    const isWhole = chunk.length <= pieceBytes;
+    if (isWhole) chunks.shift();
+    else chunks[0] = chunk.subarray(pieceBytes);
+    const startMs = this.#clock.nowMs();
+    source.deliver(isWhole ? chunk : chunk.subarray(0, pieceBytes));
+    this.#spentMs += this.#clock.nowMs() - startMs;
+  }
+
+  #plan(): void {
+    if (this.#isDeferred || this.waiting === 0) return;
+    if (this.#light.size === 0 && this.#isCongested()) {
+      this.#look ??= this.#clock.setTimer(INTAKE_LIMITS.lookMs, () => {
+        this.#look = null;
+        if (!this.#isDeferred) this.#serveWaiting();
+      });
+      return;
+    }
+    this.#isDeferred = true;
+    this.#clock.defer(() => {
+      this.#isDeferred = false;
+      this.#serveWaiting();
+    });
+  }
+
+  #serveWaiting(): void {
+    this.#spentMs = 0;
+    const nowMs = this.#clock.nowMs();
+    while (this.#hasTime()) {
+      const isDue = this.#heavy.size > 0 && nowMs - this.#trickledMs >= INTAKE_LIMITS.trickleMs;
+      const queue = isDue || this.#light.size === 0 ? this.#heavy : this.#light;
+      const [flow] = queue;
+      if (flow === undefined) break;
+      if (queue === this.#heavy) {
+        if (!isDue && this.#isCongested()) break;
+        this.#trickledMs = nowMs;
+      }
+      queue.delete(flow);
+      this.#deliver(flow);
+      if (flow.chunks.length > 0) this.#heavy.add(flow);
+      else flow.source.resume();
+    }
+    this.#plan();
+  }
+}

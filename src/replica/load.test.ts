@@ -1,0 +1,93 @@
+import { afterEach, beforeEach, expect, test } from 'vitest';
+import { Group, type TestMember } from './testing/group.ts';
+
+const NOTHING = { count: 0, bytes: 0, ageMs: 0 };
+
+let group: Group;
+let leader: TestMember;
+beforeEach(() => {
+  group = new Group({ size: 3, seed: 1 });
+  group.commit('first', 3);
+  leader = group.leader();
+});
+afterEach(() => group.close());
+
+function proposeMany(count: number, bytes = 100) {
+  return Array.from({ length: count }, (_, n) => group.propose(leader, `${n}`.padEnd(bytes)));
+}
+
+/** Lets each command take 0.04 ms at the leader. */
+function slowDown(): void {
+  const apply = leader.machine.apply.bind(leader.machine);
+  leader.machine.apply = (command, at) => {
+    group.clock.sleep(0.04);
+    return apply(command, at);
+  };
+}
+
+/** Runs until `isDone`, and returns the longest time without a heartbeat. */
+function longestSilenceMs(isDone: () => boolean): number {
+  const beatsMs = [group.clock.nowMs()];
+  group.filter = ({ type }) => type !== 'heartbeat' || beatsMs.push(group.clock.nowMs()) > 0;
+  expect(group.clock.advanceUntil(isDone, 5_000)).toBe(true);
+  return Math.max(...beatsMs.map((ms, at) => (beatsMs[at + 1] ?? group.clock.nowMs()) - ms));
+}
+
+test('heartbeats go on while a leader applies a backlog', () => {
+  slowDown();
+  const calls = proposeMany(20_000);
+  expect(longestSilenceMs(() => calls.at(-1)?.outcome?.type === 'applied')).toBeLessThan(200);
+});
+
+test('heartbeats go on while a leader serves costly reads, in their order', () => {
+  const served: number[] = [];
+  const reads = Array.from({ length: 1_000 }, (_, n) => n);
+  for (const n of reads) {
+    leader.replica.readBarrier(({ type }) => {
+      group.clock.sleep(1);
+      if (type === 'confirmed') served.push(n);
+    });
+  }
+  expect(longestSilenceMs(() => served.length === reads.length)).toBeLessThan(200);
+  expect(served).toEqual(reads);
+});
+
+test('a leader that hands over still answers its committed backlog', () => {
+  slowDown();
+  const calls = proposeMany(20_000);
+  group.clock.advance(1);
+  leader.replica.transferLeadership(group.followers()[0]?.id ?? 0n);
+  while (leader.replica.status().role === 'leader' && group.clock.step(10_000));
+  expect(calls.at(-1)?.outcome).toBeNull();
+  group.clock.advance(2_000);
+  expect(new Set(calls.map(({ outcome }) => outcome?.type))).toEqual(new Set(['applied']));
+});
+
+test.each([
+  ['many commands', 4_096, 1, 0],
+  ['large commands', 4, 1024 * 1024, 0],
+  ['an old command', 1, 1, 220],
+])('%s: the member is congested until it has answered', (_, count, bytes, waitMs) => {
+  const followers = group.followers();
+  for (const { wal } of followers) wal.stalled = true;
+  expect(leader.replica.isCongested(NOTHING)).toBe(false);
+  proposeMany(count, bytes);
+  group.clock.advance(waitMs);
+  expect(leader.replica.isCongested(NOTHING)).toBe(true);
+  for (const { wal } of followers) wal.resume();
+  group.clock.advance(100);
+  expect(leader.replica.isCongested(NOTHING)).toBe(false);
+});
+
+test('a leader stays while all disks stall, because no other would be faster', () => {
+  const { term } = leader.replica;
+  const followers = group.followers();
+  for (const { wal } of group.members) wal.stalled = true;
+  const call = group.propose(leader, 'x');
+  group.clock.advance(1_000);
+  for (const { wal } of followers) wal.resume();
+  group.clock.advance(50);
+  leader.wal.resume();
+  group.clock.advance(50);
+  expect([call.outcome?.type, leader.replica.term]).toEqual(['applied', term]);
+});
