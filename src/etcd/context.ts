@@ -14,7 +14,7 @@ import {
   type Txn,
 } from '../api/index.ts';
 import { GRPC_STATUS, type GrpcCall, GrpcError } from '../grpc/index.ts';
-import type { Clock, Random } from '../io/index.ts';
+import type { Clock, Pace, Random } from '../io/index.ts';
 import type { OpenState } from './database-hash.ts';
 import { etcdError, expectAnswer } from './errors.ts';
 import type { OpenDatabase } from './file/snapshot-file.ts';
@@ -82,6 +82,7 @@ export interface WatchCount {
 export interface EtcdContext {
   readonly member: EtcdMember;
   readonly clock: Clock;
+  readonly pacer: Pace;
   readonly random: Random;
   readonly limits: EtcdLimits;
   /** Resolves with a token; rejects with a GrpcError. Default: nobody can log in. */

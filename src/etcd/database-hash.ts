@@ -1,3 +1,4 @@
+import type { Work } from '../io/index.ts';
 import { bytesKey, utf8Bytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf } from './errors.ts';
@@ -29,25 +30,34 @@ const ETCDS_OWN: Readonly<Record<string, readonly DatabaseRow[]>> = {
  */
 export async function hashDatabase({
   member,
-  clock,
+  pacer,
 }: EtcdContext): Promise<{ readonly hash: number; readonly revision: number }> {
   const opened = await member.openState();
   if (opened === null) throw errorOf({ code: 'STOPPING', message: '' });
   const { state, close } = opened;
   try {
-    let hash = 0;
-    for (const { name, batches } of databaseBuckets({ ...state, index: 0 })) {
-      hash = withRows(crc32c(name, hash), ETCDS_OWN[bytesKey(name)] ?? []);
-      for (const batch of batches) {
-        hash = withRows(hash, batch);
-        await new Promise<void>((resolve) => clock.defer(resolve));
-        if (member.rows() === null) throw errorOf({ code: 'STOPPING', message: '' });
-      }
-    }
+    const hash = await pacer.run('awaited', hashing(state, member));
     return { hash, revision: state.rows.span.revision };
   } finally {
     close();
   }
+}
+
+function* hashing(state: OpenState['state'], member: EtcdContext['member']): Work<number> {
+  const expectOpen = (): void => {
+    if (member.rows() === null) throw errorOf({ code: 'STOPPING', message: '' });
+  };
+  expectOpen();
+  let hash = 0;
+  for (const { name, batches } of databaseBuckets({ ...state, index: 0 })) {
+    hash = withRows(crc32c(name, hash), ETCDS_OWN[bytesKey(name)] ?? []);
+    for (const batch of batches) {
+      hash = withRows(hash, batch);
+      yield;
+      expectOpen();
+    }
+  }
+  return hash;
 }
 
 function withRows(sum: number, rows: readonly DatabaseRow[]): number {

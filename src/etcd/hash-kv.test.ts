@@ -43,7 +43,7 @@ async function hashed(
   );
   while (end === null) {
     between();
-    world.clock.advance(0);
+    world.clock.step(world.clock.nowMs());
     await new Promise((resolve) => setImmediate(resolve));
   }
   return (end as () => KeysHash)();
@@ -123,7 +123,9 @@ test('it waits for the end of a compaction, and gives up if there is none', asyn
 test('a member that is closed says so', async () => {
   const world = filled();
   const member = { ...world.context.member, rows: () => null };
-  await expect(hashKeys({ ...world.context, member }, 0)).rejects.toThrow('server stopped');
+  await expect(world.clock.until(hashKeys({ ...world.context, member }, 0))).rejects.toThrow(
+    'server stopped',
+  );
 });
 
 test('one walk over the history gives the same hash, whatever was compacted', async () => {

@@ -1,3 +1,4 @@
+import type { Work } from '../io/index.ts';
 import { utf8Bytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf } from './errors.ts';
@@ -39,22 +40,22 @@ export async function hashKeys(context: EtcdContext, revision: number): Promise<
     const at = revision === 0 ? now.revision : revision;
     const span = { ...now, revision: at, compacting: false };
     const elsewhere = (await context.member.hashHistory?.(span)) ?? null;
-    const hash = elsewhere ?? (await hashAt(context, span));
+    const hash = elsewhere ?? (await context.pacer.run('awaited', hashAt(context, span)));
     if (hash !== null) return { hash, hashRevision: at, ...now };
   }
   throw refusal('REQUEST_TIMEOUT');
 }
 
 /** Null when something was compacted meanwhile. */
-async function hashAt(context: EtcdContext, span: HistorySpan): Promise<number | null> {
+function* hashAt(context: EtcdContext, span: HistorySpan): Work<number | null> {
   const { revision, compactRevision } = span;
   let livesAny = false;
-  const isLooked = await forEachRow(context, span, (row, rows) => {
+  const isLooked = yield* forEachRow(context, span, (row, rows) => {
     livesAny = isInForce(rows, row, revision);
     return !livesAny;
   });
   let hash = crc32c(BUCKET_NAME);
-  const isHashed = await forEachRow(context, span, (row, rows) => {
+  const isHashed = yield* forEachRow(context, span, (row, rows) => {
     const isOld = row.id.revision <= compactRevision;
     if (isOld && livesAny && !isInForce(rows, row, revision)) return true;
     hash = crc32c(row.value, crc32c(row.key, hash));
@@ -64,14 +65,14 @@ async function hashAt(context: EtcdContext, span: HistorySpan): Promise<number |
 }
 
 /**
- * Visits the bucket's rows in order, some in each turn, until `visit` returns false.
+ * Visits the bucket's rows in order, some in each step, until `visit` returns false.
  * @returns false when something was compacted meanwhile: then rows may be missing.
  */
-async function forEachRow(
-  { member, clock, limits }: EtcdContext,
+function* forEachRow(
+  { member, limits }: EtcdContext,
   span: HistorySpan,
   visit: (row: BucketRow, rows: StateRows) => boolean,
-): Promise<boolean> {
+): Work<boolean> {
   let from: ChangeId | null = { revision: 0, sub: 0 };
   while (from !== null) {
     const rows = member.rows();
@@ -87,7 +88,7 @@ async function forEachRow(
       from = { revision: row.id.revision, sub: row.id.sub + 1 };
       break;
     }
-    if (from !== null) await new Promise<void>((resolve) => clock.defer(resolve));
+    if (from !== null) yield;
   }
   return true;
 }

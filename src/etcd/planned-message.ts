@@ -7,7 +7,6 @@ import type { EtcdContext } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
 import type { ChangeId } from './file/state-rows.ts';
 import { fieldBytes, type RangePlan } from './range-plan.ts';
-import { ReadPace } from './read-pace.ts';
 
 /**
  * The parts of a message: encoded bytes, and plans that stand in for `RangeResponse.kvs`. Protobuf
@@ -36,7 +35,6 @@ export class PlannedMessage implements MessageSource {
   readonly length: number;
   readonly #context: EtcdContext;
   readonly #parts: Parts;
-  readonly #pace: ReadPace;
   #part = 0;
   /** The next change of the present part. */
   #change = 0;
@@ -44,7 +42,6 @@ export class PlannedMessage implements MessageSource {
   constructor(context: EtcdContext, parts: Parts) {
     this.#context = context;
     this.#parts = parts;
-    this.#pace = new ReadPace(context.clock, context.member.feed);
     this.length = lengthOf(parts);
   }
 
@@ -65,7 +62,7 @@ export class PlannedMessage implements MessageSource {
   }
 
   later(proceed: () => void): void {
-    this.#pace.later(proceed);
+    this.#context.pacer.schedule('awaited', proceed);
   }
 
   close(): void {}

@@ -1,10 +1,10 @@
 import { KEY_VALUE } from '../api/etcd/common.ts';
 import type { Range, RangeOrder, RevisionBounds } from '../api/index.ts';
+import type { Work } from '../io/index.ts';
 import { compareBytes, concatBytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf } from './errors.ts';
 import type { Change, ChangeId, PastCounts, StateRows } from './file/state-rows.ts';
-import { ReadPace } from './read-pace.ts';
 
 /*
  * Plans the answer to a large range over several turns. The plan lists each key's last change at
@@ -47,26 +47,29 @@ interface Found {
  * Null when the revision was compacted meanwhile.
  * @throws GrpcError (rejects) when the member is closed.
  */
-export async function planRange(
+export function planRange(
   context: EtcdContext,
   range: Range,
   options: PlanOptions,
 ): Promise<RangePlan | null> {
-  const { member, clock } = context;
+  return context.pacer.run('awaited', planning(context, range, options));
+}
+
+function* planning(
+  { member, limits }: EtcdContext,
+  range: Range,
+  options: PlanOptions,
+): Work<RangePlan | null> {
   const search = new Search(range, options);
-  const pace = new ReadPace(clock, member.feed);
-  while (!search.isOver) {
+  for (;;) {
     const rows = member.rows();
     if (rows === null) throw errorOf({ code: 'STOPPING', message: '' });
     if (member.feed.compactRevision > options.revision) return null;
-    search.look(rows, context.limits.readPageBytesMax);
+    if (search.isOver) return search.plan(rows);
+    search.look(rows, limits.readPageBytesMax);
     search.shareCount(member.pastCounts());
-    await new Promise<void>((resolve) => pace.later(resolve));
+    yield;
   }
-  const rows = member.rows();
-  if (rows === null) throw errorOf({ code: 'STOPPING', message: '' });
-  if (member.feed.compactRevision > options.revision) return null;
-  return search.plan(rows);
 }
 
 class Search {

@@ -61,7 +61,7 @@ class ReadWorld extends WatchWorld {
     while (bytes === null && failure === null) {
       await new Promise((resolve) => setImmediate(resolve));
       this.onTurn();
-      this.clock.advance(0);
+      this.clock.step(this.clock.nowMs());
     }
     if (bytes === null) throw failure;
     return types.response.decode(bytes);

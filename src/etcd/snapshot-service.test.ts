@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { SNAPSHOT_RESPONSE } from '../api/etcd/cluster.ts';
 import { GRPC_STATUS, type GrpcCall, GrpcError, type GrpcStream } from '../grpc/index.ts';
+import { Pacer } from '../io/index.ts';
 import { ManualClock } from '../io/testing/manual-clock.ts';
 import type { EtcdMember } from './context.ts';
 import type { DatabaseFile, OpenDatabase } from './file/snapshot-file.ts';
@@ -82,7 +83,14 @@ function world(openDatabase: OpenDatabase) {
   const clock = new ManualClock();
   const member = { openDatabase } as Partial<EtcdMember> as EtcdMember;
   const random = { uint32: () => 0, bytes: (length: number) => new Uint8Array(length) };
-  const scope = { member, clock, random, limits: LIMITS, files: { sending: 0 } };
+  const scope = {
+    member,
+    clock,
+    pacer: new Pacer(clock),
+    random,
+    limits: LIMITS,
+    files: { sending: 0 },
+  };
   const call = () => {
     const stream = new TestStream();
     const handlers = SNAPSHOT.open(scope, {}, CALL, stream);

@@ -203,7 +203,7 @@ test.each(Array.from({ length: 40 }, (_, i) => i + 1))(
       {
         watchUnreadBytesMax: 1 + random.below(400),
       },
-      { pageChangesMax: 1 + random.below(5), pagesPerTurnMax: 1 + random.below(3) },
+      { pageChangesMax: 1 + random.below(5) },
     );
     const streams = [open(world), open(world)];
     const key = (): string => KEYS[random.below(KEYS.length)] as string;

@@ -55,8 +55,13 @@ export class LargeAnswer {
     if (sink.isCrowded) return this.#later(limits.crowdedLookMs);
     // Set this first, because `write` may drain and call `pump` before it returns.
     this.#next = 'soon';
+    if (this.#sentBytes === 0) this.#step();
+    else this.#parts.source.later(() => this.#step());
+  }
+
+  #step(): void {
     try {
-      this.#sendPiece();
+      if (!this.#isOver) this.#sendPiece();
     } catch (failure) {
       this.#end(failure);
     }
@@ -87,10 +92,8 @@ export class LargeAnswer {
     this.#prefix = EMPTY_BYTES;
     this.#sentBytes = sentBytes;
     if (this.#sentBytes === source.length) return this.#end(null);
-    source.later(() => {
-      this.#next = null;
-      this.pump();
-    });
+    this.#next = null;
+    this.pump();
   }
 
   #later(delayMs: number): void {

@@ -107,7 +107,7 @@ export interface MessageSource {
    * UNAVAILABLE.
    */
   next(): Uint8Array;
-  /** Calls `proceed` in a later turn, when other work has had its share of the time. */
+  /** Calls `proceed` later, when other work has had its share of the time. */
   later(proceed: () => void): void;
   /** Called once when no more pieces are needed, including after the last one. */
   close(): void;

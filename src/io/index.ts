@@ -18,6 +18,7 @@ export { type Log, type LogFields, silentLog } from './log.ts';
 export { memoryDisk } from './memory-disk.ts';
 export type { Address, Connection, ConnectionHandlers, Listener, Network } from './network.ts';
 export { onAbort } from './on-abort.ts';
+export { type Pace, Pacer, type Work } from './pace.ts';
 export { adaptedLog, plainValue } from './plain-fields.ts';
 export { type Random, systemRandom } from './random.ts';
 export { RepeatGate } from './repeat-gate.ts';

@@ -1,6 +1,7 @@
 import { readdir, rm, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { getSystemErrorName } from 'node:util';
+import type { Work } from '../io/index.ts';
 import { briefCopy, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { openEngine } from './engine.ts';
 import { corruptState, storeError } from './error.ts';
@@ -17,7 +18,6 @@ import { lacksOnlyFreePages } from './lmdb-free-pages.ts';
 import { lmdbImage, lmdbTarget } from './lmdb-image.ts';
 import { type LmdbPackage, loadLmdb } from './lmdb-package.ts';
 import type { RawChange, RawImage, RawSpan, RawStore, RawView } from './raw-store.ts';
-import { collectInSlices } from './slices.ts';
 import type { CommitOptions, Engine, Engines, EngineUsage, StoreEntry } from './types.ts';
 
 /*
@@ -44,6 +44,7 @@ const LOCK_SUFFIX = '-lock';
 const FREE_BYTES_MIN = 16 * 1024 * 1024;
 /** Space that a commit may need beyond twice its rows, for branch pages and page lists. */
 const COMMIT_BYTES_MIN = 1024 * 1024;
+const ROWS_PER_STEP = 8;
 const EIO = 5;
 
 /** A file is not sent as an image if it exceeds twice its used size by more than this. */
@@ -167,6 +168,13 @@ async function openChecked(path: string): Promise<LmdbFile> {
   }
 }
 
+/** Reading the rows encodes them, which is most of a commit's work on this thread. */
+function* collect(source: Iterable<RawChange>): Work<RawChange[]> {
+  const rows: RawChange[] = [];
+  for (const row of source) if (rows.push(row) % ROWS_PER_STEP === 0) yield;
+  return rows;
+}
+
 class LmdbFile implements RawStore {
   readonly path: string;
   readonly #lmdb: Lmdb;
@@ -221,11 +229,12 @@ class LmdbFile implements RawStore {
     done: (error: unknown) => void,
     options?: CommitOptions,
   ): void {
-    this.#commit(changes, options?.isGentle === true).then(() => done(null), done);
+    this.#commit(changes, options ?? {}).then(() => done(null), done);
   }
 
-  async #commit(source: Iterable<RawChange>, isGentle: boolean): Promise<void> {
-    const changes = await collectInSlices(source, isGentle);
+  async #commit(source: Iterable<RawChange>, { pacer, isGentle }: CommitOptions): Promise<void> {
+    const priority = isGentle === true ? 'gentle' : 'urgent';
+    const changes = pacer === undefined ? [...source] : await pacer.run(priority, collect(source));
     if (changes.length === 0) return;
     if (this.#failed !== null) throw this.#failed.reason;
     // Check for space first, because a failed write takes the disk's last bytes from the log. The

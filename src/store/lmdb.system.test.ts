@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { pathToFileURL } from 'node:url';
 import { describe, expect, inject, onTestFinished, test, vi } from 'vitest';
+import { Pacer, systemClock } from '../io/index.ts';
 import { Prng } from '../lib/index.ts';
 import { durableStore, type Engine, lmdbEngines } from './index.ts';
 import { commit, put, rowsOf, tempDirectory } from './testing/index.ts';
@@ -136,7 +137,11 @@ test('a gentle flush rests between its slices, and stores every row', () =>
     for (let i = 0; i < 5_000; i++) store.put('t', Uint8Array.of(i >> 8, i), Uint8Array.of(i));
     const timers = vi.spyOn(globalThis, 'setTimeout');
     onTestFinished(() => timers.mockRestore());
-    expect(await new Promise((done) => store.flush(done, { isGentle: true }))).toBeNull();
+    expect(
+      await new Promise((done) =>
+        store.flush(done, { pacer: new Pacer(systemClock), isGentle: true }),
+      ),
+    ).toBeNull();
     expect(timers).toHaveBeenCalledWith(expect.any(Function), 3);
     expect(engine.count('t', everything)).toBe(5_000);
     await engine.close();

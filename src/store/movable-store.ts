@@ -76,7 +76,7 @@ export class MovableStore implements Omit<RawStore, 'discard'> {
     };
     if (this.#copy === null && this.#failure === null)
       this.#file.raw.commit(changes, finish, options);
-    else before.then(() => this.#commitToBoth(changes)).then(() => finish(null), finish);
+    else before.then(() => this.#commitToBoth(changes, options)).then(() => finish(null), finish);
   }
 
   /** See `Engine.moveTo`. `onSwitched` is called between two commits. */
@@ -116,10 +116,11 @@ export class MovableStore implements Omit<RawStore, 'discard'> {
     await Promise.all([this.#file.raw.close(), this.#retired]);
   }
 
-  async #commitToBoth(changes: Iterable<RawChange>): Promise<void> {
+  async #commitToBoth(changes: Iterable<RawChange>, options?: CommitOptions): Promise<void> {
     if (this.#failure !== null) throw this.#failure;
     const seen: RawChange[] = [];
-    await commitTo(this.#file.raw, recorded(changes, seen));
+    // It is never gentle, because the copy waits for it.
+    await commitTo(this.#file.raw, recorded(changes, seen), { pacer: options?.pacer });
     await this.#copy?.follow(seen);
   }
 
@@ -240,9 +241,13 @@ function* recorded<T>(items: Iterable<T>, into: T[]): Generator<T, void, undefin
   }
 }
 
-function commitTo(raw: RawStore, changes: Iterable<RawChange>): Promise<void> {
+function commitTo(
+  raw: RawStore,
+  changes: Iterable<RawChange>,
+  options?: CommitOptions,
+): Promise<void> {
   return new Promise((resolve, reject) => {
-    raw.commit(changes, (error) => (error === null ? resolve() : reject(error)));
+    raw.commit(changes, (error) => (error === null ? resolve() : reject(error)), options);
   });
 }
 

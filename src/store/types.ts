@@ -1,3 +1,4 @@
+import type { Pace } from '../io/index.ts';
 import type { KeySpan, OrderedStore, RangeSpan, StoreEntry } from '../lib/index.ts';
 import type { StoreError } from './error.ts';
 import type { Packing } from './packing.ts';
@@ -20,6 +21,8 @@ export interface Change {
 export type Done = (error: Error | null) => void;
 
 export interface CommitOptions {
+  /** Spreads the encoding of the rows over several turns. Default: they are encoded at once. */
+  readonly pacer?: Pace | undefined;
   /** Takes longer, but hardly delays other work. For a commit that nobody waits for. */
   readonly isGentle?: boolean;
 }

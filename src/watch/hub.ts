@@ -6,7 +6,7 @@ import {
   KvError,
   type StateFeed,
 } from '../api/index.ts';
-import type { Clock, Timer } from '../io/index.ts';
+import type { Clock, Pace, Timer } from '../io/index.ts';
 import { compareBytes } from '../lib/index.ts';
 import { WATCH_LIMITS, type WatchLimits } from './limits.ts';
 import { QuietRanges } from './quiet-ranges.ts';
@@ -27,6 +27,7 @@ const EVERYTHING: KeyRange = { from: new Uint8Array(0), to: null };
 export interface WatchHubParts {
   readonly feed: StateFeed;
   readonly clock: Clock;
+  readonly pacer: Pace;
   /** Returns a new object after each change to users, roles or permissions. */
   readonly auth: () => AuthState;
   /** Takes an exception that belongs to no follower. */
@@ -108,8 +109,8 @@ export class WatchHub {
   #isClosed = false;
   /** True if the next page for lagging followers goes to the one that lags most. */
   #isTurnOfLast = false;
-  /** When the last turn ended with pages left to read; null if it left none. */
-  #pausedMs: number | null = null;
+  /** Set while the pacer has a step for the pages that are left. */
+  #backlog: Timer | null = null;
   /** True if a blocked follower may accept events again. */
   #mayResume = false;
   #later: Timer | null = null;
@@ -251,6 +252,8 @@ export class WatchHub {
     this.#quiet.clear();
     this.#later?.cancel();
     this.#later = null;
+    this.#backlog?.cancel();
+    this.#backlog = null;
     this.#rest?.cancel();
     this.#rest = null;
     this.#unsubscribe?.();
@@ -295,20 +298,15 @@ export class WatchHub {
     for (const follower of this.#cursors.keys()) follower.onRightsChanged?.();
   }
 
-  /** A backlog gets as much time as all other work, so that neither starves the other. */
+  /** Serves one page of each kind. Further pages are long work. */
   #servePages(): void {
-    const { clock, limits } = this;
-    const startMs = clock.nowMs();
-    const endMs = startMs + (startMs - (this.#pausedMs ?? startMs));
-    this.#pausedMs = null;
-    for (let pages = 0; pages < limits.pagesPerTurnMax; pages++) {
-      if (this.hasNews) this.#serveLive();
-      this.#serveLagging();
-      if (!this.hasNews && this.#lagging.size === 0) return;
-      if (clock.nowMs() > endMs) break;
-    }
-    this.#pausedMs = clock.nowMs();
-    this.#schedule();
+    if (this.hasNews) this.#serveLive();
+    this.#serveLagging();
+    if (!this.hasNews && this.#lagging.size === 0) return;
+    this.#backlog ??= this.#parts.pacer.schedule('urgent', () => {
+      this.#backlog = null;
+      this.#contained(() => this.#run());
+    });
   }
 
   #unblock(): void {

@@ -4,8 +4,6 @@ export const WATCH_LIMITS = {
   pageChangesMax: 500,
   /** Key and value bytes per page. A single revision may exceed it. */
   pageBytesMax: 256 * 1024,
-  /** Pages read in one turn for up-to-date watchers, and again for lagging ones. */
-  pagesPerTurnMax: 16,
   /** Waiting queries; more are OVERLOADED. */
   pollsMax: 100_000,
   /** A range is remembered this long after its last poll, unless memory is short. */

@@ -14,6 +14,7 @@ import {
   singleKey,
   type Withdraw,
 } from '../api/index.ts';
+import { Pacer } from '../io/index.ts';
 import { ManualClock } from '../io/testing/manual-clock.ts';
 import { KvStateMachine } from '../kv/index.ts';
 import { Prng, rethrow } from '../lib/index.ts';
@@ -75,7 +76,14 @@ function start(limits: Partial<WatchLimits> = {}): void {
     overloaded: refusal('OVERLOADED'),
     withdrawn: refusal('CANCELLED_NOT_APPLIED'),
   };
-  hub = new WatchHub({ feed, clock, auth: () => machine.auth.state, onDefect: rethrow, limits });
+  hub = new WatchHub({
+    feed,
+    clock,
+    pacer: new Pacer(clock),
+    auth: () => machine.auth.state,
+    onDefect: rethrow,
+    limits,
+  });
   polls = new Polls({ hub, refusalOf: () => denial, confirm, failed: rethrow, refusals });
 }
 

@@ -7,7 +7,7 @@ import {
   type StateFeed,
   type Withdraw,
 } from '../../api/index.ts';
-import type { Clock } from '../../io/index.ts';
+import { type Clock, Pacer } from '../../io/index.ts';
 import { KV_LIMITS, type KvLimits, KvStateMachine } from '../../kv/index.ts';
 import { rethrow } from '../../lib/index.ts';
 import { memoryStore } from '../../store/index.ts';
@@ -41,7 +41,13 @@ export class MachineBackend implements Backend {
     this.#clock = clock;
     const auth = () => this.machine.auth.state;
     this.#polls = new Polls({
-      hub: new WatchHub({ feed: this.#feed(), clock, auth, onDefect: rethrow }),
+      hub: new WatchHub({
+        feed: this.#feed(),
+        clock,
+        pacer: new Pacer(clock),
+        auth,
+        onDefect: rethrow,
+      }),
       failed: rethrow,
       refusalOf: () => null,
       confirm: (done) => {

@@ -1,6 +1,7 @@
 import type { ErrorCode, KvService, Query, Reply, StateFeed } from '../../api/index.ts';
 import { encodeAnswer } from '../../api/index.ts';
 import { type GrpcCall, GrpcError, type Handler } from '../../grpc/index.ts';
+import { Pacer } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { KvStateMachine } from '../../kv/index.ts';
 import { rethrow } from '../../lib/index.ts';
@@ -100,8 +101,9 @@ export class SessionMember {
       bytes: (length: number) => new Uint8Array(length).fill(++this.#nonces),
     };
     const { feed } = member;
-    const hub = new WatchHub({ feed, clock, auth: () => member.auth, onDefect: rethrow });
-    this.#scope = etcdScopes({ member, hub, clock, random, limits })(member);
+    const pacer = new Pacer(clock);
+    const hub = new WatchHub({ feed, clock, pacer, auth: () => member.auth, onDefect: rethrow });
+    this.#scope = etcdScopes({ member, hub, clock, pacer, random, limits })(member);
   }
 
   async call(

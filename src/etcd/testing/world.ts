@@ -2,6 +2,7 @@ import { WATCH_RESPONSE, type WatchResponse } from '../../api/etcd/watch.ts';
 import type { StateFeed } from '../../api/index.ts';
 import { encodeCommand, type Operation } from '../../api/index.ts';
 import { GrpcError, type GrpcStream } from '../../grpc/index.ts';
+import { Pacer } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { KvStateMachine, StateView } from '../../kv/index.ts';
 import { rethrow } from '../../lib/index.ts';
@@ -58,11 +59,19 @@ export class WatchWorld {
       pastCounts: () => machine.pastCounts,
     } as Partial<EtcdMember> as EtcdMember;
     const random = { uint32: () => 0, bytes: (length: number) => new Uint8Array(length) };
-    this.context = { member, clock: this.clock, random, limits: { ...ETCD_LIMITS, ...limits } };
+    const pacer = new Pacer(this.clock);
+    this.context = {
+      member,
+      pacer,
+      clock: this.clock,
+      random,
+      limits: { ...ETCD_LIMITS, ...limits },
+    };
     const auth = () => member.auth;
     this.hub = new WatchHub({
       feed,
       clock: this.clock,
+      pacer,
       auth,
       onDefect: rethrow,
       limits: hubLimits,

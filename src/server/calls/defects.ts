@@ -1,5 +1,5 @@
 import type { KvService, Reply, StateFeed } from '../../api/index.ts';
-import { type Clock, type Log, RepeatGate } from '../../io/index.ts';
+import { type Clock, type Log, type Pace, RepeatGate } from '../../io/index.ts';
 import { StoreError } from '../../store/index.ts';
 
 /*
@@ -65,6 +65,14 @@ export function containedClock(clock: Clock, onDefect: OnDefect): Clock {
     wallMs: () => clock.wallMs(),
     setTimer: (delayMs, run) => clock.setTimer(delayMs, contained(run, onDefect)),
     defer: (run) => clock.defer(contained(run, onDefect)),
+  };
+}
+
+/** The same for the steps of long work. */
+export function containedPacer(pacer: Pace, onDefect: OnDefect): Pace {
+  return {
+    schedule: (priority, step) => pacer.schedule(priority, contained(step, onDefect)),
+    run: (priority, work) => pacer.run(priority, work),
   };
 }
 

@@ -16,7 +16,13 @@ import type { UserUsage } from '../access/user-usage.ts';
 import type { PageScope } from '../dashboard/handlers.ts';
 import type { Member } from '../member/member.ts';
 import type { ClerkScope } from './clerk-service.ts';
-import { containedClock, containedFeed, containedService, type OnDefect } from './defects.ts';
+import {
+  containedClock,
+  containedFeed,
+  containedPacer,
+  containedService,
+  type OnDefect,
+} from './defects.ts';
 import { etcdMember, type Threads } from './etcd-member.ts';
 import type { Observer } from './execute-session.ts';
 import type { MembersScope } from './members-service.ts';
@@ -45,12 +51,19 @@ export interface ScopeParts
 export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope {
   const { member, io, memberUrls, pages, usage, audit, onDefect } = parts;
   const clock = containedClock(io.clock, onDefect);
+  const pacer = containedPacer(member.pacer, onDefect);
   const etcd = withChanges(etcdMember(member, parts.threads), {
     feed: containedFeed(member.state.feed, onDefect),
   });
   const { hub } = member;
-  const etcdScopeOf = etcdScopes({ ...parts, member: etcd, hub, clock, random: io.random });
-  const snapshots = new SnapshotStreams({ clock, log: io.log, source: member, onDamage: onDefect });
+  const etcdScopeOf = etcdScopes({ ...parts, member: etcd, hub, clock, pacer, random: io.random });
+  const snapshots = new SnapshotStreams({
+    clock,
+    pacer,
+    log: io.log,
+    source: member,
+    onDamage: onDefect,
+  });
   const shared = { cluster: member, access: member.access, memberUrls, pages, snapshots };
   const make = (caller: Caller | null): Scope => {
     const service = parts.sampled(serviceOf(member.service, caller ?? undefined));

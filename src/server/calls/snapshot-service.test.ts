@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { decodeSnapshotChunk, encodeSnapshotRequest } from '../../api/index.ts';
 import { type GrpcCall, GrpcError, type GrpcStream } from '../../grpc/index.ts';
-import { silentLog } from '../../io/index.ts';
+import { Pacer, silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { DecodeError, deferred } from '../../lib/index.ts';
 import type { SnapshotReader } from '../../replica/index.ts';
@@ -71,6 +71,7 @@ function world(open: (options: { local: boolean }) => Promise<OpenedSnapshot>) {
   const clock = new ManualClock();
   const damages: Error[] = [];
   const snapshots = new SnapshotStreams({
+    pacer: new Pacer(clock),
     source: { openSnapshot: open },
     clock,
     log: silentLog,

@@ -5,7 +5,7 @@ import {
   type ServerStreamHandler,
   type StreamEvents,
 } from '../../grpc/index.ts';
-import type { Clock, Log, Timer } from '../../io/index.ts';
+import type { Clock, Log, Pace, Timer } from '../../io/index.ts';
 import { StoreError } from '../../store/index.ts';
 import { SNAPSHOT_LIMITS, type SnapshotLimits } from '../base/limits.ts';
 import type { OpenedSnapshot } from '../member/member-snapshots.ts';
@@ -23,6 +23,7 @@ export interface SnapshotSource {
 export interface SnapshotOptions {
   readonly source: SnapshotSource;
   readonly clock: Clock;
+  readonly pacer: Pace;
   readonly log: Log;
   /** Called for a damaged row. The member has to stop. */
   readonly onDamage: (error: Error) => void;
@@ -73,7 +74,7 @@ export class SnapshotStreams {
 const STOPPING = new GrpcError('UNAVAILABLE', 'this member is stopping');
 
 /**
- * One outgoing snapshot. It produces one chunk per turn while the client keeps up. Once
+ * One outgoing snapshot. It produces one chunk per step while the client keeps up. Once
  * `bufferedBytesMax` are buffered, it pauses until they are sent.
  */
 class Outgoing {
@@ -82,7 +83,7 @@ class Outgoing {
   readonly #remote: string;
   #opened: OpenedSnapshot | null = null;
   #isOver = false;
-  /** A call of `pump` is scheduled. */
+  /** The next chunk is scheduled. */
   #isScheduled = false;
   /** Ends a stream whose client does not read; null while it does. */
   #stall: Timer | null = null;
@@ -116,20 +117,20 @@ class Outgoing {
 
   /** Makes the next chunk if the client can take it; otherwise it is called again. */
   pump(): void {
-    const { clock, limits } = this.#options;
-    if (this.#isOver || this.#isScheduled || this.#opened === null) return;
+    const { pacer, limits } = this.#options;
+    const opened = this.#opened;
+    if (this.#isOver || this.#isScheduled || opened === null) return;
     if (this.#stream.bufferedBytes >= limits.bufferedBytesMax) {
       if (this.#stall === null) this.#watchStall();
       return;
     }
     this.#stall?.cancel();
     this.#stall = null;
-    const data = this.#next(this.#opened.reader);
-    if (data === null) return;
-    const { estimatedBytes } = this.#opened;
-    this.#stream.send(encodeSnapshotChunk({ data, estimatedBytes }));
     this.#isScheduled = true;
-    clock.defer(() => {
+    pacer.schedule('awaited', () => {
+      const data = this.#isOver ? null : this.#next(opened.reader);
+      if (data === null) return;
+      this.#stream.send(encodeSnapshotChunk({ data, estimatedBytes: opened.estimatedBytes }));
       this.#isScheduled = false;
       this.pump();
     });

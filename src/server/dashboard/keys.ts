@@ -1,10 +1,10 @@
 import { isInside, type KeyRange, keyAfter, prefixRange } from '../../api/index.ts';
 import type { Base64, ChangeId, KeyHistory, Listing, Version } from '../../dashboard/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
+import type { Work } from '../../io/index.ts';
 import type { Change } from '../../kv/index.ts';
 import { compareBytes, equalBytes } from '../../lib/index.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
-import type { Scan } from './pacer.ts';
 import type { Reader } from './reader.ts';
 import { base64 } from './request.ts';
 
@@ -14,7 +14,7 @@ const SLASH = 0x2f;
  * One level of the tree, built only from keys that the user may read. A folder costs one seek,
  * however many keys it has.
  */
-export function* listKeys(reader: Reader, prefix: Uint8Array, start: Uint8Array): Scan<Listing> {
+export function* listKeys(reader: Reader, prefix: Uint8Array, start: Uint8Array): Work<Listing> {
   const entries: Listing['entries'][number][] = [];
   const wanted = prefixRange(prefix);
   let from: Uint8Array | null = larger(prefix, start);
@@ -48,7 +48,7 @@ export function* historyOf(
   reader: Reader,
   key: Uint8Array,
   from: ChangeId | null,
-): Scan<KeyHistory> {
+): Work<KeyHistory> {
   reader.demand(key);
   const mayWrite = reader.rights.write.some((range) => isInside(key, range));
   const versions: Version[] = [];

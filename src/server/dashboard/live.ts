@@ -10,12 +10,12 @@ import type {
   View,
 } from '../../dashboard/index.ts';
 import { errorOf } from '../../etcd/index.ts';
+import type { Work } from '../../io/index.ts';
 import { EMPTY_BYTES, unreachable } from '../../lib/index.ts';
 import type { Member } from '../member/member.ts';
 import { pointsAfter } from './activity.ts';
 import { versionOf } from './keys.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
-import type { Scan } from './pacer.ts';
 import type { Reader } from './reader.ts';
 import { base64, fromBase64 } from './request.ts';
 import { busiest } from './sampler.ts';
@@ -33,7 +33,7 @@ export interface LiveParts {
   readonly revision: number | null;
 }
 
-export function* newsOf(parts: LiveParts, view: View): Scan<News> {
+export function* newsOf(parts: LiveParts, view: View): Work<News> {
   const { reader } = parts;
   switch (view.type) {
     case 'cluster':
@@ -54,7 +54,7 @@ export function* newsOf(parts: LiveParts, view: View): Scan<News> {
 }
 
 /** If there are too many changes, it skips to the newest revision and says so. */
-function* watch(parts: LiveParts, prefix: Uint8Array, start: ChangeId | null): Scan<News> {
+function* watch(parts: LiveParts, prefix: Uint8Array, start: ChangeId | null): Work<News> {
   const { reader } = parts;
   const range = prefixRange(prefix);
   if (!reader.rights.read.some((allowed) => overlaps(allowed, range))) {
@@ -91,7 +91,7 @@ function* watch(parts: LiveParts, prefix: Uint8Array, start: ChangeId | null): S
 }
 
 /** A user sees a lease only through a readable key, because the id allows ending the lease. */
-function* leases({ reader, member }: LiveParts, prefix: Uint8Array, start: bigint): Scan<News> {
+function* leases({ reader, member }: LiveParts, prefix: Uint8Array, start: bigint): Work<News> {
   const rows: LeaseRow[] = [];
   const showsAll = reader.rights.isRoot && prefix.length === 0;
   const ids = reader.rows.leaseIds(start, stepRows);
@@ -115,7 +115,7 @@ function* leases({ reader, member }: LiveParts, prefix: Uint8Array, start: bigin
   return { leases: { rows, next: null } };
 }
 
-function* keysOfLease(reader: Reader, lease: bigint, prefix: Uint8Array): Scan<string[]> {
+function* keysOfLease(reader: Reader, lease: bigint, prefix: Uint8Array): Work<string[]> {
   const range = prefixRange(prefix);
   const keys: string[] = [];
   for (let from = prefix; keys.length <= keysPerRowMax; yield) {
@@ -132,7 +132,7 @@ function* keysOfLease(reader: Reader, lease: bigint, prefix: Uint8Array): Scan<s
   return keys;
 }
 
-function* sessions(reader: Reader, prefix: Uint8Array, start: number): Scan<News> {
+function* sessions(reader: Reader, prefix: Uint8Array, start: number): Work<News> {
   const range = prefixRange(prefix);
   const rows: SessionRow[] = [];
   for (let from = start; ; yield) {
@@ -150,7 +150,7 @@ function* sessions(reader: Reader, prefix: Uint8Array, start: number): Scan<News
 }
 
 /** Finds locks and elections by their keys, `NAME/LEASE`. */
-function* locks(reader: Reader, prefix: Uint8Array): Scan<News> {
+function* locks(reader: Reader, prefix: Uint8Array): Work<News> {
   const range = prefixRange(prefix);
   const folders = new Set<string>();
   for (let from = { lease: 0n, key: EMPTY_BYTES }; folders.size <= rowsMax; yield) {
@@ -177,7 +177,7 @@ function* locks(reader: Reader, prefix: Uint8Array): Scan<News> {
 }
 
 /** The oldest key of the folder holds the lock, even if it has no lease. */
-function* queueOf(reader: Reader, folder: Uint8Array): Scan<LockRow> {
+function* queueOf(reader: Reader, folder: Uint8Array): Work<LockRow> {
   const queue: LockRow['queue'][number][] = [];
   const { to } = prefixRange(folder);
   let count = 0;

@@ -7,9 +7,9 @@ import { clusterOf } from './cluster.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import { newsOf } from './live.ts';
 import type { Sources } from './open.ts';
-import type { Pacer } from './pacer.ts';
 import { Reader, type Seen } from './reader.ts';
 import { jsonLine } from './request.ts';
+import { Scans } from './scans.ts';
 import { Survey } from './survey.ts';
 
 const { roundMs, roundMsPerViewer, roundMsMax, viewersMax, unreadBytesMax, loginMs } =
@@ -45,16 +45,16 @@ interface Audience {
 /** Updates all open pages in rounds. It does nothing while no page is open. */
 export class Viewers {
   readonly #sources: Sources;
-  readonly #pacer: Pacer;
+  readonly #scans: Scans;
   readonly #survey: Survey;
   readonly #viewers = new Set<Viewer>();
   #isRunning = false;
   #cluster: Buffer | null = null;
   #timeline: { events: readonly TimelineEvent[]; line: Buffer } | null = null;
 
-  constructor(sources: Sources, pacer: Pacer) {
+  constructor(sources: Sources) {
     this.#sources = sources;
-    this.#pacer = pacer;
+    this.#scans = new Scans(sources.member.pacer, 'background');
     this.#survey = new Survey(sources);
   }
 
@@ -163,7 +163,7 @@ export class Viewers {
     let line: Buffer;
     try {
       const scan = newsOf({ reader, member, survey: this.#survey, revision }, view);
-      const news = await this.#pacer.run(scan, () => viewers.size > 0);
+      const news = await this.#scans.run(scan, () => viewers.size > 0);
       audience.view = news.resume ?? view;
       line = jsonLine(news);
     } catch (error) {

@@ -8,18 +8,19 @@ import {
 import { errorOf } from '../../etcd/index.ts';
 import { httpStatusOf, JsonCall, type JsonFormat } from '../../gateway/index.ts';
 import { GrpcError, type GrpcMethod } from '../../grpc/index.ts';
+import type { Work } from '../../io/index.ts';
 import { addMember, changeKey, type Edit, moveLeader } from './edits.ts';
 import type { Pages } from './handlers.ts';
 import { historyOf, listKeys, valueAt } from './keys.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import type { Sources, Visit } from './open.ts';
-import { Pacer, type Scan } from './pacer.ts';
 import { Reader } from './reader.ts';
 import { jsonLine } from './request.ts';
+import { Scans } from './scans.ts';
 import { Viewers } from './viewers.ts';
 
 interface Asked extends Edit {
-  readonly paced: <Result>(scan: Scan<Result>) => Promise<Result>;
+  readonly paced: <Result>(scan: Work<Result>) => Promise<Result>;
 }
 
 const CALLS: { [Name in keyof Calls]: (asked: Asked) => Promise<ReturnType<Calls[Name]>> } = {
@@ -40,12 +41,11 @@ const CALLS: { [Name in keyof Calls]: (asked: Asked) => Promise<ReturnType<Calls
 };
 
 export function openPages(sources: Sources): Pages {
-  const pacer = new Pacer(sources.io.clock);
-  // The live views have their own pacer, so that a click does not wait behind them.
-  const viewers = new Viewers(sources, new Pacer(sources.io.clock));
+  const scans = new Scans(sources.member.pacer, 'awaited');
+  const viewers = new Viewers(sources);
   return {
     async answer(name, { seen, request, signal }) {
-      const paced: Asked['paced'] = (scan) => pacer.run(scan, () => !signal.aborted);
+      const paced: Asked['paced'] = (scan) => scans.run(scan, () => !signal.aborted);
       return jsonLine(await CALLS[name]({ sources, seen, request, paced }));
     },
     follow: (seen, request, stream) => viewers.add(seen, request.view(), stream),

@@ -1,4 +1,5 @@
 import type { Reply } from '../../api/index.ts';
+import type { Pace } from '../../io/index.ts';
 import { type MemberId, membersOf, votersOf } from '../../raft/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import type { StoreError } from '../../store/index.ts';
@@ -15,6 +16,7 @@ import { OlderLife } from './older-life.ts';
 
 export interface DutyParts {
   readonly options: MemberOptions;
+  readonly pacer: Pace;
   readonly state: MemberState;
   readonly recovery: WalRecovery;
   readonly replica: Replica;
@@ -105,6 +107,7 @@ function openHousekeeping(parts: DutyParts, onRoomChange: () => void): Housekeep
   return new Housekeeping({
     ...commonOf(parts),
     ...boundsOf(options.config),
+    pacer: parts.pacer,
     logTimeMs: () => replica.logTimeMs(),
     execute,
     onDamage,

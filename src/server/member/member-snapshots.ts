@@ -1,5 +1,6 @@
 import type { ClusterMember } from '../../api/index.ts';
 import type { DatabaseFile } from '../../etcd/file/index.ts';
+import type { Pace } from '../../io/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { StoreError } from '../../store/index.ts';
 import { exportDatabase } from '../snapshots/export.ts';
@@ -15,6 +16,7 @@ export interface OpenedSnapshot {
 
 export interface MemberSnapshotsParts {
   readonly options: MemberOptions;
+  readonly pacer: Pace;
   readonly state: MemberState;
   readonly replica: Pick<Replica, 'readBarrier'>;
   readonly members: () => readonly ClusterMember[];
@@ -40,7 +42,7 @@ export class MemberSnapshots {
   }
 
   async openDatabase({ signal }: { readonly signal: AbortSignal }): Promise<DatabaseFile> {
-    const { options, state, onDamage } = this.#parts;
+    const { options, state, pacer, onDamage } = this.#parts;
     const { io } = options;
     // As in etcd, a member without a leader exports its local state.
     await this.#caughtUp().catch((cause: Error) => io.log.warn(`snapshot: ${cause.message}`));
@@ -52,7 +54,7 @@ export class MemberSnapshots {
     const members = this.#parts.members();
     const directory = directoryOf(options);
     try {
-      return await exportDatabase({ ...io, directory, view, members, signal, onClosed });
+      return await exportDatabase({ ...io, pacer, directory, view, members, signal, onClosed });
     } catch (cause) {
       if (cause instanceof StoreError && cause.code === 'CORRUPT') onDamage(cause);
       throw cause;

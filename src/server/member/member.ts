@@ -5,7 +5,7 @@ import type {
   LeaderHint,
   MemberStatus,
 } from '../../api/index.ts';
-import type { Timer } from '../../io/index.ts';
+import { Pacer, type Timer } from '../../io/index.ts';
 import type { OperationTally } from '../../kv/index.ts';
 import { deferred, rethrow } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
@@ -60,6 +60,8 @@ export class Member {
   readonly access: AccessView;
   /** Clients' commands on their way into the log. */
   readonly held: HeldCommands;
+  /** Runs all its long work. */
+  readonly pacer: Pacer;
   /** Serves the watchers of all doors. */
   readonly hub: WatchHub;
   /** For the transport to call. */
@@ -92,12 +94,13 @@ export class Member {
 
   private constructor(
     options: MemberOptions,
-    { state, wal }: { state: MemberState; wal: Wal },
+    { state, wal, pacer }: { state: MemberState; wal: Wal; pacer: Pacer },
     onFailure: (error: Error) => void,
   ) {
     this.#options = options;
     this.#state = state;
     this.#wal = wal;
+    this.pacer = pacer;
     const { config, io } = options;
     this.#stopFor = (error) => {
       io.log.error(`this member stops: ${error.message}`);
@@ -134,10 +137,11 @@ export class Member {
       handOver: () => this.handOver(),
       awaited: () => this.#duties.founding.awaited,
     });
-    this.hub = openWatchHub(state, feed, options);
+    this.hub = openWatchHub(state, feed, { ...options, pacer });
     this.#service = createService(parts, this.hub);
     this.#forwarder = this.#createForwarder(parts);
     this.#snapshots = new MemberSnapshots({
+      pacer,
       options,
       state,
       replica: this.#replica,
@@ -189,6 +193,7 @@ export class Member {
 
   #openDuties(): Duties {
     return new Duties({
+      pacer: this.pacer,
       options: this.#options,
       state: this.#state,
       recovery: this.#wal.recovery,
@@ -306,11 +311,12 @@ export class Member {
     const directory = directoryOf(options);
     const { clusterId } = config;
     const { disk, log } = io;
-    const state = await MemberState.open({ disk, log, engines, directory, clusterId });
+    const pacer = new Pacer(io.clock);
+    const state = await MemberState.open({ disk, log, engines, directory, clusterId, pacer });
     try {
       const wal = await openLog(options, state, onFailure);
       state.timers = options.timers ?? null;
-      return new Member(options, { state, wal }, onFailure);
+      return new Member(options, { state, wal, pacer }, onFailure);
     } catch (error) {
       await state.close();
       throw error;

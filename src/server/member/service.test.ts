@@ -8,6 +8,7 @@ import {
   encodeCall,
   encodeCommand,
 } from '../../api/index.ts';
+import { Pacer } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { encodeClusterCommand, KvStateMachine } from '../../kv/index.ts';
 import { inSession, put } from '../../kv/testing/harness.ts';
@@ -70,7 +71,13 @@ function doors({ leads = true } = {}) {
     isConnected: () => true,
     appliedIndex: () => 0,
   });
-  const hub = new WatchHub({ feed, clock, auth: () => machine.auth.state, onDefect: rethrow });
+  const hub = new WatchHub({
+    feed,
+    clock,
+    pacer: new Pacer(clock),
+    auth: () => machine.auth.state,
+    onDefect: rethrow,
+  });
   const service = createService(parts, hub);
   return { proposed, forwarded, service, forwarder, clock, machine };
 }

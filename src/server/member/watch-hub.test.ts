@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { encodeCommand, type Operation, singleKey } from '../../api/index.ts';
+import { Pacer } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { KvStateMachine } from '../../kv/index.ts';
 import { rethrow, utf8Bytes } from '../../lib/index.ts';
@@ -12,7 +13,7 @@ test('a turn that applies writes and their compaction ends no watcher', () => {
   const machine = new KvStateMachine({ store: memoryStore() });
   const state: Parameters<typeof openWatchHub>[0] = { machine, onApplying: null };
   const feed = new MemberFeed({ machine: () => machine, isOpen: () => true });
-  const hub = openWatchHub(state, feed, { io: { clock } });
+  const hub = openWatchHub(state, feed, { io: { clock }, pacer: new Pacer(clock) });
   let index = 0;
   const apply = (operation: Operation): void => {
     const commands = [encodeCommand({ type: 'operation', session: null, operation })];

@@ -1,4 +1,5 @@
 import type { StateFeed } from '../../api/index.ts';
+import type { Pace } from '../../io/index.ts';
 import { rethrow } from '../../lib/index.ts';
 import { WatchHub } from '../../watch/index.ts';
 import type { MemberState } from '../state/state.ts';
@@ -10,11 +11,12 @@ import { innerOf } from './oversized.ts';
 export function openWatchHub(
   state: Pick<MemberState, 'machine' | 'onApplying'>,
   feed: StateFeed,
-  { io, onDefect = rethrow }: Pick<MemberOptions, 'onDefect'> & { readonly io: HubIo },
+  { io, pacer, onDefect = rethrow }: HubOptions,
 ): WatchHub {
   const hub = new WatchHub({
     feed,
     clock: io.clock,
+    pacer,
     auth: () => state.machine.auth.state,
     onDefect,
   });
@@ -25,7 +27,10 @@ export function openWatchHub(
   return hub;
 }
 
-type HubIo = Pick<MemberOptions['io'], 'clock'>;
+interface HubOptions extends Pick<MemberOptions, 'onDefect'> {
+  readonly io: Pick<MemberOptions['io'], 'clock'>;
+  readonly pacer: Pace;
+}
 
 function isCompaction(bytes: Uint8Array): boolean {
   const inner = innerOf(bytes);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { BoltReader, bytesSource } from '../../bbolt/index.ts';
 import { pageUse, tablesIn } from '../../bbolt/testing/tables.ts';
 import { databaseBuckets } from '../../etcd/file/index.ts';
-import { type Clock, memoryDisk, systemClock } from '../../io/index.ts';
+import { type Clock, memoryDisk, Pacer, systemClock } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { Prng, utf8Bytes } from '../../lib/index.ts';
 import { MachineWorld, randomOperation } from '../testing/database.ts';
@@ -26,7 +26,7 @@ function parts(world: MachineWorld, options: { clock?: Clock; signal?: AbortSign
   const disk = memoryDisk();
   const { clock = systemClock, signal = new AbortController().signal } = options;
   const view = world.engine.view();
-  return { disk, clock, directory: '/data', view, members: MEMBERS, signal };
+  return { disk, pacer: new Pacer(clock), directory: '/data', view, members: MEMBERS, signal };
 }
 
 function put(key: string, bytes: number) {

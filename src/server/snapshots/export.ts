@@ -1,14 +1,14 @@
 import type { ClusterMember } from '../../api/index.ts';
 import { type BoltBucketRows, writeBolt } from '../../bbolt/index.ts';
 import { type DatabaseFile, type DatabaseRow, databaseBuckets } from '../../etcd/file/index.ts';
-import type { Clock, Disk, DiskFile } from '../../io/index.ts';
+import type { Disk, DiskFile, Pace, Work } from '../../io/index.ts';
 import { positionOf, StateView } from '../../kv/index.ts';
 import type { EngineView } from '../../store/index.ts';
 
 /** The content and location of an export in etcd's format. */
 export interface DatabaseParts {
   readonly disk: Disk;
-  readonly clock: Clock;
+  readonly pacer: Pace;
   /** The member's data directory: the file is made in the folder `export` in it. */
   readonly directory: string;
   /** Closed when it has been read. */
@@ -54,25 +54,35 @@ async function openNameless({ disk, directory }: DatabaseParts): Promise<DiskFil
   return file;
 }
 
-function bucketsOf({ view, members, clock, signal }: DatabaseParts): BoltBucketRows[] {
+function bucketsOf({ view, members, pacer, signal }: DatabaseParts): BoltBucketRows[] {
   const buckets = databaseBuckets({
     rows: new StateView(view),
     index: positionOf((table, key) => view.get(table, key)).index,
     members,
   });
-  return buckets.map(({ name, batches }) => ({ name, batches: inTurns(batches, clock, signal) }));
+  return buckets.map(({ name, batches }) => ({ name, batches: paced(batches, pacer, signal) }));
 }
 
-/** One batch in each turn of the event loop. */
-async function* inTurns(
+/** Reads each batch in a step of the pacer. */
+async function* paced(
   batches: Iterable<readonly DatabaseRow[]>,
-  clock: Clock,
+  pacer: Pace,
   signal: AbortSignal,
 ): AsyncGenerator<readonly DatabaseRow[], void, undefined> {
-  for (const batch of batches) {
-    signal.throwIfAborted();
-    yield batch;
-    await new Promise<void>((resolve) => clock.defer(resolve));
+  const iterator = batches[Symbol.iterator]();
+  // biome-ignore lint/correctness/useYield: this work has only one step
+  function* read(): Work<IteratorResult<readonly DatabaseRow[]>> {
+    return iterator.next();
+  }
+  try {
+    for (;;) {
+      const next = await pacer.run('awaited', read());
+      signal.throwIfAborted();
+      if (next.done) return;
+      yield next.value;
+    }
+  } finally {
+    iterator.return?.();
   }
 }
 

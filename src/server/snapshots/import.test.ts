@@ -7,7 +7,7 @@ import type { KeyValue, StateFeed } from '../../api/index.ts';
 import { databaseOf } from '../../bbolt/testing/tables.ts';
 import { hashKeys } from '../../etcd/hash-kv.ts';
 import { ETCD_LIMITS, type EtcdMember } from '../../etcd/index.ts';
-import { systemClock } from '../../io/index.ts';
+import { Pacer, systemClock } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import { Prng } from '../../lib/index.ts';
 import { MachineWorld, randomOperation } from '../testing/database.ts';
@@ -106,7 +106,13 @@ describe('a snapshot that a real etcd made', () => {
       rows: () => new StateView(world.store),
     } as Partial<EtcdMember> as EtcdMember;
     const random = { uint32: () => 0, bytes: (length: number) => new Uint8Array(length) };
-    const context = { member, clock: systemClock, random, limits: ETCD_LIMITS };
+    const context = {
+      member,
+      clock: systemClock,
+      pacer: new Pacer(systemClock),
+      random,
+      limits: ETCD_LIMITS,
+    };
     const { hash } = await hashKeys(context, 0);
     // etcdctl's JSON output. The cast is safe, because a wrong shape fails the comparison.
     const [hashKv] = said[1] as unknown as { HashKV: { hash: number } }[];

@@ -1,4 +1,4 @@
-import type { Disk, Log } from '../../io/index.ts';
+import type { Disk, Log, Pacer } from '../../io/index.ts';
 import {
   type ClusterState,
   clusterOf,
@@ -73,6 +73,8 @@ export interface MemberStateOptions {
   /** The member's data directory; the state takes the folder `state` in it. */
   readonly directory: string;
   readonly clusterId: bigint;
+  /** Runs the flushes of a member that serves, and learns of its writes. */
+  readonly pacer?: Pacer;
 }
 
 /**
@@ -169,6 +171,7 @@ export class MemberState implements StateMachine {
     this.#appliedIndex = index;
     this.#appliedTerm = term;
     ended?.();
+    this.#options.pacer?.noteWrite();
     this.onApplied?.(index);
     return answers;
   }
@@ -183,6 +186,7 @@ export class MemberState implements StateMachine {
       }
       const position = statePosition(this.#machine.position);
       const ended = this.timers?.flush();
+      const paced = { ...options, pacer: this.#options.pacer };
       this.#store.flush((error) => {
         if (error === null) {
           ended?.();
@@ -192,7 +196,7 @@ export class MemberState implements StateMachine {
         }
         finished();
         done(error);
-      }, options);
+      }, paced);
     });
   }
 

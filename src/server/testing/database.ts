@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { type Answer, decodeAnswer, encodeCommand, type Operation } from '../../api/index.ts';
-import { memoryDisk, systemClock } from '../../io/index.ts';
+import { memoryDisk, Pacer, systemClock } from '../../io/index.ts';
 import { KvStateMachine } from '../../kv/index.ts';
 import { compareBytes, type Prng, utf8Bytes } from '../../lib/index.ts';
 import { type DurableStore, durableStore, type Engine, memoryEngines } from '../../store/index.ts';
@@ -52,7 +52,7 @@ export class MachineWorld {
     await this.flush();
     const file = await exportDatabase({
       disk: memoryDisk(),
-      clock: systemClock,
+      pacer: new Pacer(systemClock),
       directory: '/data',
       view: this.engine.view(),
       members: [],

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { type Command, decodeAnswer, encodeCommand, type Operation } from '../../api/index.ts';
-import { memoryDisk, silentLog } from '../../io/index.ts';
+import { memoryDisk, Pacer, silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { del, inSession, span } from '../../kv/testing/harness.ts';
 import { utf8Bytes } from '../../lib/index.ts';
@@ -43,6 +43,7 @@ function execute(command: Uint8Array): Uint8Array {
 
 function keepHouse(autoCompaction: AutoCompactionPolicy | null): void {
   housekeeping = new Housekeeping({
+    pacer: new Pacer(clock),
     onRoomChange: () => {},
     clock,
     log: { ...silentLog, warn: (message) => void warnings.push(message) },

@@ -1,5 +1,5 @@
 import { decodeAnswer, encodeCall, encodeCommand, type Operation } from '../../api/index.ts';
-import type { Clock, Log, Random, Timer } from '../../io/index.ts';
+import type { Clock, Log, Pace, Random, Timer } from '../../io/index.ts';
 import type { StoreError } from '../../store/index.ts';
 import type { MemberState } from '../state/state.ts';
 import { AutoCompaction, type AutoCompactionPolicy } from './auto-compaction.ts';
@@ -26,6 +26,7 @@ const SCARCE_REASON = 'there is little room left, so history older than an hour 
 
 export interface HousekeepingParts {
   readonly clock: Clock;
+  readonly pacer: Pace;
   readonly log: Log;
   readonly random: Random;
   readonly state: MemberState;
@@ -113,6 +114,7 @@ export class Housekeeping {
     };
     this.#scrub = new Scrub({
       clock,
+      pacer: parts.pacer,
       log,
       store: () => state.store,
       intervalMs: parts.scrubIntervalMs,

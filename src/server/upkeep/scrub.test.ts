@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { encodeCommand } from '../../api/index.ts';
-import { type Clock, memoryDisk, silentLog } from '../../io/index.ts';
+import { type Clock, memoryDisk, Pacer, silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import {
@@ -45,7 +45,7 @@ function open(): Promise<MemberState> {
 
 function scrubOf(store: () => MemberState['store'], intervalMs = HOUR_MS): Scrub {
   const onDamage = (finding: Error): void => void findings.push(finding.message);
-  return new Scrub({ clock, log: silentLog, store, intervalMs, onDamage });
+  return new Scrub({ clock, pacer: new Pacer(clock), log: silentLog, store, intervalMs, onDamage });
 }
 
 async function write(count = KEYS): Promise<void> {
@@ -99,7 +99,13 @@ describe('a walk over all that is stored', () => {
       steps++;
       return state.store;
     };
-    const parts = { clock: slow, log: silentLog, store, intervalMs: HOUR_MS };
+    const parts = {
+      clock: slow,
+      pacer: new Pacer(slow),
+      log: silentLog,
+      store,
+      intervalMs: HOUR_MS,
+    };
     const paced = new Scrub({ ...parts, onDamage: () => {} });
     clock.advance(5 * 60_000);
     const before = steps;

@@ -1,15 +1,12 @@
-import type { Clock, Log, Timer } from '../../io/index.ts';
+import type { Clock, Log, Pace, Timer } from '../../io/index.ts';
 import { StateCensus } from '../../kv/index.ts';
 import { type EngineUsage, type EngineView, type Row, StoreError } from '../../store/index.ts';
 
 /** Delay of the first pass after a start or an installed snapshot, so other work goes first. */
 const FIRST_MS = 5 * 60_000;
-/** A slice of a pass ends at the first of these limits. */
-const SLICE_MS = 1;
-const SLICE_ROWS = 256;
-const SLICE_BYTES = 512 * 1024;
-/** The pause after a slice, as a multiple of its duration: a pass takes 2 % of the event loop. */
-const REST = 49;
+/** A step of a pass ends at the first of these limits. */
+const STEP_ROWS = 64;
+const STEP_BYTES = 64 * 1024;
 /**
  * A pass holds a view, which pins all rows replaced meanwhile. The file may grow until its unused
  * part reaches this size, or an eighth of the used part.
@@ -19,6 +16,7 @@ const WASTE_SHARE_MAX = 1 / 8;
 
 export interface ScrubParts {
   readonly clock: Clock;
+  readonly pacer: Pace;
   readonly log: Log;
   /** The durable store. It is replaced when a snapshot is installed. */
   readonly store: () => { view(): EngineView; usage(): EngineUsage };
@@ -89,37 +87,36 @@ export class Scrub {
   }
 
   #arm(ms: number): void {
-    this.#timer = this.#parts.clock.setTimer(ms, () => this.#run());
+    this.#timer = this.#parts.clock.setTimer(ms, () => this.#schedule());
+  }
+
+  #schedule(): void {
+    this.#timer = this.#parts.pacer.schedule('idle', () => this.#run());
   }
 
   #run(): void {
-    const { clock, onDamage } = this.#parts;
-    const startMs = clock.nowMs();
     try {
-      if (this.#slice(startMs)) return this.#finished();
-      const tookMs = Math.max(SLICE_MS, clock.nowMs() - startMs);
-      this.#arm(REST * tookMs);
+      if (this.#step()) this.#finished();
+      else this.#schedule();
     } catch (cause) {
       if (!(cause instanceof StoreError)) throw cause;
       this.close();
       // A closed view: the state was replaced, or the member stops.
-      if (cause.code !== 'CLOSED') onDamage(cause);
+      if (cause.code !== 'CLOSED') this.#parts.onDamage(cause);
     }
   }
 
   /** Reads some rows. Returns true after the last one. */
-  #slice(startMs: number): boolean {
-    const { clock } = this.#parts;
+  #step(): boolean {
     const pass = this.#renewed();
     let bytes = 0;
-    for (let count = 0; count < SLICE_ROWS && bytes < SLICE_BYTES; count++) {
+    for (let count = 0; count < STEP_ROWS && bytes < STEP_BYTES; count++) {
       const next = pass.rows.next();
       if (next.done === true) return true;
       this.#last = next.value;
       this.#rows++;
       pass.census?.add(next.value);
       bytes += next.value.key.length + next.value.value.length;
-      if (clock.nowMs() - startMs >= SLICE_MS) return false;
     }
     return false;
   }

@@ -1,0 +1,36 @@
+import { GrpcError } from '../../grpc/index.ts';
+import type { Pace, Work } from '../../io/index.ts';
+import { DASHBOARD_LIMITS } from './limits.ts';
+
+/** Limits the long reads of one priority, and cancels those whose viewers have left. */
+export class Scans {
+  readonly #pacer: Pace;
+  readonly #priority: 'awaited' | 'background';
+  #count = 0;
+
+  constructor(pacer: Pace, priority: 'awaited' | 'background') {
+    this.#pacer = pacer;
+    this.#priority = priority;
+  }
+
+  /** The state may change at each `yield` of the scan, so no cursor or view may outlive one. */
+  async run<Result>(scan: Work<Result>, isWanted: () => boolean): Promise<Result> {
+    const { scansMax } = DASHBOARD_LIMITS;
+    if (this.#count >= scansMax) {
+      throw new GrpcError('RESOURCE_EXHAUSTED', `${scansMax} reads are waiting: try again later`);
+    }
+    this.#count++;
+    return await this.#pacer
+      .run(this.#priority, whileWanted(scan, isWanted))
+      .finally(() => this.#count--);
+  }
+}
+
+function* whileWanted<Result>(scan: Work<Result>, isWanted: () => boolean): Work<Result> {
+  while (isWanted()) {
+    const step = scan.next();
+    if (step.done) return step.value;
+    yield;
+  }
+  throw new GrpcError('CANCELLED', 'the viewer has left');
+}
