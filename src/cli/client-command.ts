@@ -3,7 +3,7 @@ import { Command, Option } from 'commander';
 import { API_LIMITS, KvError } from '../api/index.ts';
 import { Clerk, type ClerkTls, type Login } from '../client/index.ts';
 import { parseDurationMs, withoutLogin } from '../lib/index.ts';
-import { CliError, EXIT, type ExitCode, oneLine, reasonOf, usageError } from './exit.ts';
+import { CliError, EXIT, type ExitCode, oneLine, orExit, reasonOf, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 import type { OutputFormat } from './output.ts';
 
@@ -74,17 +74,17 @@ export function writeCommand(name: string, description: string): Command {
 }
 
 /** Runs a read with a clerk of its own. */
-export async function read(
+export async function read<T>(
   flags: ClientFlags,
   host: Host,
-  run: (clerk: Clerk, options: CallOptions) => Promise<ExitCode>,
-): Promise<ExitCode> {
+  run: (clerk: Clerk, options: CallOptions) => Promise<T>,
+): Promise<T> {
   const options = callOptions(flags, host);
   const clerk = await connect(flags, host, null);
   try {
     return await run(clerk, options);
   } catch (error) {
-    throw error instanceof KvError ? readFailure(error) : error;
+    throw error instanceof KvError ? failureOf(error, '') : error;
   } finally {
     await clerk.close();
   }
@@ -125,7 +125,7 @@ export async function write(
   flags: WriteFlags,
   host: Host,
   run: (clerk: Clerk, options: CallOptions & { readonly seq?: number }) => Promise<Uint8Array>,
-): Promise<ExitCode> {
+): Promise<void> {
   const options = callOptions(flags, host);
   const given = seqFlag(flags);
   const clerk = await connect(flags, host, flags.session ?? null);
@@ -141,7 +141,6 @@ export async function write(
   }
   try {
     await host.out(answer);
-    return EXIT.ok;
   } catch (cause) {
     throw new CliError(EXIT.applied, `${reasonOf(cause)} (applied)`, { cause });
   }
@@ -164,11 +163,7 @@ export async function tlsOf(flags: ClientFlags, host: Host): Promise<ClerkTls | 
   const file = async (flag: 'cacert' | 'cert' | 'key'): Promise<Uint8Array | null> => {
     const { text, source } = settingOf(flags[flag], flag, host);
     if (text === null) return null;
-    try {
-      return await readFile(text);
-    } catch (cause) {
-      throw new CliError(EXIT.usage, `${source}: ${oneLine(reasonOf(cause))}`, { cause });
-    }
+    return await orExit(EXIT.usage, `${source}: `, () => readFile(text));
   };
   const [ca, cert, key] = [await file('cacert'), await file('cert'), await file('key')];
   const believe = settingOf(undefined, 'insecure-skip-tls-verify', host).text;
@@ -245,26 +240,21 @@ export async function connect(
   try {
     return await Clerk.connect(session === null ? options : { ...options, session });
   } catch (error) {
-    if (!(error instanceof KvError)) throw error;
-    const code = error.code === 'INVALID_ARGUMENT' ? EXIT.usage : EXIT.failed;
-    throw new CliError(code, `${oneLine(error.message)} (the command was not sent)`, {
-      cause: error,
-    });
+    throw error instanceof KvError ? failureOf(error, ' (the command was not sent)') : error;
   }
 }
 
-function readFailure(error: KvError): CliError {
+/** The error of a call that certainly changed nothing. `end` follows its message. */
+export function failureOf(error: KvError, end: string): CliError {
   const code = error.code === 'INVALID_ARGUMENT' ? EXIT.usage : EXIT.failed;
-  return new CliError(code, oneLine(error.message), { cause: error });
+  return new CliError(code, `${oneLine(error.message)}${end}`, { cause: error });
 }
 
 function writeFailure(error: KvError, session: string | null, seq: number | null): CliError {
   const message = oneLine(error.message);
   switch (error.outcome) {
-    case 'notApplied': {
-      const code = error.code === 'INVALID_ARGUMENT' ? EXIT.usage : EXIT.failed;
-      return new CliError(code, `${message}${limitOf(error)} (not applied)`, { cause: error });
-    }
+    case 'notApplied':
+      return failureOf(error, `${limitOf(error)} (not applied)`);
     case 'applied':
       return new CliError(EXIT.applied, `${message} (applied earlier)`, { cause: error });
     case 'unknown': {
@@ -298,4 +288,18 @@ function limitOf({ code }: KvError): string {
   if (code !== 'TOO_LARGE') return '';
   const bytes = API_LIMITS.requestBytesMax;
   return `: key and value may have ${bytes} bytes (${bytes / 1024 / 1024} MiB) together; split it`;
+}
+
+/** Prints `text` for people, or `value` for `-w json`. False if the reader is gone. */
+export function print(
+  { writeOut }: ClientFlags,
+  host: Host,
+  { text, value }: Printed,
+): Promise<boolean> {
+  return host.out(writeOut === 'json' ? `${JSON.stringify(value)}\n` : text);
+}
+
+export interface Printed {
+  readonly text: string;
+  readonly value: object;
 }

@@ -2,9 +2,9 @@ import type { Command, Help } from 'commander';
 import type { ExitCode } from './exit.ts';
 import type { Host } from './host.ts';
 
-/** Makes one subcommand; `finish` takes its exit code. */
+/** Makes one subcommand. Its exit code is 0, unless it throws or passes another to `finish`. */
 type MakeCommand = (host: Host, finish: (code: ExitCode) => void) => Command;
-type Entry = readonly [summary: string, load: () => Promise<MakeCommand>];
+type Entry = readonly [summary: string, load: () => Promise<{ makeCommand: MakeCommand }>];
 
 /**
  * Every command, in the groups and the order of the help. A new one needs one file and one entry.
@@ -12,111 +12,45 @@ type Entry = readonly [summary: string, load: () => Promise<MakeCommand>];
  */
 const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
   Keys: {
-    get: ['print the value of a key', async () => (await import('./commands/get.ts')).getCommand],
-    put: ['set a key', async () => (await import('./commands/put.ts')).putCommand],
-    del: [
-      'delete a key, a range or a prefix',
-      async () => (await import('./commands/del.ts')).delCommand,
-    ],
-    range: ['list keys and values', async () => (await import('./commands/range.ts')).rangeCommand],
-    watch: [
-      'print changes as they happen',
-      async () => (await import('./commands/watch.ts')).watchCommand,
-    ],
-    append: [
-      'add to the end of a value',
-      async () => (await import('./commands/append.ts')).appendCommand,
-    ],
-    txn: ['run a transaction', async () => (await import('./commands/txn.ts')).txnCommand],
+    get: ['print the value of a key', () => import('./commands/get.ts')],
+    put: ['set a key', () => import('./commands/put.ts')],
+    del: ['delete a key, a range or a prefix', () => import('./commands/del.ts')],
+    range: ['list keys and values', () => import('./commands/range.ts')],
+    watch: ['print changes as they happen', () => import('./commands/watch.ts')],
+    append: ['add to the end of a value', () => import('./commands/append.ts')],
+    txn: ['run a transaction', () => import('./commands/txn.ts')],
   },
   Coordination: {
-    lease: [
-      'grant, renew and revoke leases',
-      async () => (await import('./commands/lease.ts')).leaseCommand,
-    ],
-    lock: [
-      'hold a lock while a command runs',
-      async () => (await import('./commands/lock.ts')).lockCommand,
-    ],
-    elect: [
-      'join or observe an election',
-      async () => (await import('./commands/elect.ts')).electCommand,
-    ],
-    resolve: [
-      'tell whether a command ran',
-      async () => (await import('./commands/resolve.ts')).resolveCommand,
-    ],
+    lease: ['grant, renew and revoke leases', () => import('./commands/lease.ts')],
+    lock: ['hold a lock while a command runs', () => import('./commands/lock.ts')],
+    elect: ['join or observe an election', () => import('./commands/elect.ts')],
+    resolve: ['tell whether a command ran', () => import('./commands/resolve.ts')],
   },
   'Running members': {
-    local: [
-      'run a cluster on this machine',
-      async () => (await import('./serve/local.ts')).localCommand,
-    ],
-    init: [
-      'prepare a secure cluster',
-      async () => (await import('./commands/init.ts')).initCommand,
-    ],
-    serve: [
-      'run one member of a cluster',
-      async () => (await import('./serve/serve.ts')).serveCommand,
-    ],
+    local: ['run a cluster on this machine', () => import('./serve/local.ts')],
+    init: ['prepare a secure cluster', () => import('./commands/init.ts')],
+    serve: ['run one member of a cluster', () => import('./serve/serve.ts')],
   },
   'Operating a cluster': {
-    status: [
-      'show the state of each member',
-      async () => (await import('./commands/status.ts')).statusCommand,
-    ],
-    doctor: [
-      'find problems and their next step',
-      async () => (await import('./commands/doctor.ts')).doctorCommand,
-    ],
-    member: [
-      'list, add and remove members',
-      async () => (await import('./admin/member.ts')).memberCommand,
-    ],
-    snapshot: [
-      'save, verify and restore backups',
-      async () => (await import('./admin/snapshot.ts')).snapshotCommand,
-    ],
-    'move-leader': [
-      'let another member lead',
-      async () => (await import('./admin/move-leader.ts')).moveLeaderCommand,
-    ],
-    compact: [
-      'discard old history',
-      async () => (await import('./commands/compact.ts')).compactCommand,
-    ],
-    recover: [
-      'continue after a lost majority',
-      async () => (await import('./admin/recover.ts')).recoverCommand,
-    ],
+    status: ['show the state of each member', () => import('./commands/status.ts')],
+    doctor: ['find problems and their next step', () => import('./commands/doctor.ts')],
+    member: ['list, add and remove members', () => import('./admin/member.ts')],
+    snapshot: ['save, verify and restore backups', () => import('./admin/snapshot.ts')],
+    'move-leader': ['let another member lead', () => import('./admin/move-leader.ts')],
+    compact: ['discard old history', () => import('./commands/compact.ts')],
+    recover: ['continue after a lost majority', () => import('./admin/recover.ts')],
   },
   Access: {
-    user: ['manage users and passwords', async () => (await import('./admin/user.ts')).userCommand],
-    role: [
-      'manage roles and their rights',
-      async () => (await import('./admin/role.ts')).roleCommand,
-    ],
-    auth: ['turn logins on or off', async () => (await import('./admin/auth.ts')).authCommand],
-    quota: [
-      'limit the bytes under a prefix',
-      async () => (await import('./admin/quota.ts')).quotaCommand,
-    ],
+    user: ['manage users and passwords', () => import('./admin/user.ts')],
+    role: ['manage roles and their rights', () => import('./admin/role.ts')],
+    auth: ['turn logins on or off', () => import('./admin/auth.ts')],
+    quota: ['limit the bytes under a prefix', () => import('./admin/quota.ts')],
   },
   Tools: {
-    demo: [
-      'test a local cluster under faults',
-      async () => (await import('./demo/index.ts')).demoCommand,
-    ],
-    sim: ['test in a simulated world', async () => (await import('./commands/sim.ts')).simCommand],
-    check: [
-      'judge a recorded history',
-      async () => (await import('./commands/check.ts')).checkCommand,
-    ],
-    completion: [
-      'print a completion script',
-      async () => (await import('./commands/completion.ts')).completionCommand,
-    ],
+    demo: ['test a local cluster under faults', () => import('./demo/index.ts')],
+    sim: ['test in a simulated world', () => import('./commands/sim.ts')],
+    check: ['judge a recorded history', () => import('./commands/check.ts')],
+    completion: ['print a completion script', () => import('./commands/completion.ts')],
   },
 };
 

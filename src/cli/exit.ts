@@ -47,3 +47,12 @@ export function reasonOf(thrown: unknown): string {
   const cause = reasonOf(thrown.cause);
   return cause === '' || message.includes(cause) ? message : `${message}: ${cause}`;
 }
+
+/** Turns any failure of `run` into one line, which begins with `start`. */
+export async function orExit<T>(code: ExitCode, start: string, run: () => Promise<T>): Promise<T> {
+  try {
+    return await run();
+  } catch (cause) {
+    throw new CliError(code, `${start}${reasonOf(cause)}`, { cause });
+  }
+}

@@ -1,7 +1,8 @@
+import { writeFile } from 'node:fs/promises';
 import type { MemberStatus } from '../api/index.ts';
 import type { CommandOutcome, Entry, Resolution, WatchBatch } from '../client/index.ts';
 import { unreachable } from '../lib/index.ts';
-import { oneLine } from './exit.ts';
+import { EXIT, oneLine, orExit } from './exit.ts';
 
 /** The result of a command. */
 export type Result = CommandOutcome<'bytes'>;
@@ -216,6 +217,11 @@ export function id(value: bigint): string {
   return value.toString(16).padStart(16, '0');
 }
 
-function base64(bytes: Uint8Array): string {
+export function base64(bytes: Uint8Array | string): string {
   return Buffer.from(bytes).toString('base64');
+}
+
+/** Writes the page of the flag --html. */
+export function writePage(path: string, html: string): Promise<void> {
+  return orExit(EXIT.usage, `--html: ${oneLine(path)}: `, () => writeFile(path, html));
 }

@@ -33,7 +33,7 @@ export async function run(argv: readonly string[], host: Host): Promise<ExitCode
   };
   const loads = [...COMMANDS]
     .filter(([name]) => needsAll || name === argv[0])
-    .map(async ([, [summary, load]]) => (await load())(host, finish).summary(summary));
+    .map(async ([, [summary, load]]) => (await load()).makeCommand(host, finish).summary(summary));
   for (const command of await Promise.all(loads)) program.addCommand(command);
   for (const command of [program, ...program.commands.flatMap(withSubcommands)]) {
     throwMistakes(command);

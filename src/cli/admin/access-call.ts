@@ -6,7 +6,7 @@ import type { Host } from '../host.ts';
 /* Shared by `quorate user`, `role` and `auth`. */
 
 /** Connection options for a command about users or roles. */
-export async function accessOptions(flags: ClientFlags, host: Host): Promise<MembersOptions> {
+async function accessOptions(flags: ClientFlags, host: Host): Promise<MembersOptions> {
   const tls = await tlsOf(flags, host);
   const endpoints = endpointsOf(flags, host);
   for (const endpoint of endpoints) checkEndpoint(endpoint, tls !== undefined);
@@ -23,9 +23,14 @@ function checkEndpoint(text: string, isTls: boolean): void {
 }
 
 /** Runs a question or a change; the error says whether anything was changed. */
-export async function answered<T>(run: () => Promise<T>): Promise<T> {
+export async function answered<T>(
+  flags: ClientFlags,
+  host: Host,
+  run: (to: MembersOptions) => Promise<T>,
+): Promise<T> {
+  const options = await accessOptions(flags, host);
   try {
-    return await run();
+    return await run(options);
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
     const message = oneLine(error.message);
@@ -39,13 +44,4 @@ export async function answered<T>(run: () => Promise<T>): Promise<T> {
 export function nameOf(what: 'user' | 'role', text: string): string {
   if (text !== '') return text;
   throw usageError(`the ${what}'s name is empty`);
-}
-
-/** `text` for people, `value` for `-w json`. */
-export async function print(
-  { writeOut }: ClientFlags,
-  host: Host,
-  { text, value }: { readonly text: string; readonly value: object },
-): Promise<void> {
-  await host.out(writeOut === 'json' ? `${JSON.stringify(value)}\n` : text);
 }

@@ -5,10 +5,9 @@ import {
   KvError,
   type MembersOptions,
 } from '../../client/index.ts';
-import { type ClientFlags, clientCommand } from '../client-command.ts';
-import { EXIT, type ExitCode } from '../exit.ts';
+import { type ClientFlags, clientCommand, print } from '../client-command.ts';
 import type { Host } from '../host.ts';
-import { accessOptions, answered, print } from './access-call.ts';
+import { answered } from './access-call.ts';
 
 const HELP = `
 From then on every client has to log in, and may do what its roles allow. The user root is needed
@@ -19,26 +18,22 @@ Example:
   quorate auth enable
   quorate put greeting hello --user root`;
 
-type Finish = (code: ExitCode) => void;
-
 /** `quorate auth enable|disable|status`. */
-export function authCommand(host: Host, finish: Finish): Command {
+export function makeCommand(host: Host): Command {
   return new Command('auth')
     .description('Whether clients have to log in.')
-    .addCommand(enableCommand(host, finish))
-    .addCommand(disableCommand(host, finish))
-    .addCommand(statusCommand(host, finish))
+    .addCommand(enableCommand(host))
+    .addCommand(disableCommand(host))
+    .addCommand(statusCommand(host))
     .addHelpText('after', HELP);
 }
 
-function enableCommand(host: Host, finish: Finish): Command {
+function enableCommand(host: Host): Command {
   return clientCommand('enable', 'Lets in only clients that log in. Needs the user root.')
     .addHelpText('after', HELP)
     .action(async (flags: ClientFlags) => {
-      const options = await accessOptions(flags, host);
-      await answered(() => enable(options));
+      await answered(flags, host, enable);
       await print(flags, host, { text: 'Authentication Enabled\n', value: { enabled: true } });
-      finish(EXIT.ok);
     });
 }
 
@@ -70,26 +65,22 @@ function isRefusal(error: unknown, text: string): boolean {
   return error instanceof KvError && error.message === text;
 }
 
-function disableCommand(host: Host, finish: Finish): Command {
+function disableCommand(host: Host): Command {
   return clientCommand('disable', 'Lets everybody in. Users and roles are kept.').action(
     async (flags: ClientFlags) => {
-      const options = await accessOptions(flags, host);
-      await answered(() => changeAccess(options, { type: 'disable' }));
+      await answered(flags, host, (to) => changeAccess(to, { type: 'disable' }));
       await print(flags, host, { text: 'Authentication Disabled\n', value: { enabled: false } });
-      finish(EXIT.ok);
     },
   );
 }
 
-function statusCommand(host: Host, finish: Finish): Command {
+function statusCommand(host: Host): Command {
   return clientCommand('status', 'Says whether clients have to log in.').action(
     async (flags: ClientFlags) => {
-      const options = await accessOptions(flags, host);
-      const status = await answered(() => fetchAccessStatus(options));
+      const status = await answered(flags, host, fetchAccessStatus);
       const { enabled, authRevision } = status;
       const text = `Authentication Status: ${enabled}\nAuthRevision: ${authRevision}\n`;
       await print(flags, host, { text, value: status });
-      finish(EXIT.ok);
     },
   );
 }

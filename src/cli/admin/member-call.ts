@@ -1,5 +1,11 @@
 import { KvError, type MembersOptions } from '../../client/index.ts';
-import { type ClientFlags, callerOptions, endpointsOf, tlsOf } from '../client-command.ts';
+import {
+  type ClientFlags,
+  callerOptions,
+  endpointsOf,
+  failureOf,
+  tlsOf,
+} from '../client-command.ts';
 import { CliError, EXIT, oneLine } from '../exit.ts';
 import type { Host } from '../host.ts';
 
@@ -28,9 +34,4 @@ export async function changed<T>(run: () => Promise<T>): Promise<T> {
     const said = `${oneLine(error.message)} (outcome unknown: see quorate member list)`;
     throw new CliError(EXIT.unknown, said, { cause: error });
   }
-}
-
-function failureOf(error: KvError, end: string): CliError {
-  const code = error.code === 'INVALID_ARGUMENT' ? EXIT.usage : EXIT.failed;
-  return new CliError(code, `${oneLine(error.message)}${end}`, { cause: error });
 }

@@ -1,14 +1,12 @@
 import { Command } from 'commander';
 import {
-  type ClusterMembers,
   changeMembers,
   fetchMembers,
   type MemberChange,
   type MemberRecord,
-  type MembersOptions,
 } from '../../client/index.ts';
-import { type ClientFlags, clientCommand, settingOf } from '../client-command.ts';
-import { EXIT, type ExitCode, usageError } from '../exit.ts';
+import { type ClientFlags, clientCommand, print, settingOf } from '../client-command.ts';
+import { usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { id } from '../output.ts';
 import { asked, changed, membersOptions } from './member-call.ts';
@@ -31,33 +29,27 @@ With TLS or a login, replace the words that end in _FILE by files on the new mem
 Example:
   quorate member add d --peer-urls http://10.0.0.4:2380`;
 
-type Finish = (code: ExitCode) => void;
-
 /** `quorate member list|add|update|promote|remove`. */
-export function memberCommand(host: Host, finish: Finish): Command {
+export function makeCommand(host: Host): Command {
   return new Command('member')
     .description('Lists and changes the members of a running cluster.')
-    .addCommand(listCommand(host, finish))
-    .addCommand(addCommand(host, finish))
-    .addCommand(updateCommand(host, finish))
-    .addCommand(promoteCommand(host, finish))
-    .addCommand(removeCommand(host, finish))
+    .addCommand(listCommand(host))
+    .addCommand(addCommand(host))
+    .addCommand(updateCommand(host))
+    .addCommand(promoteCommand(host))
+    .addCommand(removeCommand(host))
     .addHelpText('after', HELP);
 }
 
-function listCommand(host: Host, finish: Finish): Command {
+function listCommand(host: Host): Command {
   return clientCommand('list', 'Prints the members, as the first endpoint that answers knows them.')
     .alias('ls')
     .action(async (flags: ClientFlags) => {
       const options = await membersOptions(flags, host);
       const { clusterId, members } = await asked(() => fetchMembers(options));
       const header = { cluster_id: id(clusterId) };
-      await host.out(
-        flags.writeOut === 'json'
-          ? json({ header, members: members.map(memberJson) })
-          : members.map((member) => `${memberLine(member)}\n`).join(''),
-      );
-      finish(EXIT.ok);
+      const text = members.map((member) => `${memberLine(member)}\n`).join('');
+      await print(flags, host, { text, value: { header, members: members.map(memberJson) } });
     });
 }
 
@@ -67,7 +59,7 @@ interface AddFlags extends ClientFlags {
   readonly replace?: string;
 }
 
-function addCommand(host: Host, finish: Finish): Command {
+function addCommand(host: Host): Command {
   return clientCommand('add', 'Adds a member, which is started afterwards.')
     .argument('<name>')
     .requiredOption('--peer-urls <URLS>', 'where the other members will reach it')
@@ -87,16 +79,13 @@ function addCommand(host: Host, finish: Finish): Command {
       const member = { memberId, name, peerUrls, clientUrls: [], role, replaces } as const;
       const user = settingOf(flags.user, 'user', host).text?.split(':')[0] || 'root';
       const start = startCommand(member, known.members, { ...(await demandsOf(options)), user });
-      await host.out(
-        flags.writeOut === 'json'
-          ? json({ member: memberJson(member), start })
-          : `${memberText(member)} was added; start it with an empty data directory:\n${start}\n`,
-      );
-      finish(EXIT.ok);
+      const added = `${memberText(member)} was added; start it with an empty data directory`;
+      const value = { member: memberJson(member), start };
+      await print(flags, host, { text: `${added}:\n${start}\n`, value });
     });
 }
 
-function updateCommand(host: Host, finish: Finish): Command {
+function updateCommand(host: Host): Command {
   return clientCommand('update', 'Changes the peer URLs of a member.')
     .argument('<member>', 'its name or id')
     .requiredOption('--peer-urls <URLS>', 'the addresses that it has now')
@@ -104,25 +93,25 @@ function updateCommand(host: Host, finish: Finish): Command {
       const peerUrls = peerUrlsOf(flags.peerUrls);
       const change = ({ memberId }: MemberRecord) =>
         ({ type: 'update', memberId, peerUrls }) as const;
-      finish(await changeOne(wanted, flags, { host, change, done: 'was updated' }));
+      await changeOne(wanted, flags, { host, change, done: 'was updated' });
     });
 }
 
-function promoteCommand(host: Host, finish: Finish): Command {
+function promoteCommand(host: Host): Command {
   return clientCommand('promote', 'Gives a learner its vote.')
     .argument('<member>', 'its name or id')
     .action(async (wanted: string, flags: ClientFlags) => {
       const change = ({ memberId }: MemberRecord) => ({ type: 'promote', memberId }) as const;
-      finish(await changeOne(wanted, flags, { host, change, done: 'votes now' }));
+      await changeOne(wanted, flags, { host, change, done: 'votes now' });
     });
 }
 
-function removeCommand(host: Host, finish: Finish): Command {
+function removeCommand(host: Host): Command {
   return clientCommand('remove', 'Removes a member for good: it stops, and cannot come back.')
     .argument('<member>', 'its name or id')
     .action(async (wanted: string, flags: ClientFlags) => {
       const change = ({ memberId }: MemberRecord) => ({ type: 'remove', memberId }) as const;
-      finish(await changeOne(wanted, flags, { host, change, done: 'was removed' }));
+      await changeOne(wanted, flags, { host, change, done: 'was removed' });
     });
 }
 
@@ -135,20 +124,12 @@ async function changeOne(
     readonly change: (member: MemberRecord) => MemberChange;
     readonly done: string;
   },
-): Promise<ExitCode> {
-  const options: MembersOptions = await membersOptions(flags, what.host);
-  const known: ClusterMembers = await asked(() => fetchMembers(options));
+): Promise<void> {
+  const options = await membersOptions(flags, what.host);
+  const known = await asked(() => fetchMembers(options));
   const member = memberOf(known, wanted);
   await changed(() => changeMembers(options, what.change(member)));
   const { memberId, name } = member;
-  await what.host.out(
-    flags.writeOut === 'json'
-      ? json({ member: { ID: id(memberId), name } })
-      : `${memberText(member)} ${what.done}\n`,
-  );
-  return EXIT.ok;
-}
-
-function json(value: object): string {
-  return `${JSON.stringify(value)}\n`;
+  const text = `${memberText(member)} ${what.done}\n`;
+  await print(flags, what.host, { text, value: { member: { ID: id(memberId), name } } });
 }

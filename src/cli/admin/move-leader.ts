@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { fetchMembers, moveLeader } from '../../client/index.ts';
-import { type ClientFlags, clientCommand } from '../client-command.ts';
-import { EXIT, type ExitCode } from '../exit.ts';
+import { type ClientFlags, clientCommand, print } from '../client-command.ts';
 import type { Host } from '../host.ts';
 import { id } from '../output.ts';
 import { asked, changed, membersOptions } from './member-call.ts';
@@ -15,7 +14,7 @@ Examples:
   quorate move-leader m2`;
 
 /** `quorate move-leader [MEMBER]`. */
-export function moveLeaderCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host): Command {
   return clientCommand('move-leader', 'Lets another member lead.')
     .argument('[member]', 'its name or id (default: the one that can take over best)')
     .addHelpText('after', EXAMPLES)
@@ -25,11 +24,7 @@ export function moveLeaderCommand(host: Host, finish: (code: ExitCode) => void):
       const to = wanted === undefined ? null : memberOf(known, wanted).memberId;
       const memberId = await changed(() => moveLeader(options, to));
       const name = known.members.find((member) => member.memberId === memberId)?.name ?? '';
-      await host.out(
-        flags.writeOut === 'json'
-          ? `${JSON.stringify({ leader: { ID: id(memberId), name } })}\n`
-          : `${memberText({ memberId, name })} leads now\n`,
-      );
-      finish(EXIT.ok);
+      const text = `${memberText({ memberId, name })} leads now\n`;
+      await print(flags, host, { text, value: { leader: { ID: id(memberId), name } } });
     });
 }

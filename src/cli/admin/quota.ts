@@ -1,10 +1,11 @@
 import { Command } from 'commander';
 import { changeQuota, fetchQuotas, type Quota } from '../../client/index.ts';
 import { byteSizeText, parseByteSize } from '../byte-size.ts';
-import { type ClientFlags, clientCommand } from '../client-command.ts';
-import { EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
+import { type ClientFlags, clientCommand, print } from '../client-command.ts';
+import { oneLine, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
-import { accessOptions, answered, print } from './access-call.ts';
+import { base64 } from '../output.ts';
+import { answered } from './access-call.ts';
 
 const HELP = `
 A write that would exceed the quota is refused. Deletes always pass. Keys and their current values
@@ -15,19 +16,17 @@ Examples:
   quorate quota list
   quorate quota delete orders/`;
 
-type Finish = (code: ExitCode) => void;
-
 /** `quorate quota set|list|delete`. */
-export function quotaCommand(host: Host, finish: Finish): Command {
+export function makeCommand(host: Host): Command {
   return new Command('quota')
     .description('How many bytes the keys under a prefix may take.')
-    .addCommand(setCommand(host, finish))
-    .addCommand(listCommand(host, finish))
-    .addCommand(deleteCommand(host, finish))
+    .addCommand(setCommand(host))
+    .addCommand(listCommand(host))
+    .addCommand(deleteCommand(host))
     .addHelpText('after', HELP);
 }
 
-function setCommand(host: Host, finish: Finish): Command {
+function setCommand(host: Host): Command {
   return clientCommand('set', 'Sets or changes a quota.')
     .argument('<prefix>', 'the beginning of the keys; "" for all keys')
     .argument('<size>', 'such as 4096, 500MiB or 2GB')
@@ -37,38 +36,36 @@ function setCommand(host: Host, finish: Finish): Command {
         const advice = 'write bytes from 1 on, such as 4096, 500MiB or 2GB';
         throw usageError(`'${oneLine(size)}' is not a size: ${advice}`);
       }
-      const options = await accessOptions(flags, host);
-      await answered(() => changeQuota(options, { prefix: Buffer.from(prefix), limitBytes }));
+      await answered(flags, host, (to) =>
+        changeQuota(to, { prefix: Buffer.from(prefix), limitBytes }),
+      );
       const text = `Keys under ${quoted(prefix)} may take ${byteSizeText(limitBytes)}\n`;
       await print(flags, host, {
         text,
         value: { prefix: base64(prefix), limit_bytes: limitBytes },
       });
-      finish(EXIT.ok);
     });
 }
 
-function listCommand(host: Host, finish: Finish): Command {
+function listCommand(host: Host): Command {
   return clientCommand('list', 'Prints all quotas, and what is used of them.').action(
     async (flags: ClientFlags) => {
-      const options = await accessOptions(flags, host);
-      const quotas = await answered(() => fetchQuotas(options));
+      const quotas = await answered(flags, host, fetchQuotas);
       const value = { quotas: quotas.map(quotaJson) };
       await print(flags, host, { text: quotas.map(quotaText).join(''), value });
-      finish(EXIT.ok);
     },
   );
 }
 
-function deleteCommand(host: Host, finish: Finish): Command {
+function deleteCommand(host: Host): Command {
   return clientCommand('delete', 'Deletes a quota; the keys stay.')
     .argument('<prefix>')
     .action(async (prefix: string, flags: ClientFlags) => {
-      const options = await accessOptions(flags, host);
-      await answered(() => changeQuota(options, { prefix: Buffer.from(prefix), limitBytes: null }));
+      await answered(flags, host, (to) =>
+        changeQuota(to, { prefix: Buffer.from(prefix), limitBytes: null }),
+      );
       const text = `Quota of ${quoted(prefix)} deleted\n`;
       await print(flags, host, { text, value: { prefix: base64(prefix) } });
-      finish(EXIT.ok);
     });
 }
 
@@ -85,10 +82,6 @@ function quotaJson({ prefix, limitBytes, usedBytes, isCounting }: Quota): object
     used_bytes: usedBytes,
     counting: isCounting,
   };
-}
-
-function base64(bytes: string | Uint8Array): string {
-  return Buffer.from(bytes as Uint8Array).toString('base64');
 }
 
 function quoted(prefix: string): string {

@@ -24,7 +24,7 @@ Example:
   quorate serve --name m4 --data-dir EMPTY --join http://10.0.0.1:2379 ...     on other machines`;
 
 /** `quorate recover`: a survivor becomes a cluster of its own. */
-export function recoverCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('recover')
     .description('Makes a cluster of one out of a member that has lost the majority for good.')
     .option('--data-dir <DIR>', 'the data directory of the survivor')

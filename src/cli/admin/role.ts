@@ -1,9 +1,9 @@
 import { Command } from 'commander';
 import { changeAccess, fetchPermissions, fetchRoles, type Permission } from '../../client/index.ts';
-import { type ClientFlags, clientCommand } from '../client-command.ts';
-import { EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
+import { type ClientFlags, clientCommand, print } from '../client-command.ts';
+import { oneLine, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
-import { accessOptions, answered, nameOf, print } from './access-call.ts';
+import { answered, nameOf } from './access-call.ts';
 import {
   boundsText,
   type KeysFlags,
@@ -20,66 +20,56 @@ Examples:
   quorate role grant-permission shop readwrite orders/ --prefix
   quorate user grant-role ann shop`;
 
-type Finish = (code: ExitCode) => void;
-
 /** `quorate role add|delete|get|list|grant-permission|revoke-permission`. */
-export function roleCommand(host: Host, finish: Finish): Command {
+export function makeCommand(host: Host): Command {
   return new Command('role')
     .description('Roles, and what they allow.')
-    .addCommand(addCommand(host, finish))
-    .addCommand(deleteCommand(host, finish))
-    .addCommand(getCommand(host, finish))
-    .addCommand(listCommand(host, finish))
-    .addCommand(grantCommand(host, finish))
-    .addCommand(revokeCommand(host, finish))
+    .addCommand(addCommand(host))
+    .addCommand(deleteCommand(host))
+    .addCommand(getCommand(host))
+    .addCommand(listCommand(host))
+    .addCommand(grantCommand(host))
+    .addCommand(revokeCommand(host))
     .addHelpText('after', HELP);
 }
 
-function addCommand(host: Host, finish: Finish): Command {
+function addCommand(host: Host): Command {
   return clientCommand('add', 'Adds a role, which allows nothing yet.')
     .argument('<role>')
     .action(async (text: string, flags: ClientFlags) => {
       const name = nameOf('role', text);
-      const options = await accessOptions(flags, host);
-      await answered(() => changeAccess(options, { type: 'addRole', name }));
+      await answered(flags, host, (to) => changeAccess(to, { type: 'addRole', name }));
       await print(flags, host, { text: `Role ${oneLine(name)} created\n`, value: { role: name } });
-      finish(EXIT.ok);
     });
 }
 
-function deleteCommand(host: Host, finish: Finish): Command {
+function deleteCommand(host: Host): Command {
   return clientCommand('delete', 'Deletes a role; users that have it lose it.')
     .argument('<role>')
     .action(async (text: string, flags: ClientFlags) => {
       const name = nameOf('role', text);
-      const options = await accessOptions(flags, host);
-      await answered(() => changeAccess(options, { type: 'deleteRole', name }));
+      await answered(flags, host, (to) => changeAccess(to, { type: 'deleteRole', name }));
       await print(flags, host, { text: `Role ${oneLine(name)} deleted\n`, value: { role: name } });
-      finish(EXIT.ok);
     });
 }
 
-function getCommand(host: Host, finish: Finish): Command {
+function getCommand(host: Host): Command {
   return clientCommand('get', 'Shows what a role allows.')
     .argument('<role>')
     .action(async (text: string, flags: ClientFlags) => {
       const role = nameOf('role', text);
-      const options = await accessOptions(flags, host);
-      const permissions = await answered(() => fetchPermissions(options, role));
+      const permissions = await answered(flags, host, (to) => fetchPermissions(to, role));
       const value = { role, perm: permissions.map(permissionJson) };
       await print(flags, host, { text: roleText(role, permissions), value });
-      finish(EXIT.ok);
     });
 }
 
-function listCommand(host: Host, finish: Finish): Command {
+function listCommand(host: Host): Command {
   return clientCommand('list', 'Prints the names of all roles.').action(
     async (flags: ClientFlags) => {
-      const options = await accessOptions(flags, host);
-      const roles = await answered(() => fetchRoles(options));
+      const roles = await answered(flags, host, fetchRoles);
       const text = roles.map((role) => `${oneLine(role)}\n`).join('');
       await print(flags, host, { text, value: { roles } });
-      finish(EXIT.ok);
     },
   );
 }
@@ -97,7 +87,7 @@ const TYPES = new Map<string, Permission['type']>([
   ['readwrite', 'readWrite'],
 ]);
 
-function grantCommand(host: Host, finish: Finish): Command {
+function grantCommand(host: Host): Command {
   return keysCommand('grant-permission', 'Lets a role read or write keys.')
     .argument('<role>')
     .argument('<type>', 'read, write or readwrite')
@@ -117,16 +107,16 @@ function grantCommand(host: Host, finish: Finish): Command {
           throw usageError(`'${oneLine(typeName)}' is not read, write or readwrite`);
         }
         const permission = { type, ...keysOf(key, endKey, flags) };
-        const options = await accessOptions(flags, host);
-        await answered(() => changeAccess(options, { type: 'grantPermission', role, permission }));
+        await answered(flags, host, (to) =>
+          changeAccess(to, { type: 'grantPermission', role, permission }),
+        );
         const value = { role, perm: permissionJson(permission) };
         await print(flags, host, { text: `Role ${oneLine(role)} updated\n`, value });
-        finish(EXIT.ok);
       },
     );
 }
 
-function revokeCommand(host: Host, finish: Finish): Command {
+function revokeCommand(host: Host): Command {
   return keysCommand('revoke-permission', 'Takes back what was granted for exactly these keys.')
     .argument('<role>')
     .argument('<key>')
@@ -140,13 +130,13 @@ function revokeCommand(host: Host, finish: Finish): Command {
       ) => {
         const role = nameOf('role', roleName);
         const keys = keysOf(key, endKey, flags);
-        const options = await accessOptions(flags, host);
-        await answered(() => changeAccess(options, { type: 'revokePermission', role, ...keys }));
+        await answered(flags, host, (to) =>
+          changeAccess(to, { type: 'revokePermission', role, ...keys }),
+        );
         const what =
           keys.rangeEnd.length === 0 ? `key ${oneLine(key)}` : `range ${boundsText(keys)}`;
         const text = `Permission of ${what} is revoked from role ${oneLine(role)}\n`;
         await print(flags, host, { text, value: { role } });
-        finish(EXIT.ok);
       },
     );
 }

@@ -5,7 +5,7 @@ import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { systemDisk } from '../../io/index.ts';
-import { CliError, EXIT, oneLine, reasonOf, usageError } from '../exit.ts';
+import { CliError, EXIT, oneLine, orExit, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 
 /** Only the owner may read a snapshot, because it holds all client data. */
@@ -228,12 +228,8 @@ function settled(start: (done: (error?: Error | null) => void) => void): Promise
   });
 }
 
-async function onDisk<T>(path: string, run: () => Promise<T>): Promise<T> {
-  try {
-    return await run();
-  } catch (cause) {
-    throw new CliError(EXIT.failed, `${oneLine(path)}: ${reasonOf(cause)}`, { cause });
-  }
+function onDisk<T>(path: string, run: () => Promise<T>): Promise<T> {
+  return orExit(EXIT.failed, `${oneLine(path)}: `, run);
 }
 
 function codeOf(thrown: unknown): unknown {

@@ -23,7 +23,7 @@ Example:
   quorate snapshot status backup.snap -w json`;
 
 /** `quorate snapshot save|status|restore`: backups. */
-export function snapshotCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('snapshot')
     .description('Saves, verifies and restores snapshots of a cluster.')
     .addCommand(saveCommand(host, finish))

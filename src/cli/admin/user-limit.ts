@@ -1,10 +1,10 @@
 import type { Command } from 'commander';
 import { LIMIT_NAMES, type LimitName, type LimitsChange, USER_LIMIT_MAX } from '../../api/index.ts';
 import { limitUser, type UserLimits } from '../../client/index.ts';
-import { type ClientFlags, clientCommand } from '../client-command.ts';
-import { EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
+import { type ClientFlags, clientCommand, print } from '../client-command.ts';
+import { oneLine, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
-import { accessOptions, answered, nameOf, print } from './access-call.ts';
+import { answered, nameOf } from './access-call.ts';
 
 const FLAGS: Readonly<Record<LimitName, string>> = {
   requestsPerSecond: '--requests-per-second',
@@ -22,7 +22,7 @@ Examples:
 type LimitFlags = ClientFlags & Readonly<Partial<Record<LimitName, string>>>;
 
 /** `quorate user limit` */
-export function limitCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function limitCommand(host: Host): Command {
   return clientCommand('limit', 'Limits what a user may use at each member.')
     .argument('<name>')
     .option(`${FLAGS.requestsPerSecond} <N>`, 'requests, also those on streams; short bursts pass')
@@ -32,11 +32,9 @@ export function limitCommand(host: Host, finish: (code: ExitCode) => void): Comm
     .action(async (text: string, flags: LimitFlags) => {
       const user = nameOf('user', text);
       const limits = changeOf(flags);
-      const options = await accessOptions(flags, host);
-      await answered(() => limitUser(options, user, limits));
+      await answered(flags, host, (to) => limitUser(to, user, limits));
       const value = { user, limits: limitsJson(limits) };
       await print(flags, host, { text: `Limits of user ${oneLine(user)} updated\n`, value });
-      finish(EXIT.ok);
     });
 }
 

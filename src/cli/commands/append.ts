@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { keyBytes, valueBytes } from '../bytes-input.ts';
 import { type WriteFlags, write, writeCommand } from '../client-command.ts';
-import type { ExitCode } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { formatResult } from '../output.ts';
 
@@ -13,7 +12,7 @@ Examples:
   tail -1 events.txt | quorate append events -`;
 
 /** `quorate append KEY VALUE`. */
-export function appendCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host): Command {
   return writeCommand(
     'append',
     'Adds to the end of a key; the value - reads it from standard input.',
@@ -24,11 +23,9 @@ export function appendCommand(host: Host, finish: (code: ExitCode) => void): Com
     .action(async (key: string, value: string, flags: WriteFlags) => {
       const target = keyBytes(key);
       const bytes = await valueBytes(value, host);
-      finish(
-        await write(flags, host, async (clerk, options) => {
-          const outcome = await clerk.append(target, bytes, options);
-          return formatResult({ type: 'append', ...outcome }, flags.writeOut);
-        }),
-      );
+      await write(flags, host, async (clerk, options) => {
+        const outcome = await clerk.append(target, bytes, options);
+        return formatResult({ type: 'append', ...outcome }, flags.writeOut);
+      });
     });
 }

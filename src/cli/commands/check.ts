@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs';
-import { open, stat } from 'node:fs/promises';
+import { stat } from 'node:fs/promises';
 import { Command, InvalidArgumentError } from 'commander';
 import {
   carriesRevisions,
@@ -13,6 +13,7 @@ import {
 } from '../../checker/index.ts';
 import { CliError, EXIT, type ExitCode, oneLine, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
+import { writePage } from '../output.ts';
 
 /** A longer line cannot be a call, because values have at most 1.5 MiB. */
 const LINE_CHARACTERS_MAX = 64 * 1024 * 1024;
@@ -36,7 +37,7 @@ interface CheckFlags {
 }
 
 /** `quorate check HISTORY`. */
-export function checkCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('check')
     .description('Judges a recorded history: linearizable or not.')
     .argument('<history>', 'a file of JSON lines')
@@ -63,7 +64,7 @@ export function checkCommand(host: Host, finish: (code: ExitCode) => void): Comm
         ...(flags.checker === 'auto' ? {} : { checker: flags.checker }),
       });
       const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
-      if (flags.html !== undefined) await write(flags.html, historyPage(history, judgement));
+      if (flags.html !== undefined) await writePage(flags.html, historyPage(history, judgement));
       const [verdict = '', ...story] = judgementLines(judgement, history).map(oneEnd);
       await host.out(`${[`${verdict}, in ${seconds} s`, ...story].join('\n')}\n`);
       finish(judgement.type === 'ok' ? EXIT.ok : EXIT.failed);
@@ -111,18 +112,5 @@ async function readHistory(path: string): Promise<History> {
     }
     if (error instanceof CliError) throw error;
     throw new CliError(EXIT.usage, `${oneLine(path)}: ${reasonOf(error)}`, { cause: error });
-  }
-}
-
-async function write(path: string, text: string): Promise<void> {
-  try {
-    const file = await open(path, 'w');
-    try {
-      await file.writeFile(text);
-    } finally {
-      await file.close();
-    }
-  } catch (cause) {
-    throw new CliError(EXIT.usage, `--html: ${oneLine(path)}: ${reasonOf(cause)}`, { cause });
   }
 }

@@ -1,5 +1,5 @@
 import { Argument, Command } from 'commander';
-import { EXIT, type ExitCode, oneLine } from '../exit.ts';
+import { oneLine } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { type CommandWords, SCRIPTS, type Values } from './completion-scripts.ts';
 
@@ -13,7 +13,7 @@ Examples:
 const PATH = /^(file|dir|path|history)$/i;
 
 /** `quorate completion SHELL`. */
-export function completionCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host): Command {
   const command = new Command('completion');
   return command
     .description('Prints a script that completes commands and flags in a shell.')
@@ -21,7 +21,6 @@ export function completionCommand(host: Host, finish: (code: ExitCode) => void):
     .addHelpText('after', EXAMPLES)
     .action(async (shell: keyof typeof SCRIPTS) => {
       await host.out(SCRIPTS[shell](wordsOf(command.parent ?? command, [])));
-      finish(EXIT.ok);
     });
 }
 

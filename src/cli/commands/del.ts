@@ -2,7 +2,7 @@ import type { Command } from 'commander';
 import { argumentBytes, keyBytes } from '../bytes-input.ts';
 import { type WriteFlags, write, writeCommand } from '../client-command.ts';
 import { confirm } from '../confirm.ts';
-import { CliError, EXIT, type ExitCode, usageError } from '../exit.ts';
+import { CliError, EXIT, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { formatResult } from '../output.ts';
 import { isTerminal } from '../password-input.ts';
@@ -22,7 +22,7 @@ interface DelFlags extends WriteFlags {
 }
 
 /** `quorate del KEY [RANGE_END]`. */
-export function delCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host): Command {
   return writeCommand('del', 'Deletes a key, a range of keys, or all keys with a prefix.')
     .argument('<key>')
     .argument('[range_end]', 'delete from <key> up to here, this key not included')
@@ -42,17 +42,13 @@ export function delCommand(host: Host, finish: (code: ExitCode) => void): Comman
       if (asks && !(await confirm('The prefix is empty. Delete ALL keys?', host))) {
         throw new CliError(EXIT.failed, 'not confirmed; nothing was deleted');
       }
-      finish(
-        await write(flags, host, async (clerk, options) => {
-          const outcome = await clerk.delete(span, { ...options, as: 'bytes' });
-          if ((prefix || rangeEnd !== undefined) && outcome.deleted > 0) {
-            const before = outcome.revision - 1;
-            host.err(
-              `revision before: ${before} (quorate range --rev ${before} reads the old keys)`,
-            );
-          }
-          return formatResult({ type: 'delete', ...outcome }, flags.writeOut);
-        }),
-      );
+      await write(flags, host, async (clerk, options) => {
+        const outcome = await clerk.delete(span, { ...options, as: 'bytes' });
+        if ((prefix || rangeEnd !== undefined) && outcome.deleted > 0) {
+          const before = outcome.revision - 1;
+          host.err(`revision before: ${before} (quorate range --rev ${before} reads the old keys)`);
+        }
+        return formatResult({ type: 'delete', ...outcome }, flags.writeOut);
+      });
     });
 }

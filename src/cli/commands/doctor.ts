@@ -22,7 +22,7 @@ Example:
   quorate doctor --endpoints 10.0.0.1:2379`;
 
 /** `quorate doctor`. */
-export function doctorCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return clientCommand('doctor', 'Examines the cluster, and explains problems with a next step.')
     .addHelpText('after', HELP)
     .action(async (flags: ClientFlags) => finish(await doctor(flags, host)));

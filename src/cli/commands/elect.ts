@@ -29,7 +29,7 @@ interface ElectFlags extends ClientFlags {
 }
 
 /** `quorate elect NAME [VALUE]`. */
-export function electCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return clientCommand('elect', 'Takes part in an election, or observes it.')
     .argument('<name>')
     .argument('[value]', 'what to proclaim; - reads it from standard input')

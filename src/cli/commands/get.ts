@@ -20,7 +20,7 @@ function failAsGet(error: unknown): never {
 }
 
 /** `quorate get KEY`. */
-export function getCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return clientCommand('get', 'Prints the value of a key.')
     .argument('<key>')
     .addHelpText('after', EXAMPLES)

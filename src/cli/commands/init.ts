@@ -36,7 +36,7 @@ interface InitFlags {
 }
 
 /** `quorate init DIR`. */
-export function initCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   const collect = (text: string, before: readonly string[]): readonly string[] => [...before, text];
   return new Command('init')
     .description('Prepares a cluster with TLS and access control.')

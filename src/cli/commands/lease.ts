@@ -9,11 +9,13 @@ import {
   clientCommand,
   connect,
   last,
+  type Printed,
+  print,
   read,
 } from '../client-command.ts';
 import { CliError, EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
-import { id as idText, seconds } from '../output.ts';
+import { base64, id as idText, seconds } from '../output.ts';
 
 const EXAMPLES = `
 A lease ends when nobody has kept it alive for its time to live, and its keys with it.
@@ -27,57 +29,49 @@ Examples:
 /** Keep-alives per time to live. */
 const KEEP_ALIVES_PER_LIFE = 3;
 
-type Finish = (code: ExitCode) => void;
-
 /** `quorate lease grant|revoke|keep-alive|timetolive|list`. */
-export function leaseCommand(host: Host, finish: Finish): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('lease')
     .description('Manages leases. A key that was put with a lease is deleted when it ends.')
-    .addCommand(grantCommand(host, finish))
-    .addCommand(revokeCommand(host, finish))
+    .addCommand(grantCommand(host))
+    .addCommand(revokeCommand(host))
     .addCommand(keepAliveCommand(host, finish))
-    .addCommand(timeToLiveCommand(host, finish))
-    .addCommand(listCommand(host, finish))
+    .addCommand(timeToLiveCommand(host))
+    .addCommand(listCommand(host))
     .addHelpText('after', EXAMPLES);
 }
 
-function grantCommand(host: Host, finish: Finish): Command {
+function grantCommand(host: Host): Command {
   return clientCommand('grant', 'Makes a lease and prints its id.')
     .argument('<ttl>', 'time to live: seconds, or 1500ms, 10s, 1h; the cluster grants 2s at least')
     .action(async (ttl: string, flags: ClientFlags) => {
       const ttlMs = ttlMsOf('time to live', ttl);
       const doubt = 'a lease that nobody keeps alive ends by itself';
-      finish(
-        await change(flags, host, doubt, async (clerk, options) => {
-          const granted = await clerk.leases.grant({ ...options, ttlMs });
-          const ttlSeconds = seconds(granted.ttlMs);
-          const header = { revision: granted.revision };
-          return flags.writeOut === 'json'
-            ? json({ header, id: idText(granted.id), ttl: ttlSeconds })
-            : `lease ${idText(granted.id)} granted with TTL(${ttlSeconds}s)\n`;
-        }),
-      );
+      await change(flags, host, doubt, async (clerk, options) => {
+        const granted = await clerk.leases.grant({ ...options, ttlMs });
+        const ttlSeconds = seconds(granted.ttlMs);
+        const header = { revision: granted.revision };
+        const text = `lease ${idText(granted.id)} granted with TTL(${ttlSeconds}s)\n`;
+        return { text, value: { header, id: idText(granted.id), ttl: ttlSeconds } };
+      });
     });
 }
 
-function revokeCommand(host: Host, finish: Finish): Command {
+function revokeCommand(host: Host): Command {
   return clientCommand('revoke', 'Ends a lease and its keys.')
     .argument('<id>')
     .action(async (text: string, flags: ClientFlags) => {
       const lease = leaseId(text);
       const doubt = 'repeat it: if it happened, there is no such lease';
-      finish(
-        await change(flags, host, doubt, async (clerk, options) => {
-          const { revision, deleted } = await clerk.leases.revoke(lease, options);
-          return flags.writeOut === 'json'
-            ? json({ header: { revision }, deleted })
-            : `lease ${idText(lease)} revoked\n`;
-        }),
-      );
+      await change(flags, host, doubt, async (clerk, options) => {
+        const { revision, deleted } = await clerk.leases.revoke(lease, options);
+        const text = `lease ${idText(lease)} revoked\n`;
+        return { text, value: { header: { revision }, deleted } };
+      });
     });
 }
 
-function keepAliveCommand(host: Host, finish: Finish): Command {
+function keepAliveCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return clientCommand('keep-alive', 'Keeps a lease alive until Ctrl-C, or until it is over.')
     .argument('<id>')
     .option('--once', 'renew the lease once and exit')
@@ -89,8 +83,10 @@ function keepAliveCommand(host: Host, finish: Finish): Command {
             const ttlMs = await keepAliveOf(clerk, lease, options);
             const ttl = seconds(ttlMs);
             const said = `lease ${idText(lease)} keepalived with TTL(${ttl})\n`;
-            const line = flags.writeOut === 'json' ? json({ id: idText(lease), ttl }) : said;
-            const isRead = await host.out(line);
+            const isRead = await print(flags, host, {
+              text: said,
+              value: { id: idText(lease), ttl },
+            });
             if (flags.once === true || !isRead) return EXIT.ok;
             await pause(Math.floor(ttlMs / KEEP_ALIVES_PER_LIFE), host.signal);
             if (host.signal.aborted) return EXIT.interrupted;
@@ -100,52 +96,38 @@ function keepAliveCommand(host: Host, finish: Finish): Command {
     });
 }
 
-function timeToLiveCommand(host: Host, finish: Finish): Command {
+function timeToLiveCommand(host: Host): Command {
   return clientCommand('timetolive', 'Tells how long a lease has to live.')
     .argument('<id>')
     .option('--keys', 'print also the keys that end with it')
     .action(async (text: string, flags: ClientFlags & { readonly keys?: true }) => {
       const lease = leaseId(text);
       const keys = flags.keys === true;
-      finish(
-        await read(flags, host, async (clerk, options) => {
-          const status = await clerk.leases.timeToLive(lease, { ...options, keys, as: 'bytes' });
-          if (status === null) throw isOver(lease);
-          const remaining = Math.floor(status.remainingMs / 1000);
-          const ttl = seconds(status.ttlMs);
-          const { revision } = status;
-          if (flags.writeOut === 'json') {
-            const coded = status.keys.map((key) => Buffer.from(key).toString('base64'));
-            const known = { id: idText(lease), ttl: remaining, granted_ttl: ttl };
-            await host.out(
-              json({ header: { revision }, ...known, ...(keys ? { keys: coded } : {}) }),
-            );
-          } else {
-            const names = status.keys.map((key) => oneLine(Buffer.from(key).toString()));
-            const attached = keys ? `, attached keys([${names.join(' ')}])` : '';
-            const times = `granted with TTL(${ttl}s), remaining(${remaining}s)`;
-            await host.out(`lease ${idText(lease)} ${times}${attached}\n`);
-          }
-          return EXIT.ok;
-        }),
-      );
+      await read(flags, host, async (clerk, options) => {
+        const status = await clerk.leases.timeToLive(lease, { ...options, keys, as: 'bytes' });
+        if (status === null) throw isOver(lease);
+        const remaining = Math.floor(status.remainingMs / 1000);
+        const ttl = seconds(status.ttlMs);
+        const { revision } = status;
+        const coded = keys ? { keys: status.keys.map(base64) } : {};
+        const known = { id: idText(lease), ttl: remaining, granted_ttl: ttl };
+        const names = status.keys.map((key) => oneLine(Buffer.from(key).toString()));
+        const attached = keys ? `, attached keys([${names.join(' ')}])` : '';
+        const times = `granted with TTL(${ttl}s), remaining(${remaining}s)`;
+        const value = { header: { revision }, ...known, ...coded };
+        await print(flags, host, { text: `lease ${idText(lease)} ${times}${attached}\n`, value });
+      });
     });
 }
 
-function listCommand(host: Host, finish: Finish): Command {
+function listCommand(host: Host): Command {
   return clientCommand('list', 'Prints the ids of all leases.').action(
     async (flags: ClientFlags) => {
-      finish(
-        await read(flags, host, async (clerk, options) => {
-          const leases = (await clerk.leases.list(options)).map(idText);
-          await host.out(
-            flags.writeOut === 'json'
-              ? json({ leases: leases.map((id) => ({ id })) })
-              : `found ${leases.length} leases\n${leases.map((id) => `${id}\n`).join('')}`,
-          );
-          return EXIT.ok;
-        }),
-      );
+      await read(flags, host, async (clerk, options) => {
+        const leases = (await clerk.leases.list(options)).map(idText);
+        const text = `found ${leases.length} leases\n${leases.map((id) => `${id}\n`).join('')}`;
+        await print(flags, host, { text, value: { leases: leases.map((id) => ({ id })) } });
+      });
     },
   );
 }
@@ -183,13 +165,12 @@ async function change(
   flags: ClientFlags,
   host: Host,
   doubt: string,
-  run: (clerk: Clerk, options: CallOptions) => Promise<string>,
-): Promise<ExitCode> {
+  run: (clerk: Clerk, options: CallOptions) => Promise<Printed>,
+): Promise<void> {
   const options = callOptions(flags, host);
   const clerk = await connect(flags, host, null);
   try {
-    await host.out(await run(clerk, options));
-    return EXIT.ok;
+    await print(flags, host, await run(clerk, options));
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
     const isUnknown = error.outcome === 'unknown';
@@ -213,8 +194,4 @@ function pause(ms: number, signal: AbortSignal): Promise<void> {
     signal.addEventListener('abort', end);
     if (signal.aborted) end();
   });
-}
-
-function json(value: object): string {
-  return `${JSON.stringify(value)}\n`;
 }

@@ -25,7 +25,7 @@ interface LockFlags extends ClientFlags {
 }
 
 /** `quorate lock NAME [COMMAND…]`. */
-export function lockCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return clientCommand('lock', 'Holds a lock, while a command runs or until Ctrl-C.')
     .argument('<name>')
     .argument('[command...]', 'the command to run under the lock, after --')

@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { keyBytes, valueBytes } from '../bytes-input.ts';
 import { type WriteFlags, write, writeCommand } from '../client-command.ts';
-import type { ExitCode } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { formatResult } from '../output.ts';
 import { leaseId } from './lease.ts';
@@ -18,7 +17,7 @@ interface PutFlags extends WriteFlags {
 }
 
 /** `quorate put KEY VALUE`. */
-export function putCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host): Command {
   return writeCommand('put', 'Sets a key; the value - reads it from standard input.')
     .argument('<key>')
     .argument('<value>')
@@ -28,11 +27,9 @@ export function putCommand(host: Host, finish: (code: ExitCode) => void): Comman
       const lease = flags.lease === undefined ? {} : { lease: leaseId(flags.lease) };
       const target = keyBytes(key);
       const bytes = await valueBytes(value, host);
-      finish(
-        await write(flags, host, async (clerk, options) => {
-          const outcome = await clerk.put(target, bytes, { ...options, ...lease, as: 'bytes' });
-          return formatResult({ type: 'put', ...outcome }, flags.writeOut);
-        }),
-      );
+      await write(flags, host, async (clerk, options) => {
+        const outcome = await clerk.put(target, bytes, { ...options, ...lease, as: 'bytes' });
+        return formatResult({ type: 'put', ...outcome }, flags.writeOut);
+      });
     });
 }

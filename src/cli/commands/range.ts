@@ -50,7 +50,7 @@ const SORT_TARGETS = {
 } as const satisfies Record<string, RangeOptions['sortBy']>;
 
 /** `quorate range KEY [RANGE_END]`. */
-export function rangeCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return clientCommand('range', 'Prints keys and values in the order of the keys.')
     .argument('<key>')
     .argument('[range_end]', 'print from <key> up to here, this key not included')

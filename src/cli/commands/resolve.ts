@@ -13,7 +13,7 @@ Example:
   quorate resolve --session deploy --seq 7`;
 
 /** `quorate resolve --session NAME --seq N`. */
-export function resolveCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return writeCommand('resolve', 'Tells what became of a command of a session.')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: WriteFlags) => finish(await resolve(flags, host)));

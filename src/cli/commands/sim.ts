@@ -1,4 +1,3 @@
-import { writeFile } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { Command } from 'commander';
 import {
@@ -18,8 +17,9 @@ import {
   shorten,
   simulate,
 } from '../../sim/index.ts';
-import { CliError, EXIT, type ExitCode, oneLine, reasonOf, usageError } from '../exit.ts';
+import { EXIT, type ExitCode, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
+import { writePage } from '../output.ts';
 import { numberFlag } from '../serve/local.ts';
 import {
   CAUGHT_HEAD,
@@ -74,7 +74,7 @@ interface SimFlags {
 }
 
 /** `quorate sim`. */
-export function simCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('sim')
     .description('Looks for broken promises in a simulated world.')
     .option('--seed <N>', 'run this seed only')
@@ -235,17 +235,9 @@ async function shown(
   const report = reportOf(result);
   await host.out(`${runLine(report)}\n`);
   if (flags.html !== undefined && recording !== null) {
-    await write(flags.html, runPage(result, recording));
+    await writePage(flags.html, runPage(result, recording));
   }
   return result.failure === null ? EXIT.ok : EXIT.failed;
-}
-
-async function write(path: string, text: string): Promise<void> {
-  try {
-    await writeFile(path, text);
-  } catch (cause) {
-    throw new CliError(EXIT.usage, `--html: ${oneLine(path)}: ${reasonOf(cause)}`, { cause });
-  }
 }
 
 /** Reruns a failed seed with the faults it needs, for the last events and the replay command. */

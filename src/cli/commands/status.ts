@@ -32,7 +32,7 @@ interface StatusFlags extends ClientFlags {
 }
 
 /** `quorate status`. */
-export function statusCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return clientCommand('status', 'Shows each member as it sees itself.')
     .option('--cluster', 'also ask the members that --endpoints leaves out')
     .addHelpText('after', EXAMPLES)

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
 import { readAll } from '../bytes-input.ts';
 import { type WriteFlags, write, writeCommand } from '../client-command.ts';
-import { type ExitCode, reasonOf, usageError } from '../exit.ts';
+import { reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { formatResult } from '../output.ts';
 import { parseTxnScript } from './txn-script.ts';
@@ -33,18 +33,16 @@ interface TxnFlags extends WriteFlags {
 }
 
 /** `quorate txn`. */
-export function txnCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host): Command {
   return writeCommand('txn', 'Runs a transaction from a script on standard input.')
     .option('--file <PATH>', 'read the script from this file instead')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: TxnFlags) => {
       const request = parseTxnScript(await script(flags.file, host));
-      finish(
-        await write(flags, host, async (clerk, options) => {
-          const outcome = await clerk.txn(request, { ...options, as: 'bytes' });
-          return formatResult({ type: 'txn', ...outcome }, flags.writeOut);
-        }),
-      );
+      await write(flags, host, async (clerk, options) => {
+        const outcome = await clerk.txn(request, { ...options, as: 'bytes' });
+        return formatResult({ type: 'txn', ...outcome }, flags.writeOut);
+      });
     });
 }
 

@@ -33,7 +33,7 @@ interface WatchFlags extends ClientFlags {
 }
 
 /** `quorate watch KEY [RANGE_END]`. */
-export function watchCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return clientCommand('watch', 'Prints changes as they happen, from now on or from a revision.')
     .argument('<key>')
     .argument('[range_end]', 'watch from <key> up to here, this key not included')

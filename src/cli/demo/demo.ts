@@ -33,7 +33,7 @@ interface DemoFlags {
 }
 
 /** `quorate demo`: faults on a real cluster for half a minute, then a verdict. */
-export function demoCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('demo')
     .description('Torments a cluster on this machine, then proves that nothing was lost.')
     .option('--seconds <N>', 'how long clerks load the cluster, 5 to 3600 (default: 25)')

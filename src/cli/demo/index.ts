@@ -15,4 +15,4 @@
  *   page.ts       the dashboard with buttons for faults; wishes.ts holds the pressed one
  *   display.ts    live table, or plain lines; report.ts says the verdict in words
  */
-export { demoCommand } from './demo.ts';
+export { makeCommand } from './demo.ts';

@@ -2,7 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { chmod, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { commonNamesOf, type KeyPair, type Subject, TlsAuthority } from '../../io/index.ts';
-import { CliError, EXIT, oneLine, reasonOf, usageError } from '../exit.ts';
+import { EXIT, oneLine, orExit, usageError } from '../exit.ts';
 import { type Authorities, CLUSTER_FILES, certificateLifetime } from './make-files.ts';
 
 /* Certificates that the authorities of an earlier `quorate init` sign. */
@@ -133,10 +133,6 @@ async function exists(directory: string, path: string): Promise<boolean> {
   return names.includes(path);
 }
 
-async function attempt<T>(run: () => Promise<T>): Promise<T> {
-  try {
-    return await run();
-  } catch (error) {
-    throw new CliError(EXIT.failed, reasonOf(error), { cause: error });
-  }
+function attempt<T>(run: () => Promise<T>): Promise<T> {
+  return orExit(EXIT.failed, '', run);
 }

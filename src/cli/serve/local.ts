@@ -26,7 +26,7 @@ interface LocalFlags {
 }
 
 /** `quorate local`: a whole cluster on this machine, for trying things out. */
-export function localCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   return new Command('local')
     .description('Runs a cluster of several members on this machine, for trying things out.')
     .option('--members <N>', 'number of members, 1 to 9 (default: 3)')

@@ -28,7 +28,7 @@ A flag wins over QUORATE_..., and that over ETCD_.... Flags, variables and confi
 were written for etcd work as they are.`;
 
 /** `quorate serve`: one member of a cluster, in the foreground. */
-export function serveCommand(host: Host, finish: (code: ExitCode) => void): Command {
+export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
   const command = new ServeArguments('serve')
     .description('Runs one member of a cluster until it is told to stop (Ctrl-C or SIGTERM).')
     .version(readVersion(), '--version', 'print the version')
