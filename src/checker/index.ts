@@ -12,7 +12,7 @@
  *                            minimise.ts finds the shortest contradiction
  *   revisions.ts             replays the order that the store's revisions claim
  *   appends.ts, exactly-once.ts  linear checkers of unique tokens
- *   page/                    a history as one HTML page
+ *   page/                    a history as one HTML page; the simulator shares its chart
  */
 export {
   checkAppends,
@@ -30,6 +30,7 @@ export type {
 } from './history.ts';
 export { JUDGE_BOUNDS, judge } from './judge.ts';
 export { checkLinearizable } from './linearizable.ts';
+export { chartPage, markup, zoomButtons } from './page/chart.ts';
 export { historyPage } from './page/page.ts';
 export { HistoryReader, HistoryRecorder, historyLines, type OpenCall } from './recorder.ts';
 export { carriesRevisions, checkRevisions } from './revisions.ts';

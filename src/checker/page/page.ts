@@ -2,8 +2,8 @@ import type { History, Operation, RecordedCall } from '../history.ts';
 import type { Judgement } from '../judge.ts';
 import { allKeys } from '../objects.ts';
 import { judgementLines, operationWords, outcomeWords, startOf, timeWords } from '../words.ts';
+import { chartPage, markup, zoomButtons } from './chart.ts';
 import { SCRIPT } from './script.ts';
-import { STYLE } from './style.ts';
 
 /**
  * Draws a judged history as a self-contained HTML page. Clerks are lanes, calls are bars, and
@@ -19,35 +19,13 @@ export function historyPage(history: History, judgement: Judgement): string {
   const story = type === 'ok' ? '' : storyOf(reason, history, contradiction);
   const find =
     contradiction.length === 0 ? '' : '<button id="find">Show the contradiction</button>';
-  return `<!doctype html>
-<html lang="en">
-<head>
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<meta http-equiv="Content-Security-Policy"
-  content="default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'">
-<title>${markup(`${word}: ${title}`)}</title>
-<style>${STYLE}</style>
-</head>
-<body class="${type}">
-<header>
-<h1><span class="mark"></span><b>${markup(word)}</b>${markup(rest)}</h1>
-<p>${markup(title)}</p>
-${story}</header>
-<div class="tools">
-<label>Key <select id="key"><option value="">all keys</option></select></label>
-<span><button id="out" aria-label="zoom out">−</button>
-<button id="in" aria-label="zoom in">+</button>
-<button id="all">Whole history</button> ${find}</span>
-<span class="legend">${LEGEND}${type === 'ok' ? '<span>&bull; took effect</span>' : ''}</span>
-</div>
-<div id="chart"><div id="names"></div></div>
-<div id="tip" role="tooltip"></div>
-<script id="data" type="application/json">${scriptJson(pageData(history, judgement))}</script>
-<script>${SCRIPT}</script>
-</body>
-</html>
-`;
+  const header = `<h1><span class="mark"></span><b>${markup(word)}</b>${markup(rest)}</h1>
+<p>${markup(title)}</p>${story}`;
+  const tools = `<label>Key <select id="key"><option value="">all keys</option></select></label>
+<span>${zoomButtons('Whole history')} ${find}</span>
+<span class="legend">${LEGEND}${type === 'ok' ? '<span>&bull; took effect</span>' : ''}</span>`;
+  const chart = { title: `${word}: ${title}`, verdict: type, header, tools, script: SCRIPT };
+  return chartPage({ ...chart, data: pageData(history, judgement) });
 }
 
 const LEGEND = [
@@ -172,13 +150,4 @@ function shortWords({ operation, outcome }: RecordedCall): string {
 
 function ending(value: string): string {
   return value.length <= 24 ? value : `…${value.slice(-23)}`;
-}
-
-function markup(text: string): string {
-  return text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
-}
-
-/** JSON escaped so that it cannot close its script element. */
-function scriptJson(data: object): string {
-  return JSON.stringify(data).replaceAll('<', '\\u003c');
 }

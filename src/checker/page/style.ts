@@ -1,4 +1,4 @@
-/** The page's style sheet. Light or dark follows the reader's setting. */
+/** The style sheet of all charts. Light or dark follows the reader's setting. */
 export const STYLE = `
 :root { color-scheme: light dark;
   --ground: #fcfcfb; --panel: #ffffff; --ink: #1d2126; --soft: #6a727c; --line: #e3e5e8;
@@ -18,7 +18,7 @@ h1 .mark { display: inline-block; width: 11px; height: 11px; border-radius: 50%;
 .violation h1 .mark, .undecided h1 .mark { background: var(--bad); }
 .violation h1 b, .undecided h1 b { color: var(--bad); }
 .ok h1 b { color: var(--good); }
-header p { margin: 0; color: var(--soft); }
+header p { margin: 0; color: var(--soft); overflow-wrap: anywhere; }
 .story { margin: 12px 0 0; padding: 10px 14px; border-left: 3px solid var(--bad);
   background: var(--bad-soft); border-radius: 0 6px 6px 0; overflow-wrap: anywhere; }
 .story ol { margin: 6px 0 0; padding-left: 22px; }

@@ -1,8 +1,8 @@
+import { chartPage, markup, zoomButtons } from '../../checker/index.ts';
 import { FAULT_KINDS } from '../plan.ts';
 import type { MemberSpan, RecordedCall, Recording } from '../recording.ts';
 import type { RunResult } from '../simulate.ts';
 import { SCRIPT } from './script.ts';
-import { STYLE } from './style.ts';
 
 /** A bar of a lane, milliseconds of world time. */
 interface Bar {
@@ -34,36 +34,22 @@ export function runPage(result: RunResult, recording: Recording): string {
   const { seed, plan, virtualMs, failure, traceHash } = result;
   const verdict = failure === null ? 'ok' : 'failed';
   const about = `${plan.members} members, ${(virtualMs / 1000).toFixed(1)} s, trace ${traceHash}`;
-  return `<!doctype html>
-<html lang="en">
-<head>
-<meta charset="utf-8">
-<meta name="viewport" content="width=device-width, initial-scale=1">
-<meta http-equiv="Content-Security-Policy"
-  content="default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'">
-<title>seed ${seed}: ${verdict}</title>
-<style>${STYLE}</style>
-</head>
-<body class="${verdict}">
-<header>
-<h1>seed ${seed}: <b>${verdict}</b></h1>
+  const header = `<h1>seed ${seed}: <b>${verdict}</b></h1>
 <p>${markup(failure?.message ?? 'no promise was broken')}</p>
-<p>${about}; replay: npm run sim -- --seed ${seed} --trace</p>
-</header>
-<div class="tools">
-<span><button id="out" aria-label="zoom out">−</button>
-<button id="in" aria-label="zoom in">+</button>
-<button id="all">Whole run</button></span>
-<span class="legend">${LEGEND}</span>
-</div>
-<div id="chart"><div id="names"></div></div>
-<div id="tip" role="tooltip"></div>
-<script id="data" type="application/json">${scriptJson(pageData(result, recording))}</script>
-<script>${SCRIPT}</script>
-</body>
-</html>
-`;
+<p>${about}; replay: npm run sim -- --seed ${seed} --trace</p>`;
+  const tools = `<span>${zoomButtons('Whole run')}</span><span class="legend">${LEGEND}</span>`;
+  const chart = { title: `seed ${seed}: ${verdict}`, verdict, header, tools };
+  return chartPage({ ...chart, style: STYLE, script: SCRIPT, data: pageData(result, recording) });
 }
+
+const STYLE = `
+:root { --leader: #2f9468; --follower: #9fb4c9; --candidate: #d9952f; --down: #e7e9eb;
+  --starting: #cfd4da; --acknowledged: #4a7fc1; --notApplied: #c9a2a0; --unknown: #b6bcc4; }
+@media (prefers-color-scheme: dark) { :root {
+  --leader: #4fbd8d; --follower: #47586a; --down: #23282d; --starting: #343b42;
+  --acknowledged: #6ea3e6; --notApplied: #7c5654; --unknown: #565e67; } }
+.failed h1 b { color: var(--bad); }
+`;
 
 const LEGEND = [
   ['leader', 'leader'],
@@ -143,13 +129,4 @@ function grouped<T>(items: readonly T[], nameOf: (item: T) => string): [string, 
     else group.push(item);
   }
   return [...groups].sort(([a], [b]) => a.localeCompare(b, 'en', { numeric: true }));
-}
-
-function markup(text: string): string {
-  return text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
-}
-
-/** JSON escaped so that it cannot close its script element. */
-function scriptJson(data: object): string {
-  return JSON.stringify(data).replaceAll('<', '\\u003c');
 }

@@ -1,0 +1,58 @@
+import { CHART_SCRIPT } from './chart-script.ts';
+import { STYLE } from './style.ts';
+
+/** Bars in lanes, along an axis of time. */
+export interface Chart {
+  readonly title: string;
+  /** The class of the body. */
+  readonly verdict: string;
+  /** Markup above the tools. */
+  readonly header: string;
+  /** Markup that includes `zoomButtons`. */
+  readonly tools: string;
+  /** Further CSS rules. */
+  readonly style?: string;
+  /** The script's `data`. The axis goes up to its `end`. */
+  readonly data: object;
+  /** Defines `lanes`, `drawBars` and `timeText`, sets `height`, and calls `draw`. */
+  readonly script: string;
+}
+
+/** A self-contained HTML page. */
+export function chartPage(chart: Chart): string {
+  return `<!doctype html>
+<html lang="en">
+<head>
+<meta charset="utf-8">
+<meta name="viewport" content="width=device-width, initial-scale=1">
+<meta http-equiv="Content-Security-Policy"
+  content="default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'">
+<title>${markup(chart.title)}</title>
+<style>${STYLE}${chart.style ?? ''}</style>
+</head>
+<body class="${chart.verdict}">
+<header>${chart.header}</header>
+<div class="tools">${chart.tools}</div>
+<div id="chart"><div id="names"></div></div>
+<div id="tip" role="tooltip"></div>
+<script id="data" type="application/json">${scriptJson(chart.data)}</script>
+<script>${CHART_SCRIPT}${chart.script}</script>
+</body>
+</html>
+`;
+}
+
+export function zoomButtons(whole: string): string {
+  return `<button id="out" aria-label="zoom out">−</button>
+<button id="in" aria-label="zoom in">+</button>
+<button id="all">${whole}</button>`;
+}
+
+export function markup(text: string): string {
+  return text.replace(/[&<>"']/g, (character) => `&#${character.charCodeAt(0)};`);
+}
+
+/** JSON escaped so that it cannot close its script element. */
+function scriptJson(data: object): string {
+  return JSON.stringify(data).replaceAll('<', '\\u003c');
+}
