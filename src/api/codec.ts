@@ -9,6 +9,7 @@ export {
   encodeCloseSessionResult,
   encodeOpenSessionResult,
   encodeResolveResult,
+  errorAnswer,
 } from './codec/answer.ts';
 export {
   decodeCloseSession,

@@ -1,5 +1,5 @@
 import { compareBytes, concatBytes, utf8Bytes, utf8String } from '../lib/index.ts';
-import type { KeyValue } from './command.ts';
+import type { KeyValue, RevisionBounds } from './command.ts';
 import { KvError } from './errors.ts';
 import { type KeyRange, overlaps, prefixRange, withPrefix } from './key-range.ts';
 import { API_LIMITS } from './limits.ts';
@@ -112,4 +112,17 @@ export function validateMove(move: Move): Refusal | null {
     return invalid('the keys of the span share no prefix to replace: name one with "strip"');
   }
   return overlaps(range, movedRange(move)) ? invalid('the target overlaps the moved span') : null;
+}
+
+/** Whether a key passes the revision filters of a range. */
+export function isInBounds(
+  { modRevision, createRevision }: Pick<KeyValue, 'modRevision' | 'createRevision'>,
+  bounds: RevisionBounds | undefined,
+): boolean {
+  return (
+    modRevision >= (bounds?.minModRevision ?? modRevision) &&
+    modRevision <= (bounds?.maxModRevision ?? modRevision) &&
+    createRevision >= (bounds?.minCreateRevision ?? createRevision) &&
+    createRevision <= (bounds?.maxCreateRevision ?? createRevision)
+  );
 }

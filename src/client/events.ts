@@ -1,5 +1,5 @@
 import { decodeAnswer, type KvError } from '../api/index.ts';
-import { DecodeError } from '../lib/index.ts';
+import { DecodeError, nullOn } from '../lib/index.ts';
 import type { ChannelFactory, ChannelHandlers, ClerkChannel } from './connection/channel.ts';
 import { type Endpoint, endpointText } from './connection/endpoint.ts';
 import { withJson } from './json-ids.ts';
@@ -95,11 +95,6 @@ export class ObservedChannels implements ChannelFactory {
 }
 
 function isSuccess(answer: Uint8Array): boolean {
-  try {
-    return decodeAnswer(answer).type !== 'error';
-  } catch (error) {
-    // The link reports an unreadable answer.
-    if (error instanceof DecodeError) return false;
-    throw error;
-  }
+  // The link reports an unreadable answer.
+  return nullOn(DecodeError, () => decodeAnswer(answer).type !== 'error') ?? false;
 }

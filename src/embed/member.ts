@@ -1,4 +1,4 @@
-import { systemClock as clock, systemRandom as random, type Timer } from '../io/index.ts';
+import { systemClock as clock, systemRandom as random, sleep, type Timer } from '../io/index.ts';
 import { Replica } from '../replica/index.ts';
 import { handOver } from '../server/shared.ts';
 import type { BulkMessage, Transport } from '../transport/index.ts';
@@ -123,7 +123,7 @@ export class EmbeddedMember<M> {
     this.#calls.refuseNew();
     const endMs = clock.nowMs() + 4 * timing.electionTimeoutMs;
     while (this.#calls.count > 0 && clock.nowMs() < endMs) {
-      await new Promise<void>((resolve) => clock.setTimer(timing.tickMs, resolve));
+      await sleep(clock, timing.tickMs);
     }
     await handOver({
       memberId,

@@ -7,6 +7,7 @@ import {
   STATUS_RESPONSE,
 } from '../api/etcd/cluster.ts';
 import { EMPTY_REQUEST, HEADER_ONLY } from '../api/etcd/common.ts';
+import { sleep } from '../io/index.ts';
 import { ALARM, alarmsOf } from './alarm-service.ts';
 import { clusterHeaderOf, type EtcdContext, headerOf } from './context.ts';
 import { hashDatabase } from './database-hash.ts';
@@ -89,6 +90,6 @@ async function moveLeader({ member, clock, limits }: EtcdContext, target: bigint
   const endMs = clock.nowMs() + limits.moveLeaderMs;
   while (service.status().leader?.memberId !== target) {
     if (clock.nowMs() > endMs) throw errorOf({ code: 'REQUEST_TIMEOUT', message: '' });
-    await new Promise<void>((resolve) => clock.setTimer(limits.moveLeaderLookMs, resolve));
+    await sleep(clock, limits.moveLeaderLookMs);
   }
 }

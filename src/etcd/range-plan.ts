@@ -1,7 +1,7 @@
 import { KEY_VALUE } from '../api/etcd/common.ts';
-import type { Range, RangeOrder, RevisionBounds } from '../api/index.ts';
+import { isInBounds, keyAfter, type Range, type RangeOrder } from '../api/index.ts';
 import type { Work } from '../io/index.ts';
-import { compareBytes, concatBytes } from '../lib/index.ts';
+import { compareBytes } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
 import { errorOf } from './errors.ts';
 import type { Change, ChangeId, PastCounts, StateRows } from './file/state-rows.ts';
@@ -111,11 +111,12 @@ class Search {
       bytesLeft -= LOOK_BYTES;
       if (this.#found.length < this.#neededMax) {
         const change = changeAt(rows, by);
-        if (isWithin(by, change, bounds)) this.#found.push(this.#foundAt(by, change));
+        const revisions = { modRevision: by.revision, createRevision: change.after.createRevision };
+        if (isInBounds(revisions, bounds)) this.#found.push(this.#foundAt(by, change));
         bytesLeft -= change.after.value.length;
       } else if (this.#total !== null) return;
       if (bytesLeft > 0) continue;
-      this.#from = successorOf(key);
+      this.#from = keyAfter(key);
       return;
     }
   }
@@ -184,21 +185,6 @@ export function fieldBytes(length: number): number {
   return bytes + length;
 }
 
-function isWithin(
-  { revision }: ChangeId,
-  { after: { createRevision } }: LiveChange,
-  bounds: RevisionBounds | undefined,
-): boolean {
-  if (bounds === undefined) return true;
-  const { minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = bounds;
-  return (
-    revision >= (minModRevision ?? 0) &&
-    revision <= (maxModRevision ?? Number.MAX_SAFE_INTEGER) &&
-    createRevision >= (minCreateRevision ?? 0) &&
-    createRevision <= (maxCreateRevision ?? Number.MAX_SAFE_INTEGER)
-  );
-}
-
 function rankOf({ revision }: ChangeId, { after }: LiveChange, { target }: RangeOrder) {
   switch (target) {
     case 'key':
@@ -226,9 +212,4 @@ function compareRanks(a: Found, b: Found, rows: StateRows): number {
   const order = compareBytes(a.rank, b.rank);
   if (order !== 0 || a.rank.length < RANK_BYTES) return order;
   return compareBytes(changeAt(rows, a.by).after.value, changeAt(rows, b.by).after.value);
-}
-
-/** The first key after this one. */
-function successorOf(key: Uint8Array): Uint8Array {
-  return concatBytes([key, Uint8Array.of(0)]);
 }

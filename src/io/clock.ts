@@ -1,5 +1,6 @@
 import { performance } from 'node:perf_hooks';
 import timers from 'node:timers';
+import { onAbort } from './on-abort.ts';
 
 // Kept from the start, because the fake timers of an application's tests would stop every call.
 const { setTimeout, clearTimeout, setImmediate, clearImmediate } = timers;
@@ -50,3 +51,21 @@ export const systemClock: Clock = {
     setImmediate(run);
   },
 };
+
+/** Resolves after the delay, or as soon as the signal has aborted. */
+export function sleep(
+  clock: Pick<Clock, 'setTimer'>,
+  delayMs: number,
+  signal?: AbortSignal,
+): Promise<void> {
+  return new Promise((resolve) => {
+    const end = (): void => {
+      timer.cancel();
+      forget();
+      resolve();
+    };
+    const timer = clock.setTimer(delayMs, end);
+    const forget = onAbort(signal, end);
+    if (signal?.aborted === true) end();
+  });
+}

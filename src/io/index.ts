@@ -10,7 +10,7 @@ import type { Network } from './network.ts';
 import type { Random } from './random.ts';
 
 export { awakeClock } from './awake-clock.ts';
-export { type Clock, systemClock, type Timer } from './clock.ts';
+export { type Clock, sleep, systemClock, type Timer } from './clock.ts';
 export { type Disk, DiskError, type DiskFile, type DiskLock } from './disk.ts';
 export { absolutePath, realPath } from './disk-path.ts';
 export { encryptedNetwork } from './encrypted-network.ts';

@@ -1,4 +1,5 @@
 import { createServer, Socket } from 'node:net';
+import { asError } from '../lib/index.ts';
 import { boundedLookup } from './bounded-lookup.ts';
 import type { Address, Connection, Listener, Network } from './network.ts';
 import { PLAIN, remoteOf, SocketConnection, startListening } from './socket-connection.ts';
@@ -31,7 +32,7 @@ function connect(address: Address): Connection {
     socket.connect({ host, port, lookup: lookUp });
   } catch (error) {
     // An early failure (port out of range) is reported like any other.
-    socket.destroy(error instanceof Error ? error : new Error(String(error)));
+    socket.destroy(asError(error));
   }
   return connection;
 }

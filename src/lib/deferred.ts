@@ -15,3 +15,10 @@ export function deferred<T>(): Deferred<T> {
   });
   return { promise, resolve, reject };
 }
+
+/** Settles when `start` calls its callback. */
+export function settled(start: (done: (error?: Error | null) => void) => void): Promise<void> {
+  return new Promise((resolve, reject) => {
+    start((error) => (error == null ? resolve() : reject(error)));
+  });
+}

@@ -17,7 +17,7 @@ export {
   isBytes,
 } from './bytes.ts';
 export { recognizeCopies } from './copies.ts';
-export { type Deferred, deferred } from './deferred.ts';
+export { type Deferred, deferred, settled } from './deferred.ts';
 export { DURATION_MAX_MS, parseDurationMs } from './duration.ts';
 export { errorFields } from './error-fields.ts';
 export { IntMap } from './int-map.ts';
@@ -29,6 +29,7 @@ export { ProtoReader, ProtoWriter, TooManyFieldsError } from './proto.ts';
 export * from './proto-table.ts';
 export { ByteReader, DecodeError } from './reader.ts';
 export { misspelled, suggest } from './suggest.ts';
+export { asError, codeOf, nullOn } from './thrown.ts';
 export { utf8Bytes, utf8String } from './utf8.ts';
 export { withoutLogin } from './without-login.ts';
 export { ByteWriter } from './writer.ts';

@@ -1,4 +1,5 @@
 import type { MemberReply } from '../api/index.ts';
+import { asError } from '../lib/index.ts';
 import { type Probed, Probes } from './actors/probes.ts';
 import { changeOnce } from './actors/single-calls.ts';
 import { readEverything } from './oracles/liveness.ts';
@@ -53,7 +54,7 @@ export async function loseFounders(
     await new Loss(stage, probes, shape).run(kind);
     stage.counters.add(`sometimes: founders lost their disks (${kind})`);
   } catch (error) {
-    failure = error instanceof Error ? error : new Error(String(error));
+    failure = asError(error);
     stage.world.trace('world', failure.message);
   }
   for (const member of stage.members) member.process?.kill();

@@ -1,3 +1,4 @@
+import { asError } from '../lib/index.ts';
 import type { Member } from '../server/internal.ts';
 import { Tenant } from './actors/tenant-actor.ts';
 import { LifeOracle } from './oracles/life-oracle.ts';
@@ -59,7 +60,7 @@ export async function replaceCluster(
     await new Succession(stage, tenants, kind).run();
     counters.add(`sometimes: cluster replaced under running clerks (${kind})`);
   } catch (error) {
-    failure = error instanceof Error ? error : new Error(String(error));
+    failure = asError(error);
     world.trace('world', failure.message);
   }
   for (const member of members) member.process?.kill();

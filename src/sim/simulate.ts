@@ -1,5 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { checkAppends, checkLinearizable } from '../checker/index.ts';
+import { asError } from '../lib/index.ts';
 import type { Counters } from './counters.ts';
 import { type FaultRecord, Faults } from './faults/faults.ts';
 import { loseFounders } from './lost-founders.ts';
@@ -70,7 +71,7 @@ export async function simulate(seed: number, options: SimulateOptions = {}): Pro
     judge(history, await proveLiveness(stage));
     stage.access?.judge.finish();
   } catch (error) {
-    failure = error instanceof Error ? error : new Error(String(error));
+    failure = asError(error);
     world.trace('world', failure.message);
   } finally {
     restore?.();

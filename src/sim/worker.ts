@@ -1,10 +1,11 @@
 /** The child process of `forkRunner`. It answers each task with a report until its parent exits. */
+import { asError } from '../lib/index.ts';
 import { runTask, type Task, type WorkerAnswer } from './runner.ts';
 
 process.on('message', (task: Task) => {
   runTask(task).then(
     (report) => answer({ report }),
-    (error: unknown) => answer({ error: error instanceof Error ? error.message : String(error) }),
+    (error: unknown) => answer({ error: asError(error).message }),
   );
 });
 process.on('disconnect', () => process.exit());

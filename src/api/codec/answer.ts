@@ -228,3 +228,8 @@ function readRangeResult(reader: ProtoReader): RangeResult {
   }
   return { type: 'range', revision, kvs, more, count };
 }
+
+/** An error as an encoded answer, without a hint at the leader. */
+export function errorAnswer({ code, message }: Pick<ErrorResult, 'code' | 'message'>): Uint8Array {
+  return encodeAnswer({ type: 'error', code, message, leader: null });
+}

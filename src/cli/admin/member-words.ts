@@ -1,4 +1,10 @@
-import { type ClusterMembers, type MemberRecord, parseEndpoint } from '../../client/index.ts';
+import {
+  type ClusterMembers,
+  KvError,
+  type MemberRecord,
+  parseEndpoint,
+} from '../../client/index.ts';
+import { nullOn } from '../../lib/index.ts';
 import { CliError, EXIT, oneLine, usageError } from '../exit.ts';
 import { id } from '../output.ts';
 
@@ -36,13 +42,7 @@ export function peerUrlsOf(text: string): string[] {
 }
 
 function isPeerUrl(url: string): boolean {
-  if (!/^https?:\/\/.*[^/]$/i.test(url)) return false;
-  try {
-    parseEndpoint(url);
-    return true;
-  } catch {
-    return false;
-  }
+  return /^https?:\/\/.*[^/]$/i.test(url) && nullOn(KvError, () => parseEndpoint(url)) !== null;
 }
 
 /** As etcd prints ids of members. */

@@ -5,6 +5,7 @@ import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { systemDisk } from '../../io/index.ts';
+import { codeOf, settled } from '../../lib/index.ts';
 import { CliError, EXIT, oneLine, orExit, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 
@@ -222,16 +223,6 @@ function throughTo(path: string): Pick<Target, 'leftover' | 'isStandardOutput'> 
   return { leftover: `${oneLine(path)} got no valid snapshot`, isStandardOutput: false };
 }
 
-function settled(start: (done: (error?: Error | null) => void) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    start((error) => (error === null || error === undefined ? resolve() : reject(error)));
-  });
-}
-
 function onDisk<T>(path: string, run: () => Promise<T>): Promise<T> {
   return orExit(EXIT.failed, `${oneLine(path)}: `, run);
-}
-
-function codeOf(thrown: unknown): unknown {
-  return thrown instanceof Error && 'code' in thrown ? thrown.code : null;
 }

@@ -1,6 +1,7 @@
 import { Command } from 'commander';
 import { KvError } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
+import { sleep, systemClock } from '../../io/index.ts';
 import { parseDurationMs } from '../../lib/index.ts';
 import {
   type CallOptions,
@@ -88,7 +89,7 @@ function keepAliveCommand(host: Host, finish: (code: ExitCode) => void): Command
               value: { id: idText(lease), ttl },
             });
             if (flags.once === true || !isRead) return EXIT.ok;
-            await pause(Math.floor(ttlMs / KEEP_ALIVES_PER_LIFE), host.signal);
+            await sleep(systemClock, Math.floor(ttlMs / KEEP_ALIVES_PER_LIFE), host.signal);
             if (host.signal.aborted) return EXIT.interrupted;
           }
         }),
@@ -180,18 +181,4 @@ async function change(
   } finally {
     await clerk.close();
   }
-}
-
-/** Resolves after `ms`, or when the signal is aborted. */
-function pause(ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', end);
-      resolve();
-    };
-    const timer = setTimeout(end, ms);
-    signal.addEventListener('abort', end);
-    if (signal.aborted) end();
-  });
 }

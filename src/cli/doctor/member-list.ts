@@ -1,6 +1,7 @@
 import { type ClusterMembers, fetchMembers, KvError, parseEndpoint } from '../../client/index.ts';
 import type { Listed } from '../../doctor/index.ts';
 import { fetchPage, type PageOptions } from '../../doctor/index.ts';
+import { nullOn } from '../../lib/index.ts';
 import { oneLine, reasonOf } from '../exit.ts';
 import { id } from '../output.ts';
 
@@ -78,11 +79,5 @@ export function listedOf({
 
 /** False for an advertised URL that no client can use, such as one of a Unix socket. */
 function isUsable(url: string): boolean {
-  try {
-    parseEndpoint(url);
-    return true;
-  } catch (error) {
-    if (error instanceof KvError) return false;
-    throw error;
-  }
+  return nullOn(KvError, () => parseEndpoint(url)) !== null;
 }

@@ -1,6 +1,7 @@
 import { basename } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
+import { sleep, systemClock } from '../../io/index.ts';
 import { ProcessCluster } from '../cluster/index.ts';
 import { CliError, EXIT, type ExitCode, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
@@ -87,7 +88,7 @@ async function watch(
       say(now === null ? '  no leader' : `  leader is ${now}`);
     }
     leader = now;
-    await sleep(POLL_MS, host.signal);
+    await sleep(systemClock, POLL_MS, host.signal);
   }
 }
 
@@ -145,19 +146,6 @@ export function numberFlag(
 function aborted(signal: AbortSignal): Promise<void> {
   if (signal.aborted) return Promise.resolve();
   return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
-}
-
-/** Waits `delayMs`, or until the signal. */
-function sleep(delayMs: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const wake = (): void => {
-      clearTimeout(timer);
-      signal.removeEventListener('abort', wake);
-      resolve();
-    };
-    const timer = setTimeout(wake, delayMs);
-    signal.addEventListener('abort', wake);
-  });
 }
 
 /** How to invoke this command: by name if it is installed globally, else through npx. */

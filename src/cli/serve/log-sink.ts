@@ -39,11 +39,6 @@ export class LogSink {
     this.#lossLine = lossLine;
   }
 
-  /** Lines dropped since the last report. */
-  get lostLines(): number {
-    return this.#lostLines;
-  }
-
   /** Takes one line, line feed included. */
   write(line: string): void {
     const bytes = Buffer.from(line);

@@ -1,7 +1,7 @@
 import { AUTHENTICATE_REQUEST, AUTHENTICATE_RESPONSE } from '../../api/etcd/auth.ts';
 import { KvError } from '../../api/index.ts';
 import type { Timer } from '../../io/index.ts';
-import { DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
+import { DecodeError, EMPTY_BYTES, nullOn } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { type Endpoint, endpointText } from './endpoint.ts';
 import { Exchange } from './exchange.ts';
@@ -65,12 +65,7 @@ export async function authenticate(
 
 /** Empty if the answer has no token or is malformed. */
 function tokenIn(answer: Uint8Array): string {
-  try {
-    return AUTHENTICATE_RESPONSE.decode(answer).token;
-  } catch (error) {
-    if (error instanceof DecodeError) return '';
-    throw error;
-  }
+  return nullOn(DecodeError, () => AUTHENTICATE_RESPONSE.decode(answer).token) ?? '';
 }
 
 function isNotEnabled({ code, message }: GrpcStatus): boolean {

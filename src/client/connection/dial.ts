@@ -7,6 +7,7 @@ import {
 } from 'node:tls';
 import { KvError } from '../../api/index.ts';
 import { type OptionNames, TLS_PROTOCOL } from '../../io/index.ts';
+import { asError } from '../../lib/index.ts';
 import type { Endpoint } from './endpoint.ts';
 
 /** Trust and client identity for `https` endpoints. All values are PEM. */
@@ -116,7 +117,7 @@ function contextOf({ ca, cert, key }: ClerkTls): SecureContext {
       ...(key === undefined ? {} : { key: Buffer.from(key) }),
     });
   } catch (cause) {
-    const said = cause instanceof Error ? cause.message : String(cause);
+    const said = asError(cause).message;
     throw new KvError('INVALID_ARGUMENT', `tls: cannot be used: ${said}`, { cause });
   }
 }

@@ -1,5 +1,5 @@
 import { KvError } from '../../api/index.ts';
-import { withoutLogin } from '../../lib/index.ts';
+import { nullOn, withoutLogin } from '../../lib/index.ts';
 import { expected } from '../arguments.ts';
 
 /** A member's client address. */
@@ -50,12 +50,7 @@ export function refuseLogin(text: string): void {
 
 /** The endpoint of a member's advertised URL; null when this client cannot use it. */
 export function tryParseEndpoint(text: string): Endpoint | null {
-  try {
-    return parseEndpoint(text);
-  } catch (error) {
-    if (error instanceof KvError) return null;
-    throw error;
-  }
+  return nullOn(KvError, () => parseEndpoint(text));
 }
 
 /** `host:port` for a URL, without any IPv6 zone such as in `fe80::1%eth0` (RFC 6874). */

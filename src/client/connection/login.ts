@@ -1,5 +1,5 @@
 import { KvError } from '../../api/index.ts';
-import type { Clock } from '../../io/index.ts';
+import { sleep } from '../../io/index.ts';
 import { recognizeCopies } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { authenticate, type LoginWait } from './authenticate.ts';
@@ -129,7 +129,7 @@ export class Login {
       const mayChange = typeof secret === 'function' && this.#hasLoggedIn;
       if (!mayChange || io.clock.nowMs() >= untilMs || wait.signal.aborted) throw refused.error;
       wait.onProgress();
-      await pause(io.clock, wait.signal);
+      await sleep(io.clock, CLERK_LIMITS.loginBeatMs, wait.signal);
     }
   }
 }
@@ -139,17 +139,4 @@ recognizeCopies(Login, 'Login');
 export function loginOf(auth: ClerkAuth | Login | undefined): Login | null {
   if (auth === undefined) return null;
   return auth instanceof Login ? auth : new Login(auth);
-}
-
-/** Waits `loginBeatMs`, or until the signal aborts. */
-function pause(clock: Clock, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve) => {
-    const end = (): void => {
-      timer.cancel();
-      signal.removeEventListener('abort', end);
-      resolve();
-    };
-    const timer = clock.setTimer(CLERK_LIMITS.loginBeatMs, end);
-    signal.addEventListener('abort', end);
-  });
 }

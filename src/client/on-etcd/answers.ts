@@ -1,4 +1,5 @@
 import {
+  isInBounds,
   type KeyValue,
   overlaps,
   type Range,
@@ -100,21 +101,12 @@ async function readAfter(
   const before = await read(etcd, readOf(range.range, { revision: revision - 1 }));
   const after = await read(etcd, readOf(range.range, { revision }));
   const all = [...before.kvs.filter((kv) => !isWritten(kv)), ...after.kvs.filter(isWritten)];
-  const wanted = range.countOnly ? [] : all.filter((kv) => isInBounds(kv, range));
+  const wanted = range.countOnly ? [] : all.filter((kv) => isInBounds(kv, range.bounds));
   const kvs = wanted
     .sort((a, b) => rankOf(a, b, range) || compareBytes(a.key, b.key))
     .slice(0, range.limit ?? wanted.length)
     .map((kv) => (range.keysOnly ? { ...kv, value: EMPTY_BYTES } : kv));
   return { type: 'range', revision, kvs, more: kvs.length < wanted.length, count: all.length };
-}
-
-function isInBounds({ modRevision, createRevision }: KeyValue, { bounds }: Range): boolean {
-  return (
-    modRevision >= (bounds?.minModRevision ?? modRevision) &&
-    modRevision <= (bounds?.maxModRevision ?? modRevision) &&
-    createRevision >= (bounds?.minCreateRevision ?? createRevision) &&
-    createRevision <= (bounds?.maxCreateRevision ?? createRevision)
-  );
 }
 
 function rankOf(a: KeyValue, b: KeyValue, { order }: Range): number {

@@ -1,6 +1,7 @@
 import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
+import { asError } from '../../lib/index.ts';
 import { revokedSerials } from './crl.ts';
 import { TLS_LIMITS } from './limits.ts';
 import { contextBase, type TlsProtocol } from './protocol.ts';
@@ -153,6 +154,6 @@ function attempt<Value>(file: string, run: () => Value): Value {
 
 function asTlsError(file: string, error: unknown): TlsError {
   if (error instanceof TlsError) return error;
-  const message = error instanceof Error ? error.message : String(error);
+  const message = asError(error).message;
   return new TlsError(file, `cannot be used: ${message}`, { cause: error });
 }

@@ -1,6 +1,7 @@
 import { createPrivateKey, generateKeyPairSync, randomBytes, X509Certificate } from 'node:crypto';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { asError } from '../../lib/index.ts';
 import type { Clock } from '../clock.ts';
 import type { Log } from '../log.ts';
 import { TlsError } from './credentials.ts';
@@ -46,7 +47,7 @@ export async function keepSelfSigned(options: SelfSignedOptions): Promise<void> 
     await writeAnew(keyFile, String(key));
     await writeAnew(certFile, certificate);
   } catch (cause) {
-    const said = cause instanceof Error ? cause.message : String(cause);
+    const said = asError(cause).message;
     throw new TlsError(certFile, `cannot be made: ${said}`, { cause });
   }
   const { fingerprint256 } = new X509Certificate(certificate);

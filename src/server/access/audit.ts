@@ -1,5 +1,6 @@
 import { GRPC_STATUS } from '../../grpc/index.ts';
 import { absolutePath, type Clock, type Io, type Log, type LogFields } from '../../io/index.ts';
+import { asError } from '../../lib/index.ts';
 import {
   AUDIT_LEVELS,
   type AuditEntry,
@@ -58,7 +59,7 @@ export async function openAudit(
     const audit = auditTo((entry) => file.write(lineOf(entry)), kept, clock);
     return { ...audit, close: () => file.close() };
   } catch (cause) {
-    const said = cause instanceof Error ? cause.message : String(cause);
+    const said = asError(cause).message;
     throw new ConfigError(`--audit-log: ${said}`, { cause });
   }
 }

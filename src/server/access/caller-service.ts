@@ -1,19 +1,14 @@
 import {
   type Caller,
-  encodeAnswer,
   encodeCall,
+  errorAnswer,
   isCall,
   type KvService,
   type Query,
 } from '../../api/index.ts';
 import { briefBytes, copyBytes, EMPTY_BYTES } from '../../lib/index.ts';
 
-const NOT_A_COMMAND = encodeAnswer({
-  type: 'error',
-  code: 'INVALID_ARGUMENT',
-  message: 'not a command',
-  leader: null,
-});
+const NOT_A_COMMAND = errorAnswer({ code: 'INVALID_ARGUMENT', message: 'not a command' });
 
 /**
  * A member's service for one user. It attaches the caller to each command and query, so that the

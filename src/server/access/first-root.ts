@@ -9,6 +9,7 @@ import {
 } from '../../api/index.ts';
 import { isBcryptHash, type StateRows } from '../../etcd/file/index.ts';
 import type { Clock, Log, LogFields, Timer } from '../../io/index.ts';
+import { asError } from '../../lib/index.ts';
 import type { LocalState, MemberRequests } from '../member/faces.ts';
 import { ConfigError } from '../settings/options.ts';
 import { askBarrier } from './barrier.ts';
@@ -53,7 +54,7 @@ export async function readRootHash(file: string | undefined): Promise<string | n
   try {
     text = (await readFile(file, 'utf8')).trim();
   } catch (cause) {
-    const said = cause instanceof Error ? cause.message : String(cause);
+    const said = asError(cause).message;
     const advice = 'once the cluster has users, the setting can be removed';
     throw new ConfigError(`${flag}: ${said} (${advice})`, { cause });
   }

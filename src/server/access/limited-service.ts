@@ -1,6 +1,5 @@
 import {
-  encodeAnswer,
-  type KvError,
+  errorAnswer,
   type KvService,
   type Query,
   type Reply,
@@ -62,8 +61,4 @@ export function limitedService(service: KvService, parts: StreamOfUser): KvServi
 /** A clerk's watch is a repeated query. */
 function waitsForChanges({ query }: Query): boolean {
   return query.type === 'changes' && query.waitMs > 0;
-}
-
-function errorAnswer({ code, message }: KvError): Uint8Array {
-  return encodeAnswer({ type: 'error', code, message, leader: null });
 }

@@ -1,5 +1,6 @@
 import type { KvService, Reply, StateFeed } from '../../api/index.ts';
 import { type Clock, type Log, type Pace, RepeatGate } from '../../io/index.ts';
+import { asError } from '../../lib/index.ts';
 import { StoreError } from '../../store/index.ts';
 
 /*
@@ -37,7 +38,7 @@ export class Defects {
       return;
     }
     this.#count++;
-    const { message, stack } = error instanceof Error ? error : new Error(String(error));
+    const { message, stack } = asError(error);
     const text = 'a call ended with an internal error: please report this bug';
     const reason = message.slice(0, 1_000);
     this.#lines.error('defect', text, {

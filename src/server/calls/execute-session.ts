@@ -4,9 +4,9 @@ import {
   decodeCommand,
   decodeExecuteRequests,
   type ExecuteRequest,
-  encodeAnswer,
   encodeExecuteReplies,
   encodeHello,
+  errorAnswer,
   type IdentifiedAnswer,
   type KvService,
   type Query,
@@ -141,7 +141,7 @@ export class ExecuteSession {
     if (this.#refused?.refusal !== refusal) {
       this.#refused = {
         refusal,
-        answer: encodeAnswer({ type: 'error', ...refusal, leader: null }),
+        answer: errorAnswer(refusal),
       };
     }
     const { answer } = this.#refused;

@@ -11,7 +11,7 @@ import {
   type MoveLeaderResult,
 } from '../../api/index.ts';
 import { NO_REQUEST, unaryHandler } from '../../grpc/index.ts';
-import type { Clock } from '../../io/index.ts';
+import { type Clock, sleep } from '../../io/index.ts';
 import type { MemberAdministration, MemberRequests } from '../member/faces.ts';
 import type { Member } from '../member/member.ts';
 
@@ -68,7 +68,7 @@ async function moveLeader(scope: MembersScope, to: bigint): Promise<MoveLeaderRe
     const leader = member.status().leader?.memberId;
     if (leader !== undefined && leader !== memberId) return { type: 'moved', leader };
     if (to === 0n && leader === memberId) break;
-    await new Promise<void>((resolve) => clock.setTimer(LOOK_MS, resolve));
+    await sleep(clock, LOOK_MS);
   }
   return {
     type: 'refused',

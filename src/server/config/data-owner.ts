@@ -2,6 +2,7 @@ import { constants, type Stats } from 'node:fs';
 import { access, type FileHandle, lstat, open, readdir, stat } from 'node:fs/promises';
 import { userInfo } from 'node:os';
 import { DiskError } from '../../io/index.ts';
+import { codeOf } from '../../lib/index.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import { resolveDataDir } from './config.ts';
@@ -48,7 +49,7 @@ async function firstDenied(
     }
   } catch (error) {
     // The start creates a missing directory, and reports these other problems itself.
-    if (!['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'].includes(codeOf(error))) throw error;
+    if (!['ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP'].includes(codeOf(error) ?? '')) throw error;
   }
   return null;
 }
@@ -62,10 +63,6 @@ async function isUsable(path: string, found: Stats): Promise<boolean> {
     // A read-only file system, for example, is no matter of owners.
     return codeOf(error) !== 'EACCES';
   }
-}
-
-function codeOf(error: unknown): string {
-  return error instanceof Error && 'code' in error ? String(error.code) : '';
 }
 
 /** A user in a container may have only a number. */

@@ -13,6 +13,7 @@ import {
 import type { Done } from '../../dashboard/index.ts';
 import { errorOf } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
+import { sleep } from '../../io/index.ts';
 import { askBarrier } from '../access/barrier.ts';
 import { membersHashOf } from './cluster.ts';
 import type { Sources } from './open.ts';
@@ -80,7 +81,7 @@ export async function moveLeader({ sources, request }: Edit): Promise<Done> {
   const endMs = io.clock.nowMs() + MOVES_WITHIN_MS;
   while (io.clock.nowMs() < endMs && member.state.rows() !== null) {
     if (member.status().leader?.memberId === to) return { text: `${heir.name} leads now.` };
-    await new Promise<void>((resolve) => io.clock.setTimer(LOOK_MS, resolve));
+    await sleep(io.clock, LOOK_MS);
   }
   throw refused(`${heir.name} did not take over in time: check that it runs and has caught up`);
 }

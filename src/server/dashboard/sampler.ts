@@ -9,7 +9,7 @@ import {
 } from '../../api/index.ts';
 import type { BusyPrefix, SlowCall } from '../../dashboard/index.ts';
 import type { Clock } from '../../io/index.ts';
-import { DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
+import { DecodeError, EMPTY_BYTES, nullOn } from '../../lib/index.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 
 const { samplesPerPoint, slowMs, slowCallsMax, prefixesMax } = DASHBOARD_LIMITS;
@@ -120,13 +120,8 @@ export function busiest(rates: ReadonlyMap<string, number>): BusyPrefix[] {
 
 /** Null for commands about sessions, users, alarms or members. */
 function operationOf(bytes: Uint8Array): Operation | null {
-  try {
-    const command = decodeCommand(bytes);
-    return command.type === 'operation' ? command.operation : null;
-  } catch (error) {
-    if (error instanceof DecodeError) return null;
-    throw error;
-  }
+  const command = nullOn(DecodeError, () => decodeCommand(bytes));
+  return command?.type === 'operation' ? command.operation : null;
 }
 
 function keyOf(asked: Asked): Uint8Array {

@@ -1,4 +1,5 @@
 import type { KeyObject } from 'node:crypto';
+import { nullOn } from '../../lib/index.ts';
 import { signPss, verifyPss } from './jwt-pss.ts';
 
 /*
@@ -84,12 +85,7 @@ export async function verifyJwt(
 
 /** Null for anything but a JSON object. */
 function objectIn(bytes: Buffer): Claims | null {
-  try {
-    const value: unknown = JSON.parse(bytes.toString());
-    const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
-    return isObject ? (value as Claims) : null;
-  } catch (cause) {
-    if (cause instanceof SyntaxError) return null;
-    throw cause;
-  }
+  const value: unknown = nullOn(SyntaxError, () => JSON.parse(bytes.toString()));
+  const isObject = typeof value === 'object' && value !== null && !Array.isArray(value);
+  return isObject ? (value as Claims) : null;
 }

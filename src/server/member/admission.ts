@@ -3,7 +3,7 @@ import {
   type AlarmKind,
   COMMANDS_LEVEL,
   type ErrorCode,
-  encodeAnswer,
+  errorAnswer,
   isAlarmCommand,
   levelOf,
   namesOfLevel,
@@ -37,7 +37,7 @@ function tooNew(level: number): Uint8Array {
 }
 
 function refusal(code: ErrorCode, message: string): Uint8Array {
-  return encodeAnswer({ type: 'error', code, message, leader: null });
+  return errorAnswer({ code, message });
 }
 
 /** The conditions that decide whether a command may enter the log. */

@@ -1,4 +1,4 @@
-import type { Clock } from '../../io/index.ts';
+import { type Clock, sleep } from '../../io/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 
 export interface HandOverParts {
@@ -39,6 +39,6 @@ async function anotherLeads(parts: HandOverParts, endMs: number): Promise<void> 
     return isElsewhere || isClosing() || clock.nowMs() >= endMs;
   };
   while (!isOver()) {
-    await new Promise<void>((resolve) => clock.setTimer(timing.tickMs, resolve));
+    await sleep(clock, timing.tickMs);
   }
 }

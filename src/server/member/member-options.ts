@@ -50,7 +50,7 @@ export interface MemberOptions {
 }
 
 /** The member's data directory, which may be in memory. */
-export function directoryOf({ config }: MemberOptions): string {
+export function directoryOf({ config }: Pick<MemberOptions, 'config'>): string {
   return config.dataDir ?? 'memory';
 }
 

@@ -1,6 +1,7 @@
 import type { ClusterMember } from '../../api/index.ts';
 import type { DatabaseFile } from '../../etcd/file/index.ts';
 import type { Pace } from '../../io/index.ts';
+import { settled } from '../../lib/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { StoreError } from '../../store/index.ts';
 import { exportDatabase } from '../snapshots/export.ts';
@@ -36,7 +37,7 @@ export class MemberSnapshots {
   async open({ local }: { readonly local: boolean }): Promise<OpenedSnapshot> {
     const { state } = this.#parts;
     if (!local) await this.#caughtUp();
-    await this.#flushed();
+    await settled((done) => state.flush(done));
     const estimatedBytes = state.store.usage().usedBytes;
     return { reader: state.readRows(), estimatedBytes };
   }
@@ -46,7 +47,7 @@ export class MemberSnapshots {
     const { io } = options;
     // As in etcd, a member without a leader exports its local state.
     await this.#caughtUp().catch((cause: Error) => io.log.warn(`snapshot: ${cause.message}`));
-    await this.#flushed();
+    await settled((done) => state.flush(done));
     signal.throwIfAborted();
     io.log.info('snapshot: streaming', { format: 'etcd', index: state.durable.index });
     const onClosed = options.timers?.snapshot();
@@ -59,12 +60,6 @@ export class MemberSnapshots {
       if (cause instanceof StoreError && cause.code === 'CORRUPT') onDamage(cause);
       throw cause;
     }
-  }
-
-  #flushed(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#parts.state.flush((error) => (error === null ? resolve() : reject(error)));
-    });
   }
 
   /** Resolves when this member has applied all that was acknowledged before the call. */

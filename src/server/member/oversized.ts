@@ -2,8 +2,8 @@ import {
   API_LIMITS,
   commandOf,
   decodeAnswer,
-  encodeAnswer,
   encodeCommand,
+  errorAnswer,
   type Refusal,
   validateCommand,
 } from '../../api/index.ts';
@@ -52,7 +52,7 @@ function refusesLong<Undecided>(
   if (hasHead && inner.length <= commandBytesMax) return false;
   const command = hasHead ? decoded(inner) : null;
   const reason = (command === null ? null : validateCommand(command)) ?? TOO_LARGE;
-  const refusal = encodeAnswer({ type: 'error', ...reason, leader: null });
+  const refusal = errorAnswer(reason);
   if (command?.type !== 'operation' || command.session === null) {
     done(refusal);
     return true;

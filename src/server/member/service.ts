@@ -3,6 +3,7 @@ import {
   type ErrorCode,
   type ErrorResult,
   encodeAnswer,
+  errorAnswer,
   isAlarmCommand,
   isAuthCommand,
   isMemberCommand,
@@ -74,12 +75,7 @@ function countReadFailure(failures: MemberFailures, { type }: Refusal): void {
  * Only the leader itself proposes commands about the cluster and its members, so every door refuses
  * them. Alarms, users and roles are for clients of etcd.
  */
-const NOT_A_COMMAND = encodeAnswer({
-  type: 'error',
-  code: 'INVALID_ARGUMENT',
-  message: 'not a command',
-  leader: null,
-});
+const NOT_A_COMMAND = errorAnswer({ code: 'INVALID_ARGUMENT', message: 'not a command' });
 
 function isInternal(command: Uint8Array): boolean {
   return isClusterCommand(command) || isMemberCommand(command);
@@ -91,11 +87,9 @@ function isOfEtcd(command: Uint8Array): boolean {
 
 const NO_LEADER = { type: 'notLeader', leader: null } as const;
 
-const WITHDRAWN = encodeAnswer({
-  type: 'error',
+const WITHDRAWN = errorAnswer({
   code: 'CANCELLED_NOT_APPLIED',
   message: 'the query was withdrawn',
-  leader: null,
 });
 
 /** A member's service, until it is closed. */

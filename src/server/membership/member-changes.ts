@@ -2,9 +2,9 @@ import {
   type Caller,
   decodeCall,
   decodeMemberRequest,
-  encodeAnswer,
   encodeMemberCommand,
   encodeMemberReply,
+  errorAnswer,
   isCall,
   type KvError,
   type MemberRecord,
@@ -13,7 +13,7 @@ import {
 } from '../../api/index.ts';
 import type { Clock, Log } from '../../io/index.ts';
 import { type ClusterState, MEMBERS_LEVEL, type Members } from '../../kv/index.ts';
-import { DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
+import { DecodeError, EMPTY_BYTES, nullOn } from '../../lib/index.ts';
 import type { ConfChange, MemberId, MemberProgress, ProposeRefusal } from '../../raft/index.ts';
 import type { ProposeDone, ProposeOutcome } from '../../replica/index.ts';
 import type { MemberInfo } from '../../transport/index.ts';
@@ -119,7 +119,7 @@ export class MemberChanges {
       : { caller: undefined, command: bytes };
     const denial = this.#parts.refusalOf(caller);
     if (denial !== null) return done(errorAnswer(denial));
-    const request = decoded(command);
+    const request = nullOn(DecodeError, () => decodeMemberRequest(command));
     if (request === null) return done(refusal('invalidUrls', 'not a request'));
     if (this.#waiting.length >= WAITING_MAX) return done(refusal('changing', 'too many requests'));
     const sinceMs = clock.nowMs();
@@ -462,19 +462,6 @@ function replacedBy({ replaces }: MemberRecord, members: readonly MemberRecord[]
 }
 
 const NO_SUCCESSOR = refusal('unhealthy', 'it leads, and no other voter can take over now');
-
-function decoded(bytes: Uint8Array): MemberRequest | null {
-  try {
-    return decodeMemberRequest(bytes);
-  } catch (cause) {
-    if (cause instanceof DecodeError) return null;
-    throw cause;
-  }
-}
-
-function errorAnswer({ code, message }: KvError): Uint8Array {
-  return encodeAnswer({ type: 'error', code, message, leader: null });
-}
 
 function refusal(reason: MemberRefusal, text: string): Uint8Array {
   return encodeMemberReply({ type: 'refused', reason, text });

@@ -1,5 +1,6 @@
 import type { MemberRole } from '../../api/index.ts';
 import { KvError, parseEndpoint } from '../../client/index.ts';
+import { nullOn } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import { ConfigError, type InitialMember, type ServerOptions } from '../settings/options.ts';
@@ -155,12 +156,7 @@ function isMember({ memberId }: Pick<Membership, 'memberId'>) {
 
 /** Null if the flags describe no valid cluster, which is harmless once there is data. */
 function attemptInitial(options: ServerOptions, name: string): Membership | null {
-  try {
-    return initialMembership(options, name);
-  } catch (error) {
-    if (error instanceof ConfigError) return null;
-    throw error;
-  }
+  return nullOn(ConfigError, () => initialMembership(options, name));
 }
 
 function initialMembership(options: ServerOptions, name: string): Membership {

@@ -1,6 +1,6 @@
 import { advise } from '../../advice/index.ts';
 import type { KnownMembers, MemberRecord } from '../../api/index.ts';
-import type { Clock, Log, Timer } from '../../io/index.ts';
+import { type Clock, type Log, sleep, type Timer } from '../../io/index.ts';
 import { CALLED_WITHIN_MS, type Caller } from '../../transport/index.ts';
 import { ConfigError } from '../settings/options.ts';
 import { OtherVotersError } from './ask-terms.ts';
@@ -299,15 +299,7 @@ class Search<T> {
   async #pause(ms: number): Promise<void> {
     const { clock, signal } = this.#parts;
     signal?.throwIfAborted();
-    await new Promise<void>((resolve) => {
-      const end = (): void => {
-        timer.cancel();
-        signal?.removeEventListener('abort', end);
-        resolve();
-      };
-      const timer = clock.setTimer(ms, end);
-      signal?.addEventListener('abort', end);
-    });
+    await sleep(clock, ms, signal);
     signal?.throwIfAborted();
   }
 }

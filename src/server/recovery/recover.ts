@@ -3,6 +3,7 @@ import { readdir, stat } from 'node:fs/promises';
 import { encodeMemberCommand, type MemberRecord } from '../../api/index.ts';
 import { type Disk, type Log, realPath, systemClock } from '../../io/index.ts';
 import { encodeClusterCommand, LEVEL_MAX, provisionalLifeRows } from '../../kv/index.ts';
+import { settled } from '../../lib/index.ts';
 import { type ConfState, confAfter, type MemberId, membersOf } from '../../raft/index.ts';
 import { decodeBatch } from '../../replica/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
@@ -258,9 +259,7 @@ async function begin(parts: Parts, { index, nextTerm: term, conf }: Replayed): P
     keepsMembers: true,
   });
   for (const { table, key, value } of rows) store.put(table, key, value);
-  await new Promise<void>((resolve, reject) => {
-    state.flush((error) => (error === null ? resolve() : reject(error)));
-  });
+  await settled((done) => state.flush(done));
   await new Promise<void>((resolve) => {
     const hardState = { term, vote: null, commitIndex: base.index };
     wal.append({ hardState, entries: [], base }, resolve);

@@ -1,5 +1,6 @@
 import { advise } from '../../advice/index.ts';
 import type { ClusterState } from '../../kv/index.ts';
+import { settled } from '../../lib/index.ts';
 import type { ConfState, Entry, MemberId } from '../../raft/index.ts';
 import { decodeBatch, type StatePosition } from '../../replica/index.ts';
 import { resetState, StoreError } from '../../store/index.ts';
@@ -16,7 +17,7 @@ import {
 } from '../../wal/index.ts';
 import { lineageOf } from '../member/founding.ts';
 import { Member } from '../member/member.ts';
-import type { MemberOptions } from '../member/member-options.ts';
+import { directoryOf, type MemberOptions } from '../member/member-options.ts';
 import { type Answers, askTerms, type Decide, type OpenAskLink } from '../membership/ask-terms.ts';
 import { hasState } from '../membership/members-file.ts';
 import { REJOIN_MEMBERS_MIN } from '../membership/place.ts';
@@ -246,9 +247,7 @@ async function truncate(options: OpenMemberOptions, before: StatePosition): Prom
     for (const entry of salvage.entries) {
       if (entry.index === state.appliedIndex + 1) applyEntry(state, entry, config.confState);
     }
-    await new Promise<void>((resolve, reject) => {
-      state.flush((error) => (error === null ? resolve() : reject(error)));
-    });
+    await settled((done) => state.flush(done));
     return state.durable;
   });
   await replaceLog(options, {
@@ -337,10 +336,6 @@ function membersMaxOf({ config }: OpenMemberOptions): number {
 /** The current voters, as far as this member knows. */
 function votersOf({ voters, confState }: OpenMemberOptions['config']): readonly MemberId[] {
   return voters ?? confState.voters;
-}
-
-function directoryOf({ config }: OpenMemberOptions): string {
-  return config.dataDir ?? 'memory';
 }
 
 function walPlace(options: OpenMemberOptions): WalPlace {

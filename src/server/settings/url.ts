@@ -1,6 +1,6 @@
 import { isIP, isIPv6 } from 'node:net';
 import type { Address } from '../../io/index.ts';
-import { withoutLogin } from '../../lib/index.ts';
+import { nullOn, withoutLogin } from '../../lib/index.ts';
 import { ConfigError } from './options.ts';
 
 const PORT_MAX = 65_535;
@@ -45,12 +45,7 @@ export function parseUrl(option: string, text: string): Place {
 
 /** Whether this is a valid peer URL. As in etcd, a trailing slash is not allowed. */
 export function isPeerUrl(text: string): boolean {
-  try {
-    return parseUrl('', text).port > 0 && !text.endsWith('/');
-  } catch (cause) {
-    if (cause instanceof ConfigError) return false;
-    throw cause;
-  }
+  return !text.endsWith('/') && (nullOn(ConfigError, () => parseUrl('', text).port) ?? 0) > 0;
 }
 
 export function formatUrl({ host, port, tls }: Place): string {
@@ -84,12 +79,7 @@ export function isSameUrl(a: string, b: string): boolean {
     const { host, port } = bindAddress(parseUrl('', url), '127.0.0.1');
     return `${plainHost(host)} ${port}`;
   };
-  try {
-    return keyOf(a) === keyOf(b);
-  } catch (cause) {
-    if (cause instanceof ConfigError) return false;
-    throw cause;
-  }
+  return nullOn(ConfigError, () => keyOf(a) === keyOf(b)) ?? false;
 }
 
 /** One spelling for each address, and names in lower case. */

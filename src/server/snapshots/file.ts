@@ -1,6 +1,6 @@
 import { open } from 'node:fs/promises';
 import { StateCensus } from '../../kv/index.ts';
-import { recognizeCopies } from '../../lib/index.ts';
+import { asError, recognizeCopies } from '../../lib/index.ts';
 import { SnapshotParser } from '../../store/index.ts';
 import { decodeSnapshotMeta, isStateOf, type KvSnapshotMeta } from '../state/snapshot-meta.ts';
 
@@ -72,7 +72,7 @@ function describing<T>(run: () => T): T {
   try {
     return run();
   } catch (cause) {
-    throw new SnapshotError(cause instanceof Error ? cause.message : String(cause), { cause });
+    throw new SnapshotError(asError(cause).message, { cause });
   }
 }
 
@@ -137,6 +137,6 @@ export function inFile<T>(path: string, run: () => T): T {
 
 /** The same error with the path before it. */
 export function inFileError(path: string, cause: unknown): SnapshotError {
-  const said = cause instanceof Error ? cause.message : String(cause);
+  const said = asError(cause).message;
   return new SnapshotError(`${path}: ${said}`, { cause });
 }

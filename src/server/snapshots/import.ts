@@ -15,7 +15,7 @@ import {
   positionOf,
   StateImport,
 } from '../../kv/index.ts';
-import { bytesKey } from '../../lib/index.ts';
+import { bytesKey, settled } from '../../lib/index.ts';
 import { type DurableStore, durableStore, type Engine, StoreError } from '../../store/index.ts';
 import { HistoryEnds, nextTurn, openDatabaseFile, verifyDatabaseFile } from './database.ts';
 import { inFileError, SnapshotError, type SnapshotFileOptions } from './file.ts';
@@ -76,7 +76,8 @@ export async function importDatabase(
     for (;;) {
       signal?.throwIfAborted();
       const step = nextStep(path, steps);
-      if (store.unflushedBytes >= COMMIT_BYTES || step.done === true) await flushed(store);
+      if (store.unflushedBytes >= COMMIT_BYTES || step.done === true)
+        await settled((done) => store.flush(done));
       if (step.done === true) {
         const position = positionOf((table, key) => engine.get(table, key));
         return { ...step.value, position };
@@ -97,12 +98,6 @@ function nextStep<T>(path: string, steps: Iterator<void, T, undefined>): Iterato
   } catch (cause) {
     throw cause instanceof StoreError ? cause : inFileError(path, cause);
   }
-}
-
-function flushed(store: DurableStore): Promise<void> {
-  return new Promise((resolve, reject) => {
-    store.flush((error) => (error === null ? resolve() : reject(error)));
-  });
 }
 
 /** Copies rows from the buckets into the state. */

@@ -1,6 +1,7 @@
 import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { DiskError, type DiskLock, systemDisk } from '../../io/index.ts';
+import { asError, codeOf } from '../../lib/index.ts';
 import { MEMBERS_FILE } from '../membership/members-file.ts';
 import { ConfigError } from '../settings/options.ts';
 
@@ -162,9 +163,8 @@ async function namesIn(directory: string): Promise<string[] | null> {
   try {
     return await readdir(directory);
   } catch (cause) {
-    const code = cause instanceof Error && 'code' in cause ? cause.code : null;
-    if (code === 'ENOENT') return null;
-    const said = cause instanceof Error ? cause.message : String(cause);
+    if (codeOf(cause) === 'ENOENT') return null;
+    const said = asError(cause).message;
     throw new ConfigError(`--data-dir: '${directory}' can't be used: ${said}`, { cause });
   }
 }

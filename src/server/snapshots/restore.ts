@@ -8,7 +8,7 @@ import {
   provisionalLifeRows,
   type RowLookup,
 } from '../../kv/index.ts';
-import { assert, ByteWriter } from '../../lib/index.ts';
+import { assert, ByteWriter, settled } from '../../lib/index.ts';
 import { encodeConfState } from '../../raft/index.ts';
 import {
   type Engine,
@@ -232,12 +232,6 @@ function provisionalLife(
 ): string {
   const facts = [index, term, revision, stateHash, clusterId, bumpRevision ?? 0];
   return createHash('sha256').update(facts.join(' ')).digest('hex').slice(0, 32);
-}
-
-function settled(start: (done: (error: Error | null) => void) => void): Promise<void> {
-  return new Promise((resolvePromise, reject) => {
-    start((error) => (error === null ? resolvePromise() : reject(error)));
-  });
 }
 
 /** Creates a log that starts after the state, as if a snapshot had just been installed. */

@@ -1,4 +1,4 @@
-import { encodeAnswer } from '../../api/index.ts';
+import { errorAnswer } from '../../api/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
 import { decoded, mayAddData } from './quota.ts';
 
@@ -15,11 +15,9 @@ const BYTES_MAX = 64 * 1024 * 1024;
 const LOOK_MS = 10;
 
 /** The clerk retries this one. */
-const STILL_FREEING = encodeAnswer({
-  type: 'error',
+const STILL_FREEING = errorAnswer({
   code: 'OVERLOADED',
   message: 'the quota is reached, and history is being compacted: try again',
-  leader: null,
 });
 
 export interface DelayedWritesParts {

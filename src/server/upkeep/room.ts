@@ -1,5 +1,5 @@
 import { advise } from '../../advice/index.ts';
-import { encodeAnswer } from '../../api/index.ts';
+import { errorAnswer } from '../../api/index.ts';
 import type { Clock, Log } from '../../io/index.ts';
 import type { ConfState, MemberId } from '../../raft/index.ts';
 import type { Lineage } from '../../transport/index.ts';
@@ -95,7 +95,7 @@ export class Room {
     const name = full.map(this.#parts.nameOf).sort().join(' and of ');
     const makeRoom = advise('makeRoom', { name });
     const message = `database space exceeded: delete keys and compact, or ${makeRoom}`;
-    return encodeAnswer({ type: 'error', code: 'NO_SPACE', message, leader: null });
+    return errorAnswer({ code: 'NO_SPACE', message });
   }
 
   async #handOver(): Promise<void> {

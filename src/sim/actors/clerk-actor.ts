@@ -6,19 +6,16 @@ import {
   type Resolution,
   type Step,
 } from '../../client/index.ts';
-import { InvariantViolation, utf8Bytes } from '../../lib/index.ts';
+import { asError, InvariantViolation, utf8Bytes } from '../../lib/index.ts';
 import { isWithheld } from '../access/judge.ts';
 import { judgeDelete, judgeResult, judgeWrite } from '../oracles/answer-judge.ts';
 import type { CallEnd, Ending, History } from '../oracles/history.ts';
 import type { Oracle } from '../oracles/oracle.ts';
-import type { Replay } from '../oracles/replay.ts';
 import type { ClerkPlan } from '../plan.ts';
-import type { Planted } from '../planted.ts';
 import { Violation } from '../violation.ts';
-import type { ClientNetwork } from '../world/client-network.ts';
-import { type Process, wakingClock } from '../world/process.ts';
+import type { Process } from '../world/process.ts';
 import type { Stream } from '../world/streams.ts';
-import type { World } from '../world/world.ts';
+import { type ApplicationParts, clerkIo, later, startProcess } from './application.ts';
 import { STEP_LEASES, StepDraws } from './step-draws.ts';
 
 /** Probability that a clerk without calls under way is closed after a call. */
@@ -51,16 +48,9 @@ type RegisterCall = 'get' | 'put' | 'append' | 'txn' | 'delete';
 const NOTHING_TOLD = { output: null, deleted: null } as const;
 
 /** State shared by all clerks of a run. */
-export interface ClerkParts {
-  readonly world: World;
-  readonly network: ClientNetwork;
+export interface ClerkParts extends ApplicationParts {
   readonly history: History;
   readonly oracle: Oracle;
-  /** The replay of the committed log. */
-  readonly replay: Replay;
-  readonly planted: Planted;
-  readonly endpoints: readonly string[];
-  readonly skewMax: number;
   /** A clerk whose user was deleted gives its session up. */
   readonly usersChange: boolean;
 }
@@ -102,23 +92,13 @@ export class ClerkActor {
 
   /** Starts an incarnation. The previous one keeps running unless it was killed. */
   start(): void {
-    const { world, network, planted, endpoints, skewMax } = this.#parts;
+    const { world, network, endpoints } = this.#parts;
     const { plan } = this;
     const label = `${plan.name}.${++this.#incarnation}`;
-    const skew = {
-      offsetMs: this.#stream.below(1_000_000),
-      rate: 1 + this.#stream.between(-skewMax, skewMax),
-    };
-    const process = world.process(label, skew);
+    const process = startProcess(this.#parts, label, this.#stream);
     this.#process = process;
-    // A clerk's timers settle promises.
-    const clock = wakingClock(process, world);
     const channels = network.channels(process, plan.name);
-    const io = {
-      clock,
-      random: process.random,
-      channels: planted.channels?.(channels) ?? channels,
-    };
+    const io = clerkIo(this.#parts, process, channels);
     const options = {
       endpoints,
       requestTimeoutMs: plan.timeoutMs,
@@ -132,7 +112,7 @@ export class ClerkActor {
       (clerk) => this.#connected(process, clerk, ackedSeqs),
       () => {
         if (!process.alive || process !== this.#process) return;
-        this.#later(process, 100, () => this.restart());
+        later(this.#parts.world, process, 100, () => this.restart());
       },
     );
   }
@@ -175,7 +155,7 @@ export class ClerkActor {
   }
 
   #think(process: Process, clerk: Clerk): void {
-    this.#later(process, this.#stream.exponential(this.plan.thinkMs), () => {
+    later(this.#parts.world, process, this.#stream.exponential(this.plan.thinkMs), () => {
       if (this.#stopped) return;
       this.#countPending(process, 1);
       this.#call(process.name, clerk)
@@ -209,7 +189,7 @@ export class ClerkActor {
   #failed(process: Process, clerk: Clerk, error: unknown): void {
     const { world } = this.#parts;
     if (!(error instanceof KvError)) {
-      const reason = error instanceof Error ? error : new Error(String(error));
+      const reason = asError(error);
       const isBug = reason instanceof InvariantViolation;
       const cause = { cause: reason };
       world.stop(isBug ? new Violation('clerks do not break', reason.message, cause) : reason);
@@ -230,14 +210,6 @@ export class ClerkActor {
     if (error.code === 'SESSION_EXPIRED') this.#bereft.add(clerk);
     // A fenced clerk stops. All others continue.
     if (error.code !== 'SESSION_FENCED') this.#think(process, clerk);
-  }
-
-  #later(process: Process, delayMs: number, run: () => void): void {
-    const { world } = this.#parts;
-    world.schedule(process, { kind: 'timer', delayUs: delayMs * 1000, label: '' }, () => {
-      world.movePromises();
-      run();
-    });
   }
 
   #call(label: string, clerk: Clerk): Promise<void> {

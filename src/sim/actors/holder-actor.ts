@@ -1,14 +1,10 @@
 import { type Clerk, createClerk, KvError, type Lease } from '../../client/index.ts';
-import { InvariantViolation } from '../../lib/index.ts';
 import type { LeaseJudge } from '../oracles/lease-judge.ts';
-import type { Replay } from '../oracles/replay.ts';
 import type { HolderPlan } from '../plan.ts';
-import type { Planted } from '../planted.ts';
 import { Violation } from '../violation.ts';
-import type { ClientNetwork } from '../world/client-network.ts';
-import { type Process, wakingClock } from '../world/process.ts';
+import type { Process } from '../world/process.ts';
 import type { Stream } from '../world/streams.ts';
-import type { World } from '../world/world.ts';
+import { type ApplicationParts, clerkIo, fail, later, startProcess } from './application.ts';
 
 /** Probability after each task that the process dies without revoking its leases. */
 const DIES = 0.1;
@@ -37,14 +33,8 @@ const EXPECTED: readonly string[] = [
 ];
 
 /** State shared by all holders of a run. */
-export interface HolderParts {
-  readonly world: World;
-  readonly network: ClientNetwork;
-  readonly replay: Replay;
+export interface HolderParts extends ApplicationParts {
   readonly judge: LeaseJudge;
-  readonly planted: Planted;
-  readonly endpoints: readonly string[];
-  readonly skewMax: number;
 }
 
 /** An application that keeps leases, locks and elections with a production `Clerk`. */
@@ -67,19 +57,13 @@ export class HolderActor {
 
   /** Starts a new process. The leases of the previous one expire. */
   start(): void {
-    const { world, network, planted, endpoints, skewMax } = this.#parts;
+    const { world, network, endpoints } = this.#parts;
     this.#process?.kill();
-    const process = world.process(`${this.plan.name}.${++this.#incarnation}`, {
-      offsetMs: this.#stream.below(1_000_000),
-      rate: 1 + this.#stream.between(-skewMax, skewMax),
-    });
+    const label = `${this.plan.name}.${++this.#incarnation}`;
+    const process = startProcess(this.#parts, label, this.#stream);
     this.#process = process;
     const channels = network.channels(process, this.plan.name);
-    const io = {
-      clock: wakingClock(process, world),
-      random: process.random,
-      channels: planted.channels?.(channels) ?? channels,
-    };
+    const io = clerkIo(this.#parts, process, channels);
     world.movePromises();
     createClerk({ endpoints, requestTimeoutMs: this.plan.timeoutMs }, io).then(
       (clerk) => {
@@ -249,21 +233,10 @@ export class HolderActor {
   }
 
   #sleep(process: Process, delayMs: number): Promise<void> {
-    const { world } = this.#parts;
-    return new Promise((resolve) => {
-      const when = { kind: 'timer', delayUs: delayMs * 1_000, label: '' } as const;
-      world.schedule(process, when, () => {
-        world.movePromises();
-        resolve();
-      });
-    });
+    return new Promise((resolve) => later(this.#parts.world, process, delayMs, resolve));
   }
 
   #fail(error: unknown): void {
-    const reason = error instanceof Error ? error : new Error(String(error));
-    const isBug = reason instanceof KvError || reason instanceof InvariantViolation;
-    const promise = 'leases, locks and elections work';
-    const violation = new Violation(promise, reason.message, { cause: reason });
-    this.#parts.world.stop(isBug ? violation : reason);
+    fail(this.#parts.world, 'leases, locks and elections work', error);
   }
 }

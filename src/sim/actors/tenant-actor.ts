@@ -1,9 +1,11 @@
 import { type Clerk, createClerk, KvError } from '../../client/index.ts';
+import { asError } from '../../lib/index.ts';
 import type { Ending } from '../oracles/history.ts';
 import type { ClientNetwork } from '../world/client-network.ts';
 import { type Process, wakingClock } from '../world/process.ts';
 import type { Stream } from '../world/streams.ts';
 import type { World } from '../world/world.ts';
+import { later } from './application.ts';
 
 const THINK_MS = 150;
 const TIMEOUT_MS = 5_000;
@@ -53,7 +55,7 @@ export class Tenant {
     createClerk({ endpoints, requestTimeoutMs: TIMEOUT_MS, ...session }, io)
       .then((clerk) => Promise.all([this.#write(clerk), this.#watch(clerk)]))
       .catch((error: unknown) => {
-        this.#world.stop(error instanceof Error ? error : new Error(String(error)));
+        this.#world.stop(asError(error));
       });
   }
 
@@ -102,12 +104,6 @@ export class Tenant {
   }
 
   #sleep(delayMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const when = { kind: 'timer', delayUs: delayMs * 1_000, label: '' } as const;
-      this.#world.schedule(this.#process, when, () => {
-        this.#world.movePromises();
-        resolve();
-      });
-    });
+    return new Promise((resolve) => later(this.#world, this.#process, delayMs, resolve));
   }
 }

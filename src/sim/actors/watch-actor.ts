@@ -5,18 +5,12 @@ import {
   KvError,
   type Watch,
 } from '../../client/index.ts';
-import { InvariantViolation } from '../../lib/index.ts';
 import type { Oracle } from '../oracles/oracle.ts';
-import type { Replay } from '../oracles/replay.ts';
 import { type Watched, WatchJudge, type WatchWish } from '../oracles/watch-judge.ts';
 import type { WatcherPlan } from '../plan.ts';
-import type { Planted } from '../planted.ts';
-import { Violation } from '../violation.ts';
-import type { ClientNetwork } from '../world/client-network.ts';
-import type { Event as SimEvent } from '../world/event-queue.ts';
-import { type Process, wakingClock } from '../world/process.ts';
+import type { Process } from '../world/process.ts';
 import type { Stream } from '../world/streams.ts';
-import type { World } from '../world/world.ts';
+import { type ApplicationParts, clerkIo, fail, later, startProcess } from './application.ts';
 
 /** Maximum batches per watch. A watch that has caught up waits for new changes. */
 const BATCHES_MAX = [1, 1, 1, 2, 4] as const;
@@ -46,14 +40,8 @@ export interface WatchPlace {
 }
 
 /** State shared by all watchers of a run. */
-export interface WatchParts {
-  readonly world: World;
-  readonly network: ClientNetwork;
+export interface WatchParts extends ApplicationParts {
   readonly oracle: Oracle;
-  readonly replay: Replay;
-  readonly planted: Planted;
-  readonly endpoints: readonly string[];
-  readonly skewMax: number;
   /** Any watcher may resume from one of these with its own clerk. */
   readonly places: WatchPlace[];
 }
@@ -108,22 +96,16 @@ export class WatchActor {
 
   /** Starts a new process that replaces the previous one. */
   start(): void {
-    const { world, network, planted, endpoints, skewMax } = this.#parts;
+    const { world, network, endpoints } = this.#parts;
     this.#process?.kill();
     this.#pending = 0;
     this.#running.clear();
     this.#sleepers.clear();
-    const process = world.process(`${this.plan.name}.${++this.#incarnation}`, {
-      offsetMs: this.#stream.below(1_000_000),
-      rate: 1 + this.#stream.between(-skewMax, skewMax),
-    });
+    const label = `${this.plan.name}.${++this.#incarnation}`;
+    const process = startProcess(this.#parts, label, this.#stream);
     this.#process = process;
     const channels = this.#noticing(network.channels(process, this.plan.name));
-    const io = {
-      clock: wakingClock(process, world),
-      random: process.random,
-      channels: planted.channels?.(channels) ?? channels,
-    };
+    const io = clerkIo(this.#parts, process, channels);
     const options = {
       endpoints: this.#stream.shuffled(endpoints),
       requestTimeoutMs: this.plan.timeoutMs,
@@ -207,7 +189,7 @@ export class WatchActor {
   }
 
   #think(process: Process, clerk: Clerk): void {
-    this.#later(process, this.#stream.exponential(this.plan.thinkMs), () => {
+    later(this.#parts.world, process, this.#stream.exponential(this.plan.thinkMs), () => {
       if (this.#stopped) return;
       this.#pending++;
       this.#live(process, clerk)
@@ -227,21 +209,9 @@ export class WatchActor {
     else this.#think(process, clerk);
   }
 
-  #later(process: Process, delayMs: number, run: () => void): SimEvent {
-    const { world } = this.#parts;
-    return world.schedule(process, { kind: 'timer', delayUs: delayMs * 1000, label: '' }, () => {
-      world.movePromises();
-      run();
-    });
-  }
-
   /** Any unexpected watch error fails the run. */
   #fail(error: unknown): void {
-    const { world } = this.#parts;
-    const reason = error instanceof Error ? error : new Error(String(error));
-    const isBug = reason instanceof KvError || reason instanceof InvariantViolation;
-    const cause = { cause: reason };
-    world.stop(isBug ? new Violation('watches go on', reason.message, cause) : reason);
+    fail(this.#parts.world, 'watches go on', error);
   }
 
   // ── one watch ────────────────────────────────────────────────────────────────────────────────
@@ -263,7 +233,7 @@ export class WatchActor {
     if (this.#stopped) void watch.return();
     const { from, to } = hopes ? HOPES_MS : { from: 0, to: LIFE_MS_MAX };
     const lifeMs = this.#stream.between(from, to);
-    const end = this.#later(process, lifeMs, () => void watch.return());
+    const end = later(this.#parts.world, process, lifeMs, () => void watch.return());
     try {
       await this.#read(process, running);
     } catch (error) {
@@ -333,7 +303,7 @@ export class WatchActor {
         resolve();
       };
       this.#sleepers.add(wake);
-      this.#later(process, delayMs, wake);
+      later(this.#parts.world, process, delayMs, wake);
     });
   }
 

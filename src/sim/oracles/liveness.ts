@@ -1,4 +1,5 @@
 import { type Clerk, createClerk } from '../../client/index.ts';
+import { asError } from '../../lib/index.ts';
 import type { Stage } from '../stage.ts';
 import { Violation } from '../violation.ts';
 import type { SimMember } from '../world/sim-member.ts';
@@ -210,7 +211,7 @@ export async function readEverything(stage: Stage, limitMs: number): Promise<Map
   createClerk({ endpoints: observer.endpoints }, io)
     .then(read)
     .catch((error: unknown) => {
-      const reason = error instanceof Error ? error.message : String(error);
+      const reason = asError(error).message;
       world.stop(new Violation('the final state is readable', reason));
     });
   if (!(await world.run(limitMs, () => finished))) {

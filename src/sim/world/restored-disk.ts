@@ -5,7 +5,7 @@ import {
   positionOf,
   provisionalLifeRows,
 } from '../../kv/index.ts';
-import { ByteWriter } from '../../lib/index.ts';
+import { ByteWriter, settled } from '../../lib/index.ts';
 import { type ConfState, encodeConfState } from '../../raft/index.ts';
 import { memoryEngines, openStateHome, restoreSnapshot } from '../../store/index.ts';
 import { openWal, type WalIdentity } from '../../wal/index.ts';
@@ -65,10 +65,4 @@ export async function restoredDisk(restoration: Restoration): Promise<RestoredDi
   });
   await wal.close();
   return { image, engines };
-}
-
-function settled(start: (done: (error: Error | null) => void) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    start((error) => (error === null ? resolve() : reject(error)));
-  });
 }

@@ -1,0 +1,50 @@
+import { KvError } from '../../api/index.ts';
+import type { ChannelFactory } from '../../client/index.ts';
+import { asError, InvariantViolation } from '../../lib/index.ts';
+import type { Replay } from '../oracles/replay.ts';
+import type { Planted } from '../planted.ts';
+import { Violation } from '../violation.ts';
+import type { ClientNetwork } from '../world/client-network.ts';
+import { type Process, wakingClock } from '../world/process.ts';
+import type { Stream } from '../world/streams.ts';
+import type { World } from '../world/world.ts';
+
+/** The surroundings of an actor that uses a real clerk. */
+export interface ApplicationParts {
+  readonly world: World;
+  readonly network: ClientNetwork;
+  /** The replay of the committed log. */
+  readonly replay: Replay;
+  readonly planted: Planted;
+  readonly endpoints: readonly string[];
+  readonly skewMax: number;
+}
+
+export function startProcess({ world, skewMax }: ApplicationParts, name: string, stream: Stream) {
+  const offsetMs = stream.below(1_000_000);
+  return world.process(name, { offsetMs, rate: 1 + stream.between(-skewMax, skewMax) });
+}
+
+export function clerkIo(parts: ApplicationParts, process: Process, channels: ChannelFactory) {
+  return {
+    // A clerk's timers settle promises.
+    clock: wakingClock(process, parts.world),
+    random: process.random,
+    channels: parts.planted.channels?.(channels) ?? channels,
+  };
+}
+
+/** A timer in world time, whose callback may settle promises. */
+export function later(world: World, process: Process, delayMs: number, run: () => void) {
+  return world.schedule(process, { kind: 'timer', delayUs: delayMs * 1_000, label: '' }, () => {
+    world.movePromises();
+    run();
+  });
+}
+
+/** Stops the run. An error of the product counts as a breach of `promise`. */
+export function fail(world: World, promise: string, error: unknown): void {
+  const cause = asError(error);
+  const isBug = cause instanceof KvError || cause instanceof InvariantViolation;
+  world.stop(isBug ? new Violation(promise, cause.message, { cause }) : cause);
+}
