@@ -54,11 +54,5 @@ export {
   type MoveLeaderResult,
 } from './codec/members.ts';
 export { decodeResolve } from './codec/query.ts';
-export {
-  decodeSnapshotChunk,
-  decodeSnapshotRequest,
-  encodeSnapshotChunk,
-  encodeSnapshotRequest,
-  type SnapshotChunk,
-} from './codec/snapshot.ts';
+export { SNAPSHOT_CHUNK, SNAPSHOT_REQUEST, type SnapshotChunk } from './codec/snapshot.ts';
 export { decodeStatus, encodeStatus } from './codec/status.ts';

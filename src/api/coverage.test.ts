@@ -18,8 +18,6 @@ import {
   decodeQuotaChange,
   decodeQuotas,
   decodeResolve,
-  decodeSnapshotChunk,
-  decodeSnapshotRequest,
   decodeStatus,
   decodeUserLimits,
   decodeUserLimitsRequest,
@@ -38,11 +36,11 @@ import {
   encodeQuotaChange,
   encodeQuotas,
   encodeResolveResult,
-  encodeSnapshotChunk,
-  encodeSnapshotRequest,
   encodeStatus,
   encodeUserLimits,
   encodeUserLimitsRequest,
+  SNAPSHOT_CHUNK,
+  SNAPSHOT_REQUEST,
 } from './index.ts';
 import { messageType, schema } from './testing/schema.ts';
 
@@ -57,8 +55,8 @@ const RECODE: Readonly<Record<string, (bytes: Uint8Array) => Uint8Array>> = {
   },
   StatusResult: (bytes) => encodeStatus(decodeStatus(bytes)),
   StatusRequest: (bytes) => bytes,
-  SnapshotRequest: (bytes) => encodeSnapshotRequest(decodeSnapshotRequest(bytes)),
-  SnapshotChunk: (bytes) => encodeSnapshotChunk(decodeSnapshotChunk(bytes)),
+  SnapshotRequest: (bytes) => SNAPSHOT_REQUEST.encode(SNAPSHOT_REQUEST.decode(bytes)),
+  SnapshotChunk: (bytes) => SNAPSHOT_CHUNK.encode(SNAPSHOT_CHUNK.decode(bytes)),
   MembersRequest: (bytes) => bytes,
   MembersResult: (bytes) => encodeMembers(decodeMembers(bytes)),
   ChangeMembersRequest: (bytes) => encodeChangeMembers(decodeChangeMembers(bytes)),

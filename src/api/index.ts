@@ -95,6 +95,7 @@ export {
 export {
   COMMANDS_LEVEL,
   CONDITION_TARGETS,
+  hasTtl,
   isReadTxn,
   isStepResult,
   levelOf,

@@ -242,3 +242,12 @@ function keyWithin<T extends { readonly key: Uint8Array }>(part: T, prefix: Uint
 function same<T>(value: T): T {
   return value;
 }
+
+type Expiring<T> = T extends unknown ? ('ttlMs' extends keyof T ? T : never) : never;
+
+/** True for a step that gives its key a time to live. */
+export function hasTtl(
+  step: Operation | TxnOperation,
+): step is Expiring<Step> & { readonly ttlMs: number } {
+  return 'ttlMs' in step && step.ttlMs !== undefined && step.type in STEPS;
+}

@@ -1,4 +1,10 @@
-import type { Answer, LeaseOperation, Operation, TxnOperation } from '../api/index.ts';
+import {
+  type Answer,
+  hasTtl,
+  type LeaseOperation,
+  type Operation,
+  type TxnOperation,
+} from '../api/index.ts';
 import { unreachable } from '../lib/index.ts';
 import type { Leases } from './leases.ts';
 import type { Mvcc } from './mvcc.ts';
@@ -46,9 +52,8 @@ export function fixLeases(
   if (operation.type === 'txn') {
     for (const step of operation.success) fixLeases(step, leases, level);
     for (const step of operation.failure) fixLeases(step, leases, level);
-  } else if (operation.type === 'put' || operation.type === 'increment') {
-    const { lease, ttlMs } = operation;
-    if (lease !== undefined && ttlMs !== undefined) leases.fix(lease, ttlMs);
+  } else if (hasTtl(operation) && operation.lease !== undefined) {
+    leases.fix(operation.lease, operation.ttlMs);
   }
 }
 

@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from 'vitest';
-import { encodeSnapshotChunk } from '../../api/index.ts';
+import { SNAPSHOT_CHUNK } from '../../api/index.ts';
 import { frameOf } from '../../client/connection/grpc-frames.ts';
 import { GrpcServer } from '../../client/testing/grpc-server.ts';
 import { makeSnapshot } from '../../server/testing/snapshot.ts';
@@ -41,7 +41,7 @@ beforeAll(async () => {
     stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
     for (let at = 0; at < sentBytes; at += CHUNK_BYTES) {
       const data = bytes.subarray(at, Math.min(at + CHUNK_BYTES, sentBytes));
-      stream.write(frameOf(encodeSnapshotChunk({ data, estimatedBytes: bytes.length })));
+      stream.write(frameOf(SNAPSHOT_CHUNK.encode({ data, estimatedBytes: bytes.length })));
     }
     stream.end();
   });

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { encodeSnapshotChunk } from '../../api/index.ts';
+import { SNAPSHOT_CHUNK } from '../../api/index.ts';
 import { Clerk } from '../../client/index.ts';
 import { GrpcServer } from '../../client/testing/grpc-server.ts';
 import { type Server, startServer } from '../../server/internal.ts';
@@ -248,7 +248,7 @@ describe('a stream', () => {
       stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': status }));
       for (let at = 0; at < sent.length; at += 10_000) {
         const data = sent.subarray(at, at + 10_000);
-        stream.write(frame(encodeSnapshotChunk({ data, estimatedBytes: 1_000_000 })));
+        stream.write(frame(SNAPSHOT_CHUNK.encode({ data, estimatedBytes: 1_000_000 })));
       }
       if (status === 'cut') setTimeout(() => server.cut(), 50);
       else stream.end();

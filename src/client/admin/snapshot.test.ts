@@ -1,6 +1,6 @@
 import type { ServerHttp2Stream } from 'node:http2';
 import { afterEach, describe, expect, it } from 'vitest';
-import { decodeSnapshotRequest, encodeSnapshotChunk } from '../../api/index.ts';
+import { SNAPSHOT_CHUNK, SNAPSHOT_REQUEST } from '../../api/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { deferred } from '../../lib/index.ts';
 import { FrameReader, frameOf } from '../connection/grpc-frames.ts';
@@ -24,7 +24,7 @@ async function serve(handle: (stream: ServerHttp2Stream) => unknown): Promise<vo
 }
 
 function message(data: Uint8Array): Uint8Array {
-  return frameOf(encodeSnapshotChunk({ data, estimatedBytes: 9 }));
+  return frameOf(SNAPSHOT_CHUNK.encode({ data, estimatedBytes: 9 }));
 }
 
 function chunk(fill: number): Uint8Array {
@@ -65,7 +65,7 @@ describe('a snapshot that is fetched', () => {
       const frames = new FrameReader(1_000);
       stream.on('data', (bytes: Uint8Array) => {
         for (const request of frames.push(bytes)) {
-          asked.resolve(decodeSnapshotRequest(request).local);
+          asked.resolve(SNAPSHOT_REQUEST.decode(request).local);
         }
       });
       sendAll(stream, 20);

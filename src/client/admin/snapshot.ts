@@ -1,9 +1,4 @@
-import {
-  decodeSnapshotChunk,
-  encodeSnapshotRequest,
-  KvError,
-  type SnapshotChunk,
-} from '../../api/index.ts';
+import { KvError, SNAPSHOT_CHUNK, SNAPSHOT_REQUEST, type SnapshotChunk } from '../../api/index.ts';
 import { type Clock, type OptionNames, systemClock } from '../../io/index.ts';
 import { expectObject, expectSignal, flagOf } from '../arguments.ts';
 import { endpointText } from '../connection/endpoint.ts';
@@ -65,7 +60,7 @@ async function* chunksOf(
   const { endpoints, timeoutMs, io } = reachOf(options, clock);
   const request = {
     path: '/quorate.v1.Maintenance/Snapshot',
-    message: encodeSnapshotRequest({ local }),
+    message: SNAPSHOT_REQUEST.encode({ local }),
     windowBytes: CLERK_LIMITS.snapshotWindowBytes,
   };
   const wait: Wait = {
@@ -80,7 +75,7 @@ async function* chunksOf(
     let mayAskAnother = endpoint !== endpoints.at(-1);
     try {
       for (let message = await exchange.next(); message !== null; message = await exchange.next()) {
-        const chunk = decoded(endpoint, message, decodeSnapshotChunk);
+        const chunk = decoded(endpoint, message, (bytes) => SNAPSHOT_CHUNK.decode(bytes));
         mayAskAnother = false;
         length.push(chunk.data);
         yield chunk;

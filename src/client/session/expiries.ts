@@ -1,4 +1,4 @@
-import { API_LIMITS, KvError, type Operation, type TxnOperation } from '../../api/index.ts';
+import { API_LIMITS, hasTtl, KvError, type Operation, type TxnOperation } from '../../api/index.ts';
 import type { Random } from '../../io/index.ts';
 import type { Core } from '../core.ts';
 import { CLERK_LIMITS } from '../limits.ts';
@@ -48,8 +48,7 @@ export class Expiries {
       const failure = operation.failure.map((step) => this.withLeases(step, call));
       return { ...operation, success, failure };
     }
-    if (operation.type !== 'put' && operation.type !== 'increment') return operation;
-    if (operation.ttlMs === undefined) return operation;
+    if (!hasTtl(operation)) return operation;
     if (call.seq !== undefined) {
       const said = 'ttlMs cannot be used with seq, because its lease needs a seq too: pass a lease';
       throw new KvError('INVALID_ARGUMENT', said);

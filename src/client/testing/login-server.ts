@@ -6,8 +6,8 @@ import {
   encodeExecuteReplies,
   encodeHello,
   encodeMembers,
-  encodeSnapshotChunk,
   encodeStatus,
+  SNAPSHOT_CHUNK,
 } from '../../api/index.ts';
 import { errorOf, etcdError } from '../../etcd/errors.ts';
 import {
@@ -88,7 +88,7 @@ export class LoginServer {
         '/quorate.v1.Maintenance/Snapshot',
         serverStreamMethod((_request, call, stream) => {
           this.#demandToken(call);
-          stream.send(encodeSnapshotChunk({ data: new Uint8Array(9), estimatedBytes: 9 }));
+          stream.send(SNAPSHOT_CHUNK.encode({ data: new Uint8Array(9), estimatedBytes: 9 }));
           stream.end(null);
           return { onClosed: () => {}, onStopping: () => {} };
         }),

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { decodeSnapshotChunk, encodeSnapshotRequest } from '../../api/index.ts';
+import { SNAPSHOT_CHUNK, SNAPSHOT_REQUEST } from '../../api/index.ts';
 import { type GrpcCall, GrpcError, type GrpcStream } from '../../grpc/index.ts';
 import { Pacer, silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
@@ -78,7 +78,7 @@ function world(open: (options: { local: boolean }) => Promise<OpenedSnapshot>) {
     onDamage: (error) => void damages.push(error),
     limits: LIMITS,
   });
-  const call = (request = encodeSnapshotRequest({ local: false })) => {
+  const call = (request = SNAPSHOT_REQUEST.encode({ local: false })) => {
     const stream = new FakeStream();
     const handlers = SNAPSHOT.open(
       { snapshots },
@@ -108,10 +108,10 @@ describe('a snapshot that is streamed', () => {
       asked.push(local);
       return opened(reader);
     });
-    const { stream } = call(encodeSnapshotRequest({ local: true }));
+    const { stream } = call(SNAPSHOT_REQUEST.encode({ local: true }));
     await clock.advanceAsync(0);
     expect(asked).toEqual([true]);
-    expect(stream.sent.map((each) => decodeSnapshotChunk(each))).toEqual([
+    expect(stream.sent.map((each) => SNAPSHOT_CHUNK.decode(each))).toEqual([
       { data: new Uint8Array(100).fill(1), estimatedBytes: 12_345 },
       { data: new Uint8Array(100).fill(0), estimatedBytes: 12_345 },
     ]);

@@ -1,4 +1,4 @@
-import { decodeSnapshotRequest, encodeSnapshotChunk } from '../../api/index.ts';
+import { SNAPSHOT_CHUNK, SNAPSHOT_REQUEST } from '../../api/index.ts';
 import {
   GrpcError,
   type GrpcStream,
@@ -38,7 +38,7 @@ export interface SnapshotScope {
 /** quorate.v1.Maintenance/Snapshot */
 export const SNAPSHOT: ServerStreamHandler<SnapshotScope, { readonly local: boolean }> = {
   type: 'serverStream',
-  request: { decode: decodeSnapshotRequest },
+  request: SNAPSHOT_REQUEST,
   open: ({ snapshots }, { local }, { remote }, stream) => snapshots.open({ local, remote }, stream),
 };
 
@@ -130,7 +130,7 @@ class Outgoing {
     pacer.schedule('awaited', () => {
       const data = this.#isOver ? null : this.#next(opened.reader);
       if (data === null) return;
-      this.#stream.send(encodeSnapshotChunk({ data, estimatedBytes: opened.estimatedBytes }));
+      this.#stream.send(SNAPSHOT_CHUNK.encode({ data, estimatedBytes: opened.estimatedBytes }));
       this.#isScheduled = false;
       this.pump();
     });

@@ -70,7 +70,7 @@ export class ReplayLeases {
     if (operation.type === 'txn') {
       for (const step of [...operation.success, ...operation.failure]) this.fixEnds(step);
     }
-    if (operation.type !== 'put' && operation.type !== 'increment') return;
+    if (operation.type === 'leaseGrant' || !('ttlMs' in operation)) return;
     if (operation.lease === undefined || operation.ttlMs === undefined) return;
     this.grant(operation.lease, operation.ttlMs);
     const lease = this.#leases.get(operation.lease);
