@@ -87,7 +87,6 @@ export {
   encodeMemberReply,
   encodeMemberRequest,
   isMemberRequest,
-  MEMBER_REFUSALS,
   type MemberRefusal,
   type MemberReply,
   type MemberRequest,

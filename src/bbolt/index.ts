@@ -7,13 +7,6 @@
  *   writer.ts   rows → trees of pages (page.ts), bottom up, in bounded memory
  *   reader.ts   trees of pages → rows
  */
-export { BoltError } from './error.ts';
 export { looksLikeBolt } from './format.ts';
-export {
-  type BoltBucket,
-  BoltReader,
-  type BoltRow,
-  type ByteSource,
-  bytesSource,
-} from './reader.ts';
+export { type BoltBucket, BoltReader, type BoltRow, type ByteSource } from './reader.ts';
 export { type BoltBucketRows, writeBolt } from './writer.ts';

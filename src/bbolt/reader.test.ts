@@ -2,9 +2,10 @@ import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { Prng } from '../lib/index.ts';
+import { BoltError } from './error.ts';
 import { viewOf, writeMeta } from './format.ts';
-import { BoltError, BoltReader, type ByteSource, bytesSource, looksLikeBolt } from './index.ts';
-import { databaseOf, randomRows, tablesIn } from './testing/tables.ts';
+import { BoltReader, type ByteSource, looksLikeBolt } from './index.ts';
+import { bytesSource, databaseOf, randomRows, tablesIn } from './testing/tables.ts';
 
 const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
 const FUZZ = process.env['QUORATE_TEST_SCALE'] === 'full' ? 30_000 : 2_000;

@@ -1,4 +1,4 @@
-import { assert, compareBytes } from '../lib/index.ts';
+import { compareBytes } from '../lib/index.ts';
 import { BoltError } from './error.ts';
 import {
   BUCKET_BYTES,
@@ -211,15 +211,4 @@ function* ascending(elementsOfPages: Iterable<LeafElement>): Generator<LeafEleme
     last = key;
     yield element;
   }
-}
-
-/** Bytes in memory as a source. */
-export function bytesSource(bytes: Uint8Array): ByteSource {
-  return {
-    length: bytes.length,
-    read(offset, length) {
-      assert(offset + length <= bytes.length, 'read beyond the end', { offset, length });
-      return bytes.subarray(offset, offset + length);
-    },
-  };
 }

@@ -1,7 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../lib/index.ts';
-import { BoltReader, type BoltRow, bytesSource } from './index.ts';
-import { databaseOf, pageUse, randomRows, tablesIn, tablesOf } from './testing/tables.ts';
+import { BoltReader, type BoltRow } from './index.ts';
+import {
+  bytesSource,
+  databaseOf,
+  pageUse,
+  randomRows,
+  tablesIn,
+  tablesOf,
+} from './testing/tables.ts';
 
 const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
 

@@ -1,16 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../lib/index.ts';
 import type { History, Operation } from './history.ts';
-import {
-  callLine,
-  digestOf,
-  HistoryFormatError,
-  HistoryReader,
-  HistoryRecorder,
-  headerLine,
-  historyLines,
-} from './index.ts';
+import { digestOf, HistoryFormatError, HistoryReader } from './index.ts';
 import { goodHistory } from './testing/histories.ts';
+import { callLine, HistoryRecorder, headerLine, historyLines } from './testing/recorder.ts';
 
 const HEADER = headerLine({ title: 't', unit: 'ns', revision: 1 });
 const PUT = { type: 'put', key: 'k', value: 'v' };

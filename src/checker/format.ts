@@ -30,60 +30,6 @@ export type HistoryLine =
   | { readonly type: 'call'; readonly call: RecordedCall }
   | { readonly type: 'fault'; readonly band: FaultBand };
 
-/** The first line. */
-export function headerLine({ title, unit, revision }: HistoryHeader): string {
-  return JSON.stringify({ quorateHistory: FORMAT_VERSION, title, unit, revision });
-}
-
-/** Formats a call as a line. Optional null values are omitted. */
-export function callLine(call: RecordedCall): string {
-  const { clerk, session, operation, outcome, called, returned } = call;
-  const answer =
-    outcome.type !== 'ok'
-      ? {}
-      : {
-          result: resultJson(outcome.result),
-          ...(outcome.revision === null ? {} : { revision: outcome.revision }),
-        };
-  return JSON.stringify({
-    clerk,
-    ...(session === null ? {} : { session: session.name, seq: session.seq }),
-    op: operation,
-    called,
-    ...(returned === null ? {} : { returned }),
-    outcome: outcome.type,
-    ...answer,
-  });
-}
-
-/** A fault as a line. */
-export function faultLine({ fault, from, to, label }: FaultBand): string {
-  return JSON.stringify({ fault, from, ...(to === null ? {} : { to }), label });
-}
-
-function resultJson(result: Result): object {
-  switch (result.type) {
-    case 'get': {
-      const { value } = result;
-      return value === null || typeof value === 'string' ? { value } : value;
-    }
-    case 'range':
-      return { entries: result.entries };
-    case 'put':
-      return {};
-    case 'append':
-      return result.valueBytes === null ? {} : { valueBytes: result.valueBytes };
-    case 'delete':
-      return { deleted: result.deleted };
-    case 'txn': {
-      const { succeeded, results } = result;
-      return { succeeded, results: results.map(resultJson) };
-    }
-    default:
-      return result satisfies never;
-  }
-}
-
 /**
  * Reads one line of a history.
  * @param line from 1; line 1 is the header

@@ -1,19 +1,18 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../lib/index.ts';
+import type { TxnStep } from './history.ts';
 import {
-  checkExactlyOnce,
-  checkRevisions,
   type History,
-  HistoryRecorder,
   historyPage,
   judge,
   judgementLines,
   type Operation,
   type Result,
-  type SessionAppend,
-  type TxnStep,
 } from './index.ts';
+import { checkRevisions } from './revisions.ts';
+import { checkExactlyOnce, type SessionAppend } from './testing/exactly-once.ts';
 import { goodHistory } from './testing/histories.ts';
+import { HistoryRecorder } from './testing/recorder.ts';
 
 type Row = readonly [string, number, number, Operation, Result | null, number?];
 

@@ -19,7 +19,7 @@ export { memoryDisk } from './memory-disk.ts';
 export type { Address, Connection, ConnectionHandlers, Listener, Network } from './network.ts';
 export { onAbort } from './on-abort.ts';
 export { type Pace, Pacer, type Work } from './pace.ts';
-export { adaptedLog, plainValue } from './plain-fields.ts';
+export { adaptedLog } from './plain-fields.ts';
 export { type Random, systemRandom } from './random.ts';
 export { RepeatGate } from './repeat-gate.ts';
 export { systemDisk } from './system-disk.ts';
@@ -32,7 +32,6 @@ export {
   TlsAuthority,
 } from './tls/authority.ts';
 export { TlsError, type TlsFiles } from './tls/credentials.ts';
-export { TLS_LIMITS } from './tls/limits.ts';
 export { openTlsMaterial, type TlsMaterial } from './tls/material.ts';
 export { tlsNetwork } from './tls/network.ts';
 export { TLS_PROTOCOL, type TlsProtocol, tlsProtocol } from './tls/protocol.ts';

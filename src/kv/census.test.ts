@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { OrderedStore } from '../store/index.ts';
-import { configurationRow, KvStateMachine, StateCensus, type StateRow } from './index.ts';
+import { configurationRow, KvStateMachine, StateCensus } from './index.ts';
+import type { StateRow } from './position.ts';
 import { Harness, text } from './testing/harness.ts';
 
 const TABLES = ['keys', 'deleted', 'history', 'sessions', 'names', 'answers', 'counters'];

@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { decodeAnswer, decodeCommand } from '../api/index.ts';
 import { DecodeError, hex, type OrderedStore } from '../lib/index.ts';
 import { memoryStore } from '../store/index.ts';
+import { ClusterLevelError } from './cluster.ts';
 import {
-  ClusterLevelError,
   clusterOf,
   encodeClusterCommand,
   isClusterCommand,

@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { memoryStore } from '../store/index.ts';
 import { fragileStore } from '../store/testing/index.ts';
-import { type ImportedChange, StateImport } from './index.ts';
+import type { ImportedChange } from './import.ts';
+import { StateImport } from './index.ts';
 import { del, Harness, put, readable, span, text } from './testing/harness.ts';
 
 const END = { revision: 9, compactRevision: 0, index: 1, term: 1 };

@@ -29,14 +29,13 @@ export type { CommandBatch } from './batch.ts';
 export { StateCensus } from './census.ts';
 export {
   type ClusterCommand,
-  ClusterLevelError,
   type ClusterState,
   clusterOf,
   encodeClusterCommand,
   isClusterCommand,
   LEVEL_MAX,
 } from './cluster.ts';
-export { type ImportedChange, type ImportTotals, StateImport } from './import.ts';
+export { type ImportTotals, StateImport } from './import.ts';
 export { KV_LIMITS, type KvLimits } from './limits.ts';
 export {
   type ConfigurationChange,
@@ -49,8 +48,6 @@ export {
   positionOf,
   provisionalLifeRows,
   type RowLookup,
-  StateFormatError,
-  type StateRow,
 } from './position.ts';
 export type { Change } from './rows.ts';
 export { KvStateMachine } from './state-machine.ts';

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { memoryStore } from '../store/index.ts';
-import { KvStateMachine, positionOf, StateFormatError } from './index.ts';
+import { KvStateMachine, positionOf } from './index.ts';
+import { StateFormatError } from './position.ts';
 import { Harness, text } from './testing/harness.ts';
 
 const batch = (index: number, conf: Uint8Array | null = null) => ({

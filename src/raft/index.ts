@@ -27,5 +27,5 @@ export type * from './message.ts';
 export { RAFT_LIMITS, type RaftLimits, type RaftOptions } from './options.ts';
 export { type MemberProgress, Raft } from './raft.ts';
 export type * from './ready.ts';
-export type { ProposeRefusal, ProposeResult } from './replication.ts';
+export type { ProposeRefusal } from './replication.ts';
 export type * from './types.ts';

@@ -37,7 +37,6 @@ export {
   memoryEngines,
 } from './memory-engine.ts';
 export { memoryStore } from './memory-store.ts';
-export type { Packing } from './packing.ts';
 
 export { SnapshotParser } from './snapshot-parser.ts';
 export { restoreSnapshot, type SnapshotRestore } from './snapshot-restore.ts';
@@ -49,7 +48,6 @@ export {
   type StateHome,
 } from './state-home.ts';
 export type {
-  Change,
   CommitOptions,
   DurableStore,
   Engine,
@@ -60,5 +58,4 @@ export type {
   OrderedStore,
   PageTree,
   Row,
-  StoreEntry,
 } from './types.ts';

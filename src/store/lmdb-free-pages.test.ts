@@ -1,10 +1,11 @@
 import { open, readFile, stat, truncate } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { assert, concatBytes, EMPTY_BYTES, equalBytes, Prng } from '../lib/index.ts';
-import { type Change, type Engine, lmdbEngines } from './index.ts';
+import { type Engine, lmdbEngines } from './index.ts';
 import { metaPage, PAGE_BYTES } from './lmdb-files.ts';
 import { freeRuns, lacksOnlyFreePages } from './lmdb-free-pages.ts';
 import { commit, rowsOf, tempDirectory } from './testing/index.ts';
+import type { Change } from './types.ts';
 
 let path: string;
 let remove: () => Promise<void>;

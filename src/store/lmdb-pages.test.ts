@@ -2,16 +2,9 @@ import { writeFile } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { EMPTY_BYTES, hex, Prng } from '../lib/index.ts';
-import {
-  type Change,
-  type Engine,
-  type EngineImage,
-  lmdbEngines,
-  openPageTree,
-  type Row,
-  type StoreEntry,
-} from './index.ts';
+import { type Engine, type EngineImage, lmdbEngines, openPageTree, type Row } from './index.ts';
 import { commit, tempDirectory } from './testing/index.ts';
+import type { Change, StoreEntry } from './types.ts';
 
 const PACKED = new Map([['packed', { prefixBytes: 3, freeBits: 4 }]]);
 

@@ -6,9 +6,9 @@ import {
   lmdbEngines,
   type MemoryEngines,
   memoryEngines,
-  type Packing,
   type Row,
 } from './index.ts';
+import type { Packing } from './packing.ts';
 import { commit, tempDirectory } from './testing/index.ts';
 import type { Change } from './types.ts';
 

@@ -22,7 +22,7 @@
  */
 export { WalError } from './error.ts';
 export { payloadBytesMax, WAL_LIMITS, type WalLimits } from './limits.ts';
-export { type OpenWalOptions, openWal } from './open.ts';
+export { openWal } from './open.ts';
 export { readWalOwner } from './owner.ts';
 export { type FreshLog, hasWal, replaceWal, type Salvage, salvageWal } from './salvage.ts';
 export type * from './types.ts';

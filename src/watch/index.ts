@@ -9,5 +9,4 @@
  *   polls.ts         a clerk's waiting query: a cursor that ends after one delivery
  */
 export { type Follower, type WatcherCounts, WatchHub } from './hub.ts';
-export type { WatchLimits } from './limits.ts';
 export { Polls, type WaitingQuery } from './polls.ts';

@@ -13,7 +13,9 @@
  *
  * test/disk-faults uses the same disk to let every single call to it go wrong.
  */
-import { checkExactlyOnce, judge, judgementLines } from '../../src/checker/index.ts';
+
+import { judge, judgementLines } from '../../src/checker/index.ts';
+import { checkExactlyOnce } from '../../src/checker/testing/exactly-once.ts';
 import { damagesOf, type Evidence, evidenceOf } from './evidence.ts';
 import type { Append } from './remote-clerk.ts';
 import { sleep, World, type WorldOptions } from './world.ts';

@@ -1,13 +1,8 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import {
-  digestOf,
-  type HistoryRecorder,
-  type OpenCall,
-  type Operation,
-  type Result,
-  type SessionAppend,
-} from '../../src/checker/index.ts';
+import { digestOf, type Operation, type Result } from '../../src/checker/index.ts';
+import type { SessionAppend } from '../../src/checker/testing/exactly-once.ts';
+import type { HistoryRecorder, OpenCall } from '../../src/checker/testing/recorder.ts';
 import { type Deferred, deferred } from '../../src/lib/index.ts';
 import type { Workload } from './workload.ts';
 

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { HistoryRecorder } from '../../src/checker/index.ts';
+import { HistoryRecorder } from '../../src/checker/testing/recorder.ts';
 import { ProcessCluster } from '../../src/cli/cluster/index.ts';
 import { Clerk, type WatchEvent } from '../../src/client/index.ts';
 import { Prng } from '../../src/lib/index.ts';

@@ -1,4 +1,4 @@
-import type { HistoryRecorder } from '../../src/checker/index.ts';
+import type { HistoryRecorder } from '../../src/checker/testing/recorder.ts';
 import { Clerk, KvError, type WatchEvent } from '../../src/client/index.ts';
 import type { Prng } from '../../src/lib/index.ts';
 import { nowUs } from '../kill/remote-clerk.ts';

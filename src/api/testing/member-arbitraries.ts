@@ -1,13 +1,14 @@
 /** Random members and member messages, for property tests (fast-check). */
+
 import fc from 'fast-check';
-import {
-  type KnownMembers,
-  MEMBER_REFUSALS,
-  type MemberCommand,
-  type MemberRecord,
-  type MemberReply,
-  type MemberRequest,
+import type {
+  KnownMembers,
+  MemberCommand,
+  MemberRecord,
+  MemberReply,
+  MemberRequest,
 } from '../index.ts';
+import { MEMBER_REFUSALS } from '../member-request.ts';
 import { arbId, arbText } from './arbitraries.ts';
 
 /** 0 stands for none on the wire. */

@@ -1,7 +1,8 @@
 import { memoryDisk } from '../../io/index.ts';
-import { compareBytes, type Prng } from '../../lib/index.ts';
+import { assert, compareBytes, type Prng } from '../../lib/index.ts';
 import { viewOf } from '../format.ts';
 import { type BoltReader, type BoltRow, writeBolt } from '../index.ts';
+import type { ByteSource } from '../reader.ts';
 
 /** Buckets by their names, as text that can be compared and read. */
 export type Tables = Readonly<Record<string, readonly (readonly [string, string])[]>>;
@@ -89,4 +90,15 @@ export function pageUse(file: Uint8Array): { uses: number[]; branchRowsMin: numb
   use(Number(view.getBigUint64(48, true)));
   visit(Number(view.getBigUint64(32, true)), true);
   return { uses, branchRowsMin };
+}
+
+/** Bytes in memory as a source. */
+export function bytesSource(bytes: Uint8Array): ByteSource {
+  return {
+    length: bytes.length,
+    read(offset, length) {
+      assert(offset + length <= bytes.length, 'read beyond the end', { offset, length });
+      return bytes.subarray(offset, offset + length);
+    },
+  };
 }

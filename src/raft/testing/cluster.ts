@@ -4,11 +4,11 @@ import {
   type ConfState,
   type MemberId,
   type Message,
-  type ProposeResult,
   RAFT_LIMITS,
   type Raft,
   type RaftLimits,
 } from '../index.ts';
+import type { ProposeResult } from '../replication.ts';
 import { Member, type MemberState, type Observation } from './member.ts';
 import { Oracle } from './oracle.ts';
 

@@ -16,9 +16,9 @@ import {
   silentLog,
   systemClock,
   type Timer,
-  TLS_LIMITS,
 } from '../../io/index.ts';
 import { Authority } from '../../io/testing/authority.ts';
+import { TLS_LIMITS } from '../../io/tls/limits.ts';
 import { type Server, startServer } from '../server.ts';
 import {
   type ClientTlsOptions,

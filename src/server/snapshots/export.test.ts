@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { BoltReader, bytesSource } from '../../bbolt/index.ts';
-import { pageUse, tablesIn } from '../../bbolt/testing/tables.ts';
+import { BoltReader } from '../../bbolt/index.ts';
+import { bytesSource, pageUse, tablesIn } from '../../bbolt/testing/tables.ts';
 import { databaseBuckets } from '../../etcd/file/index.ts';
 import { type Clock, memoryDisk, Pacer, systemClock } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';

@@ -1,7 +1,7 @@
 import { afterEach, expect, test } from 'vitest';
 import { decodeAnswer, encodeCommand } from '../../api/index.ts';
-import { BoltReader, bytesSource } from '../../bbolt/index.ts';
-import { tablesIn } from '../../bbolt/testing/tables.ts';
+import { BoltReader } from '../../bbolt/index.ts';
+import { bytesSource, tablesIn } from '../../bbolt/testing/tables.ts';
 import type { DatabaseFile } from '../../etcd/file/index.ts';
 import { memoryDisk, silentLog, systemClock, systemRandom } from '../../io/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';

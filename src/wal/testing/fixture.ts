@@ -4,13 +4,13 @@ import { ManualClock } from '../../io/testing/manual-clock.ts';
 import type { ConfState, Entry, HardState } from '../../raft/index.ts';
 import {
   type LogPosition,
-  type OpenWalOptions,
   openWal,
   type Wal,
   type WalBatch,
   type WalLimits,
   type WalPlace,
 } from '../index.ts';
+import type { OpenWalOptions } from '../open.ts';
 
 export const DATA = '/data';
 export const IDENTITY = { clusterId: 0xc1n, memberId: 0xa1n };

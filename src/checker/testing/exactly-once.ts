@@ -1,4 +1,4 @@
-import { countTokens, type TokenAppend } from './appends.ts';
+import { countTokens, type TokenAppend } from '../appends.ts';
 
 /** An append as a command of a session. */
 export interface SessionAppend extends TokenAppend {

@@ -1,4 +1,4 @@
-import { callLine, faultLine, HistoryFormatError, headerLine, parseLine } from './format.ts';
+import { FORMAT_VERSION } from '../format.ts';
 import type {
   FaultBand,
   History,
@@ -7,7 +7,7 @@ import type {
   Outcome,
   RecordedCall,
   Result,
-} from './history.ts';
+} from '../history.ts';
 
 /** A pending call. End it with exactly one of these methods. Times use the header's unit. */
 export interface OpenCall {
@@ -71,26 +71,56 @@ export function* historyLines({ header, calls, faults }: History): Generator<str
   for (const call of calls) yield callLine(call);
 }
 
-/** Puts a history together from its lines; empty lines are skipped. */
-export class HistoryReader {
-  #line = 0;
-  #header: HistoryHeader | null = null;
-  readonly #calls: RecordedCall[] = [];
-  readonly #faults: FaultBand[] = [];
+/** The first line. */
+export function headerLine({ title, unit, revision }: HistoryHeader): string {
+  return JSON.stringify({ quorateHistory: FORMAT_VERSION, title, unit, revision });
+}
 
-  /** @throws HistoryFormatError naming the line */
-  push(text: string): void {
-    this.#line++;
-    if (this.#line > 1 && text.trim() === '') return;
-    const line = parseLine(text, this.#line);
-    if (line.type === 'header') this.#header = line.header;
-    else if (line.type === 'call') this.#calls.push(line.call);
-    else this.#faults.push(line.band);
-  }
+/** Formats a call as a line. Optional null values are omitted. */
+export function callLine(call: RecordedCall): string {
+  const { clerk, session, operation, outcome, called, returned } = call;
+  const answer =
+    outcome.type !== 'ok'
+      ? {}
+      : {
+          result: resultJson(outcome.result),
+          ...(outcome.revision === null ? {} : { revision: outcome.revision }),
+        };
+  return JSON.stringify({
+    clerk,
+    ...(session === null ? {} : { session: session.name, seq: session.seq }),
+    op: operation,
+    called,
+    ...(returned === null ? {} : { returned }),
+    outcome: outcome.type,
+    ...answer,
+  });
+}
 
-  /** @throws HistoryFormatError if there was not even a header */
-  end(): History {
-    if (this.#header === null) throw new HistoryFormatError(1, 'the history is empty');
-    return { header: this.#header, calls: this.#calls, faults: this.#faults };
+/** A fault as a line. */
+export function faultLine({ fault, from, to, label }: FaultBand): string {
+  return JSON.stringify({ fault, from, ...(to === null ? {} : { to }), label });
+}
+
+function resultJson(result: Result): object {
+  switch (result.type) {
+    case 'get': {
+      const { value } = result;
+      return value === null || typeof value === 'string' ? { value } : value;
+    }
+    case 'range':
+      return { entries: result.entries };
+    case 'put':
+      return {};
+    case 'append':
+      return result.valueBytes === null ? {} : { valueBytes: result.valueBytes };
+    case 'delete':
+      return { deleted: result.deleted };
+    case 'txn': {
+      const { succeeded, results } = result;
+      return { succeeded, results: results.map(resultJson) };
+    }
+    default:
+      return result satisfies never;
   }
 }
