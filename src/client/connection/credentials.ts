@@ -39,10 +39,11 @@ export function checkAuth(auth: ClerkAuth): ClerkAuth {
   }
   if (typeof user !== 'string' || user === '') throw invalid('user: a name is needed');
   checkSecret(password, 'password');
-  return auth;
+  // Logins look for the property `token`, which may be there with the value undefined.
+  return 'token' in auth ? { user, password } : auth;
 }
 
-function checkSecret(secret: unknown, name: string): void {
+function checkSecret(secret: unknown, name: string): asserts secret is Secret {
   if (typeof secret === 'string' || typeof secret === 'function') return;
   throw invalid(`${name}: expected a string, or a function that returns one`);
 }

@@ -102,8 +102,8 @@ interface Facts {
 
 /** OpenSSL's reasons when it receives plain text instead of TLS. */
 const NO_TLS: ReadonlySet<unknown> = new Set(['wrong version number', 'packet length too long']);
-/** The operating system's names: ECONNREFUSED, ETIMEDOUT, … */
-const SYSTEM_CODE = /^E[A-Z]+$/;
+/** The operating system's names: ECONNREFUSED, ETIMEDOUT, EAI_AGAIN, … */
+const SYSTEM_CODE = /^E(AI_)?[A-Z]+$/;
 
 function contextOf({ ca, cert, key }: ClerkTls): SecureContext {
   if ((cert === undefined) !== (key === undefined)) {

@@ -233,3 +233,9 @@ describe('calls outside a clerk', () => {
     expect(server.logins).toBe(3);
   });
 });
+
+it('a token that is undefined does not hide the password', async () => {
+  const auth = { ...ANN, token: undefined };
+  await (await clerkOf(auth)).put('k', 'v');
+  expect(server.logins).toBe(1);
+});

@@ -80,7 +80,9 @@ export async function askFirst<T>(options: UnaryOptions, question: Question<T>):
   if (first === undefined) throw new Error('no endpoint was asked');
   if (more.length === 0) throw first;
   const said = failures.map(({ message }) => message).join('; ');
-  throw new KvError(first.code, said, { cause: first });
+  // One member that may have taken the request makes its outcome unknown.
+  const cause = failures.find(({ outcome }) => outcome === 'unknown') ?? first;
+  throw new KvError(cause.code, said, { cause });
 }
 
 function mayAskAnother({ code }: KvError, { isRepeatable }: Question<unknown>): boolean {

@@ -3,6 +3,9 @@ import { ETCD_LIMITS, type EtcdLimits } from '../../etcd/index.ts';
 import { GRPC_LIMITS, type GrpcLimits } from '../../grpc/index.ts';
 import type { ServerOptions } from '../settings/options.ts';
 
+/** About 12 days. From twice as much on, a timer of Node would fire at once. */
+const PROGRESS_MS_MAX = 2 ** 30;
+
 /** Service limits that an operator has changed. */
 export interface ServiceLimits {
   readonly etcd: Partial<EtcdLimits>;
@@ -16,7 +19,7 @@ export function serviceLimits(options: ServerOptions): ServiceLimits {
     requestBytesMax: isLower ? options.maxRequestBytes : undefined,
     // The state machine of every member has the same bound.
     txnOperationsMax: atMost(options.maxTxnOps, ETCD_LIMITS.txnOperationsMax),
-    progressIntervalMs: options.watchProgressNotifyIntervalMs,
+    progressIntervalMs: atMost(options.watchProgressNotifyIntervalMs, PROGRESS_MS_MAX),
   };
   return {
     etcd: onlyGiven(etcd),
@@ -33,7 +36,8 @@ export function serviceLimits(options: ServerOptions): ServiceLimits {
  * periods detect a lost client, as interval plus timeout do in etcd.
  */
 function keepaliveMs(options: ServerOptions): number | undefined {
-  const { grpcKeepaliveIntervalMs: intervalMs, grpcKeepaliveTimeoutMs: timeoutMs } = options;
+  const intervalMs = Math.max(0, options.grpcKeepaliveIntervalMs ?? 0);
+  const timeoutMs = Math.max(0, options.grpcKeepaliveTimeoutMs ?? 0);
   // In etcd, 0 means never. Keep the default, or lost clients would hold their watches forever.
   if (!intervalMs && !timeoutMs) return undefined;
   const { keepaliveMs: defaultMs } = GRPC_LIMITS;

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { serviceLimits } from '../doors/service-limits.ts';
 import { startServer } from '../server.ts';
 import { boundErrors, optionsOf, withDefaults } from './derived.ts';
 import type { Setting } from './kinds.ts';
@@ -45,4 +46,15 @@ test('a default, written as the help shows it, is read as that default', () => {
 test('flags of one section share its object, and flags of the command alone are no options', () => {
   const values = { 'cert-file': 'c', 'key-file': 'k', 'log-level': 'warn', name: 'a' } as const;
   expect(optionsOf(values)).toEqual({ name: 'a', clientTls: { certFile: 'c', keyFile: 'k' } });
+});
+
+test('a feature gate without a value is named in its refusal', () => {
+  expect(() => SETTINGS['feature-gates'].parse('AllBeta', {})).toThrow('write AllBeta=true');
+});
+
+test('times that a timer cannot hold do not make it fire at once', () => {
+  const options = { watchProgressNotifyIntervalMs: 2 ** 40, grpcKeepaliveIntervalMs: -1e9 };
+  const { etcd, grpc } = serviceLimits(options);
+  expect(etcd.progressIntervalMs).toBe(2 ** 30);
+  expect(grpc.keepaliveMs).toBeUndefined();
 });

@@ -24,6 +24,7 @@ export function parseGates(text: string): ReadonlyMap<string, boolean> {
         const hint = meant === null ? '' : ` (did you mean ${meant}?)`;
         throw new Error(`'${name}' is not a feature gate of etcd${hint}`);
       }
+      if (value === '') throw new Error(`${name} has no value; write ${name}=true`);
       return [name, parse.boolean(value)];
     }),
   );
