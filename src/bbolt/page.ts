@@ -23,11 +23,6 @@ export class PageRows {
     return this.#rows.length;
   }
 
-  /** Size of the resulting page. */
-  get bytes(): number {
-    return this.#bytes;
-  }
-
   get first(): PageRow | null {
     return this.#rows[0] ?? null;
   }

@@ -56,11 +56,6 @@ export class BoltReader {
     this.#meta = currentMeta(source);
   }
 
-  /** Total size of the pages. Later bytes are not part of the database. */
-  get bytes(): number {
-    return this.#meta.pages * this.#meta.pageBytes;
-  }
-
   /** All buckets in the order of their names. */
   *buckets(): Generator<BoltBucket, void, undefined> {
     for (const { key, value, isBucket, page } of this.#elements(this.#meta.root)) {

@@ -61,10 +61,6 @@ export class RunningDigest {
   get low(): number {
     return this.#sum.low;
   }
-
-  get utf8Bytes(): number {
-    return this.#sum.utf8Bytes;
-  }
 }
 
 /**

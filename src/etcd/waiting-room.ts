@@ -26,11 +26,6 @@ export class WaitingRoom {
     this.#context = context;
   }
 
-  /** Commands that wait. */
-  get size(): number {
-    return this.#count;
-  }
-
   /**
    * Resolves with true when the command may be retried, or false on timeout. Rejects if the call
    * must end because the client left or the member is closing.

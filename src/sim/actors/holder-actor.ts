@@ -51,10 +51,6 @@ export class HolderActor {
     this.#stream = parts.world.stream(`holder ${plan.name}`);
   }
 
-  get process(): Process | null {
-    return this.#process;
-  }
-
   /** Starts a new process. The leases of the previous one expire. */
   start(): void {
     const { world, network, endpoints } = this.#parts;

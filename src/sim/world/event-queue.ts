@@ -21,10 +21,6 @@ export interface Event {
 export class EventQueue {
   readonly #heap: Event[] = [];
 
-  get size(): number {
-    return this.#heap.length;
-  }
-
   peek(): Event | null {
     return this.#heap[0] ?? null;
   }
