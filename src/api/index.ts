@@ -87,7 +87,6 @@ export {
   encodeMemberReply,
   encodeMemberRequest,
   isMemberRequest,
-  MEMBER_REFUSALS,
   type MemberRefusal,
   type MemberReply,
   type MemberRequest,
@@ -95,6 +94,7 @@ export {
 export {
   COMMANDS_LEVEL,
   CONDITION_TARGETS,
+  hasTtl,
   isReadTxn,
   isStepResult,
   levelOf,

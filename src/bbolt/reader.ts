@@ -1,4 +1,4 @@
-import { assert, compareBytes } from '../lib/index.ts';
+import { compareBytes } from '../lib/index.ts';
 import { BoltError } from './error.ts';
 import {
   BUCKET_BYTES,
@@ -54,11 +54,6 @@ export class BoltReader {
   constructor(source: ByteSource) {
     this.#source = source;
     this.#meta = currentMeta(source);
-  }
-
-  /** Total size of the pages. Later bytes are not part of the database. */
-  get bytes(): number {
-    return this.#meta.pages * this.#meta.pageBytes;
   }
 
   /** All buckets in the order of their names. */
@@ -211,15 +206,4 @@ function* ascending(elementsOfPages: Iterable<LeafElement>): Generator<LeafEleme
     last = key;
     yield element;
   }
-}
-
-/** Bytes in memory as a source. */
-export function bytesSource(bytes: Uint8Array): ByteSource {
-  return {
-    length: bytes.length,
-    read(offset, length) {
-      assert(offset + length <= bytes.length, 'read beyond the end', { offset, length });
-      return bytes.subarray(offset, offset + length);
-    },
-  };
 }

@@ -11,7 +11,7 @@ import type { Random } from './random.ts';
 
 export { awakeClock } from './awake-clock.ts';
 export { checksumOf } from './checksum.ts';
-export { type Clock, systemClock, type Timer } from './clock.ts';
+export { type Clock, sleep, systemClock, type Timer } from './clock.ts';
 export { type Disk, DiskError, type DiskFile, type DiskLock } from './disk.ts';
 export { absolutePath, realPath } from './disk-path.ts';
 export { encryptedNetwork } from './encrypted-network.ts';
@@ -20,7 +20,8 @@ export { type Log, type LogFields, silentLog } from './log.ts';
 export { memoryDisk } from './memory-disk.ts';
 export type { Address, Connection, ConnectionHandlers, Listener, Network } from './network.ts';
 export { onAbort } from './on-abort.ts';
-export { adaptedLog, plainValue } from './plain-fields.ts';
+export { type Pace, Pacer, type Work } from './pace.ts';
+export { adaptedLog } from './plain-fields.ts';
 export { type Random, systemRandom } from './random.ts';
 export { RepeatGate } from './repeat-gate.ts';
 export { systemDisk } from './system-disk.ts';
@@ -33,7 +34,6 @@ export {
   TlsAuthority,
 } from './tls/authority.ts';
 export { TlsError, type TlsFiles } from './tls/credentials.ts';
-export { TLS_LIMITS } from './tls/limits.ts';
 export { openTlsMaterial, type TlsMaterial } from './tls/material.ts';
 export { tlsNetwork } from './tls/network.ts';
 export { TLS_PROTOCOL, type TlsProtocol, tlsProtocol } from './tls/protocol.ts';

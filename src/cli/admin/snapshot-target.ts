@@ -5,7 +5,8 @@ import { dirname } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isatty } from 'node:tty';
 import { systemDisk } from '../../io/index.ts';
-import { CliError, EXIT, oneLine, reasonOf, usageError } from '../exit.ts';
+import { codeOf, settled } from '../../lib/index.ts';
+import { CliError, EXIT, oneLine, orExit, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 
 /** Only the owner may read a snapshot, because it holds all client data. */
@@ -222,20 +223,6 @@ function throughTo(path: string): Pick<Target, 'leftover' | 'isStandardOutput'> 
   return { leftover: `${oneLine(path)} got no valid snapshot`, isStandardOutput: false };
 }
 
-function settled(start: (done: (error?: Error | null) => void) => void): Promise<void> {
-  return new Promise((resolve, reject) => {
-    start((error) => (error === null || error === undefined ? resolve() : reject(error)));
-  });
-}
-
-async function onDisk<T>(path: string, run: () => Promise<T>): Promise<T> {
-  try {
-    return await run();
-  } catch (cause) {
-    throw new CliError(EXIT.failed, `${oneLine(path)}: ${reasonOf(cause)}`, { cause });
-  }
-}
-
-function codeOf(thrown: unknown): unknown {
-  return thrown instanceof Error && 'code' in thrown ? thrown.code : null;
+function onDisk<T>(path: string, run: () => Promise<T>): Promise<T> {
+  return orExit(EXIT.failed, `${oneLine(path)}: `, run);
 }

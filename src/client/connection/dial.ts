@@ -7,6 +7,7 @@ import {
 } from 'node:tls';
 import { KvError } from '../../api/index.ts';
 import { type OptionNames, TLS_PROTOCOL } from '../../io/index.ts';
+import { asError } from '../../lib/index.ts';
 import type { Endpoint } from './endpoint.ts';
 
 /** Trust and client identity for `https` endpoints. All values are PEM. */
@@ -101,8 +102,8 @@ interface Facts {
 
 /** OpenSSL's reasons when it receives plain text instead of TLS. */
 const NO_TLS: ReadonlySet<unknown> = new Set(['wrong version number', 'packet length too long']);
-/** The operating system's names: ECONNREFUSED, ETIMEDOUT, … */
-const SYSTEM_CODE = /^E[A-Z]+$/;
+/** The operating system's names: ECONNREFUSED, ETIMEDOUT, EAI_AGAIN, … */
+const SYSTEM_CODE = /^E(AI_)?[A-Z]+$/;
 
 function contextOf({ ca, cert, key }: ClerkTls): SecureContext {
   if ((cert === undefined) !== (key === undefined)) {
@@ -116,7 +117,7 @@ function contextOf({ ca, cert, key }: ClerkTls): SecureContext {
       ...(key === undefined ? {} : { key: Buffer.from(key) }),
     });
   } catch (cause) {
-    const said = cause instanceof Error ? cause.message : String(cause);
+    const said = asError(cause).message;
     throw new KvError('INVALID_ARGUMENT', `tls: cannot be used: ${said}`, { cause });
   }
 }

@@ -1,5 +1,6 @@
 import type { KvService, Reply, StateFeed } from '../../api/index.ts';
-import { type Clock, type Log, RepeatGate } from '../../io/index.ts';
+import { type Clock, type Log, type Pace, RepeatGate } from '../../io/index.ts';
+import { asError } from '../../lib/index.ts';
 import { StoreError } from '../../store/index.ts';
 
 /*
@@ -37,7 +38,7 @@ export class Defects {
       return;
     }
     this.#count++;
-    const { message, stack } = error instanceof Error ? error : new Error(String(error));
+    const { message, stack } = asError(error);
     const text = 'a call ended with an internal error: please report this bug';
     const reason = message.slice(0, 1_000);
     this.#lines.error('defect', text, {
@@ -65,6 +66,14 @@ export function containedClock(clock: Clock, onDefect: OnDefect): Clock {
     wallMs: () => clock.wallMs(),
     setTimer: (delayMs, run) => clock.setTimer(delayMs, contained(run, onDefect)),
     defer: (run) => clock.defer(contained(run, onDefect)),
+  };
+}
+
+/** The same for the steps of long work. */
+export function containedPacer(pacer: Pace, onDefect: OnDefect): Pace {
+  return {
+    schedule: (priority, step) => pacer.schedule(priority, contained(step, onDefect)),
+    run: (priority, work) => pacer.run(priority, work),
   };
 }
 

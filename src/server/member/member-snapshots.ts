@@ -1,5 +1,7 @@
 import type { ClusterMember } from '../../api/index.ts';
 import type { DatabaseFile } from '../../etcd/file/index.ts';
+import type { Pace } from '../../io/index.ts';
+import { settled } from '../../lib/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { StoreError } from '../../store/index.ts';
 import { exportDatabase } from '../snapshots/export.ts';
@@ -15,6 +17,7 @@ export interface OpenedSnapshot {
 
 export interface MemberSnapshotsParts {
   readonly options: MemberOptions;
+  readonly pacer: Pace;
   readonly state: MemberState;
   readonly replica: Pick<Replica, 'readBarrier'>;
   readonly members: () => readonly ClusterMember[];
@@ -34,17 +37,17 @@ export class MemberSnapshots {
   async open({ local }: { readonly local: boolean }): Promise<OpenedSnapshot> {
     const { state } = this.#parts;
     if (!local) await this.#caughtUp();
-    await this.#flushed();
+    await settled((done) => state.flush(done));
     const estimatedBytes = state.store.usage().usedBytes;
     return { reader: state.readRows(), estimatedBytes };
   }
 
   async openDatabase({ signal }: { readonly signal: AbortSignal }): Promise<DatabaseFile> {
-    const { options, state, onDamage } = this.#parts;
+    const { options, state, pacer, onDamage } = this.#parts;
     const { io } = options;
     // As in etcd, a member without a leader exports its local state.
     await this.#caughtUp().catch((cause: Error) => io.log.warn(`snapshot: ${cause.message}`));
-    await this.#flushed();
+    await settled((done) => state.flush(done));
     signal.throwIfAborted();
     io.log.info('snapshot: streaming', { format: 'etcd', index: state.durable.index });
     const onClosed = options.timers?.snapshot();
@@ -52,17 +55,11 @@ export class MemberSnapshots {
     const members = this.#parts.members();
     const directory = directoryOf(options);
     try {
-      return await exportDatabase({ ...io, directory, view, members, signal, onClosed });
+      return await exportDatabase({ ...io, pacer, directory, view, members, signal, onClosed });
     } catch (cause) {
       if (cause instanceof StoreError && cause.code === 'CORRUPT') onDamage(cause);
       throw cause;
     }
-  }
-
-  #flushed(): Promise<void> {
-    return new Promise((resolve, reject) => {
-      this.#parts.state.flush((error) => (error === null ? resolve() : reject(error)));
-    });
   }
 
   /** Resolves when this member has applied all that was acknowledged before the call. */
