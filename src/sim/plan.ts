@@ -1,4 +1,4 @@
-import type { ReplicaTiming } from '../replica/index.ts';
+import type { CompactionLimits, ReplicaTiming } from '../replica/index.ts';
 import { type AccessPlan, drawAccess } from './access/plan.ts';
 import type { ClientQuality, StreamLimits } from './world/client-network.ts';
 import type { LinkQuality } from './world/peer-network.ts';
@@ -131,10 +131,8 @@ export interface Plan {
   readonly disk: DiskSpeed;
   /** Length of the log's segments. */
   readonly segmentBytes: number;
-  /** Bound of the live log. */
-  readonly logBytesMax: number;
-  /** Entries of the log after which it is cut, and members that lag get snapshots. */
-  readonly compactionEntries: number;
+  /** Bounds of the live log. Members that lag further get snapshots. */
+  readonly compaction: Pick<CompactionLimits, 'entriesMax' | 'bytesMax'>;
   /** Largest deviation of a clock's rate from 1. */
   readonly skewMax: number;
   readonly faults: readonly FaultPlan[];
@@ -194,6 +192,8 @@ export interface WatcherPlan {
 }
 
 const KIB = 1_024;
+/** A block of the log: the least that an entry takes in a file. */
+const BLOCK_BYTES = 4 * KIB;
 /** Clock drift of ordinary machines: 200 parts per million. */
 export const DRIFT_MIN = 0.000_2;
 /** No run writes this much, so the entry count triggers truncation. */
@@ -230,8 +230,7 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
     clients: drawClients(new Stream(seed, 'plan clients'), quiet),
     streamLimits: drawStreamLimits(new Stream(seed, 'plan stream limits')),
     disk: { baseMs: stream.between(0.05, 2), jitterMs: stream.between(0.05, 5) },
-    ...drawLog(new Stream(seed, 'plan log'), clerks),
-    compactionEntries: new Stream(seed, 'plan compaction').pick([12, 40, 300, 10_000]),
+    ...drawLog(seed, clerks),
     skewMax: stream.pick([DRIFT_MIN, 0.01, 0.05, 0.2]),
     faults: drawFaults(new Stream(seed, 'plan faults'), changes.faults).filter(
       ({ kind }) => changes.without?.includes(kind) !== true,
@@ -308,9 +307,10 @@ function drawStreamLimits(stream: Stream): StreamLimits | null {
  * the live log is reached often, especially by members that flush or follow slowly.
  */
 function drawLog(
-  stream: Stream,
+  seed: number,
   clerks: readonly ClerkPlan[],
-): Pick<Plan, 'segmentBytes' | 'logBytesMax'> {
+): Pick<Plan, 'segmentBytes' | 'compaction'> {
+  const stream = new Stream(seed, 'plan log');
   const drawnBytes = stream.pick([32, 128, 256, 1_024]) * KIB;
   const isSmall = stream.chance(0.3);
   const longest = Math.max(...clerks.map(({ valueBytes }) => valueBytes));
@@ -320,9 +320,11 @@ function drawLog(
       : longest > 8
         ? [128 * KIB, 256 * KIB]
         : [0, 64 * KIB];
+  const bytesMax = isSmall ? smallBytes : LOG_BYTES_MAX;
+  const entries = new Stream(seed, 'plan compaction').pick([12, 40, 300, 10_000]);
   return {
     segmentBytes: Math.max(drawnBytes, leastBytes),
-    logBytesMax: isSmall ? smallBytes : LOG_BYTES_MAX,
+    compaction: { entriesMax: Math.min(entries, bytesMax / BLOCK_BYTES), bytesMax },
   };
 }
 

@@ -24,9 +24,6 @@ import { PeerPorts } from './world/peer-ports.ts';
 import type { SimMember } from './world/sim-member.ts';
 import { type TraceSink, World } from './world/world.ts';
 
-/** A block of the log: the least that an entry takes in a file. */
-const BLOCK_BYTES = 4096;
-
 /** Everything that a run consists of. */
 export interface Stage {
   readonly plan: Plan;
@@ -208,10 +205,7 @@ function configOf(plan: Plan, voters: readonly MemberId[]): MemberParts['config'
       autoLeave: false,
     },
     timing: plan.timing,
-    compaction: {
-      entriesMax: Math.min(plan.compactionEntries, plan.logBytesMax / BLOCK_BYTES),
-      bytesMax: plan.logBytesMax,
-    },
+    compaction: plan.compaction,
   };
 }
 

@@ -24,8 +24,3 @@ export function watch<T>(promise: Promise<T>): { promise: Promise<T>; ended: boo
   promise.then(end, end);
   return watched;
 }
-
-/** The numbers of all members but these. */
-export function others(lab: KvLab, ...without: readonly number[]): number[] {
-  return lab.all.filter((i) => !without.includes(i));
-}

@@ -1,8 +1,9 @@
 import { describe, expect } from 'vitest';
 import { checkAppends, type TokenAppend } from '../../src/checker/index.ts';
-import { inLab, others, watch } from './in-lab.ts';
+import { inLab, watch } from './in-lab.ts';
 import type { KvLab, KvLabOptions } from './kv-lab.ts';
 import { runScenario, type Scenario } from './kv-workload.ts';
+import { others } from './lab.ts';
 import { FULL, onSeeds } from './seeds.ts';
 
 /*
@@ -16,9 +17,12 @@ const BLOCK_BYTES = 4_096;
 const SEGMENT_BYTES = 8 * BLOCK_BYTES;
 const LOGS: KvLabOptions = {
   compaction: COMPACTION,
-  walLimits: { segmentBytes: SEGMENT_BYTES },
+  segmentBytes: SEGMENT_BYTES,
   logBytesMax: 2 * COMPACTION.entriesMax * 3 * BLOCK_BYTES + 2 * SEGMENT_BYTES,
 };
+
+/** A snapshot also holds the cluster's life and three member records, which the lab lacks. */
+const CLUSTER_BYTES = 16 + 3 * 44;
 
 /** Full scale uses the lab's 1,000. */
 const APPENDS = FULL ? 1_000 : 200;
@@ -94,7 +98,7 @@ describe('lab 4C, scripted', () => {
       const clerk = await lab.clerk();
       const away = ((await lab.leader()) + 1) % 3;
       for (let round = 0; round < 200; round++) {
-        if (round === 180) lab.partition([[away], others(lab, away)]);
+        if (round === 180) lab.partition([[away], others(lab.all, away)]);
         for (const value of ['0', '1']) {
           await clerk.put('x', value);
           expect(await clerk.get('x')).toBe(value);
@@ -108,7 +112,7 @@ describe('lab 4C, scripted', () => {
       lab.healAll();
       await lab.agreement();
       expect(lab.transfers.installed).toBeGreaterThan(0);
-      expect(lab.transfers.bytes).toBeLessThanOrEqual(500);
+      expect(lab.transfers.bytes - CLUSTER_BYTES).toBeLessThanOrEqual(500);
     },
   );
 
@@ -141,16 +145,16 @@ describe('beyond the lab: what a snapshot must hold', () => {
       const laggard = (leader + 1) % 3;
       const { clerk, silence } = await lab.application();
       await clerk.append('k', '<1>');
-      lab.partition([[laggard], others(lab, laggard)]);
+      lab.partition([[laggard], others(lab.all, laggard)]);
       const before = revisionOf(lab, leader);
       const parked = watch(clerk.append('k', '<2>'));
       while (revisionOf(lab, leader) === before) await lab.sleep(0.05);
       // It has run, and the answer never arrives.
-      silence(others(lab, laggard));
+      silence(others(lab.all, laggard));
       const other = await lab.clerk([laggard]);
       for (let n = 0; n < 30; n++) await other.put('other', String(n));
       expect(parked.ended).toBe(false);
-      lab.network.healLinks();
+      lab.healLinks();
       await lab.agreement();
       expect(lab.transfers.installed).toBeGreaterThan(0);
       for (;;) {

@@ -1,30 +1,28 @@
 import type { MemberStatus } from '../../src/api/index.ts';
 import { type Clerk, type ClerkOptions, createClerk } from '../../src/client/index.ts';
-import { silentLog } from '../../src/io/index.ts';
-import { ManualClock } from '../../src/io/testing/manual-clock.ts';
-import { Prng } from '../../src/lib/index.ts';
 import type { MemberId } from '../../src/raft/index.ts';
-import { Member, type MemberOptions } from '../../src/server/index.ts';
-import { type MemoryEngines, memoryEngines } from '../../src/store/index.ts';
-import type { BulkMessage, Transport } from '../../src/transport/index.ts';
-import { ClientLinks } from './client-links.ts';
-import { LabDisk } from './lab-disk.ts';
-import { LabNetwork } from './network.ts';
-import { LabProcess, type ProcessWorld } from './process.ts';
+import { ExecuteSession } from '../../src/server/internal.ts';
+import { drawPlan, type Plan } from '../../src/sim/plan.ts';
+import { type Stage, setStage } from '../../src/sim/stage.ts';
+import type { ClientDoor } from '../../src/sim/world/client-network.ts';
+import { wakingClock } from '../../src/sim/world/process.ts';
+import type { SimMember } from '../../src/sim/world/sim-member.ts';
+import type { BulkMessage } from '../../src/transport/index.ts';
+import { Lab } from './lab.ts';
+import { clientQuality, heldBackMs, peerQuality, TIMING } from './profile.ts';
 
 /** The lab's clerks retry for ever; ours get a deadline that no healthy run reaches. */
 export const PATIENCE_MS = 120_000;
 
-const TIMING = { tickMs: 10, heartbeatMs: 100, electionTimeoutMs: 500, requestTimeoutMs: 5_000 };
+/** A commit of the state takes as long as this many writes. */
+const COMMIT_WRITES = 2;
+/** Probability that an ended stream's pending requests reach the member very late. */
+const STRAGGLES = 0.5;
 
-/** How long a commit of the state takes, milliseconds. */
-const COMMIT_MS_MIN = 1;
-const COMMIT_MS_SPREAD = 4;
-
-/** Lab settings. Default: the production bounds, which no test reaches. */
+/** Lab settings. Default: bounds of the live log that no test reaches. */
 export interface KvLabOptions {
-  readonly compaction?: NonNullable<MemberOptions['config']['compaction']>;
-  readonly walLimits?: NonNullable<MemberOptions['walLimits']>;
+  readonly compaction?: Plan['compaction'];
+  readonly segmentBytes?: number;
   /** The test fails if a member's log exceeds this size on disk. Default: no limit. */
   readonly logBytesMax?: number;
 }
@@ -46,31 +44,32 @@ export interface Transfers {
   readonly bytes: number;
 }
 
-/** A machine: the disk stays when the process dies. */
-interface Machine {
-  readonly id: MemberId;
-  readonly host: string;
-  readonly disk: LabDisk;
-  /** The part of the disk that holds the state; a commit survives wholly or not at all. */
-  readonly engines: MemoryEngines;
-  process: LabProcess | null;
-  member: Member | null;
-  /** Its log was created durably and must never be created again. */
-  founded: boolean;
+/** A run without the simulator's own clients and faults. */
+function planOf(members: number, seed: number, options: KvLabOptions): Plan {
+  const { compaction = { entriesMax: 100_000, bytesMax: 2 ** 26 }, segmentBytes = 256 * 1024 } =
+    options;
+  return {
+    ...drawPlan(seed, { members, faults: [], watchers: 0, holders: 0, access: false }),
+    clerks: [],
+    etcdClients: [],
+    timing: TIMING,
+    peers: peerQuality(false, false),
+    clients: clientQuality(false),
+    streamLimits: null,
+    disk: { baseMs: 0.8, jitterMs: 0.7 },
+    skewMax: 0,
+    segmentBytes,
+    compaction,
+  };
 }
 
 /**
- * Production members and production clerks on virtual time. Test bodies are ordinary asynchronous
- * code; `drive` lets time pass for them, one event at a time, and settles all promises in between.
+ * Production clerks and the simulator's members, under its oracles. Test bodies are ordinary
+ * asynchronous code, and `drive` lets time pass for them.
  */
-export class KvLab {
-  readonly clock = new ManualClock();
-  readonly prng: Prng;
-  readonly network: LabNetwork;
-  readonly links: ClientLinks;
-  readonly #machines: readonly Machine[];
-  readonly #world: ProcessWorld;
-  readonly #options: KvLabOptions;
+export class KvLab extends Lab {
+  readonly #stage: Stage;
+  readonly #silenced: { readonly place: string; readonly host: string }[] = [];
   #transfers = { begun: 0, installed: 0, bytes: 0 };
   /** The transfer under way to each member: bytes sent so far. */
   readonly #sentTo = new Map<MemberId, number>();
@@ -78,62 +77,18 @@ export class KvLab {
   /** Probability that a receiver loses power while it handles a chunk. */
   #fatality = 0;
   #clerks = 0;
-  #promisesMoved = true;
-  #failure: Error | null = null;
 
   constructor(size: number, seed: number, options: KvLabOptions = {}) {
-    const { clock } = this;
-    this.#options = options;
-    this.prng = new Prng(seed);
-    this.#world = {
-      clock,
-      prng: this.prng,
-      settleSoon: () => {
-        this.#promisesMoved = true;
-      },
-    };
-    this.network = new LabNetwork({
-      clock,
-      prng: this.prng,
-      deliver: (message) => {
-        const { process, member } = this.#at(message.to);
-        if (process?.alive === true) member?.handlers.onMessage(message);
-      },
-      deliverBulk: (message) => {
-        const { process, member } = this.#at(message.to);
-        if (process?.alive === true) member?.handlers.onBulk(message);
-      },
-    });
-    this.links = new ClientLinks({
-      clock,
-      prng: this.prng,
-      door: (host) => {
-        const machine = this.#machines.find((each) => each.host === host);
-        const { process = null, member = null } = machine ?? {};
-        return process === null || member === null ? null : { process, service: member.service };
-      },
-    });
-    this.#machines = Array.from({ length: size }, (_, i) => ({
-      id: BigInt(i + 1),
-      host: `m${i + 1}`,
-      disk: new LabDisk(this.prng),
-      engines: memoryEngines(),
-      process: null,
-      member: null,
-      founded: false,
-    }));
+    const plan = planOf(size, seed, options);
+    const stage = setStage(plan, { trace: null, planted: {}, recording: null });
+    super(size, stage.world, stage.peers);
+    this.#stage = stage;
     this.network.onSendBulk = (message) => this.#note(message);
-    for (const machine of this.#machines) this.#start(machine);
+    for (const member of stage.members) {
+      member.stateDevice.slowness = COMMIT_WRITES;
+      member.start();
+    }
     if (options.logBytesMax !== undefined) this.#measureLogs(options.logBytesMax);
-  }
-
-  /** Numbers of all members, from 0. */
-  get all(): number[] {
-    return this.#machines.map((_, i) => i);
-  }
-
-  get nowMs(): number {
-    return this.clock.nowMs();
   }
 
   /** Snapshots sent between members so far. */
@@ -148,7 +103,7 @@ export class KvLab {
 
   /**
    * Advances time until the work is done.
-   * @throws the work's error, a member's fatal error, or a timeout after `limitMs`.
+   * @throws the work's error, a violation, or a timeout after `limitMs`.
    */
   async drive<T>(work: Promise<T>, limitMs = 300_000): Promise<T> {
     const progress = { ended: false };
@@ -156,20 +111,15 @@ export class KvLab {
       progress.ended = true;
     };
     work.then(end, end);
-    const endMs = this.nowMs + limitMs;
-    for (;;) {
-      if (this.#promisesMoved) await this.#settle();
-      if (this.#failure !== null) throw this.#failure;
-      if (progress.ended) return work;
-      if (!this.clock.step(endMs)) throw new Error(`not done within ${limitMs} virtual ms`);
-    }
+    if (await this.world.run(limitMs, () => progress.ended)) return work;
+    throw new Error(`not done within ${limitMs} virtual ms`);
   }
 
   /** A pause of the test's own code. */
   sleep(durationMs: number): Promise<void> {
     return new Promise((resolve) => {
-      this.clock.setTimer(durationMs, () => {
-        this.#promisesMoved = true;
+      this.after(durationMs, () => {
+        this.world.movePromises();
         resolve();
       });
     });
@@ -186,24 +136,25 @@ export class KvLab {
     unseen: readonly number[] = [],
     options: Partial<ClerkOptions> = {},
   ): Promise<{ clerk: Clerk; kill: () => void; silence: (members: readonly number[]) => void }> {
-    const name = `clerk ${++this.#clerks}`;
+    const { clients, members: machines, observer } = this.#stage;
+    const place = `clerk ${++this.#clerks}`;
     const silence = (members: readonly number[]): void => {
-      for (const i of members) this.links.silence(name, this.#machine(i).host);
+      for (const i of members) {
+        const host = this.#machine(i).name;
+        this.#silenced.push({ place, host });
+        clients.setReach(place, host, 'silent');
+      }
     };
     silence(unseen);
-    const process = new LabProcess(this.#world);
-    const { clock, random } = process;
+    const process = this.world.process(place, { offsetMs: this.prng.below(1_000_000), rate: 1 });
+    const clock = wakingClock(process, this.world);
     const clerk = await createClerk(
-      {
-        endpoints: this.#machines.map(({ host }) => `${host}:1`),
-        requestTimeoutMs: PATIENCE_MS,
-        ...options,
-      },
-      { clock, random, channels: this.links.channels(name, process) },
+      { endpoints: observer.endpoints, requestTimeoutMs: PATIENCE_MS, ...options },
+      { clock, random: process.random, channels: clients.channels(process, place) },
     );
     const kill = (): void => {
       process.kill();
-      this.links.died(process);
+      for (const { name } of machines) clients.setReach(place, name, 'refused');
     };
     return { clerk, kill, silence };
   }
@@ -234,30 +185,17 @@ export class KvLab {
 
   /** Power loss. */
   crash(...members: readonly number[]): void {
-    for (const i of members) {
-      const machine = this.#machine(i);
-      const { process } = machine;
-      if (process === null) continue;
-      process.kill();
-      machine.process = null;
-      machine.member = null;
-      machine.disk.cutPower();
-      this.links.died(process);
-    }
+    for (const i of members) this.#machine(i).crash({ type: 'powerCut', keep: 0.5 });
   }
 
   restart(...members: readonly number[]): void {
     this.crash(...members);
-    for (const i of members) this.#start(this.#machine(i));
+    for (const i of members) this.#machine(i).start();
   }
 
   /** Snapshot receivers lose power with this probability per chunk, then restart. */
   killReceivers(fatality: number): void {
     this.#fatality = fatality;
-  }
-
-  partition(groups: readonly (readonly number[])[]): void {
-    this.network.partition(groups.map((group) => group.map((i) => this.#machine(i).id)));
   }
 
   /** Every member on a random side; clerks keep all their links. */
@@ -266,16 +204,22 @@ export class KvLab {
     this.partition([left, this.all.filter((i) => !left.includes(i))]);
   }
 
-  setUnreliable(unreliable: boolean, longReordering = false): void {
-    this.network.quality = { unreliable, longReordering };
-    this.links.quality = { unreliable, longReordering };
+  override setUnreliable(unreliable: boolean, longReordering = false): void {
+    super.setUnreliable(unreliable, longReordering);
+    const { clients } = this.#stage;
+    clients.quality = clientQuality(unreliable);
+    clients.onStraggler = (door, message) => {
+      if (unreliable && this.prng.chance(STRAGGLES)) this.#deliverLate(door, message);
+    };
   }
 
   healAll(): void {
     this.setUnreliable(false);
     this.killReceivers(0);
-    this.network.healLinks();
-    this.links.healAll();
+    this.healLinks();
+    for (const { place, host } of this.#silenced.splice(0)) {
+      this.#stage.clients.setReach(place, host, 'reachable');
+    }
   }
 
   /** Waits until every member has applied the same index; their states must then be equal. */
@@ -291,73 +235,12 @@ export class KvLab {
 
   // ── inside ───────────────────────────────────────────────────────────────────────────────────
 
-  #start(machine: Machine): void {
-    const process = new LabProcess(this.#world);
-    machine.process = process;
-    const { id, host, disk, engines } = machine;
-    const { compaction, walLimits = {} } = this.#options;
-    const confState = {
-      voters: this.#machines.map((each) => each.id),
-      outgoingVoters: [],
-      learners: [],
-      learnersNext: [],
-      autoLeave: false,
-    };
-    const { clock, random } = process;
-    this.#promisesMoved = true;
-    Member.open(
-      {
-        config: {
-          name: host,
-          clusterId: 0xc1n,
-          memberId: id,
-          dataDir: '/data',
-          mayCreateLog: !machine.founded,
-          confState,
-          timing: TIMING,
-          ...(compaction === undefined ? {} : { compaction }),
-        },
-        engines: engines.with({
-          defer: (run) =>
-            void clock.setTimer(COMMIT_MS_MIN + this.prng.below(COMMIT_MS_SPREAD + 1), run),
-        }),
-        walLimits,
-        io: { clock, random, disk: disk.openedBy(process), log: silentLog },
-        clientUrls: () => [`http://${host}:1`],
-      },
-      (error) => this.#fail(process, error),
-    ).then(
-      (member) => {
-        if (!process.alive) return;
-        machine.member = member;
-        machine.founded = true;
-        member.connect(this.#transport(id, process));
-      },
-      (error: unknown) => this.#fail(process, error),
-    );
-  }
-
-  #transport(id: MemberId, process: LabProcess): Transport {
-    const isConnected = (to: MemberId): boolean =>
-      to !== id && this.network.isOpen(id, to) && this.#at(to).member !== null;
-    const linked = (): MemberId[] => this.#machines.map((each) => each.id).filter(isConnected);
-    return {
-      address: { host: this.#at(id).host, port: 2 },
-      send: (messages) => {
-        if (process.alive) this.network.send(messages);
-      },
-      sendBulk: (message) => process.alive && this.network.sendBulk(message),
-      peerInfo: (peer) => ({
-        name: this.#at(peer).host,
-        clientUrls: [`http://${this.#at(peer).host}:1`],
-      }),
-      lineageOf: () => null,
-      setLineage() {},
-      ...{ connectedPeers: linked, dialledPeers: linked, callingPeers: linked },
-      probe: ({ memberId }, done) => process.clock.defer(() => done(isConnected(memberId))),
-      setPeers: () => {},
-      close: () => Promise.resolve(),
-    };
+  /** The bytes were in the member's buffers when the connection ended, and it reads them later. */
+  #deliverLate({ process, service }: ClientDoor, message: Uint8Array): void {
+    this.#stage.clients.deliver(process, 1000 * heldBackMs(this.prng), () => {
+      const nobody = { send() {}, bufferedBytes: () => 0, onDrained() {} };
+      new ExecuteSession({ service, clock: process.clock, ...nobody }).receive(message);
+    });
   }
 
   #note(message: BulkMessage): void {
@@ -374,12 +257,10 @@ export class KvLab {
     if (last) transfers.bytes = bytes;
     if (this.#fatality === 0 || !this.prng.chance(this.#fatality)) return;
     const i = Number(to) - 1;
-    this.clock.setTimer(this.prng.below(FATAL_MS_MAX), () => {
-      if (this.#machine(i).process === null) return;
+    this.after(this.prng.below(FATAL_MS_MAX), () => {
+      if (this.#machine(i).state === 'down') return;
       this.crash(i);
-      this.clock.setTimer(this.prng.below(DOWN_MS_MAX), () => {
-        if (this.#machine(i).process === null) this.#start(this.#machine(i));
-      });
+      this.#machine(i).restartAfter(this.prng.below(DOWN_MS_MAX));
     });
   }
 
@@ -387,33 +268,17 @@ export class KvLab {
     for (const i of this.all) {
       const bytes = this.status(i)?.logBytes ?? 0;
       this.#logBytesMost = Math.max(this.#logBytesMost, bytes);
-      if (bytes > bytesMax) this.#failure ??= new Error(`log of member ${i}: ${bytes} bytes`);
+      if (bytes > bytesMax) throw new Error(`log of member ${i}: ${bytes} bytes`);
     }
-    this.clock.setTimer(MEASURE_MS, () => this.#measureLogs(bytesMax));
-  }
-
-  #fail(process: LabProcess, error: unknown): void {
-    if (process.alive) this.#failure ??= error instanceof Error ? error : new Error(String(error));
-  }
-
-  /** Runs one turn of the real event loop, so all pending promise callbacks run. */
-  async #settle(): Promise<void> {
-    while (this.#promisesMoved) {
-      this.#promisesMoved = false;
-      await new Promise<void>((resolve) => setImmediate(resolve));
-    }
+    this.after(MEASURE_MS, () => this.#measureLogs(bytesMax));
   }
 
   #term(i: number): number {
     return this.status(i)?.term ?? 0;
   }
 
-  #at(id: MemberId): Machine {
-    return this.#machine(Number(id) - 1);
-  }
-
-  #machine(i: number): Machine {
-    const machine = this.#machines[i];
+  #machine(i: number): SimMember {
+    const machine = this.#stage.members[i];
     if (machine === undefined) throw new Error(`there is no member ${i}`);
     return machine;
   }

@@ -13,8 +13,6 @@ import { FULL, onSeeds } from './seeds.ts';
 const CLERKS = FULL ? 100_000 : 10_000;
 const BATCH = 500;
 const TTL_MS = 5 * 60_000;
-/** Longer than it takes to elect a leader. */
-const TAKEOVER_MS = 5_000;
 const SESSION_TABLES = ['sessions', 'names', 'answers'] as const;
 const EVERYTHING = { from: new Uint8Array(0), to: null };
 
@@ -190,8 +188,11 @@ describe('the same in a cluster', () => {
       expect(lab.all.map((i) => lab.status(i)?.sessions)).toEqual([100, 100, 100]);
       // A new leader's clock differs, but log time continues from the log.
       lab.restart(await lab.leader());
-      // Log time stands still while nobody leads.
-      await lab.sleep(TTL_MS + TAKEOVER_MS);
+      // Sessions do not age between two terms, so the new term needs a first command.
+      const first = await lab.clerk();
+      await first.put('k', 'first');
+      await first.close();
+      await lab.sleep(TTL_MS);
       const last = await lab.clerk();
       await last.put('k', 'last');
       await lab.agreement();

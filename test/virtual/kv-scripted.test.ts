@@ -1,8 +1,9 @@
 import { describe, expect } from 'vitest';
 import { checkAppends, type TokenAppend } from '../../src/checker/index.ts';
 import type { Clerk } from '../../src/client/index.ts';
-import { inLab, others, watch } from './in-lab.ts';
+import { inLab, watch } from './in-lab.ts';
 import type { KvLab } from './kv-lab.ts';
+import { others } from './lab.ts';
 
 /*
  * The scripted tests of the course lab's key/value part A on virtual time, and some of the pitfalls
@@ -61,7 +62,7 @@ describe('lab 4B, scripted', () => {
       await everywhere.put('1', '13');
       const leader = await lab.leader();
       const minority = [leader, (leader + 1) % 5];
-      const majority = others(lab, ...minority);
+      const majority = others(lab.all, ...minority);
       lab.partition([minority, majority]);
       const inMajority = await lab.clerk(minority);
       await inMajority.put('1', '14');
@@ -98,15 +99,13 @@ describe('beyond the lab: exactly once', () => {
     { members: 3 },
     async (lab) => {
       const first = await lab.leader();
-      const [heir = 0, bystander = 0] = others(lab, first);
+      const [heir = 0, bystander = 0] = others(lab.all, first);
       const { clerk, silence } = await lab.application();
       await clerk.append('k', '<1>');
       // Only the next leader gets the entry, and the current leader gets no reply.
-      const cut = (from: number, to: number): void =>
-        lab.network.cut(BigInt(from + 1), BigInt(to + 1));
-      cut(heir, first);
-      cut(first, bystander);
-      cut(bystander, first);
+      lab.cut(heir, first);
+      lab.cut(first, bystander);
+      lab.cut(bystander, first);
       const parked = watch(clerk.append('k', '<2>'));
       await lab.sleep(50);
       expect(parked.ended).toBe(false);
@@ -179,7 +178,7 @@ describe('beyond the lab: reads', () => {
       for (let n = 1; n <= 20; n++) {
         await writer.put('k', String(n));
         const leader = await lab.leader();
-        if (n % 5 === 0) lab.partition([[leader], others(lab, leader)]);
+        if (n % 5 === 0) lab.partition([[leader], others(lab.all, leader)]);
         if (n % 5 === 1) lab.healAll();
         if (n % 7 === 0) lab.restart(leader);
         expect(await reader.get('k')).toBe(String(n));

@@ -65,8 +65,7 @@ interface Run {
 export interface Summary {
   readonly calls: number;
   readonly endMs: number;
-  /** Bytes that members sent to each other. */
-  readonly bytes: number;
+  readonly traceHash: string;
   readonly transfers: Transfers;
   /** The largest on-disk log size, or 0 if not measured. */
   readonly logBytesMost: number;
@@ -93,8 +92,8 @@ async function runIn(lab: KvLab, scenario: Scenario): Promise<Summary> {
   expect(checkLinearizable(run.history)).toEqual({ type: 'linearizable' });
   await lab.agreement();
   const { nowMs: endMs, transfers, logBytesMost } = lab;
-  const { bytes } = lab.network;
-  return { calls: run.history.length, endMs, bytes, transfers, logBytesMost };
+  const { traceHash } = lab.world;
+  return { calls: run.history.length, endMs, traceHash, transfers, logBytesMost };
 }
 
 async function iterate(run: Run, iteration: number): Promise<void> {

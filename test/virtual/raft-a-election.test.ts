@@ -1,5 +1,6 @@
 import { describe, expect } from 'vitest';
-import { others, RaftLab, T } from './raft-lab.ts';
+import { others } from './lab.ts';
+import { RaftLab, T } from './raft-lab.ts';
 import { onSeeds } from './seeds.ts';
 
 /*
@@ -86,13 +87,13 @@ describe('beyond the lab: elections', () => {
   onSeeds('DeafLeader: one that is heard and hears nobody gives way', SEEDS, (seed) => {
     const lab = new RaftLab(5, seed);
     const deaf = lab.leader();
-    for (const i of others(lab.all, deaf)) lab.network.cut(lab.id(i), lab.id(deaf));
+    for (const i of others(lab.all, deaf)) lab.cut(i, deaf);
     lab.run(2 * T);
     expect(lab.status(deaf).role).not.toBe('leader');
     const leader = lab.leader();
     expect(leader).not.toBe(deaf);
     lab.agree({ servers: 4 });
-    lab.network.healLinks();
+    lab.healLinks();
     expect(lab.leader()).toBe(leader);
     lab.agree({ servers: 5 });
   });
@@ -100,12 +101,12 @@ describe('beyond the lab: elections', () => {
   onSeeds('MuteLeader: one that hears all and is not heard gives way', SEEDS, (seed) => {
     const lab = new RaftLab(5, seed);
     const mute = lab.leader();
-    for (const i of others(lab.all, mute)) lab.network.cut(lab.id(mute), lab.id(i));
+    for (const i of others(lab.all, mute)) lab.cut(mute, i);
     lab.run(2 * T);
     expect(lab.status(mute).role).not.toBe('leader');
     expect(lab.leader()).not.toBe(mute);
     lab.agree({ servers: 4 });
-    lab.network.healLinks();
+    lab.healLinks();
     lab.agree({ servers: 5 });
   });
 
@@ -115,13 +116,13 @@ describe('beyond the lab: elections', () => {
     const [a = 0, b = 0, c = 0, d = 0] = others(lab.all, bridge);
     for (const left of [a, b]) {
       for (const right of [c, d]) {
-        lab.network.cut(lab.id(left), lab.id(right));
-        lab.network.cut(lab.id(right), lab.id(left));
+        lab.cut(left, right);
+        lab.cut(right, left);
       }
     }
     const position = lab.agree({ servers: 3 });
     expect(lab.agree({ servers: 3 })).toBeGreaterThan(position);
-    lab.network.healLinks();
+    lab.healLinks();
     lab.agree({ servers: 5 });
   });
 });

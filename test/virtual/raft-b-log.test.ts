@@ -1,5 +1,6 @@
 import { describe, expect } from 'vitest';
-import { others, RaftLab, type Submission, T } from './raft-lab.ts';
+import { others } from './lab.ts';
+import { RaftLab, type Submission, T } from './raft-lab.ts';
 import { onSeeds } from './seeds.ts';
 
 /*
@@ -31,7 +32,7 @@ describe('lab 3B, agreement', () => {
   onSeeds('BasicAgree: three commands, three positions, nothing before', SEEDS, (seed) => {
     const lab = new RaftLab(3, seed);
     for (const position of [1, 2, 3]) {
-      expect(lab.oracle.length).toBe(position - 1);
+      expect(lab.committed.length).toBe(position - 1);
       expect(lab.agree({ servers: 3, retry: false })).toBe(position);
     }
   });
@@ -39,11 +40,11 @@ describe('lab 3B, agreement', () => {
   onSeeds('RPCBytes: 10 commands of 5000 bytes cross to each peer about once', SEEDS, (seed) => {
     const lab = new RaftLab(3, seed);
     lab.agree({ servers: 3, retry: false });
-    const before = lab.network.bytes;
+    const before = lab.bytes;
     for (let i = 0; i < 10; i++) {
       lab.agree({ servers: 3, retry: false, command: lab.command(5_000) });
     }
-    const bytes = lab.network.bytes - before;
+    const bytes = lab.bytes - before;
     // The lab allows 3 · 50,000 + 50,000. Two peers need 100,000; a tenth on top is enough.
     expect(bytes).toBeGreaterThanOrEqual(100_000);
     expect(bytes).toBeLessThanOrEqual(110_000);
@@ -78,7 +79,7 @@ describe('lab 3B, agreement', () => {
     const submissions = lab.all.map((i) => lab.submit(i, lab.command()));
     lab.run(2 * T);
     expectNowhere(lab, submissions);
-    expect(lab.oracle.length).toBe(3);
+    expect(lab.committed.length).toBe(3);
   });
 
   onSeeds('FailAgree: a follower that was away catches up', SEEDS, (seed) => {
@@ -111,7 +112,7 @@ describe('lab 3B, agreement', () => {
     const again = lab.leader();
     const [next] = feed(lab, again, 1);
     lab.await(next?.command ?? '', 5);
-    expect([2, 3]).toContain(lab.oracle.positionOf(next?.command ?? ''));
+    expect([2, 3]).toContain(lab.positionOf(next?.command ?? ''));
     lab.agree({ servers: 5 });
     lab.expectEqualLogs();
   });
@@ -121,7 +122,7 @@ describe('lab 3B, agreement', () => {
     const leader = lab.leader();
     const submissions = Array.from({ length: 6 }, () => lab.submit(leader, lab.command()));
     for (const submission of submissions) lab.await(submission?.command ?? '', 3);
-    const positions = submissions.map((s) => lab.oracle.positionOf(s?.command ?? ''));
+    const positions = submissions.map((s) => lab.positionOf(s?.command ?? ''));
     expect(positions).toEqual([1, 2, 3, 4, 5, 6]);
     expect(submissions.map((s) => s?.outcome?.type)).toEqual(Array(6).fill('applied'));
   });
@@ -176,7 +177,7 @@ describe('lab 3B, cost', () => {
     lab.agree({ servers: 5 });
     lab.expectEqualLogs();
     expectNowhere(lab, dead);
-    expect(lab.oracle.length).toBe(102);
+    expect(lab.committed.length).toBe(102);
     expect(lab.nowMs - startMs).toBeLessThan(30_000);
   });
 
@@ -188,13 +189,13 @@ describe('lab 3B, cost', () => {
     feed(lab, first, 1_000);
     for (let i = 0; i < 10; i++) lab.agree({ servers: 2 });
     lab.leader();
-    const before = lab.network.requests;
+    const before = lab.requests;
     const startMs = lab.nowMs;
     lab.connect(first);
     lab.agree({ servers: 3 });
     lab.expectEqualLogs();
     expect(lab.nowMs - startMs).toBeLessThan(500);
-    expect(lab.network.requests - before).toBeLessThan(30);
+    expect(lab.requests - before).toBeLessThan(30);
   });
 
   onSeeds(
@@ -203,21 +204,21 @@ describe('lab 3B, cost', () => {
     (seed) => {
       const lab = new RaftLab(3, seed);
       const leader = lab.leader();
-      expect(lab.network.requests).toBeGreaterThanOrEqual(1);
-      expect(lab.network.requests).toBeLessThanOrEqual(30);
+      expect(lab.requests).toBeGreaterThanOrEqual(1);
+      expect(lab.requests).toBeLessThanOrEqual(30);
       lab.run(T);
 
       const { term } = lab.status(leader);
-      const beforeCommands = lab.network.requests;
+      const beforeCommands = lab.requests;
       const submissions = feed(lab, leader, 12);
       for (const { command } of submissions) lab.await(command, 3);
       // The lab's bound. We send entries and commits immediately, batched per disk sync.
-      expect(lab.network.requests - beforeCommands).toBeLessThanOrEqual(42);
+      expect(lab.requests - beforeCommands).toBeLessThanOrEqual(42);
 
-      const beforeIdle = lab.network.requests;
+      const beforeIdle = lab.requests;
       lab.run(1_000);
       // The lab allows 60; two peers and ten heartbeats make 20.
-      expect(lab.network.requests - beforeIdle).toBeLessThanOrEqual(22);
+      expect(lab.requests - beforeIdle).toBeLessThanOrEqual(22);
       expect(lab.status(leader)).toMatchObject({ role: 'leader', term });
     },
   );
@@ -226,14 +227,14 @@ describe('lab 3B, cost', () => {
     const lab = new RaftLab(5, seed);
     const leader = lab.leader();
     const slow = (leader + 1) % 5;
-    lab.network.cut(lab.id(slow), lab.id(leader));
+    lab.cut(slow, leader);
     for (let i = 0; i < 20; i++) {
       const startMs = lab.nowMs;
       const [submission] = feed(lab, leader, 1);
       lab.await(submission?.command ?? '', 3);
       expect((submission?.endedMs ?? Number.NaN) - startMs).toBeLessThan(20);
     }
-    lab.network.healLinks();
+    lab.healLinks();
     lab.agree({ servers: 5 });
     lab.expectEqualLogs();
   });

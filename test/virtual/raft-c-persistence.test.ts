@@ -1,6 +1,7 @@
 import { describe, expect } from 'vitest';
 import type { Message } from '../../src/raft/index.ts';
-import { others, RaftLab, T } from './raft-lab.ts';
+import { others } from './lab.ts';
+import { RaftLab, T } from './raft-lab.ts';
 import { onSeeds } from './seeds.ts';
 
 /*
@@ -28,7 +29,7 @@ describe('lab 3C, persistence', () => {
     lab.agree({ servers: 2 });
     lab.restart(leader);
     lab.connect(leader);
-    lab.await(lab.oracle.commandAt(4) ?? '', 3);
+    lab.await(lab.committed[3] ?? '', 3);
 
     const follower = (lab.leader() + 1) % 3;
     lab.disconnect(follower);
@@ -36,7 +37,7 @@ describe('lab 3C, persistence', () => {
     lab.restart(follower);
     lab.connect(follower);
     lab.agree({ servers: 3 });
-    expect(lab.oracle.length).toBe(6);
+    expect(lab.committed.length).toBe(6);
   });
 
   onSeeds('Persist2: five rounds of majorities that take turns', SEEDS, (seed) => {
@@ -79,7 +80,7 @@ describe('lab 3C, persistence', () => {
     lab.restart(partner);
     lab.agree({ servers: 3 });
     lab.expectEqualLogs();
-    expect(lab.oracle.length).toBe(4);
+    expect(lab.committed.length).toBe(4);
   });
 
   onSeeds('Figure8: 1000 rounds in which leaders crash with what they just took', 5, (seed) =>
@@ -130,7 +131,7 @@ describe('lab 3C, unreliable links', () => {
     lab.agree({ servers: 5 });
     lab.setUnreliable(false);
     lab.expectEqualLogs();
-    expect(lab.oracle.leaderships).toBeGreaterThan(3);
+    expect(lab.oracle.leaders.size).toBeGreaterThan(3);
   });
 
   onSeeds('ReliableChurn: clients, crashes and cuts at once', 2, (seed) => churn(seed, false));
@@ -147,13 +148,13 @@ describe('beyond the lab: power', () => {
     const lab = new RaftLab(5, seed);
     const { onSend } = lab.network;
     let armed = true;
-    lab.network.onSend = (message) => {
-      onSend(message);
+    lab.network.onSend = (from, message) => {
+      onSend(from, message);
       if (!armed || !lab.prng.chance(fatality(message))) return;
       const i = Number(message.from) - 1;
-      lab.clock.defer(() => {
+      lab.after(0, () => {
         lab.crash(i);
-        lab.clock.setTimer(lab.prng.below(1_000), () => {
+        lab.after(lab.prng.below(1_000), () => {
           if (!lab.isUp(i)) lab.restart(i);
         });
       });
@@ -166,8 +167,8 @@ describe('beyond the lab: power', () => {
     lab.run(T);
     lab.agree({ servers: 5 });
     lab.expectEqualLogs();
-    expect(lab.oracle.leaderships).toBeGreaterThan(3);
-    expect(lab.oracle.length).toBeGreaterThan(10);
+    expect(lab.oracle.leaders.size).toBeGreaterThan(3);
+    expect(lab.committed.length).toBeGreaterThan(10);
   });
 
   onSeeds('Blackouts: all servers lose power at once, again and again, under load', 5, (seed) => {
@@ -221,8 +222,8 @@ function figure8(seed: number, unreliable: boolean): void {
   lab.agree({ servers: 5 });
   lab.setUnreliable(false);
   lab.expectEqualLogs();
-  expect(lab.oracle.leaderships).toBeGreaterThan(10);
-  expect(lab.oracle.length).toBeGreaterThan(5);
+  expect(lab.oracle.leaders.size).toBeGreaterThan(10);
+  expect(lab.committed.length).toBeGreaterThan(5);
 }
 
 /** Three clients submit to everybody while servers come and go; nothing a client saw is lost. */
@@ -266,7 +267,7 @@ function client(
     const command = lab.command();
     const taken = lab.all.map((i) => lab.submit(i, command)).filter((s) => s !== null);
     if (taken.length === 0) {
-      lab.clock.setTimer(79 + 17 * id, next);
+      lab.after(79 + 17 * id, next);
       return;
     }
     const look = (pausesMs: readonly number[]): void => {
@@ -276,7 +277,7 @@ function client(
       }
       const [pauseMs, ...later] = pausesMs;
       if (pauseMs === undefined) return next();
-      lab.clock.setTimer(pauseMs, () => look(later));
+      lab.after(pauseMs, () => look(later));
     };
     look([10, 20, 50, 100, 200]);
   };

@@ -1,5 +1,6 @@
 import { describe, expect } from 'vitest';
-import { others, RaftLab, T } from './raft-lab.ts';
+import { others } from './lab.ts';
+import { RaftLab, T } from './raft-lab.ts';
 import { onSeeds } from './seeds.ts';
 
 /*
@@ -130,11 +131,11 @@ describe('lab 3D, snapshots', () => {
       made.agree({ servers: 3 });
       for (let round = 0; round < 5; round++) {
         for (let n = 5 + made.prng.below(10); n > 0; n--) made.agree({ servers: 3 });
-        const before = made.oracle.length;
+        const before = made.committed.length;
         made.agree({ servers: 3 });
         made.restart(...made.all);
         made.agree({ servers: 3 });
-        expect(made.oracle.length).toBeGreaterThan(before + 1);
+        expect(made.committed.length).toBeGreaterThan(before + 1);
       }
       expectGoodEnd(made);
     });
@@ -142,7 +143,7 @@ describe('lab 3D, snapshots', () => {
     onSeeds(`SnapshotInit${links}: a state survives two restarts in a row`, SEEDS, (seed) => {
       const made = lab(3, seed, unreliable);
       for (let n = 0; n < 11; n++) made.agree({ servers: 3 });
-      const first = made.oracle.commandAt(1);
+      const first = made.committed[0];
       for (let restart = 0; restart < 2; restart++) {
         made.restart(...made.all);
         for (const i of made.all) expect(made.status(i).flushedIndex).toBeGreaterThan(0);
@@ -187,9 +188,9 @@ describe('beyond the lab: snapshots', () => {
   onSeeds('OneWay: chunks arrive and no answer comes back, for a while', SEEDS, (seed) => {
     const made = lab(3, seed);
     installRounds(made, 'disconnect', ({ victim }) => {
-      for (const i of others(made.all, victim)) made.network.cut(made.id(victim), made.id(i));
+      for (const i of others(made.all, victim)) made.cut(victim, i);
       made.run(made.prng.below(2 * T));
-      made.network.healLinks();
+      made.healLinks();
     });
   });
 
@@ -237,7 +238,7 @@ describe('beyond the lab: snapshots', () => {
     made.restart(...made.all.filter((i) => !made.isUp(i)));
     made.agree({ servers: 5 });
     expectGoodEnd(made);
-    expect(made.oracle.leaderships).toBeGreaterThan(10);
+    expect(made.oracle.leaders.size).toBeGreaterThan(10);
     expect(made.installed).toBeGreaterThan(0);
   });
 

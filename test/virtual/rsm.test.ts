@@ -1,5 +1,7 @@
 import { describe, expect } from 'vitest';
-import { type Application, others, RaftLab, type Submission } from './raft-lab.ts';
+import { others } from './lab.ts';
+import { RaftLab, type Submission } from './raft-lab.ts';
+import type { Application } from './raft-server.ts';
 import { onSeeds } from './seeds.ts';
 
 /*
@@ -191,7 +193,7 @@ describe('beyond the lab: answers', () => {
     const lost = lab.submitParallel(first, 'dec', 1);
     lab.run(1);
     // The others reuse the index. The first server often learns that while its caller waits.
-    for (const i of others(lab.all, first)) lab.network.cut(lab.id(first), lab.id(i));
+    for (const i of others(lab.all, first)) lab.cut(first, i);
     let second: number | undefined;
     while (second === undefined) {
       lab.run(1);
@@ -200,7 +202,7 @@ describe('beyond the lab: answers', () => {
     const taken = lab.submitParallel(second, 'inc', 3);
     lab.connect(first);
     lab.run(2_000);
-    lab.network.healLinks();
+    lab.healLinks();
     lab.expectCounters(4);
     expectEnded(taken, 'applied');
     expectEnded(lost, 'leadershipLost');

@@ -28,6 +28,8 @@ export class MemoryWal implements Wal {
   #closed = false;
   syncMs = 1;
   stalled = false;
+  /** Sees each batch as it becomes durable. */
+  onStored: (batch: WalBatch) => void = () => {};
 
   /** `state`: what the state machine holds durably. */
   constructor(clock: Clock, confState: ConfState, before: MemoryWal | null, state: LogPosition) {
@@ -136,7 +138,9 @@ export class MemoryWal implements Wal {
     if (this.#syncing === 0 && this.#waiting.length > 0) this.#begin();
   }
 
-  #store({ hardState, entries, base = null }: WalBatch): void {
+  #store(batch: WalBatch): void {
+    this.onStored(batch);
+    const { hardState, entries, base = null } = batch;
     const commitIndex = this.#hardState?.commitIndex ?? 0;
     if (base !== null) {
       assert(base.index >= commitIndex, 'base below the commit index', { ...base, commitIndex });

@@ -13,7 +13,7 @@ import { Violation } from '../violation.ts';
 import { checkCandidacy, checkChange } from './change-rules.ts';
 import { type Configuration, isQuorum, membersIn } from './configuration.ts';
 import { type ShadowCopy, type ShadowEntry, ShadowLog } from './shadow-log.ts';
-import { readLogBegin } from './wal-reader.ts';
+import { type BatchSeen, readBatch, readLogBegin } from './wal-reader.ts';
 
 /** The observed state of one incarnation. */
 interface Seen {
@@ -21,6 +21,8 @@ interface Seen {
   commitIndex: number;
   applied: number;
 }
+
+type Status = Pick<MemberStatus, 'role' | 'term' | 'commitIndex' | 'appliedIndex' | 'stateHash'>;
 
 interface Observed {
   readonly shadow: ShadowLog;
@@ -122,11 +124,13 @@ export class Oracle {
   }
 
   /** A member's write to its log is durable. */
-  durable(id: MemberId, bytes: Uint8Array): void {
+  durable(id: MemberId, write: Uint8Array | BatchSeen): void {
+    const batch = write instanceof Uint8Array ? readBatch(write) : write;
+    if (batch === null) return;
     const { shadow } = this.#of(id);
     const { lastIndex } = shadow;
     shadow.onDurable(
-      bytes,
+      batch,
       ({ index, by, termBefore, term }) => {
         const committed = this.#committed[index - 1];
         // A member that missed the commit was not in its quorum and may follow an older leader.
@@ -245,7 +249,7 @@ export class Oracle {
   }
 
   /** Checks a member's status after one of its events. */
-  observe(id: MemberId, status: MemberStatus, shown: Shown = {}): void {
+  observe(id: MemberId, status: Status, shown: Shown = {}): void {
     const observed = this.#of(id);
     const { seen, shadow } = observed;
     const { term, commitIndex, appliedIndex: applied } = status;

@@ -3,7 +3,7 @@ import { ByteWriter } from '../../lib/index.ts';
 import { type Entry, encodeEntry, type HardState, type MemberId } from '../../raft/index.ts';
 import { Violation } from '../violation.ts';
 import { type Configuration, configurationAfter, NOBODY } from './configuration.ts';
-import { type BaseSeen, type LogBegin, readBatch } from './wal-reader.ts';
+import type { BaseSeen, BatchSeen, LogBegin } from './wal-reader.ts';
 
 /** An entry with a checksum over it and all before it: equal chains mean equal logs. */
 export interface ShadowEntry {
@@ -168,21 +168,19 @@ export class ShadowLog {
   }
 
   /**
-   * These bytes of the log have become durable.
+   * This batch of the log has become durable.
    * @param committed for a snapshot, which stands for the committed entries up to it
    * @param lossesOf how often a candidate has lost its disk
-   * @throws Violation when they contradict what was durable before.
+   * @throws Violation when it contradicts what was durable before.
    */
   onDurable(
-    bytes: Uint8Array,
+    batch: BatchSeen,
     replaced: Replaced,
     {
       committed = () => null,
       lossesOf = () => 0,
     }: { committed?: Committed; lossesOf?: (candidate: MemberId) => number } = {},
   ): void {
-    const batch = readBatch(bytes);
-    if (batch === null) return;
     // After a restart the last batch is written again, byte for byte.
     if (batch.sequence === this.#sequence && batch.chain === this.#batchChain) return;
     if (batch.sequence <= this.#sequence) {

@@ -72,6 +72,8 @@ export class ClientNetwork {
   readonly limits: StreamLimits | null;
   /** Sees each call as it leaves. */
   readonly onCall: (call: ClientCall) => void;
+  /** Sees requests that were in flight when their stream ended. */
+  onStraggler: (door: ClientDoor, message: Uint8Array) => void = () => {};
   readonly #doors: Doors;
   /** Renews a refused clerk's credentials. False if none are available. */
   readonly renew: (place: string) => boolean;
@@ -242,6 +244,7 @@ export class Link implements ClerkChannel {
     this.#upUs = this.#arrivalUs(this.#upUs);
     const delayUs = this.#upUs - this.#network.world.nowUs;
     this.#network.deliver(door.process, delayUs, () => {
+      if (this.#state !== 'open') this.#network.onStraggler(door, message);
       if (this.#state === 'broken') return;
       try {
         this.#session?.receive(message);

@@ -30,6 +30,10 @@ export interface LinkQuality {
   readonly loss: number;
   /** Probability that it arrives twice. */
   readonly duplicate: number;
+  /** Bulk messages arrive twice too, although they have a connection of their own. */
+  readonly duplicatesBulk?: boolean;
+  /** A further delay that depends on the type of the message. */
+  readonly extraMs?: (type: string, stream: Stream) => number;
   /** Probability that it comes very late, and how late on average. */
   readonly late: number;
   readonly lateMs: number;
@@ -63,6 +67,15 @@ interface LinkState {
   isClean: boolean;
   sent: number;
   stragglers: number;
+}
+
+/** A message on its way. */
+interface Parcel {
+  readonly from: MemberId;
+  readonly to: MemberId;
+  readonly type: string;
+  readonly bytes: Uint8Array;
+  readonly receive: (handlers: TransportHandlers, reader: ByteReader) => void;
 }
 
 /** A member's report about the cluster, and its time. */
@@ -300,63 +313,46 @@ export class PeerNetwork {
       this.#counters.add('network: message to nowhere');
       return unreachable(to);
     }
-    const link = this.#link(from, to);
-    link.sent++;
-    const stream = this.#stream;
-    const { loss, duplicate } = this.quality;
-    const clean = link.isClean;
-    if (!clean && stream.chance(loss)) {
-      this.#counters.add('network: message lost');
-      return;
-    }
     const writer = new ByteWriter(128);
     encodeMessage(writer, message);
-    const bytes = writer.view();
-    this.#world.mix(bytes.length);
-    const receive = (to: TransportHandlers): void =>
-      to.onMessage(decodeMessage(new ByteReader(bytes)));
-    this.#deliver({ from, to, type, receive });
-    if (!clean && stream.chance(duplicate)) {
-      this.#counters.add('network: message doubled');
-      this.#deliver({ from, to, type, receive });
-    }
+    const receive: Parcel['receive'] = (to, reader) => to.onMessage(decodeMessage(reader));
+    this.#post({ from, to, type, bytes: writer.view(), receive }, true);
   }
 
-  /** As unreliable as other messages, but never doubled: it has a connection of its own. */
   #sendBulk(from: MemberId, message: BulkMessage): boolean {
     this.onSendBulk(message);
     const { to, type } = message;
     if (!this.#isConnected(from, to)) return false;
-    const link = this.#link(from, to);
-    link.sent++;
-    if (!link.isClean && this.#stream.chance(this.quality.loss)) {
-      this.#counters.add('network: message lost');
-      return true;
-    }
     const writer = new ByteWriter(128);
     encodeBulkMessage(writer, message);
-    const bytes = writer.view();
-    this.#world.mix(bytes.length);
-    const receive = (to: TransportHandlers): void => {
+    const receive: Parcel['receive'] = (to, reader) => {
       // The first piece opens a state, which is asynchronous.
       this.#world.movePromises();
-      to.onBulk(decodeBulkMessage(new ByteReader(bytes)));
+      to.onBulk(decodeBulkMessage(reader));
     };
-    this.#deliver({ from, to, type, receive });
+    this.#post({ from, to, type, bytes: writer.view(), receive }, this.quality.duplicatesBulk);
     return true;
   }
 
-  #deliver(parcel: {
-    readonly from: MemberId;
-    readonly to: MemberId;
-    readonly type: string;
-    readonly receive: (handlers: TransportHandlers) => void;
-  }): void {
+  #post(parcel: Parcel, mayDouble = false): void {
+    const link = this.#link(parcel.from, parcel.to);
+    link.sent++;
+    if (!link.isClean && this.#stream.chance(this.quality.loss)) {
+      return this.#counters.add('network: message lost');
+    }
+    this.#world.mix(parcel.bytes.length);
+    this.#deliver(parcel, link);
+    if (mayDouble && !link.isClean && this.#stream.chance(this.quality.duplicate)) {
+      this.#counters.add('network: message doubled');
+      this.#deliver(parcel, link);
+    }
+  }
+
+  #deliver(parcel: Parcel, link: LinkState): void {
     const { from, to, type } = parcel;
     const world = this.#world;
     const receiver = this.#endpoints.get(to);
-    const link = this.#link(from, to);
-    const delayUs = this.#delayUs(link);
+    const delayUs = this.#delayUs(link) + 1000 * (this.quality.extraMs?.(type, this.#stream) ?? 0);
     const label = world.tracing ? `${type} from ${this.#members.get(from)}` : '';
     const sentUs = world.nowUs;
     const lineage = this.#lineageOf(from);
@@ -366,7 +362,7 @@ export class PeerNetwork {
       this.#hear(endpoint, from, { lineage, sentUs });
       if (sentUs < this.#stragglersBeforeUs) link.stragglers++;
       try {
-        parcel.receive(endpoint.handlers);
+        parcel.receive(endpoint.handlers, new ByteReader(parcel.bytes));
       } catch (error) {
         if (!(error instanceof InvariantViolation) || endpoint.onDefect === undefined) throw error;
         endpoint.onDefect(error);

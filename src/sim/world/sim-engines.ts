@@ -18,7 +18,7 @@ export class StateDevice {
   readonly #device: Device;
   readonly #stream: Stream;
   /** Duration of a commit, as a multiple of one write. */
-  readonly #slowness: number;
+  slowness: number;
   #engines: MemoryEngines = memoryEngines();
   readonly #paths = new Set<string>();
   /** Counts down with each commit; at 0 the fault happens. */
@@ -30,12 +30,12 @@ export class StateDevice {
     this.#world = world;
     this.#device = device;
     this.#stream = world.stream(`state ${name}`);
-    this.#slowness = this.#stream.pick([1, 10, 100, 300]);
+    this.slowness = this.#stream.pick([1, 10, 100, 300]);
   }
 
   /** How long a commit takes on average, milliseconds. */
   get commitMs(): number {
-    return this.#device.meanLatencyMs * this.#slowness;
+    return this.#device.meanLatencyMs * this.slowness;
   }
 
   /** Something was damaged, and is still there. */
@@ -88,7 +88,7 @@ export class StateDevice {
     };
     const engines = this.#engines.with({
       defer: (run) => {
-        const delayUs = this.#device.latencyUs() * this.#slowness;
+        const delayUs = this.#device.latencyUs() * this.slowness;
         const when = { kind: 'io', delayUs, label: '' } as const;
         this.#world.schedule(process, when, () => commit(run));
       },

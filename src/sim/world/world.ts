@@ -135,10 +135,27 @@ export class World {
     await new Promise<void>((resolve) => setImmediate(resolve));
     await this.#settle();
     while (!done()) {
+      const event = this.#runNext(endUs);
+      if (event === null) return done();
+      if (this.#promisesMoved || this.#events % SETTLES_EVERY === 0) await this.#settle();
+      this.#finish(event);
+    }
+    return true;
+  }
+
+  /** Runs one event of a world without promises. False if none is left until `endUs`. */
+  step(endUs: number): boolean {
+    const event = this.#runNext(endUs);
+    if (event !== null) this.#finish(event);
+    return event !== null;
+  }
+
+  #runNext(endUs: number): Event | null {
+    for (;;) {
       const event = this.#queue.peek();
       if (event === null || event.atUs > endUs) {
         this.#nowUs = endUs;
-        return done();
+        return null;
       }
       this.#queue.pop();
       if (event.cancelled || event.process?.alive === false) continue;
@@ -147,23 +164,20 @@ export class World {
         continue;
       }
       this.#nowUs = event.atUs;
-      this.#begin(event);
+      this.#events++;
+      this.mix(event.atUs);
+      this.mix(event.order);
+      if (event.label !== '') this.trace(event.process?.name ?? 'world', event.label);
       this.guard(event.run);
-      if (this.#promisesMoved || this.#events % SETTLES_EVERY === 0) await this.#settle();
-      const { process } = event;
-      if (process?.alive === true && process.afterEvent !== null && event.kind !== 'timer') {
-        this.guard(process.afterEvent);
-      }
-      if (this.#stopReason !== null) throw this.#stopReason;
+      return event;
     }
-    return true;
   }
 
-  #begin(event: Event): void {
-    this.#events++;
-    this.mix(event.atUs);
-    this.mix(event.order);
-    if (event.label !== '') this.trace(event.process?.name ?? 'world', event.label);
+  #finish({ process, kind }: Event): void {
+    if (process?.alive === true && process.afterEvent !== null && kind !== 'timer') {
+      this.guard(process.afterEvent);
+    }
+    if (this.#stopReason !== null) throw this.#stopReason;
   }
 
   /** Resolves when no promise callback is left. Node's next tick runs after them. */
