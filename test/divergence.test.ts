@@ -2,8 +2,8 @@ import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, describe, expect, test } from 'vitest';
 import { utf8Bytes, utf8String } from '../src/lib/index.ts';
+import { Members } from '../src/server/testing/members.ts';
 import { lmdbEngines } from '../src/store/index.ts';
-import { Members } from './members.ts';
 
 let members: Members;
 afterEach(() => members.close());

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test } from 'vitest';
-import { Members } from './members.ts';
+import { Members } from '../src/server/testing/members.ts';
 
 const TTL_MS = 3_000;
 /** A member runs for less than the key's life, so every start would renew it. */

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { Members } from './members.ts';
+import { Members } from '../src/server/testing/members.ts';
 
 /* Odd hashes, names and passwords at a real member with its data on disk, by the JSON gateway. */
 

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import type { Clerk } from '../src/client/index.ts';
-import { Members } from './members.ts';
+import { Members } from '../src/server/testing/members.ts';
 
 const MIB = 1024 * 1024;
 const QUOTA_BYTES = 2 * MIB;

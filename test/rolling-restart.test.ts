@@ -2,7 +2,7 @@ import { afterEach, expect, test } from 'vitest';
 import { Caller, type Outcome } from '../src/etcd/testing/caller.ts';
 import * as etcd from '../src/etcd/testing/exchanges.ts';
 import { utf8Bytes, utf8String } from '../src/lib/index.ts';
-import { Members } from './members.ts';
+import { Members } from '../src/server/testing/members.ts';
 
 /*
  * Restarts members one by one while etcd clients work. A plain gRPC client uses all endpoints in

@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import type { ServerOptions } from '../src/server/index.ts';
-import { Members } from './members.ts';
+import { Members } from '../src/server/testing/members.ts';
 
 /* Tokens of three real members, by the JSON gateway. */
 

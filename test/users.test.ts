@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Caller } from '../src/etcd/testing/caller.ts';
 import * as call from '../src/etcd/testing/exchanges.ts';
-import { Members } from './members.ts';
+import { Members } from '../src/server/testing/members.ts';
 
 let members: Members;
 let callers: Caller[];

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, inject, test } from 'vitest';
 import { ProcessCluster } from '../../src/cli/cluster/index.ts';
-import { Members } from '../members.ts';
+import { Members } from '../../src/server/testing/members.ts';
 import { buildGo, type GoProgram } from './go-build.ts';
 
 /* Imitates a Kubernetes API server with etcd's own client. See kube-client/main.go. */

@@ -3,7 +3,7 @@ import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { quorate } from '../../src/cli/testing/process.ts';
 import { Clerk } from '../../src/client/index.ts';
 import type { ServerOptions } from '../../src/server/index.ts';
-import { Members } from '../members.ts';
+import { Members } from '../../src/server/testing/members.ts';
 
 const within = { timeout: 20_000, interval: 200 };
 

@@ -3,7 +3,7 @@ import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { EXIT } from '../../src/cli/exit.ts';
 import { type Finished, quorate, Running } from '../../src/cli/testing/process.ts';
 import type { Server } from '../../src/server/index.ts';
-import { Members } from '../members.ts';
+import { Members } from '../../src/server/testing/members.ts';
 
 let members: Members;
 

@@ -2,7 +2,7 @@ import { afterEach, expect, test } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { changeMembers, fetchMembers } from '../../src/client/index.ts';
 import type { Server } from '../../src/server/index.ts';
-import { Members } from '../members.ts';
+import { Members } from '../../src/server/testing/members.ts';
 
 let members: Members;
 afterEach(() => members.close());

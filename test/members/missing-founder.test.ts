@@ -2,7 +2,7 @@ import { afterEach, expect, test } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { changeMembers, fetchMembers, type MemberChange } from '../../src/client/index.ts';
 import { LEVEL_MAX } from '../../src/kv/index.ts';
-import { Members } from '../members.ts';
+import { Members } from '../../src/server/testing/members.ts';
 
 let members: Members;
 

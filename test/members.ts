@@ -1,1 +1,0 @@
-export { Members } from '../src/server/testing/members.ts';
