@@ -1,7 +1,7 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { findFreePorts } from '../../src/cli/cluster/index.ts';
+import { findFreePorts, MemberProcess } from '../../src/cli/cluster/index.ts';
 import { run } from '../../src/cli/program.ts';
 import { TestHost } from '../../src/cli/testing/host.ts';
 import { eventually, quorateCommand } from '../../src/cli/testing/process.ts';
@@ -40,7 +40,7 @@ interface Machine {
   readonly directory: string;
   readonly client: number;
   readonly peer: number;
-  child: ChildProcess | null;
+  member: MemberProcess | null;
   /** The last `quorate serve`. */
   serve: string | null;
   isReady: boolean;
@@ -73,7 +73,7 @@ export class Machines {
       const directory = join(root, host);
       mkdirSync(directory);
       const [client = 0, peer = 0] = ports.slice(2 * at);
-      return [host, { directory, client, peer, child: null, serve: null, isReady: false }];
+      return [host, { directory, client, peer, member: null, serve: null, isReady: false }];
     });
     return new Machines(root, new Map(machines));
   }
@@ -92,11 +92,12 @@ export class Machines {
   /** Resolves when all members that were started serve, and have a vote. */
   async ready(): Promise<void> {
     for (const [host, machine] of this.#machines) {
-      if (machine.isReady || machine.child === null) continue;
+      const { member } = machine;
+      if (machine.isReady || member?.running !== true) continue;
       // It may have taken over the address of another machine.
       const url = / --listen-client-urls (\S+)/.exec(machine.serve ?? '')?.[1];
       await eventually(`${host} is ready`, READY_MS, async () => {
-        if (machine.child === null) throw new Error(`${host} has ended:\n${this.log(host)}`);
+        if (!member.running) throw new Error(`${host} has ended: ${member.lastLine()}`);
         const answer = await fetch(`${url}/readyz`).catch(() => null);
         return answer?.status === 200 ? true : null;
       });
@@ -107,29 +108,22 @@ export class Machines {
 
   /** Ends the member without warning; `withData`: its disk is lost too. */
   async lose(host: string, { withData }: { readonly withData: boolean }): Promise<void> {
-    await this.#end(this.#machine(host), 'SIGKILL');
+    await this.#machine(host).member?.kill();
     if (withData) rmSync(join(this.#machine(host).directory, 'data'), { recursive: true });
   }
 
-  /** Whether the member's process runs. */
-  runs(host: string): boolean {
-    return this.#machine(host).child !== null;
-  }
-
-  /** The log of this machine's members. */
-  log(host: string): string {
-    return readFileSync(join(this.#machine(host).directory, 'log'), 'utf8');
-  }
-
   async close(): Promise<void> {
-    for (const machine of this.#machines.values()) await this.#end(machine, 'SIGTERM');
+    for (const machine of this.#machines.values()) await machine.member?.close();
   }
 
   async #step({ host, isJoint, command }: Step): Promise<Result | null> {
     const machine = this.#machine(host);
     const mapped = this.#mapped(command, machine);
     const [, verb] = /^systemctl (stop|start) quorate$/.exec(command) ?? [];
-    if (verb === 'stop') return await this.#end(machine, 'SIGTERM').then(() => null);
+    if (verb === 'stop') {
+      await machine.member?.kill('SIGTERM');
+      return null;
+    }
     if (verb === 'start' || command.startsWith('quorate serve ')) {
       if (verb === undefined) machine.serve = mapped;
       this.#start(machine);
@@ -152,33 +146,18 @@ export class Machines {
 
   #start(machine: Machine): void {
     if (machine.serve === null) throw new Error('no `quorate serve` ran on this machine before');
-    const log = openSync(join(machine.directory, 'log'), 'a');
-    const child = spawn(
-      'bash',
-      [
-        '--norc',
-        '-c',
-        `exec ${quorateCommand().join(' ')} ${machine.serve?.slice('quorate '.length)}`,
-      ],
-      {
-        stdio: ['ignore', log, log],
-        env: { ...this.#environment, PATH: process.env['PATH'] },
-      },
-    );
-    closeSync(log);
-    child.on('exit', () => {
-      if (machine.child === child) machine.child = null;
-    });
-    machine.child = child;
+    const line = `exec ${quorateCommand().join(' ')} ${machine.serve.slice('quorate '.length)}`;
+    const spec = {
+      name: machine.directory,
+      command: ['bash', '--norc', '-c', line],
+      flags: [],
+      environment: { ...this.#environment, PATH: process.env['PATH'] },
+      logPath: join(machine.directory, 'log'),
+    };
+    machine.member = new MemberProcess(spec, () => {});
     machine.isReady = false;
-  }
-
-  async #end(machine: Machine, signal: NodeJS.Signals): Promise<void> {
-    const { child } = machine;
-    if (child === null) return;
-    const ended = new Promise((resolve) => child.on('exit', resolve));
-    child.kill(signal);
-    await ended;
+    // A founder may listen only after the others have started. A failed start fails the run.
+    void machine.member.start();
   }
 
   async #quorate(command: string, mapped: string): Promise<Result> {
