@@ -32,11 +32,13 @@ export default defineConfig({
     // Compiles src once: whole-process tests start the compiled command.
     globalSetup: ['test/global-setup.ts'],
     // Limits for hanging tests. They are far above the usual times, because machines differ much.
-    testTimeout: 90_000,
+    testTimeout: 120_000,
     hookTimeout: 60_000,
     expect: { poll: { timeout: 10_000 } },
     // Two cores: one file at a time per core; real processes of one file must not starve another.
     maxWorkers: 2,
+    // Without it, every project of every run transforms all sources again.
+    experimental: { fsModuleCache: true },
     projects: [
       {
         extends: true,

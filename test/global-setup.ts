@@ -1,21 +1,23 @@
 import { copyFileSync, cpSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import type { TestProject } from 'vitest/node';
-import { compile } from './compile.ts';
 
 const ROOT = new URL('..', import.meta.url).pathname;
 
 /**
  * Compiles `src` once before all tests. Real processes then run the current code on every supported
- * Node, even on a fresh clone. `npm run verify` checks the types.
+ * Node, even on a fresh clone. `npm run verify` checks the types. CI's runs overlap, so it sets
+ * `QUORATE_TEST_BUILT` after the first one.
  */
-export function setup(project: TestProject): void {
+export async function setup(project: TestProject): Promise<void> {
   const cache = join(ROOT, 'node_modules', '.cache', 'quorate-test');
+  project.provide('quorateMain', join(cache, 'dist', 'cli', 'main.js'));
+  if (process.env['QUORATE_TEST_BUILT'] !== undefined) return;
+  const { compile } = await import('./compile.ts');
   mkdirSync(cache, { recursive: true });
   copyFileSync(join(ROOT, 'package.json'), join(cache, 'package.json'));
   compile({ root: ROOT, outDir: join(cache, 'dist') });
   cpSync(join(ROOT, 'proto'), join(cache, 'proto'), { recursive: true });
-  project.provide('quorateMain', join(cache, 'dist', 'cli', 'main.js'));
 }
 
 declare module 'vitest' {

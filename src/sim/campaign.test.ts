@@ -1,5 +1,5 @@
 import { dirname, join } from 'node:path';
-import { expect, inject, test, vi } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { singleKey } from '../api/index.ts';
 import { MUST_HAPPEN, neverHappened } from './campaign.ts';
 import {
@@ -14,9 +14,6 @@ import {
   runHere,
 } from './index.ts';
 import { callsIn } from './matrix.ts';
-
-/** Runs take processor time, and a machine may have little to spare. */
-vi.setConfig({ testTimeout: 120_000 });
 
 const WORKER = join(dirname(dirname(inject('quorateMain'))), 'sim', 'worker.js');
 

@@ -1,9 +1,6 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { loseFounders } from './lost-founders.ts';
 import { drawPlan, FOUNDER_LOSSES, type FounderLoss } from './plan.ts';
-
-/** Runs take processor time, and a machine may have little to spare. */
-vi.setConfig({ testTimeout: 120_000 });
 
 async function run(seed: number, kind: FounderLoss) {
   const { stage, failure } = await loseFounders(drawPlan(seed), kind, { trace: null, planted: {} });

@@ -1,10 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expect, inject, test, vi } from 'vitest';
+import { expect, inject, test } from 'vitest';
 import { BUGS, type Bug, type Caught, hunt, patched, runHere } from './index.ts';
-
-/** Runs take processor time, and a machine may have little to spare. */
-vi.setConfig({ testTimeout: 120_000 });
 
 /** `QUORATE_TEST_SCALE=wide`: more healthy seeds, and a bug that takes several. */
 const FULL = process.env['QUORATE_TEST_SCALE'] !== undefined;

@@ -1,8 +1,5 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { simulate } from './index.ts';
-
-/** Runs take processor time, and a machine may have little to spare. */
-vi.setConfig({ testTimeout: 120_000 });
 
 /** Runs seeds until the situation occurs. No run may fail. */
 async function happens(

@@ -1,9 +1,6 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { BUGS } from './bugs/all.ts';
 import { type PlanChanges, shorten, simulate } from './index.ts';
-
-/** Runs take processor time, and a machine may have little to spare. */
-vi.setConfig({ testTimeout: 120_000 });
 
 const CHANGES: PlanChanges = {
   members: 1,

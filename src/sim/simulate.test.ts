@@ -1,8 +1,5 @@
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { drawPlan, FAULT_KINDS, runCampaign, runHere, simulate } from './index.ts';
-
-/** Runs take processor time, and a machine may have little to spare. */
-vi.setConfig({ testTimeout: 120_000 });
 
 /** `QUORATE_TEST_SCALE=wide`: each class of faults in runs of its own. */
 const FULL = process.env['QUORATE_TEST_SCALE'] !== undefined;

@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { findFreePorts } from '../../src/cli/cluster/index.ts';
 
 /** A real etcd of one member, with data of its own. */
 export class RealEtcd {
@@ -34,7 +34,7 @@ export class RealEtcd {
     moreClientUrls: readonly string[] = [],
   ): Promise<RealEtcd> {
     const directory = given ?? (await mkdtemp(join(tmpdir(), 'real-etcd-')));
-    const [client, peer] = [await freePort(), await freePort()];
+    const [client, peer] = await findFreePorts(2);
     const urls = { client: `http://127.0.0.1:${client}`, peer: `http://127.0.0.1:${peer}` };
     const flags = {
       'data-dir': directory,
@@ -73,13 +73,4 @@ async function isHealthy(url: string): Promise<boolean> {
     if (error instanceof TypeError) return false;
     throw error;
   }
-}
-
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const address = server.address();
-  server.close();
-  if (address === null || typeof address === 'string') throw new Error('no port');
-  return address.port;
 }

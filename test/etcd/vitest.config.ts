@@ -1,6 +1,11 @@
 import { defineConfig } from 'vitest/config';
 import { SEEDED } from '../seeded.ts';
 
+function group(name: string, groupOrder: number, include: string[]) {
+  const limits = { maxWorkers: 2, testTimeout: 120_000, hookTimeout: 120_000 };
+  return { resolve: SEEDED, test: { name, include, sequence: { groupOrder }, ...limits } };
+}
+
 /** `npm run test:etcd` needs `etcd`, `etcdctl` and `go` in the PATH, so `npm test` omits it. */
 // biome-ignore lint/style/noDefaultExport: vitest reads it
 export default defineConfig({
@@ -8,13 +13,13 @@ export default defineConfig({
   test: {
     // Compiles src once: some tests start the compiled command.
     globalSetup: ['test/global-setup.ts'],
-    include: [
-      'test/etcd/{auth,bbolt,differential,etcdctl,gateway,go,jwt,kube,logins,membership,queues}.ts',
-      'test/etcd/{clerk,clerk-cluster}.ts',
+    projects: [
+      group('together', 1, [
+        'test/etcd/{auth,bbolt,differential,gateway,go,jwt,kube,logins,membership,queues}.ts',
+        'test/etcd/{clerk,clerk-cluster}.ts',
+      ]),
+      // `etcdctl check perf` measures speed.
+      group('alone', 2, ['test/etcd/etcdctl.ts']),
     ],
-    // Files run one at a time, because `etcdctl check perf` measures speed.
-    fileParallelism: false,
-    testTimeout: 60_000,
-    hookTimeout: 60_000,
   },
 });

@@ -78,6 +78,7 @@ describe('the packed package, installed on', () => {
 
   beforeAll(async () => {
     const pack = ['pack', '--pack-destination', directory, '--json'];
+    if (process.env['QUORATE_TEST_BUILT'] !== undefined) pack.push('--ignore-scripts');
     const packed = await run('npm', pack, { cwd: ROOT, env: withoutNpm() });
     tarball = join(directory, String(/"filename": "([^"]+)"/.exec(packed)?.[1]));
   });

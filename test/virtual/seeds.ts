@@ -9,8 +9,8 @@ export const FULL = SCALE === 'full' || SCALE === 'wide';
 /** Runs one seed in this many, and at least one. */
 const SEEDS_SHARE = { full: 1, wide: 5 }[SCALE ?? ''] ?? 20;
 
-/** Real time a test may take for each of its seeds. */
-const LIMIT_MS_PER_SEED = 60_000;
+/** Real time a test may take for each of its seeds. CI runs it at a low priority. */
+const LIMIT_MS_PER_SEED = 600_000;
 
 /**
  * Runs a test on seeds 1 … `count`, or on the first share of them, and prints how to replay a

@@ -1,8 +1,5 @@
-import { expect, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { drawPlan, simulate } from '../index.ts';
-
-/** Runs take processor time, and a machine may have little to spare. */
-vi.setConfig({ testTimeout: 120_000 });
 
 test('some runs have users, and the others are as they were', () => {
   const plans = Array.from({ length: 200 }, (_, i) => drawPlan(i + 1));
