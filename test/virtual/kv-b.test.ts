@@ -111,7 +111,7 @@ describe('lab 4C, scripted', () => {
       }
       lab.healAll();
       await lab.agreement();
-      expect(lab.transfers.installed).toBeGreaterThan(0);
+      await installation(lab);
       expect(lab.transfers.bytes - CLUSTER_BYTES).toBeLessThanOrEqual(500);
     },
   );
@@ -156,7 +156,7 @@ describe('beyond the lab: what a snapshot must hold', () => {
       expect(parked.ended).toBe(false);
       lab.healLinks();
       await lab.agreement();
-      expect(lab.transfers.installed).toBeGreaterThan(0);
+      await installation(lab);
       for (;;) {
         const leads = await lab.leader();
         if (leads === laggard) break;
@@ -207,6 +207,11 @@ async function snapshotRpc(lab: KvLab): Promise<void> {
     '1',
   ]);
   await lab.agreement();
+}
+
+/** A receiver shows its new state first, and confirms the snapshot after a write to its log. */
+async function installation(lab: KvLab): Promise<void> {
+  await lab.until(() => (lab.transfers.installed > 0 ? true : null), 'installed snapshot', 100);
 }
 
 function revisionOf(lab: KvLab, i: number): number {
