@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { API_LIMITS } from '../api/index.ts';
 import { findFreePorts } from './cluster/index.ts';
 import { EXIT } from './exit.ts';
@@ -8,6 +8,13 @@ import { TestHost } from './testing/host.ts';
 /** Nothing listens there: a test that got as far as connecting would end with another line. */
 const DEAF = `127.0.0.1:${(await findFreePorts(1))[0]}`;
 const NOWHERE = ['--endpoints', DEAF, '--timeout', '50ms'];
+
+test.each(['', 'put', 'member add'])('help %s prints that help and succeeds', async (words) => {
+  const write = vi.spyOn(process.stdout, 'write').mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+  expect(await run(`help ${words}`.trim().split(' '), new TestHost())).toBe(EXIT.ok);
+  expect(write.mock.calls[0]?.[0]).toContain(`Usage: quorate ${words}`);
+});
 
 describe('a wrong command line ends with one line and exit code 2', () => {
   test.each<[string[], string]>([

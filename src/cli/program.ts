@@ -20,6 +20,8 @@ Try:  quorate local      a cluster of three members on this machine`;
 
 /** Runs the command line and gives back the exit code; an error has been printed by then. */
 export async function run(argv: readonly string[], host: Host): Promise<ExitCode> {
+  // Commander reports its own `help` like a missing command.
+  if (argv[0] === 'help') return await run([...argv.slice(1), '--help'], host);
   let code: ExitCode = EXIT.ok;
   const program = new Command('quorate')
     .description('A replicated, linearizable key/value store whose commands run exactly once.')

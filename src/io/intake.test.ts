@@ -49,14 +49,15 @@ test('a congested member pauses a heavy source, but still serves light ones', ()
   const started: string[] = [];
   heavy.push(new Uint8Array(64 * KIB));
   light.push(new Uint8Array(100));
-  scene.intake.admit(64 * KIB, () => started.push('upload'));
-  scene.intake.admit(0, () => started.push('probe'));
+  scene.intake.admit({ bodyBytes: 64 * KIB, isBulk: false }, () => started.push('upload'));
+  scene.intake.admit({ bodyBytes: 10, isBulk: true }, () => started.push('list'));
+  scene.intake.admit({ bodyBytes: 0, isBulk: false }, () => started.push('probe'));
   scene.clock.advance(50);
   expect([heavy.pieces.length, heavy.isPaused, light.pieces.length]).toEqual([0, true, 1]);
   expect(started).toEqual(['probe']);
   scene.isCongested = false;
   scene.clock.advance(1);
-  expect([heavy.pieces.length, heavy.isPaused, started.length]).toEqual([4, false, 2]);
+  expect([heavy.pieces.length, heavy.isPaused, started.length]).toEqual([4, false, 3]);
 });
 
 test('a closed source gets no more bytes, and leaves no timer', () => {
@@ -93,4 +94,17 @@ test('every byte arrives once and in order, even if a congestion never ends', ()
     }
   });
   fc.assert(holds);
+});
+
+test('a turn after a new connection is short, so that the next one is accepted soon', () => {
+  const scene = new Scene();
+  const source = scene.open(1);
+  source.push(new Uint8Array(1024 * KIB));
+  const piecesOfTurn = (): number => {
+    source.pieces.length = 0;
+    scene.clock.step(scene.clock.nowMs());
+    return source.pieces.length;
+  };
+  scene.intake.noteAccept();
+  expect([piecesOfTurn(), piecesOfTurn()]).toEqual([1, 5]);
 });

@@ -32,6 +32,12 @@ export interface Inlet {
   close(): void;
 }
 
+interface ParsedRequest {
+  readonly bodyBytes: number;
+  /** It waits like a heavy source, however small it is. */
+  readonly isBulk: boolean;
+}
+
 interface Flow {
   readonly source: Source;
   /** Bytes that have arrived and wait, in order. The source is paused while there are any. */
@@ -56,6 +62,7 @@ export class Intake {
   /** When a heavy flow was last served, or the first one began to wait. */
   #trickledMs = 0;
   #isDeferred = false;
+  #isAccepting = false;
   #look: Timer | null = null;
 
   /** @param isCongested true while the member has enough unfinished work. */
@@ -81,16 +88,22 @@ export class Intake {
     };
   }
 
-  /** Calls `start` when it is the turn of a request with a body of this size. It must not throw. */
-  admit(bodyBytes: number, start: () => void): void {
-    const { requestMs, pieceBytes } = INTAKE_LIMITS;
+  /** Node accepts one connection a turn, and more may wait. So the next turn is kept short. */
+  noteAccept(): void {
+    this.#isAccepting = true;
+  }
+
+  /** Calls `start`, which must not throw, when it is the turn of a request that Node has parsed. */
+  admit({ bodyBytes, isBulk }: ParsedRequest, start: () => void): void {
+    const { requestMs, pieceBytes, lightBytes } = INTAKE_LIMITS;
     const deliver = (): void => {
       this.#spentMs += requestMs * (1 + bodyBytes / pieceBytes);
       start();
     };
     const source = { deliver, pause() {}, resume() {} };
     const periodMs = this.#clock.nowMs();
-    this.#push({ source, chunks: [], periodBytes: bodyBytes, periodMs }, EMPTY_BYTES);
+    const periodBytes = isBulk ? lightBytes + 1 : bodyBytes;
+    this.#push({ source, chunks: [], periodBytes, periodMs }, EMPTY_BYTES);
   }
 
   #push(flow: Flow, bytes: Uint8Array): void {
@@ -145,7 +158,8 @@ export class Intake {
   }
 
   #serveWaiting(): void {
-    this.#spentMs = 0;
+    this.#spentMs = this.#isAccepting ? INTAKE_LIMITS.turnMs - INTAKE_LIMITS.requestMs / 2 : 0;
+    this.#isAccepting = false;
     const nowMs = this.#clock.nowMs();
     while (this.#hasTime()) {
       const isDue = this.#heavy.size > 0 && nowMs - this.#trickledMs >= INTAKE_LIMITS.trickleMs;

@@ -1,10 +1,13 @@
 import type { Raft } from '../raft/index.ts';
+import type { Backlog } from './backlog.ts';
 import type { ReplicaOptions } from './options.ts';
 
 type Parts = Pick<ReplicaOptions, 'id' | 'wal' | 'clock' | 'log' | 'timing'>;
 
 /** A commit is slow if it takes this share of the election timeout. */
 const SLOW_SHARE = 1 / 3;
+/** Commands of this size that wait together saturate a disk, even before a commit is slow. */
+const BURST_BYTES = 2 * 1024 * 1024;
 /** Saturated disks take turns at being the slowest, so a slow commit counts for this long. */
 const SLOW_KEPT_MS = 10_000;
 
@@ -17,7 +20,7 @@ export class DiskWatch {
   #awokeMs: number;
   /** An uncommitted entry whose commit is timed; null if there is none. */
   #probe: { readonly index: number; readonly sinceMs: number } | null = null;
-  /** When a commit was last slow; null if none was. */
+  /** When the disks last seemed saturated; null if they never did. */
   #slowMs: number | null = null;
 
   /** @param deadMs A write that takes this long means that the disk is dead. */
@@ -33,16 +36,28 @@ export class DiskWatch {
     this.#awokeMs = this.#parts.clock.nowMs();
   }
 
-  /** @throws Error when the disk is dead. One that is only full is not. */
-  tick(): void {
+  /** The highest index that this member will apply soon, even without a leader. */
+  get applicableIndex(): number {
+    const { wal, timing } = this.#parts;
+    const { commitIndex, durableIndex } = this.#raft;
+    const isStalled = (wal.waitingMs() ?? 0) >= timing.electionTimeoutMs;
+    return isStalled ? Math.min(commitIndex, durableIndex) : commitIndex;
+  }
+
+  /**
+   * @param parked The commands that wait for the log.
+   * @throws Error when the disk is dead. One that is only full is not.
+   */
+  tick(parked: Backlog): void {
     const { id, wal, clock, log, timing } = this.#parts;
     const raft = this.#raft;
     const nowMs = clock.nowMs();
-    const waitingMs = Math.round(Math.min(wal.waitingMs() ?? 0, nowMs - this.#awokeMs));
+    const waitingMs = Math.floor(Math.min(wal.waitingMs() ?? 0, nowMs - this.#awokeMs));
     if (waitingMs >= this.#deadMs && wal.lacksRoom !== true) {
       throw new Error(`the disk has not finished a write for ${waitingMs} ms`);
     }
     this.#timeCommits(nowMs);
+    if (parked.bytes >= BURST_BYTES) this.#slowMs = nowMs;
     if (raft.role !== 'leader' || waitingMs < timing.electionTimeoutMs) return;
     // The others commit without this disk. If they are slow too, no other leader would be faster.
     const areAllSlow = this.#slowMs !== null && nowMs - this.#slowMs < SLOW_KEPT_MS;

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import type { ReadOutcome } from './index.ts';
 import { Group, type TestMember } from './testing/group.ts';
 
 const NOTHING = { count: 0, bytes: 0, ageMs: 0 };
@@ -90,4 +91,41 @@ test('a leader stays while all disks stall, because no other would be faster', (
   leader.wal.resume();
   group.clock.advance(50);
   expect([call.outcome?.type, leader.replica.term]).toEqual(['applied', term]);
+});
+
+test('a burst of large writes gives the disk more time, but not for ever', () => {
+  leader.wal.stalled = true;
+  proposeMany(2, 1024 * 1024);
+  group.clock.advance(1_000);
+  expect(leader.replica.status().role).toBe('leader');
+  group.clock.advance(1_100);
+  expect(leader.replica.status().role).not.toBe('leader');
+});
+
+test('a leader that hands over answers what the others committed before its own disk', () => {
+  leader.wal.stalled = true;
+  const call = group.propose(leader, 'x');
+  group.clock.advance(1);
+  leader.replica.transferLeadership(group.followers()[0]?.id ?? 0n);
+  group.clock.advance(50);
+  expect(leader.replica.status().role).toBe('follower');
+  leader.wal.resume();
+  group.clock.advance(50);
+  expect(call.outcome?.type).toBe('applied');
+});
+
+test('a cheap read passes costly ones, and those do not time out in their queue', () => {
+  const outcomes: string[] = [];
+  for (let n = 0; n < 1_000; n++) {
+    const list = ({ type }: ReadOutcome): void => {
+      group.clock.sleep(5);
+      outcomes.push(type);
+    };
+    leader.replica.readBarrier(list, true);
+  }
+  const probe = group.read(leader);
+  const startMs = group.clock.nowMs();
+  group.clock.advance(6_000);
+  expect(probe.endedMs).toBeLessThan(startMs + 100);
+  expect(outcomes).toEqual(Array(1_000).fill('confirmed'));
 });

@@ -9,10 +9,13 @@ export type ReadDone = (outcome: ReadOutcome) => void;
 /** Reads that one round confirms together. */
 interface Round {
   readonly startedMs: number;
-  readonly waiters: readonly ReadDone[];
+  readonly cheap: ReadDone[];
+  readonly costly: ReadDone[];
 }
 
+/** The cheap or the costly reads of a round. */
 interface ConfirmedRound {
+  readonly isCostly: boolean;
   readonly startedMs: number;
   readonly readIndex: number;
   /** The reads that were not served yet, the next one last. */
@@ -27,7 +30,8 @@ const CONFIRMED: ReadOutcome = { type: 'confirmed' };
  */
 export class PendingReads {
   /** Since the last `startRound`. */
-  #gathered: ReadDone[] = [];
+  #cheap: ReadDone[] = [];
+  #costly: ReadDone[] = [];
   /** Rounds in flight, by request id. Raft answers each within an election timeout. */
   readonly #rounds = new IntMap<Round>();
   /** Confirmed, waiting for the state machine; in the order of confirmation. */
@@ -45,17 +49,18 @@ export class PendingReads {
     return { count: this.#count, bytes: 0, ageMs };
   }
 
-  add(done: ReadDone): void {
-    this.#gathered.push(done);
+  add(done: ReadDone, isCostly: boolean): void {
+    (isCostly ? this.#costly : this.#cheap).push(done);
     this.#count++;
   }
 
   /** Ends gathering; returns the fresh id to ask Raft with, or null when no read came. */
   startRound(startedMs: number): number | null {
-    if (this.#gathered.length === 0) return null;
+    if (this.#cheap.length + this.#costly.length === 0) return null;
     const requestId = this.#nextRequestId++;
-    this.#rounds.set(requestId, { startedMs, waiters: this.#gathered });
-    this.#gathered = [];
+    this.#rounds.set(requestId, { startedMs, cheap: this.#cheap, costly: this.#costly });
+    this.#cheap = [];
+    this.#costly = [];
     return requestId;
   }
 
@@ -64,14 +69,20 @@ export class PendingReads {
     const round = this.#rounds.get(state.requestId);
     assert(round !== undefined, 'a read round was answered twice', { state });
     this.#rounds.delete(state.requestId);
-    if (state.readIndex === null) return this.#end(round.waiters, refusal);
-    const { startedMs, waiters } = round;
-    this.#confirmed.push({ startedMs, waiters: waiters.toReversed(), readIndex: state.readIndex });
+    const { readIndex } = state;
+    const { startedMs, cheap, costly } = round;
+    if (readIndex === null) return this.#end(cheap.concat(costly), refusal);
+    for (const waiters of [cheap, costly]) {
+      if (waiters.length === 0) continue;
+      const isCostly = waiters === costly;
+      this.#confirmed.push({ isCostly, startedMs, readIndex, waiters: waiters.reverse() });
+    }
   }
 
   /** Serves one read whose read index has been applied. False if there is none. */
   serveNext(applied: number): boolean {
-    const at = this.#confirmed.findIndex(({ readIndex }) => readIndex <= applied);
+    let at = this.#confirmed.findIndex((round) => !round.isCostly && round.readIndex <= applied);
+    if (at < 0) at = this.#confirmed.findIndex(({ readIndex }) => readIndex <= applied);
     if (at < 0) return false;
     const { waiters } = this.#confirmed[at] as ConfirmedRound;
     if (waiters.length === 1) this.#confirmed.splice(at, 1);
@@ -81,10 +92,12 @@ export class PendingReads {
   }
 
   /** Refuses confirmed reads that began before `deadlineMs` and still wait for the state. */
-  refuseOlderThan(deadlineMs: number): void {
-    const ended = this.#confirmed.filter(({ startedMs }) => startedMs < deadlineMs);
+  refuseOlderThan(deadlineMs: number, applied: number): void {
+    const isOver = ({ startedMs, readIndex }: ConfirmedRound): boolean =>
+      startedMs < deadlineMs && readIndex > applied;
+    const ended = this.#confirmed.filter(isOver);
     if (ended.length === 0) return;
-    this.#confirmed = this.#confirmed.filter(({ startedMs }) => startedMs >= deadlineMs);
+    this.#confirmed = this.#confirmed.filter((round) => !isOver(round));
     for (const round of ended) this.#end(round.waiters.reverse(), { type: 'timeout' });
   }
 
@@ -92,10 +105,10 @@ export class PendingReads {
   refuseAll(refusal: Refusal): void {
     const all = [
       ...this.#confirmed.flatMap((round) => round.waiters.reverse()),
-      ...this.#rounds.values().flatMap((round) => round.waiters),
-      ...this.#gathered,
+      ...this.#rounds.values().flatMap(({ cheap, costly }) => cheap.concat(costly)),
+      ...this.#cheap.splice(0),
+      ...this.#costly.splice(0),
     ];
-    this.#gathered = [];
     this.#rounds.clear();
     this.#confirmed = [];
     this.#end(all, refusal);

@@ -221,12 +221,12 @@ export class Replica {
 
   /**
    * Waits until the local state contains every write that was acknowledged before this call (thesis
-   * §6.4); `done` is called exactly once, and not later than the request timeout allows.
+   * §6.4), at most for the request timeout. `done` is called exactly once; costly reads come last.
    */
-  readBarrier(done: ReadDone): void {
+  readBarrier(done: ReadDone, isCostly = false): void {
     if (this.#stopped) return done({ type: 'stopped' });
     if (this.#reads.count >= this.#limits.readsMax) return done({ type: 'overloaded' });
-    this.#reads.add(done);
+    this.#reads.add(done, isCostly);
     this.#schedule();
   }
 
@@ -428,11 +428,8 @@ export class Replica {
       this.#keeper.leadershipLost();
       this.#notices.drop();
       // Committed commands get their answers in the next turns.
-      const { leader, commitIndex, durableIndex } = this.#raft;
-      this.#parked.refuseAll(
-        { type: 'leadershipLost', leader },
-        Math.min(commitIndex, durableIndex),
-      );
+      const { leader } = this.#raft;
+      this.#parked.refuseAll({ type: 'leadershipLost', leader }, this.#diskWatch.applicableIndex);
     }
     this.#leads = leads;
     this.#options.onChange?.(this.status());
@@ -444,8 +441,8 @@ export class Replica {
     for (let i = 0; i < ticks; i++) this.#raft.tick();
     const deadlineMs = this.#awake.nowMs() - this.#options.timing.requestTimeoutMs;
     this.#parked.refuseOlderThan(deadlineMs);
-    this.#reads.refuseOlderThan(deadlineMs);
-    this.#diskWatch.tick();
+    this.#reads.refuseOlderThan(deadlineMs, this.#applied);
+    this.#diskWatch.tick(this.#parked.backlog(this.#awake.nowMs()));
     this.#keeper.tick();
     this.#turn();
   }

@@ -105,7 +105,7 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
 function revisionBump(command: Command): number | null {
   const count: unknown = command.getOptionValue('bumpRevision');
   const isMarked = command.getOptionValue('markCompacted') === true;
-  if (count === undefined && !isMarked) return null;
+  if ((count ?? '0') === '0' && !isMarked) return null;
   if (typeof count !== 'string' || !isMarked) {
     throw usageError('--bump-revision and --mark-compacted go together: give both');
   }

@@ -71,15 +71,13 @@ export interface Dashboard {
 export function openDashboard(parts: DashboardParts): Dashboard {
   const { options, config, io, closers, member, links, timeline, onDefect } = parts;
   const activity = options.dashboard === false ? null : new Activity(member, io.clock);
-  let report: Promise<typeof import('./report.ts')> | undefined;
   const peers = new PeerCalls({
     memberId: config.memberId,
     clock: io.clock,
     links,
     onDefect,
     async answer(question) {
-      report ??= import('./report.ts');
-      return (await report).answerPeer(sources, question);
+      return (await import('./report.ts')).answerPeer(sources, question);
     },
   });
   const sources: Sources = { ...parts, activity, peers };
@@ -92,10 +90,9 @@ export function openDashboard(parts: DashboardParts): Dashboard {
     await timeline.close();
   });
   let pages: Pages | null = null;
-  let loading: Promise<typeof import('./visits.ts')> | undefined;
   const serve = async (methods: ReadonlyMap<string, GrpcMethod>, visit: Visit): Promise<void> => {
-    loading ??= import('./visits.ts');
-    const { openPages, serveVisit } = await loading;
+    // A failed import is not kept, because an upgrade removes the files for a moment.
+    const { openPages, serveVisit } = await import('./visits.ts');
     pages ??= openPages(sources);
     await serveVisit(sources, methods, visit);
   };

@@ -136,7 +136,10 @@ class SniffingDoor implements Door {
     // Half open: a client that has sent its request and its FIN still gets the answer.
     this.#listener = createServer({ allowHalfOpen: true, noDelay: true, keepAlive: true });
     this.#listener.maxConnections = this.#limits.connectionsMax;
-    this.#listener.on('connection', (socket) => this.#sniff(socket, false));
+    this.#listener.on('connection', (socket) => {
+      intake.noteAccept();
+      this.#sniff(socket, false);
+    });
     this.#listener.on('drop', (data) =>
       this.#complain('too many connections', data?.remoteAddress),
     );
@@ -146,7 +149,8 @@ class SniffingDoor implements Door {
       (request, response) =>
         this.#inTurn(request.socket, response, () => {
           this.#watchRequest(request, response);
-          intake.admit(Number(request.headers['content-length'] ?? 0), () => {
+          const bodyBytes = Number(request.headers['content-length'] ?? 0);
+          intake.admit({ bodyBytes, isBulk: request.url?.includes('/kv/') === true }, () => {
             if (!request.socket.destroyed)
               this.#contain(request.socket, () => http(request, response));
           });
@@ -221,7 +225,8 @@ class SniffingDoor implements Door {
         const text = `cannot listen for clients on ${where}: ${ADVICE[code] ?? error.message}`;
         reject(new DoorError(code, text, { cause: error }));
       });
-      this.#listener.listen({ host, port }, resolve);
+      // Beyond the backlog, the kernel ignores a caller, which tries again only after a second.
+      this.#listener.listen({ host, port, backlog: DOOR_LIMITS.connectionsMax }, resolve);
     });
     this.#listener.removeAllListeners('error');
     this.#listener.on('error', (error) => this.#complain(`accept failed: ${error.message}`));

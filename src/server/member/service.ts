@@ -8,6 +8,7 @@ import {
   isAuthCommand,
   isMemberCommand,
   isMemberRequest,
+  isSingleKey,
   type KvService,
   type LeaderHint,
   type MemberStatus,
@@ -247,8 +248,14 @@ function readerOf<Refused>(
       if (outcome.type === 'confirmed') return done(answerTo(query));
       countReadFailure(parts.failures, outcome);
       done(refuse(outcome));
-    });
+    }, mayBeCostly(query));
   };
+}
+
+function mayBeCostly({ query }: Query): boolean {
+  // A probe sends an empty transaction.
+  if (query.type === 'txn') return query.success.length + query.failure.length > 0;
+  return query.type === 'range' && !isSingleKey(query.range);
 }
 
 /** A query changes nothing, so a bug in it ends only that query. Its client may ask elsewhere. */

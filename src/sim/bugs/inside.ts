@@ -85,7 +85,7 @@ export const INSIDE_BUGS: readonly Bug[] = [
     patches: [
       {
         file: 'replica/replica.js',
-        find: 'this.#reads.refuseOlderThan(deadlineMs);',
+        find: 'this.#reads.refuseOlderThan(deadlineMs, this.#applied);',
         put: '',
       },
     ],
