@@ -26,7 +26,8 @@ const SKIPPED = encodeAnswer({ type: 'skip' });
 function doors({ leads = true } = {}) {
   const proposed: Uint8Array[] = [];
   const forwarded: Uint8Array[] = [];
-  const replica: Pick<Replica, 'propose' | 'status' | 'logTimeMs'> = {
+  const replica: Pick<Replica, 'propose' | 'status' | 'logTimeMs' | 'expectCommit'> = {
+    expectCommit: () => {},
     logTimeMs: () => 0,
     propose(command, done) {
       if (!leads) return done({ type: 'notLeader', leader: 2n });
