@@ -21,6 +21,7 @@ import {
 import { concatBytes } from '../../lib/index.ts';
 import { DOOR_LIMITS, type DoorLimits } from '../base/limits.ts';
 import type { DoorTls } from '../config/secured-ports.ts';
+import { RequestQueue } from './request-queue.ts';
 import { asksForWebSocket, type Protocol, protocolOf } from './sniff.ts';
 
 /** The port for clients: gRPC and HTTP/1.1 side by side. */
@@ -143,18 +144,25 @@ class SniffingDoor implements Door {
     this.#listener.on('drop', (data) =>
       this.#complain('too many connections', data?.remoteAddress),
     );
+    const queue = new RequestQueue(intake, clock);
     this.#http = createHttpServer(
       // The door closes idle connections, because this server does not listen itself.
       { maxHeaderSize: this.#limits.httpHeaderBytesMax, keepAliveTimeout: 0 },
-      (request, response) =>
-        this.#inTurn(request.socket, response, () => {
+      (request, response) => {
+        const { socket } = request;
+        const start = (): boolean => {
+          if (socket.destroyed) return false;
           this.#watchRequest(request, response);
-          const bodyBytes = Number(request.headers['content-length'] ?? 0);
-          intake.admit({ bodyBytes, isBulk: request.url?.includes('/kv/') === true }, () => {
-            if (!request.socket.destroyed)
-              this.#contain(request.socket, () => http(request, response));
-          });
-        }),
+          this.#contain(socket, () => http(request, response));
+          return true;
+        };
+        this.#inTurn(socket, response, () => {
+          // The wait in the queue is not the client's fault, and a stop must not cut it.
+          this.#sockets.get(socket)?.cancel();
+          this.#answering.set(socket, response);
+          queue.add(request, start);
+        });
+      },
     );
     this.#webSockets = webSocket === undefined ? null : this.#createWebSockets(webSocket);
     this.#tls = tls === null ? null : this.#createTls(tls);
@@ -364,7 +372,6 @@ class SniffingDoor implements Door {
     const { httpRequestMs, httpIdleMs } = this.#limits;
     const timer = this.#watch(socket, httpRequestMs, () => response.headersSent);
     if (this.#draining !== null) response.shouldKeepAlive = false;
-    this.#answering.set(socket, response);
     request.on('end', () => timer.cancel());
     response.on('close', () => {
       if (this.#answering.get(socket) === response) this.#answering.delete(socket);
@@ -386,6 +393,7 @@ class SniffingDoor implements Door {
   #forget(socket: Socket): void {
     this.#sockets.get(socket)?.cancel();
     this.#sockets.delete(socket);
+    this.#answering.delete(socket);
     if (this.#sockets.size === 0) this.#onEmpty();
   }
 

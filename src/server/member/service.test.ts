@@ -26,7 +26,11 @@ const SKIPPED = encodeAnswer({ type: 'skip' });
 function doors({ leads = true } = {}) {
   const proposed: Uint8Array[] = [];
   const forwarded: Uint8Array[] = [];
-  const replica: Pick<Replica, 'propose' | 'status' | 'logTimeMs' | 'expectCommit'> = {
+  const replica: Pick<
+    Replica,
+    'propose' | 'status' | 'logTimeMs' | `${'expect' | 'announce'}Commit`
+  > = {
+    announceCommit: () => {},
     expectCommit: () => {},
     logTimeMs: () => 0,
     propose(command, done) {
