@@ -125,6 +125,11 @@ async function measureWarm(run) {
   await burst(run);
   recordMemory(run, 'warm');
   if (rows.has('puts')) await measurePuts(run);
+  // The appends below would optimize the path of a single write.
+  if (rows.has('low-rate')) {
+    await settle();
+    figures['warm.lowRate'] = await lowRateMs(run);
+  }
   if (rows.has('gets')) {
     // Each connection of the burst has put this key first.
     const times = { warmUpSeconds: scaled(store === 'etcd' ? 0.2 : 1), seconds: scaled(1.5) };
@@ -135,8 +140,7 @@ async function measureWarm(run) {
     const warmUp = store === 'etcd' ? undefined : { outstanding: 20, seconds: 0.5 };
     figures['warm.appends'] = await appendsMs(run, warmUp);
   }
-  if (rows.has('low-rate')) figures['warm.lowRate'] = await lowRateMs(run);
-  else if (rows.has('idle') || rows.has('memory')) await settle();
+  if (rows.has('idle') || rows.has('memory')) await settle();
   if (rows.has('idle')) figures['warm.idle'] = await cpuPercent(cluster.members, scaled(2));
   recordMemory(run, 'end');
 }

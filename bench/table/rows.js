@@ -8,8 +8,8 @@ export const ROWS = {
     title: 'one put every 50 ms, p50 in ms',
     lines: [
       ['aged.lowRate', 'after 4,000 single puts', '≤ 1.1 ×'],
-      ['warm.lowRate', 'warm', '≤ 1.3 ×'],
-      ['cold.lowRate', 'cold', '≤ 1.9 ×'],
+      ['warm.lowRate', 'after a burst', '≤ 1.3 ×'],
+      ['cold.lowRate', 'just after the start', '≤ 1.9 ×'],
     ],
   },
   follower: {
