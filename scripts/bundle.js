@@ -78,6 +78,42 @@ const exportValues = {
   },
 };
 
+/** Every write passes the classes of these folders. Never copy or log their instances. */
+const BUSY_FOLDERS = [
+  ...['grpc', 'kv', 'lib', 'raft', 'replica', 'store', 'transport', 'wal'],
+  ...['server/calls', 'server/member', 'server/state', 'server/upkeep'],
+];
+
+/**
+ * Renames `#name` to `$name`, which V8 reads faster until it has optimized a function. The compiler
+ * has checked the privacy. Subclasses keep their names, so none can collide with an inherited one.
+ */
+const plainMembers = {
+  name: 'plain-members',
+  transform: {
+    filter: { code: 'this.#' },
+    handler(code, id) {
+      if (!BUSY_FOLDERS.some((folder) => id.startsWith(join(sources, folder, sep)))) return null;
+      const letters = code.split('');
+      const visit = (node) => {
+        if (node === null || typeof node !== 'object' || node.superClass) return;
+        if (node.type === 'PrivateIdentifier') letters[node.start] = '$';
+        // A field that starts as undefined would hide its type from V8.
+        else if (isBareField(node)) letters.fill('', node.start, node.end);
+        else if (node.left?.type === 'PrivateIdentifier')
+          this.error('use instanceof, not #name in');
+        else Object.values(node).forEach(visit);
+      };
+      visit(this.parse(code, { lang: 'ts' }));
+      return letters.join('');
+    },
+  },
+};
+
+function isBareField({ type, key, value }) {
+  return type === 'PropertyDefinition' && key.type === 'PrivateIdentifier' && value === null;
+}
+
 /** V8 keeps the text of each file. One character beyond Latin-1 would double its size. */
 function narrowed(code) {
   const escaped = (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`;
@@ -94,7 +130,7 @@ const { output } = await build({
   resolve: { mainFields: ['module', 'main'], conditionNames: ['esnext', 'node', 'default'] },
   // Our modules do nothing on import, so an `index.ts` brings only the names that are used.
   treeshake: { moduleSideEffects: (id, isExternal) => !isExternal && !id.startsWith(sources) },
-  plugins: [keepUrls, requireLmdb, deferBuiltins, exportValues],
+  plugins: [keepUrls, requireLmdb, deferBuiltins, exportValues, plainMembers],
   write: false,
   output: {
     format: 'cjs',
