@@ -73,7 +73,7 @@ function stepsByCluster({ store, rows }) {
   const kubernetes = ifAny(measureKubernetes, ['kubernetes']);
   const lists =
     settings.short || store === 'etcd'
-      ? [[...cold, ...brief, ...aged, ...warm], kubernetes]
+      ? [[...cold, ...brief, ...warm, ...aged], kubernetes]
       : [brief, [...cold, ...warm], aged, kubernetes];
   const needed = lists.filter((steps) => steps.length > 0);
   return needed.length > 0 ? needed : [[]];
@@ -91,7 +91,8 @@ async function measureAged(run) {
   if (rows.has('low-rate')) figures['aged.lowRate'] = await agedMs(leaderLoad);
   if (!rows.has('follower')) return;
   figures['follower.lowRate'] = await agedMs(followerLoad);
-  const times = { warmUpSeconds: scaled(store === 'etcd' ? 0.2 : 1.5), seconds: scaled(1.5) };
+  await burst(run, followerLoad);
+  const times = { warmUpSeconds: scaled(0.2), seconds: scaled(1.5) };
   const { perSecond } = await followerLoad(cluster, { ...PUT, ...times, keys: MANY_KEYS });
   figures['follower.puts'] = perSecond;
 }
@@ -234,9 +235,9 @@ function settle() {
 }
 
 /** V8 optimizes by calls, not by time, so the burst is a count. @param {Run} run */
-function burst({ cluster, store }) {
+function burst({ cluster, store }, load = leaderLoad) {
   const callsMin = sized({ full: BURST_PUTS[store], short: 1 });
-  return leaderLoad(cluster, { ...PUT, callsMin, keys: MANY_KEYS });
+  return load(cluster, { ...PUT, callsMin, keys: MANY_KEYS });
 }
 
 /** @param {Run} run */

@@ -13,7 +13,7 @@ export const ROWS = {
     ],
   },
   follower: {
-    title: 'puts through a follower, after 4,000 single ones',
+    title: 'puts through a follower, each load after a warm-up of its own kind',
     lines: [
       ['follower.lowRate', 'one every 50 ms, p50 in ms'],
       ['follower.puts', '1,000 outstanding, 10,000 keys, per second'],
