@@ -88,6 +88,15 @@ test('a command given to a follower is executed once, by the leader, and answere
   expect([...world.executed].sort()).toEqual(['a', 'b', 'c']);
 });
 
+test('a leader answers in the same turn once no forwarded command is undecided', () => {
+  const world = new World();
+  const commands = [utf8Bytes('a'), utf8Bytes('b')];
+  world.members.get(1n)?.receive({ type: 'forward', from: 2n, to: 1n, firstId: 1, commands });
+  expect(world.told).toEqual([2n]);
+  world.clock.advance(1);
+  expect(world.told).toEqual([2n]);
+});
+
 /** A member that is three entries behind the leader, and what it says to a client. */
 function askedBehind(world: World): string[] {
   world.applied.set(1n, 10).set(2n, 7);
