@@ -73,7 +73,7 @@ function stepsByCluster({ store, rows }) {
   const kubernetes = ifAny(measureKubernetes, ['kubernetes']);
   const lists =
     settings.short || store === 'etcd'
-      ? [[...cold, ...brief, ...aged, ...warm], kubernetes]
+      ? [[...cold, ...brief, ...warm, ...aged], kubernetes]
       : [brief, [...cold, ...warm], aged, kubernetes];
   const needed = lists.filter((steps) => steps.length > 0);
   return needed.length > 0 ? needed : [[]];
@@ -91,7 +91,8 @@ async function measureAged(run) {
   if (rows.has('low-rate')) figures['aged.lowRate'] = await agedMs(leaderLoad);
   if (!rows.has('follower')) return;
   figures['follower.lowRate'] = await agedMs(followerLoad);
-  const times = { warmUpSeconds: scaled(store === 'etcd' ? 0.2 : 1.5), seconds: scaled(1.5) };
+  await burst(run, followerLoad);
+  const times = { warmUpSeconds: scaled(0.2), seconds: scaled(1.5) };
   const { perSecond } = await followerLoad(cluster, { ...PUT, ...times, keys: MANY_KEYS });
   figures['follower.puts'] = perSecond;
 }
@@ -125,6 +126,11 @@ async function measureWarm(run) {
   await burst(run);
   recordMemory(run, 'warm');
   if (rows.has('puts')) await measurePuts(run);
+  // The appends below would optimize the path of a single write.
+  if (rows.has('low-rate')) {
+    await settle();
+    figures['warm.lowRate'] = await lowRateMs(run);
+  }
   if (rows.has('gets')) {
     // Each connection of the burst has put this key first.
     const times = { warmUpSeconds: scaled(store === 'etcd' ? 0.2 : 1), seconds: scaled(1.5) };
@@ -135,8 +141,7 @@ async function measureWarm(run) {
     const warmUp = store === 'etcd' ? undefined : { outstanding: 20, seconds: 0.5 };
     figures['warm.appends'] = await appendsMs(run, warmUp);
   }
-  if (rows.has('low-rate')) figures['warm.lowRate'] = await lowRateMs(run);
-  else if (rows.has('idle') || rows.has('memory')) await settle();
+  if (rows.has('idle') || rows.has('memory')) await settle();
   if (rows.has('idle')) figures['warm.idle'] = await cpuPercent(cluster.members, scaled(2));
   recordMemory(run, 'end');
 }
@@ -230,9 +235,9 @@ function settle() {
 }
 
 /** V8 optimizes by calls, not by time, so the burst is a count. @param {Run} run */
-function burst({ cluster, store }) {
+function burst({ cluster, store }, load = leaderLoad) {
   const callsMin = sized({ full: BURST_PUTS[store], short: 1 });
-  return leaderLoad(cluster, { ...PUT, callsMin, keys: MANY_KEYS });
+  return load(cluster, { ...PUT, callsMin, keys: MANY_KEYS });
 }
 
 /** @param {Run} run */
