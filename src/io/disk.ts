@@ -35,8 +35,11 @@ export interface Disk {
 export interface DiskFile {
   /** Current length of the file. */
   size(): Promise<number>;
-  /** Reads exactly `length` bytes, or fewer only where the file ends. */
-  read(range: { offset: number; length: number }): Promise<Uint8Array>;
+  /**
+   * Reads exactly `length` bytes, or fewer only where the file ends. The result may be a view of
+   * `scratch`, which must hold `length` bytes. That saves an allocation.
+   */
+  read(range: { offset: number; length: number; scratch?: Uint8Array }): Promise<Uint8Array>;
   /** Writes all parts consecutively, looping over short writes. */
   write(offset: number, parts: readonly Uint8Array[]): Promise<void>;
   /**

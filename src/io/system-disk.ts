@@ -76,8 +76,8 @@ class SystemFile implements DiskFile {
     return stats.size;
   }
 
-  async read(range: { offset: number; length: number }): Promise<Uint8Array> {
-    const bytes = Buffer.allocUnsafeSlow(range.length);
+  async read(range: { offset: number; length: number; scratch?: Uint8Array }): Promise<Uint8Array> {
+    const bytes = range.scratch ?? Buffer.allocUnsafeSlow(range.length);
     let filled = 0;
     while (filled < range.length) {
       const got = await call<number>(this.#path, (done) =>

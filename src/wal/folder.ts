@@ -1,6 +1,13 @@
 import { type Disk, DiskError } from '../io/index.ts';
 import { ioError, WalError } from './error.ts';
-import { BLOCK_BYTES, decodeSegmentHeader, parseSegmentName, segmentName } from './format.ts';
+import {
+  BLOCK_BYTES,
+  decodeSegmentHeader,
+  isZero,
+  parseSegmentName,
+  segmentName,
+} from './format.ts';
+import { READ_BYTES_MAX } from './limits.ts';
 
 /** Suffix of a segment that is being created. */
 export const TEMPORARY_SUFFIX = '.new';
@@ -99,21 +106,47 @@ async function findBegin(disk: Disk, directory: string, segments: readonly numbe
   return 0;
 }
 
-/** All bytes of a segment's file. */
-export function readSegment(disk: Disk, directory: string, segment: number): Promise<Uint8Array> {
-  return readBeginning(disk, `${directory}/${segmentName(segment)}`, null);
+/**
+ * All bytes of a segment's file. The zeros after the last batch are checked but not copied,
+ * because the system gives a large array its memory only where it is written.
+ */
+export async function readSegment(
+  disk: Disk,
+  directory: string,
+  segment: number,
+): Promise<Uint8Array> {
+  const file = await disk.open(`${directory}/${segmentName(segment)}`, { create: false });
+  try {
+    const bytes = new Uint8Array(await file.size());
+    const scratch = new Uint8Array(Math.min(READ_BYTES_MAX, bytes.length));
+    for (let offset = 0; offset < bytes.length; offset += scratch.length) {
+      const length = Math.min(scratch.length, bytes.length - offset);
+      const part = await file.read({ offset, length, scratch });
+      bytes.set(withoutLastZeros(part), offset);
+      if (part.length < length) return bytes.subarray(0, offset + part.length);
+    }
+    return bytes;
+  } finally {
+    await file.close();
+  }
 }
 
-/** The first `bytesMax` bytes of a file, or all of it. */
+function withoutLastZeros(bytes: Uint8Array): Uint8Array {
+  let end = isZero(bytes, 0, bytes.length) ? 0 : bytes.length;
+  while (end >= BLOCK_BYTES && isZero(bytes, end - BLOCK_BYTES, end)) end -= BLOCK_BYTES;
+  return bytes.subarray(0, end);
+}
+
+/** The first `bytesMax` bytes of a file, or all of a shorter one. */
 export async function readBeginning(
   disk: Disk,
   path: string,
-  bytesMax: number | null,
+  bytesMax: number,
 ): Promise<Uint8Array> {
   const file = await disk.open(path, { create: false });
   try {
     const size = await file.size();
-    return await file.read({ offset: 0, length: Math.min(size, bytesMax ?? size) });
+    return await file.read({ offset: 0, length: Math.min(size, bytesMax) });
   } finally {
     await file.close();
   }

@@ -21,6 +21,9 @@ export const WAL_LIMITS: WalLimits = {
   idleMarkMs: 10,
 };
 
+/** A start reads segments in parts of this size. */
+export const READ_BYTES_MAX = 1024 * 1024;
+
 /** The smallest segment holds a header, a preamble, a one-block batch and a seal. */
 export const SEGMENT_BLOCKS_MIN = 4;
 
