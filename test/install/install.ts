@@ -138,6 +138,17 @@ describe('the packed package, installed on', () => {
       expect(await run('node', ['require.cjs', 'lmdb'], place)).toContain('lmdb');
     });
 
+    test('runs the parts of the command that load on first use', async () => {
+      const quorate = (...words: string[]) => run('npx', ['quorate', ...words], place);
+      expect(await quorate('--help')).toContain('snapshot');
+      await quorate('init', 'secure');
+      expect(readdirSync(join(place.cwd, 'secure'))).not.toEqual([]);
+      // One bug is planted in the bundle's own process, and one in a copy of the modules.
+      for (const bug of ['never heard', 'the step append detaches']) {
+        expect(await quorate('sim', '--planted', bug, '--jobs=1')).toContain('1 of 1 bugs found');
+      }
+    });
+
     test('has no source maps and no links to them, because it has no sources', () => {
       const dist = join(place.cwd, 'node_modules', 'quorate', 'dist');
       const files = readdirSync(dist, { recursive: true, encoding: 'utf8' });
