@@ -4,6 +4,7 @@
  */
 
 export { findFreePorts, isPortFree } from './free-ports.ts';
+export { ownLaunch } from './launch.ts';
 export { LinkProxy } from './link-proxy.ts';
 export type { MemberPorts } from './links.ts';
 export { type MemberExit, MemberProcess } from './member-process.ts';

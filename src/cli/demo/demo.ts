@@ -2,12 +2,11 @@ import { randomInt } from 'node:crypto';
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
-import { ProcessCluster } from '../cluster/index.ts';
+import { ownLaunch, ProcessCluster } from '../cluster/index.ts';
 import { CliError, EXIT, type ExitCode, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
-import { numberFlag, withoutSettings } from '../serve/local.ts';
+import { numberFlag } from '../serve/local.ts';
 import { liveDisplay, plainDisplay } from './display.ts';
 import { verdictLines } from './report.ts';
 import { show, untilAborted } from './show.ts';
@@ -86,11 +85,10 @@ async function perform(
     ? liveDisplay(process.stdout)
     : plainDisplay((text) => void host.out(text));
   const cluster = await ProcessCluster.create({
-    command: [process.execPath, fileURLToPath(new URL('../main.js', import.meta.url)), 'serve'],
+    ...ownLaunch(host.environment),
     directory: run.directory,
     members: run.members,
     proxied: true,
-    environment: withoutSettings(host.environment),
   });
   const page = new DemoPage(cluster);
   try {

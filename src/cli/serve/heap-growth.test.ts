@@ -8,31 +8,31 @@ import { growthPercent, isGrowthFlag, isOtherGrowth } from './heap-growth.ts';
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
 
-describe('the heap grows by 256 MiB between two collections', () => {
+describe('the heap grows by 64 MiB between two collections', () => {
   test.each<[number, number]>([
-    [17, 1506],
-    [32, 800],
-    [64, 400],
-    [100, 256],
-    [255, 100],
+    [4, 1600],
+    [8, 800],
+    [16, 400],
+    [25, 256],
+    [63, 102],
   ])('%i MiB are let grow by %i percent, 1500 at most', (usedMib, percent) => {
     const found = growthPercent({ usedBytes: usedMib * MIB, limitBytes: 4 * GIB });
     expect(found).toBe(Math.min(percent, 1500));
   });
 
   test('by 1500 percent when it is small, also when nothing was used', () => {
-    expect(growthPercent({ usedBytes: 5 * MIB, limitBytes: 4 * GIB })).toBe(1500);
+    expect(growthPercent({ usedBytes: 3 * MIB, limitBytes: 4 * GIB })).toBe(1500);
     expect(growthPercent({ usedBytes: 0, limitBytes: 4 * GIB })).toBe(1500);
   });
 
-  test('as V8 thinks right from 256 MiB on', () => {
-    expect(growthPercent({ usedBytes: 256 * MIB, limitBytes: 16 * GIB })).toBe(0);
+  test('as V8 thinks right from 64 MiB on', () => {
+    expect(growthPercent({ usedBytes: 64 * MIB, limitBytes: 16 * GIB })).toBe(0);
     expect(growthPercent({ usedBytes: 3 * GIB, limitBytes: 16 * GIB })).toBe(0);
   });
 
   test('as V8 thinks right where that would be more than a quarter of its limit', () => {
-    expect(growthPercent({ usedBytes: 64 * MIB, limitBytes: 4 * 320 * MIB })).toBe(400);
-    expect(growthPercent({ usedBytes: 64 * MIB, limitBytes: 4 * 320 * MIB - 1 })).toBe(0);
+    expect(growthPercent({ usedBytes: 16 * MIB, limitBytes: 4 * 80 * MIB })).toBe(400);
+    expect(growthPercent({ usedBytes: 16 * MIB, limitBytes: 4 * 80 * MIB - 1 })).toBe(0);
     expect(growthPercent({ usedBytes: 5 * MIB, limitBytes: 128 * MIB })).toBe(0);
   });
 });

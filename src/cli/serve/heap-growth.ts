@@ -1,13 +1,12 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
+import { afterFullCollections } from './regular-collections.ts';
 
 /** Allowed heap growth between two full collections, bytes. */
-const GROWTH_BYTES = 256 * 1024 * 1024;
-/** Without this cap, a heap of a few megabytes could grow a hundredfold. */
+const GROWTH_BYTES = 64 * 1024 * 1024;
+/** Without this cap, a very small heap would set a factor that is far too high once it has grown. */
 const PERCENT_MAX = 1500;
 /** The heap may not grow beyond this share of V8's limit. */
 const LIMIT_SHARE = 1 / 4;
-/** Time between checks of the heap. */
-const LOOK_MS = 10_000;
 /** Changes by a smaller factor are ignored. */
 const CHANGE_MIN = 1.5;
 
@@ -22,7 +21,7 @@ export interface HeapSize {
 }
 
 /**
- * Lets the heap grow by about 256 MiB between two full collections. V8 allows a multiple of the
+ * Lets the heap grow by about 64 MiB between two full collections. V8 allows a multiple of the
  * live size, so it collects a small heap after every few megabytes of buffers. The cost is in
  * docs/internals/decisions/0011. Call this only in our own process. It does nothing if the flag was
  * set on the command line (NODE_OPTIONS cannot set it).
@@ -39,7 +38,8 @@ export function letHeapGrow(): void {
     setFlagsFromString(`${FLAG}=${percent}`);
   };
   look();
-  setInterval(look, LOOK_MS).unref();
+  // At other times, most of the used size is garbage.
+  afterFullCollections(look);
 }
 
 /** The allowed growth of this heap in percent, 1 to 1500; 0: V8 decides. */

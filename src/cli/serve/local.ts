@@ -1,8 +1,7 @@
 import { basename } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { Command } from 'commander';
 import { sleep, systemClock } from '../../io/index.ts';
-import { ProcessCluster } from '../cluster/index.ts';
+import { ownLaunch, ProcessCluster } from '../cluster/index.ts';
 import { CliError, EXIT, type ExitCode, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { LOCAL_MEMBERS_MAX, prepareLocal } from './local-state.ts';
@@ -48,11 +47,10 @@ async function local(flags: LocalFlags, host: Host): Promise<ExitCode> {
   const supervisor = new Supervisor((line) => say(`  ${line}`));
   let serving = false;
   const cluster = await ProcessCluster.create({
-    command: [process.execPath, fileURLToPath(new URL('../main.js', import.meta.url)), 'serve'],
+    ...ownLaunch(host.environment),
     directory,
     members: ports.length,
     ports,
-    environment: withoutSettings(host.environment),
     onExit: (name, exit) => {
       if (serving) supervisor.exited(cluster.member(name), exit);
     },
@@ -121,15 +119,6 @@ function welcome(cluster: ProcessCluster, directory: string): string {
     '',
     '',
   ].join('\n');
-}
-
-/** Members take their settings from their flags alone. */
-export function withoutSettings(
-  environment: Readonly<Record<string, string | undefined>>,
-): Record<string, string | undefined> {
-  return Object.fromEntries(
-    Object.entries(environment).filter(([name]) => !/^(QUORATE|ETCD)_/.test(name)),
-  );
 }
 
 export function numberFlag(

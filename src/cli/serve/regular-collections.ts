@@ -66,6 +66,11 @@ export function collectRegularly(clock: Collected['clock'] = backgroundClock): v
     // Node has no other way to start a collection that marks in the background.
     collect: () => void vm.measureMemory({ execution: 'eager' }),
   });
+  afterFullCollections(onCollected);
+}
+
+/** Calls `onCollected` soon after each full collection of this process. */
+export function afterFullCollections(onCollected: () => void): void {
   new PerformanceObserver((list) => {
     if (list.getEntries().some(isFullCollection)) onCollected();
   }).observe({ type: 'gc' });
