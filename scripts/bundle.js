@@ -137,6 +137,10 @@ const { output } = await build({
     strict: true,
     comments: false,
     minify: false,
+    // Every run needs these modules, and one file loads faster than ten.
+    codeSplitting: {
+      groups: [{ name: 'common', tags: ['$initial'], test: /src.(lib|api)\b|commander/ }],
+    },
     entryFileNames: '[name].cjs',
     chunkFileNames: '[name].cjs',
   },
