@@ -42,7 +42,9 @@ export function compile({
     .update(JSON.stringify([after, inputs]))
     .digest('hex');
   if (after['bundle'] !== before['bundle']) {
-    execFileSync(process.execPath, [join(root, 'scripts', 'bundle.js'), outDir]);
+    execFileSync(process.execPath, [join(root, 'scripts', 'bundle.js'), outDir], {
+      stdio: 'inherit',
+    });
   }
   for (const name of Object.keys(before)) {
     if (after[name] === undefined) rmSync(outputOf(outDir, name), { force: true });
