@@ -8,13 +8,15 @@ import { growthPercent, isGrowthFlag, isOtherGrowth } from './heap-growth.ts';
 const MIB = 1024 * 1024;
 const GIB = 1024 * MIB;
 
-describe('the heap grows by 64 MiB between two collections', () => {
+describe('the heap grows by 64 to 256 MiB between two collections', () => {
   test.each<[number, number]>([
     [4, 1600],
     [8, 800],
     [16, 400],
-    [25, 256],
-    [63, 102],
+    [25, 300],
+    [64, 300],
+    [100, 256],
+    [255, 100],
   ])('%i MiB are let grow by %i percent, 1500 at most', (usedMib, percent) => {
     const found = growthPercent({ usedBytes: usedMib * MIB, limitBytes: 4 * GIB });
     expect(found).toBe(Math.min(percent, 1500));
@@ -25,8 +27,8 @@ describe('the heap grows by 64 MiB between two collections', () => {
     expect(growthPercent({ usedBytes: 0, limitBytes: 4 * GIB })).toBe(1500);
   });
 
-  test('as V8 thinks right from 64 MiB on', () => {
-    expect(growthPercent({ usedBytes: 64 * MIB, limitBytes: 16 * GIB })).toBe(0);
+  test('as V8 thinks right from 256 MiB on', () => {
+    expect(growthPercent({ usedBytes: 256 * MIB, limitBytes: 16 * GIB })).toBe(0);
     expect(growthPercent({ usedBytes: 3 * GIB, limitBytes: 16 * GIB })).toBe(0);
   });
 
@@ -53,7 +55,7 @@ test('the flag is known in both of its spellings, and no other is taken for it',
   expect(isGrowthFlag('--max-old-space-size=4096')).toBe(false);
 });
 
-/** Counts full collections while a process makes 2400 large arrays and keeps 40. */
+/** Counts full collections while a process makes 2400 large arrays and keeps 10. */
 async function collections(setUp: string, flags: string[] = []): Promise<number> {
   const folder = pathToFileURL(`${dirname(inject('quorateMain'))}/`).href;
   const source = `
@@ -68,12 +70,12 @@ async function collections(setUp: string, flags: string[] = []): Promise<number>
     ${setUp}
     const kept = [];
     for (let i = 0; i < 2400; i++) {
-      kept[i % 40] = new Array(100_000).fill(i);
+      kept[i % 10] = new Array(100_000).fill(i);
       await new Promise(setImmediate);
     }
     await new Promise((resolve) => setTimeout(resolve, 1));
     console.log(count);`;
-  const args = [...flags, '--input-type=module', '-e', source];
+  const args = [...flags, '--max-semi-space-size=16', '--input-type=module', '-e', source];
   const { stdout, stderr } = await promisify(execFile)(process.execPath, args);
   expect(stderr).toBe('');
   return Number(stdout);

@@ -1,9 +1,12 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { afterFullCollections } from './regular-collections.ts';
 
-/** Allowed heap growth between two full collections, bytes. */
-const GROWTH_BYTES = 64 * 1024 * 1024;
-/** Without this cap, a very small heap would set a factor that is far too high once it has grown. */
+/** Bounds of the allowed heap growth between two full collections, bytes. */
+const GROWTH_BYTES_MIN = 64 * 1024 * 1024;
+const GROWTH_BYTES_MAX = 256 * 1024 * 1024;
+/** The growth between those bounds, as a multiple of the live size. V8 itself allows up to this. */
+const GROWTH_FACTOR = 3;
+/** A very small heap must not set a percentage that is far too high once it has grown. */
 const PERCENT_MAX = 1500;
 /** The heap may not grow beyond this share of V8's limit. */
 const LIMIT_SHARE = 1 / 4;
@@ -21,7 +24,7 @@ export interface HeapSize {
 }
 
 /**
- * Lets the heap grow by about 64 MiB between two full collections. V8 allows a multiple of the
+ * Lets the heap grow by 64 to 256 MiB between two full collections. V8 allows a multiple of the
  * live size, so it collects a small heap after every few megabytes of buffers. The cost is in
  * docs/internals/decisions/0011. Call this only in our own process. It does nothing if the flag was
  * set on the command line (NODE_OPTIONS cannot set it).
@@ -44,8 +47,9 @@ export function letHeapGrow(): void {
 
 /** The allowed growth of this heap in percent, 1 to 1500; 0: V8 decides. */
 export function growthPercent({ usedBytes, limitBytes }: HeapSize): number {
-  if (usedBytes >= GROWTH_BYTES) return 0;
-  const percent = Math.min(Math.round((100 * GROWTH_BYTES) / usedBytes), PERCENT_MAX);
+  if (usedBytes >= GROWTH_BYTES_MAX) return 0;
+  const bytes = Math.min(Math.max(GROWTH_FACTOR * usedBytes, GROWTH_BYTES_MIN), GROWTH_BYTES_MAX);
+  const percent = Math.min(Math.round((100 * bytes) / usedBytes), PERCENT_MAX);
   return usedBytes * (1 + percent / 100) > limitBytes * LIMIT_SHARE ? 0 : percent;
 }
 
