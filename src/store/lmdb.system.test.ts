@@ -135,14 +135,14 @@ test('a gentle flush rests between its slices, and stores every row', () =>
     const engine = await lmdbEngines().open(path, { create: true });
     const store = durableStore(engine);
     for (let i = 0; i < 5_000; i++) store.put('t', Uint8Array.of(i >> 8, i), Uint8Array.of(i));
-    const timers = vi.spyOn(globalThis, 'setTimeout');
+    const timers = vi.spyOn(systemClock, 'setTimer');
     onTestFinished(() => timers.mockRestore());
     expect(
       await new Promise((done) =>
         store.flush(done, { pacer: new Pacer(systemClock), isGentle: true }),
       ),
     ).toBeNull();
-    expect(timers).toHaveBeenCalledWith(expect.any(Function), 3);
+    expect(timers).toHaveBeenCalledWith(3, expect.any(Function));
     expect(engine.count('t', everything)).toBe(5_000);
     await engine.close();
   }));
