@@ -4,7 +4,8 @@
 const load = (folder) => import(new URL(`../../dist/${folder}/index.js`, import.meta.url).href);
 
 /** @type {typeof import('../../src/cli/cluster/index.ts')} */
-export const { findFreePorts, MemberProcess, ProcessCluster } = await load('cli/cluster');
+export const { findFreePorts, MemberProcess, ownLaunch, ProcessCluster } =
+  await load('cli/cluster');
 /** @type {typeof import('../../src/client/index.ts')} */
 export const { fetchMembers, fetchSnapshot, Login, limitUser } = await load('client');
 /** @type {typeof import('../../src/lib/index.ts')} */

@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { closeSync, openSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { findFreePorts, ProcessCluster } from './build.js';
+import { findFreePorts, ownLaunch, ProcessCluster } from './build.js';
 import { newDirectory } from './clean-up.js';
 import { until } from './loops.js';
 import { settings } from './options.js';
@@ -50,7 +50,14 @@ export async function startCluster(options = {}) {
   const directory = newDirectory();
   const create = async () => {
     const command = serveCommand(options);
-    const created = await ProcessCluster.create({ command, directory, members: size, flags });
+    const { environment } = ownLaunch(process.env);
+    const created = await ProcessCluster.create({
+      command,
+      environment,
+      directory,
+      members: size,
+      flags,
+    });
     return { urls: created.endpoints, members: [...created.members.values()] };
   };
   const parts = await (store === 'etcd' ? createEtcd(directory, size) : create());
