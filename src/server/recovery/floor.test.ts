@@ -56,6 +56,9 @@ describe('the floor', () => {
     const five = { membersMax: 5, needsAll: true };
     expect(floorOf(answersOf(voteless(4), voteless(7), runs(5)), five)).toBeNull();
     expect(floorOf(answersOf(voteless(4), voteless(7), voteless(5)), five)).toBe(7);
+    const replacingOneOfThree = { membersMax: 4, needsAll: true };
+    expect(floorOf(answersOf(voteless(4), runs(7)), replacingOneOfThree)).toBeNull();
+    expect(floorOf(answersOf(voteless(4), voteless(7)), replacingOneOfThree)).toBe(7);
   });
 
   test('is not known from members that remember nothing themselves', () => {

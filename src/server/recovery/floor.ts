@@ -45,7 +45,9 @@ export function floorOf(
     terms.push(answer.term);
     if (answer.hasNoVote === true) voteless++;
   }
-  const majority = majorityOf(membersMax);
+  // A non-voter does not count among the voters, one of which it may be replacing.
+  const isVoteless = voteless >= majorityOf(membersMax - 1);
+  const majority = majorityOf(isVoteless ? membersMax - 1 : membersMax);
   if (terms.length < majority) return null;
   if (needsAll && voteless < majority && answers.size < membersMax - 1) return null;
   return Math.max(...terms);
