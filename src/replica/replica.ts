@@ -273,6 +273,12 @@ export class Replica {
     this.#schedule();
   }
 
+  /** Campaigns without waiting for the election timeout. */
+  campaign(): void {
+    if (!this.#stopped) this.#guard(() => this.#raft.campaign());
+    this.#schedule();
+  }
+
   /** Members that could lead now, the best first; none when this one does not lead. */
   get successors(): readonly MemberId[] {
     return this.#stopped ? [] : this.#raft.successors;

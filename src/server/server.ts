@@ -27,6 +27,7 @@ import { openDashboard } from './dashboard/open.ts';
 import { Timeline } from './dashboard/timeline.ts';
 import { openDoors } from './doors/open-doors.ts';
 import { type ServiceLimits, serviceLimits } from './doors/service-limits.ts';
+import { hastenFirstElection } from './member/first-election.ts';
 import type { Member } from './member/member.ts';
 import { EmptyLifeError } from './member/older-life.ts';
 import { askLinks, type OnCaller, openPeerTransport } from './member/peer-links.ts';
@@ -226,7 +227,7 @@ async function openServer(parts: Parts): Promise<Server> {
   const members = (): Uint8Array => encodeMembers(member.members);
   transport = await openPeerTransport(reach, { ...watched.handlers, members });
   member.connect(transport);
-  reportWaitOf(member, links, parts);
+  awaitPeers(member, transport, parts);
   closers.add(() => (transport as PeerTransport).close());
   // Closed first, so that pending requests are answered while the doors are still open.
   closers.add(() => member.close());
@@ -283,18 +284,28 @@ function membersTold(note: MembersNote, { config, io }: Parts) {
   };
 }
 
-function reportWaitOf(
-  member: Member,
-  links: () => PeerTransport | null,
-  { config: { dataDir, memberId }, io, closers }: Parts,
-): void {
+function awaitPeers(member: Member, links: PeerTransport, { config, io, closers }: Parts): void {
+  const { dataDir, memberId, timing } = config;
   const end = reportWaiting({
     ...io,
     dataDir,
     others: () => member.members.members.filter((each) => each.memberId !== memberId),
-    hears: () => member.status().leader !== null || links()?.connectedPeers().length !== 0,
+    hears: () => member.status().leader !== null || links.connectedPeers().length > 0,
   });
-  closers.add(async () => end());
+  const haste = hastenFirstElection({
+    clock: io.clock,
+    electionTimeoutMs: timing.electionTimeoutMs,
+    memberId,
+    others: otherMembers(member),
+    term: () => member.requests.term,
+    // A member names its client URLs once it has opened its log.
+    runs: (id) => (links.peerInfo(id)?.clientUrls.length ?? 0) > 0,
+    campaign: member.administration.campaign,
+  });
+  closers.add(async () => {
+    end();
+    haste.cancel();
+  });
 }
 
 function otherMembers({ state, requests }: Member): MemberId[] {

@@ -54,6 +54,8 @@ export interface LocalState {
 export interface MemberAdministration {
   /** Returns the state's free pages to the file system, while the member keeps serving. */
   defragment(): Promise<void>;
+  /** Starts an election now. Members that hear a leader refuse it. */
+  campaign(): void;
   /** Starts a leadership transfer. False if this member cannot transfer to that target. */
   transferLeadership(to: bigint): boolean;
   /** The state as an etcd file. Damage rejects with a StoreError, and stops the member. */

@@ -296,6 +296,7 @@ export class Member {
   #administration(): MemberAdministration {
     return {
       defragment: () => this.#state.defragment(),
+      campaign: () => this.#replica.campaign(),
       transferLeadership: (to) => this.#replica.transferLeadership(to),
       openDatabase: (asked) => this.#snapshots.openDatabase(asked),
     };
@@ -451,10 +452,7 @@ export class Member {
     return this.#transport?.connectedPeers().includes(memberId) ?? false;
   }
 
-  /**
-   * Refuses queries that wait for changes, so that their clients move to another member. All other
-   * calls are still served.
-   */
+  /** Refuses only the queries that wait for changes, so that their clients go elsewhere. */
   dismissFollowers(): void {
     this.#service.close();
   }
