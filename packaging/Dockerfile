@@ -11,7 +11,7 @@ RUN install -d -m 0770 -o node -g 0 /var/lib/quorate
 USER node
 ENV QUORATE_DATA_DIR=/var/lib/quorate
 # These keep a busy member small.
-ENV NODE_OPTIONS=--max-semi-space-size=16 MALLOC_ARENA_MAX=2 MALLOC_TRIM_THRESHOLD_=1048576
+ENV NODE_OPTIONS=--max-semi-space-size=8 MALLOC_ARENA_MAX=2 MALLOC_TRIM_THRESHOLD_=1048576
 VOLUME /var/lib/quorate
 EXPOSE 2379 2380
 ENTRYPOINT ["quorate"]

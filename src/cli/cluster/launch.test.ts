@@ -11,7 +11,7 @@ test("the user's variables override ours", () => {
   const given = { MALLOC_ARENA_MAX: '8', NODE_OPTIONS: '--max-semi-space-size=64' };
   expect(ownLaunch(given).environment).toMatchObject({
     MALLOC_ARENA_MAX: '8',
-    NODE_OPTIONS: '--max-semi-space-size=16 --max-semi-space-size=64',
+    NODE_OPTIONS: '--max-semi-space-size=8 --max-semi-space-size=64',
   });
 });
 

@@ -7,7 +7,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
  * packaging/ set them too. See docs/internals/decisions/0011.
  */
 export const MEMORY_VARIABLES = {
-  NODE_OPTIONS: '--max-semi-space-size=16',
+  NODE_OPTIONS: '--max-semi-space-size=8',
   MALLOC_ARENA_MAX: '2',
   MALLOC_TRIM_THRESHOLD_: '1048576',
 } as const;
