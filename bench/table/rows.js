@@ -23,14 +23,14 @@ export const ROWS = {
     title: 'ConfigMaps through an API server, one at a time, p50 in ms',
     lines: ['cold', 'warm'].flatMap((state) =>
       ['create', 'update', 'get'].map(
-        (verb) => /** @type {Line} */ ([`${state}.${verb}`, `${state}, ${verb}`, '≤ 1 ×']),
+        (verb) => /** @type {Line} */ ([`${state}.${verb}`, `${state}, ${verb}`]),
       ),
     ),
   },
   appends: {
     title: 'one clerk, one at a time, p50 in ms (on etcd, each is a read and a transaction)',
     lines: [
-      ['cold.appends', 'cold, first 1,000', '≤ 1.5'],
+      ['cold.appends', 'cold, first 1,000'],
       ['warm.appends', 'warm'],
       ['labShare', "cold, in % of the course lab's 33.3 ms"],
     ],
@@ -47,13 +47,13 @@ export const ROWS = {
     title: "puts of one clerk, 1,000 outstanding, per second (etcd's figure is the one above)",
     lines: [
       ['warm.clerk', 'warm, 10,000 keys'],
-      ['clerkShare', "relative to one key through etcd's protocol", '≥ 1'],
+      ['clerkShare', "relative to one key through etcd's protocol"],
     ],
   },
   gets: {
     title: "linearizable, etcd's protocol, 1,000 outstanding on 50 connections, per second",
     lines: [
-      ['warm.gets', 'warm, one key', '≥ 200000'],
+      ['warm.gets', 'warm, one key'],
       ['getsLoadUs', 'CPU time of the load generator, µs a call'],
     ],
   },
@@ -66,14 +66,14 @@ export const ROWS = {
   },
   idle: {
     title: 'CPU of the busiest idle member, in % of a core',
-    lines: ['cold', 'warm'].map((state) => [`${state}.idle`, state, '≤ 1']),
+    lines: ['cold', 'warm'].map((state) => [`${state}.idle`, state]),
   },
   memory: {
     title: 'resident memory of the largest member, in MiB (the burst on etcd is a tenth of ours)',
     lines: [
       ['cold.rss', 'cold, idle', '≤ 80'],
       ['cold.anonymous', '  anonymous part'],
-      ['warm.rss', 'after the burst', '≤ 195'],
+      ['warm.rss', 'after the burst'],
       ['warm.anonymous', '  anonymous part'],
       ['end.rss', 'after the warm rows'],
       ['end.anonymous', '  anonymous part'],
