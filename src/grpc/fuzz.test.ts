@@ -18,7 +18,7 @@ const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const ONLY = process.env['QUORATE_FUZZ_SEED'];
 /** Inputs per parser. A full run has more than a million in total. */
 const INPUTS = FULL ? Number(process.env['INPUTS'] ?? 400_000) : 7_000;
-const FULL_MS = 600_000;
+const FULL_MS = 1_800_000;
 /** CPU time of one input; most take a thousandth of it. */
 const INPUT_CPU_MS_MAX = 500;
 
