@@ -73,7 +73,7 @@ export const ROWS = {
     lines: [
       ['cold.rss', 'cold, idle', '≤ 80'],
       ['cold.anonymous', '  anonymous part'],
-      ['warm.rss', 'after the burst'],
+      ['warm.rss', 'after the burst', '≤ 195'],
       ['warm.anonymous', '  anonymous part'],
       ['end.rss', 'after the warm rows'],
       ['end.anonymous', '  anonymous part'],
