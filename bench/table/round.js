@@ -186,7 +186,8 @@ async function measureFailover({ cluster, kills, figures }) {
     const [during] = await Promise.all([longestPutMs(), member.kill()]);
     pausesMs.push(Math.max(during, await longestPutMs()));
     if (pausesMs.length === kills) break;
-    await startMember(member);
+    // For a second, a clerk avoids a member that has failed, even if that one leads again.
+    await Promise.all([startMember(member), sleep(1_000)]);
     // A linearizable read returns only when the member has caught up.
     await post(url, 'kv/range', { key: btoa('failover') });
   }
