@@ -21,3 +21,13 @@ test('one of two founders that lost its disk unseen elects no laggard', async ()
 test('a founder without the login for --join finds its cluster through the callers', async () => {
   expect((await run(42, 'othersStop')).plan.founders).toBe(3);
 });
+
+test('a written second life is suspended, and campaigns count that', async () => {
+  const options = { trace: null, planted: {} };
+  for (let seed = 1; seed <= 10; seed++) {
+    const { stage, failure } = await loseFounders(drawPlan(seed), 'othersDown', options);
+    expect(failure, `seed ${seed} with founderLoss othersDown`).toBeNull();
+    if (stage.counters.get('sometimes: second life suspended') > 0) return;
+  }
+  expect.unreachable('no second life was suspended');
+});

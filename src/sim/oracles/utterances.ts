@@ -16,7 +16,7 @@ const COUNTED: readonly (readonly [words: string, counter: string])[] = [
   ['log segment full', 'log segment full'],
   ['damaged: ', 'damage found'],
   ['is empty but the cluster has a history', 'member found its directory empty'],
-  ['It serves no client', 'second life suspended'],
+  ['serves no client while', 'second life suspended'],
   ['is cut off', 'torn tail cut off'],
   ['stepping down', 'leader with a stalled disk stepped down'],
 ];
