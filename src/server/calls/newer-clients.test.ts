@@ -6,7 +6,7 @@ import { utf8Bytes } from '../../lib/index.ts';
 import { hostOf, Members } from '../testing/members.ts';
 import { testMember } from './testing/member.ts';
 
-/* What clients of etcd 3.6 and 3.7 need from real members. */
+/* Real members serve the clients of etcd 3.6 and 3.7. */
 
 const { UNAVAILABLE, FAILED_PRECONDITION, PERMISSION_DENIED, INVALID_ARGUMENT } = GRPC_STATUS;
 
