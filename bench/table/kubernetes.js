@@ -41,26 +41,29 @@ export async function startApiServer({ urls, directory }) {
   const connect = () =>
     clientOf({ port, token, ca: readFileSync(join(directory, 'apiserver.crt'), 'utf8') });
   const isReady = async () => {
-    for (const path of ['/readyz', NAMESPACE]) await connect()('GET', path);
+    for (const path of ['/readyz', NAMESPACE]) await connect().call('GET', path);
     return true;
   };
   const logPath = join(directory, 'kube-apiserver.log');
   const server = foreignServer(KUBE_APISERVER, { flags, logPath, isReady });
   await startMember(server);
-  return { server, call: connect() };
+  return { server, ...connect() };
 }
 
-/** @param {{ port: number | undefined, token: string, ca: string }} server @returns {Call} */
+/** @param {{ port: number | undefined, token: string, ca: string }} server */
 function clientOf({ port, token, ca }) {
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' };
-  return async (method, path, body) => {
+  /** @type {(...call: Parameters<Call>) => Promise<import('node:http').IncomingMessage>} */
+  const open = async (method, path, body) => {
     const sent = request({ host: HOST, port, ca, method, path, headers, timeout: 60_000 });
     sent.on('timeout', () => sent.destroy(new Error(`${method} ${path} took more than 60 s`)));
     const [answer] = await once(sent.end(JSON.stringify(body)), 'response');
-    const said = await text(answer);
-    if (answer.statusCode < 300) return said;
-    throw new Error(`${method} ${path} failed with ${answer.statusCode}: ${said}`);
+    if (answer.statusCode < 300) return answer;
+    throw new Error(`${method} ${path} failed with ${answer.statusCode}: ${await text(answer)}`);
   };
+  /** @type {Call} */
+  const call = async (method, path, body) => text(await open(method, path, body));
+  return { open, call };
 }
 
 /**

@@ -43,10 +43,15 @@ export class Processes {
     return place;
   }
 
-  /** Prepares a member without starting it. `peerPort` defaults to a free port. */
-  async make(name: string, flags: readonly string[], peerPort?: number): Promise<Place> {
+  /** Prepares a member without starting it. The ports default to free ones. */
+  async make(
+    name: string,
+    flags: readonly string[],
+    peerPort?: number,
+    clientPort?: number,
+  ): Promise<Place> {
     const [client, free] = await findFreePorts(2);
-    const clientUrl = `${HOST}:${client}`;
+    const clientUrl = `${HOST}:${clientPort ?? client}`;
     const peerUrl = `${HOST}:${peerPort ?? free}`;
     const spec = {
       name,

@@ -1,0 +1,12 @@
+import { defineConfig } from 'vitest/config';
+
+/** `npm run test:kubernetes` needs `kube-apiserver` in the PATH, so `npm test` omits it. */
+// biome-ignore lint/style/noDefaultExport: vitest reads it
+export default defineConfig({
+  test: {
+    globalSetup: ['test/global-setup.ts'],
+    include: ['test/kubernetes/faults.ts'],
+    testTimeout: 180_000,
+    hookTimeout: 180_000,
+  },
+});
