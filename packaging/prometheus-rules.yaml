@@ -95,6 +95,17 @@ groups:
             writes. `quorate doctor` names the groups.
           runbook: Two lives
 
+      - alert: QuorateBackupStopped
+        expr: min by (job) (quorate_backup_age_seconds) > 180
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: 'The backup of {{ $labels.job }} lacks the last {{ $value | humanizeDuration }}'
+          description: >-
+            Start `quorate backup run` again; if it runs, its log says what fails. If you ended it on
+            purpose, run `quorate backup end`.
+          runbook: A stopped backup
+
       - alert: QuorateDiskSlow
         expr: |
           rate(etcd_disk_wal_fsync_duration_seconds_sum[5m])

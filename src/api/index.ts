@@ -34,6 +34,7 @@ export {
   type User,
   writePermission,
 } from './auth.ts';
+export * from './backup.ts';
 export {
   type Caller,
   type CallHead,

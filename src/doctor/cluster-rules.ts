@@ -1,5 +1,6 @@
 import { advise, sentence } from '../advice/index.ts';
 import { oneLine } from '../lib/index.ts';
+import { stoppedBackup } from './backup.ts';
 import {
   counted,
   type Examination,
@@ -26,6 +27,7 @@ export const CLUSTER_RULES: readonly Rule[] = [
   links,
   lag,
   states,
+  stoppedBackup,
   versions,
   clocks,
 ];

@@ -92,6 +92,7 @@ export type ProblemKind =
   | 'member-behind'
   | 'states-differ'
   | 'versions'
+  | 'backup-stopped'
   | 'clock-drift'
   | 'disk-slow'
   | 'disk-full'

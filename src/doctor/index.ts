@@ -6,6 +6,7 @@
  *   cluster-rules.ts   rules about the whole cluster
  *   lives.ts           finds a cluster that has split
  *   addresses.ts       finds members that run at another address than recorded
+ *   backup.ts          finds a continuous backup that has stopped
  *   locked.ts          advises on members that take no login, because they have no leader
  *   machine-rules.ts   rules about single members
  *   thresholds.ts      where a problem begins

@@ -377,3 +377,12 @@ test('data that could not be read are reported', () => {
   const facts = { ...examination([present('a'), b, c]), unlisted: 'status 421' };
   expect(judge(facts)).toMatchObject([{ kind: 'not-examined', members: [] }]);
 });
+
+test('a backup has stopped if the most advanced member knows only an old receipt', () => {
+  const metrics = 'quorate_backup_age_seconds 600\n';
+  const behind = present('c', { metrics, status: { appliedIndex: 49_999 } });
+  expect(judge(examination([behind, present('a'), present('b')]))).toEqual([]);
+  expect(judge(examination([present('a', { metrics })]))).toMatchObject([
+    { kind: 'backup-stopped', text: expect.stringContaining('last 10 minutes') },
+  ]);
+});

@@ -23,3 +23,6 @@ export const CERTIFICATE_DAYS_MIN = 14;
 
 /** Some seconds of a fast load: a healthy follower is never so far behind. */
 export const ENTRIES_BEHIND_MAX = 10_000;
+
+/** A running backup sends a receipt every 30 seconds, so it has missed several. */
+export const BACKUP_AGE_SECONDS_MAX = 180;

@@ -15,6 +15,7 @@
  *   compaction.ts      discards history, a bounded number of rows per batch
  *   cluster.ts         feature level and life of the cluster; the command that sets them
  *   alarms.ts          manually raised alarms
+ *   receipt.ts         how far the continuous backup has come
  *   members.ts         current and removed members
  *   access/            users, roles, tokens and quotas; guard.ts checks each command's rights
  *   position.ts        a state's log position and format version, read from its rows

@@ -14,9 +14,11 @@ import {
   isAuthCommand,
   isCall,
   isMemberCommand,
+  isReceipt,
   type KvError,
   type Operation,
   type Query,
+  RECEIPTS_LEVEL,
   type SessionRef,
   type Skip,
   type Txn,
@@ -56,6 +58,7 @@ import {
   writeCounters,
   writePositionRow,
 } from './position.ts';
+import { keepReceipt } from './receipt.ts';
 import {
   answerOf,
   decodedCall,
@@ -327,9 +330,14 @@ export class KvStateMachine {
       this.#guard.demandRoot(rights);
       return encodeAnswer(this.#applyAlarmCommand(bytes.subarray(at)));
     }
+    if (isReceipt(bytes, at) && this.level >= RECEIPTS_LEVEL) {
+      this.#guard.demandRoot(rights);
+      return encodeAnswer(keepReceipt(this.#tables, bytes.subarray(at)));
+    }
     if (isAuthCommand(bytes, at)) {
       this.#guard.demandRoot(rights);
-      return this.#applyAuthCommand(bytes.subarray(at));
+      const reply = this.level < AUTH_LEVEL ? null : this.#auth.execute(bytes.subarray(at));
+      return reply ?? encodeAnswer(NOT_A_COMMAND);
     }
     const command = decodedCommand(bytes, at, this.level);
     if (command === null) return encodeAnswer(NOT_A_COMMAND);
@@ -360,11 +368,6 @@ export class KvStateMachine {
   #applyMemberCommand(bytes: Uint8Array): Answer {
     const isKnown = this.level >= MEMBERS_LEVEL && this.#members.execute(bytes);
     return isKnown ? { type: 'skip' } : NOT_A_COMMAND;
-  }
-
-  #applyAuthCommand(bytes: Uint8Array): Uint8Array {
-    const reply = this.level < AUTH_LEVEL ? null : this.#auth.execute(bytes);
-    return reply ?? encodeAnswer(NOT_A_COMMAND);
   }
 
   #saveCluster(): void {

@@ -2,6 +2,7 @@ import {
   type Alarm,
   type AuthState,
   decodeAlarms,
+  decodeReceipt,
   type KeyRange,
   type Role,
   type User,
@@ -37,7 +38,14 @@ import {
   sessionKey,
 } from './rows.ts';
 import { isAnonymous, readSession, type Session } from './session-rows.ts';
-import { ALARMS_KEY, AUTH_KEY, COUNTERS_KEY, ROLE_PREFIX, USER_PREFIX } from './tables.ts';
+import {
+  ALARMS_KEY,
+  AUTH_KEY,
+  COUNTERS_KEY,
+  RECEIPT_KEY,
+  ROLE_PREFIX,
+  USER_PREFIX,
+} from './tables.ts';
 
 /** A key and its lease. */
 interface Attachment {
@@ -111,6 +119,12 @@ export class StateView {
   /** Manually raised alarms. */
   alarms(): readonly Alarm[] {
     return decodeAlarms(this.#rows.get('counters', ALARMS_KEY) ?? EMPTY_BYTES);
+  }
+
+  /** The wall time up to which a continuous backup holds all writes; null if there is none. */
+  archivedUntilMs(): number | null {
+    const row = this.#rows.get('counters', RECEIPT_KEY);
+    return row === null ? null : decodeReceipt(row);
   }
 
   auth(): AuthState {

@@ -41,6 +41,7 @@ export const CLUSTER_KEY = Uint8Array.of(1);
 export const PAUSE_KEY = Uint8Array.of(2);
 export const ALARMS_KEY = Uint8Array.of(3);
 export const MEMBERS_KEY = Uint8Array.of(4);
+export const RECEIPT_KEY = Uint8Array.of(0x20);
 export const AUTH_KEY = Uint8Array.of(5);
 /** Key prefixes that are followed by a name. */
 export const USER_PREFIX = 6;

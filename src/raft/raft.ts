@@ -14,7 +14,7 @@ import { becomeFollower, drawTimeoutTicks, hastenElection } from './roles.ts';
 import { leaderOf, type State, type Writable } from './state.ts';
 import { step } from './step.ts';
 import { startTransfer, successors } from './transfer.ts';
-import type { ConfChange, ConfState, HardState, MemberId, Role } from './types.ts';
+import type { ConfChange, ConfState, Entry, HardState, MemberId, Role } from './types.ts';
 
 /** Spaces the read round ids of incarnations, so a late reply cannot match a new round. */
 const READ_ROUNDS_PER_INCARNATION = 2 ** 20;
@@ -230,6 +230,11 @@ export class Raft {
   /** The state machine has applied everything up to `index`. */
   applied(index: number): void {
     this.#state.log.appliedTo(index);
+  }
+
+  /** Entries `from` … `to`, up to `bytesMax` but at least one. None if `from` is compacted. */
+  entries(span: { from: number; to: number; bytesMax: number }): readonly Entry[] {
+    return span.from < this.firstIndex ? [] : this.#state.log.slice(span).entries;
   }
 
   /** The lowest index that is followed by at most `bytesMax` of entries. */

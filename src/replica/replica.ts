@@ -175,7 +175,7 @@ export class Replica {
 
   /**
    * Replicates a command; `done` is called exactly once, and never later than the request timeout
-   * allows.
+   * allows. With `needsNewerBuild`, the first builds stop at this command.
    */
   propose(command: Uint8Array, done: ProposeDone, needsNewerBuild = false): void {
     if (this.#stopped) return done({ type: 'stopped' });
@@ -189,9 +189,9 @@ export class Replica {
     this.#schedule();
   }
 
-  /** The same for a command at which the first builds have to stop. */
-  proposeToNewerBuilds(command: Uint8Array, done: ProposeDone): void {
-    this.propose(command, done, true);
+  /** See `Raft.entries`. */
+  entries(span: Parameters<Raft['entries']>[0]): readonly Entry[] {
+    return this.#raft.entries(span);
   }
 
   /**

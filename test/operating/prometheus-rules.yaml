@@ -99,3 +99,17 @@ tests:
           - { labels: '{alertname="QuorateCertificateEnds"}', value: 1 }
           - { labels: '{alertname="QuorateMemberBusy"}', value: 1 }
           - { labels: '{alertname="QuorateOpenFiles"}', value: 1 }
+
+  - name: a backup stops; in another cluster, only a member that is cut off believes so
+    interval: 1m
+    input_series:
+      - { series: 'quorate_backup_age_seconds{job="q",instance="a"}', values: '0+60x10 0x10' }
+      - { series: 'quorate_backup_age_seconds{job="r",instance="a"}', values: '0+60x20' }
+      - { series: 'quorate_backup_age_seconds{job="r",instance="b"}', values: '20x20' }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 8m
+        exp_samples:
+          - { labels: '{alertname="QuorateBackupStopped", job="q"}', value: 1 }
+    alert_rule_test:
+      - { eval_time: 15m, alertname: QuorateBackupStopped }

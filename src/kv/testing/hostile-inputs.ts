@@ -11,6 +11,7 @@ import {
   encodeCommand,
   encodeMemberCommand,
   encodeMemberRequest,
+  encodeReceipt,
   type KeyRange,
   keyRange,
   type MemberRecord,
@@ -85,6 +86,7 @@ export class HostileInputs {
     const prng = this.#prng;
     const kind = prng.below(100);
     if (kind < 72) return encodeCommand(this.#command());
+    if (kind === 93) return encodeReceipt(this.#pick([null, 0, Number.MAX_SAFE_INTEGER]));
     if (kind < 94) return encodeAuthCommand(this.#authCommand());
     const memberId = this.#pick([0n, ...LEASES]);
     if (kind < 96) {

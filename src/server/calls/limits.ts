@@ -20,3 +20,14 @@ export const CALL_LIMITS = {
 export function heldBytesMax(): number {
   return Math.min(GRPC_LIMITS.heldBytesMax, Math.floor(getHeapStatistics().heap_size_limit / 3));
 }
+
+/** Bounds of the streams of log entries to backups. */
+export const ENTRIES_LIMITS = {
+  /** A backup needs one, and a second one for a moment. */
+  streamsMax: 16,
+  /** A stream pauses while this much waits for its client. */
+  bufferedBytesMax: 1024 * 1024,
+  /** Entries gather for this long, because a message for each would cost as much as a follower. */
+  tickMs: 100,
+  markMs: 1_000,
+} as const;

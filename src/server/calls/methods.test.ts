@@ -56,7 +56,7 @@ test('by default the audit log keeps logins and what administrators do', () => {
   const changes = [
     /Auth(enticate|Enable|Disable)|(User|Role)(?!Get|List|Limits)/,
     /Member(Add|Remove|Update|Promote)|ChangeMembers|MoveLeader|ChangeQuota/,
-    /Alarm|Compact|Snapshot|Defragment|Downgrade/,
+    /Alarm|Compact|Snapshot|Entries|BackupReceipt|Defragment|Downgrade/,
   ];
   const isChange = (path: string): boolean => changes.some((change) => change.test(path));
   const kept = GRPC_ROWS.filter(({ audit }) => audit === 'admin');

@@ -19,6 +19,7 @@ import { GrpcError } from '../../grpc/index.ts';
 import { LIMITS } from '../access/limits-service.ts';
 import { PAGE } from '../dashboard/handlers.ts';
 import { DASHBOARD_LIMITS } from '../dashboard/limits.ts';
+import { BACKUP_RECEIPT, ENTRIES } from './backup-service.ts';
 import { CLERK, malformed } from './clerk-service.ts';
 import { CALL_LIMITS } from './limits.ts';
 import { MEMBERS } from './members-service.ts';
@@ -279,6 +280,12 @@ const QUORATE = [
     }),
     Quotas: row(LIMITS.Quotas, ROOT_READS),
     Snapshot: row(SNAPSHOT, ADMIN),
+    Entries: row(ENTRIES, ADMIN),
+    BackupReceipt: row(BACKUP_RECEIPT, {
+      ...ADMIN,
+      // A running backup sends receipts all the time. Only the end of backups is an event.
+      auditOf: ({ wallMs }) => (wallMs === 0 ? 'admin' : 'all'),
+    }),
   }),
 ];
 

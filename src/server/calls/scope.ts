@@ -15,6 +15,7 @@ import type { LimitsScope } from '../access/limits-service.ts';
 import type { UserUsage } from '../access/user-usage.ts';
 import type { PageScope } from '../dashboard/handlers.ts';
 import type { Member } from '../member/member.ts';
+import type { BackupScope } from './backup-service.ts';
 import type { ClerkScope } from './clerk-service.ts';
 import {
   containedClock,
@@ -30,7 +31,13 @@ import { type SnapshotScope, SnapshotStreams } from './snapshot-service.ts';
 import { deedOf } from './targets.ts';
 
 /** The first argument of every handler: the member, as one caller may use it. */
-export type Scope = EtcdScope & ClerkScope & MembersScope & LimitsScope & SnapshotScope & PageScope;
+export type Scope = EtcdScope &
+  ClerkScope &
+  MembersScope &
+  LimitsScope &
+  SnapshotScope &
+  BackupScope &
+  PageScope;
 
 export interface ScopeParts
   extends Pick<EtcdOptions, 'limits' | 'login'>,
@@ -64,7 +71,8 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
     source: member,
     onDamage: onDefect,
   });
-  const shared = { cluster: member, access: member.access, memberUrls, pages, snapshots };
+  const backups: BackupScope['backups'] = { source: member, streams: new Set() };
+  const shared = { cluster: member, access: member.access, memberUrls, pages, snapshots, backups };
   const make = (caller: Caller | null): Scope => {
     const service = parts.sampled(serviceOf(member.service, caller ?? undefined));
     const user = caller?.user ?? null;

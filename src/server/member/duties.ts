@@ -125,7 +125,7 @@ function openFounding(parts: DutyParts): Founding {
     isEmpty: mayJoinAnyLife(recovery, { memberId, durableIndex: state.durable.index }),
     givenUp,
     tell: (lineage) => transport()?.setLineage(lineage),
-    propose: (command, done) => replica.proposeToNewerBuilds(command, done),
+    propose: (command, done) => replica.propose(command, done, true),
   });
 }
 

@@ -9,6 +9,7 @@ import type { DatabaseFile } from '../../etcd/file/index.ts';
 import { type KvStateMachine, StateView } from '../../kv/index.ts';
 import type { EngineImage, EngineUsage } from '../../store/index.ts';
 import type { MemberInfo, Transport } from '../../transport/index.ts';
+import type { EntryCursor } from '../snapshots/entries.ts';
 import type { MemberState } from '../state/state.ts';
 import type { Forwarder } from './forwarder.ts';
 import type { MemberOptions } from './member-options.ts';
@@ -35,6 +36,11 @@ export interface LocalState {
   /** Replaced by a new object after each change to users, roles or permissions. */
   readonly auth: AuthState;
   readonly life: KvStateMachine['life'];
+  /**
+   * The cluster's continuous backup holds all writes older than this. It stays below about 35 s
+   * while the backup runs. Null if none was started, or it was ended on purpose.
+   */
+  readonly backupAgeMs: number | null;
   /** Valid in this turn. Null once the member is closed. */
   rows(): StateView | null;
   /** Valid in this turn, if `rows` is not null. */
@@ -60,10 +66,12 @@ export interface MemberAdministration {
   transferLeadership(to: bigint): boolean;
   /** The state as an etcd file. Damage rejects with a StoreError, and stops the member. */
   openDatabase(options: { readonly signal: AbortSignal }): Promise<DatabaseFile>;
+  /** Reads applied entries for a backup. Null begins at the first mark. */
+  followLog(fromIndex: number | null): EntryCursor;
 }
 
 export interface FaceParts {
-  readonly options: Pick<MemberOptions, 'config' | 'clientUrls'>;
+  readonly options: Pick<MemberOptions, 'config' | 'clientUrls' | 'io'>;
   /** All members, this one among them. */
   readonly members: () => readonly MemberRecord[];
   readonly service: ServiceParts;
@@ -117,6 +125,10 @@ export function localStateOf(parts: FaceParts): LocalState {
     },
     get life() {
       return state.machine.life;
+    },
+    get backupAgeMs() {
+      const untilMs = service.isOpen() ? new StateView(state.store).archivedUntilMs() : null;
+      return untilMs === null ? null : Math.max(0, options.io.clock.wallMs() - untilMs);
     },
     rows: () => (service.isOpen() ? new StateView(state.store) : null),
     pastCounts: () => state.machine.pastCounts,

@@ -4,6 +4,7 @@ import type { Pace } from '../../io/index.ts';
 import { settled } from '../../lib/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { StoreError } from '../../store/index.ts';
+import { EntryCursor } from '../snapshots/entries.ts';
 import { exportDatabase } from '../snapshots/export.ts';
 import type { MemberState, RowsReader } from '../state/state.ts';
 import { directoryOf, type MemberOptions } from './member-options.ts';
@@ -19,7 +20,7 @@ export interface MemberSnapshotsParts {
   readonly options: MemberOptions;
   readonly pacer: Pace;
   readonly state: MemberState;
-  readonly replica: Pick<Replica, 'readBarrier'>;
+  readonly replica: Pick<Replica, 'readBarrier' | 'entries'>;
   readonly members: () => readonly ClusterMember[];
   /** Called when the state is damaged. */
   readonly onDamage: (finding: StoreError) => void;
@@ -40,6 +41,11 @@ export class MemberSnapshots {
     await settled((done) => state.flush(done));
     const estimatedBytes = state.store.usage().usedBytes;
     return { reader: state.readRows(), estimatedBytes };
+  }
+
+  followLog(fromIndex: number | null): EntryCursor {
+    const { state, replica, options } = this.#parts;
+    return new EntryCursor({ state, replica, clock: options.io.clock }, fromIndex);
   }
 
   async openDatabase({ signal }: { readonly signal: AbortSignal }): Promise<DatabaseFile> {

@@ -299,6 +299,7 @@ export class Member {
       campaign: () => this.#replica.campaign(),
       transferLeadership: (to) => this.#replica.transferLeadership(to),
       openDatabase: (asked) => this.#snapshots.openDatabase(asked),
+      followLog: (fromIndex) => this.#snapshots.followLog(fromIndex),
     };
   }
 

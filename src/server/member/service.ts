@@ -8,6 +8,7 @@ import {
   isAuthCommand,
   isMemberCommand,
   isMemberRequest,
+  isReceipt,
   isSingleKey,
   type KvService,
   type LeaderHint,
@@ -125,7 +126,7 @@ export function createService(parts: ServiceParts, hub: WatchHub): MemberService
   const read = readerOf(parts, (refusal) => encodeRefusal(refusal, 'read', parts));
   return {
     execute: executorOf(parts, {
-      isBarred: (command) => isInternal(command) || isOfEtcd(command),
+      isBarred: (command) => isInternal(command) || isOfEtcd(command) || isReceipt(command),
       refuse: (refusal) => encodeRefusal(refusal, 'command', parts),
     }),
     read(query: Query, reply: Reply) {

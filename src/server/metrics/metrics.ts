@@ -29,7 +29,7 @@ export interface MetricSources {
   /** Bytes that the disk takes before writes stop; null if unknown. */
   readonly roomBytes: () => number | null;
   /** The state, for metrics that have etcd's names. */
-  readonly state: Pick<LocalState, 'usage' | 'feed'>;
+  readonly state: Pick<LocalState, 'usage' | 'feed' | 'backupAgeMs'>;
   readonly isLearner: () => boolean;
   /** Bytes that the state may take; 0: no bound. */
   readonly quotaBytes: number;
@@ -162,6 +162,16 @@ function ownGauges(sources: MetricSources): Readings {
       'quorate_other_life_calls',
       '1 while another life calls.',
       () => +sources.isCalledByOtherLife(),
+    ],
+    [
+      'quorate_backup_expected',
+      '1 from the first continuous backup until `quorate backup end`.',
+      () => Number(sources.state.backupAgeMs !== null),
+    ],
+    [
+      'quorate_backup_age_seconds',
+      'The continuous backup holds all older writes; 0 if none is expected.',
+      () => (sources.state.backupAgeMs ?? 0) / 1000,
     ],
     ['quorate_state_scrubs', 'Times that all stored rows were verified since the start.', scrubs],
     ['quorate_clock_seconds', "The machine's clock, since 1970.", () => wallMs() / 1000],

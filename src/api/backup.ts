@@ -1,0 +1,74 @@
+import { ByteReader, ByteWriter, bytes, MessageType, string } from '../lib/index.ts';
+import { flag, inner, uint } from './codec/tables.ts';
+
+/* The messages of a continuous backup; see docs/internals/ARCHIVE.md. */
+
+/** A state that was the cluster's newest at some time. */
+export interface Mark {
+  readonly index: number;
+  readonly term: number;
+  readonly revision: number;
+  /** 32 hexadecimal digits. */
+  readonly stateHash: string;
+  /** By the member's clock, since 1970. The state holds no later write. */
+  readonly wallMs: number;
+}
+
+/** A piece of the stream of applied entries. */
+export interface EntriesChunk {
+  readonly life: string;
+  /** Encoded as in the log; may be empty. */
+  readonly entries: Uint8Array;
+  /** The index that the stream has reached with this chunk. */
+  readonly lastIndex: number;
+  /** The state at `lastIndex`. */
+  readonly mark: Mark | null;
+  /** The member has discarded the next entry, so the stream ends. */
+  readonly isCut: boolean;
+}
+
+const MARK = new MessageType('Mark', {
+  index: uint(1),
+  term: uint(2),
+  revision: uint(3),
+  stateHash: string(4),
+  wallMs: uint(5),
+});
+
+/** Without `fromIndex`, the stream begins with a mark of the present state. */
+export const ENTRIES_REQUEST = new MessageType('EntriesRequest', { fromIndex: uint(1) });
+export const ENTRIES_CHUNK = new MessageType('EntriesChunk', {
+  life: string(1),
+  entries: bytes(2),
+  lastIndex: uint(3),
+  mark: inner<Mark>(4, MARK),
+  isCut: flag(5),
+});
+export const RECEIPT_REQUEST = new MessageType('BackupReceiptRequest', { wallMs: uint(1) });
+
+/** No protobuf message begins with this byte: a field has a number above 0. */
+const RECEIPT_COMMAND = 7;
+
+/** First feature level that keeps receipts. */
+export const RECEIPTS_LEVEL = 3;
+
+/** The command that records the time of the newest archived mark. Null: backups have ended. */
+export function encodeReceipt(wallMs: number | null): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(RECEIPT_COMMAND);
+  if (wallMs !== null) writer.varint(wallMs);
+  return writer.finish();
+}
+
+/** Checks only the first byte; the rest may be malformed. */
+export function isReceipt(command: Uint8Array, at = 0): boolean {
+  return command[at] === RECEIPT_COMMAND;
+}
+
+/** @throws DecodeError */
+export function decodeReceipt(command: Uint8Array): number | null {
+  const reader = new ByteReader(command.subarray(1));
+  const wallMs = reader.remaining === 0 ? null : reader.varint();
+  reader.end();
+  return wallMs;
+}

@@ -1,0 +1,2 @@
+/** The calls that only `backup` makes. They are not part of the public `quorate`. */
+export { fetchEntries, sendReceipt } from './admin/backup.ts';

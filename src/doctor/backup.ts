@@ -1,0 +1,23 @@
+import type { Examination, Problem } from './examination.ts';
+import { BACKUP_AGE_SECONDS_MAX } from './thresholds.ts';
+
+/** The member that has applied the most decides, because the others may know an older receipt. */
+export function stoppedBackup({ present }: Examination): readonly Problem[] {
+  const [best] = present
+    .filter(({ metrics, status }) => metrics !== null && status.leader !== null)
+    .sort((a, b) => b.status.appliedIndex - a.status.appliedIndex);
+  const seconds = best?.metrics?.value('quorate_backup_age_seconds') ?? 0;
+  if (seconds <= BACKUP_AGE_SECONDS_MAX) return [];
+  const minutes = Math.round(seconds / 60);
+  const time = minutes < 120 ? `${minutes} minutes` : `${Math.round(minutes / 60)} hours`;
+  return [
+    {
+      kind: 'backup-stopped',
+      members: [],
+      text: `The continuous backup has stopped: it lacks the writes of the last ${time}.`,
+      next:
+        'Start `quorate backup run` again; if it runs, its log says what fails. If you ended it ' +
+        'on purpose, run `quorate backup end`.',
+    },
+  ];
+}

@@ -1,0 +1,127 @@
+import {
+  decodeAnswer,
+  ENTRIES_CHUNK,
+  ENTRIES_REQUEST,
+  encodeReceipt,
+  RECEIPT_REQUEST,
+  RECEIPTS_LEVEL,
+} from '../../api/index.ts';
+import { type EtcdScope, errorOf } from '../../etcd/index.ts';
+import {
+  GrpcError,
+  type GrpcStream,
+  type ServerStreamHandler,
+  type StreamEvents,
+  unaryHandler,
+} from '../../grpc/index.ts';
+import type { Timer } from '../../io/index.ts';
+import { EMPTY_BYTES } from '../../lib/index.ts';
+import type { Member } from '../member/member.ts';
+import { ENTRIES_LIMITS } from './limits.ts';
+
+export interface BackupScope extends Pick<EtcdScope, 'member' | 'clock' | 'pacer'> {
+  readonly backups: {
+    readonly source: Pick<Member, 'administration' | 'state' | 'status'>;
+    /** The open streams of all callers. */
+    readonly streams: Set<StreamEvents>;
+  };
+}
+
+/** quorate.v1.Maintenance/Entries */
+export const ENTRIES: ServerStreamHandler<BackupScope, { readonly fromIndex: number }> = {
+  type: 'serverStream',
+  request: ENTRIES_REQUEST,
+  open(scope, { fromIndex }, _call, stream) {
+    const { size } = scope.backups.streams;
+    if (size < ENTRIES_LIMITS.streamsMax) return new EntryStream(scope, stream, fromIndex || null);
+    const said = `this member streams its log ${size} times already: wait, or ask another`;
+    throw new GrpcError('RESOURCE_EXHAUSTED', said);
+  },
+};
+
+/** quorate.v1.Maintenance/BackupReceipt */
+export const BACKUP_RECEIPT = unaryHandler(RECEIPT_REQUEST, async (scope: BackupScope, request) => {
+  const { member, clock, backups } = scope;
+  if ((backups.source.status().level ?? 1) < RECEIPTS_LEVEL) {
+    const message = `a backup's age needs feature level ${RECEIPTS_LEVEL}: upgrade all members`;
+    throw errorOf({ code: 'OVERLOADED', message });
+  }
+  const nowMs = Math.floor(clock.wallMs());
+  const wallMs = request.wallMs === 0 ? null : Math.min(request.wallMs, nowMs);
+  // A second backup may be further. A time in the future has the age 0, and is replaced.
+  const ageMs = backups.source.state.backupAgeMs ?? 0;
+  if (wallMs !== null && ageMs > 0 && ageMs < nowMs - wallMs) return EMPTY_BYTES;
+  const command = encodeReceipt(wallMs);
+  const answer = decodeAnswer(await new Promise((done) => member.service.execute(command, done)));
+  if (answer.type === 'error') throw errorOf(answer);
+  return EMPTY_BYTES;
+});
+
+/** Sends new entries at each tick while the client keeps up, and a mark every second. */
+class EntryStream implements StreamEvents {
+  readonly #scope: BackupScope;
+  readonly #stream: GrpcStream;
+  readonly #cursor: ReturnType<Member['administration']['followLog']>;
+  #timer: Timer;
+  /** Null while a mark is being made. */
+  #markDueMs: number | null;
+  #isScheduled = false;
+  #isOver = false;
+
+  constructor(scope: BackupScope, stream: GrpcStream, fromIndex: number | null) {
+    this.#scope = scope;
+    this.#stream = stream;
+    this.#cursor = scope.backups.source.administration.followLog(fromIndex);
+    this.#markDueMs = scope.clock.nowMs();
+    this.#timer = scope.clock.setTimer(0, () => this.#tick());
+    scope.backups.streams.add(this);
+  }
+
+  readonly onDrain = (): void => this.#pump();
+  readonly onClosed = (): void => this.#end(null);
+  readonly onStopping = (): void => {
+    this.#end(new GrpcError('UNAVAILABLE', 'this member is stopping'));
+  };
+
+  #tick(): void {
+    const { clock } = this.#scope;
+    const { tickMs, markMs } = ENTRIES_LIMITS;
+    const nowMs = clock.nowMs();
+    this.#timer = clock.setTimer(tickMs, () => this.#tick());
+    if (this.#markDueMs === null || nowMs < this.#markDueMs) return this.#pump();
+    this.#markDueMs = null;
+    this.#cursor.mark((problem) => {
+      this.#markDueMs = nowMs + markMs - tickMs / 2;
+      if (problem === null) this.#pump();
+      else this.#end(new GrpcError('UNAVAILABLE', problem));
+    });
+  }
+
+  #pump(): void {
+    if (this.#isScheduled || this.#stream.bufferedBytes >= ENTRIES_LIMITS.bufferedBytesMax) return;
+    this.#isScheduled = true;
+    this.#scope.pacer.schedule('awaited', () => {
+      this.#isScheduled = false;
+      if (!this.#isOver) this.#send();
+    });
+  }
+
+  #send(): void {
+    // The stream lasts for months, and its user may lose the role meanwhile.
+    const refusal = this.#scope.member.refusalOf('root');
+    if (refusal !== null) return this.#end(errorOf(refusal));
+    const chunk = this.#cursor.next();
+    if (chunk === null) return;
+    this.#stream.send(ENTRIES_CHUNK.encode(chunk));
+    if (chunk.isCut) this.#end(null);
+    else if (this.#cursor.isBehind) this.#pump();
+  }
+
+  #end(error: GrpcError | null): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#timer.cancel();
+    this.#scope.backups.streams.delete(this);
+    this.#stream.end(error);
+  }
+}

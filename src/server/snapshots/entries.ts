@@ -1,0 +1,85 @@
+import type { EntriesChunk, Mark } from '../../api/index.ts';
+import type { Clock } from '../../io/index.ts';
+import { ByteWriter } from '../../lib/index.ts';
+import { encodeEntry, entryBytes } from '../../raft/index.ts';
+import type { Replica } from '../../replica/index.ts';
+import type { MemberState } from '../state/state.ts';
+
+/** Bounds the work of one step. A larger entry travels alone. */
+const CHUNK_BYTES_MAX = 128 * 1024;
+/** Marks that wait for a slow reader. Further ones are left out. */
+const MARKS_MAX = 3_600;
+
+export interface EntrySource {
+  readonly state: Pick<MemberState, 'machine' | 'appliedIndex'>;
+  readonly replica: Pick<Replica, 'readBarrier' | 'entries'>;
+  readonly clock: Clock;
+}
+
+/**
+ * A backup's place in the member's log. It reads the entries that the log keeps for followers
+ * anyway, so it adds no work to a write and never delays a cut of the log.
+ */
+export class EntryCursor {
+  readonly #source: EntrySource;
+  readonly #marks: Mark[] = [];
+  /** The last entry that was read. Null until the first mark, if reading begins there. */
+  #index: number | null;
+  /** Null until the first mark. */
+  #life: string | null = null;
+
+  constructor(source: EntrySource, fromIndex: number | null) {
+    this.#source = source;
+    this.#index = fromIndex === null ? null : fromIndex - 1;
+  }
+
+  /**
+   * Adds a mark, or tells why not. It needs a read barrier, because a member that is cut off would
+   * give its old state the present time.
+   */
+  mark(done: (problem: string | null) => void): void {
+    this.#source.replica.readBarrier(({ type }) => {
+      done(type === 'confirmed' ? this.#addMark() : 'no leader confirms the state of this member');
+    });
+  }
+
+  /** True if `next` has more now. */
+  get isBehind(): boolean {
+    return this.#marks.length > 0 || this.#index !== this.#source.state.appliedIndex;
+  }
+
+  /** The next entries, up to the next mark. Null if there is nothing new. */
+  next(): EntriesChunk | null {
+    const { state, replica } = this.#source;
+    const [life, index, mark] = [this.#life, this.#index, this.#marks[0]];
+    if (life === null || index === null || !this.isBehind) return null;
+    const to = mark?.index ?? state.appliedIndex;
+    const span = { from: index + 1, to, bytesMax: CHUNK_BYTES_MAX };
+    const entries = index === to ? [] : replica.entries(span);
+    const writer = new ByteWriter(entries.reduce((sum, entry) => sum + entryBytes(entry), 1));
+    for (const entry of entries) encodeEntry(writer, entry);
+    this.#index = index + entries.length;
+    return {
+      life,
+      entries: writer.view(),
+      lastIndex: this.#index,
+      mark: this.#index === to ? (this.#marks.shift() ?? null) : null,
+      isCut: index < to && entries.length === 0,
+    };
+  }
+
+  #addMark(): string | null {
+    const { life, position } = this.#source.state.machine;
+    const { index, term, revision, stateHash } = position;
+    if (life === null || life.isProvisional) {
+      return 'the cluster has no life yet: start and upgrade all members (quorate status)';
+    }
+    this.#index ??= index;
+    if (this.#index > index) return `the log ends at entry ${index}, before entry ${this.#index}`;
+    this.#life = life.id;
+    if (this.#marks.length === MARKS_MAX) return null;
+    const wallMs = Math.ceil(this.#source.clock.wallMs());
+    this.#marks.push({ index, term, revision, stateHash, wallMs });
+    return null;
+  }
+}
