@@ -8,6 +8,7 @@ import {
   writeHeader,
   writeUint64,
 } from './format.ts';
+import { BOLT_LIMITS } from './limits.ts';
 
 /** A leaf's row, or a branch's child page with its first key. */
 export type PageRow =
@@ -36,10 +37,12 @@ export class PageRows {
     this.#bytes += sizeOf(row);
   }
 
-  /** The page, with its number and its overflow. */
-  pack(id: number): Uint8Array {
+  /** The page in parts, with its number and its overflow. A large last value is not copied. */
+  pack(id: number): Uint8Array[] {
     const pages = Math.ceil(this.#bytes / PAGE_BYTES);
-    const bytes = new Uint8Array(pages * PAGE_BYTES);
+    const last = this.#rows.at(-1);
+    const isLarge = last !== undefined && 'value' in last && sizeOf(last) > BOLT_LIMITS.writeBytes;
+    const bytes = new Uint8Array(isLarge ? this.#bytes - last.value.length : pages * PAGE_BYTES);
     const view = viewOf(bytes);
     const isBranch = this.first !== null && 'page' in this.first;
     const flags = isBranch ? PAGE_FLAGS.branch : PAGE_FLAGS.leaf;
@@ -59,11 +62,14 @@ export class PageRows {
       }
       bytes.set(row.key, data);
       data += row.key.length;
+      if (isLarge && row === last) {
+        return [bytes, last.value, new Uint8Array(pages * PAGE_BYTES - this.#bytes)];
+      }
       if ('value' in row) bytes.set(row.value, data);
       if ('value' in row) data += row.value.length;
       at += ELEMENT_BYTES;
     }
-    return bytes;
+    return [bytes];
   }
 }
 

@@ -55,10 +55,10 @@ function bucketValue(root: number): Uint8Array {
 }
 
 /** No page is free: every page of the file is in some tree. */
-function emptyFreelist(id: number): Uint8Array {
+function emptyFreelist(id: number): Uint8Array[] {
   const page = new Uint8Array(PAGE_BYTES);
   writeHeader(viewOf(page), { id, flags: PAGE_FLAGS.freelist, count: 0, overflow: 0 });
-  return page;
+  return [page];
 }
 
 /** Numbers pages consecutively and writes them. */
@@ -78,12 +78,13 @@ class PageWriter {
   }
 
   /** Returns the number of the page that `pack` made for it. */
-  add(pack: (id: number) => Uint8Array): number {
+  add(pack: (id: number) => readonly Uint8Array[]): number {
     const id = this.#next;
-    const page = pack(id);
-    this.#next += page.length / PAGE_BYTES;
-    this.#waiting.push(page);
-    this.#waitingBytes += page.length;
+    const parts = pack(id);
+    const bytes = parts.reduce((sum, { length }) => sum + length, 0);
+    this.#next += bytes / PAGE_BYTES;
+    this.#waiting.push(...parts);
+    this.#waitingBytes += bytes;
     return id;
   }
 

@@ -18,6 +18,8 @@ export interface OpenState {
 }
 
 const PLACE_IN_LOG = 'consistent_index';
+/** Bytes of one value that a step hashes. */
+const STEP_BYTES = 256 * 1024;
 
 /** etcd's initial auth rows. Our file omits them because no reader needs them. */
 const ETCDS_OWN: Readonly<Record<string, readonly DatabaseRow[]>> = {
@@ -50,9 +52,9 @@ function* hashing(state: OpenState['state'], member: EtcdContext['member']): Wor
   expectOpen();
   let hash = 0;
   for (const { name, batches } of databaseBuckets({ ...state, index: 0 })) {
-    hash = withRows(crc32c(name, hash), ETCDS_OWN[bytesKey(name)] ?? []);
+    hash = yield* withRows(crc32c(name, hash), ETCDS_OWN[bytesKey(name)] ?? []);
     for (const batch of batches) {
-      hash = withRows(hash, batch);
+      hash = yield* withRows(hash, batch);
       yield;
       expectOpen();
     }
@@ -60,10 +62,17 @@ function* hashing(state: OpenState['state'], member: EtcdContext['member']): Wor
   return hash;
 }
 
-function withRows(sum: number, rows: readonly DatabaseRow[]): number {
+function* withRows(sum: number, rows: readonly DatabaseRow[]): Work<number> {
   let hash = sum;
   for (const { key, value } of rows) {
-    if (bytesKey(key) !== PLACE_IN_LOG) hash = crc32c(value, crc32c(key, hash));
+    if (bytesKey(key) === PLACE_IN_LOG) continue;
+    hash = crc32c(key, hash);
+    let rest = value;
+    for (; rest.length > STEP_BYTES; rest = rest.subarray(STEP_BYTES)) {
+      hash = crc32c(rest.subarray(0, STEP_BYTES), hash);
+      yield;
+    }
+    hash = crc32c(rest, hash);
   }
   return hash;
 }

@@ -1,3 +1,4 @@
+import type { ValueRest } from '../lib/index.ts';
 import { type KvPosition, positionOf, type StateRow } from './position.ts';
 import { RowSetHash } from './row-hash.ts';
 import { COUNTERS_KEY, HASHED_TABLES, POSITION_TABLE } from './tables.ts';
@@ -22,13 +23,24 @@ export class StateCensus {
   readonly #position = new Map<string, Uint8Array>();
 
   add({ table, key, value }: StateRow): void {
-    this.#rows.set(table, (this.#rows.get(table) ?? 0) + 1);
-    const number = (HASHED_TABLES as Readonly<Record<string, number>>)[table];
+    const number = this.#count(table);
     if (number !== undefined) this.#hash.add(number, key, value);
     const isCounters = table === 'counters' && key.length === COUNTERS_KEY.length;
     if (isCounters || table === POSITION_TABLE) {
       this.#position.set(`${table} ${key[0]}`, value.slice());
     }
+  }
+
+  /** As `add`, for a row with only the first piece of its value. Pauses after each piece. */
+  *addInPieces(row: StateRow, rest: ValueRest): Generator<void, void> {
+    const number = this.#count(row.table);
+    if (number !== undefined) yield* this.#hash.addInPieces(number, { ...row, rest });
+  }
+
+  /** Counts a row. Returns its table's number, if that table is hashed. */
+  #count(table: string): number | undefined {
+    this.#rows.set(table, (this.#rows.get(table) ?? 0) + 1);
+    return (HASHED_TABLES as Readonly<Record<string, number>>)[table];
   }
 
   /** @throws StateFormatError; DecodeError when the rows are not those of a state. */

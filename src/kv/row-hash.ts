@@ -1,4 +1,4 @@
-import { assert, copyBytes } from '../lib/index.ts';
+import { assert, copyBytes, type StoreEntry } from '../lib/index.ts';
 
 /** Four 32-bit lanes. */
 export const ROW_SET_HASH_BYTES = 16;
@@ -32,6 +32,20 @@ export class RowSetHash {
   add(table: number, key: Uint8Array, value: Uint8Array): void {
     this.#hashKey(table, key);
     this.#addRow(value);
+  }
+
+  /** As `add`, with a pause after each piece. Nothing else may change this hash meanwhile. */
+  *addInPieces(table: number, { key, value, rest }: Required<StoreEntry>): Generator<void, void> {
+    this.#hashKey(table, key);
+    this.#row.set(this.#key);
+    let last = value;
+    for (const piece of rest.pieces()) {
+      absorbWholeBlocks(this.#row, last);
+      last = piece;
+      yield;
+    }
+    absorb(this.#row, last, value.length + rest.bytes);
+    for (let i = 0; i < 4; i++) this.#sum[i] = (this.#sum[i] as number) + (this.#row[i] as number);
   }
 
   remove(table: number, key: Uint8Array, value: Uint8Array): void {
@@ -112,12 +126,16 @@ const PIECE_BYTES = 4096;
 const PIECE = new Uint8Array(PIECE_BYTES + BLOCK_BYTES);
 const WORDS = new DataView(PIECE.buffer);
 
-/** MurmurHash3_x86_128 with a seed for each lane; the lanes are replaced by the hash. */
-function absorb(lanes: Int32Array, bytes: Uint8Array): void {
+/**
+ * MurmurHash3_x86_128 with a seed for each lane; the lanes are replaced by the hash. `bytes` is the
+ * end of an input of `inputBytes`.
+ */
+function absorb(lanes: Int32Array, bytes: Uint8Array, inputBytes = bytes.length): void {
   let rest = bytes;
-  for (; rest.length > PIECE_BYTES; rest = rest.subarray(PIECE_BYTES)) {
-    PIECE.set(rest.subarray(0, PIECE_BYTES));
-    absorbBlocks(lanes, PIECE_BYTES);
+  if (bytes.length > PIECE_BYTES) {
+    const end = bytes.length & -BLOCK_BYTES;
+    absorbWholeBlocks(lanes, bytes.subarray(0, end));
+    rest = bytes.subarray(end);
   }
   const { length } = rest;
   copyBytes(PIECE, 0, rest);
@@ -126,7 +144,16 @@ function absorb(lanes: Int32Array, bytes: Uint8Array): void {
   WORDS.setFloat64(length + 8, 0);
   const blocksEnd = length & -BLOCK_BYTES;
   if (blocksEnd > 0) absorbBlocks(lanes, blocksEnd);
-  absorbTail(lanes, blocksEnd, bytes.length);
+  absorbTail(lanes, blocksEnd, inputBytes);
+}
+
+function absorbWholeBlocks(lanes: Int32Array, bytes: Uint8Array): void {
+  assert(bytes.length % BLOCK_BYTES === 0, 'a piece ends inside a block');
+  for (let at = 0; at < bytes.length; at += PIECE_BYTES) {
+    const piece = bytes.subarray(at, at + PIECE_BYTES);
+    PIECE.set(piece);
+    absorbBlocks(lanes, piece.length);
+  }
 }
 
 function absorbBlocks(lanes: Int32Array, end: number): void {

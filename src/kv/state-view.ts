@@ -7,7 +7,7 @@ import {
   type Role,
   type User,
 } from '../api/index.ts';
-import { EMPTY_BYTES, type OrderedStore } from '../lib/index.ts';
+import { EMPTY_BYTES, type OrderedStore, type ValueRest } from '../lib/index.ts';
 import {
   type NamePrefix,
   nameKey,
@@ -75,10 +75,15 @@ export class StateView {
     return { revision, compactRevision, compacting: compactionNext !== null };
   }
 
-  /** The changes starting at `from`, ascending. */
-  *history(from: ChangeId): Generator<{ readonly id: ChangeId; readonly change: Change }> {
-    for (const { key, value } of this.#rows.range('history', { from: changeKey(from), to: null })) {
-      yield { id: changeIdOf(key), change: readChange(value) };
+  /** The changes starting at `from`, ascending. For `inPieces` and `rest`, see `RangeSpan`. */
+  *history(
+    from: ChangeId,
+    { inPieces = false } = {},
+  ): Generator<{ readonly id: ChangeId; readonly change: Change; readonly rest?: ValueRest }> {
+    const span = { from: changeKey(from), to: null, inPieces };
+    for (const { key, value, rest } of this.#rows.range('history', span)) {
+      const entry = { id: changeIdOf(key), change: readChange(value) };
+      yield rest === undefined ? entry : { ...entry, rest };
     }
   }
 

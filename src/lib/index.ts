@@ -23,7 +23,7 @@ export { errorFields } from './error-fields.ts';
 export { IntMap } from './int-map.ts';
 export { jsonLossOf } from './json-loss.ts';
 export { oneLine } from './one-line.ts';
-export type { KeySpan, OrderedStore, RangeSpan, StoreEntry } from './ordered-store.ts';
+export type { KeySpan, OrderedStore, RangeSpan, StoreEntry, ValueRest } from './ordered-store.ts';
 export { Prng } from './prng.ts';
 export { ProtoReader, ProtoWriter, TooManyFieldsError } from './proto.ts';
 export * from './proto-table.ts';

@@ -32,9 +32,20 @@ export interface KeySpan {
 
 export interface RangeSpan extends KeySpan {
   readonly reverse?: boolean;
+  /** Allows entries with a `rest`, for a reader that must pause inside a very large value. */
+  readonly inPieces?: boolean;
 }
 
 export interface StoreEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
+  /** Present if `value` is only the value's first piece, which has at least 128 KiB. */
+  readonly rest?: ValueRest;
+}
+
+/** A value after its first piece. Each piece but the last has a multiple of 16 bytes. */
+export interface ValueRest {
+  readonly bytes: number;
+  /** Reads one piece at a time. The view that returned the entry must still be open. */
+  pieces(): Iterable<Uint8Array>;
 }

@@ -2,6 +2,7 @@ import { assert, compareBytes } from '../lib/index.ts';
 import { Gaps, RemovedRun } from './gaps.ts';
 import { Layer, type LayerEntry } from './layer.ts';
 import { FLUSHED_BYTES_MAX, KEY_BYTES_MAX } from './limits.ts';
+import { assertFits } from './row.ts';
 import type {
   CommitOptions,
   Done,
@@ -15,7 +16,8 @@ import type {
   StoreEntry,
 } from './types.ts';
 
-const AFTER_ALL_KEYS = new Uint8Array(KEY_BYTES_MAX + 1).fill(255);
+/** The end of a gap that has no row after it. Readers walk over the rare keys above it. */
+const HIGH_KEY = new Uint8Array(16).fill(255);
 
 /** Creates a `DurableStore`. It must be the engine's only writer. */
 export function durableStore(engine: Engine): DurableStore {
@@ -60,7 +62,7 @@ class OverlaidEngine implements DurableStore {
   }
 
   put(table: string, key: Uint8Array, value: Uint8Array, isNew = false): void {
-    assert(key.length <= KEY_BYTES_MAX, 'key is too long', { bytes: key.length, KEY_BYTES_MAX });
+    assertFits(key, value);
     this.#willChange(table);
     this.#gaps.fill(table, key);
     this.#active.put(table, key, value, isNew);
@@ -93,7 +95,7 @@ class OverlaidEngine implements DurableStore {
         });
       }
     }
-    run.endAt(asked.to ?? AFTER_ALL_KEYS);
+    run.endAt(asked.to ?? HIGH_KEY);
   }
 
   count(table: string, asked: KeySpan): number {
@@ -146,7 +148,8 @@ class OverlaidEngine implements DurableStore {
 
   /** The rows of all layers, including removed ones. */
   #entries(table: string, span: RangeSpan): Iterable<LayerEntry> {
-    let entries: Iterable<LayerEntry> = this.#engine.range(table, span);
+    const whole = span.inPieces === true ? { ...span, inPieces: false } : span;
+    let entries: Iterable<LayerEntry> = this.#engine.range(table, whole);
     for (const layer of [this.#flushing, this.#active]) {
       if (layer === null || layer.count(table, span) === 0) continue;
       entries = merged(layer.range(table, span), entries, span.reverse === true);

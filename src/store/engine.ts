@@ -1,10 +1,12 @@
 import { assert, type Deferred, deferred, utf8Bytes, utf8String } from '../lib/index.ts';
+import { ANNEX_START, CATALOG, type SlotChange } from './annex.ts';
 import { corruptState, StoreError, storeError, versionError } from './error.ts';
 import { TABLE_NAME_BYTES_MAX, TABLES_MAX } from './limits.ts';
 import { MovableStore } from './movable-store.ts';
 import { Packer, type Packing } from './packing.ts';
 import type { RawChange, RawStore, RawView } from './raw-store.ts';
-import { RowPacker, rawSpan } from './row.ts';
+import { RowPacker } from './row.ts';
+import { RowEncoder } from './row-encoder.ts';
 import { type Life, StoredImage, StoredView, type Table } from './stored-view.ts';
 import type {
   Change,
@@ -26,12 +28,14 @@ import type {
  * Table 0 is the catalog. The empty key holds the format. Other rows map a table's name to its
  * number and, if it is packed, the two numbers of its `Packing`.
  */
-const CATALOG = 0;
 const FORMAT = 2;
 /** The same without packed tables. */
 const UNPACKED_FORMAT = 1;
+/** The same with an annex. A file gets it with its first long key or large value. */
+const ANNEX_FORMAT = 3;
+const FORMATS: readonly unknown[] = [UNPACKED_FORMAT, FORMAT, ANNEX_FORMAT];
 const FORMAT_KEY = new Uint8Array(0);
-const CATALOG_SPAN = rawSpan(CATALOG, { from: FORMAT_KEY, to: null });
+const CATALOG_SPAN = { from: FORMAT_KEY, to: ANNEX_START };
 
 /** Opens an engine and reads its format. With `create`, writes the format instead. */
 export async function openEngine(raw: RawStore, options: EngineOptions): Promise<Engine> {
@@ -158,29 +162,32 @@ class StoredEngine implements Engine {
    * @throws StoreError if a block that they change is damaged.
    */
   *#rowsOf(changes: Iterable<Change>, added: Map<string, Table>): Generator<RawChange> {
-    const rowPacker = new RowPacker();
+    const encoder = new RowEncoder(this.#current);
     const packers = new Map<number, Packer>();
-    const rows: RawChange[] = [];
+    /** The packers' output. A block is encoded at once, because its buffer is reused. */
+    const rows: (RawChange | SlotChange)[] = [];
     for (const { table, key, value } of changes) {
       const { number, packing } = this.#tableOf(table, added);
-      if (packing === null) yield rowPacker.pack(number, key, value);
-      else {
-        let packer = packers.get(number);
-        if (packer === undefined) {
-          packer = new Packer(packing, this.#current.stored(number), (rowKey, row) => {
-            rows.push(rowPacker.pack(number, rowKey, row));
-          });
-          packers.set(number, packer);
-        }
-        packer.change(key, value);
-        if (rows.length > 0) yield* rows.splice(0);
+      if (packing === null) {
+        const row = encoder.ordinary(number, key, value);
+        if (row === null) yield* encoder.oversized({ table: number, key, value });
+        else yield row;
+        continue;
       }
+      let packer = packers.get(number);
+      if (packer === undefined) {
+        packer = new Packer(packing, this.#current.stored(number), (key, value) => {
+          rows.push(encoder.ordinary(number, key, value) ?? { table: number, key, value });
+        });
+        packers.set(number, packer);
+      }
+      packer.change(key, value);
+      if (rows.length > 0) yield* encoded(rows.splice(0), encoder);
     }
     for (const packer of packers.values()) packer.finish();
-    for (const [name, table] of added) {
-      rows.push(rowPacker.pack(CATALOG, utf8Bytes(name), encodeTable(table)));
-    }
-    yield* rows;
+    yield* encoded(rows, encoder);
+    yield* encoder.finish();
+    yield* encoder.pack(catalogChanges(added, encoder));
   }
 
   close(): Promise<void> {
@@ -198,13 +205,13 @@ class StoredEngine implements Engine {
 
   /** @throws StoreError if the file is not an engine of a known format. */
   readCatalog(): void {
-    const format = this.#current.rawGet(CATALOG, FORMAT_KEY);
+    const format = this.#current.slots.get({ table: CATALOG, key: FORMAT_KEY });
     if (format === null) throw corruptState('it holds no state', this.#raw.path);
-    if (format.length !== 1 || (format[0] !== FORMAT && format[0] !== UNPACKED_FORMAT)) {
+    if (format.length !== 1 || !FORMATS.includes(format[0])) {
       throw versionError(`format ${format[0]} is unknown`, this.#raw.path);
     }
     if (format[0] === UNPACKED_FORMAT) this.#packed = new Map();
-    for (const { key, value } of this.#current.rawRange(CATALOG_SPAN)) {
+    for (const { key, value } of this.#current.slots.range(CATALOG, CATALOG_SPAN)) {
       if (key.length === 0) continue;
       const name = utf8String(key);
       const table = decodeTable(value);
@@ -271,6 +278,26 @@ class StoredEngine implements Engine {
     this.#life.isOver = true;
     for (const view of [...this.#views]) view.close();
     await this.#raw.close();
+  }
+}
+
+function* encoded(
+  rows: readonly (RawChange | SlotChange)[],
+  encoder: RowEncoder,
+): Generator<RawChange> {
+  for (const row of rows) {
+    if ('table' in row) yield* encoder.oversized(row);
+    else yield row;
+  }
+}
+
+function* catalogChanges(
+  added: ReadonlyMap<string, Table>,
+  { fillsAnnex }: RowEncoder,
+): Generator<SlotChange> {
+  if (fillsAnnex) yield { table: CATALOG, key: FORMAT_KEY, value: Uint8Array.of(ANNEX_FORMAT) };
+  for (const [name, table] of added) {
+    yield { table: CATALOG, key: utf8Bytes(name), value: encodeTable(table) };
   }
 }
 

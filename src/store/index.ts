@@ -13,6 +13,8 @@
  *   engine.ts          tables, checksums (row.ts), small rows in blocks (packing.ts) and
  *                      commits, on a raw store:
  *     stored-view.ts     reads one state of it
+ *     row-encoder.ts     encodes the changes of one commit
+ *     annex.ts           room for rows that LMDB cannot hold well (long-keys.ts, large-values.ts)
  *     movable-store.ts   moves it to a compact file while it serves
  *     lmdb-engine.ts     LMDB (lmdb-package.ts, lmdb-files.ts, lmdb-image.ts)
  *     lmdb-pages.ts      the same file read without LMDB, on another thread

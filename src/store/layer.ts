@@ -1,5 +1,5 @@
-import { EMPTY_BYTES } from '../lib/index.ts';
-import { ROW_OVERHEAD_BYTES } from './limits.ts';
+import { assert, bytesKey, EMPTY_BYTES } from '../lib/index.ts';
+import { PAGED_VALUE_BYTES_MAX, ROW_OVERHEAD_BYTES } from './limits.ts';
 import { type Place, Tree } from './tree.ts';
 import type { Change, KeySpan, RangeSpan } from './types.ts';
 
@@ -18,10 +18,14 @@ const BELOW_UNKNOWN = 0;
 const BELOW_ABSENT = 2;
 const BELOW_PRESENT = 4;
 const BELOW_MASK = 6;
+/** The entry's value is not in its page. */
+const OUTSIDE = 8;
 
 /** In-memory changes that overlay other rows. */
 export class Layer {
   readonly #tables = new Map<string, Tree>();
+  /** Large values, by table and key. */
+  readonly #outside = new Map<string, Map<string, Uint8Array>>();
   #bytes = 0;
 
   /** Bytes of all keys and values written, including overwritten ones, plus a per-row overhead. */
@@ -32,17 +36,26 @@ export class Layer {
   /** The value as a view; null when removed; undefined when this layer does not know the key. */
   get(table: string, key: Uint8Array): Uint8Array | null | undefined {
     const place = this.#tables.get(table)?.find(key) ?? null;
-    return place === null ? undefined : contentOf(place);
+    return place === null ? undefined : this.#contentOf(table, place);
   }
 
   put(table: string, key: Uint8Array, value: Uint8Array, isNew = false): void {
     this.#bytes += key.length + value.length + ROW_OVERHEAD_BYTES;
     // A key that was removed in this layer keeps what its entry knows about the rows below.
-    this.#treeOf(table).put(key, value, PUT | (isNew ? BELOW_ABSENT : BELOW_UNKNOWN));
+    const mark = PUT | (isNew ? BELOW_ABSENT : BELOW_UNKNOWN);
+    if (value.length > PAGED_VALUE_BYTES_MAX) {
+      const outside = this.#outside.get(table) ?? new Map<string, Uint8Array>();
+      this.#outside.set(table, outside.set(bytesKey(key), new Uint8Array(value)));
+      this.#treeOf(table).put(key, EMPTY_BYTES, mark | OUTSIDE);
+    } else {
+      if (!isNew) this.#freeOutside(table, key);
+      this.#treeOf(table).put(key, value, mark);
+    }
   }
 
   remove(table: string, key: Uint8Array): void {
     this.#bytes += key.length + ROW_OVERHEAD_BYTES;
+    this.#freeOutside(table, key);
     this.#treeOf(table).put(key, EMPTY_BYTES, REMOVED | BELOW_UNKNOWN);
   }
 
@@ -54,7 +67,9 @@ export class Layer {
   *range(table: string, span: RangeSpan): Generator<LayerEntry, void, undefined> {
     const tree = this.#tables.get(table);
     if (tree === undefined) return;
-    for (const place of tree.places(span)) yield { key: keyOf(place), value: contentOf(place) };
+    for (const place of tree.places(span)) {
+      yield { key: keyOf(place), value: this.#contentOf(table, place) };
+    }
   }
 
   /**
@@ -87,7 +102,7 @@ export class Layer {
         for (let at = 0; at < page.size; at++) {
           // Most answers of sessions come and go between two flushes.
           if (page.mark(at) === (REMOVED | BELOW_ABSENT)) continue;
-          yield { table, key: page.key(at), value: contentOf({ page, at }) };
+          yield { table, key: page.key(at), value: this.#contentOf(table, { page, at }) };
         }
       }
     }
@@ -95,12 +110,26 @@ export class Layer {
 
   /** Drops the largest tables, until the others take at most `bytesMax`. */
   shrinkTo(bytesMax: number): void {
+    for (const table of this.#outside.keys()) this.#tables.delete(table);
+    this.#outside.clear();
     const sizes = Array.from(this.#tables, ([table, tree]) => ({ table, bytes: bytesOf(tree) }));
     this.#bytes = 0;
     for (const { table, bytes } of sizes.sort((a, b) => a.bytes - b.bytes)) {
       if (this.#bytes + bytes > bytesMax) this.#tables.delete(table);
       else this.#bytes += bytes;
     }
+  }
+
+  #contentOf(table: string, { page, at }: Place): Uint8Array | null {
+    const mark = page.mark(at);
+    if ((mark & OUTSIDE) === 0) return (mark & DONE_MASK) === PUT ? page.value(at) : null;
+    const value = this.#outside.get(table)?.get(bytesKey(page.key(at)));
+    assert(value !== undefined, 'a large value is missing', { table });
+    return value;
+  }
+
+  #freeOutside(table: string, key: Uint8Array): void {
+    if (this.#outside.size > 0) this.#outside.get(table)?.delete(bytesKey(key));
   }
 
   #treeOf(table: string): Tree {
@@ -120,8 +149,4 @@ function bytesOf(tree: Tree): number {
 
 function keyOf({ page, at }: Place): Uint8Array {
   return page.key(at);
-}
-
-function contentOf({ page, at }: Place): Uint8Array | null {
-  return (page.mark(at) & DONE_MASK) === PUT ? page.value(at) : null;
 }

@@ -1,8 +1,23 @@
+/** The longest key in bytes: a 16-byte prefix plus 64 KiB for a client's key. */
+export const KEY_BYTES_MAX = 16 + 64 * 1024;
+
+/** The largest value in bytes. */
+export const VALUE_BYTES_MAX = 512 * 1024 * 1024;
+
 /**
- * The longest key in bytes: a 16-byte prefix plus 1,536 for a client's key. LMDB allows 1,978 with
- * pages of 4,096 bytes.
+ * Longer keys are stored in segments. Part of the format. LMDB allows 1,978 bytes with pages of
+ * 4,096 bytes.
  */
-export const KEY_BYTES_MAX = 1_552;
+export const SHORT_KEY_BYTES_MAX = 1_552;
+
+/** Larger values are stored in pieces. No row of a released build is larger. */
+export const WHOLE_VALUE_BYTES_MAX = 16 * 1024 * 1024;
+
+/** An overlay keeps larger values outside its pages, which are copied when they grow or split. */
+export const PAGED_VALUE_BYTES_MAX = 2 * 1024 * 1024;
+
+/** A commit without a pacer encodes about this many bytes in one turn. */
+export const COMMIT_TURN_BYTES = 8 * 1024 * 1024;
 
 /** Tables per engine. A table's number is one byte, and 0 and 255 are reserved. */
 export const TABLES_MAX = 254;
@@ -20,7 +35,7 @@ export const FLUSHED_BYTES_MAX = 2 * 1024 * 1024;
 export const SNAPSHOT_BLOCK_BYTES = 64 * 1024;
 
 /** The largest block a reader takes: one row may be larger than `SNAPSHOT_BLOCK_BYTES`. */
-export const SNAPSHOT_BLOCK_BYTES_MAX = 64 * 1024 * 1024;
+export const SNAPSHOT_BLOCK_BYTES_MAX = VALUE_BYTES_MAX + 1024 * 1024;
 
 /** The largest `meta` of a snapshot. */
 export const SNAPSHOT_META_BYTES_MAX = 1024 * 1024;

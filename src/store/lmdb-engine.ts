@@ -5,6 +5,7 @@ import type { Work } from '../io/index.ts';
 import { briefCopy, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { openEngine } from './engine.ts';
 import { corruptState, storeError } from './error.ts';
+import { COMMIT_TURN_BYTES } from './limits.ts';
 import {
   checkMetaPages,
   completeLockFile,
@@ -45,6 +46,7 @@ const FREE_BYTES_MIN = 16 * 1024 * 1024;
 /** Space that a commit may need beyond twice its rows, for branch pages and page lists. */
 const COMMIT_BYTES_MIN = 1024 * 1024;
 const ROWS_PER_STEP = 8;
+const STEP_BYTES = 128 * 1024;
 const EIO = 5;
 
 /** A file is not sent as an image if it exceeds twice its used size by more than this. */
@@ -171,7 +173,27 @@ async function openChecked(path: string): Promise<LmdbFile> {
 /** Reading the rows encodes them, which is most of a commit's work on this thread. */
 function* collect(source: Iterable<RawChange>): Work<RawChange[]> {
   const rows: RawChange[] = [];
-  for (const row of source) if (rows.push(row) % ROWS_PER_STEP === 0) yield;
+  let bytes = 0;
+  for (const row of source) {
+    bytes += row.value?.length ?? 0;
+    if (rows.push(row) % ROWS_PER_STEP !== 0 && bytes < STEP_BYTES) continue;
+    bytes = 0;
+    yield;
+  }
+  return rows;
+}
+
+/** The same without a pacer. Only a very large commit takes more than one turn. */
+async function collectInTurns(source: Iterable<RawChange>): Promise<RawChange[]> {
+  const rows: RawChange[] = [];
+  let bytes = 0;
+  for (const row of source) {
+    rows.push(row);
+    bytes += row.value?.length ?? 0;
+    if (bytes < COMMIT_TURN_BYTES) continue;
+    bytes = 0;
+    await new Promise((resolve) => setImmediate(resolve));
+  }
   return rows;
 }
 
@@ -234,7 +256,7 @@ class LmdbFile implements RawStore {
 
   async #commit(source: Iterable<RawChange>, { pacer, isGentle }: CommitOptions): Promise<void> {
     const priority = isGentle === true ? 'gentle' : 'urgent';
-    const changes = pacer === undefined ? [...source] : await pacer.run(priority, collect(source));
+    const changes = await (pacer?.run(priority, collect(source)) ?? collectInTurns(source));
     if (changes.length === 0) return;
     if (this.#failed !== null) throw this.#failed.reason;
     // Check for space first, because a failed write takes the disk's last bytes from the log. The

@@ -1,11 +1,13 @@
 import { assert, compareBytes, EMPTY_BYTES, utf8String } from '../lib/index.ts';
+import { ANNEX_START, CATALOG } from './annex.ts';
 import { decodeTable, openEngine } from './engine.ts';
 import { corruptState, StoreError, storeError } from './error.ts';
 import { ROW_OVERHEAD_BYTES } from './limits.ts';
-import { groupOf, rowInBlock, unpacked } from './packing.ts';
+import { slotOf } from './long-keys.ts';
+import { groupOf, rowInBlock } from './packing.ts';
 import type { RawChange, RawSpan, RawStore, RawView } from './raw-store.ts';
-import { CHECKSUM_BYTES, checkedValue, rawKey } from './row.ts';
-import type { Table } from './stored-view.ts';
+import { CHECKSUM_BYTES, rawKey } from './row.ts';
+import { StoredView, type Table } from './stored-view.ts';
 import type { Engine, EngineOptions, Engines, EngineUsage, Row, StoreEntry } from './types.ts';
 
 export interface MemoryEnginesOptions {
@@ -119,15 +121,17 @@ class MemoryDiskEngines implements MemoryEngines {
 
   peek(path: string): Row[] {
     const rows = this.#contents.get(path)?.rows ?? [];
-    return [...catalog(rows)]
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .flatMap(([table, { number, packing }]) => {
-        const stored = rows
-          .filter(({ key }) => key[0] === number)
-          .map(({ key, value }) => ({ key: key.subarray(1), value: checked(path, key, value) }));
-        const entries = packing === null ? stored : unpacked(packing, stored, EVERYTHING);
-        return [...entries].map((entry) => ({ table, ...entry }));
-      });
+    const tables = catalog(rows);
+    const life = { isOver: false, onDamage: () => {}, skipChecksums: false };
+    const view = new StoredView(new MemoryView({ rows }), {
+      path,
+      tables,
+      life,
+      onClose: () => {},
+    });
+    return [...tables.keys()]
+      .sort()
+      .flatMap((table) => Array.from(view.range(table, EVERYTHING), (row) => ({ table, ...row })));
   }
 }
 
@@ -247,7 +251,7 @@ function changed(rows: Rows, changes: readonly RawChange[]): Rows {
 function catalog(rows: Rows): Map<string, Table> {
   const tables = new Map<string, Table>();
   for (const { key, value } of rows) {
-    if (key[0] !== 0 || key.length === 1) continue;
+    if (key[0] !== CATALOG || key.length === 1 || key[1] === ANNEX_START[0]) continue;
     const table = decodeTable(value.subarray(0, value.length - CHECKSUM_BYTES));
     assert(table !== null, 'bad catalog');
     tables.set(utf8String(key.subarray(1)) ?? '', table);
@@ -257,13 +261,8 @@ function catalog(rows: Rows): Map<string, Table> {
 
 /** The stored entry for a key of a table. */
 function find(rows: Rows, table: number, key: Uint8Array): StoreEntry | null {
-  const raw = rawKey(table, key);
+  const slot = slotOf(table, key);
+  const raw = rawKey(slot.table, slot.key);
   const row = rows[lowerBound(rows, raw)];
   return row !== undefined && compareBytes(row.key, raw) === 0 ? row : null;
-}
-
-function checked(path: string, key: Uint8Array, stored: Uint8Array): Uint8Array {
-  const value = checkedValue(key, stored);
-  if (value === null) throw corruptState('wrong checksum of a row', path);
-  return value;
 }

@@ -34,6 +34,7 @@ const ROW_HEAD_BYTES = 3;
 /** A table's stored blocks and unpacked rows. */
 export interface Stored {
   get(key: Uint8Array): Uint8Array | null;
+  has(key: Uint8Array): boolean;
   /** The highest key; null when the table is empty. */
   last(): Uint8Array | null;
 }
@@ -189,7 +190,7 @@ export class Packer {
       if (wasPacked) next++;
       const isPacked = value !== null && this.#pack({ key, value });
       if (value !== null && !isPacked) this.#beside.push({ key, value });
-      else if (!isNew && !wasPacked && (value === null || this.#stored.get(key) !== null)) {
+      else if (!isNew && !wasPacked && (value === null || this.#stored.has(key))) {
         // A removal needs no lookup, because removing a missing row does nothing.
         this.#beside.push({ key, value: null });
       }

@@ -1,6 +1,6 @@
 import { checksumOf } from '../io/index.ts';
 import { assert, copyBytes, EMPTY_BYTES } from '../lib/index.ts';
-import { KEY_BYTES_MAX } from './limits.ts';
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from './limits.ts';
 import type { RawChange, RawSpan } from './raw-store.ts';
 import type { RangeSpan } from './types.ts';
 
@@ -19,17 +19,20 @@ import type { RangeSpan } from './types.ts';
 export const CHECKSUM_BYTES = 4;
 const SLAB_BYTES = 256 * 1024;
 
-/** A row's raw key. An overlong key maps to one that sorts the same and matches no row. */
+export function assertFits(key: Uint8Array, value: Uint8Array): void {
+  if (key.length > KEY_BYTES_MAX) assert(false, 'key is too long', { bytes: key.length });
+  if (value.length > VALUE_BYTES_MAX) assert(false, 'value is too large', { bytes: value.length });
+}
+
+/** The raw key of a slot. */
 export function rawKey(table: number, key: Uint8Array): Uint8Array {
-  const length = Math.min(key.length, KEY_BYTES_MAX);
-  const cut = key.length > KEY_BYTES_MAX;
-  const raw = new Uint8Array(1 + length + (cut ? 1 : 0));
+  const raw = new Uint8Array(1 + key.length);
   raw[0] = table;
-  copyBytes(raw, 1, cut ? key.subarray(0, length) : key);
+  copyBytes(raw, 1, key);
   return raw;
 }
 
-/** The raw span within one table. No stored key is longer than `rawKey` allows. */
+/** The raw span of slots within one table. */
 export function rawSpan(table: number, { from, to, reverse }: RangeSpan): RawSpan {
   return {
     from: rawKey(table, from),
@@ -68,7 +71,6 @@ export class RowPacker {
   #used = 0;
 
   pack(table: number, key: Uint8Array, value: Uint8Array | null): RawChange {
-    assert(key.length <= KEY_BYTES_MAX, 'key is too long', { bytes: key.length, KEY_BYTES_MAX });
     if (value === null) return { key: rawKey(table, key), value: null };
     const start = this.#take(1 + key.length + value.length + CHECKSUM_BYTES);
     const keyEnd = start + 1 + key.length;

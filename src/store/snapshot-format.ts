@@ -1,12 +1,13 @@
 import { crc32 } from 'node:zlib';
-import { ByteWriter } from '../lib/index.ts';
+import { ByteWriter, type ValueRest } from '../lib/index.ts';
 import type { Row } from './types.ts';
 
 /* The encoding of a snapshot; see docs/internals/SNAPSHOT.md. Integers are little-endian. */
 
 /** `QUORSNAP` */
 export const MAGIC: Uint8Array = Uint8Array.of(0x51, 0x55, 0x4f, 0x52, 0x53, 0x4e, 0x41, 0x50);
-export const SNAPSHOT_VERSION = 1;
+/** The versions have one layout. Readers of the first take only short keys and smaller blocks. */
+export const SNAPSHOT_VERSIONS = { ordinary: 1, oversized: 2 } as const;
 
 /** Header before `meta`: magic, version, length of `meta`. */
 export const HEADER_START_BYTES = 16;
@@ -28,10 +29,10 @@ export interface SnapshotTotals {
   readonly bytes: number;
 }
 
-export function encodeHeader(meta: Uint8Array): Uint8Array {
+export function encodeHeader(meta: Uint8Array, version: number): Uint8Array {
   const writer = new ByteWriter(HEADER_START_BYTES + meta.length + CHECKSUM_BYTES);
   writer.raw(MAGIC);
-  writer.u32(SNAPSHOT_VERSION);
+  writer.u32(version);
   writer.u32(meta.length);
   writer.raw(meta);
   writer.u32(crc32(writer.view()));
@@ -49,9 +50,11 @@ export class BlockWriter {
     this.#writer.bytes(tableName);
   }
 
-  add({ key, value }: Pick<Row, 'key' | 'value'>): void {
+  /** A row with a `rest` must be the block's last. */
+  add({ key, value, rest }: Row): void {
     this.#writer.bytes(key);
-    this.#writer.bytes(value);
+    this.#writer.varint(value.length + (rest?.bytes ?? 0));
+    this.#writer.raw(value);
   }
 
   get length(): number {
@@ -62,6 +65,20 @@ export class BlockWriter {
     this.#writer.setU32(1, this.#writer.length - BLOCK_START_BYTES);
     this.#writer.u32(crc32(this.#writer.view()));
     return this.#writer.finish();
+  }
+
+  /** As `finish`, piece by piece, with the rest of the last row's value. */
+  *finishWith(rest: ValueRest): Generator<Uint8Array, void, void> {
+    this.#writer.setU32(1, this.#writer.length + rest.bytes - BLOCK_START_BYTES);
+    let checksum = crc32(this.#writer.view());
+    yield this.#writer.finish();
+    for (const piece of rest.pieces()) {
+      checksum = crc32(piece, checksum);
+      yield piece;
+    }
+    this.#writer.clear();
+    this.#writer.u32(checksum);
+    yield this.#writer.finish();
   }
 }
 

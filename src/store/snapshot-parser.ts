@@ -15,6 +15,7 @@ import {
   SNAPSHOT_BLOCK_BYTES_MAX,
   SNAPSHOT_META_BYTES_MAX,
   TABLE_NAME_BYTES_MAX,
+  VALUE_BYTES_MAX,
 } from './limits.ts';
 import {
   BLOCK_START_BYTES,
@@ -23,7 +24,7 @@ import {
   MAGIC,
   PART,
   SHA256_BYTES,
-  SNAPSHOT_VERSION,
+  SNAPSHOT_VERSIONS,
   type SnapshotTotals,
   TRAILER_BYTES,
 } from './snapshot-format.ts';
@@ -38,6 +39,10 @@ export class SnapshotParser {
   #totals: SnapshotTotals | null = null;
   /** Bytes received but not yet parsed. */
   #rest: Uint8Array = EMPTY_BYTES;
+  /** Room for all of an incomplete header or block. `#rest` is its start. */
+  #room: Uint8Array | null = null;
+  /** The start of `#rest` that is in the SHA-256 already: its length and its CRC-32. */
+  #summed = { bytes: 0, checksum: 0 };
   /** Stream offset of `#rest`. */
   #offset = 0;
   #rows = 0;
@@ -54,8 +59,16 @@ export class SnapshotParser {
    * @throws StoreError `CORRUPT` or `VERSION`.
    */
   push(chunk: Uint8Array): Row[] {
-    this.#rest = concatBytes([this.#rest, chunk]);
     const rows: Row[] = [];
+    let fresh = chunk;
+    if (this.#room !== null) {
+      const fitting = chunk.subarray(0, this.#room.length - this.#rest.length);
+      this.#room.set(fitting, this.#rest.length);
+      this.#rest = this.#room.subarray(0, this.#rest.length + fitting.length);
+      if (!this.#readPart(rows)) return rows;
+      fresh = chunk.subarray(fitting.length);
+    }
+    this.#rest = concatBytes([this.#rest, fresh]);
     while (this.#readPart(rows));
     return rows;
   }
@@ -85,7 +98,7 @@ export class SnapshotParser {
     if (this.#rest.length < HEADER_START_BYTES) return false;
     const reader = new ByteReader(this.#rest.subarray(MAGIC.length));
     const version = reader.u32();
-    if (version !== SNAPSHOT_VERSION) {
+    if (version !== SNAPSHOT_VERSIONS.ordinary && version !== SNAPSHOT_VERSIONS.oversized) {
       throw new StoreError(
         'VERSION',
         `snapshot: format ${version} is unknown. Use the version of the program that wrote it, ` +
@@ -97,7 +110,7 @@ export class SnapshotParser {
     const end = HEADER_START_BYTES + metaLength;
     if (!this.#hasChecked(end)) return false;
     this.#meta = this.#rest.slice(HEADER_START_BYTES, end);
-    this.#take(end + CHECKSUM_BYTES);
+    this.#advance(end + CHECKSUM_BYTES);
     return true;
   }
 
@@ -119,7 +132,7 @@ export class SnapshotParser {
       if (cause instanceof DecodeError) throw this.#corrupt(`block: ${cause.message}`);
       throw cause;
     }
-    this.#take(end + CHECKSUM_BYTES);
+    this.#advance(end + CHECKSUM_BYTES);
     return true;
   }
 
@@ -142,6 +155,7 @@ export class SnapshotParser {
   #ordered(row: Row): Row {
     const last = this.#last;
     if (row.key.length > KEY_BYTES_MAX) throw this.#corrupt('key too long');
+    if (row.value.length > VALUE_BYTES_MAX) throw this.#corrupt('value too large');
     if (last !== null) {
       const isNext =
         row.table === last.table ? compareBytes(last.key, row.key) < 0 : last.table < row.table;
@@ -152,20 +166,34 @@ export class SnapshotParser {
     return row;
   }
 
-  /** True once the first `length` bytes have arrived with a correct checksum. */
+  /**
+   * True once the first `length` bytes have arrived with a correct checksum. They are summed as
+   * they arrive, so the last chunk of a large block costs no more than the others.
+   */
   #hasChecked(length: number): boolean {
-    if (this.#rest.length < length + CHECKSUM_BYTES) return false;
-    const checksum = new ByteReader(this.#rest.subarray(length)).u32();
-    if (crc32(this.#rest.subarray(0, length)) !== checksum) throw this.#corrupt('checksum');
+    const { bytes, checksum } = this.#summed;
+    const fresh = this.#rest.subarray(bytes, length);
+    if (fresh.length > 0) {
+      this.#hash.update(fresh);
+      this.#summed = { bytes: bytes + fresh.length, checksum: crc32(fresh, checksum) };
+    }
+    const end = length + CHECKSUM_BYTES;
+    if (this.#rest.length < end) {
+      if (this.#room === null) {
+        this.#room = new Uint8Array(end);
+        this.#room.set(this.#rest);
+      }
+      return false;
+    }
+    const stated = this.#rest.subarray(length, end);
+    if (new ByteReader(stated).u32() !== this.#summed.checksum) throw this.#corrupt('checksum');
+    this.#hash.update(stated);
     return true;
   }
 
-  #take(length: number): void {
-    this.#hash.update(this.#rest.subarray(0, length));
-    this.#advance(length);
-  }
-
   #advance(length: number): void {
+    this.#room = null;
+    this.#summed = { bytes: 0, checksum: 0 };
     this.#rest = this.#rest.subarray(length);
     this.#offset += length;
   }

@@ -86,7 +86,8 @@ class Restore implements SnapshotRestore {
     }
     const slice = this.#rows.slice(0, count);
     this.#rows = this.#rows.slice(count);
-    this.#engine.commit(slice, (error) => {
+    // The engine would encode an array in one turn, however large its last row is.
+    this.#engine.commit(slice.values(), (error) => {
       if (error === null) this.#commitRows(bytesMin, finished);
       else finished(error);
     });

@@ -6,6 +6,7 @@ import {
   encodeHeader,
   encodeTrailerStart,
   SHA256_BYTES,
+  SNAPSHOT_VERSIONS,
   TRAILER_BYTES,
 } from './snapshot-format.ts';
 import type { EngineView, Row } from './types.ts';
@@ -52,7 +53,7 @@ export function writeSnapshot(view: EngineView, options: SnapshotOptions): Snaps
         length += part.value.length;
       }
       if (length === 0) return null;
-      const bytes = concatBytes(gathered);
+      const bytes = gathered.length === 1 ? ready : concatBytes(gathered);
       const chunk = bytes.slice(0, chunkBytesMax);
       ready = bytes.subarray(chunk.length);
       bytesWritten += chunk.length;
@@ -71,7 +72,8 @@ function* snapshotParts(view: EngineView, meta: Uint8Array): Generator<Uint8Arra
   const hash = createHash('sha256');
   let rows = 0;
   let bytes = TRAILER_BYTES;
-  const header = encodeHeader(meta);
+  const version = SNAPSHOT_VERSIONS[view.hasOversizedRows ? 'oversized' : 'ordinary'];
+  const header = encodeHeader(meta, version);
   hash.update(header);
   bytes += header.length;
   yield header;
@@ -100,6 +102,9 @@ function* blocks(rows: Iterable<Row>, countRow: () => void): Generator<Uint8Arra
     }
     block.add(row);
     countRow();
+    if (row.rest === undefined) continue;
+    yield* block.finishWith(row.rest);
+    table = null;
   }
   if (table !== null) yield block.finish();
 }

@@ -160,7 +160,7 @@ describe('a snapshot', () => {
 
   test('of a later format says so instead of "damaged"', async () => {
     const bytes = concatBytes(chunksOf(await engineWith(SMALL), 999));
-    bytes[8] = 2;
+    bytes[8] = 3;
     expect(() => parse(bytes)).toThrow(expect.objectContaining({ code: 'VERSION' }));
   });
 });

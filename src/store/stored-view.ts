@@ -1,5 +1,8 @@
 import { EMPTY_BYTES } from '../lib/index.ts';
+import { ANNEX_START, CATALOG, type Slots } from './annex.ts';
 import { corruptState, StoreError, storeError } from './error.ts';
+import { readInPieces, readWhole, STUB } from './large-values.ts';
+import { countOfTree, isLong, rangeOfTree, slotOf } from './long-keys.ts';
 import { groupOf, groupStart, type Packing, rowInBlock, type Stored, unpacked } from './packing.ts';
 import type { RawImage, RawView } from './raw-store.ts';
 import { checkedValue, rawKey, rawSpan, uncheckedValue } from './row.ts';
@@ -73,6 +76,18 @@ export class StoredView implements EngineView {
   readonly #life: ViewContext['life'];
   readonly #onClose: () => void;
   #isClosed = false;
+  /** Running iterations. They keep the raw view readable after `close`. */
+  #iterations = 0;
+  /** Null until first needed. */
+  #hasAnnex: boolean | null = null;
+
+  readonly slots: Slots = {
+    get: ({ table, key }) => this.#getSlot(table, key),
+    has: ({ table, key }) => this.#getRaw(rawKey(table, key)) !== null,
+    range: (table, span) => this.#rangeOfSlots(table, span),
+    count: (table, span) => this.#guard(() => this.#raw.count(rawSpan(table, span))),
+    damage: (what) => this.#reported(corruptState(what, this.#path)),
+  };
 
   constructor(raw: RawView, { path, tables, life, onClose }: ViewContext) {
     this.#raw = raw;
@@ -82,16 +97,24 @@ export class StoredView implements EngineView {
     this.#onClose = onClose;
   }
 
+  get hasOversizedRows(): boolean {
+    if (this.#hasAnnex === null) {
+      const [first] = this.#rangeOfSlots(CATALOG, { from: ANNEX_START, to: null, inPieces: true });
+      this.#hasAnnex = first !== undefined;
+    }
+    return this.#hasAnnex;
+  }
+
   get(table: string, key: Uint8Array): Uint8Array | null {
     this.expectOpen();
     const known = this.#tables.get(table);
     if (known === undefined) return null;
     const { number, packing } = known;
-    if (packing === null) return this.rawGet(number, key);
+    if (packing === null) return this.#get(number, key);
     if (key.length <= packing.prefixBytes) return null;
-    const block = this.rawGet(number, groupOf(packing, key));
+    const block = this.#get(number, groupOf(packing, key));
     const row = block === null ? null : rowInBlock(packing, block, key);
-    return row ?? this.rawGet(number, key);
+    return row ?? this.#get(number, key);
   }
 
   range(table: string, span: RangeSpan): Iterable<StoreEntry> {
@@ -99,19 +122,19 @@ export class StoredView implements EngineView {
     const known = this.#tables.get(table);
     if (known === undefined) return [];
     const { number, packing } = known;
-    if (packing === null) return this.rawRange(rawSpan(number, span));
+    if (packing === null) return this.#range(number, span);
     const from = groupStart(packing, span.from);
     if (span.reverse !== true && span.from.length > packing.prefixBytes) {
       return unpacked(packing, this.#blockAndRows(number, from, span), span);
     }
-    return unpacked(packing, this.rawRange(rawSpan(number, { ...span, from })), span);
+    return unpacked(packing, this.#range(number, { ...span, from }), span);
   }
 
   /** Skips the unpacked rows between a block and the span. Large transactions leave many there. */
-  *#blockAndRows(table: number, group: Uint8Array, span: KeySpan): Generator<StoreEntry> {
-    const block = this.rawGet(table, group);
+  *#blockAndRows(table: number, group: Uint8Array, span: RangeSpan): Generator<StoreEntry> {
+    const block = this.#get(table, group);
     if (block !== null) yield { key: group, value: block };
-    yield* this.rawRange(rawSpan(table, span));
+    yield* this.#range(table, span);
   }
 
   /** A packed table is counted row by row. */
@@ -120,16 +143,18 @@ export class StoredView implements EngineView {
     const known = this.#tables.get(table);
     if (known === undefined) return 0;
     if (known.packing !== null) return [...this.range(table, span)].length;
-    return this.#guard(() => this.#raw.count(rawSpan(known.number, span)));
+    if (this.#isFlat(span)) return this.slots.count(known.number, span);
+    return countOfTree(this.slots, known.number, span);
   }
 
   /** The stored blocks and rows of a packed table. */
   stored(table: number): Stored {
     return {
-      get: (key) => this.rawGet(table, key),
+      get: (key) => this.#get(table, key),
+      has: (key) => this.slots.has(slotOf(table, key)),
       last: () => {
-        const everything = { from: EMPTY_BYTES, to: null, reverse: true };
-        for (const { key } of this.rawRange(rawSpan(table, everything))) return key;
+        const everything = { from: EMPTY_BYTES, to: null, reverse: true, inPieces: true };
+        for (const { key } of this.#range(table, everything)) return key;
         return null;
       },
     };
@@ -140,8 +165,8 @@ export class StoredView implements EngineView {
     for (const table of [...this.#tables.keys()].sort()) {
       if (behind !== undefined && table < behind.table) continue;
       const from = table === behind?.table ? successorOf(behind.key) : EMPTY_BYTES;
-      for (const { key, value } of this.range(table, { from, to: null })) {
-        yield { table, key, value };
+      for (const { key, value, rest } of this.range(table, { from, to: null, inPieces: true })) {
+        yield rest === undefined ? { table, key, value } : { table, key, value, rest };
       }
     }
   }
@@ -153,27 +178,62 @@ export class StoredView implements EngineView {
     this.#onClose();
   }
 
-  rawGet(table: number, key: Uint8Array): Uint8Array | null {
-    this.expectOpen();
-    const raw = rawKey(table, key);
-    const stored = this.#guard(() => this.#raw.get(raw));
-    return stored === null ? null : this.#checked(raw, stored);
+  /** A row or a block. */
+  #get(table: number, key: Uint8Array): Uint8Array | null {
+    return isLong(key) ? this.slots.get(slotOf(table, key)) : this.#getSlot(table, key);
   }
 
-  *rawRange(span: Parameters<RawView['range']>[0]): Generator<StoreEntry, void, undefined> {
-    this.expectOpen();
-    const entries = this.#raw.range(span)[Symbol.iterator]();
+  /** Rows and blocks. */
+  #range(table: number, span: RangeSpan): Iterable<StoreEntry> {
+    if (this.#isFlat(span)) return this.#rangeOfSlots(table, span);
+    return rangeOfTree(this.slots, table, span);
+  }
+
+  /** True if neither the state nor the span has a long key. */
+  #isFlat({ from, to }: KeySpan): boolean {
+    return !this.hasOversizedRows && !isLong(from) && !isLong(to);
+  }
+
+  #getSlot(table: number, key: Uint8Array): Uint8Array | null {
+    const raw = rawKey(table, key);
+    const stored = this.#getRaw(raw);
+    if (stored === null) return null;
+    if (stored.length === STUB.length) return readWhole(this.slots, { table, key });
+    return this.#checked(raw, stored);
+  }
+
+  #getRaw(key: Uint8Array): Uint8Array | null {
+    this.#expectReadable();
+    return this.#guard(() => this.#raw.get(key));
+  }
+
+  *#rangeOfSlots(table: number, span: RangeSpan): Generator<StoreEntry, void, undefined> {
+    this.#expectReadable();
+    const entries = this.#raw.range(rawSpan(table, span))[Symbol.iterator]();
+    this.#iterations++;
     try {
       while (true) {
         const next = this.#guard(() => entries.next());
         if (next.done === true) return;
         const { key, value } = next.value;
-        yield { key: key.subarray(1), value: this.#checked(key, value) };
+        // A stub's key is copied, because a page tree reuses its buffers for the pieces.
+        if (value.length === STUB.length) yield this.#largeEntry(table, key.slice(1), span);
+        else yield { key: key.subarray(1), value: this.#checked(key, value) };
         if (this.#life.isOver) throw this.#closedError();
       }
     } finally {
+      this.#iterations--;
       entries.return?.();
     }
+  }
+
+  #largeEntry(table: number, key: Uint8Array, { inPieces }: RangeSpan): StoreEntry {
+    if (inPieces === true) return { key, ...readInPieces(this.slots, { table, key }) };
+    return { key, value: readWhole(this.slots, { table, key }) };
+  }
+
+  #expectReadable(): void {
+    if (this.#iterations === 0 || this.#life.isOver) this.expectOpen();
   }
 
   #checked(key: Uint8Array, stored: Uint8Array): Uint8Array {

@@ -101,9 +101,14 @@ export interface Moved {
 
 /** An immutable state of the engine. While it is open, replaced rows keep their space. */
 export interface EngineView {
+  /** True if a key is too long, or a value too large, for the formats of the released builds. */
+  readonly hasOversizedRows: boolean;
   get(table: string, key: Uint8Array): Uint8Array | null;
   range(table: string, span: RangeSpan): Iterable<StoreEntry>;
-  /** All rows, or those after `behind`, ordered by table name (by UTF-16 code unit), then key. */
+  /**
+   * All rows, or those after `behind`, ordered by table name (by UTF-16 code unit), then key.
+   * A very large value comes in pieces; see `StoreEntry.rest`.
+   */
   rows(behind?: Pick<Row, 'table' | 'key'>): Iterable<Row>;
   /** Safe to call twice. Reading a closed view throws `StoreError` `CLOSED`. */
   close(): void;

@@ -72,15 +72,24 @@ export function roleBatches(rows: StateRows): Iterable<readonly DatabaseRow[]> {
 }
 
 const BATCH_ROWS = 64;
+/** A single row may exceed it. */
+const BATCH_BYTES = 64 * 1024;
 
 function* batches(
   names: readonly string[],
   encode: (name: string) => Uint8Array,
 ): Generator<readonly DatabaseRow[]> {
-  for (let at = 0; at < names.length; at += BATCH_ROWS) {
-    const some = names.slice(at, at + BATCH_ROWS);
-    yield some.map((name) => ({ key: utf8Bytes(name), value: encode(name) }));
+  let batch: DatabaseRow[] = [];
+  let bytes = 0;
+  for (const name of names) {
+    const value = encode(name);
+    bytes += value.length;
+    if (batch.push({ key: utf8Bytes(name), value }) < BATCH_ROWS && bytes < BATCH_BYTES) continue;
+    yield batch;
+    batch = [];
+    bytes = 0;
   }
+  if (batch.length > 0) yield batch;
 }
 
 // ── reading ────────────────────────────────────────────────────────────────────────────────────

@@ -1,5 +1,6 @@
 import { KEY_VALUE } from '../../api/etcd/common.ts';
-import type { Change, ChangeId, HistorySpan, StateRows } from './state-rows.ts';
+import { assert, ByteWriter, EMPTY_BYTES } from '../../lib/index.ts';
+import type { Change, ChangeId, HistoryEntry, HistorySpan, StateRows } from './state-rows.ts';
 
 /*
  * Our history as rows of the bucket `key` in an etcd file:
@@ -41,6 +42,33 @@ export function* bucketRows(
     yield { id, change, key: bucketKey(id, isDeletion), value: bucketValue(id, change) };
   }
 }
+
+/** Builds the row of a very large value. Yields no row after each piece, and then that row. */
+export function* largeRowBatches({
+  id,
+  change,
+  rest,
+}: Required<HistoryEntry>): Generator<Pick<BucketRow, 'key' | 'value'>[]> {
+  const { key, after } = change;
+  assert(after !== null, 'a deletion has a value');
+  const head = bucketValue(id, { key, after: { ...after, value: EMPTY_BYTES, lease: null } });
+  const valueBytes = after.value.length + rest.bytes;
+  const row = new ByteWriter(head.length + valueBytes + FRAMING_BYTES_MAX);
+  row.raw(head);
+  row.u8(VALUE_TAG);
+  row.varint(valueBytes);
+  row.raw(after.value);
+  for (const piece of rest.pieces()) {
+    row.raw(piece);
+    yield [];
+  }
+  row.raw(KEY_VALUE.encode({ lease: after.lease ?? 0n }));
+  yield [{ key: bucketKey(id, false), value: row.view() }];
+}
+
+const VALUE_TAG = 0x2a;
+/** The value's tag and length, and the lease. */
+const FRAMING_BYTES_MAX = 32;
 
 const OLDEST: ChangeId = { revision: 0, sub: 0 };
 

@@ -12,8 +12,8 @@ import {
   utf8Bytes,
 } from '../../lib/index.ts';
 import { authRows, roleBatches, userBatches } from './auth-buckets.ts';
-import { bucketRows } from './key-bucket.ts';
-import type { Change, ChangeId, HistorySpan, StateRows } from './state-rows.ts';
+import { bucketRows, largeRowBatches } from './key-bucket.ts';
+import type { Change, ChangeId, HistoryEntry, HistorySpan, StateRows } from './state-rows.ts';
 
 /*
  * The file of an etcd 3.4, bucket by bucket; 64-bit numbers are big-endian.
@@ -84,22 +84,26 @@ function* keyBatches(rows: StateRows, span: HistorySpan): Generator<readonly Dat
   while (next !== null) {
     const from: ChangeId = next;
     next = null;
+    const large: Required<HistoryEntry>[] = [];
     const page: Pick<StateRows, 'history'> = {
       *history(start) {
         let looked = 0;
         let bytes = 0;
-        for (const entry of rows.history(start)) {
+        for (const entry of rows.history(start, { inPieces: true })) {
           if (looked === BATCH_ROWS || bytes >= BATCH_BYTES) {
             next = entry.id;
             return;
           }
           looked++;
           bytes += entry.change.key.length + (entry.change.after?.value.length ?? 0);
-          yield entry;
+          // The first piece of a large value fills the batch, so the rows stay in order.
+          if (entry.rest === undefined) yield entry;
+          else large.push({ ...entry, rest: entry.rest });
         }
       },
     };
     yield [...bucketRows(page, span, from)];
+    for (const entry of large) yield* largeRowBatches(entry);
   }
 }
 

@@ -1,4 +1,5 @@
 import type { Alarm, AuthState, KeyRange, Role, User } from '../../api/index.ts';
+import type { ValueRest } from '../../lib/index.ts';
 
 /* Read-only access to the state that etcd also stores as rows. Bytes are views of our rows. */
 
@@ -6,7 +7,7 @@ import type { Alarm, AuthState, KeyRange, Role, User } from '../../api/index.ts'
 export interface StateRows {
   readonly span: HistorySpan;
   /** Changes starting at `from`, ascending. */
-  history(from: ChangeId): Iterable<{ readonly id: ChangeId; readonly change: Change }>;
+  history(from: ChangeId, options?: { inPieces: boolean }): Iterable<HistoryEntry>;
   /** A change; null when it is compacted. */
   changeOf(id: ChangeId): Change | null;
   /**
@@ -32,6 +33,13 @@ export interface StateRows {
   roleNames(): readonly string[];
   /** Ascending. `ttlMs` is the granted TTL. */
   leases(): Iterable<{ readonly lease: bigint; readonly ttlMs: number }>;
+}
+
+export interface HistoryEntry {
+  readonly id: ChangeId;
+  readonly change: Change;
+  /** Only with `inPieces`: the change has the start of a very large value, and this is the rest. */
+  readonly rest?: ValueRest;
 }
 
 /** A member's cache of key counts at uncompacted revisions. */

@@ -2,8 +2,10 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { encodeCommand } from '../../api/index.ts';
 import { type Clock, memoryDisk, Pacer, silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
-import { utf8Bytes } from '../../lib/index.ts';
+import { StateImport } from '../../kv/index.ts';
+import { settled, utf8Bytes } from '../../lib/index.ts';
 import {
+  durableStore,
   type EngineUsage,
   type EngineView,
   type MemoryEngines,
@@ -163,6 +165,7 @@ describe('a walk over all that is stored', () => {
       views++;
       const own = state.store.view();
       return {
+        hasOversizedRows: own.hasOversizedRows,
         get: (table, key) => own.get(table, key),
         range: (table, span) => own.range(table, span),
         rows: (behind) => counted(own.rows(behind)),
@@ -180,6 +183,22 @@ describe('a walk over all that is stored', () => {
     clock.advance(HOUR_MS / 2);
     expect([views, iterations, grown.passes, findings]).toEqual([2, 0, 1, []]);
     grown.close();
+  });
+
+  test('hashes a very large value in pieces, and a long key, as the state did', async () => {
+    const store = durableStore(await engines.open('large', { create: true }));
+    const rows = new StateImport(store);
+    const value = Buffer.alloc(16 * 1024 * 1024 + 5, 'seven b');
+    const after = { createRevision: 2, version: 1, lease: null, value };
+    rows.addChange({ revision: 2, sub: 0, key: new Uint8Array(65_536), after });
+    rows.finish({ revision: 2, compactRevision: 0, index: 1, term: 1 });
+    await settled((done) => store.flush(done));
+    const large = scrubOf(() => store);
+    clock.advance(5 * 60_000 + 1_000);
+    expect(large.passes).toBe(0);
+    clock.advance(HOUR_MS / 2);
+    expect([large.passes, findings]).toEqual([1, []]);
+    large.close();
   });
 
   test('begins anew when the state is replaced, and never when it is turned off', async () => {

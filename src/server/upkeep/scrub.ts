@@ -50,6 +50,8 @@ export class Scrub {
   #closed = false;
   /** The row that was read last. */
   #last: Row | null = null;
+  /** Reads the remaining pieces of that row's value; null if there are none. */
+  #pieces: Iterator<unknown> | null = null;
   #rows = 0;
   /** Completed passes that found no damage. */
   passes = 0;
@@ -76,6 +78,7 @@ export class Scrub {
     this.#timer = null;
     this.#letGo();
     this.#last = null;
+    this.#pieces = null;
     this.#rows = 0;
   }
 
@@ -108,6 +111,8 @@ export class Scrub {
 
   /** Reads some rows. Returns true after the last one. */
   #step(): boolean {
+    if (this.#pieces?.next().done === false) return false;
+    this.#pieces = null;
     const pass = this.#renewed();
     let bytes = 0;
     for (let count = 0; count < STEP_ROWS && bytes < STEP_BYTES; count++) {
@@ -115,6 +120,12 @@ export class Scrub {
       if (next.done === true) return true;
       this.#last = next.value;
       this.#rows++;
+      const { rest } = next.value;
+      if (rest !== undefined) {
+        const pieces = pass.census?.addInPieces(next.value, rest) ?? rest.pieces();
+        this.#pieces = pieces[Symbol.iterator]();
+        return false;
+      }
       pass.census?.add(next.value);
       bytes += next.value.key.length + next.value.value.length;
     }

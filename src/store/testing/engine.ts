@@ -65,7 +65,7 @@ function testCommits(enter: () => Promise<EnginePlace>): void {
   test('keys of every length up to the limit keep their order; longer bounds are bounds too', () =>
     within(enter, async ({ engines, path }) => {
       const engine = await engines.open(path, { create: true });
-      const lengths = [0, 1, 2, 510, 511, 512, 1024, KEY_BYTES_MAX - 1, KEY_BYTES_MAX];
+      const lengths = [0, 1, 2, 511, 512, 1551, 1552, 1553, 1979, KEY_BYTES_MAX - 1, KEY_BYTES_MAX];
       const keys = lengths.map((length) => new Uint8Array(length).fill(0xff));
       await commit(
         engine,
