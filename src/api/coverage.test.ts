@@ -45,6 +45,7 @@ import {
   SNAPSHOT_CHUNK,
   SNAPSHOT_REQUEST,
 } from './index.ts';
+import { REVISION_TIMES } from './revision-times.ts';
 import { messageType, schema } from './testing/schema.ts';
 
 /** Decodes and re-encodes each message with our codec. */
@@ -76,6 +77,8 @@ const RECODE: Readonly<Record<string, (bytes: Uint8Array) => Uint8Array>> = {
   UserLimitsResult: (bytes) => encodeUserLimits(decodeUserLimits(bytes)),
   ChangeQuotaRequest: (bytes) => encodeQuotaChange(decodeQuotaChange(bytes)),
   ChangeQuotaResult: (bytes) => bytes,
+  RevisionTimesRequest: (bytes) => bytes,
+  RevisionTimesResult: (bytes) => REVISION_TIMES.encode(REVISION_TIMES.decode(bytes)),
   QuotasRequest: (bytes) => bytes,
   QuotasResult: (bytes) => encodeQuotas(decodeQuotas(bytes)),
   OpenSession: (bytes) => bodyOf('open_session', encodeCommand(decodeOpenSession(bytes))),

@@ -119,6 +119,7 @@ export {
   type QuotaChange,
   quotaRefusal,
 } from './quota.ts';
+export * from './revision-times.ts';
 export type {
   ClusterMember,
   KvService,

@@ -19,6 +19,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     watch: ['print changes as they happen', () => import('./commands/watch.ts')],
     append: ['add to the end of a value', () => import('./commands/append.ts')],
     txn: ['run a transaction', () => import('./commands/txn.ts')],
+    undo: ['bring back earlier values', () => import('./data/undo.ts')],
   },
   Coordination: {
     lease: ['grant, renew and revoke leases', () => import('./commands/lease.ts')],

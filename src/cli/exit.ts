@@ -13,6 +13,8 @@ export const EXIT = {
   applied: 3,
   /** It may or may not have happened, or may happen yet. */
   unknown: 4,
+  /** Only a part of an undo or an import was written. */
+  partial: 5,
   /** The user interrupted the command. This is the shell's code for SIGINT. */
   interrupted: 130,
 } as const;

@@ -2,6 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import type { MemberStatus } from '../api/index.ts';
 import type { CommandOutcome, Entry, Resolution, WatchBatch } from '../client/index.ts';
 import { unreachable } from '../lib/index.ts';
+import { textOf } from './data/shown.ts';
 import { EXIT, oneLine, orExit } from './exit.ts';
 
 /** The result of a command. */
@@ -11,7 +12,26 @@ export type Result = CommandOutcome<'bytes'>;
 export type RangeResult = Extract<Result, { type: 'range' }>;
 
 /** How results are written: for people and pipes, or as JSON with etcd's field names. */
-export type OutputFormat = 'simple' | 'json';
+export type OutputFormat = 'simple' | JsonFormat;
+
+type JsonFormat = 'json' | 'json-text';
+
+/**
+ * JSON fields for bytes; null is omitted. `json` gives base64. `json-text` gives text, and for
+ * other bytes base64 in a field `NAME_base64`.
+ */
+export function bytesJson(
+  fields: Readonly<Record<string, Uint8Array | null>>,
+  format: JsonFormat,
+): Record<string, string> {
+  const json: Record<string, string> = {};
+  for (const [name, bytes] of Object.entries(fields)) {
+    if (bytes === null) continue;
+    const text = format === 'json' ? base64(bytes) : textOf(bytes);
+    json[text === null ? `${name}_base64` : name] = text ?? base64(bytes);
+  }
+  return json;
+}
 
 /** One result on its way to standard output, as bytes: values are written as they are. */
 export function formatResult(result: Result, format: OutputFormat): Uint8Array {

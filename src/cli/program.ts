@@ -15,6 +15,7 @@ Exit codes:
   2  wrong usage: flag, variable or input; nothing was sent
   3  applied earlier, but the answer is no longer kept
   4  outcome unknown: it may have been applied
+  5  undo, import: only a part was written
 
 Try:  quorate local      a cluster of three members on this machine`;
 

@@ -48,6 +48,7 @@ export {
   moveLeader,
 } from './admin/members.ts';
 export { changeQuota, fetchQuotas } from './admin/quotas.ts';
+export { fetchRevisionTimes } from './admin/revision-times.ts';
 export { type FetchSnapshotOptions, fetchSnapshot, type SnapshotChunk } from './admin/snapshot.ts';
 export { fetchUserLimits, limitUser } from './admin/user-limits.ts';
 export type {

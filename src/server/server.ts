@@ -49,6 +49,7 @@ import { meantOptions } from './settings/meant-options.ts';
 import type { ServerOptions } from './settings/options.ts';
 import { dialableUrls } from './settings/own-address.ts';
 import { formatUrl } from './settings/url.ts';
+import { openTimes } from './times/open.ts';
 import { segmentBytesOf } from './upkeep/disk-space.ts';
 
 /** A running member. */
@@ -208,10 +209,11 @@ async function openServer(parts: Parts): Promise<Server> {
   closers.add(() => note.close());
   closers.add(() => member.close());
   await note.begin();
+  const { times, closeTimes } = await openTimes({ ...parts, member });
   const access = startAccess({ ...parts, member });
   let transport: PeerTransport | null = null;
   const links = (): PeerTransport | null => transport;
-  const dashboard = openDashboard({ ...parts, member, links, onDefect });
+  const dashboard = openDashboard({ ...parts, member, links, times, onDefect });
   const watched = watchPeers(dashboard.peerHandlers(member.handlers), {
     memberId: config.memberId,
     peers: () => otherMembers(member),
@@ -220,7 +222,7 @@ async function openServer(parts: Parts): Promise<Server> {
     send: (message) => transport?.sendBulk(message) ?? false,
   });
   closers.add(async () => watched.close());
-  const served = { access, member, memberUrls, links, watched, dashboard };
+  const served = { access, member, memberUrls, links, watched, dashboard, times };
   const doors = await openDoors({ ...parts, ...served, defects });
   toldUrls = await dialableUrls(config.advertiseClientUrls ?? doors.urls);
   const reach = { config, secured, io, clientUrls: clientUrls(), lineage: member.lineage };
@@ -231,15 +233,13 @@ async function openServer(parts: Parts): Promise<Server> {
   closers.add(() => (transport as PeerTransport).close());
   // Closed first, so that pending requests are answered while the doors are still open.
   closers.add(() => member.close());
+  closers.add(closeTimes);
   // The member may have become leader again while calls were draining.
   closers.add(() => member.handOver());
   closers.add(() => doors.drain());
   closers.add(() => member.handOver());
 
-  const close = async (): Promise<void> => {
-    await closers.close();
-    stopped.resolve(null);
-  };
+  const close = (): Promise<void> => closers.close().then(() => stopped.resolve(null));
   return {
     memberId: config.memberId,
     clusterId: config.clusterId,

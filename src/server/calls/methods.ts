@@ -19,6 +19,7 @@ import { GrpcError } from '../../grpc/index.ts';
 import { LIMITS } from '../access/limits-service.ts';
 import { PAGE } from '../dashboard/handlers.ts';
 import { DASHBOARD_LIMITS } from '../dashboard/limits.ts';
+import { TIMES } from '../times/open.ts';
 import { BACKUP_RECEIPT, ENTRIES } from './backup-service.ts';
 import { CLERK, malformed } from './clerk-service.ts';
 import { CALL_LIMITS } from './limits.ts';
@@ -270,6 +271,7 @@ const QUORATE = [
   }),
   ...service('quorate.v1.Maintenance', OURS, {
     Members: row(MEMBERS.Members, STATUS),
+    RevisionTimes: row(TIMES, STATUS),
     ChangeMembers: row(MEMBERS.ChangeMembers, { ...ADMIN, target: target.memberChange }),
     MoveLeader: row(MEMBERS.MoveLeader, { ...ADMIN, target: (ID) => target.id({ ID }) }),
     LimitUser: row(LIMITS.LimitUser, NAMED),

@@ -15,6 +15,7 @@ import type { LimitsScope } from '../access/limits-service.ts';
 import type { UserUsage } from '../access/user-usage.ts';
 import type { PageScope } from '../dashboard/handlers.ts';
 import type { Member } from '../member/member.ts';
+import type { TimesScope } from '../times/open.ts';
 import type { BackupScope } from './backup-service.ts';
 import type { ClerkScope } from './clerk-service.ts';
 import {
@@ -37,10 +38,12 @@ export type Scope = EtcdScope &
   LimitsScope &
   SnapshotScope &
   BackupScope &
-  PageScope;
+  PageScope &
+  TimesScope;
 
 export interface ScopeParts
   extends Pick<EtcdOptions, 'limits' | 'login'>,
+    TimesScope,
     Pick<PageScope, 'pages'> {
   readonly member: Member;
   readonly threads: Threads;
@@ -79,6 +82,7 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
     return {
       ...etcdScopeOf(memberOf(etcd, caller, parts)),
       ...shared,
+      times: parts.times,
       service: containedService(service, onDefect),
       streamed(call, fail) {
         const limited =

@@ -18,12 +18,13 @@ import type { SecuredPorts } from '../config/secured-ports.ts';
 import type { Member } from '../member/member.ts';
 import type { DiskTimes } from '../metrics/disk.ts';
 import type { ServerOptions } from '../settings/options.ts';
+import type { TimesScope } from '../times/open.ts';
 import { Activity } from './activity.ts';
 import type { Pages } from './handlers.ts';
 import { PeerCalls } from './peer-calls.ts';
 import type { Timeline } from './timeline.ts';
 
-interface DashboardParts {
+interface DashboardParts extends TimesScope {
   readonly options: ServerOptions;
   readonly config: ServerConfig;
   readonly io: Io;

@@ -34,6 +34,7 @@ import type { DiskTimes } from '../metrics/disk.ts';
 import { createMetrics, type HealthTally, type MetricSources } from '../metrics/metrics.ts';
 import type { WatchedPeers } from '../metrics/peers.ts';
 import { formatUrl } from '../settings/url.ts';
+import type { TimesScope } from '../times/open.ts';
 import { allowOrigins, forHost } from './browsers.ts';
 import { connectionsMaxOf, readDescriptors } from './descriptors.ts';
 import { type Door, type DoorOptions, openDoor } from './door.ts';
@@ -42,7 +43,7 @@ import { openMetricsDoors } from './metrics-doors.ts';
 import { readProbe } from './readiness.ts';
 import type { ServiceLimits } from './service-limits.ts';
 
-interface DoorParts {
+interface DoorParts extends TimesScope {
   readonly config: ServerConfig;
   readonly io: Io;
   readonly closers: Closers;

@@ -54,6 +54,10 @@ export interface LocalState {
   usage(): EngineUsage & { readonly quotaBytes: number };
   /** True if the quota is reached. Writes are then accepted only if they free space. */
   isOutOfSpace(): boolean;
+  /** True if it hears a leader, and has applied its whole log. Only a voter notices silence. */
+  isQuiet(): boolean;
+  /** One read barrier, which is neither retried nor counted as a client's read. */
+  confirm(done: (isUpToDate: boolean) => void): void;
 }
 
 /** Work that an operator asks for. */
@@ -147,6 +151,12 @@ export function localStateOf(parts: FaceParts): LocalState {
       return { usedBytes, fileBytes: Math.max(stored.fileBytes, usedBytes), quotaBytes };
     },
     isOutOfSpace,
+    isQuiet() {
+      const { leader, applied, lastIndex } = service.replica.status();
+      const isVoter = service.replica.confState.voters.includes(memberId);
+      return isVoter && leader !== null && applied === lastIndex;
+    },
+    confirm: (done) => service.replica.readBarrier(({ type }) => done(type === 'confirmed')),
   };
 }
 

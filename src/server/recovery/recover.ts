@@ -9,7 +9,7 @@ import { decodeBatch } from '../../replica/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
 import type { Lineage } from '../../transport/index.ts';
 import { openWal, type Wal } from '../../wal/index.ts';
-import { TIMELINE_FILE } from '../base/file-names.ts';
+import { TIMELINE_FILE, TIMES_FILE } from '../base/file-names.ts';
 import { returnToOwner } from '../config/data-owner.ts';
 import { lineageOf } from '../member/founding.ts';
 import { keepMembership, readMembership } from '../membership/members-file.ts';
@@ -140,7 +140,7 @@ export async function openOwnSurvivor(options: SurvivorOptions): Promise<OpenedS
 /** When the log or the state was last written. Call it before they are opened. */
 async function lastWrite(dataDir: string): Promise<Date> {
   const all = await readdir(dataDir, { recursive: true });
-  const names = all.filter((name) => name !== TIMELINE_FILE);
+  const names = all.filter((name) => name !== TIMELINE_FILE && !name.startsWith(TIMES_FILE));
   const files = await Promise.all(names.map((name) => stat(`${dataDir}/${name}`)));
   const written = files.filter((file) => file.isFile()).map(({ mtimeMs }) => mtimeMs);
   return new Date(Math.max(0, ...written));

@@ -1,0 +1,61 @@
+import { CliError, EXIT, reasonOf } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { bytesJson, type OutputFormat } from '../output.ts';
+import { brief, briefKey, safeJson } from './shown.ts';
+
+/** Keys of each kind that a person sees, unless they ask for all. */
+const LISTED_MAX = 20;
+
+interface Change {
+  readonly key: Uint8Array;
+  readonly current?: Uint8Array | null;
+  readonly value?: Uint8Array | null;
+}
+
+/** Prints the changes of an undo or an import: lines for people, or one JSON object a line. */
+export class Report {
+  readonly #host: Host;
+  readonly #format: OutputFormat;
+  readonly #listsAll: boolean;
+  readonly #counts = new Map<string, number>();
+
+  constructor(host: Host, format: OutputFormat, { listsAll }: { readonly listsAll: boolean }) {
+    this.#host = host;
+    this.#format = format;
+    this.#listsAll = listsAll;
+  }
+
+  async change(action: string, { key, current = null, value = null }: Change): Promise<void> {
+    if (this.#format !== 'simple') {
+      return await this.say([], { action, ...bytesJson({ key, current, value }, this.#format) });
+    }
+    const count = (this.#counts.get(action) ?? 0) + 1;
+    this.#counts.set(action, count);
+    if (this.#listsAll || count <= LISTED_MAX) {
+      const values = [current, value].flatMap((each) => (each === null ? [] : brief(each)));
+      const line = `${action.padEnd(8)} ${briefKey(key)}  ${values.join(' -> ')}`;
+      await this.#host.out(`${line.trimEnd()}\n`);
+    } else if (count === LISTED_MAX + 1) {
+      await this.#host.out(`${action.padEnd(8)} … and more; --dry-run lists all\n`);
+    }
+  }
+
+  /** Like `say`, after the writes. It then throws the failure, if there is one. */
+  async conclude(
+    sentences: readonly (string | false)[],
+    { json, failure }: { readonly json: object; readonly failure: CliError | null },
+  ): Promise<void> {
+    try {
+      await this.say(sentences, json);
+    } catch (cause) {
+      throw failure ?? new CliError(EXIT.applied, `${reasonOf(cause)} (applied)`, { cause });
+    }
+    if (failure !== null) throw failure;
+  }
+
+  /** Prints the sentences that apply, or the object. */
+  async say(sentences: readonly (string | false)[], json: object): Promise<void> {
+    const text = this.#format === 'simple' ? sentences.filter(Boolean).join('\n') : safeJson(json);
+    await this.#host.out(`${text}\n`);
+  }
+}

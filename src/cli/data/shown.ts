@@ -1,0 +1,56 @@
+import { isUtf8 } from 'node:buffer';
+
+/** Controls, invisible characters, changes of direction, and all spaces but the plain one. */
+const HIDDEN = /(?! )[\p{Cc}\p{Cf}\p{Z}]/gu;
+const ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' };
+const BRIEF_BYTES_MAX = 60;
+
+/** The bytes as text, with any byte order mark. Null if they are not UTF-8. */
+export function textOf(bytes: Uint8Array): string | null {
+  return isUtf8(bytes) ? bufferOf(bytes).toString() : null;
+}
+
+/** A view of the same bytes. */
+export function bufferOf(bytes: Uint8Array): Buffer {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+}
+
+/**
+ * A key or value on one line that cannot act on a terminal. Plain text stays as it is. Anything
+ * else is quoted, with the escapes of `quorate txn`.
+ */
+export function shown(bytes: Uint8Array): string {
+  const text = textOf(bytes);
+  if (text !== null && text.search(HIDDEN) < 0 && !/^$|^[" ]| $/.test(text)) return text;
+  const encoding = text === null ? 'latin1' : 'utf8';
+  const escaped = (found: string): string =>
+    ESCAPES[found] ?? Buffer.from(found, encoding).toString('hex').replace(/../g, '\\x$&');
+  const inner = bufferOf(bytes).toString(encoding).replace(/["\\]/g, '\\$&');
+  return `"${inner.replace(text === null ? /[^ -~]/g : HIDDEN, escaped)}"`;
+}
+
+/** Like `shown`, but long bytes are cut off, and their size is given. */
+export function brief(bytes: Uint8Array, bytesMax = BRIEF_BYTES_MAX): string {
+  if (bytes.length <= bytesMax) return shown(bytes);
+  let end = bytesMax;
+  // A cut inside a character would turn the text into bytes.
+  while (end > bytesMax - 3 && ((bytes[end] as number) & 0xc0) === 0x80) end--;
+  return `${shown(bytes.subarray(0, end))}… (${counted(bytes.length, 'byte')})`;
+}
+
+/** A key in a plan or a message. */
+export function briefKey(key: Uint8Array | string): string {
+  return brief(Buffer.from(key), 200);
+}
+
+/** `1 key`, `2,000 keys`. */
+export function counted(count: number, noun: string): string {
+  return `${String(count).replace(/\B(?=(\d{3})+$)/g, ',')} ${noun}${count === 1 ? '' : 's'}`;
+}
+
+/** JSON that cannot act on a terminal. `JSON.stringify` escapes only the first 32 controls. */
+export function safeJson(value: unknown): string {
+  return JSON.stringify(value).replace(/[\x7f-\x9f\u2028-\u202e\u2066-\u2069\ufeff]/g, (found) => {
+    return `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`;
+  });
+}

@@ -1,0 +1,154 @@
+import type { Command } from 'commander';
+import { type KeyRange, KvError, prefixRange, singleKey } from '../../api/index.ts';
+import { compareBytes } from '../../lib/index.ts';
+import {
+  carryOutUndo,
+  clerkStore,
+  keysAt,
+  type OldKeys,
+  planUndo,
+  type UndoOutcome,
+  type UndoPlan,
+  type UndoStore,
+} from '../../undo/index.ts';
+import { argumentBytes, keyBytes } from '../bytes-input.ts';
+import { clientCommand, quoted, read } from '../client-command.ts';
+import { confirm } from '../confirm.ts';
+import { CliError, EXIT, reasonOf, usageError } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { isTerminal } from '../password-input.ts';
+import { type PastFlags, pastRevision, withPast } from './past.ts';
+import { Report } from './report.ts';
+import { counted } from './shown.ts';
+
+const EXAMPLES = `
+Prints its plan and asks. Then it writes the old values as new revisions. It leaves out keys that
+had a lease, and keys that change after the plan. Exit code 5 means that only a part was done.
+
+Examples:
+  quorate undo config/ --prefix --at 10m
+  quorate undo config/ --prefix --rev 4711 --delete-new --yes
+  quorate undo greeting --at 2027-01-05T09:14:00Z --dry-run`;
+
+interface UndoFlags extends PastFlags {
+  readonly prefix?: true;
+  readonly deleteNew?: true;
+  readonly dryRun?: true;
+  readonly yes?: true;
+}
+
+/** The earlier state. */
+interface Origin {
+  readonly revision: number;
+  readonly keysOf: (store: UndoStore) => OldKeys;
+}
+
+/** The chosen keys, and the arguments that choose them. */
+interface Target {
+  readonly range: KeyRange;
+  readonly words: readonly string[];
+}
+
+/** `quorate undo KEY [RANGE_END]`. */
+export function makeCommand(host: Host): Command {
+  return withPast(
+    clientCommand('undo', 'Brings a key, a range or a prefix back to an earlier state.'),
+  )
+    .argument('<key>')
+    .argument('[range_end]', 'undo from <key> up to here, this key not included')
+    .option('--prefix', 'all keys that begin with <key>')
+    .option('--delete-new', 'also delete the keys that did not exist then')
+    .option('--dry-run', 'print the whole plan, and change nothing')
+    .option('--yes', 'do not ask')
+    .addHelpText('after', EXAMPLES)
+    .action(async (key: string, rangeEnd: string | undefined, flags: UndoFlags) => {
+      const target = targetOf(key, rangeEnd ?? null, flags);
+      const revision = await pastRevision(flags, host);
+      if (revision === null) throw usageError('undo needs the earlier state: --at 10m, or --rev N');
+      await undo(target, { revision, keysOf: (store) => keysAt(store, revision) }, flags, host);
+    });
+}
+
+function targetOf(key: string, rangeEnd: string | null, flags: UndoFlags): Target {
+  if (flags.prefix === true) {
+    if (rangeEnd !== null) throw usageError('--prefix: takes no RANGE_END');
+    return { range: prefixRange(argumentBytes('key', key)), words: [key] };
+  }
+  if (rangeEnd === null) return { range: singleKey(keyBytes(key)), words: [key] };
+  const [from, to] = [keyBytes(key), argumentBytes('range end', rangeEnd)];
+  if (compareBytes(from, to) >= 0) throw usageError('RANGE_END must come after the key');
+  return { range: { from, to }, words: [key, rangeEnd] };
+}
+
+async function undo(target: Target, origin: Origin, flags: UndoFlags, host: Host): Promise<void> {
+  await read(flags, host, async (clerk, options) => {
+    const store = clerkStore(clerk, options);
+    const deleteNew = flags.deleteNew === true;
+    const request = { store, old: origin.keysOf(store), range: target.range, deleteNew };
+    const preview = new Report(host, flags.writeOut, { listsAll: flags.dryRun === true });
+    const plan = await planUndo(request, (change) => preview.change(change.action, change));
+    const { counts, transactions } = plan;
+    const isOneKey = flags.prefix !== true && target.words.length === 1;
+    const hint = transactions === 0 && isOneKey && 'For all keys that begin so, add --prefix.';
+    await preview.say([...summaryOf(plan, origin), hint], {
+      plan: { revision: origin.revision, ...counts, transactions },
+    });
+    if (transactions === 0 || flags.dryRun === true) return;
+    if (flags.yes !== true) await askUser(host);
+    const report = new Report(host, flags.writeOut, { listsAll: true });
+    const outcome = await carryOutUndo(plan, ({ key }, reason) => report.change(reason, { key }));
+    const { written, left, revisionBefore } = outcome;
+    const reverse = revisionBefore !== null && reversal(target, plan, revisionBefore, flags);
+    await report.conclude([`Changed ${counted(written, 'key')}.`, reverse], {
+      json: { done: { written, left, revision_before: revisionBefore } },
+      failure: failureOf(outcome, origin),
+    });
+  });
+}
+
+function summaryOf({ counts, transactions }: UndoPlan, { revision }: Origin): (string | false)[] {
+  const work = (['restore', 'revert', 'delete'] as const)
+    .filter((action) => counts[action] > 0)
+    .map((action) => `${action} ${counted(counts[action], 'key')}`);
+  return [
+    `Back to revision ${revision}: ${work.join(', ') || 'nothing to change'}.`,
+    counts.keep > 0 && `This keeps ${counted(counts.keep, 'newer key')}; see --delete-new.`,
+    counts.skip > 0 && `This skips ${counted(counts.skip, 'key')} with a lease or a time to live.`,
+    transactions > 1 &&
+      `This takes ${counted(transactions, 'transaction')}, so it is not atomic. ` +
+        `If it stops, run it again with --rev ${revision}.`,
+  ];
+}
+
+async function askUser(host: Host): Promise<void> {
+  if (!isTerminal(host.stdin)) {
+    throw usageError('there is no terminal to ask on; add --yes (nothing was changed)');
+  }
+  if (!(await confirm('Carry out this plan?', host))) {
+    throw new CliError(EXIT.failed, 'not confirmed; nothing was changed');
+  }
+}
+
+function reversal({ words }: Target, plan: UndoPlan, revision: number, flags: UndoFlags): string {
+  const options = [
+    ...(flags.prefix === true ? ['--prefix'] : []),
+    ...['--rev', String(revision)],
+    ...(plan.counts.restore > 0 ? ['--delete-new'] : []),
+    ...(flags.endpoints === undefined ? [] : ['--endpoints', flags.endpoints]),
+  ];
+  const hasDash = words.some((word) => word.startsWith('-'));
+  const all = hasDash ? [...options, '--', ...words] : [...words, ...options];
+  return `To reverse this: quorate undo ${all.map(quoted).join(' ')}`;
+}
+
+function failureOf({ written, left, failure }: UndoOutcome, origin: Origin): CliError | null {
+  const isUnknown = failure instanceof KvError && failure.outcome !== 'notApplied';
+  const code = isUnknown ? EXIT.unknown : written > 0 ? EXIT.partial : EXIT.failed;
+  const again = `run it again with --rev ${origin.revision}`;
+  if (failure !== null) {
+    return new CliError(code, `${reasonOf(failure)}; to finish the undo, ${again}`);
+  }
+  if (left === 0) return null;
+  const said = `left out ${counted(left, 'key')} (changed after the plan, or too large)`;
+  return new CliError(code, `${said}; for a new plan, ${again}`);
+}

@@ -1,0 +1,18 @@
+import { REVISION_TIMES, type RevisionTimes } from '../../api/index.ts';
+import { EMPTY_BYTES } from '../../lib/index.ts';
+import { askFirst, type UnaryOptions } from '../connection/unary.ts';
+import { accessRefusalOf } from './access.ts';
+
+/**
+ * The map between wall time and revision of the first member that answers.
+ * @throws KvError as `askFirst`; INVALID_ARGUMENT if the member's version keeps no such map.
+ */
+export async function fetchRevisionTimes(options: UnaryOptions): Promise<RevisionTimes> {
+  return await askFirst(options, {
+    path: '/quorate.v1.Maintenance/RevisionTimes',
+    request: EMPTY_BYTES,
+    read: (bytes) => REVISION_TIMES.decode(bytes),
+    isRepeatable: true,
+    refusalOf: accessRefusalOf,
+  });
+}
