@@ -15,10 +15,15 @@ export interface ChangesRequest {
   readonly range: KeyRange;
   /** Include each key's previous version. */
   readonly prevKv: boolean;
-  /** Changes to scan, ≥ 1. The last revision may exceed this, because it is never split. */
+  /** Changes to scan, ≥ 1. The last revision may exceed this. */
   readonly changesMax: number;
   /** Key and value bytes in the page. The last revision may exceed this too. */
   readonly bytesMax: number;
+  /**
+   * The first change within `from`. If it is given, a revision of many pages' size comes in parts.
+   * Default: only whole revisions.
+   */
+  readonly sub?: number;
 }
 
 /** One change to one key. */
@@ -35,6 +40,8 @@ export interface ChangesPage {
   readonly events: readonly ChangeEvent[];
   /** First revision of the next page. All matching changes below it have been returned. */
   readonly next: number;
+  /** Present if the page is only a part of `from`: the next `sub`, or 0 after the last part. */
+  readonly nextSub?: number;
 }
 
 /** Converts a query to a history request. `revision` is the newest revision. */

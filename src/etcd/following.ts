@@ -39,6 +39,10 @@ export class Following implements Follower {
     if (events.some((event) => this.#options.onChange(event))) this.stop();
   }
 
+  onPart(events: readonly ChangeEvent[]): void {
+    this.onEvents(events);
+  }
+
   onCompacted(): void {
     this.#options.onCompacted();
   }

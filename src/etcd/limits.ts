@@ -21,6 +21,8 @@ export const ETCD_LIMITS = {
   readAttemptsMax: 5,
   /** Larger answers are split into fragments if the watcher asked for that. */
   watchFragmentBytesMax: 1.5 * 1024 * 1024,
+  /** A larger revision is split even if the watcher did not ask. A stream buffers little more. */
+  watchResponseBytesMax: 26 * 1024 * 1024,
   /** Interval of notifications to an idle watcher with progress_notify. */
   progressIntervalMs: 10 * 60 * 1000,
   /** A stream or call that requires a leader ends after this long without one. */

@@ -15,7 +15,7 @@ const EVENTS_RESPONSE = new MessageType('WatchResponse', {
 
 /** The other fields of a response. One array of changes always has the same header. */
 interface Envelope {
-  readonly header: ResponseHeader;
+  readonly header: ResponseHeader | null;
   readonly id: number;
   readonly fragment: boolean;
   readonly prevKv: boolean;
@@ -43,6 +43,11 @@ export function eventsResponse(
   const response = EVENTS_RESPONSE.encode({ header, watch_id: id, fragment, events });
   cache.set(changes, { events, id, response });
   return response;
+}
+
+/** Only the events of a response. Protobuf lets any number of these follow its other fields. */
+export function encodedEvents(changes: readonly ChangeEvent[], prevKv: boolean): Uint8Array {
+  return eventsResponse(changes, { header: null, id: 0, fragment: false, prevKv });
 }
 
 function encodeEvent({ type, kv, prevKv }: ChangeEvent, withPrevious: boolean): Uint8Array {

@@ -19,13 +19,13 @@ import {
 import type { Timer } from '../io/index.ts';
 import type { Draft } from '../lib/index.ts';
 import { compareBytes } from '../lib/index.ts';
-import type { Follower, WatchHub } from '../watch/index.ts';
+import type { Follower, Part, WatchHub } from '../watch/index.ts';
 import { type EtcdContext, headerOf, NO_LEADER, wantsLeader } from './context.ts';
 import { errorOf, etcdError } from './errors.ts';
 import { keyTooLong } from './kv-check.ts';
 import { watchLeader } from './leader-watch.ts';
-import { eventsResponse } from './watch-events.ts';
 import { NO_WATCH_ID, reasonOf, refusedWatcher } from './watch-refusal.ts';
+import { WatchSender } from './watch-sender.ts';
 
 /** etcdserverpb.Watch/Watch */
 export const WATCH = {
@@ -66,6 +66,7 @@ export class WatchStream implements RequestEvents<WatchRequest> {
   readonly #context: EtcdContext;
   readonly #hub: WatchHub;
   readonly #stream: GrpcStream;
+  readonly #sender: WatchSender;
   readonly #held: HeldBytes;
   readonly #watchers = new Map<number, Watcher>();
   #nextId = 0;
@@ -78,6 +79,7 @@ export class WatchStream implements RequestEvents<WatchRequest> {
     this.#context = context;
     this.#hub = hub;
     this.#stream = stream;
+    this.#sender = new WatchSender(stream, context.limits, () => hub.resume());
     this.#held = held;
     this.#leaderTimer = wantsLeader ? watchLeader(context, () => stream.end(NO_LEADER)) : null;
   }
@@ -109,7 +111,7 @@ export class WatchStream implements RequestEvents<WatchRequest> {
 
   onClosed(): void {
     this.#progressWanted = 0;
-    for (const id of [...this.#watchers.keys()]) this.#remove(id);
+    for (const id of [...this.#watchers.keys()]) this.#remove(id, null);
     this.#progressTimer?.cancel();
     this.#leaderTimer?.cancel();
   }
@@ -184,7 +186,8 @@ export class WatchStream implements RequestEvents<WatchRequest> {
       fragment: request.fragment,
       progressNotify: request.progress_notify,
       isQuiet: true,
-      isBlocked: this.#isBlocked,
+      isBlocked: () => this.#sender.mustWait(watcher) || this.#isBlocked(),
+      onPart: (events, part) => this.#sendEvents(watcher, events, part.revision, part),
       onEvents: (events, revision) => this.#sendEvents(watcher, events, revision),
       onCompacted: (compactRevision) => this.#cancelCompacted(watcher, compactRevision),
       onFailure: this.#fail,
@@ -200,18 +203,19 @@ export class WatchStream implements RequestEvents<WatchRequest> {
 
   /** An unknown id gets no answer, because its cancellation was already reported. */
   #cancel(id: number): void {
-    if (!this.#remove(id)) return;
-    this.#send({ watch_id: id, canceled: true }, this.#context.member.feed.revision);
-    this.#answerProgress();
+    const { revision } = this.#context.member.feed;
+    const farewell = this.#encode({ watch_id: id, canceled: true }, revision);
+    if (this.#remove(id, farewell)) this.#answerProgress();
   }
 
-  #remove(id: number): boolean {
+  #remove(id: number, farewell: Uint8Array | null): boolean {
     const watcher = this.#watchers.get(id);
     if (watcher === undefined) return false;
     this.#watchers.delete(id);
     this.#hub.remove(watcher);
     this.#held.release(memoryOf(watcher.range));
     this.#context.member.watches?.close();
+    this.#sender.forget(watcher, farewell);
     return true;
   }
 
@@ -221,10 +225,10 @@ export class WatchStream implements RequestEvents<WatchRequest> {
   #checkRights({ id, range, report }: Watcher): void {
     const denial = this.#denial(range);
     if (denial === null) return;
-    this.#remove(id);
     report(denial);
     const { revision } = this.#context.member.feed;
-    this.#send({ watch_id: id, canceled: true, cancel_reason: reasonOf(denial) }, revision);
+    const response = { watch_id: id, canceled: true, cancel_reason: reasonOf(denial) };
+    this.#remove(id, this.#encode(response, revision));
   }
 
   readonly #fail = (error: unknown): void => this.#stream.fail(error);
@@ -239,45 +243,26 @@ export class WatchStream implements RequestEvents<WatchRequest> {
   };
 
   #cancelCompacted({ id }: Watcher, compactRevision: number): void {
-    this.#remove(id);
+    const response = { watch_id: id, canceled: true, compact_revision: compactRevision };
     // As in etcd, this answer carries no revision.
-    this.#send({ watch_id: id, canceled: true, compact_revision: compactRevision }, 0);
+    this.#remove(id, this.#encode(response, 0));
   }
 
-  #sendEvents(watcher: Watcher, changes: readonly ChangeEvent[], revision: number): void {
-    const { id, prevKv, skipsPuts, skipsDeletes } = watcher;
+  #sendEvents(
+    watcher: Watcher,
+    changes: readonly ChangeEvent[],
+    revision: number,
+    part?: Part,
+  ): void {
+    const { skipsPuts, skipsDeletes } = watcher;
     const isWanted = ({ type }: ChangeEvent): boolean =>
       !(type === 'put' ? skipsPuts : skipsDeletes);
     const wanted = skipsPuts || skipsDeletes ? changes.filter(isWanted) : changes;
-    if (wanted.length === 0) return;
-    watcher.isQuiet = false;
-    const parts = watcher.fragment ? this.#fragments(wanted, prevKv) : [wanted];
+    if (wanted.length > 0) watcher.isQuiet = false;
+    else if (part?.nextSub !== 0) return;
     const header = headerOf(this.#context, revision);
-    for (const [i, part] of parts.entries()) {
-      const fragment = i < parts.length - 1;
-      this.#stream.send(eventsResponse(part, { header, id, fragment, prevKv }));
-    }
-  }
-
-  /** Splits the changes into as few fragments as the limit allows. One event always fits. */
-  #fragments(
-    changes: readonly ChangeEvent[],
-    prevKv: boolean,
-  ): readonly (readonly ChangeEvent[])[] {
-    const parts: ChangeEvent[][] = [];
-    let part: ChangeEvent[] = [];
-    let bytes = 0;
-    for (const change of changes) {
-      const size = sizeOf(prevKv ? change : { ...change, prevKv: null });
-      if (part.length > 0 && bytes + size > this.#context.limits.watchFragmentBytesMax) {
-        parts.push(part);
-        part = [];
-        bytes = 0;
-      }
-      part.push(change);
-      bytes += size;
-    }
-    return [...parts, part];
+    if (part === undefined) this.#sender.sendEvents(watcher, wanted, header);
+    else this.#sender.sendPart(watcher, wanted, { header, isLast: part.nextSub === 0 });
   }
 
   // ── progress ─────────────────────────────────────────────────────────────────────────────────
@@ -329,8 +314,11 @@ export class WatchStream implements RequestEvents<WatchRequest> {
   }
 
   #send(response: Draft<WatchResponse>, revision: number): void {
-    const header = headerOf(this.#context, revision);
-    this.#stream.send(WATCH_RESPONSE.encode({ header, ...response }));
+    this.#sender.send(this.#encode(response, revision));
+  }
+
+  #encode(response: Draft<WatchResponse>, revision: number): Uint8Array {
+    return WATCH_RESPONSE.encode({ header: headerOf(this.#context, revision), ...response });
   }
 }
 
@@ -342,12 +330,4 @@ function rangeOf(key: Uint8Array, rangeEnd: Uint8Array): KeyRange {
 /** Approximate memory of a watcher. The hub's index keeps copies of its range. */
 function memoryOf({ from, to }: KeyRange): number {
   return 1024 + 3 * (from.length + (to?.length ?? 0));
-}
-
-/** Upper bound on the size of an event's numbers and tags. */
-const EVENT_OVERHEAD_BYTES = 128;
-
-function sizeOf({ kv, prevKv }: ChangeEvent): number {
-  const before = prevKv === null ? 0 : prevKv.key.length + prevKv.value.length;
-  return kv.key.length + kv.value.length + before + EVENT_OVERHEAD_BYTES;
 }

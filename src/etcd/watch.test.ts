@@ -339,3 +339,30 @@ test.each([
   expect(responses.map(({ events }) => events.length)).toEqual(example.sizes);
   expect(eventsIn(responses)).toEqual(['PUT a@2', 'PUT a@3', 'PUT a@4']);
 });
+
+test.each([
+  ['is one response', 1e6, 1],
+  ['comes in unbroken fragments if no stream can buffer it', 2_000, 25],
+])('a large revision %s', (_, watchResponseBytesMax, responses) => {
+  const limits = { watchResponseBytesMax, watchFragmentBytesMax: 1_200, watchUnreadBytesMax: 500 };
+  const world = new WatchWorld(limits, { pageChangesMax: 1 });
+  const keys = Array.from({ length: 200 }, (_, n) => `k${String(n).padStart(3, '0')}`);
+  world.apply(...keys.map((key) => put(key)));
+  const { stream, watch, create } = open(world);
+  for (const request of [ALL, ALL, { key: utf8Bytes('k007') }]) create(request);
+  world.apply({ type: 'delete', range: prefixRange(utf8Bytes('k')), prevKv: false }, put('z'));
+  for (let turn = 0; turn < 20; turn++) {
+    world.clock.advance(0);
+    create({ key: utf8Bytes('idle') });
+    stream.take();
+    watch.onDrain();
+  }
+  const { read } = stream;
+  const all = [...keys.map((key) => `DELETE ${key}@202`), 'PUT z@203'];
+  expect([0, 1, 2].map((id) => eventsIn(read, id))).toEqual([all, all, ['DELETE k007@202']]);
+  expect(read.filter(({ watch_id }) => watch_id === 0)).toHaveLength(responses + 2);
+  expect(read.filter(({ created }) => created)).toHaveLength(23);
+  expect(
+    read.filter((each, at) => each.fragment && read[at + 1]?.watch_id !== each.watch_id),
+  ).toEqual([]);
+});

@@ -51,3 +51,4 @@ export interface Io {
   readonly network: Network;
   readonly random: Random;
 }
+export { Thread } from './thread.ts';

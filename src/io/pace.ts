@@ -1,8 +1,7 @@
-import { assert } from '../lib/index.ts';
+import { assert, type Work } from '../lib/index.ts';
 import type { Clock, Timer } from './clock.ts';
 
-/** Long work. Other work may run at each `yield`, so a step should take well under 1 ms. */
-export type Work<Result> = Generator<void, Result, void>;
+export type { Work };
 
 interface Budget {
   /** Milliseconds of long work for each millisecond that the event loop spends otherwise. */

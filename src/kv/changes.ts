@@ -10,6 +10,9 @@ import { changeAt } from './mvcc-past.ts';
 import { type Change, type ChangedTo, changeIdOf, changeKey, readChange } from './rows.ts';
 import type { Tables } from './tables.ts';
 
+/** A revision is large if it exceeds this many pages. It then starts a page of its own. */
+const PAGES_PER_PART = 8;
+
 /** The part of the history that can be read. */
 export interface HistorySpan {
   readonly compactRevision: number;
@@ -23,21 +26,32 @@ export function changesFrom(
   span: HistorySpan,
   request: ChangesRequest,
 ): ChangesPage {
-  const { from, range, changesMax, bytesMax } = request;
+  const { from, range, changesMax, bytesMax, sub = 0 } = request;
   const events: ChangeEvent[] = [];
   const end = span.revision + 1;
   let looked = 0;
   let bytes = 0;
   let lastRevision = from;
+  /** The page's size when `lastRevision` began. */
+  let before = { events: 0, looked, bytes };
   const rows = {
-    from: changeKey({ revision: from, sub: 0 }),
-    to: changeKey({ revision: end, sub: 0 }),
+    from: changeKey({ revision: from, sub }),
+    to: changeKey({ revision: sub > 0 ? from + 1 : end, sub: 0 }),
   };
   for (const { key, value } of tables.range('history', rows)) {
-    const { revision } = changeIdOf(key);
+    const { revision, sub: nextSub } = changeIdOf(key);
     const isFull = looked >= changesMax || bytes >= bytesMax;
     if (isFull && revision !== lastRevision) return { events, next: revision };
+    if (revision !== lastRevision) before = { events: events.length, looked, bytes };
     lastRevision = revision;
+    const pages = Math.max(
+      (looked - before.looked) / changesMax,
+      (bytes - before.bytes) / bytesMax,
+    );
+    if (pages >= PAGES_PER_PART) {
+      if (revision > from) return { events: events.slice(0, before.events), next: revision };
+      if (request.sub !== undefined) return { events, next: from, nextSub };
+    }
     looked++;
     const change = readChange(value);
     if (!isInside(change.key, range)) continue;
@@ -45,6 +59,7 @@ export function changesFrom(
     bytes += sizeOf(event.kv) + (event.prevKv === null ? 0 : sizeOf(event.prevKv));
     events.push(event);
   }
+  if (sub > 0) return { events, next: from + 1, nextSub: 0 };
   return { events, next: Math.max(from, end) };
 }
 

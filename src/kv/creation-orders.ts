@@ -8,6 +8,9 @@ import { isStale, ownedRange } from './span-counts.ts';
 /** Memory of a `Created`, beyond the bytes of its key. */
 const OVERHEAD_BYTES = 160;
 
+/** No span with more keys is cached. */
+export const ORDERED_KEYS_MAX = ORDER_LIMITS.bytesMax / OVERHEAD_BYTES;
+
 interface Created {
   readonly key: Uint8Array;
   readonly createRevision: number;
@@ -132,6 +135,11 @@ export class CreationOrders {
     }
     if (this.#orders.some(isStale)) this.#orders = this.#orders.filter((each) => !isStale(each));
     this.#trim();
+  }
+
+  /** Call when keys have changed without `change`. */
+  clear(): void {
+    this.#orders = [];
   }
 
   #trim(): void {

@@ -37,7 +37,7 @@ export {
   LEVEL_MAX,
 } from './cluster.ts';
 export { type ImportTotals, StateImport } from './import.ts';
-export { KV_LIMITS, type KvLimits } from './limits.ts';
+export { KV_LIMITS, type KvLimits, type PauseLimits } from './limits.ts';
 export {
   type ConfigurationChange,
   MEMBERS_LEVEL,

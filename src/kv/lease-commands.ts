@@ -5,7 +5,8 @@ import {
   type Operation,
   type TxnOperation,
 } from '../api/index.ts';
-import { unreachable } from '../lib/index.ts';
+import { unreachable, type Work } from '../lib/index.ts';
+import { allOrNothing } from './all-or-nothing.ts';
 import type { Leases } from './leases.ts';
 import type { Mvcc } from './mvcc.ts';
 
@@ -19,7 +20,7 @@ export interface LeaseParts {
 }
 
 /** @throws KvError if the lease does not exist or cannot be granted. */
-export function changeLease(operation: LeaseOperation, parts: LeaseParts): Answer {
+export function* changeLease(operation: LeaseOperation, parts: LeaseParts): Work<Answer> {
   const { leases, mvcc } = parts;
   const { lease } = operation;
   const { revision } = mvcc;
@@ -30,7 +31,7 @@ export function changeLease(operation: LeaseOperation, parts: LeaseParts): Answe
       return { type: 'leaseKeepAlive', revision, ttlMs: leases.keepAlive(lease) };
     case 'leaseRevoke': {
       leases.demand(lease);
-      const deleted = endLease(lease, parts);
+      const deleted = yield* endLease(lease, parts);
       return { type: 'leaseRevoke', revision: mvcc.visibleRevision, deleted };
     }
     default:
@@ -58,8 +59,8 @@ export function fixLeases(
 }
 
 /** Deletes a lease and its keys. Returns the number of keys. */
-export function endLease(lease: bigint, { leases, mvcc }: LeaseParts): number {
-  const deleted = mvcc.deleteAttached(lease);
+export function* endLease(lease: bigint, { leases, mvcc }: LeaseParts): Work<number> {
+  const deleted = yield* allOrNothing(mvcc, (keys) => keys.deleteAttached(lease));
   leases.remove(lease);
   return deleted;
 }

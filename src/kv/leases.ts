@@ -224,12 +224,12 @@ export class Leases {
 
   // ── their keys ───────────────────────────────────────────────────────────────────────────────
 
-  /** Moves a key between leases. Null means no lease. */
-  move(key: Uint8Array, from: bigint | null, to: bigint | null): void {
+  /** Moves a key between leases. Null means no lease. `tables` may be a draft. */
+  move(key: Uint8Array, from: bigint | null, to: bigint | null, tables = this.#tables): void {
     if (from === to) return;
-    if (from !== null) this.#tables.remove('leaseKeys', attachmentKey(from, key), EMPTY_BYTES);
+    if (from !== null) tables.remove('leaseKeys', attachmentKey(from, key), EMPTY_BYTES);
     if (to === null) return;
-    this.#tables.put('leaseKeys', attachmentKey(to, key), EMPTY_BYTES, null);
+    tables.put('leaseKeys', attachmentKey(to, key), EMPTY_BYTES, null);
     this.checks.attach(to, key);
   }
 

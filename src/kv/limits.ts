@@ -93,6 +93,19 @@ export const KV_LIMITS: KvLimits = {
   compactionBytesPerBatch: 1024 * 1024,
 };
 
+/** When the state machine pauses; see `Effort`. Members may differ in these. */
+export interface PauseLimits {
+  /** Rows that one command, or the commands of a batch, may take before their first pause. */
+  readonly rowsAtOnce: number;
+  /** Rows between two further pauses of a command. */
+  readonly rowsPerStep: number;
+}
+
+export const PAUSE_LIMITS: PauseLimits = { rowsAtOnce: 8_192, rowsPerStep: 512 };
+
+/** A deletion copies this many keys, or bytes of keys, before it deletes them. */
+export const DELETE_LIMITS = { keys: 256, bytes: 256 * 1024 } as const;
+
 /** Entries that only record the log time, for fixed leases. A restart loses at most one pause. */
 export const TIME_MARK_LIMITS = {
   /** The pause is the time until the next expiry, divided by this. */

@@ -15,39 +15,35 @@ import {
   type Range,
   type RangeResult,
 } from '../api/index.ts';
-import { assert, ByteWriter, EMPTY_BYTES, type RangeSpan } from '../lib/index.ts';
+import { assert, EMPTY_BYTES, type RangeSpan, type Work } from '../lib/index.ts';
 import { Quotas } from './access/quotas.ts';
 import { changesFrom } from './changes.ts';
+import { ORDERED_KEYS_MAX } from './creation-orders.ts';
 import { deletionsSince } from './deletions.ts';
 import type { Leases } from './leases.ts';
 import { COUNT_LIMITS, type KvLimits } from './limits.ts';
 import { keysAt, valueAt } from './mvcc-past.ts';
 import { PastCounts } from './past-counts.ts';
-import { type FoundKey, isInKeyOrder, type Selection, select, selectFirst } from './range.ts';
+import { portionsOf } from './portions.ts';
 import {
-  ABSENT,
-  CHANGE_KEY_BYTES,
+  type FoundKey,
+  isInKeyOrder,
+  noting,
+  type Selection,
+  select,
+  selectFirst,
+} from './range.ts';
+import {
+  attachedKeyOf,
+  attachmentsOf,
   type ChangeId,
   type KeyRow,
-  type KeyState,
   readChangeId,
   readKeyRow,
-  setChangeKey,
-  writeChangeId,
-  writeDeletion,
-  writeKeyRow,
-  writeUpdate,
 } from './rows.ts';
 import type { Tables } from './tables.ts';
 import type { OperationTally } from './tally.ts';
-
-/** A key's old and new state. The new value comes in two parts. */
-interface NewVersion {
-  readonly before: KeyRow | null;
-  readonly lease: bigint | null;
-  readonly head: Uint8Array;
-  readonly tail: Uint8Array;
-}
+import { Versions } from './versions.ts';
 
 /** Maximum size of a key/value pair in an answer, beyond its key and value bytes. */
 const KEY_VALUE_OVERHEAD_BYTES = 56;
@@ -69,9 +65,7 @@ export class Mvcc {
   readonly #tables: Tables;
   readonly #limits: KvLimits;
   readonly #leases: Leases;
-  readonly #row = new ByteWriter();
-  readonly #keyRow = new ByteWriter();
-  readonly #changeKey = new Uint8Array(CHANGE_KEY_BYTES);
+  readonly #versions: Versions;
   #revision: number;
   /** Changes of the command in progress; each makes a sub-revision. */
   #changes = 0;
@@ -88,14 +82,21 @@ export class Mvcc {
     leases: Leases;
     revision: number;
     compactRevision: number;
+    /** Default: they are read from the tables. */
+    quotas?: Quotas;
   }) {
     this.#tables = options.tables;
     this.#limits = options.limits;
-    this.quotas = new Quotas(options);
+    this.quotas = options.quotas ?? new Quotas(options);
+    this.#versions = new Versions(options.tables, this.quotas, options.leases);
     this.pastCounts = new PastCounts(options.tables, () => this.#revision);
     this.#leases = options.leases;
     this.#revision = options.revision;
     this.#compactRevision = options.compactRevision;
+  }
+
+  get tables(): Tables {
+    return this.#tables;
   }
 
   get tally(): OperationTally {
@@ -116,13 +117,15 @@ export class Mvcc {
     return this.#compactRevision;
   }
 
-  /**
-   * Call before each command and query. Discards the leftovers of a refused command. A query may
-   * set its own limit.
-   */
-  begin(answerBytesMax?: number): void {
-    this.#changes = 0;
+  /** Call before each command. Discards the leftovers of a refused one. */
+  begin(): void {
     this.quotas.begin();
+    this.beginQuery();
+  }
+
+  /** Call before each query, which may set its own limit. A command may be pausing on a draft. */
+  beginQuery(answerBytesMax?: number): void {
+    this.#changes = 0;
     this.#answerBytesLeft = answerBytesMax ?? this.#limits.answerBytesMax;
     this.#isMetered = answerBytesMax !== undefined;
   }
@@ -134,6 +137,28 @@ export class Mvcc {
     this.#changes = 0;
     this.quotas.commit();
     return changes;
+  }
+
+  /** See `Effort.shouldPause`. */
+  shouldPause(): boolean {
+    return this.#tables.effort.shouldPause();
+  }
+
+  /** A copy for one command, which has begun. See `Tables.draft`. */
+  draft(): Mvcc {
+    const { revision, compactRevision, quotas } = this;
+    const parts = { tables: this.#tables.draft(), limits: this.#limits, leases: this.#leases };
+    const draft = new Mvcc({ ...parts, revision, compactRevision, quotas });
+    draft.#answerBytesLeft = this.#answerBytesLeft;
+    return draft;
+  }
+
+  /** Takes over the changes of a draft. `commit` must follow before the next query. */
+  adopt(draft: Mvcc): void {
+    this.#tables.adopt(draft.#tables);
+    this.#changes = draft.#changes;
+    // A query may have cached a verdict that misses the draft's keys.
+    this.#leases.checks.clear();
   }
 
   /** After the last command of a batch. */
@@ -175,21 +200,21 @@ export class Mvcc {
    * Keys and values in the result are views. Copy them if the state changes before encoding.
    * @throws KvError FUTURE_REVISION, COMPACTED, TOO_LARGE.
    */
-  range(range: Range): RangeResult {
+  *range(range: Range): Work<RangeResult> {
     this.tally.ranges++;
     const past = this.#pastRevision(range);
     if (!isInKeyOrder(range)) {
       const isQueue = past === null && range.order?.target === 'createRevision';
-      return isQueue ? this.#rangeByCreation(range) : this.#rangeOf(range, past);
+      return yield* isQueue ? this.#rangeByCreation(range) : this.#rangeOf(range, past);
     }
-    if (past !== null) return this.#rangeOfPast(range, past);
+    if (past !== null) return yield* this.#rangeOfPast(range, past);
     if (isSingleKey(range.range)) return this.#rangeOfOne(range);
-    return this.#rangeOfFirst(range, this.#keysInOrder(range, null), null);
+    return yield* this.#rangeOfFirst(range, this.#keysInOrder(range, null), null);
   }
 
   /** The first keys of a range, without scanning the rest. See `Query.page`. */
-  page(range: Range): RangeResult {
-    if (range.countOnly || !isInKeyOrder(range)) return this.range(range);
+  *page(range: Range): Work<RangeResult> {
+    if (range.countOnly || !isInKeyOrder(range)) return yield* this.range(range);
     this.tally.ranges++;
     const kvs: KeyValue[] = [];
     let bytes = 0;
@@ -205,10 +230,11 @@ export class Mvcc {
   }
 
   /** True if a key of the range was deleted after `revision`, or compaction hides that. */
-  mayHaveLost(range: KeyRange, revision: number): boolean {
+  *mayHaveLost(range: KeyRange, revision: number): Work<boolean> {
     if (revision < this.#compactRevision) return true;
     for (const { value } of deletionsSince(this.#tables, range, revision)) {
       if (readChangeId(value).revision > revision) return true;
+      if (this.shouldPause()) yield;
     }
     return false;
   }
@@ -228,35 +254,39 @@ export class Mvcc {
   }
 
   /** Looks at every key of the range. */
-  #rangeOf(range: Range, past: number | null): RangeResult {
+  #rangeOf(range: Range, past: number | null): Work<RangeResult> {
     const keys = past === null ? this.keys(range.range) : keysAt(this.#tables, range.range, past);
-    return this.#resultOf(
-      range,
-      select(range, this.#metered(keys), (row) => this.valueOf(row)),
-    );
+    return this.#selected(range, this.#metered(keys));
+  }
+
+  *#selected(range: Range, keys: Iterable<FoundKey>): Work<RangeResult> {
+    const keysMax = Math.floor(this.#answerBytesLeft / KEY_VALUE_OVERHEAD_BYTES);
+    return yield* this.#resultOf(range, yield* select(range, keys, this, keysMax));
   }
 
   /** Looks at every key only if the range's order is not cached. */
-  #rangeByCreation(range: Range): RangeResult {
+  *#rangeByCreation(range: Range): Work<RangeResult> {
     const { creationOrders } = this.#tables;
     const order = creationOrders.find(range.range);
     if (order === null) {
-      const keys = [...this.#metered(this.keys(range.range))];
-      if (range.limit !== null) creationOrders.remember(range.range, keys);
-      return this.#resultOf(
-        range,
-        select(range, keys, (row) => this.valueOf(row)),
-      );
+      const all: FoundKey[] = [];
+      const keys = noting(this.#metered(this.keys(range.range)), all, ORDERED_KEYS_MAX);
+      const result = yield* this.#selected(range, keys);
+      if (range.limit !== null && all.length === result.count)
+        creationOrders.remember(range.range, all);
+      return result;
     }
     const keys = order.keys(range, (key) => this.find(key));
-    return this.#resultOf(range, {
-      ...selectFirst(range, this.#metered(keys)),
-      count: order.count,
-    });
+    const first = yield* selectFirst(range, this.#metered(keys), this);
+    return yield* this.#resultOf(range, { ...first, count: order.count });
   }
 
-  #resultOf(range: Range, { found, more, count }: Selection): RangeResult {
-    const kvs = found.map(({ key, row }) => this.#answerWith(key, row, range.keysOnly));
+  *#resultOf(range: Range, { found, more, count }: Selection): Work<RangeResult> {
+    const kvs: KeyValue[] = [];
+    for (const { key, row } of found) {
+      if (this.shouldPause()) yield;
+      kvs.push(this.#answerWith(key, row, range.keysOnly));
+    }
     return { type: 'range', revision: this.visibleRevision, kvs, more, count };
   }
 
@@ -277,23 +307,26 @@ export class Mvcc {
   }
 
   /** Scans the whole range only if its count is not known. */
-  #rangeOfPast(range: Range, revision: number): RangeResult {
+  *#rangeOfPast(range: Range, revision: number): Work<RangeResult> {
     const isWhole = (range.limit === null && !range.countOnly) || isSingleKey(range.range);
-    if (isWhole || this.#changes > 0) return this.#rangeOf(range, revision);
+    if (isWhole || this.#changes > 0) return yield* this.#rangeOf(range, revision);
     const count = this.pastCounts.count(range.range, { revision, stepsMax: COUNT_LIMITS.stepsMax });
-    if (count !== null) return this.#rangeOfFirst(range, this.#keysInOrder(range, revision), count);
-    const result = this.#rangeOf(range, revision);
+    if (count !== null) {
+      return yield* this.#rangeOfFirst(range, this.#keysInOrder(range, revision), count);
+    }
+    const result = yield* this.#rangeOf(range, revision);
     this.pastCounts.remember(range.range, { revision, count: result.count });
     return result;
   }
 
   /** Reads only the keys of the answer. `known` is the range's count; null for current keys. */
-  #rangeOfFirst(range: Range, keys: Iterable<FoundKey>, known: number | null): RangeResult {
+  *#rangeOfFirst(range: Range, keys: Iterable<FoundKey>, known: number | null): Work<RangeResult> {
     const kvs: KeyValue[] = [];
     let hasRest = false;
     for (const { key, row } of keys) {
       hasRest = range.countOnly || kvs.length === range.limit;
       if (hasRest) break;
+      if (this.shouldPause()) yield;
       kvs.push(this.#answerWith(key, row, range.keysOnly));
     }
     const count = hasRest ? (known ?? this.#tables.countKeys(range.range)) : kvs.length;
@@ -361,7 +394,7 @@ export class Mvcc {
       prevKv && before !== null ? ownedKeyValue(this.#answerWith(key, before, false)) : null;
     const keptValue = put.ignoreValue === true && before !== null;
     const lease = put.ignoreLease === true ? (before?.lease ?? null) : (put.lease ?? null);
-    this.#writeKey(key, old, {
+    this.#versions.write(this.#nextChange(), key, old, {
       before,
       lease,
       head: keptValue ? this.valueOf(before) : EMPTY_BYTES,
@@ -381,104 +414,54 @@ export class Mvcc {
       const max = this.#limits.valueBytesMax;
       throw new KvError('TOO_LARGE', `value would be longer than ${max} bytes`);
     }
-    this.#writeKey(key, old, { before, lease: before?.lease ?? null, head, tail: value });
+    const version = { before, lease: before?.lease ?? null, head, tail: value };
+    this.#versions.write(this.#nextChange(), key, old, version);
     return { type: 'append', revision: this.visibleRevision, valueBytes };
   }
 
-  delete({ range, prevKv }: Delete): DeleteResult {
+  /** @throws KvError TOO_LARGE before anything has changed. */
+  *delete({ range, prevKv }: Delete): Work<DeleteResult> {
     this.tally.deletes++;
-    const doomed: { key: Uint8Array; old: Uint8Array }[] = [];
     const prevKvs: KeyValue[] = [];
-    for (const { key, value } of this.#tables.range('keys', range)) {
-      doomed.push({ key: key.slice(), old: value.slice() });
-      if (prevKv) prevKvs.push(ownedKeyValue(this.#answerWith(key, readKeyRow(value), false)));
+    for (const { key, row } of prevKv ? this.keys(range) : []) {
+      if (this.shouldPause()) yield;
+      prevKvs.push(ownedKeyValue(this.#answerWith(key, row, false)));
     }
-    for (const { key, old } of doomed) this.#deleteKey(key, old);
-    return { type: 'delete', revision: this.visibleRevision, deleted: doomed.length, prevKvs };
+    let deleted = 0;
+    for (const { rows, passed } of portionsOf(this.#tables, 'keys', range)) {
+      for (const { key, value } of rows) {
+        if (this.shouldPause()) yield;
+        this.#versions.delete(this.#nextChange(), key, value);
+      }
+      deleted += rows.length;
+      if (passed !== null) this.#tables.noteRemovals('keys', passed);
+    }
+    return { type: 'delete', revision: this.visibleRevision, deleted, prevKvs };
   }
 
   /** Deletes the lease's keys and returns their number. */
-  deleteAttached(lease: bigint): number {
-    const keys = [...this.#leases.keysOf(lease)];
-    for (const key of keys) {
-      const old = this.#tables.get('keys', key);
-      assert(old !== null, 'a key that is not there ends with a lease', { lease });
-      this.#deleteKey(key, old.slice());
+  *deleteAttached(lease: bigint): Work<number> {
+    let deleted = 0;
+    for (const { rows, passed } of portionsOf(this.#tables, 'leaseKeys', attachmentsOf(lease))) {
+      for (const row of rows) {
+        if (this.shouldPause()) yield;
+        const key = attachedKeyOf(row.key);
+        const old = this.#tables.get('keys', key);
+        assert(old !== null, 'a key that is not there ends with a lease', { lease });
+        this.#versions.delete(this.#nextChange(), key, old.slice());
+      }
+      deleted += rows.length;
+      if (passed === null) continue;
+      this.#tables.noteRemovals('leaseKeys', passed);
+      const keys = { from: attachedKeyOf(passed.from), to: attachedKeyOf(passed.to) };
+      this.#tables.noteRemovals('keys', keys);
     }
-    return keys.length;
-  }
-
-  #deleteKey(key: Uint8Array, old: Uint8Array): void {
-    const change = this.#nextChange();
-    const before = readKeyRow(old);
-    const { modRevision, modSub, lease } = before;
-    if (this.quotas.covers(key)) this.quotas.add(key, -key.length - this.valueOf(before).length);
-    this.#leases.move(key, lease, null);
-    const row = this.#row;
-    row.clear();
-    writeDeletion(row, key, { revision: modRevision, sub: modSub });
-    this.#putChange(change);
-    row.clear();
-    writeChangeId(row, change);
-    this.#tables.put('deleted', key, row.view(), null);
-    this.#tables.remove('keys', key, old);
-  }
-
-  /** Writes a new version of a key. `old` is its previous row. */
-  #writeKey(key: Uint8Array, old: Uint8Array | null, version: NewVersion): void {
-    const { before, lease, head, tail } = version;
-    if (this.quotas.covers(key)) this.#countBytes(key, version);
-    const change = this.#nextChange();
-    this.#leases.move(key, before?.lease ?? null, lease);
-    const after: KeyRow = {
-      createRevision: before?.createRevision ?? change.revision,
-      modRevision: change.revision,
-      modSub: change.sub,
-      version: (before?.version ?? 0) + 1,
-      lease,
-    };
-    const state = before === null ? this.#revive(key) : lastState(before);
-    const row = this.#row;
-    row.clear();
-    writeUpdate(row, { key, before: state, after });
-    row.raw(head);
-    row.raw(tail);
-    this.#putChange(change);
-    this.#keyRow.clear();
-    writeKeyRow(this.#keyRow, after);
-    this.#tables.put('keys', key, this.#keyRow.view(), old);
-  }
-
-  /** @throws KvError NO_SPACE before anything has changed. */
-  #countBytes(key: Uint8Array, { before, head, tail }: NewVersion): void {
-    const usedBytes = before === null ? 0 : key.length + this.valueOf(before).length;
-    this.quotas.add(key, key.length + head.length + tail.length - usedBytes);
-    // A transaction is checked as a whole, because it can be rolled back.
-    if (!this.#tables.hasJournal) this.quotas.demandRoom();
-  }
-
-  /** Appends the encoded row to the history. */
-  #putChange(change: ChangeId): void {
-    setChangeKey(this.#changeKey, change);
-    this.#tables.put('history', this.#changeKey, this.#row.view(), null);
-  }
-
-  /** Returns the previous state of a key being created, and removes its row from `deleted`. */
-  #revive(key: Uint8Array): KeyState {
-    const deletion = this.#tables.get('deleted', key);
-    if (deletion === null) return ABSENT;
-    const by = readChangeId(deletion);
-    this.#tables.remove('deleted', key, deletion);
-    return { type: 'deleted', by };
+    return deleted;
   }
 
   #nextChange(): ChangeId {
     return { revision: this.#revision + 1, sub: this.#changes++ };
   }
-}
-
-function lastState({ modRevision, modSub }: KeyRow): KeyState {
-  return { type: 'live', by: { revision: modRevision, sub: modSub } };
 }
 
 function inFuture(): KvError {

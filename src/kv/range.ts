@@ -1,11 +1,19 @@
 import type { Range, RangeOrder, RevisionBounds } from '../api/index.ts';
-import { compareBytes } from '../lib/index.ts';
+import { compareBytes, type Work } from '../lib/index.ts';
 import type { KeyRow } from './rows.ts';
 
 /** A key of a range, without its value; a view. */
 export interface FoundKey {
   readonly key: Uint8Array;
   readonly row: KeyRow;
+}
+
+/** New keys that gather at least before they are sorted, and the surplus is dropped. */
+const SORT_KEYS_MIN = 64;
+
+interface KeySource {
+  valueOf(row: KeyRow): Uint8Array;
+  shouldPause(): boolean;
 }
 
 /** A range's keys after filtering, sorting and limiting. */
@@ -21,34 +29,56 @@ export interface Selection {
  * Follows etcd: filter by bounds, then sort, then limit. The count ignores bounds and limit. One
  * case differs: given a target without a direction, etcd limits before it sorts. That result is
  * useless, so we sort ascending first.
+ *
+ * `keysMax`: an answer with more keys is too large anyway, so only one more is returned.
  */
-export function select(
+export function* select(
   range: Range,
   keys: Iterable<FoundKey>,
-  readValue: (row: KeyRow) => Uint8Array,
-): Selection {
+  source: KeySource,
+  keysMax: number,
+): Work<Selection> {
   const { limit, countOnly, order, bounds } = range;
-  // One key beyond the limit shows that there are more. Sorting needs all keys.
-  const neededMax = limit === null || order !== undefined ? Number.MAX_SAFE_INTEGER : limit + 1;
-  const found: FoundKey[] = [];
+  // One key beyond the limit shows that there are more.
+  const neededMax = Math.min(limit ?? keysMax, keysMax) + 1;
+  const first = (all: FoundKey[]): FoundKey[] =>
+    (order === undefined ? all : inOrder(all, order, source)).slice(0, neededMax);
+  let found: FoundKey[] = [];
   let count = 0;
   for (const each of keys) {
+    if (source.shouldPause()) yield;
     count++;
-    if (countOnly || found.length === neededMax) continue;
-    if (bounds === undefined || isWithin(each.row, bounds)) found.push(each);
+    if (countOnly || (bounds !== undefined && !isWithin(each.row, bounds))) continue;
+    if (found.push(each) > keysMax && (limit ?? found.length) > keysMax)
+      return { found, more: true, count };
+    if (found.length >= 2 * neededMax + SORT_KEYS_MIN) found = first(found);
   }
-  const ordered = order === undefined ? found : inOrder(found, order, readValue);
+  const ordered = first(found);
   const cut = limit === null ? ordered : ordered.slice(0, limit);
   return { found: cut, more: cut.length < ordered.length, count };
 }
 
+/** Yields the keys, and adds the first `notedMax` to `noted`. */
+export function* noting(
+  keys: Iterable<FoundKey>,
+  noted: FoundKey[],
+  notedMax: number,
+): Generator<FoundKey> {
+  for (const key of keys) {
+    if (noted.length < notedMax) noted.push(key);
+    yield key;
+  }
+}
+
 /** Like `select`, for keys that are already in the requested order. It stops after the limit. */
-export function selectFirst(
+export function* selectFirst(
   { limit, bounds }: Range,
   keys: Iterable<FoundKey>,
-): Omit<Selection, 'count'> {
+  source: KeySource,
+): Work<Omit<Selection, 'count'>> {
   const found: FoundKey[] = [];
   for (const each of keys) {
+    if (source.shouldPause()) yield;
     if (bounds !== undefined && !isWithin(each.row, bounds)) continue;
     if (found.length === limit) return { found, more: true };
     found.push(each);
@@ -71,18 +101,18 @@ function isWithin({ modRevision, createRevision }: KeyRow, bounds: RevisionBound
   );
 }
 
-/** Ties stay in key order, because `found` is in key order and the sort is stable. */
+/** Ties stay in key order, because they are so in `found`, and the sort is stable. */
 function inOrder(
   found: FoundKey[],
   { target, descending }: RangeOrder,
-  readValue: (row: KeyRow) => Uint8Array,
-): readonly FoundKey[] {
+  source: KeySource,
+): FoundKey[] {
   const sign = descending ? -1 : 1;
   switch (target) {
     case 'key':
-      return descending ? found.reverse() : found;
+      return descending ? found.sort((a, b) => compareBytes(b.key, a.key)) : found;
     case 'value': {
-      const valued = found.map((each) => ({ each, value: readValue(each.row) }));
+      const valued = found.map((each) => ({ each, value: source.valueOf(each.row) }));
       valued.sort((a, b) => sign * compareBytes(a.value, b.value));
       return valued.map(({ each }) => each);
     }

@@ -50,6 +50,11 @@ export class SpanCounts {
     if (hasStale) this.#spans = this.#spans.filter((span) => !isStale(span));
   }
 
+  /** Call when keys have changed without `change`. */
+  clear(): void {
+    this.#spans = [];
+  }
+
   #add(range: KeyRange, { count, isRest }: Pick<CountedSpan, 'count' | 'isRest'>): void {
     const { from, to } = ownedRange(range);
     this.#spans.push({ from, to, count, idleChanges: 0, isRest });

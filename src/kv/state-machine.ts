@@ -5,8 +5,6 @@ import {
   type ChangesPage,
   type ChangesRequest,
   type Command,
-  type Compact,
-  type CompactResult,
   changesRequestOf,
   changesResultOf,
   encodeAnswer,
@@ -20,14 +18,18 @@ import {
   type Query,
   RECEIPTS_LEVEL,
   type SessionRef,
-  type Skip,
-  type Txn,
-  type TxnResult,
   validateCommand,
-  validateOperation,
   validateQuery,
 } from '../api/index.ts';
-import { assert, ByteWriter, type OrderedStore, unreachable } from '../lib/index.ts';
+import {
+  assert,
+  atOnce,
+  ByteWriter,
+  isBytes,
+  type OrderedStore,
+  unreachable,
+  type Work,
+} from '../lib/index.ts';
 import { AUTH_LEVEL, Auth } from './access/auth.ts';
 import { Guard, type Sender, type UserRights } from './access/guard.ts';
 import { ALARMS_LEVEL, Alarms } from './alarms.ts';
@@ -45,11 +47,11 @@ import {
 } from './cluster.ts';
 import { Compaction } from './compaction.ts';
 import { answerRow } from './kept-answers.ts';
-import { changeLease, endLease, fixLeases, type LeaseParts } from './lease-commands.ts';
 import { Leases } from './leases.ts';
-import { KV_LIMITS, type KvLimits } from './limits.ts';
+import { KV_LIMITS, type KvLimits, PAUSE_LIMITS, type PauseLimits } from './limits.ts';
 import { MEMBERS_LEVEL, MemberRows, type Members } from './members.ts';
 import { Mvcc } from './mvcc.ts';
+import { Operations } from './operations.ts';
 import {
   type KvPosition,
   positionOf,
@@ -76,6 +78,7 @@ import { executeTxn } from './txn.ts';
 export interface KvStateMachineOptions {
   readonly store: OrderedStore;
   readonly limits?: KvLimits;
+  readonly pauses?: PauseLimits | undefined;
   readonly firstLevel?: number;
 }
 
@@ -87,10 +90,10 @@ export interface KvStateMachineOptions {
 export class KvStateMachine {
   readonly #store: OrderedStore;
   readonly #tables: Tables;
-  readonly #limits: KvLimits;
+  readonly #pauses: PauseLimits;
   readonly #leases: Leases;
   readonly #mvcc: Mvcc;
-  readonly #parts: LeaseParts;
+  readonly #operations: Operations;
   readonly #compaction: Compaction;
   readonly #sessions: Sessions;
   readonly #alarms: Alarms;
@@ -102,18 +105,18 @@ export class KvStateMachine {
   #index: number;
   readonly #time: StateTime;
   #cluster: ClusterState;
-  /** Changes that the commands of this batch made so far. */
-  #changes = 0;
+  #isApplying = false;
 
   /**
    * `firstLevel` is the feature level of a new state; default: the newest. A member starts at 1,
    * because older builds may execute the same log.
    * @throws ClusterLevelError, StateFormatError if a newer build wrote the store's rows.
    */
-  constructor({ store, limits = KV_LIMITS, firstLevel = LEVEL_MAX }: KvStateMachineOptions) {
+  constructor(options: KvStateMachineOptions) {
+    const { store, limits = KV_LIMITS, pauses = PAUSE_LIMITS, firstLevel = LEVEL_MAX } = options;
     this.#store = store;
     const cluster = clusterOf((table, key) => store.get(table, key));
-    const tables = new Tables(store);
+    const tables = new Tables(store, pauses);
     this.#tables = tables;
     const { index, term, hash } = readPositionRow(store.get(POSITION_TABLE, POSITION_KEYS.applied));
     this.#index = index;
@@ -122,18 +125,19 @@ export class KvStateMachine {
     tables.restoreHash(hash);
     const counters = readCounters(tables.get('counters', COUNTERS_KEY));
     const { revision, compactRevision, logTimeMs, termStart } = counters;
-    this.#limits = limits;
+    this.#pauses = pauses;
     const time = new StateTime({ tables, logTimeMs, termStart, term });
     this.#time = time;
     this.#leases = new Leases({ tables, limits, time });
     this.#mvcc = new Mvcc({ tables, limits, leases: this.#leases, revision, compactRevision });
-    this.#parts = { mvcc: this.#mvcc, leases: this.#leases };
     this.#compaction = new Compaction({ tables, limits, next: counters.compactionNext });
     this.#sessions = new Sessions({ tables, limits, nextId: counters.nextSessionId, time });
     this.#alarms = new Alarms(tables, limits.alarmsMax);
     this.#members = new MemberRows(tables);
     this.#auth = new Auth({ tables, limits, time, quotas: this.#mvcc.quotas });
     this.#guard = new Guard(this.#auth, this.#leases);
+    const parts = { mvcc: this.#mvcc, leases: this.#leases, compaction: this.#compaction };
+    this.#operations = new Operations({ ...parts, guard: this.#guard, limits });
   }
 
   /** Position after the last applied batch. */
@@ -226,9 +230,9 @@ export class KvStateMachine {
     return this.#time.logTimeMs;
   }
 
-  /** Hash of the whole replicated state, 32 hexadecimal digits. It is maintained incrementally. */
+  /** Hash of the whole replicated state after the last batch, 32 hexadecimal digits. */
   stateHash(): string {
-    return this.#tables.hash;
+    return this.#isApplying ? this.position.stateHash : this.#tables.hash;
   }
 
   /** The same from a full scan. */
@@ -243,25 +247,40 @@ export class KvStateMachine {
    *   the cluster's level is too new for this build. Both leave the state unchanged.
    */
   apply(batch: CommandBatch): Uint8Array[] {
+    return atOnce(this.applyInSteps(batch));
+  }
+
+  /**
+   * The same with pauses, if the batch is costly. During a pause, queries see the finished
+   * commands. `position` and `stateHash` stay those of the last batch. Do not flush the store then.
+   */
+  *applyInSteps(batch: CommandBatch): Work<Uint8Array[]> {
     const { index, term, timeMs } = batch;
     assert(index > this.#index, 'batch applied again', { index, applied: this.#index });
     // Detect an unsupported level before changing anything.
     for (const command of batch.commands) decodeClusterCommand(command);
+    this.#isApplying = true;
     this.#time.advance({ term, timeMs }, this.level);
     this.#sessions.endExpired(this.level);
-    this.#leases.startBatch();
-    this.#changes = 0;
     if (this.#index === 0 && this.level > 1) this.#saveCluster();
-    this.#endExpiredLeases();
-    const answers = batch.commands.map((command) => this.#applyCommand(command));
+    const { effort } = this.#tables;
+    let pausedAt = effort.rows;
+    yield* this.#operations.startBatch(this.level);
+    const answers: Uint8Array[] = [];
+    for (const command of batch.commands) {
+      if (effort.rows - pausedAt > this.#pauses.rowsAtOnce) {
+        yield;
+        pausedAt = effort.rows;
+      }
+      answers.push(yield* this.#applyCommand(command));
+    }
     if (batch.change != null) this.#members.follow(batch.change);
     this.#sessions.flush();
-    this.#mvcc.endBatch();
-    const { level } = this;
-    this.#compaction.advance(this.#mvcc.compactRevision, { changes: this.#changes, level });
+    this.#operations.endBatch(this.level);
     this.#saveCounters();
     this.#index = index;
     this.#savePosition(batch);
+    this.#isApplying = false;
     return answers;
   }
 
@@ -287,12 +306,12 @@ export class KvStateMachine {
     const rights = this.#guard.rightsOf(caller);
     this.#guard.demandQuery(rights, query);
     const { revision } = this.#mvcc;
-    this.#mvcc.begin(answerBytesMax);
+    this.#mvcc.beginQuery(answerBytesMax);
     switch (query.type) {
       case 'range':
-        return page === true ? this.#mvcc.page(query) : this.#mvcc.range(query);
+        return atOnce(page === true ? this.#mvcc.page(query) : this.#mvcc.range(query));
       case 'txn':
-        return executeTxn(this.#mvcc, query);
+        return atOnce(executeTxn(this.#mvcc, query));
       case 'resolve':
         return this.#sessions.resolve(query, rights);
       case 'leaseTimeToLive': {
@@ -311,20 +330,21 @@ export class KvStateMachine {
 
   // ── commands ─────────────────────────────────────────────────────────────────────────────────
 
-  #applyCommand(bytes: Uint8Array): Uint8Array {
+  *#applyCommand(bytes: Uint8Array): Work<Uint8Array> {
     if (isClusterCommand(bytes)) return encodeAnswer(this.#applyClusterCommand(bytes));
     if (isMemberCommand(bytes)) return encodeAnswer(this.#applyMemberCommand(bytes));
     const call = this.level >= AUTH_LEVEL && isCall(bytes) ? decodedCall(bytes) : null;
     // Access errors take precedence over all other checks.
     try {
-      return this.#applyFrom(call?.caller, bytes, call?.commandAt ?? 0);
+      const answer = this.#applyFrom(call?.caller, bytes, call?.commandAt ?? 0);
+      return isBytes(answer) ? answer : yield* answer;
     } catch (cause) {
       return encodeAnswer(errorOf(cause));
     }
   }
 
   /** The command begins at `at`. @throws KvError if the sender is unknown or lacks permission. */
-  #applyFrom(sender: Sender, bytes: Uint8Array, at: number): Uint8Array {
+  #applyFrom(sender: Sender, bytes: Uint8Array, at: number): Uint8Array | Work<Uint8Array> {
     const rights = this.#guard.rightsOf(sender);
     if (isAlarmCommand(bytes, at)) {
       this.#guard.demandRoot(rights);
@@ -342,9 +362,7 @@ export class KvStateMachine {
     const command = decodedCommand(bytes, at, this.level);
     if (command === null) return encodeAnswer(NOT_A_COMMAND);
     if (command.type !== 'operation') return encodeAnswer(this.#applyToSession(command, rights));
-    const { session, operation } = command;
-    if (session === null) return encodeAnswer(this.#execute(operation, rights));
-    return this.#applyInSession(session, operation, rights);
+    return this.#applyOperation(command.session, command.operation, rights);
   }
 
   #applyClusterCommand(bytes: Uint8Array): Answer {
@@ -389,89 +407,22 @@ export class KvStateMachine {
   }
 
   /**
-   * Executes exactly once. A retry gets the stored answer, even if that was a refusal.
+   * In a session it runs exactly once. A retry gets the stored answer, even if that was a refusal.
    * @throws KvError if the session rejects the command, which then uses up no seq.
    */
-  #applyInSession(ref: SessionRef, operation: Operation, rights: UserRights | null): Uint8Array {
-    const admission = this.#sessions.admit(ref, rights, this.level);
-    if (admission.type === 'answered') return admission.answer;
-    const result = this.#execute(operation, rights);
+  *#applyOperation(
+    ref: SessionRef | null,
+    operation: Operation,
+    rights: UserRights | null,
+  ): Work<Uint8Array> {
+    const admission = ref === null ? null : this.#sessions.admit(ref, rights, this.level);
+    if (admission?.type === 'answered') return admission.answer;
+    const result = yield* this.#operations.execute(operation, rights, this.level);
     const answer = encodeAnswer(result);
+    if (admission === null) return answer;
     const row = result.type === 'error' ? answer : answerRow(operation, answer, this.level);
     this.#sessions.record(admission.session, row);
     return answer;
-  }
-
-  #execute(operation: Operation, rights: UserRights | null): Answer {
-    // Avoid `answerOf`, because a closure per command is too costly.
-    try {
-      refuse(validateOperation(operation));
-      this.#guard.demandOperation(rights, operation);
-      if (operation.type === 'skip') return { type: 'skip' };
-      fixLeases(operation, this.#leases, this.level);
-      this.#mvcc.begin();
-      const result = this.#change(operation);
-      this.#changes += this.#mvcc.commit();
-      return result;
-    } catch (cause) {
-      return errorOf(cause);
-    }
-  }
-
-  /** A refused single operation has changed nothing. A refused transaction may have partly run. */
-  #change(operation: Exclude<Operation, Skip>): Answer {
-    switch (operation.type) {
-      case 'put':
-        return this.#mvcc.put(operation);
-      case 'append':
-        return this.#mvcc.append(operation);
-      case 'delete':
-        return this.#mvcc.delete(operation);
-      case 'txn':
-        return this.#changeAllOrNothing(operation);
-      case 'compact':
-        return this.#compact(operation);
-      case 'leaseGrant':
-      case 'leaseKeepAlive':
-      case 'leaseRevoke':
-        return changeLease(operation, this.#parts);
-      default:
-        return unreachable(operation);
-    }
-  }
-
-  #changeAllOrNothing(txn: Txn): TxnResult {
-    this.#tables.startJournal();
-    try {
-      const result = executeTxn(this.#mvcc, txn);
-      this.#mvcc.quotas.demandRoom();
-      this.#tables.dropJournal();
-      return result;
-    } catch (cause) {
-      this.#tables.rollBack();
-      throw cause;
-    }
-  }
-
-  #compact({ revision }: Compact): CompactResult {
-    const previous = this.#mvcc.compactRevision;
-    this.#mvcc.compactTo(revision);
-    this.#compaction.start(previous);
-    return { type: 'compact', revision: this.#mvcc.revision };
-  }
-
-  // ── leases ───────────────────────────────────────────────────────────────────────────────────
-
-  /** Deletes each expired lease with its keys in one revision, up to the batch's row limit. */
-  #endExpiredLeases(): void {
-    let rowsLeft = this.#limits.expiryRowsPerBatchMax;
-    while (rowsLeft > 0) {
-      const lease = this.#leases.takeExpired(this.level);
-      if (lease === null) return;
-      this.#mvcc.begin();
-      rowsLeft -= endLease(lease, this.#parts) + 1;
-      this.#changes += this.#mvcc.commit();
-    }
   }
 
   // ── counters and position ────────────────────────────────────────────────────────────────────

@@ -60,8 +60,11 @@ interface Attachment {
  */
 export class StateView {
   readonly #rows: Pick<OrderedStore, 'get' | 'range'>;
+  readonly #live: StateView['span'] | null;
 
-  constructor(rows: Pick<OrderedStore, 'get' | 'range'>) {
+  /** `live`: the machine on these rows. Inside a batch, it is ahead of the stored counters. */
+  constructor(rows: Pick<OrderedStore, 'get' | 'range'>, live: StateView['span'] | null = null) {
+    this.#live = live;
     this.#rows = rows;
   }
 
@@ -70,6 +73,10 @@ export class StateView {
    * compacted rows still await removal.
    */
   get span(): { revision: number; compactRevision: number; compacting: boolean } {
+    if (this.#live !== null) {
+      const { revision, compactRevision, compacting } = this.#live;
+      return { revision, compactRevision, compacting };
+    }
     const counters = readCounters(this.#rows.get('counters', COUNTERS_KEY));
     const { revision, compactRevision, compactionNext } = counters;
     return { revision, compactRevision, compacting: compactionNext !== null };

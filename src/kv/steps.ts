@@ -5,24 +5,25 @@ import {
   type Increment,
   type IncrementResult,
   incremented,
+  type KeyValue,
   type Move,
   type MoveResult,
   movedKey,
   type Put,
   singleKey,
 } from '../api/index.ts';
-import { unreachable } from '../lib/index.ts';
+import { unreachable, type Work } from '../lib/index.ts';
 import type { Mvcc } from './mvcc.ts';
 
 /* These steps run only inside transactions, which roll back after a refusal. */
 
 /** @throws KvError if the step is refused. */
-export function executeComputed(mvcc: Mvcc, step: ComputedStep): ComputedResult {
+export function* executeComputed(mvcc: Mvcc, step: ComputedStep): Work<ComputedResult> {
   switch (step.type) {
     case 'increment':
       return executeIncrement(mvcc, step);
     case 'move':
-      return executeMove(mvcc, step);
+      return yield* executeMove(mvcc, step);
     default:
       return unreachable(step);
   }
@@ -37,10 +38,11 @@ function executeIncrement(mvcc: Mvcc, { key, by, lease }: Increment): IncrementR
 }
 
 /** @throws KvError INVALID_ARGUMENT for a new name that is too long; TOO_LARGE; as `Mvcc.put`. */
-function executeMove(mvcc: Mvcc, move: Move): MoveResult {
+function* executeMove(mvcc: Mvcc, move: Move): Work<MoveResult> {
   const chosen: { readonly from: Uint8Array; readonly put: Put }[] = [];
   let bytes = 0;
   for (const { key, row } of mvcc.keys(move.range)) {
+    if (mvcc.shouldPause()) yield;
     const target = movedKey(move, key);
     if (mvcc.find(target) !== null) continue;
     const value = mvcc.valueOf(row).slice();
@@ -48,13 +50,14 @@ function executeMove(mvcc: Mvcc, move: Move): MoveResult {
     bytes += target.length + value.length;
     if (chosen.length === move.limit || bytes >= API_LIMITS.pageBytes) break;
   }
-  const kvs = chosen.map(({ from, put }) => {
-    mvcc.delete({ type: 'delete', range: singleKey(from), prevKv: false });
+  const kvs: KeyValue[] = [];
+  for (const { from, put } of chosen) {
+    yield* mvcc.delete({ type: 'delete', range: singleKey(from), prevKv: false });
     const { revision } = mvcc.put(put);
     const { key, value, lease } = put;
     const kv = { key, value, createRevision: revision, modRevision: revision, version: 1 };
-    return mvcc.spend(lease === undefined ? kv : { ...kv, lease });
-  });
+    kvs.push(mvcc.spend(lease === undefined ? kv : { ...kv, lease }));
+  }
   return { type: 'move', revision: mvcc.visibleRevision, kvs };
 }
 

@@ -3,9 +3,12 @@ import {
   type KeySpan,
   type OrderedStore,
   type RangeSpan,
+  type StoreDraft,
   type StoreEntry,
 } from '../lib/index.ts';
 import { CreationOrders } from './creation-orders.ts';
+import { Effort } from './effort.ts';
+import { PAUSE_LIMITS, type PauseLimits } from './limits.ts';
 import { RowSetHash } from './row-hash.ts';
 import { SpanCounts } from './span-counts.ts';
 import { newTally, type OperationTally } from './tally.ts';
@@ -76,7 +79,13 @@ interface JournalEntry {
 export class Tables {
   readonly tally: OperationTally = newTally();
   readonly creationOrders = new CreationOrders();
+  readonly effort: Effort;
+  readonly #pauses: PauseLimits;
   readonly #store: OrderedStore;
+  /** The store, if these tables are a draft. */
+  #draft: StoreDraft | null = null;
+  /** Created keys minus deleted ones; null if there were neither. */
+  #addedKeys: number | null = null;
   readonly #hash = new RowSetHash();
   /** Number of keys; null until first needed. */
   #keys: number | null = null;
@@ -84,14 +93,20 @@ export class Tables {
   #historyBytes = 0;
   /** Changes since `startJournal`, oldest first; null when not journaling. */
   #journal: JournalEntry[] | null = null;
+  /** The counters at `startJournal`. */
+  #journalStart = { tally: newTally(), historyBytes: 0 };
 
-  constructor(store: OrderedStore) {
+  constructor(store: OrderedStore, pauses: PauseLimits = PAUSE_LIMITS) {
+    this.#pauses = pauses;
+    this.effort = new Effort(pauses.rowsAtOnce);
     this.#store = store;
   }
 
   /** The row, or null. It is a view, valid until the table's next change. */
   get(table: TableName, key: Uint8Array): Uint8Array | null {
-    return this.#store.get(table, key);
+    const row = this.#store.get(table, key);
+    this.effort.addRow(row?.length ?? 0);
+    return row;
   }
 
   /** Number of keys. The first call counts them, at 30 ms per million. */
@@ -103,6 +118,7 @@ export class Tables {
   /** `was`: the old row; null for an insert. */
   put(table: TableName, key: Uint8Array, row: Uint8Array, was: Uint8Array | null): void {
     this.#journal?.push({ table, key: key.slice(), was: was?.slice() ?? null });
+    this.effort.addRow(key.length + row.length);
     if (table === 'history') this.#historyBytes += row.length;
     if (was === null && table === 'keys') this.#keyChanged(key, row, 1);
     if (was === null) this.#hash.add(HASHED_TABLES[table], key, row);
@@ -112,6 +128,7 @@ export class Tables {
 
   remove(table: TableName, key: Uint8Array, was: Uint8Array): void {
     this.#journal?.push({ table, key: key.slice(), was: was.slice() });
+    this.effort.addRow(key.length + was.length);
     if (table === 'keys') this.#keyChanged(key, was, -1);
     this.#hash.remove(HASHED_TABLES[table], key, was);
     this.#store.remove(table, key);
@@ -139,6 +156,7 @@ export class Tables {
 
   #keyChanged(key: Uint8Array, row: Uint8Array, by: 1 | -1): void {
     if (this.#keys !== null) this.#keys += by;
+    this.#addedKeys = (this.#addedKeys ?? 0) + by;
     this.#spanCounts.change(key, by);
     this.creationOrders.change(key, row, by);
   }
@@ -149,11 +167,12 @@ export class Tables {
   startJournal(): void {
     assert(this.#journal === null, 'journal inside a journal');
     this.#journal = [];
+    this.#journalStart = { tally: { ...this.tally }, historyBytes: this.#historyBytes };
   }
 
   /** Whether current changes can be rolled back. */
-  get hasJournal(): boolean {
-    return this.#journal !== null;
+  get canUndo(): boolean {
+    return this.#journal !== null || this.#draft !== null;
   }
 
   dropJournal(): void {
@@ -170,6 +189,52 @@ export class Tables {
       if (was !== null) this.put(table, key, was, now);
       else if (now !== null) this.remove(table, key, now);
     }
+  }
+
+  /** Like `rollBack`, for work that will start again. It must not count twice. */
+  forgetAttempt(): void {
+    this.rollBack();
+    Object.assign(this.tally, this.#journalStart.tally);
+    this.#historyBytes = this.#journalStart.historyBytes;
+  }
+
+  get hasDrafts(): boolean {
+    return this.#store.draft !== undefined;
+  }
+
+  /** A copy whose changes stay invisible here. These tables must not change until `endDraft`. */
+  draft(): Tables {
+    const store = this.#store.draft?.();
+    assert(store !== undefined, 'the store has no drafts');
+    const draft = new Tables(store, { ...this.#pauses, rowsAtOnce: this.#pauses.rowsPerStep });
+    draft.#draft = store;
+    draft.#keys = this.#keys;
+    draft.restoreHash(this.saveHash());
+    return draft;
+  }
+
+  /** See `StoreDraft.noteRemovals`. Only a draft can remove enough rows to need it. */
+  noteRemovals(table: TableName, span: KeySpan & { readonly to: Uint8Array }): void {
+    this.#draft?.noteRemovals(table, span);
+  }
+
+  /** Takes over the changes of a draft. */
+  adopt(draft: Tables): void {
+    assert(draft.#draft !== null, 'not a draft');
+    draft.#draft.adopt();
+    this.restoreHash(draft.saveHash());
+    if (draft.#addedKeys === null) return;
+    if (this.#keys !== null) this.#keys += draft.#addedKeys;
+    this.#spanCounts.clear();
+    this.creationOrders.clear();
+  }
+
+  /** Its work counts even if it was not adopted, like that of a rolled-back command. */
+  endDraft(draft: Tables): void {
+    draft.#store.close();
+    this.#historyBytes += draft.#historyBytes;
+    const names = Object.keys(this.tally) as (keyof OperationTally)[];
+    for (const name of names) this.tally[name] += draft.tally[name];
   }
 
   // ── hash ─────────────────────────────────────────────────────────────────────────────────────

@@ -6,7 +6,7 @@ import {
   type TxnOperationResult,
   type TxnResult,
 } from '../api/index.ts';
-import { compareBytes, unreachable } from '../lib/index.ts';
+import { compareBytes, unreachable, type Work } from '../lib/index.ts';
 import { type Mvcc, ownedKeyValue } from './mvcc.ts';
 import type { KeyRow } from './rows.ts';
 import { executeComputed } from './steps.ts';
@@ -23,10 +23,10 @@ type Step = Exclude<TxnOperation, Txn> | { readonly type: 'nested'; readonly pla
  * Executes a well-formed transaction.
  * @throws KvError if a part is refused. The caller must then roll back the earlier writes.
  */
-export function executeTxn(mvcc: Mvcc, txn: Txn): TxnResult {
-  const plan = planTxn(mvcc, txn);
+export function* executeTxn(mvcc: Mvcc, txn: Txn): Work<TxnResult> {
+  const plan = yield* planTxn(mvcc, txn);
   if (operationsOf(plan) > 1) mvcc.tally.txns++;
-  return runPlan(mvcc, plan);
+  return yield* runPlan(mvcc, plan);
 }
 
 function operationsOf({ steps }: Plan): number {
@@ -36,38 +36,43 @@ function operationsOf({ steps }: Plan): number {
   );
 }
 
-function planTxn(mvcc: Mvcc, txn: Txn): Plan {
-  const succeeded = txn.compares.every((compare) => holds(mvcc, compare));
+function* planTxn(mvcc: Mvcc, txn: Txn): Work<Plan> {
+  const succeeded = yield* holdAll(mvcc, txn.compares);
   const operations = succeeded ? txn.success : txn.failure;
-  const steps = operations.map((operation): Step => {
-    if (operation.type !== 'txn') return operation;
-    return { type: 'nested', plan: planTxn(mvcc, operation) };
-  });
+  const steps: Step[] = [];
+  for (const operation of operations) {
+    if (operation.type !== 'txn') steps.push(operation);
+    else steps.push({ type: 'nested', plan: yield* planTxn(mvcc, operation) });
+  }
   return { succeeded, steps };
 }
 
-function runPlan(mvcc: Mvcc, plan: Plan): TxnResult {
-  const results = plan.steps.map((step) => runStep(mvcc, step));
+function* runPlan(mvcc: Mvcc, plan: Plan): Work<TxnResult> {
+  const results: TxnOperationResult[] = [];
+  for (const step of plan.steps) {
+    if (mvcc.shouldPause()) yield;
+    results.push(yield* runStep(mvcc, step));
+  }
   return { type: 'txn', revision: mvcc.visibleRevision, succeeded: plan.succeeded, results };
 }
 
-function runStep(mvcc: Mvcc, step: Step): TxnOperationResult {
+function* runStep(mvcc: Mvcc, step: Step): Work<TxnOperationResult> {
   switch (step.type) {
     case 'put':
       return mvcc.put(step);
     case 'append':
       return mvcc.append(step);
     case 'delete':
-      return mvcc.delete(step);
+      return yield* mvcc.delete(step);
     case 'range': {
-      const result = mvcc.range(step);
+      const result = yield* mvcc.range(step);
       // Copy the views, because later operations may change their table.
       return { ...result, kvs: result.kvs.map(ownedKeyValue) };
     }
     case 'nested':
-      return runPlan(mvcc, step.plan);
+      return yield* runPlan(mvcc, step.plan);
     default:
-      return executeComputed(mvcc, step);
+      return yield* executeComputed(mvcc, step);
   }
 }
 
@@ -81,19 +86,30 @@ const MISSING: KeyRow = {
   lease: null,
 };
 
+function* holdAll(mvcc: Mvcc, compares: readonly Compare[]): Work<boolean> {
+  for (const compare of compares) {
+    if (mvcc.shouldPause()) yield;
+    if (!(yield* holds(mvcc, compare))) return false;
+  }
+  return true;
+}
+
 /**
  * True if the condition holds for every key of the range. An empty range acts as one key whose
  * numbers are all zero, so `createRevision equal 0` tests absence. A value compare then fails.
  */
-function holds(mvcc: Mvcc, compare: Compare): boolean {
+function* holds(mvcc: Mvcc, compare: Compare): Work<boolean> {
   const { range, operand } = compare;
-  if (operand.target === 'unchangedSince' && mvcc.mayHaveLost(range, operand.value)) return false;
+  if (operand.target === 'unchangedSince' && (yield* mvcc.mayHaveLost(range, operand.value))) {
+    return false;
+  }
   if (isSingleKey(range)) {
     const row = mvcc.find(range.from);
     return row === null ? holdsForMissing(mvcc, compare) : holdsFor(mvcc, compare, row);
   }
   let empty = true;
   for (const { row } of mvcc.keys(range)) {
+    if (mvcc.shouldPause()) yield;
     empty = false;
     if (!holdsFor(mvcc, compare, row)) return false;
   }

@@ -23,7 +23,14 @@ export { errorFields } from './error-fields.ts';
 export { IntMap } from './int-map.ts';
 export { jsonLossOf } from './json-loss.ts';
 export { oneLine } from './one-line.ts';
-export type { KeySpan, OrderedStore, RangeSpan, StoreEntry, ValueRest } from './ordered-store.ts';
+export type {
+  KeySpan,
+  OrderedStore,
+  RangeSpan,
+  StoreDraft,
+  StoreEntry,
+  ValueRest,
+} from './ordered-store.ts';
 export { Prng } from './prng.ts';
 export { ProtoReader, ProtoWriter, TooManyFieldsError } from './proto.ts';
 export * from './proto-table.ts';
@@ -32,4 +39,5 @@ export { misspelled, suggest } from './suggest.ts';
 export { asError, codeOf, nullOn } from './thrown.ts';
 export { utf8Bytes, utf8String } from './utf8.ts';
 export { withoutLogin } from './without-login.ts';
+export { atOnce, type Work } from './work.ts';
 export { ByteWriter } from './writer.ts';

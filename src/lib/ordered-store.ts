@@ -20,8 +20,18 @@ export interface OrderedStore {
   range(table: string, span: RangeSpan): Iterable<StoreEntry>;
   /** Number of entries with `from` ≤ key < `to`. */
   count(table: string, span: KeySpan): number;
+  /** Starts a draft. Until it is closed, this store may be read, but not changed or flushed. */
+  draft?(): StoreDraft;
   /** Frees what the store holds. Safe to call twice; nothing else may be called afterwards. */
   close(): void;
+}
+
+/** A cheap copy of a store. Its iterations and views may last over several turns. */
+export interface StoreDraft extends OrderedStore {
+  /** Call after removing many neighbouring rows. Reads then skip the span if it is empty. */
+  noteRemovals(table: string, span: KeySpan & { readonly to: Uint8Array }): void;
+  /** Makes its changes those of the store, at once. Only `close` may follow. */
+  adopt(): void;
 }
 
 /** Keys with `from` ≤ key < `to`; null: no upper bound. */

@@ -1,8 +1,8 @@
-import { EMPTY_BYTES } from '../lib/index.ts';
+import { atOnce, EMPTY_BYTES, type Work } from '../lib/index.ts';
 import type { Entry, Raft } from '../raft/index.ts';
 import { decodeBatch } from './batch.ts';
 import type { LogTime } from './log-time.ts';
-import type { StateMachine } from './state-machine.ts';
+import type { CommandBatch, StateMachine } from './state-machine.ts';
 
 /** Applies a committed entry, and returns one answer for each of its proposers. */
 export function applyEntry(
@@ -11,6 +11,16 @@ export function applyEntry(
   raft: Pick<Raft, 'role' | 'confAt'>,
   logTime: LogTime,
 ): readonly Uint8Array[] {
+  return atOnce(entryWork(entry, machine, raft, logTime));
+}
+
+/** The same as work, which may run after the log has dropped the entry. */
+export function entryWork(
+  entry: Entry,
+  machine: StateMachine,
+  raft: Pick<Raft, 'role' | 'confAt'>,
+  logTime: LogTime,
+): Work<readonly Uint8Array[]> {
   const { index, term } = entry;
   const batch = entry.kind === 'command' ? decodeBatch(entry.data) : null;
   const leads = raft.role === 'leader';
@@ -20,7 +30,12 @@ export function applyEntry(
   const brings = entry.kind === 'confChange' || index === 1;
   const confState = brings ? raft.confAt(index) : null;
   const applied = { index, term, timeMs, commands, confState };
-  if (entry.kind !== 'confChange') return machine.apply(applied);
-  machine.apply({ ...applied, context: entry.change.context });
-  return [EMPTY_BYTES];
+  const isChange = entry.kind === 'confChange';
+  return steps(machine, isChange ? { ...applied, context: entry.change.context } : applied);
+}
+
+function* steps(machine: StateMachine, batch: CommandBatch): Work<readonly Uint8Array[]> {
+  const work = machine.applyInSteps?.(batch);
+  const answers = work === undefined ? machine.apply(batch) : yield* work;
+  return batch.context === undefined ? answers : [EMPTY_BYTES];
 }

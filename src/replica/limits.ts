@@ -2,7 +2,7 @@
 export interface ReplicaLimits {
   /** Command bytes in one log entry; a turn's commands beyond it go into a second entry. */
   readonly entryBytesMax: number;
-  /** Commands in one log entry. An entry is applied whole, so both bounds keep turns short. */
+  /** Commands in one log entry. Within both bounds, most entries are applied without a pause. */
   readonly entryCommandsMax: number;
   /** Time for applying entries in one turn, and again for serving reads. The rest waits. */
   readonly turnMs: number;

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, test } from 'vitest';
-import type { ReadOutcome } from './index.ts';
+import type { ReadOutcome, StateMachine } from './index.ts';
 import { Group, type TestMember } from './testing/group.ts';
 
 const NOTHING = { count: 0, bytes: 0, ageMs: 0 };
@@ -128,4 +128,23 @@ test('a cheap read passes costly ones, and those do not time out in their queue'
   group.clock.advance(6_000);
   expect(probe.endedMs).toBeLessThan(startMs + 100);
   expect(outcomes).toEqual(Array(1_000).fill('confirmed'));
+});
+
+/** Lets the next entry take `durationMs` at the leader, in steps of 5 ms. */
+function makeCostly(durationMs: number): void {
+  const state: StateMachine = leader.state;
+  let leftMs = durationMs;
+  state.applyInSteps = function* (batch) {
+    for (; leftMs > 0; leftMs -= 5) yield group.clock.sleep(5);
+    return state.apply(batch);
+  };
+}
+
+test('a costly entry stops no heartbeat, and neither commands nor log time run out', () => {
+  makeCostly(3_000);
+  const startMs = leader.replica.logTimeMs();
+  const calls = proposeMany(2, 64 * 1024);
+  expect(longestSilenceMs(() => calls[1]?.outcome != null)).toBeLessThan(100);
+  expect(calls.map(({ outcome }) => outcome?.type)).toEqual(['applied', 'applied']);
+  expect(leader.replica.logTimeMs() - startMs).toBeLessThan(300);
 });

@@ -1,4 +1,4 @@
-import type { Clock, Log } from '../io/index.ts';
+import type { Clock, Log, Pace } from '../io/index.ts';
 import type { ConfState, MemberId, Message, RaftLimits } from '../raft/index.ts';
 import type { SnapshotMessage } from '../transport/index.ts';
 import type { Wal } from '../wal/index.ts';
@@ -18,6 +18,8 @@ export interface ReplicaOptions {
   /** Hands over a message of a snapshot's transfer; false when it was not taken. */
   readonly sendBulk: (message: SnapshotMessage) => boolean;
   readonly clock: Clock;
+  /** Runs the steps of a costly entry. Default: a pacer of its own. */
+  readonly pacer?: Pace;
   readonly random: { uint32(): number };
   readonly log: Log;
   readonly timing: ReplicaTiming;

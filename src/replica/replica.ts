@@ -1,30 +1,25 @@
-import { awakeClock, type Clock } from '../io/index.ts';
+import { awakeClock, type Clock, Pacer } from '../io/index.ts';
 import { assert, InvariantViolation } from '../lib/index.ts';
-import {
-  type ConfChange,
-  type ConfState,
-  type Entry,
-  type MemberId,
-  type MemberProgress,
-  type Message,
-  type ProposeRefusal,
-  RAFT_LIMITS,
+import type {
+  ConfChange,
+  ConfState,
+  Entry,
+  MemberId,
+  MemberProgress,
+  Message,
+  ProposeRefusal,
   Raft,
-  type Ready,
-  type SnapshotMeta,
+  Ready,
+  SnapshotMeta,
 } from '../raft/index.ts';
 import type { SnapshotMessage } from '../transport/index.ts';
-import { applyEntry } from './apply.ts';
+import { Applier } from './applier.ts';
+import { entryWork } from './apply.ts';
 import { type Backlog, isCongested } from './backlog.ts';
 import { encodeBatch } from './batch.ts';
 import { type DiskPipeline, openDiskPipeline } from './disk-pipeline.ts';
 import { DiskWatch } from './disk-watch.ts';
-import {
-  COMPACTION_LIMITS,
-  REPLICA_LIMITS,
-  type ReplicaLimits,
-  SNAPSHOT_LIMITS,
-} from './limits.ts';
+import { REPLICA_LIMITS, type ReplicaLimits } from './limits.ts';
 import { LogTime } from './log-time.ts';
 import { CommitNotices } from './notices.ts';
 import type { ReplicaOptions } from './options.ts';
@@ -32,7 +27,7 @@ import type { Refusal } from './outcome.ts';
 import { ParkedCommands, type ProposeDone } from './parked.ts';
 import { type Proposal, Proposals } from './proposals.ts';
 import { PendingReads, type ReadDone } from './reads.ts';
-import { raftStart } from './recovery.ts';
+import { electionTicksOf, keeperOptionsOf, openRaft } from './setup.ts';
 import { StateKeeper } from './state-keeper.ts';
 import type { ReplicaStatus } from './status.ts';
 import { Ticker } from './ticker.ts';
@@ -48,8 +43,9 @@ export class Replica {
   readonly #raft: Raft;
   readonly #disk: DiskPipeline;
   readonly #keeper: StateKeeper;
+  readonly #applier: Applier;
   readonly #ticker: Ticker;
-  /** Clock for timeouts and log time. It skips process pauses, so they expire nothing. */
+  /** Clock for timeouts and log time. Process pauses and costly entries must expire nothing. */
   readonly #awake: Clock;
   readonly #diskWatch: DiskWatch;
   readonly #logTime: LogTime;
@@ -72,30 +68,30 @@ export class Replica {
     this.#limits = { ...REPLICA_LIMITS, ...options.limits };
     this.#proposals = new Proposals(this.#limits);
     const { timing, wal, clock, stateMachine } = options;
-    const electionTimeoutTicks = Math.max(2, Math.round(timing.electionTimeoutMs / timing.tickMs));
     this.#applied = stateMachine.durable.index;
-    this.#raft = new Raft({
-      id: options.id,
-      ...raftStart(stateMachine.durable, wal.recovery),
-      random: options.random,
-      electionTimeoutTicks,
-      heartbeatTicks: Math.max(1, Math.round(timing.heartbeatMs / timing.tickMs)),
-      limits: { ...RAFT_LIMITS, ...options.raftLimits },
-    });
+    this.#raft = openRaft(options);
     this.#confState = this.#raft.confState;
     this.#notices = new CommitNotices({
       clock,
       delayMs: this.#limits.noticeDelayMs,
       send: options.send,
     });
-    const catchUpTicksMax = Math.floor(electionTimeoutTicks / 2);
-    this.#awake = awakeClock(clock, (catchUpTicksMax + 1) * timing.tickMs);
+    const catchUpTicksMax = Math.floor(electionTicksOf(timing) / 2);
+    const gapMaxMs = (catchUpTicksMax + 1) * timing.tickMs;
+    this.#applier = new Applier({
+      clock,
+      pacer: options.pacer ?? new Pacer(clock),
+      guard: (run) => this.#guard(run),
+      onApplied: (entry, answers, isLate) => this.#onApplied(entry, answers, isLate),
+    });
+    this.#awake = awakeClock(clock, gapMaxMs, () => this.#applier.stalledMs > gapMaxMs);
     this.#logTime = new LogTime(() => this.#awake.nowMs(), stateMachine.logTimeMs);
     this.#diskWatch = new DiskWatch(options, this.#raft, this.#limits.diskStalledMs);
     this.#keeper = this.#openKeeper();
     this.#disk = openDiskPipeline({
       wal,
-      install: (snapshot, done) => this.#keeper.install(snapshot, done),
+      install: (snapshot, done) =>
+        this.#applier.whenIdle(() => this.#keeper.install(snapshot, done)),
       onDurable: (ready) => this.#durable(ready),
     });
     this.#ticker = new Ticker({
@@ -117,17 +113,10 @@ export class Replica {
   }
 
   #openKeeper(): StateKeeper {
-    const { id, stateMachine, wal, log, sendBulk } = this.#options;
     return new StateKeeper({
-      id,
-      machine: stateMachine,
+      ...keeperOptionsOf(this.#options),
       raft: this.#raft,
-      wal,
       clock: this.#awake,
-      log,
-      sendBulk,
-      limits: { ...COMPACTION_LIMITS, ...this.#options.compaction },
-      snapshotLimits: { ...SNAPSHOT_LIMITS, ...this.#options.snapshotLimits },
       flushStalledMs: this.#limits.flushStalledMs,
       step: (message) => {
         this.#raft.step(message);
@@ -305,7 +294,7 @@ export class Replica {
   async #close(): Promise<void> {
     this.#stop();
     try {
-      await this.#keeper.finish(this.#failed ? null : this.#applied);
+      await this.#keeper.finish(this.#failed || this.#applier.isInsideEntry ? null : this.#applied);
     } finally {
       await this.#options.wal.close();
     }
@@ -363,7 +352,10 @@ export class Replica {
     if (ready.snapshot !== null) this.#keeper.accept(ready.snapshot);
     this.#disk.write(ready);
     for (const state of ready.readStates) this.#reads.confirm(state, this.#notLeader());
-    for (const entry of ready.committedEntries) this.#apply(entry);
+    for (const entry of ready.committedEntries) {
+      const { stateMachine } = this.#options;
+      this.#applier.add(entry, entryWork(entry, stateMachine, this.#raft, this.#logTime));
+    }
   }
 
   /** Raft's InstallSnapshot starts the transfer of the state, on the bulk lane. */
@@ -413,13 +405,13 @@ export class Replica {
     this.#parked.park({ index, term, proposedMs: this.#awake.nowMs(), bytes, waiters });
   }
 
-  #apply(entry: Entry): void {
-    assert(entry.index === this.#applied + 1, 'an entry was skipped or applied twice', {
-      index: entry.index,
+  #onApplied(entry: Entry, answers: readonly Uint8Array[], isLate: boolean): void {
+    const { index, term } = entry;
+    assert(index === this.#applied + 1, 'an entry was skipped or applied twice', {
+      index,
       applied: this.#applied,
     });
-    const { index, term } = entry;
-    const answers = applyEntry(entry, this.#options.stateMachine, this.#raft, this.#logTime);
+    if (isLate) this.#schedule();
     this.#applied = index;
     this.#raft.applied(index);
     this.#keeper.applied(entry);
@@ -486,6 +478,7 @@ export class Replica {
     this.#stopped = true;
     this.#ticker.stop();
     this.#keeper.stop();
+    this.#applier.stop();
     this.#notices.drop();
     const waiters = this.#proposals.take().flatMap((proposal) => proposal.waiters);
     for (const done of waiters) done({ type: 'stopped' });

@@ -1,3 +1,4 @@
+import type { Work } from '../lib/index.ts';
 import type { ConfState } from '../raft/index.ts';
 
 /** One log entry, as the state machine gets it. */
@@ -49,6 +50,8 @@ export interface StateMachine {
   readonly lacksRoom?: boolean;
   /** Executes a batch; one answer per command, in order. Must not throw on any bytes. */
   apply(batch: CommandBatch): Uint8Array[];
+  /** The same with pauses. A flush must wait for its end, or fail if it is given up. */
+  applyInSteps?(batch: CommandBatch): Work<Uint8Array[]>;
   /**
    * Makes everything applied before this call durable, atomically and with its position; batches
    * may be applied meanwhile. One at a time. An error whose `code` is `FULL` has changed nothing,

@@ -1,7 +1,8 @@
-import { assert, compareBytes } from '../lib/index.ts';
+import { assert, type StoreDraft } from '../lib/index.ts';
 import { Gaps, RemovedRun } from './gaps.ts';
-import { Layer, type LayerEntry } from './layer.ts';
+import { Layer } from './layer.ts';
 import { FLUSHED_BYTES_MAX, KEY_BYTES_MAX } from './limits.ts';
+import { Overlay, type Rows, readAhead } from './overlay.ts';
 import { assertFits } from './row.ts';
 import type {
   CommitOptions,
@@ -27,7 +28,7 @@ export function durableStore(engine: Engine): DurableStore {
 /**
  * ```text
  * put, remove ──▶ active      changes since the last flush began
- *                 flushing    changes being committed to the engine; null between flushes
+ *                 flushing    changes being committed to the engine; they stay if that fails
  *                 engine      the state after the last finished flush
  * ```
  * A read looks in `active`, then `flushing`, then the engine. A flush turns `active` into
@@ -36,14 +37,23 @@ export function durableStore(engine: Engine): DurableStore {
  */
 class OverlaidEngine implements DurableStore {
   readonly #engine: Engine;
-  #active = new Layer();
-  #flushing: Layer | null = null;
+  /** Everything below `#active`. */
+  readonly #below: Rows = {
+    get: (table, key) => this.#getBelow(table, key),
+    range: (table, span) => (this.#flushing ?? this.#engine).range(table, span),
+    count: (table, span) => (this.#flushing ?? this.#engine).count(table, span),
+  };
+  #active = new Overlay(new Layer(), this.#below);
+  #flushing: Overlay | null = null;
+  #isCommitting = false;
+  #hasDraft = false;
   /** Small tables of the last flush. The engine has the same rows, but reads them more slowly. */
   #flushed: Layer | null = null;
   /** Change count per table, so that an iteration can detect changes. */
   readonly #changes = new Map<string, { count: number }>();
   readonly #gaps = new Gaps(
-    (table, gap) => this.#active.count(table, gap) + (this.#flushing?.count(table, gap) ?? 0),
+    (table, gap) =>
+      this.#active.layer.count(table, gap) + (this.#flushing?.layer.count(table, gap) ?? 0),
   );
   #isClosed = false;
 
@@ -52,26 +62,25 @@ class OverlaidEngine implements DurableStore {
   }
 
   get unflushedBytes(): number {
-    return this.#active.bytes + (this.#flushing?.bytes ?? 0);
+    return this.#active.layer.bytes + (this.#flushing?.layer.bytes ?? 0);
   }
 
   get(table: string, key: Uint8Array): Uint8Array | null {
     assert(!this.#isClosed, 'store is closed');
-    const unflushed = this.#active.get(table, key);
-    return unflushed === undefined ? this.#getBelow(table, key) : unflushed;
+    return this.#active.get(table, key);
   }
 
   put(table: string, key: Uint8Array, value: Uint8Array, isNew = false): void {
     assertFits(key, value);
     this.#willChange(table);
     this.#gaps.fill(table, key);
-    this.#active.put(table, key, value, isNew);
+    this.#active.layer.put(table, key, value, isNew);
   }
 
   remove(table: string, key: Uint8Array): void {
     if (key.length > KEY_BYTES_MAX) return;
     this.#willChange(table);
-    this.#active.remove(table, key);
+    this.#active.layer.remove(table, key);
   }
 
   *range(table: string, asked: RangeSpan): Generator<StoreEntry, void, undefined> {
@@ -80,7 +89,7 @@ class OverlaidEngine implements DurableStore {
     const run = new RemovedRun(this.#gaps, table, asked);
     let rest: RangeSpan | null = this.#afterGap(table, asked);
     while (rest !== null) {
-      const entries = this.#entries(table, rest);
+      const entries = this.#active.range(table, rest);
       rest = null;
       for (const { key, value } of entries) {
         if (value === null) {
@@ -100,28 +109,52 @@ class OverlaidEngine implements DurableStore {
 
   count(table: string, asked: KeySpan): number {
     assert(!this.#isClosed, 'store is closed');
-    const span = this.#afterGap(table, asked);
-    let count = this.#engine.count(table, span);
-    const isInEngine = (key: Uint8Array): boolean => this.#engine.get(table, key) !== null;
-    if (this.#flushing !== null) count += this.#flushing.countOnTop(table, span, isInEngine);
-    const isBelow = (key: Uint8Array): boolean => this.#getBelow(table, key) !== null;
-    return count + this.#active.countOnTop(table, span, isBelow);
+    return this.#active.count(table, this.#afterGap(table, asked));
+  }
+
+  draft(): StoreDraft {
+    assert(!this.#isClosed && !this.#hasDraft, 'store is closed, or has a draft');
+    this.#hasDraft = true;
+    const layer = this.#active.layer.fork();
+    const rows = new Overlay(layer, this.#below);
+    return {
+      get: (table, key) => rows.get(table, key),
+      put: (table, key, value, isNew) => layer.put(table, key, value, isNew),
+      remove: (table, key) => layer.remove(table, key),
+      range: (table, span) => readAhead(rows, table, span),
+      count: (table, span) => rows.count(table, span),
+      noteRemovals(table, span) {
+        for (const { value } of rows.range(table, span)) if (value !== null) return;
+        layer.addHole(table, { from: span.from.slice(), to: span.to.slice() });
+      },
+      adopt: () => {
+        layer.takeOver();
+        this.#gaps.clear();
+        this.#replaceActive(rows);
+      },
+      close: () => {
+        this.#hasDraft = false;
+      },
+    };
   }
 
   flush(done: Done, options?: CommitOptions): void {
     assert(!this.#isClosed, 'store is closed');
-    assert(this.#flushing === null, 'a flush is under way');
-    const flushing = this.#active;
+    assert(!this.#isCommitting, 'a flush is under way');
+    assert(!this.#hasDraft, 'a flush beside a draft');
+    if (this.#flushing !== null) this.#takeBack(this.#flushing.layer);
+    const flushing = this.#active.layer;
     const committed: Done = (error) => {
-      this.#flushing = null;
+      this.#isCommitting = false;
+      if (error === null) this.#flushing = null;
       this.#gaps.clear();
       if (error === null && !this.#isClosed) this.#keepForReads(flushing);
-      if (error !== null && !this.#isClosed) this.#takeBack(flushing);
       done(error);
     };
     this.#engine.commit(flushing.changes(), committed, options);
-    this.#flushing = flushing;
-    this.#active = new Layer();
+    this.#isCommitting = true;
+    this.#flushing = new Overlay(flushing, this.#engine);
+    this.#active = new Overlay(new Layer(), this.#below);
   }
 
   view(): EngineView {
@@ -143,18 +176,7 @@ class OverlaidEngine implements DurableStore {
   close(): void {
     this.#isClosed = true;
     this.#flushed = null;
-    this.#active = new Layer();
-  }
-
-  /** The rows of all layers, including removed ones. */
-  #entries(table: string, span: RangeSpan): Iterable<LayerEntry> {
-    const whole = span.inPieces === true ? { ...span, inPieces: false } : span;
-    let entries: Iterable<LayerEntry> = this.#engine.range(table, whole);
-    for (const layer of [this.#flushing, this.#active]) {
-      if (layer === null || layer.count(table, span) === 0) continue;
-      entries = merged(layer.range(table, span), entries, span.reverse === true);
-    }
-    return entries;
+    this.#active = new Overlay(new Layer(), this.#below);
   }
 
   #afterGap(table: string, span: RangeSpan): RangeSpan {
@@ -163,7 +185,7 @@ class OverlaidEngine implements DurableStore {
   }
 
   #getBelow(table: string, key: Uint8Array): Uint8Array | null {
-    const unflushed = this.#flushing?.get(table, key);
+    const unflushed = this.#flushing?.layer.get(table, key);
     if (unflushed !== undefined) return unflushed;
     const flushed = this.#flushed?.get(table, key);
     return flushed === undefined ? this.#engine.get(table, key) : flushed;
@@ -177,54 +199,24 @@ class OverlaidEngine implements DurableStore {
 
   /** After a failed flush, puts its changes back beneath the newer ones. */
   #takeBack(flushing: Layer): void {
-    for (const { table, key, value } of this.#active.changes()) {
+    for (const { table, key, value } of this.#active.layer.changes()) {
       if (value === null) flushing.remove(table, key);
       else flushing.put(table, key, value);
     }
-    this.#active = flushing;
-    for (const table of this.#changes.keys()) this.#willChange(table);
+    this.#flushing = null;
+    this.#replaceActive(new Overlay(flushing, this.#below));
+  }
+
+  #replaceActive(active: Overlay): void {
+    this.#active = active;
+    for (const changes of this.#changes.values()) changes.count++;
   }
 
   #willChange(table: string): void {
     assert(!this.#isClosed, 'store is closed');
+    assert(!this.#hasDraft, 'a change beside a draft');
     const changes = this.#changes.get(table);
     if (changes === undefined) this.#changes.set(table, { count: 1 });
     else changes.count++;
   }
-}
-
-/** Merges two sorted sequences. The upper entry wins if both have a key. */
-function* merged(
-  upper: Iterable<LayerEntry>,
-  lower: Iterable<LayerEntry>,
-  reverse: boolean,
-): Generator<LayerEntry, void, undefined> {
-  const uppers = upper[Symbol.iterator]();
-  const lowers = lower[Symbol.iterator]();
-  try {
-    let above = uppers.next();
-    let below = lowers.next();
-    while (above.done !== true || below.done !== true) {
-      const order = nextIs(above, below, reverse);
-      if (order <= 0 && above.done !== true) yield above.value;
-      else if (below.done !== true) yield below.value;
-      if (order <= 0) above = uppers.next();
-      if (order >= 0) below = lowers.next();
-    }
-  } finally {
-    uppers.return?.();
-    lowers.return?.();
-  }
-}
-
-/** Negative: the upper one comes first; positive: the lower one; 0: both have this key. */
-function nextIs(
-  above: IteratorResult<LayerEntry, unknown>,
-  below: IteratorResult<LayerEntry, unknown>,
-  reverse: boolean,
-): number {
-  if (above.done === true) return 1;
-  if (below.done === true) return -1;
-  const order = compareBytes(above.value.key, below.value.key);
-  return reverse ? -order : order;
 }

@@ -1,4 +1,5 @@
 import { assert, bytesKey, EMPTY_BYTES } from '../lib/index.ts';
+import { type Hole, Holes } from './holes.ts';
 import { PAGED_VALUE_BYTES_MAX, ROW_OVERHEAD_BYTES } from './limits.ts';
 import { type Place, Tree } from './tree.ts';
 import type { Change, KeySpan, RangeSpan } from './types.ts';
@@ -26,6 +27,7 @@ export class Layer {
   readonly #tables = new Map<string, Tree>();
   /** Large values, by table and key. */
   readonly #outside = new Map<string, Map<string, Uint8Array>>();
+  readonly #holes = new Map<string, Holes>();
   #bytes = 0;
 
   /** Bytes of all keys and values written, including overwritten ones, plus a per-row overhead. */
@@ -41,6 +43,7 @@ export class Layer {
 
   put(table: string, key: Uint8Array, value: Uint8Array, isNew = false): void {
     this.#bytes += key.length + value.length + ROW_OVERHEAD_BYTES;
+    if (this.#holes.size > 0) this.#fill(table, key);
     // A key that was removed in this layer keeps what its entry knows about the rows below.
     const mark = PUT | (isNew ? BELOW_ABSENT : BELOW_UNKNOWN);
     if (value.length > PAGED_VALUE_BYTES_MAX) {
@@ -57,6 +60,36 @@ export class Layer {
     this.#bytes += key.length + ROW_OVERHEAD_BYTES;
     this.#freeOutside(table, key);
     this.#treeOf(table).put(key, EMPTY_BYTES, REMOVED | BELOW_UNKNOWN);
+  }
+
+  /** See `Tree.fork`. */
+  fork(): Layer {
+    const fork = new Layer();
+    for (const [table, tree] of this.#tables) fork.#tables.set(table, tree.fork());
+    for (const [table, holes] of this.#holes) fork.#holes.set(table, holes.copy());
+    for (const [table, values] of this.#outside) fork.#outside.set(table, new Map(values));
+    fork.#bytes = this.#bytes;
+    return fork;
+  }
+
+  /** See `Tree.takeOver`. */
+  takeOver(): void {
+    for (const tree of this.#tables.values()) tree.takeOver();
+  }
+
+  /** No row exists in the span, because this layer has removed them all. */
+  addHole(table: string, hole: Hole): void {
+    const holes = this.#holes.get(table) ?? new Holes();
+    this.#holes.set(table, holes);
+    holes.add(hole);
+  }
+
+  holesOf(table: string): Holes | null {
+    return this.#holes.get(table) ?? null;
+  }
+
+  #fill(table: string, key: Uint8Array): void {
+    this.#holes.get(table)?.fill(key, (span) => this.count(table, span));
   }
 
   /** The number of keys in the span that were put or removed here. */

@@ -52,6 +52,14 @@ export const IMAGE_SYNC_BYTES = 1024 * 1024;
 /** A restore commits after this many bytes of rows, which takes about 5 ms of the event loop. */
 export const RESTORE_COMMIT_BYTES = 512 * 1024;
 
+/** Rows that a commit hands to LMDB in one turn. A larger one goes to a thread, in portions. */
+export const COMMIT_ROWS_MAX = 120_000;
+export const COMMIT_PORTION_ROWS = 2_048;
+
+/** An iteration of a draft reads up to this many rows or bytes with one cursor. */
+export const READ_AHEAD_ROWS_MAX = 256;
+export const READ_AHEAD_BYTES_MAX = 256 * 1024;
+
 /** Empty spans that a store remembers. Each put looks at all of them. */
 export const GAPS_MAX = 64;
 

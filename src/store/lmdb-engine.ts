@@ -1,11 +1,11 @@
 import { readdir, rm, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { getSystemErrorName } from 'node:util';
-import type { Work } from '../io/index.ts';
 import { briefCopy, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
+import { CommitRows } from './commit-rows.ts';
 import { openEngine } from './engine.ts';
 import { corruptState, storeError } from './error.ts';
-import { COMMIT_TURN_BYTES } from './limits.ts';
+import { COMMIT_PORTION_ROWS, COMMIT_ROWS_MAX } from './limits.ts';
 import {
   checkMetaPages,
   completeLockFile,
@@ -17,6 +17,7 @@ import {
 } from './lmdb-files.ts';
 import { lacksOnlyFreePages } from './lmdb-free-pages.ts';
 import { lmdbImage, lmdbTarget } from './lmdb-image.ts';
+import { commitInThread, hasCommitThread } from './lmdb-large-commit.ts';
 import { type LmdbPackage, loadLmdb } from './lmdb-package.ts';
 import type { RawChange, RawImage, RawSpan, RawStore, RawView } from './raw-store.ts';
 import type { CommitOptions, Engine, Engines, EngineUsage, StoreEntry } from './types.ts';
@@ -35,6 +36,16 @@ import type { CommitOptions, Engine, Engines, EngineUsage, StoreEntry } from './
  * - A full scrub detects lost or stale rows by the hash over all rows (docs/internals/STATE.md).
  */
 
+/** The map grows by itself. Without `overlappingSync` a commit is synced when it is reported. */
+const OPEN_OPTIONS = {
+  noSubdir: true,
+  keyEncoding: 'binary',
+  encoding: 'binary',
+  overlappingSync: false,
+  permissionsMode: FILE_MODE,
+  mapSize: MAP_BYTES_MIN,
+} as const;
+
 const SUFFIX = '.lmdb';
 const LOCK_SUFFIX = '-lock';
 
@@ -45,8 +56,6 @@ const LOCK_SUFFIX = '-lock';
 const FREE_BYTES_MIN = 16 * 1024 * 1024;
 /** Space that a commit may need beyond twice its rows, for branch pages and page lists. */
 const COMMIT_BYTES_MIN = 1024 * 1024;
-const ROWS_PER_STEP = 8;
-const STEP_BYTES = 128 * 1024;
 const EIO = 5;
 
 /** A file is not sent as an image if it exceeds twice its used size by more than this. */
@@ -170,33 +179,6 @@ async function openChecked(path: string): Promise<LmdbFile> {
   }
 }
 
-/** Reading the rows encodes them, which is most of a commit's work on this thread. */
-function* collect(source: Iterable<RawChange>): Work<RawChange[]> {
-  const rows: RawChange[] = [];
-  let bytes = 0;
-  for (const row of source) {
-    bytes += row.value?.length ?? 0;
-    if (rows.push(row) % ROWS_PER_STEP !== 0 && bytes < STEP_BYTES) continue;
-    bytes = 0;
-    yield;
-  }
-  return rows;
-}
-
-/** The same without a pacer. Only a very large commit takes more than one turn. */
-async function collectInTurns(source: Iterable<RawChange>): Promise<RawChange[]> {
-  const rows: RawChange[] = [];
-  let bytes = 0;
-  for (const row of source) {
-    rows.push(row);
-    bytes += row.value?.length ?? 0;
-    if (bytes < COMMIT_TURN_BYTES) continue;
-    bytes = 0;
-    await new Promise((resolve) => setImmediate(resolve));
-  }
-  return rows;
-}
-
 class LmdbFile implements RawStore {
   readonly path: string;
   readonly #lmdb: Lmdb;
@@ -216,16 +198,7 @@ class LmdbFile implements RawStore {
   constructor({ open }: LmdbPackage, path: string, { isNew }: { isNew: boolean }) {
     this.path = path;
     this.#lastKey = isNew ? EMPTY_BYTES : null;
-    // The map grows by itself. Without `overlappingSync` a commit is synced when it is reported.
-    const options = {
-      noSubdir: true,
-      keyEncoding: 'binary',
-      encoding: 'binary',
-      overlappingSync: false,
-      permissionsMode: FILE_MODE,
-      mapSize: MAP_BYTES_MIN,
-    } as const;
-    this.#lmdb = open(path, options) as unknown as Lmdb;
+    this.#lmdb = open(path, { ...OPEN_OPTIONS }) as unknown as Lmdb;
   }
 
   view(): RawView {
@@ -254,26 +227,36 @@ class LmdbFile implements RawStore {
     this.#commit(changes, options ?? {}).then(() => done(null), done);
   }
 
-  async #commit(source: Iterable<RawChange>, { pacer, isGentle }: CommitOptions): Promise<void> {
-    const priority = isGentle === true ? 'gentle' : 'urgent';
-    const changes = await (pacer?.run(priority, collect(source)) ?? collectInTurns(source));
-    if (changes.length === 0) return;
+  async #commit(source: Iterable<RawChange>, options: CommitOptions): Promise<void> {
+    const rows = new CommitRows(source, options);
+    const first = await rows.take(hasCommitThread() ? COMMIT_ROWS_MAX : Number.POSITIVE_INFINITY);
+    if (first.length === 0) return;
     if (this.#failed !== null) throw this.#failed.reason;
-    // Check for space first, because a failed write takes the disk's last bytes from the log. The
-    // commit's size is an estimate. Free pages count half, because readers still use some.
-    const { usedBytes, fileBytes } = this.usage();
-    const bytes = changes.reduce(
-      (sum, each) => sum + each.key.length + (each.value?.length ?? 0),
-      0,
-    );
-    await expectRoom(COMMIT_BYTES_MIN + 2 * bytes - (fileBytes - usedBytes) / 2, this.path);
+    await this.#expectRoom(rows.bytes);
+    const file = { path: this.path, options: OPEN_OPTIONS };
     try {
-      await this.#write(changes);
+      await (rows.isAll ? this.#write(first) : commitInThread(file, this.#portions(first, rows)));
     } catch (error) {
       const reason = await commitError(error, this.path);
       if (!isDiskFull(reason)) this.#failed = { reason };
       throw reason;
     }
+  }
+
+  /**
+   * Checks for space first, because a failed write takes the disk's last bytes from the log. The
+   * commit's size is an estimate. Free pages count half, because readers still use some.
+   */
+  #expectRoom(rowBytes: number): Promise<void> {
+    const { usedBytes, fileBytes } = this.usage();
+    return expectRoom(COMMIT_BYTES_MIN + 2 * rowBytes - (fileBytes - usedBytes) / 2, this.path);
+  }
+
+  async *#portions(first: RawChange[], rest: CommitRows): AsyncGenerator<readonly RawChange[]> {
+    this.#lastKey = null;
+    while (first.length > 0) yield first.splice(0, COMMIT_PORTION_ROWS);
+    while (!rest.isAll) yield await rest.take(COMMIT_PORTION_ROWS);
+    await this.#expectRoom(rest.bytes);
   }
 
   /** All writes of one event turn are one transaction ("event turn batching"). */

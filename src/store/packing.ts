@@ -30,6 +30,8 @@ const BLOCK_BYTES_MAX = 4_064;
 const PACKED_ROW_BYTES_MAX = 1_000;
 const SUFFIX_BYTES_MAX = 255;
 const ROW_HEAD_BYTES = 3;
+/** Unpacked rows that wait for their block, so that keys ascend. A group may have millions. */
+const BESIDE_ROWS_MAX = 4_096;
 
 /** A table's stored blocks and unpacked rows. */
 export interface Stored {
@@ -135,6 +137,16 @@ interface RowChange {
   readonly value: Uint8Array | null;
 }
 
+/** The group whose changes are being merged with its block. */
+interface OpenGroup {
+  readonly key: Uint8Array;
+  /** The block's rows that are not merged yet, the next one last. */
+  readonly rows: StoreEntry[];
+  /** True if it lies above all stored keys. */
+  readonly isNew: boolean;
+  readonly hasBlock: boolean;
+}
+
 /** Converts ascending row changes into changes of blocks and unpacked rows. */
 export class Packer {
   readonly #packing: Packing;
@@ -142,8 +154,7 @@ export class Packer {
   readonly #emit: Emit;
   /** Upper bound of the stored keys; undefined until first needed. */
   #last: Uint8Array | null | undefined;
-  /** Pending changes of one group, ascending. */
-  #changes: RowChange[] = [];
+  #group: OpenGroup | null = null;
   readonly #block = new ByteWriter(BLOCK_BYTES_MAX);
   #beside: RowChange[] = [];
 
@@ -155,47 +166,48 @@ export class Packer {
 
   /** The arguments must not change before `finish`. */
   change(key: Uint8Array, value: Uint8Array | null): void {
-    const first = this.#changes[0];
-    if (first !== undefined && !isSameGroup(this.#packing, first.key, key)) this.finish();
-    this.#changes.push({ key, value });
+    if (this.#group !== null && !isSameGroup(this.#packing, this.#group.key, key)) this.finish();
+    this.#group ??= this.#open(groupOf(this.#packing, key));
+    const { rows, isNew } = this.#group;
+    let row = rows.at(-1);
+    for (; row !== undefined && compareBytes(row.key, key) < 0; row = rows.at(-1)) {
+      if (!this.#pack(row)) this.#beside.push(row);
+      rows.pop();
+    }
+    const wasPacked = row !== undefined && compareBytes(row.key, key) === 0;
+    if (wasPacked) rows.pop();
+    const isPacked = value !== null && this.#pack({ key, value });
+    if (value !== null && !isPacked) this.#beside.push({ key, value });
+    else if (!isNew && !wasPacked && (value === null || this.#stored.has(key))) {
+      // A removal needs no lookup, because removing a missing row does nothing.
+      this.#beside.push({ key, value: null });
+    }
+    if (this.#beside.length >= BESIDE_ROWS_MAX) this.#emitBeside();
   }
 
   /** Emits the pending changes. */
   finish(): void {
-    const [first] = this.#changes;
-    if (first === undefined) return;
-    const group = groupOf(this.#packing, first.key);
-    this.#last ??= this.#stored.last();
-    const isNew = this.#last === null || compareBytes(group, this.#last) > 0;
-    const old = isNew ? null : this.#stored.get(group);
-    this.#block.clear();
-    this.#merge(old === null ? [] : rowsOf(this.#packing, { key: group, value: old }), isNew);
-    if (this.#block.length > 0) this.#emit(group, this.#block.view());
-    else if (old !== null) this.#emit(group, null);
-    for (const { key, value } of this.#beside) this.#emit(key, value);
-    this.#changes = [];
-    this.#beside = [];
+    if (this.#group === null) return;
+    const { key, rows, hasBlock } = this.#group;
+    for (const row of rows.reverse()) if (!this.#pack(row)) this.#beside.push(row);
+    if (this.#block.length > 0) this.#emit(key, this.#block.view());
+    else if (hasBlock) this.#emit(key, null);
+    this.#emitBeside();
+    this.#group = null;
   }
 
-  /** Merges the pending changes with the rows of the group's block. */
-  #merge(rows: readonly StoreEntry[], isNew: boolean): void {
-    let next = 0;
-    for (const { key, value } of this.#changes) {
-      let row = rows[next];
-      while (row !== undefined && compareBytes(row.key, key) < 0) {
-        if (!this.#pack(row)) this.#beside.push(row);
-        row = rows[++next];
-      }
-      const wasPacked = row !== undefined && compareBytes(row.key, key) === 0;
-      if (wasPacked) next++;
-      const isPacked = value !== null && this.#pack({ key, value });
-      if (value !== null && !isPacked) this.#beside.push({ key, value });
-      else if (!isNew && !wasPacked && (value === null || this.#stored.has(key))) {
-        // A removal needs no lookup, because removing a missing row does nothing.
-        this.#beside.push({ key, value: null });
-      }
-    }
-    for (const row of rows.slice(next)) if (!this.#pack(row)) this.#beside.push(row);
+  #open(key: Uint8Array): OpenGroup {
+    this.#last ??= this.#stored.last();
+    const isNew = this.#last === null || compareBytes(key, this.#last) > 0;
+    const value = isNew ? null : this.#stored.get(key);
+    const rows = value === null ? [] : rowsOf(this.#packing, { key, value }).reverse();
+    this.#block.clear();
+    return { key, rows, isNew, hasBlock: value !== null };
+  }
+
+  #emitBeside(): void {
+    for (const { key, value } of this.#beside) this.#emit(key, value);
+    this.#beside = [];
   }
 
   /** Appends the row to the block; false if it must stay unpacked. */

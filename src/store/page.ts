@@ -183,6 +183,12 @@ export class Page {
     return right;
   }
 
+  copy(): Page {
+    const copy = new Page();
+    copy.#copyFrom(this, 0, this.#size);
+    return copy;
+  }
+
   /** Frees unused capacity, for a page that is unlikely to grow. */
   trim(): void {
     const used = this.usedBytes;

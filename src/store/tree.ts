@@ -56,6 +56,8 @@ export class Tree {
   /** The place last found. It saves the search of a write that follows a read of its key. */
   #recent: Place | null = null;
   readonly #keptMarks: number;
+  /** The topmost nodes that it shares with the tree that it was forked from; null for none. */
+  #shared: Set<Node> | null = null;
 
   /** `keptMarks`: the bits of an entry's mark that stay when its value is replaced. */
   constructor(keptMarks = 0) {
@@ -64,6 +66,19 @@ export class Tree {
 
   get size(): number {
     return this.#root.size;
+  }
+
+  /** A copy that shares each node until it changes it. This tree must not change meanwhile. */
+  fork(): Tree {
+    const fork = new Tree(this.#keptMarks);
+    fork.#root = this.#root;
+    fork.#shared = new Set([this.#root]);
+    return fork;
+  }
+
+  /** Call on a fork when the original is no longer read. */
+  takeOver(): void {
+    this.#shared = null;
   }
 
   get(key: Uint8Array): Uint8Array | null {
@@ -89,6 +104,7 @@ export class Tree {
 
   put(key: Uint8Array, value: Uint8Array, mark = 0): void {
     this.#changes++;
+    if (this.#shared !== null) this.#unshare(key, this.#shared);
     const entry = { key, value, mark, keptMarks: this.#keptMarks };
     if (this.#maybeReplace(entry) || this.#maybeAppend(entry)) return;
     const sibling = put(this.#root, entry);
@@ -100,6 +116,17 @@ export class Tree {
       children: [this.#root, sibling.node],
       size: this.#root.size + sibling.node.size,
     };
+  }
+
+  /** Copies the shared nodes on the way to a key. */
+  #unshare(key: Uint8Array, shared: Set<Node>): void {
+    this.#recent = null;
+    this.#root = unshared(this.#root, shared);
+    for (let node = this.#root; shared.size > 0 && !(node instanceof Page); ) {
+      const at = childIndex(node, key);
+      node.children[at] = unshared(childAt(node, at), shared);
+      node = childAt(node, at);
+    }
   }
 
   /** Fast path: replaces the entry that was last found, if the page needs no split. */
@@ -123,6 +150,7 @@ export class Tree {
   }
 
   remove(key: Uint8Array): void {
+    assert(this.#shared === null, 'a fork takes only puts');
     this.#changes++;
     // Its page may leave the tree.
     this.#recent = null;
@@ -219,6 +247,13 @@ export class Tree {
     }
     return rank + node.lowerBound(key);
   }
+}
+
+function unshared(node: Node, shared: Set<Node>): Node {
+  if (!shared.delete(node)) return node;
+  if (node instanceof Page) return node.copy();
+  for (const child of node.children) shared.add(child);
+  return { separators: node.separators.copy(), children: [...node.children], size: node.size };
 }
 
 function pagesUnder(node: Node): Page[] {

@@ -2,15 +2,27 @@ import {
   type AuthState,
   type ChangeEvent,
   type ChangesPage,
+  type ChangesRequest,
   type KeyRange,
   KvError,
   type StateFeed,
 } from '../api/index.ts';
 import type { Clock, Pace, Timer } from '../io/index.ts';
-import { compareBytes } from '../lib/index.ts';
+import type { Work } from '../lib/index.ts';
+import {
+  byGroup,
+  type Cursor,
+  earlier,
+  eventsFrom,
+  type Follower,
+  isNear,
+  isSame,
+  type Part,
+  type WatcherCounts,
+} from './cursor.ts';
 import { WATCH_LIMITS, type WatchLimits } from './limits.ts';
 import { QuietRanges } from './quiet-ranges.ts';
-import { type RangeGroup, RangeIndex } from './range-index.ts';
+import { RangeIndex } from './range-index.ts';
 
 /** Delay before retrying followers that a slow client blocks. */
 const LATER_MS = 50;
@@ -34,46 +46,6 @@ export interface WatchHubParts {
   readonly onDefect: (error: unknown) => void;
   /** Default WATCH_LIMITS. */
   readonly limits?: Partial<WatchLimits>;
-}
-
-/** A reader that follows the history. Its methods may add and remove followers. */
-export interface Follower {
-  readonly range: KeyRange;
-  /** If false, its events may still carry previous values. */
-  readonly prevKv: boolean;
-  /** True while it accepts no events. Call `WatchHub.resume` when that ends. */
-  isBlocked(): boolean;
-  /** Takes its next events, up to `revision`. Their bytes are valid only during the call. */
-  onEvents(events: readonly ChangeEvent[], revision: number): void;
-  /** Its next changes were compacted. The hub has removed it. */
-  onCompacted(compactRevision: number): void;
-  /** `onEvents` or its read has thrown. The hub has removed it, and serves the others. */
-  onFailure(error: unknown): void;
-  /** Users, roles or permissions have changed. Called before any further event. */
-  onRightsChanged?(): void;
-}
-
-/** Statistics about the watchers. */
-export interface WatcherCounts {
-  readonly watchers: number;
-  /** Watchers that have not caught up. */
-  readonly slow: number;
-  /** Total revisions pending for the slow watchers. */
-  readonly pending: number;
-}
-
-/**
- * A follower's position in the history.
- * - `live`: it has all changes up to the hub's revision, even if `next` is lower.
- * - `lagging`: it needs older changes.
- * - `blocked`: it needs older changes, but its client has to read first.
- */
-interface Cursor {
-  readonly follower: Follower;
-  readonly range: KeyRange;
-  state: 'live' | 'lagging' | 'blocked' | 'removed';
-  /** It wants no change below this revision. */
-  next: number;
 }
 
 /** The exception of a read. */
@@ -103,6 +75,8 @@ export class WatchHub {
   #prevKvs = 0;
   /** The revision that live followers have reached. */
   #revision = 0;
+  /** How far the hub has read into the next revision, if that is large. */
+  #sub = 0;
   /** The auth state that all followers were last checked against. */
   #checked: AuthState | null = null;
   #isScheduled = false;
@@ -131,14 +105,14 @@ export class WatchHub {
     this.#quiet = new QuietRanges(this.limits);
   }
 
-  /** The follower gets the changes from revision `from` on, never during this call. */
-  add(follower: Follower, from: number): void {
+  /** The follower gets the changes from `sub` in revision `from` on, never during this call. */
+  add(follower: Follower, from: number, sub = 0): void {
     this.#start();
-    const cursor: Cursor = { follower, range: follower.range, state: 'live', next: from };
+    const cursor: Cursor = { follower, range: follower.range, state: 'live', next: from, sub };
     this.#cursors.set(follower, cursor);
     this.#index.add(cursor);
     if (follower.prevKv) this.#prevKvs++;
-    this.#moveTo(cursor, from);
+    this.#moveTo(cursor, from, sub);
     if (cursor.state === 'lagging') this.#schedule();
   }
 
@@ -159,6 +133,8 @@ export class WatchHub {
    */
   noteQuiet(range: KeyRange, from: number): void {
     this.#start();
+    // The caller knows nothing of the parts that were already read.
+    if (this.#sub > 0 && from <= this.#revision + 1) return;
     this.#quiet.note(range, { from, nowMs: this.clock.nowMs() });
   }
 
@@ -167,12 +143,19 @@ export class WatchHub {
     return this.#quiet.skip(range, { from, unread: this.#revision + 1 });
   }
 
+  /** True if a follower would get this revision in parts. */
+  isLarge(wanted: Pick<ChangesRequest, 'from' | 'range' | 'prevKv'>): boolean {
+    const page = this.#read({ ...wanted, sub: 0 });
+    return page !== null && 'nextSub' in page;
+  }
+
   /** Serves the live followers now. Call it before the history that they need is compacted. */
-  catchUp(): void {
-    this.#contained(() => {
-      this.#checkRights();
-      while (this.hasNews) this.#serveLive();
-    });
+  *catchUp(): Work<void> {
+    this.#contained(() => this.#checkRights());
+    for (let pages = 0; this.hasNews; pages++) {
+      if (pages > 0) yield;
+      if (this.hasNews) this.#contained(() => this.#serveLive());
+    }
   }
 
   /** Stops reading, before the state closes. Followers are not told. Safe to call twice. */
@@ -238,6 +221,7 @@ export class WatchHub {
   #start(): void {
     if (this.#unsubscribe !== null || this.#isClosed) return;
     this.#revision = this.feed.revision;
+    this.#sub = 0;
     this.#checked = this.#parts.auth();
     this.#unsubscribe = this.feed.onApplied(() => {
       if (this.#rest === null && this.hasNews) this.#schedule();
@@ -312,25 +296,38 @@ export class WatchHub {
   #unblock(): void {
     this.#mayResume = false;
     for (const cursor of this.#blocked) {
-      if (!cursor.follower.isBlocked()) this.#moveTo(cursor, cursor.next);
+      if (!cursor.follower.isBlocked()) this.#moveTo(cursor, cursor.next, cursor.sub);
     }
   }
 
   #serveLive(): void {
     const from = this.#revision + 1;
-    const page = this.#read({ from, range: EVERYTHING, prevKv: this.#prevKvs > 0 });
+    const prevKv = this.#prevKvs > 0 && this.#sub === 0;
+    const page = this.#read({ from, sub: this.#sub, range: EVERYTHING, prevKv });
     if (page === null || 'error' in page) return this.#skipUnreadable(page);
     // Set this first, so that a follower added meanwhile is live only if it starts after the page.
     this.#revision = page.next - 1;
+    this.#sub = page.nextSub ?? 0;
     this.#quiet.see(page.events);
+    if (page.nextSub !== undefined) return this.#leaveBehind(page.events, from);
     const messages = this.#deliver(page, (cursor) => cursor.state === 'live');
     this.#restAfter(messages - page.events.length);
+  }
+
+  /** The followers of a large revision's keys read it at their own speed. Others stay live. */
+  #leaveBehind(events: readonly ChangeEvent[], revision: number): void {
+    for (const { items } of byGroup(this.#index, events).keys()) {
+      for (const cursor of items) {
+        if (cursor.state === 'live' && cursor.next <= revision) this.#moveTo(cursor, revision);
+      }
+    }
   }
 
   /** Goes on after the newest revision. Live followers now lag, and each learns its own fate. */
   #skipUnreadable(failure: Failure | null): void {
     const from = this.#revision + 1;
     this.#revision = this.feed.revision;
+    this.#sub = 0;
     this.#quiet.clear();
     for (const cursor of this.#cursors.values()) {
       if (cursor.state === 'live') this.#moveTo(cursor, Math.max(cursor.next, from));
@@ -356,9 +353,11 @@ export class WatchHub {
     const chosen = lagging.reduce(this.#isTurnOfLast ? earlier : (first) => first);
     this.#isTurnOfLast = !this.#isTurnOfLast;
     const reach = this.limits.pageChangesMax;
-    const near = lagging.filter(({ next }) => Math.abs(next - chosen.next) < reach);
+    const near = lagging.filter((cursor) => isNear(cursor, chosen, reach));
+    const from = near.reduce(earlier).next;
     const page = this.#read({
-      from: near.reduce(earlier).next,
+      from,
+      sub: chosen.sub,
       range: near.every(({ range }) => isSame(range, chosen.range)) ? chosen.range : EVERYTHING,
       prevKv: near.some(({ follower }) => follower.prevKv),
     });
@@ -366,6 +365,10 @@ export class WatchHub {
     if ('error' in page) {
       for (const { follower } of near) this.#fail(follower, page.error);
       return;
+    }
+    if (page.nextSub !== undefined) {
+      const here = near.filter(({ next }) => next === from);
+      return this.#deliverPart(here, page, { revision: from, nextSub: page.nextSub });
     }
     const served = new Set(near.filter(({ next }) => next < page.next));
     this.#deliver(page, (cursor) => served.has(cursor));
@@ -384,7 +387,7 @@ export class WatchHub {
   /** Returns the number of followers that got events. */
   #deliver(page: ChangesPage, isServed: (cursor: Cursor) => boolean): number {
     let served = 0;
-    for (const [{ items }, events] of this.#byGroup(page.events)) {
+    for (const [{ items }, events] of byGroup(this.#index, page.events)) {
       // Followers at one position get the same array, so that they can share its encoding.
       const tails = new Map<number, readonly ChangeEvent[]>();
       for (const cursor of items) {
@@ -405,6 +408,24 @@ export class WatchHub {
     return served;
   }
 
+  #deliverPart(cursors: readonly Cursor[], page: ChangesPage, part: Part): void {
+    const eventsOf = new Map<Cursor, readonly ChangeEvent[]>();
+    for (const [{ items }, events] of byGroup(this.#index, page.events)) {
+      for (const cursor of items) eventsOf.set(cursor, events);
+    }
+    for (const cursor of cursors) {
+      if (cursor.state === 'lagging' && cursor.follower.isBlocked())
+        this.#become(cursor, 'blocked');
+      if (cursor.state !== 'lagging') continue;
+      this.#moveTo(cursor, page.next, part.nextSub);
+      try {
+        cursor.follower.onPart(eventsOf.get(cursor) ?? [], part);
+      } catch (error) {
+        this.#fail(cursor.follower, error);
+      }
+    }
+  }
+
   #tell(follower: Follower, events: readonly ChangeEvent[], revision: number): void {
     try {
       follower.onEvents(events, revision);
@@ -418,20 +439,8 @@ export class WatchHub {
     follower.onFailure(error);
   }
 
-  #byGroup(events: readonly ChangeEvent[]): Map<RangeGroup<Cursor>, ChangeEvent[]> {
-    const byGroup = new Map<RangeGroup<Cursor>, ChangeEvent[]>();
-    for (const event of events) {
-      for (const group of this.#index.groupsOf(event.kv.key)) {
-        const known = byGroup.get(group);
-        if (known === undefined) byGroup.set(group, [event]);
-        else known.push(event);
-      }
-    }
-    return byGroup;
-  }
-
   /** Null if `from` is compacted. */
-  #read(wanted: { from: number; range: KeyRange; prevKv: boolean }): ChangesPage | Failure | null {
+  #read(wanted: Omit<ChangesRequest, 'changesMax' | 'bytesMax'>): ChangesPage | Failure | null {
     const { pageChangesMax: changesMax, pageBytesMax: bytesMax } = this.limits;
     try {
       return this.feed.changes({ ...wanted, changesMax, bytesMax });
@@ -444,9 +453,11 @@ export class WatchHub {
     return state === 'live' ? Math.max(next, this.#revision + 1) : next;
   }
 
-  #moveTo(cursor: Cursor, next: number): void {
+  #moveTo(cursor: Cursor, next: number, sub = 0): void {
     cursor.next = next;
-    this.#become(cursor, next > this.#revision ? 'live' : 'lagging');
+    cursor.sub = sub;
+    const begun = this.#sub > 0 ? this.#revision + 1 : this.#revision;
+    this.#become(cursor, sub === 0 && next > begun ? 'live' : 'lagging');
   }
 
   #become(cursor: Cursor, state: Cursor['state']): void {
@@ -456,20 +467,4 @@ export class WatchHub {
     if (state === 'lagging') this.#lagging.add(cursor);
     if (state === 'blocked') this.#blocked.add(cursor);
   }
-}
-
-function earlier(a: Cursor, b: Cursor): Cursor {
-  return b.next < a.next ? b : a;
-}
-
-function isSame(a: KeyRange, b: KeyRange): boolean {
-  if (compareBytes(a.from, b.from) !== 0) return false;
-  return a.to === null || b.to === null ? a.to === b.to : compareBytes(a.to, b.to) === 0;
-}
-
-/** Returns the same array if it can. */
-function eventsFrom(events: readonly ChangeEvent[], revision: number): readonly ChangeEvent[] {
-  const at = events.findIndex(({ kv }) => kv.modRevision >= revision);
-  if (at === 0) return events;
-  return at < 0 ? [] : events.slice(at);
 }

@@ -4,9 +4,12 @@
  * The folder knows no wire format of etcd, and takes its time from a `Clock`.
  *
  *   hub.ts           the cursors, and the pages that they share
+ *   cursor.ts        a follower and its position
+ *   bookmarks.ts     how far polls came in a large revision
  *   range-index.ts   finds the ranges that contain a key
  *   quiet-ranges.ts  remembers which ranges did not change, for watchers that come back
  *   polls.ts         a clerk's waiting query: a cursor that ends after one delivery
  */
-export { type Follower, type WatcherCounts, WatchHub } from './hub.ts';
+export type { Follower, Part, WatcherCounts } from './cursor.ts';
+export { WatchHub } from './hub.ts';
 export { Polls, type WaitingQuery } from './polls.ts';

@@ -10,6 +10,8 @@ export const WATCH_LIMITS = {
   quietMs: 60_000,
   /** Approximate memory of all remembered ranges. Above it, the older half is forgotten. */
   quietBytesMax: 64 * 1024 * 1024,
+  /** Approximate memory of the places that polls have reached in large revisions. */
+  bookmarkBytesMax: 16 * 1024 * 1024,
 } as const;
 
 export type WatchLimits = { readonly [Name in keyof typeof WATCH_LIMITS]: number };

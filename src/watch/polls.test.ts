@@ -482,3 +482,45 @@ test('a waiting query does not keep the message that it came in', async () => {
   await clock.advanceAsync(0);
   expect(answers).toMatchObject([{ events: [{ type: 'put' }] }]);
 });
+
+describe('a large revision', () => {
+  const KEYS = Array.from({ length: 200 }, (_, n) => `k${String(n).padStart(3, '0')}`);
+  const DELETE: Operation = { type: 'delete', range: many('k'), prevKv: false };
+
+  /** Polls like a clerk, until the revision is complete. */
+  async function keysOf(range: KeyRange, from: number, write = () => {}): Promise<string[]> {
+    const keys: string[] = [];
+    for (let skip = 0, round = 0; round === 0 || skip > 0; round++) {
+      const answers = follow(range, from, { skip });
+      if (round === 0) write();
+      await clock.advanceAsync(0);
+      keys.push(...told(answers).keys);
+      skip = answers[0]?.type === 'changes' ? answers[0].skip : 0;
+      expect(told(answers).next).toBe(skip > 0 ? from : from + 1);
+    }
+    return keys;
+  }
+
+  test.each([0, 1e6])('arrives whole in parts, with %i bytes of bookmarks', async (bytes) => {
+    start({ pageChangesMax: 1, bookmarkBytesMax: bytes });
+    apply(...KEYS.map(put));
+    const from = machine.revision + 1;
+    const other = follow(one('other'), from);
+    expect(await keysOf(many('k'), from, () => apply(DELETE))).toEqual(KEYS);
+    // The hub and the polls each read 25 parts.
+    expect(reads.length <= 50).toBe(bytes > 0);
+    expect(await keysOf(many('k05'), from)).toEqual(KEYS.slice(50, 60));
+    apply(put('other'));
+    await clock.advanceAsync(0);
+    expect(told(other)).toEqual({ keys: ['other'], next: from + 2 });
+  });
+
+  test('reaches a poll that comes when the hub has read a part of it', async () => {
+    start({ pageChangesMax: 1 });
+    apply(...KEYS.map(put));
+    follow(one('other'), machine.revision + 1);
+    apply(DELETE);
+    hub.catchUp().next();
+    expect(await keysOf(one('k001'), machine.revision)).toEqual(['k001']);
+  });
+});

@@ -11,7 +11,9 @@ import {
   type Withdraw,
 } from '../api/index.ts';
 import type { Timer } from '../io/index.ts';
-import type { Follower, WatchHub } from './hub.ts';
+import { type Bookmark, Bookmarks } from './bookmarks.ts';
+import type { Follower, Part } from './cursor.ts';
+import type { WatchHub } from './hub.ts';
 
 /** A query for changes, with a start revision and a time to wait. */
 export type WaitingQuery = Changes & { readonly from: number };
@@ -43,6 +45,8 @@ interface Poll extends Follower {
   readonly caller: Sender;
   readonly reply: Reply;
   readonly timer: Timer;
+  /** Its place, while it is inside a large revision. */
+  mark: Bookmark;
 }
 
 /** An encoded answer with events, and the revision at which the next poll starts. */
@@ -66,11 +70,13 @@ export class Polls {
   readonly #parts: PollsParts;
   readonly #hub: WatchHub;
   readonly #waiting = new Set<Poll>();
+  readonly #bookmarks: Bookmarks;
   #isClosed = false;
 
   constructor(parts: PollsParts) {
     this.#parts = parts;
     this.#hub = parts.hub;
+    this.#bookmarks = new Bookmarks(parts.hub.limits.bookmarkBytesMax);
   }
 
   /** A watch of the range is about to start after the newest revision. Its first poll follows. */
@@ -90,7 +96,9 @@ export class Polls {
     if (denial !== null) return void reply(denial);
     if (this.#waiting.size >= this.#hub.limits.pollsMax) return void reply(refusals.overloaded);
     const range = copyOf(asked.range);
+    const from = this.#hub.skipQuiet(range, asked.from);
     const poll: Poll = {
+      mark: this.#bookmarks.find({ range, from, skip: skipIn(from, asked) }),
       query: { ...asked, range },
       range,
       prevKv: asked.prevKv,
@@ -99,11 +107,12 @@ export class Polls {
       timer: this.#hub.clock.setTimer(asked.waitMs, () => this.#timeIsOver(poll)),
       isBlocked: never,
       onEvents: (events, revision) => this.#deliver(poll, events, revision + 1),
+      onPart: (events, part) => this.#deliverPart(poll, events, part),
       onCompacted: (compactRevision) => this.#answer(poll, compacted(compactRevision)),
       onFailure: (error) => this.#end(poll, encodeAnswer(this.#parts.failed(error))),
     };
     this.#waiting.add(poll);
-    this.#hub.add(poll, this.#hub.skipQuiet(range, asked.from));
+    this.#hub.add(poll, from, poll.mark.sub);
     return () => this.#end(poll, refusals.withdrawn);
   }
 
@@ -129,6 +138,25 @@ export class Polls {
     this.#answer(poll, delivery.answer);
   }
 
+  /** The client joins the parts, until an answer has `skip` 0. */
+  #deliverPart(poll: Poll, all: readonly ChangeEvent[], { revision: from, nextSub }: Part): void {
+    const { query, range, mark } = poll;
+    const isLast = nextSub === 0;
+    const told = skipIn(from, query);
+    poll.mark = { sub: nextSub, seen: isLast ? 0 : mark.seen + all.length };
+    if (mark.seen + all.length <= told && !(isLast && told > 0)) return;
+    const page = {
+      events: query.prevKv ? all : all.map(withoutPrevious),
+      next: isLast ? from + 1 : from,
+    };
+    const rest = { ...query, from, skip: told - mark.seen };
+    const result = changesResultOf(rest, page, this.#hub.feed.revision);
+    const skip = result.next === from ? told + result.events.length : 0;
+    // A full answer ends inside the part.
+    if (skip > 0) this.#bookmarks.note({ range, from, skip }, result.skip > 0 ? mark : poll.mark);
+    this.#answer(poll, encodeAnswer({ ...result, skip }));
+  }
+
   /** The poll stays in the hub meanwhile, so a change still ends it at once. */
   #timeIsOver(poll: Poll): void {
     this.#parts.confirm((refusal) => {
@@ -143,13 +171,14 @@ export class Polls {
     const hub = this.#hub;
     const next = hub.positionOf(poll);
     if (next === null) return;
-    const isLive = next > hub.revision;
+    const isLive = next > hub.revision && poll.mark.sub === 0;
     if (isLive && next <= confirmed) {
       return hub.afterTurn(() => this.#reportProgress(poll, confirmed));
     }
     // A lagging poll reports how far it came. Its client sees that more history follows.
     const revision = isLive ? Math.min(next - 1, hub.feed.revision) : hub.feed.revision;
-    const skip = next === poll.query.from ? poll.query.skip : 0;
+    const skip = skipIn(next, poll.query);
+    if (poll.mark.sub > 0) this.#bookmarks.note({ range: poll.range, from: next, skip }, poll.mark);
     this.#noteQuiet(poll);
     this.#answer(poll, encodeAnswer({ type: 'changes', revision, events: [], next, skip }));
   }
@@ -184,6 +213,11 @@ export class Polls {
       return encodeAnswer(this.#parts.failed(error));
     }
   }
+}
+
+/** The events of a revision that the client already has. */
+function skipIn(revision: number, { from, skip }: WaitingQuery): number {
+  return revision === from ? skip : 0;
 }
 
 function never(): boolean {

@@ -84,8 +84,8 @@ export class Quotas {
   add(key: Uint8Array, bytes: number): void {
     for (let quota = this.#innermost(key); quota !== null; quota = quota.parent) {
       if (quota.next !== null && compareBytes(key, quota.next) >= 0) continue;
+      if (quota.addedBytes === 0) this.#touched.push(quota);
       quota.addedBytes += bytes;
-      this.#touched.push(quota);
     }
   }
 

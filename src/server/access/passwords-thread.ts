@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { GrpcError } from '../../grpc/index.ts';
-import { Thread } from '../base/thread.ts';
+import { Thread } from '../../io/index.ts';
 import { loadBcrypt } from './bcrypt.ts';
 import { stopped, tooCostly } from './login-errors.ts';
 

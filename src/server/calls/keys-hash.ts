@@ -2,9 +2,9 @@ import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { HistorySpan } from '../../etcd/file/index.ts';
 import type { Log } from '../../io/index.ts';
+import { Thread } from '../../io/index.ts';
 import { StateView } from '../../kv/index.ts';
 import type { PageTree } from '../../store/index.ts';
-import { Thread } from '../base/thread.ts';
 import type { LocalState } from '../member/faces.ts';
 
 /** The thread's input. */

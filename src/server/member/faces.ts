@@ -131,10 +131,12 @@ export function localStateOf(parts: FaceParts): LocalState {
       return state.machine.life;
     },
     get backupAgeMs() {
-      const untilMs = service.isOpen() ? new StateView(state.store).archivedUntilMs() : null;
+      const untilMs = service.isOpen()
+        ? new StateView(state.store, state.machine).archivedUntilMs()
+        : null;
       return untilMs === null ? null : Math.max(0, options.io.clock.wallMs() - untilMs);
     },
-    rows: () => (service.isOpen() ? new StateView(state.store) : null),
+    rows: () => (service.isOpen() ? new StateView(state.store, state.machine) : null),
     pastCounts: () => state.machine.pastCounts,
     async openRows() {
       const failure = await flushed(state);

@@ -7,11 +7,11 @@ import type { Caller } from '../../transport/index.ts';
 import { openWal, type Wal, type WalLimits } from '../../wal/index.ts';
 import type { ServerConfig } from '../config/config.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
-import type { MemberState, StateTimers } from '../state/state.ts';
+import type { MemberState, MemberStateOptions, StateTimers } from '../state/state.ts';
 import { reserveBytesOf } from '../upkeep/disk-space.ts';
 
 /** A member's configuration and I/O. */
-export interface MemberOptions {
+export interface MemberOptions extends Pick<MemberStateOptions, 'pauses'> {
   /** Takes an exception of a query, which then fails alone. Default: the member stops. */
   readonly onDefect?: (error: unknown) => void;
   readonly config: Pick<

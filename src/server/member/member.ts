@@ -108,14 +108,13 @@ export class Member {
     };
     this.#onRemoved = onFailure;
     this.#replica = new Replica({
+      ...io,
       id: config.memberId,
       wal,
       stateMachine: state,
+      pacer,
       send: (messages) => this.#transport?.send(messages),
       sendBulk: (message) => this.#transport?.sendBulk(message) ?? false,
-      clock: io.clock,
-      random: io.random,
-      log: io.log,
       timing: config.timing,
       compaction: config.compaction ?? {},
       onChange: (status) => this.#reportChange(status),
@@ -309,12 +308,11 @@ export class Member {
    * @throws WalError, StoreError
    */
   static async open(options: MemberOptions, onFailure: (error: Error) => void): Promise<Member> {
-    const { config, io, engines } = options;
-    const directory = directoryOf(options);
-    const { clusterId } = config;
+    const { config, io, engines, pauses } = options;
+    const place = { directory: directoryOf(options), clusterId: config.clusterId };
     const { disk, log } = io;
     const pacer = new Pacer(io.clock);
-    const state = await MemberState.open({ disk, log, engines, directory, clusterId, pacer });
+    const state = await MemberState.open({ ...place, disk, log, engines, pacer, pauses });
     try {
       const wal = await openLog(options, state, onFailure);
       state.timers = options.timers ?? null;

@@ -87,6 +87,9 @@ function isOfEtcd(command: Uint8Array): boolean {
   return isAlarmCommand(command) || isAuthCommand(command);
 }
 
+/** A query that does not wait for changes still waits this long for a part of a large revision. */
+const LARGE_REVISION_WAIT_MS = 200;
+
 const NO_LEADER = { type: 'notLeader', leader: null } as const;
 
 const WITHDRAWN = errorAnswer({
@@ -123,7 +126,15 @@ export function createService(parts: ServiceParts, hub: WatchHub): MemberService
     },
   });
 
-  const read = readerOf(parts, (refusal) => encodeRefusal(refusal, 'read', parts));
+  /** Only the hub reads a large revision in parts. */
+  const diverts = ({ query, caller }: Query, reply: Reply): boolean => {
+    if (query.type !== 'changes' || query.from === null) return false;
+    const waiting = { ...query, from: query.from, waitMs: LARGE_REVISION_WAIT_MS };
+    const isLarge = validateQuery({ serializable: false, query }) === null && hub.isLarge(waiting);
+    if (isLarge) polls.follow(waiting, reply, caller);
+    return isLarge;
+  };
+  const read = readerOf(parts, (refusal) => encodeRefusal(refusal, 'read', parts), diverts);
   return {
     execute: executorOf(parts, {
       isBarred: (command) => isInternal(command) || isOfEtcd(command) || isReceipt(command),
@@ -230,6 +241,7 @@ function executorOf<Refused>(
 function readerOf<Refused>(
   parts: ServiceParts,
   refuse: (refusal: Refusal) => Refused,
+  diverts?: (query: Query, reply: Reply) => boolean,
 ): (query: Query, done: (answer: Uint8Array | Refused) => void) => void {
   const { replica, machine } = parts;
   const answerTo = (query: Query): Uint8Array => {
@@ -239,14 +251,17 @@ function readerOf<Refused>(
       return encodeAnswer(failureOf(error, parts));
     }
   };
+  const answer = (query: Query, done: Reply): void => {
+    if (diverts?.(query, done) !== true) done(answerTo(query));
+  };
   return (query, done) => {
     if (query.serializable) {
       if (!parts.isOpen()) return done(refuse({ type: 'stopped' }));
-      return done(answerTo(query));
+      return answer(query, done);
     }
     if (parts.isSuspended()) return done(encodeRefusal(NO_LEADER, 'read', parts));
     replica.readBarrier((outcome) => {
-      if (outcome.type === 'confirmed') return done(answerTo(query));
+      if (outcome.type === 'confirmed') return answer(query, done);
       countReadFailure(parts.failures, outcome);
       done(refuse(outcome));
     }, mayBeCostly(query));

@@ -21,9 +21,8 @@ export function openWatchHub(
     onDefect,
   });
   // One turn may apply many entries. If the hub missed some, even idle watchers would have to end.
-  state.onApplying = (commands) => {
-    if (hub.hasNews && commands.some(isCompaction)) hub.catchUp();
-  };
+  state.onApplying = (commands) =>
+    hub.hasNews && commands.some(isCompaction) ? hub.catchUp() : null;
   return hub;
 }
 

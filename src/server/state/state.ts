@@ -5,10 +5,11 @@ import {
   type KvPosition,
   KvStateMachine,
   PACKED_TABLES,
+  type PauseLimits,
   positionOf,
   type RowLookup,
 } from '../../kv/index.ts';
-import { assert, ByteReader, ByteWriter } from '../../lib/index.ts';
+import { assert, atOnce, ByteReader, ByteWriter, type Work } from '../../lib/index.ts';
 import { type ConfState, decodeConfState, encodeConfState, membersOf } from '../../raft/index.ts';
 import type {
   CommandBatch,
@@ -77,6 +78,8 @@ export interface MemberStateOptions {
   readonly clusterId: bigint;
   /** Runs the flushes of a member that serves, and learns of its writes. */
   readonly pacer?: Pacer;
+  /** The simulator lowers them, so that small commands pause too. */
+  readonly pauses?: PauseLimits | undefined;
 }
 
 /**
@@ -94,14 +97,16 @@ export class MemberState implements StateMachine {
   #appliedTerm: number;
   /** A flush or an installation is under way; the next ones wait. */
   #isBusy = false;
+  /** Only a state of whole entries may become durable. */
+  #entry: 'whole' | 'applying' | 'givenUp' = 'whole';
   readonly #waiting: (() => void)[] = [];
   #closing: Promise<void> | null = null;
   /** Set by the monitor of disk space. */
   lacksRoom = false;
   /** Optional timers for metrics. */
   timers: StateTimers | null = null;
-  /** Called before every batch. */
-  onApplying: ((commands: readonly Uint8Array[]) => void) | null = null;
+  /** Called before every batch, which waits for the returned work. */
+  onApplying: ((commands: readonly Uint8Array[]) => Work<void> | null) | null = null;
   /** Called after every batch, and after a snapshot is installed. */
   onApplied: ((index: number) => void) | null = null;
   /** Called whenever more has become durable. */
@@ -113,7 +118,11 @@ export class MemberState implements StateMachine {
     this.#options = options;
     this.#home = home;
     this.#store = home.current;
-    this.#machine = new KvStateMachine({ store: this.#store, firstLevel: 1 });
+    this.#machine = new KvStateMachine({
+      store: this.#store,
+      pauses: options.pauses,
+      firstLevel: 1,
+    });
     this.#durable = statePosition(this.#machine.position);
     this.#appliedIndex = this.#durable.index;
     this.#appliedTerm = this.#durable.term;
@@ -163,25 +172,40 @@ export class MemberState implements StateMachine {
     return this.#store.unflushedBytes;
   }
 
-  apply({ index, term, timeMs, commands, confState, context }: CommandBatch): Uint8Array[] {
-    this.onApplying?.(commands);
+  apply(batch: CommandBatch): Uint8Array[] {
+    return atOnce(this.applyInSteps(batch));
+  }
+
+  /** Flushes wait for its end. If it is given up, they fail. */
+  *applyInSteps(batch: CommandBatch): Work<Uint8Array[]> {
+    const { index, term, timeMs, commands, confState, context } = batch;
+    const preparation = this.onApplying?.(commands) ?? null;
+    if (preparation !== null) yield* preparation;
     const ended = this.timers?.apply();
     const conf = confState === null ? null : encoded(confState);
     const isChange = confState !== null && context !== undefined;
     const change = isChange ? { context, memberIds: membersOf(confState) } : null;
-    const answers = this.#machine.apply({ index, term, timeMs, commands, conf, change });
+    let answers: Uint8Array[] | null = null;
+    this.#entry = 'applying';
+    try {
+      answers = yield* this.#machine.applyInSteps({ index, term, timeMs, commands, conf, change });
+    } finally {
+      this.#entry = answers === null ? 'givenUp' : 'whole';
+      if (answers === null) this.#runWaiting();
+    }
     this.#appliedIndex = index;
     this.#appliedTerm = term;
     ended?.();
     this.#options.pacer?.noteWrite();
     this.onApplied?.(index);
+    this.#runWaiting();
     return answers;
   }
 
   /** Flushes run one at a time, whether for the replica or for an operator's snapshot. */
   flush(done: (error: Error | null) => void, options?: CommitOptions): void {
     this.#exclusively((finished) => {
-      if (this.#closing !== null) {
+      if (this.#closing !== null || this.#entry === 'givenUp') {
         finished();
         queueMicrotask(() => done(new Error('the state is closed')));
         return;
@@ -276,15 +300,19 @@ export class MemberState implements StateMachine {
 
   /** Runs a task after the previous exclusive task has finished. */
   #exclusively(run: (finished: () => void) => void): void {
-    if (this.#isBusy) {
+    if (this.#isBusy || this.#entry === 'applying') {
       this.#waiting.push(() => this.#exclusively(run));
       return;
     }
     this.#isBusy = true;
     run(() => {
       this.#isBusy = false;
-      this.#waiting.shift()?.();
+      this.#runWaiting();
     });
+  }
+
+  #runWaiting(): void {
+    if (!this.#isBusy && this.#entry !== 'applying') this.#waiting.shift()?.();
   }
 
   #writer(fresh: FreshState): SnapshotWriter {
@@ -340,7 +368,7 @@ export class MemberState implements StateMachine {
 
   #replace(store: DurableStore): void {
     this.#store = store;
-    const machine = new KvStateMachine({ store });
+    const machine = new KvStateMachine({ store, pauses: this.#options.pauses });
     const durable = statePosition(machine.position);
     assert(durable.index > this.#appliedIndex, 'an older state was installed', {
       installed: durable.index,

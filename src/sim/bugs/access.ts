@@ -28,7 +28,7 @@ export const ACCESS_BUGS: readonly Bug[] = [
     put: '#forgetRights(prefix, name) { return;',
   }),
   bug('only the branch of a transaction that is taken is checked', {
-    file: 'kv/state-machine.js',
+    file: 'kv/operations.js',
     find: 'this.#guard.demandOperation(rights, operation);',
     put: `let checked = operation;
             if (operation.type === 'txn') {

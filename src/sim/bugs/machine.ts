@@ -8,6 +8,7 @@ import {
   type Query,
 } from '../../api/index.ts';
 import { type CommandBatch, isClusterCommand, KvStateMachine } from '../../kv/index.ts';
+import { atOnce } from '../../lib/index.ts';
 import { type Bug, everyNth, replacing } from './bug.ts';
 
 /** Mistakes of a state machine. */
@@ -63,10 +64,12 @@ type ApplyChange = (machine: KvStateMachine, batch: CommandBatch, apply: Apply) 
 function changingApply(change: ApplyChange): () => void {
   return replacing(
     KvStateMachine.prototype,
-    'apply',
+    'applyInSteps',
     (original) =>
-      function (this: KvStateMachine, batch: CommandBatch) {
-        return change(this, batch, (changed) => original.call(this, changed));
+      function* (this: KvStateMachine, batch: CommandBatch) {
+        // The changed batch runs without pauses.
+        yield* [];
+        return change(this, batch, (changed) => atOnce(original.call(this, changed)));
       },
   );
 }

@@ -22,8 +22,8 @@ export const STEP_BUGS: readonly Bug[] = [
     ],
     [
       'the step delete returns only the first previous value',
-      'deleted: doomed.length, prevKvs }',
-      'deleted: doomed.length, prevKvs: prevKvs.slice(0, 1) }',
+      'deleted, prevKvs }',
+      'deleted, prevKvs: prevKvs.slice(0, 1) }',
     ],
     [
       'the step range reads the past with the writes of its own transaction',
@@ -67,8 +67,11 @@ export const STEP_BUGS: readonly Bug[] = [
     'kv/txn.js',
     [
       'the step txn checks its conditions after the earlier writes',
-      'plan: planTxn(mvcc, operation) }',
-      'get plan() { return planTxn(mvcc, operation); } }',
+      "{ type: 'nested', plan: yield* planTxn(mvcc, operation) }",
+      `{ type: 'nested', get plan() {
+        const work = planTxn(mvcc, operation);
+        for (let step = work.next(); ; step = work.next()) if (step.done) return step.value;
+      } }`,
     ],
     [
       'the condition value takes a missing key for an empty value',

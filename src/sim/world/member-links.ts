@@ -34,6 +34,8 @@ export function optionsOf(starting: Starting, parts: MemberParts): OpenMemberOpt
     signal,
     config: { ...parts.config, ...note.config, name, memberId, dataDir },
     clientUrls: () => [`http://${name}:1`],
+    // Every second member pauses inside small commands too. All must get the same results.
+    pauses: memberId % 2n === 0n ? { rowsAtOnce: 6, rowsPerStep: 4 } : undefined,
     walLimits: { segmentBytes: parts.segmentBytes },
     openLink: askLinks({ host, holdings, peers: note.peersOf(memberId), onCaller }, parts),
     onMembers: (members) => note.follow(parts.world, process, members),

@@ -1,5 +1,5 @@
 import { Worker } from 'node:worker_threads';
-import { type Deferred, deferred } from '../../lib/index.ts';
+import { type Deferred, deferred } from '../lib/index.ts';
 
 /**
  * A thread that runs one task at a time. Its program answers each message with one result, which is
@@ -7,11 +7,14 @@ import { type Deferred, deferred } from '../../lib/index.ts';
  */
 export class Thread<Task, Result> {
   readonly #worker: Worker;
+  readonly #keepsProcess: boolean;
   #isLoaded = false;
   #isOver = false;
   #running: Deferred<Result> | null = null;
 
-  constructor(program: URL) {
+  /** `keepsProcess`: the process does not exit by itself before `end`. */
+  constructor(program: URL, { keepsProcess = false } = {}) {
+    this.#keepsProcess = keepsProcess;
     // A thread inherits the flags of its process, and Node refuses a file under `--input-type`. So
     // the thread gets code that imports the file, and then sends null.
     const code = `import ${JSON.stringify(program.href)};
@@ -51,6 +54,6 @@ export class Thread<Task, Result> {
   #loaded(): void {
     this.#isLoaded = true;
     if (this.#isOver) void this.#worker.terminate();
-    else this.#worker.unref();
+    else if (!this.#keepsProcess) this.#worker.unref();
   }
 }

@@ -1,0 +1,37 @@
+/** Bytes whose handling costs about as much as one small row. */
+const BYTES_PER_ROW = 512;
+
+/**
+ * Counts the rows that work has read or written, so that it knows when to pause. A row takes 1 to
+ * 3 µs. Pauses never change a result.
+ */
+export class Effort {
+  readonly #rowsPerStep: number;
+  #rows = 0;
+  #stepEnd: number;
+
+  constructor(rowsPerStep: number) {
+    this.#rowsPerStep = rowsPerStep;
+    this.#stepEnd = rowsPerStep;
+  }
+
+  /** All rows so far. */
+  get rows(): number {
+    return this.#rows;
+  }
+
+  addRow(bytes: number): void {
+    this.#rows += 1 + bytes / BYTES_PER_ROW;
+  }
+
+  startStep(): void {
+    this.#stepEnd = this.#rows + this.#rowsPerStep;
+  }
+
+  /** Counts one round of a loop. If it returns true, the next step starts. */
+  shouldPause(): boolean {
+    if (++this.#rows <= this.#stepEnd) return false;
+    this.startStep();
+    return true;
+  }
+}

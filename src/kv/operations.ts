@@ -1,0 +1,104 @@
+import {
+  type Answer,
+  type Compact,
+  type CompactResult,
+  type Operation,
+  type Skip,
+  validateOperation,
+} from '../api/index.ts';
+import { unreachable, type Work } from '../lib/index.ts';
+import type { Guard, UserRights } from './access/guard.ts';
+import { allOrNothing } from './all-or-nothing.ts';
+import type { Compaction } from './compaction.ts';
+import { changeLease, endLease, fixLeases, type LeaseParts } from './lease-commands.ts';
+import type { KvLimits } from './limits.ts';
+import type { Mvcc } from './mvcc.ts';
+import { errorOf, refuse } from './refusals.ts';
+import { executeTxn } from './txn.ts';
+
+export interface OperationParts extends LeaseParts {
+  readonly guard: Guard;
+  readonly compaction: Compaction;
+  readonly limits: KvLimits;
+}
+
+/** Executes the operations of a batch on keys and leases. */
+export class Operations {
+  readonly #parts: OperationParts;
+  readonly #mvcc: Mvcc;
+  readonly #guard: Guard;
+  /** Changes that this batch has made so far. */
+  #changes = 0;
+
+  constructor(parts: OperationParts) {
+    this.#parts = parts;
+    this.#mvcc = parts.mvcc;
+    this.#guard = parts.guard;
+  }
+
+  /** Deletes each expired lease with its keys in one revision, up to the batch's row limit. */
+  *startBatch(level: number): Work<void> {
+    const { leases, limits } = this.#parts;
+    leases.startBatch();
+    this.#changes = 0;
+    let rowsLeft = limits.expiryRowsPerBatchMax;
+    while (rowsLeft > 0) {
+      const lease = leases.takeExpired(level);
+      if (lease === null) return;
+      this.#mvcc.begin();
+      rowsLeft -= (yield* endLease(lease, this.#parts)) + 1;
+      this.#changes += this.#mvcc.commit();
+    }
+  }
+
+  endBatch(level: number): void {
+    this.#mvcc.endBatch();
+    this.#parts.compaction.advance(this.#mvcc.compactRevision, { changes: this.#changes, level });
+  }
+
+  /** A refusal is an answer too. */
+  *execute(operation: Operation, rights: UserRights | null, level: number): Work<Answer> {
+    try {
+      refuse(validateOperation(operation));
+      this.#guard.demandOperation(rights, operation);
+      if (operation.type === 'skip') return { type: 'skip' };
+      fixLeases(operation, this.#parts.leases, level);
+      this.#mvcc.begin();
+      const change = this.#change(operation);
+      const result = 'type' in change ? change : yield* change;
+      this.#changes += this.#mvcc.commit();
+      return result;
+    } catch (cause) {
+      return errorOf(cause);
+    }
+  }
+
+  /** A refused operation has changed nothing. */
+  #change(operation: Exclude<Operation, Skip>): Answer | Work<Answer> {
+    switch (operation.type) {
+      case 'put':
+        return this.#mvcc.put(operation);
+      case 'append':
+        return this.#mvcc.append(operation);
+      case 'delete':
+        return allOrNothing(this.#mvcc, (mvcc) => mvcc.delete(operation));
+      case 'txn':
+        return allOrNothing(this.#mvcc, (mvcc) => executeTxn(mvcc, operation));
+      case 'compact':
+        return this.#compact(operation);
+      case 'leaseGrant':
+      case 'leaseKeepAlive':
+      case 'leaseRevoke':
+        return changeLease(operation, this.#parts);
+      default:
+        return unreachable(operation);
+    }
+  }
+
+  #compact({ revision }: Compact): CompactResult {
+    const previous = this.#mvcc.compactRevision;
+    this.#mvcc.compactTo(revision);
+    this.#parts.compaction.start(previous);
+    return { type: 'compact', revision: this.#mvcc.revision };
+  }
+}

@@ -1,0 +1,114 @@
+import { ByteWriter } from '../lib/index.ts';
+import type { Quotas } from './access/quotas.ts';
+import type { Leases } from './leases.ts';
+import { valueAt } from './mvcc-past.ts';
+import {
+  ABSENT,
+  CHANGE_KEY_BYTES,
+  type ChangeId,
+  type KeyRow,
+  type KeyState,
+  readChangeId,
+  readKeyRow,
+  setChangeKey,
+  writeChangeId,
+  writeDeletion,
+  writeKeyRow,
+  writeUpdate,
+} from './rows.ts';
+import type { Tables } from './tables.ts';
+
+/** A key's old and new state. The new value comes in two parts. */
+interface NewVersion {
+  readonly before: KeyRow | null;
+  readonly lease: bigint | null;
+  readonly head: Uint8Array;
+  readonly tail: Uint8Array;
+}
+
+/** Writes one change of one key into all tables that it concerns. */
+export class Versions {
+  readonly #tables: Tables;
+  readonly #quotas: Quotas;
+  readonly #leases: Leases;
+  readonly #row = new ByteWriter();
+  readonly #keyRow = new ByteWriter();
+  readonly #changeKey = new Uint8Array(CHANGE_KEY_BYTES);
+
+  constructor(tables: Tables, quotas: Quotas, leases: Leases) {
+    this.#tables = tables;
+    this.#quotas = quotas;
+    this.#leases = leases;
+  }
+
+  /** `old` is the key's row. */
+  delete(change: ChangeId, key: Uint8Array, old: Uint8Array): void {
+    const before = readKeyRow(old);
+    const { modRevision, modSub, lease } = before;
+    if (this.#quotas.covers(key)) this.#quotas.add(key, -key.length - this.#valueBytes(before));
+    this.#leases.move(key, lease, null, this.#tables);
+    const row = this.#row;
+    row.clear();
+    writeDeletion(row, key, { revision: modRevision, sub: modSub });
+    this.#putChange(change);
+    row.clear();
+    writeChangeId(row, change);
+    this.#tables.put('deleted', key, row.view(), null);
+    this.#tables.remove('keys', key, old);
+  }
+
+  /** Writes a new version of a key. `old` is its previous row. */
+  write(change: ChangeId, key: Uint8Array, old: Uint8Array | null, version: NewVersion): void {
+    const { before, lease, head, tail } = version;
+    if (this.#quotas.covers(key)) this.#countBytes(key, version);
+    this.#leases.move(key, before?.lease ?? null, lease, this.#tables);
+    const after: KeyRow = {
+      createRevision: before?.createRevision ?? change.revision,
+      modRevision: change.revision,
+      modSub: change.sub,
+      version: (before?.version ?? 0) + 1,
+      lease,
+    };
+    const state = before === null ? this.#revive(key) : lastState(before);
+    const row = this.#row;
+    row.clear();
+    writeUpdate(row, { key, before: state, after });
+    row.raw(head);
+    row.raw(tail);
+    this.#putChange(change);
+    this.#keyRow.clear();
+    writeKeyRow(this.#keyRow, after);
+    this.#tables.put('keys', key, this.#keyRow.view(), old);
+  }
+
+  /** @throws KvError NO_SPACE before anything has changed. */
+  #countBytes(key: Uint8Array, { before, head, tail }: NewVersion): void {
+    const usedBytes = before === null ? 0 : key.length + this.#valueBytes(before);
+    this.#quotas.add(key, key.length + head.length + tail.length - usedBytes);
+    // A transaction is checked as a whole, because it can be rolled back.
+    if (!this.#tables.canUndo) this.#quotas.demandRoom();
+  }
+
+  /** Appends the encoded row to the history. */
+  #putChange(change: ChangeId): void {
+    setChangeKey(this.#changeKey, change);
+    this.#tables.put('history', this.#changeKey, this.#row.view(), null);
+  }
+
+  /** Returns the previous state of a key being created, and removes its row from `deleted`. */
+  #revive(key: Uint8Array): KeyState {
+    const deletion = this.#tables.get('deleted', key);
+    if (deletion === null) return ABSENT;
+    const by = readChangeId(deletion);
+    this.#tables.remove('deleted', key, deletion);
+    return { type: 'deleted', by };
+  }
+
+  #valueBytes({ modRevision, modSub }: KeyRow): number {
+    return valueAt(this.#tables, { revision: modRevision, sub: modSub }).length;
+  }
+}
+
+function lastState({ modRevision, modSub }: KeyRow): KeyState {
+  return { type: 'live', by: { revision: modRevision, sub: modSub } };
+}
