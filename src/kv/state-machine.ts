@@ -46,12 +46,12 @@ import {
   writeClusterRow,
 } from './cluster.ts';
 import { Compaction } from './compaction.ts';
-import { answerRow } from './kept-answers.ts';
 import { Leases } from './leases.ts';
 import { KV_LIMITS, type KvLimits, PAUSE_LIMITS, type PauseLimits } from './limits.ts';
 import { MEMBERS_LEVEL, MemberRows, type Members } from './members.ts';
 import { Mvcc } from './mvcc.ts';
-import { Operations } from './operations.ts';
+import { Operations } from './operations/operations.ts';
+import { executeTxn } from './operations/txn.ts';
 import {
   type KvPosition,
   positionOf,
@@ -69,11 +69,11 @@ import {
   NOT_A_COMMAND,
   refuse,
 } from './refusals.ts';
-import { Sessions } from './sessions.ts';
+import { answerRow } from './sessions/kept-answers.ts';
+import { Sessions } from './sessions/sessions.ts';
 import { StateTime } from './state-time.ts';
 import { CLUSTER_KEY, COUNTERS_KEY, POSITION_KEYS, POSITION_TABLE, Tables } from './tables.ts';
 import type { OperationTally } from './tally.ts';
-import { executeTxn } from './txn.ts';
 
 export interface KvStateMachineOptions {
   readonly store: OrderedStore;

@@ -37,7 +37,7 @@ import {
   readKeyRow,
   sessionKey,
 } from './rows.ts';
-import { isAnonymous, readSession, type Session } from './session-rows.ts';
+import { isAnonymous, readSession, type Session } from './sessions/session-rows.ts';
 import {
   ALARMS_KEY,
   AUTH_KEY,

@@ -1,8 +1,8 @@
 import { assert, type StoreDraft } from '../lib/index.ts';
-import { Gaps, RemovedRun } from './gaps.ts';
-import { Layer } from './layer.ts';
+import { Gaps, RemovedRun } from './buffer/gaps.ts';
+import { Layer } from './buffer/layer.ts';
+import { Overlay, type Rows, readAhead } from './buffer/overlay.ts';
 import { FLUSHED_BYTES_MAX, KEY_BYTES_MAX } from './limits.ts';
-import { Overlay, type Rows, readAhead } from './overlay.ts';
 import { assertFits } from './row.ts';
 import type {
   CommitOptions,

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
+import { Layer } from './buffer/layer.ts';
 import { type DurableStore, durableStore, memoryEngines } from './index.ts';
-import { Layer } from './layer.ts';
 
 const keyOf = (n: number): Uint8Array => Uint8Array.of(n >> 8, n & 255);
 

@@ -1,9 +1,8 @@
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { expect, inject, onTestFinished, test } from 'vitest';
-import type { Change } from './index.ts';
 import { COMMIT_ROWS_MAX } from './limits.ts';
 import { tempDirectory } from './testing/index.ts';
+import type { Change } from './types.ts';
 
 const ROWS = COMMIT_ROWS_MAX + 10_000;
 const EVERYTHING = { from: new Uint8Array(0), to: null };
@@ -15,8 +14,8 @@ test('a very large commit is invisible until its end, and whole or absent', asyn
     join(inject('quorateMain'), '../../store/index.js')
   );
   const directory = await tempDirectory();
-  onTestFinished(() => rm(directory, { recursive: true }));
-  const path = join(directory, 'state.lmdb');
+  onTestFinished(directory.remove);
+  const path = join(directory.path, 'state.lmdb');
   const packed = new Map([['t', { prefixBytes: 1, freeBits: 0 }]]);
   const engine = await built.lmdbEngines().open(path, { create: true, packed });
   function* changes(value: Uint8Array | null, atEnd: () => void): Generator<Change> {

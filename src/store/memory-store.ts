@@ -1,5 +1,5 @@
 import { assert } from '../lib/index.ts';
-import { Tree } from './tree.ts';
+import { Tree } from './buffer/tree.ts';
 import type { OrderedStore } from './types.ts';
 
 /** A volatile `OrderedStore`, with one B+tree of packed pages per table. */

@@ -28,6 +28,7 @@ test('a turn that applies writes and their compaction ends no watcher', () => {
       prevKv: false,
       isBlocked: () => false,
       onEvents: (events: readonly unknown[]) => void told.push(`${name}: ${events.length} events`),
+      onPart: () => expect.unreachable(),
       onCompacted: () => void told.push(`${name}: compacted`),
       onFailure: rethrow,
     };

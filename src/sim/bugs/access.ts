@@ -28,7 +28,7 @@ export const ACCESS_BUGS: readonly Bug[] = [
     put: '#forgetRights(prefix, name) { return;',
   }),
   bug('only the branch of a transaction that is taken is checked', {
-    file: 'kv/operations.js',
+    file: 'kv/operations/operations.js',
     find: 'this.#guard.demandOperation(rights, operation);',
     put: `let checked = operation;
             if (operation.type === 'txn') {
@@ -44,7 +44,7 @@ export const ACCESS_BUGS: readonly Bug[] = [
     put: CHECKED_EARLY,
   }),
   bug('whoever repeats a seq gets the answer of another user', {
-    file: 'kv/sessions.js',
+    file: 'kv/sessions/sessions.js',
     find: `admit(ref, rights, level) {
         const session = this.#find(ref.sessionId);
         checkOwner(session, rights);`,
@@ -53,7 +53,7 @@ export const ACCESS_BUGS: readonly Bug[] = [
         if (ref.seq > session.lastSeq) checkOwner(session, rights);`,
   }),
   bug('a kept answer goes to a user who may not read it', {
-    file: 'kv/sessions.js',
+    file: 'kv/sessions/sessions.js',
     find: 'mayRead(rights, kept) ?',
     put: 'true ?',
   }),

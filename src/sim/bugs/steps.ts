@@ -46,7 +46,7 @@ export const STEP_BUGS: readonly Bug[] = [
     ],
   ),
   ...inFile(
-    'kv/steps.js',
+    'kv/operations/steps.js',
     [
       'the step increment gives an existing counter its lease',
       'row === null ? (lease ?? null) : row.lease',
@@ -64,7 +64,7 @@ export const STEP_BUGS: readonly Bug[] = [
     ],
   ),
   ...inFile(
-    'kv/txn.js',
+    'kv/operations/txn.js',
     [
       'the step txn checks its conditions after the earlier writes',
       "{ type: 'nested', plan: yield* planTxn(mvcc, operation) }",

@@ -1,8 +1,8 @@
-import { assert, bytesKey, EMPTY_BYTES } from '../lib/index.ts';
+import { assert, bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
+import { PAGED_VALUE_BYTES_MAX, ROW_OVERHEAD_BYTES } from '../limits.ts';
+import type { Change, KeySpan, RangeSpan } from '../types.ts';
 import { type Hole, Holes } from './holes.ts';
-import { PAGED_VALUE_BYTES_MAX, ROW_OVERHEAD_BYTES } from './limits.ts';
 import { type Place, Tree } from './tree.ts';
-import type { Change, KeySpan, RangeSpan } from './types.ts';
 
 /** A layer's entry for a key; `value` is null if removed. A view, like all results of a `Tree`. */
 export interface LayerEntry {

@@ -1,5 +1,5 @@
-import { compareBytes, concatBytes, type KeySpan, type RangeSpan } from '../lib/index.ts';
-import { GAP_ROWS_MIN, GAPS_MAX, INNER_GAP_ROWS_MIN } from './limits.ts';
+import { compareBytes, concatBytes, type KeySpan, type RangeSpan } from '../../lib/index.ts';
+import { GAP_ROWS_MIN, GAPS_MAX, INNER_GAP_ROWS_MIN } from '../limits.ts';
 
 /** No row has a key with `from` ≤ key < `to`. */
 interface Gap {

@@ -1,4 +1,4 @@
-import { assert, copyBytes } from '../lib/index.ts';
+import { assert, copyBytes } from '../../lib/index.ts';
 
 /** Entries of one page at most. */
 export const PAGE_ENTRIES_MAX = 64;

@@ -12,9 +12,9 @@ import {
   stepRowOf,
   stepsOf,
   type Txn,
-} from '../api/index.ts';
-import { ByteReader, ByteWriter } from '../lib/index.ts';
-import { isAllowed, isKeyAllowed, type Rights } from './access/permissions.ts';
+} from '../../api/index.ts';
+import { ByteReader, ByteWriter } from '../../lib/index.ts';
+import { isAllowed, isKeyAllowed, type Rights } from '../access/permissions.ts';
 
 /*
  * The rows of `answers`. A kept answer goes only to a user who may read what it reveals, because

@@ -1,5 +1,5 @@
-import { atOnce, type Work } from '../lib/index.ts';
-import type { Mvcc } from './mvcc.ts';
+import { atOnce, type Work } from '../../lib/index.ts';
+import type { Mvcc } from '../mvcc.ts';
 
 /** Reads and changes keys. It may be started twice, so it must change nothing but `mvcc`. */
 type Change<Result> = (mvcc: Mvcc) => Work<Result>;

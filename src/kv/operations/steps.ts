@@ -11,9 +11,9 @@ import {
   movedKey,
   type Put,
   singleKey,
-} from '../api/index.ts';
-import { unreachable, type Work } from '../lib/index.ts';
-import type { Mvcc } from './mvcc.ts';
+} from '../../api/index.ts';
+import { unreachable, type Work } from '../../lib/index.ts';
+import type { Mvcc } from '../mvcc.ts';
 
 /* These steps run only inside transactions, which roll back after a refusal. */
 

@@ -8,14 +8,16 @@ import {
   type Resolve,
   type ResolveResult,
   type SessionRef,
-} from '../api/index.ts';
-import { assert, ByteWriter } from '../lib/index.ts';
-import type { UserRights } from './access/guard.ts';
-import type { Rights } from './access/permissions.ts';
-import { Deadlines } from './deadlines.ts';
+} from '../../api/index.ts';
+import { assert, ByteWriter } from '../../lib/index.ts';
+import type { UserRights } from '../access/guard.ts';
+import type { Rights } from '../access/permissions.ts';
+import { Deadlines } from '../deadlines.ts';
+import type { KvLimits } from '../limits.ts';
+import { answerKey, sessionKey } from '../rows.ts';
+import type { StateTime } from '../state-time.ts';
+import type { Tables } from '../tables.ts';
 import { mayRead, OWNERS_LEVEL, readAnswerRow } from './kept-answers.ts';
-import type { KvLimits } from './limits.ts';
-import { answerKey, sessionKey } from './rows.ts';
 import {
   isAnonymous,
   nameKeyOf,
@@ -27,8 +29,6 @@ import {
   writeNameRow,
   writeSession,
 } from './session-rows.ts';
-import type { StateTime } from './state-time.ts';
-import type { Tables } from './tables.ts';
 
 const EVERYTHING = { from: new Uint8Array(0), to: null } as const;
 /** The cache is cleared between batches if it holds more sessions than this. */

@@ -4,11 +4,11 @@ import {
   type LeaseOperation,
   type Operation,
   type TxnOperation,
-} from '../api/index.ts';
-import { unreachable, type Work } from '../lib/index.ts';
+} from '../../api/index.ts';
+import { unreachable, type Work } from '../../lib/index.ts';
+import type { Leases } from '../leases.ts';
+import type { Mvcc } from '../mvcc.ts';
 import { allOrNothing } from './all-or-nothing.ts';
-import type { Leases } from './leases.ts';
-import type { Mvcc } from './mvcc.ts';
 
 /** Feature level from which `ttlMs` in a write counts. */
 const FIXED_LEVEL = 3;

@@ -1,5 +1,5 @@
-import { compareBytes, concatBytes, type KeySpan, type RangeSpan } from '../lib/index.ts';
-import { INNER_GAP_ROWS_MIN } from './limits.ts';
+import { compareBytes, concatBytes, type KeySpan, type RangeSpan } from '../../lib/index.ts';
+import { INNER_GAP_ROWS_MIN } from '../limits.ts';
 
 /** The keys with `from` ≤ key < `to`. */
 export interface Hole extends KeySpan {

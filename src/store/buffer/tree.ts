@@ -1,6 +1,6 @@
-import { assert, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
+import { assert, compareBytes, EMPTY_BYTES } from '../../lib/index.ts';
+import type { RangeSpan, StoreEntry } from '../types.ts';
 import { PAGE_BYTES_MAX, PAGE_ENTRIES_MAX, Page } from './page.ts';
-import type { RangeSpan, StoreEntry } from './types.ts';
 
 /** Children of one inner node at most. */
 const CHILDREN_MAX = 64;

@@ -1,4 +1,4 @@
-import { ByteReader, type ByteWriter, equalBytes, utf8Bytes, utf8String } from '../lib/index.ts';
+import { ByteReader, type ByteWriter, equalBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
 
 /** A row of `sessions`. */
 export interface Session {

@@ -1,7 +1,7 @@
-import { compareBytes, concatBytes } from '../lib/index.ts';
+import { compareBytes, concatBytes } from '../../lib/index.ts';
+import { READ_AHEAD_BYTES_MAX, READ_AHEAD_ROWS_MAX } from '../limits.ts';
+import type { Engine, KeySpan, RangeSpan, StoreEntry } from '../types.ts';
 import type { Layer, LayerEntry } from './layer.ts';
-import { READ_AHEAD_BYTES_MAX, READ_AHEAD_ROWS_MAX } from './limits.ts';
-import type { Engine, KeySpan, RangeSpan, StoreEntry } from './types.ts';
 
 /** Reads an engine, or an engine with layers on top. */
 export interface Rows extends Pick<Engine, 'get' | 'count'> {

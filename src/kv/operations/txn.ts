@@ -5,10 +5,10 @@ import {
   type TxnOperation,
   type TxnOperationResult,
   type TxnResult,
-} from '../api/index.ts';
-import { compareBytes, unreachable, type Work } from '../lib/index.ts';
-import { type Mvcc, ownedKeyValue } from './mvcc.ts';
-import type { KeyRow } from './rows.ts';
+} from '../../api/index.ts';
+import { compareBytes, unreachable, type Work } from '../../lib/index.ts';
+import { type Mvcc, ownedKeyValue } from '../mvcc.ts';
+import type { KeyRow } from '../rows.ts';
 import { executeComputed } from './steps.ts';
 
 /** The chosen branches of a transaction and all nested ones, decided before any write. */

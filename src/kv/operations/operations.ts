@@ -5,15 +5,15 @@ import {
   type Operation,
   type Skip,
   validateOperation,
-} from '../api/index.ts';
-import { unreachable, type Work } from '../lib/index.ts';
-import type { Guard, UserRights } from './access/guard.ts';
+} from '../../api/index.ts';
+import { unreachable, type Work } from '../../lib/index.ts';
+import type { Guard, UserRights } from '../access/guard.ts';
+import type { Compaction } from '../compaction.ts';
+import type { KvLimits } from '../limits.ts';
+import type { Mvcc } from '../mvcc.ts';
+import { errorOf, refuse } from '../refusals.ts';
 import { allOrNothing } from './all-or-nothing.ts';
-import type { Compaction } from './compaction.ts';
 import { changeLease, endLease, fixLeases, type LeaseParts } from './lease-commands.ts';
-import type { KvLimits } from './limits.ts';
-import type { Mvcc } from './mvcc.ts';
-import { errorOf, refuse } from './refusals.ts';
 import { executeTxn } from './txn.ts';
 
 export interface OperationParts extends LeaseParts {
