@@ -15,8 +15,8 @@ import { closeClusters } from './harness/clusters.js';
 import { helpOf, parseOptions, settings, UsageError } from './harness/options.js';
 
 const NAMES = [
-  ...['table', 'access', 'builds', 'dashboard', 'defragment', 'flood', 'hash', 'list', 'login'],
-  ...['queue', 'ranges', 'refusals', 'replace', 'state', 'steady', 'watchers'],
+  ...['table', 'access', 'builds', 'dashboard', 'flood', 'list', 'login'],
+  ...['queue', 'ranges', 'refusals', 'size', 'state', 'steady', 'watchers'],
 ];
 
 const args = process.argv.slice(2);

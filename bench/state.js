@@ -19,24 +19,23 @@ import { count, define, sized, someOf } from './harness/options.js';
 
 /** @typedef {{ mib: number, keys: number, rounds: number, seconds: number }} Sizes */
 
-const PARTS = { restart, rate, memory, snapshot };
+const PARTS = { rate, memory, snapshot };
 
 export const benchmark = define({
-  title: 'large states: restart, put rate, memory and snapshots',
+  title: 'large states: put rate, memory and snapshots',
   method: `
-  restart    the time from the start of a killed member to its first linearizable read
   rate       random puts of a clerk, 1,000 outstanding, among many keys and among 10,000
   memory     resident memory per million keys, beside etcd, measured with a fifth of the keys
   snapshot   saving one; then one of three members returns after the log was truncated`,
   options: {
     only: someOf(Object.keys(PARTS)),
-    mib: count('size of the values for restart and snapshot, MiB', {
+    mib: count('size of the values for snapshot, MiB', {
       full: 1_024,
       short: 24,
       min: 24,
     }),
     keys: count('keys for rate and memory', { full: 10_000_000, short: 5_000 }),
-    rounds: count('rounds of restart and rate', { full: 3, short: 1 }),
+    rounds: count('rounds of rate', { full: 3, short: 1 }),
     seconds: count('seconds of each load', { full: 5, short: 0.1 }),
   },
   async run(options) {
@@ -48,19 +47,6 @@ export const benchmark = define({
     }
   },
 });
-
-/** @param {Sizes} sizes */
-async function restart({ mib, rounds }) {
-  const cluster = await startCluster({ size: 1, flags: NO_QUOTA });
-  await fill(cluster, { keys: 1_024 * mib, valueBytes: 1_024 });
-  const { member, url } = memberOf(cluster, 0);
-  const read = () => post(url, 'kv/range', { key: btoa(keyOf('key', 0)) });
-  const figures = await alternate({ rounds, sides: [member] }, async () => {
-    await member.kill();
-    return { ms: await timeMs(() => member.start().then(() => until('a read', read))) };
-  });
-  print('to the first read, ms', figures(member, 'ms'), { goal: '≤ 2000', inEveryRound: true });
-}
 
 /** @param {Sizes} sizes */
 async function rate({ keys, rounds, seconds }) {

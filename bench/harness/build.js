@@ -10,3 +10,17 @@ export const { findFreePorts, MemberProcess, ownLaunch, ProcessCluster } =
 export const { fetchMembers, fetchSnapshot, Login, limitUser } = await load('client');
 /** @type {typeof import('../../src/lib/index.ts')} */
 export const { bool, bytes, int, list, MessageType, message, string } = await load('lib');
+
+/** Loads the parts that write a member's files. Only a few benchmarks need them, and LMDB. */
+export async function loadStorage() {
+  return {
+    /** @type {typeof import('../../src/io/index.ts')} */
+    io: await load('io'),
+    /** @type {typeof import('../../src/kv/index.ts')} */
+    kv: await load('kv'),
+    /** @type {typeof import('../../src/store/index.ts')} */
+    store: await load('store'),
+    /** @type {typeof import('../../src/server/index.ts')} */
+    server: await load('server'),
+  };
+}

@@ -11,6 +11,7 @@ import { settings } from './options.js';
 
 /**
  * @typedef {import('../../src/client/index.ts').Clerk} Clerk
+ * @typedef {import('../../src/server/index.ts').InitialMember} InitialMember
  * @typedef {'quorate' | 'etcd'} Store
  *
  * @typedef {object} Member
@@ -36,6 +37,8 @@ import { settings } from './options.js';
  * @property {string} [dist]
  * @property {string[]} [flags] For Quorate's members.
  * @property {string[]} [nodeFlags]
+ * @property {(directory: string, members: InitialMember[]) => Promise<void>} [prepare]
+ *   Makes the data of Quorate's members before they start.
  */
 
 /** Large states would exceed the default quota. */
@@ -58,6 +61,11 @@ export async function startCluster(options = {}) {
       members: size,
       flags,
     });
+    const founders = Array.from(created.ports, ([name, { peer }]) => ({
+      name,
+      peerUrls: [`http://127.0.0.1:${peer}`],
+    }));
+    await options.prepare?.(directory, founders);
     return { urls: created.endpoints, members: [...created.members.values()] };
   };
   const parts = await (store === 'etcd' ? createEtcd(directory, size) : create());

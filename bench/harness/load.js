@@ -6,14 +6,13 @@ import { fork } from 'node:child_process';
 import { once } from 'node:events';
 import { memberOf } from './clusters.js';
 import { leaderOf } from './etcd-api.js';
-import { print } from './figures.js';
-import { keyOf, repeat, sleep, VALUE } from './loops.js';
+import { keyOf, VALUE } from './loops.js';
 import { countCpu } from './machine.js';
 import { PUT_REQUEST, RANGE_REQUEST } from './messages.js';
 import { sized } from './options.js';
 
 /**
- * @import { Clerk, Cluster } from './clusters.js'
+ * @import { Cluster } from './clusters.js'
  * @import { Load as ClerkLoad } from './clerk-generator.js'
  * @import { Load as EtcdLoad, Result } from './etcd-generator.js'
  * @typedef {Pick<EtcdLoad, 'path' | 'message'>} Call
@@ -132,33 +131,4 @@ export function startClerkLoad({ dist, urls, store }, auth) {
 export function clerkLoad(cluster, load) {
   const { run, close } = startClerkLoad(cluster);
   return run(load).finally(close);
-}
-
-/**
- * Runs each step beside four writers and a reader, and prints their latencies. The first step shows
- * the load alone. Reads wait only for the event loop, so the longest one bounds its pauses.
- * @param {Clerk} clerk
- * @param {Record<string, () => Promise<unknown>>} steps
- * @param {Partial<Record<'seconds' | 'readP99' | 'readMax', import('./figures.js').Goal>>} goals
- */
-export async function printUnderLoad(clerk, steps, goals) {
-  const rest = () => sleep(sized({ full: 2_000, short: 100 }));
-  /** @param {Promise<unknown>} during */
-  const load = (during) =>
-    Promise.all([
-      repeat({ during, restMs: 2 }, () => clerk.get('probe', { serializable: true })),
-      repeat({ during, restMs: 2, outstanding: 4 }, (n) =>
-        clerk.put(keyOf('load', n % 1_000), VALUE),
-      ),
-    ]);
-  await load(rest());
-  for (const [name, step] of Object.entries({ 'the load alone': rest, ...steps })) {
-    const [reads, puts] = await load(step());
-    const { seconds, readP99, readMax } = step === rest ? {} : goals;
-    print(`${name}, s`, reads.ms / 1_000, { goal: seconds });
-    print('  p99 of reads, ms', reads.p99, { goal: readP99 });
-    print('  longest read, ms', reads.max, { goal: readMax });
-    print('  p99 of puts, ms', puts.p99);
-    print('  longest put, ms', puts.max);
-  }
 }

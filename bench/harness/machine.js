@@ -74,6 +74,12 @@ export function memoryMib(member) {
   return { rss: mib('VmRSS'), anonymous: mib('RssAnon'), peak: mib('VmHWM') };
 }
 
+/** The same part alone; 0 while the member does not run. @param {Member} member */
+export function anonymousMib({ pid }) {
+  if (!HAS_STATUS) throw new UsageError("this benchmark needs Linux's /proc");
+  return Number(readProc(`${pid}/status`)?.match(/RssAnon:\s*(\d+)/)?.[1] ?? 0) / 1_024;
+}
+
 /** Lowers the peak of resident memory to the present size. @param {Member} member */
 export function resetPeak({ pid }) {
   fs.writeFileSync(`/proc/${pid}/clear_refs`, '5');

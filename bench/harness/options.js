@@ -49,7 +49,7 @@ export function flag(about) {
 }
 
 /** @param {string} about @returns {Option<string>} */
-function text(about) {
+export function text(about) {
   return { about, full: '', short: '', parse: (given) => given };
 }
 
