@@ -3,7 +3,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fetchMembers, fetchSnapshot, findFreePorts, MemberProcess } from '../harness/build.js';
 import { memberOf, NO_QUOTA, serveCommand } from '../harness/clusters.js';
-import { call, leaderOf, post, range, under } from '../harness/etcd-api.js';
+import { call, post, range, under } from '../harness/etcd-api.js';
 import { expectCount, print } from '../harness/figures.js';
 import { until } from '../harness/loops.js';
 import { COMPACTION_REQUEST } from '../harness/messages.js';
@@ -13,7 +13,7 @@ import { PREFIXES, prefixOf } from './fill.js';
  * @typedef {object} Scene
  * @property {import('../harness/clusters.js').Cluster} cluster
  * @property {import('../harness/clusters.js').Clerk} clerk
- * @property {Awaited<ReturnType<typeof leaderOf>>} leader
+ * @property {Awaited<ReturnType<typeof import('../harness/etcd-api.js').leaderOf>>} leader
  * @property {number} keys
  * @property {(work: () => Promise<unknown>, ownElections?: number) => Promise<void>} measure
  */

@@ -29,7 +29,7 @@ export interface BoltBucketRows {
  * length, and does not sync.
  */
 export async function writeBolt(
-  file: DiskFile,
+  file: Pick<DiskFile, 'write'>,
   buckets: Iterable<BoltBucketRows>,
 ): Promise<{ readonly bytes: number }> {
   const pages = new PageWriter(file);
@@ -63,13 +63,13 @@ function emptyFreelist(id: number): Uint8Array[] {
 
 /** Numbers pages consecutively and writes them. */
 class PageWriter {
-  readonly #file: DiskFile;
+  readonly #file: Pick<DiskFile, 'write'>;
   /** The next page's number; 0 and 1 are the meta pages. */
   #next = 2;
   #waiting: Uint8Array[] = [];
   #waitingBytes = 0;
 
-  constructor(file: DiskFile) {
+  constructor(file: Pick<DiskFile, 'write'>) {
     this.#file = file;
   }
 

@@ -33,7 +33,7 @@ const BUCKET_NAME = utf8Bytes('key');
 export async function hashKeys(context: EtcdContext, revision: number): Promise<KeysHash> {
   const { feed } = context.member;
   for (let attempt = 0; attempt < context.limits.hashAttemptsMax; attempt++) {
-    await compactionsEnd(context, context.limits.compactionWaitMs);
+    await compactionsEnd(context);
     const now = { revision: feed.revision, compactRevision: feed.compactRevision };
     if (revision > 0 && revision <= now.compactRevision) throw refusal('COMPACTED');
     if (revision > now.revision) throw refusal('FUTURE_REVISION');
@@ -101,20 +101,24 @@ function isInForce(rows: StateRows, { id, change }: BucketRow, revision: number)
   return last !== null && last.revision === id.revision && last.sub === id.sub;
 }
 
-/** Resolves when compaction has nothing left to remove. Rejects on timeout. */
-export function compactionsEnd({ member, clock }: EtcdContext, waitMs: number): Promise<void> {
+/** Resolves when compaction has nothing left to remove. Rejects if it stalls, or never ends. */
+export function compactionsEnd({ member, clock, limits }: EtcdContext): Promise<void> {
   const { feed } = member;
+  const endMs = clock.nowMs() + limits.compactionWaitMsMax;
   return new Promise((resolve, reject) => {
     if (!feed.compacting) return resolve();
-    const stop = feed.onApplied(() => {
-      if (feed.compacting) return;
-      stop();
-      timer.cancel();
-      resolve();
-    });
-    const timer = clock.setTimer(waitMs, () => {
+    const giveUp = (): void => {
       stop();
       reject(refusal('REQUEST_TIMEOUT'));
+    };
+    let timer = clock.setTimer(limits.compactionWaitMs, giveUp);
+    const stop = feed.onApplied(() => {
+      timer.cancel();
+      if (!feed.compacting) {
+        stop();
+        resolve();
+      } else if (clock.nowMs() >= endMs) giveUp();
+      else timer = clock.setTimer(limits.compactionWaitMs, giveUp);
     });
   });
 }

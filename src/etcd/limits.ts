@@ -51,10 +51,10 @@ export const ETCD_LIMITS = {
   hashPageBytesMax: 256 * 1024,
   /** Total attempts for a hash that compactions interrupt. */
   hashAttemptsMax: 5,
-  /** How long a hash waits for the end of a compaction. */
+  /** How long a hash or a defragmentation waits for the next step of a compaction. */
   compactionWaitMs: 5_000,
-  /** The same for a defragmentation, which can return only the space of removed rows. */
-  defragmentWaitMs: 10 * 60 * 1000,
+  /** How long they wait for its end. */
+  compactionWaitMsMax: 60 * 60 * 1000,
   /** Snapshot files that one member builds and sends at a time. */
   snapshotsMax: 2,
   /** Bytes of a file in one message. */

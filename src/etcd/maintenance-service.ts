@@ -22,7 +22,7 @@ export const MAINTENANCE = {
   Status: unary(EMPTY_REQUEST, STATUS_RESPONSE, async (context) => status(context)),
   Alarm: ALARM,
   Defragment: unary(EMPTY_REQUEST, HEADER_ONLY, async (context) => {
-    await compactionsEnd(context, context.limits.defragmentWaitMs);
+    await compactionsEnd(context);
     await context.member.defragment();
     // As in etcd, the response has no header.
     return {};

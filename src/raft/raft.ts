@@ -14,7 +14,7 @@ import { becomeFollower, drawTimeoutTicks, hastenElection } from './roles.ts';
 import { leaderOf, type State, type Writable } from './state.ts';
 import { step } from './step.ts';
 import { startTransfer, successors } from './transfer.ts';
-import type { ConfChange, ConfState, Entry, HardState, MemberId, Role } from './types.ts';
+import type { ConfChange, ConfState, Entry, EntryRun, HardState, MemberId, Role } from './types.ts';
 
 /** Spaces the read round ids of incarnations, so a late reply cannot match a new round. */
 const READ_ROUNDS_PER_INCARNATION = 2 ** 20;
@@ -264,6 +264,15 @@ export class Raft {
   /** The configuration in force for the log that ends at `index`, which is not compacted. */
   confAt(index: number): ConfState {
     return this.#state.log.confAt(index);
+  }
+
+  /** As many entries of this span of the log as one AppendEntries takes. */
+  entriesAfter({ after, to }: { after: number; to: number }): EntryRun {
+    const { log, settings } = this.#state;
+    const prevLogTerm = log.termAt(after);
+    assert(prevLogTerm !== null, 'entries outside the log', { after });
+    const slice = log.slice({ from: after + 1, to, bytesMax: settings.limits.appendBytesMax });
+    return { prevLogIndex: after, prevLogTerm, ...slice };
   }
 
   /** Forgets entries up to an applied index, which the state machine now holds durably. */

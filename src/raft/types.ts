@@ -88,3 +88,12 @@ export interface SnapshotMeta {
   /** Configuration in force at `index`. */
   readonly confState: ConfState;
 }
+
+/** Consecutive entries, and the position before them. */
+export interface EntryRun {
+  readonly prevLogIndex: number;
+  readonly prevLogTerm: number;
+  readonly entries: readonly Entry[];
+  /** Size of the entries. */
+  readonly bytes: number;
+}

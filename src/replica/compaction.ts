@@ -11,7 +11,8 @@ import type { CompactionLimits } from './limits.ts';
  *   live log        action
  *   > 1             drop the oldest entries, down to 3/4, except those needed next by a live
  *                   follower or one that receives a snapshot
- *   > 1 1/2         drop those too; that follower then needs a (further) snapshot
+ *   > 1 1/2         drop those too. That follower then needs a snapshot. The receiver of a
+ *                   snapshot gets them from a spool (spool-sender.ts)
  *   2               accept nothing more until a flush has made room
  *
  * Sizes are multiples of the bound. A flush begins when 1/4 of the bound was applied since the last

@@ -13,6 +13,7 @@
  *   state-keeper.ts       flushes, cuts, transfers; compaction.ts: when, and how much
  *   snapshot-sender.ts    the leader's side of a transfer
  *   snapshot-receiver.ts  the other side
+ *   spool-sender.ts       the entries between a slow snapshot and the log; spool.ts: their file
  *   recovery.ts           starts the core from state and log
  *   saved-machine.ts      a StateMachine of three functions; state-file.ts: its file
  *

@@ -85,6 +85,8 @@ export interface SnapshotLimits {
   readonly retryMs: number;
   /** A receiver abandons a transfer that is idle for this long. */
   readonly idleMs: number;
+  /** Bytes of entries that a leader keeps on disk for the receivers, beyond its log. */
+  readonly spoolBytesMax: number;
 }
 
 export const SNAPSHOT_LIMITS: SnapshotLimits = {
@@ -96,4 +98,5 @@ export const SNAPSHOT_LIMITS: SnapshotLimits = {
   resendsMax: 10,
   retryMs: 1_000,
   idleMs: 30_000,
+  spoolBytesMax: 4 * 1024 ** 3,
 };

@@ -22,8 +22,8 @@ export function openRaft(options: ReplicaOptions): Raft {
 }
 
 export function keeperOptionsOf(options: ReplicaOptions) {
-  const { id, stateMachine: machine, wal, log, sendBulk } = options;
+  const { id, stateMachine: machine, wal, log, send, sendBulk } = options;
   const limits = { ...COMPACTION_LIMITS, ...options.compaction };
   const snapshotLimits = { ...SNAPSHOT_LIMITS, ...options.snapshotLimits };
-  return { id, machine, wal, log, sendBulk, limits, snapshotLimits };
+  return { id, machine, wal, log, send, sendBulk, limits, snapshotLimits };
 }

@@ -224,9 +224,9 @@ test('with the leadership everything ends, unreported', () => {
   start(2n);
   start(3n);
   run();
-  expect(sender.neededIndex).toBe(10);
+  expect(sender.indexes[0]).toBe(10);
   sender.stop();
-  expect([sender.active, open, ended, sender.neededIndex]).toEqual([0, 0, [], null]);
+  expect([sender.active, open, ended, sender.indexes]).toEqual([0, 0, [], []]);
   expect(run()).toEqual([]);
 });
 

@@ -31,8 +31,8 @@ export interface SnapshotSenderOptions {
   readonly firstConf: ConfState;
   /** False: not taken, try again later. */
   readonly send: (chunk: SnapshotMessage) => boolean;
-  /** How a transfer ended. */
-  readonly onEnd: (to: MemberId, delivered: boolean) => void;
+  /** How a transfer of the snapshot at `index` ended. */
+  readonly onEnd: (to: MemberId, delivered: boolean, index: number) => void;
   /** Asks for a call of `run` at the end of a turn. */
   readonly schedule: () => void;
 }
@@ -90,10 +90,9 @@ export class SnapshotSender {
     return this.#transfers.size;
   }
 
-  /** Receivers need all entries after this index; null when nothing is under way. */
-  get neededIndex(): number | null {
-    if (this.#transfers.size === 0) return null;
-    return Math.min(...[...this.#transfers.values()].map(({ position }) => position.index));
+  /** The index of each snapshot under way. Its receiver needs all later entries. */
+  get indexes(): number[] {
+    return Array.from(this.#transfers.values(), ({ position }) => position.index);
   }
 
   /**
@@ -263,7 +262,7 @@ export class SnapshotSender {
       this.#notBeforeMs.delete(transfer.to);
       this.#refusals.delete(transfer.to);
     }
-    this.#options.onEnd(transfer.to, delivered);
+    this.#options.onEnd(transfer.to, delivered, transfer.position.index);
     this.#options.schedule();
   }
 

@@ -16,6 +16,7 @@ import { cutIndex, isFull, type LiveLog, shareOfBound, wantsFlush } from './comp
 import type { CompactionLimits, SnapshotLimits } from './limits.ts';
 import { type ReceivedSnapshot, SnapshotReceiver } from './snapshot-receiver.ts';
 import { SnapshotSender } from './snapshot-sender.ts';
+import { SpoolSender } from './spool-sender.ts';
 import type { StateMachine } from './state-machine.ts';
 import { SerialTasks } from './tasks.ts';
 
@@ -34,6 +35,7 @@ export interface StateKeeperOptions {
   readonly snapshotLimits: SnapshotLimits;
   /** A flush that takes longer than this ends the replica. */
   readonly flushStalledMs: number;
+  readonly send: (messages: readonly Message[]) => void;
   readonly sendBulk: (message: SnapshotMessage) => boolean;
   /** Hands the core a message and carries out what follows. */
   readonly step: (message: Message) => void;
@@ -49,6 +51,7 @@ export interface StateKeeperOptions {
 export class StateKeeper {
   readonly #options: StateKeeperOptions;
   readonly #sender: SnapshotSender;
+  readonly #spool: SpoolSender;
   readonly #receiver: SnapshotReceiver;
   /** Flushes and installations. */
   readonly #tasks = new SerialTasks();
@@ -77,8 +80,12 @@ export class StateKeeper {
       schedule,
       read: (plain) => machine.readSnapshot({ plain, wake: schedule }),
       send: options.sendBulk,
-      onEnd: (to, delivered) => options.raft.reportSnapshot(to, delivered),
+      onEnd: (to, delivered, index) => {
+        if (delivered) this.#spool.delivered(to, index);
+        options.raft.reportSnapshot(to, delivered);
+      },
     });
+    this.#spool = new SpoolSender({ ...options, sentIndexes: () => this.#sender.indexes });
     this.#receiver = new SnapshotReceiver({
       id,
       clock,
@@ -147,6 +154,7 @@ export class StateKeeper {
   /** End of a turn. */
   run(): void {
     this.#sender.run();
+    this.#spool.run();
     if (this.#received === null) {
       this.#maybeFlush();
       this.#maybeCut();
@@ -165,11 +173,12 @@ export class StateKeeper {
 
   /** The core wants a member to have a snapshot. */
   send(message: InstallSnapshot): void {
-    this.#sender.start(message);
+    if (!this.#spool.serve(message)) this.#sender.start(message);
   }
 
   leadershipLost(): void {
     this.#sender.stop();
+    this.#spool.stop();
   }
 
   stepBulk(message: SnapshotMessage): void {
@@ -289,8 +298,11 @@ export class StateKeeper {
   #maybeCut(): void {
     const { raft, wal, machine, limits } = this.#options;
     const flushedIndex = machine.durable.index;
-    // Each deleted segment makes room for the next one.
-    if (this.#lacksRoom()) return this.#cut(Math.min(flushedIndex, raft.commitIndex));
+    if (this.#lacksRoom()) {
+      // Each deleted segment makes room for the next one.
+      this.#cut(Math.min(flushedIndex, raft.commitIndex));
+      return this.#spool.giveUp('the disk is full');
+    }
     const live: LiveLog = {
       firstIndex: raft.firstIndex,
       lastIndex: raft.lastIndex,
@@ -299,7 +311,7 @@ export class StateKeeper {
       tailAfter: (bytesMax) => Math.max(raft.tailAfter(bytesMax), wal.tailAfter(bytesMax)),
     };
     if (shareOfBound(live, limits) <= 1) return;
-    const needs = [raft.neededIndex, this.#sender.neededIndex].filter((index) => index !== null);
+    const needs = [raft.neededIndex, ...this.#sender.indexes].filter((index) => index !== null);
     const neededIndex = needs.length === 0 ? null : Math.min(...needs);
     const index = cutIndex(live, { flushedIndex, neededIndex }, limits);
     if (index !== null) this.#cut(index);
@@ -309,6 +321,7 @@ export class StateKeeper {
   #cut(index: number): void {
     const { raft, wal } = this.#options;
     if (this.#received !== null || index < raft.firstIndex) return;
+    if (!this.#lacksRoom()) this.#spool.keep(index);
     raft.compact(index);
     wal.compact(index);
   }
@@ -318,7 +331,7 @@ export class StateKeeper {
   /** Starts no new work. */
   stop(): void {
     this.#stopped = true;
-    this.#sender.stop();
+    this.leadershipLost();
   }
 
   /**
@@ -329,6 +342,7 @@ export class StateKeeper {
     this.stop();
     await new Promise<void>((resolve) => this.#receiver.stop(resolve));
     await new Promise<void>((resolve) => this.#tasks.whenIdle(resolve));
+    await this.#spool.closed;
     const { machine } = this.#options;
     if (applied === null || machine.durable.index >= applied) return;
     await new Promise<void>((resolve, reject) => {

@@ -1,3 +1,4 @@
+import type { ScratchFile } from '../io/index.ts';
 import type { Work } from '../lib/index.ts';
 import type { ConfState } from '../raft/index.ts';
 
@@ -65,6 +66,8 @@ export interface StateMachine {
   readSnapshot(options: SnapshotReadOptions): SnapshotReader | null;
   /** Starts receiving another member's state beside the local one. One at a time. */
   receiveSnapshot(done: (error: Error | null, writer: SnapshotWriter | null) => void): void;
+  /** Room for the entries that follow a snapshot. A state that is sent quickly needs none. */
+  openScratch?(): Promise<ScratchFile>;
 }
 
 /** How a state is to be read. */

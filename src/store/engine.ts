@@ -21,6 +21,7 @@ import type {
   Moved,
   MoveOptions,
   RangeSpan,
+  Removal,
   StoreEntry,
 } from './types.ts';
 
@@ -190,8 +191,8 @@ class StoredEngine implements Engine {
     yield* encoder.pack(catalogChanges(added, encoder));
   }
 
-  close(): Promise<void> {
-    this.#closing ??= this.#close();
+  close(removal?: Removal): Promise<void> {
+    this.#closing ??= this.#close(removal);
     return this.#closing;
   }
 
@@ -273,11 +274,11 @@ class StoredEngine implements Engine {
     return table;
   }
 
-  async #close(): Promise<void> {
+  async #close(removal?: Removal): Promise<void> {
     await this.#busy?.promise;
     this.#life.isOver = true;
     for (const view of [...this.#views]) view.close();
-    await this.#raw.close();
+    await this.#raw.close(removal);
   }
 }
 

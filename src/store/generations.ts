@@ -2,7 +2,7 @@ import { type Disk, DiskError } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import { readCurrent } from './current-file.ts';
 import { FIRST_BYTES, hasNoCommit, isFirstCommitAtMost } from './lmdb-files.ts';
-import type { Engines } from './types.ts';
+import type { Engines, Gently } from './types.ts';
 
 /*
  * The files of the generations. A generation is identified by its number, because a path can have
@@ -39,10 +39,14 @@ export async function listGenerations({
  * @throws InvariantViolation (rejects) for the generation that CURRENT names.
  * @throws StoreError (rejects) `CORRUPT` when CURRENT is damaged; `IO`.
  */
-export async function removeGeneration(place: GenerationPlace, number: number): Promise<void> {
+export async function removeGeneration(
+  place: GenerationPlace,
+  number: number,
+  gently?: Gently,
+): Promise<void> {
   const current = await readCurrent(place);
   assert(current !== number, 'the state in force is never removed', { number });
-  await place.engines.remove(generationPath(place.directory, number));
+  await place.engines.remove(generationPath(place.directory, number), gently);
 }
 
 /** Evidence of commits in a generation's file, read without LMDB. */

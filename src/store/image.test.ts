@@ -163,17 +163,6 @@ describe('an image', () => {
       await memory.close();
     }));
 
-  test('of a file that is mostly free would be larger than its rows: there is none', () =>
-    within(async ({ engine }) => {
-      const rows = Array.from({ length: 40 }, (_, i) => put('t', `${i}`, 'v'.repeat(500_000)));
-      await commit(engine, rows);
-      await commit(
-        engine,
-        rows.map((row) => ({ ...row, value: null })),
-      );
-      expect(engine.image()).toBeNull();
-    }));
-
   test('ends with its view: what is read afterwards is an error', () =>
     within(async ({ engine }) => {
       const image = imageOf(engine);

@@ -72,12 +72,12 @@ export const INNER_GAP_ROWS_MIN = 32;
 /** A file with fewer bytes in free pages is not worth defragmenting. */
 export const DEFRAGMENT_GAIN_BYTES_MIN = 16 * 1024 * 1024;
 
-/** A move copies this many bytes in one turn. Each row counts `MOVE_ROW_BYTES` more. */
+/** A move copies this many bytes in one commit. Each row counts `MOVE_ROW_BYTES` more. */
 export const MOVE_SLICE_BYTES = 1024 * 1024;
-export const MOVE_ROW_BYTES = 1024;
+export const MOVE_ROW_BYTES = 256;
 
 /** A move leaves this much of the disk free. It is above the reserve at which writes stop. */
 export const MOVE_FREE_BYTES_MIN = 64 * 1024 * 1024;
 
-/** The former file of a move is truncated in steps of this size. */
+/** A former file is truncated in steps of this size. */
 export const TRUNCATE_STEP_BYTES = 4 * 1024 * 1024;

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { readdir, rm, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { getSystemErrorName } from 'node:util';
@@ -20,7 +21,7 @@ import { lmdbImage, lmdbTarget } from './lmdb-image.ts';
 import { commitInThread, hasCommitThread } from './lmdb-large-commit.ts';
 import { type LmdbPackage, loadLmdb } from './lmdb-package.ts';
 import type { RawChange, RawImage, RawSpan, RawStore, RawView } from './raw-store.ts';
-import type { CommitOptions, Engine, Engines, EngineUsage, StoreEntry } from './types.ts';
+import type { CommitOptions, Engine, Engines, EngineUsage, Removal, StoreEntry } from './types.ts';
 
 /*
  * LMDB is a copy-on-write B+tree in a memory-mapped file. A commit writes and syncs new pages, then
@@ -57,9 +58,6 @@ const FREE_BYTES_MIN = 16 * 1024 * 1024;
 /** Space that a commit may need beyond twice its rows, for branch pages and page lists. */
 const COMMIT_BYTES_MIN = 1024 * 1024;
 const EIO = 5;
-
-/** A file is not sent as an image if it exceeds twice its used size by more than this. */
-const IMAGE_WASTE_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The parts of the `lmdb` package that we use. Its own types omit half of them. */
 interface Lmdb {
@@ -121,10 +119,15 @@ export function lmdbEngines(): Engines {
         throw storeError(cause, path);
       }
     },
-    async remove(path) {
-      try {
+    async remove(path, gently) {
+      const remove = async (): Promise<void> => {
         await rm(path, { force: true });
         await rm(path + LOCK_SUFFIX, { force: true });
+        gently?.onUnlinked?.();
+      };
+      try {
+        if (gently === undefined || !existsSync(path)) await remove();
+        else await removeGradually(path, { ...gently, remove });
       } catch (cause) {
         throw storeError(cause, path);
       }
@@ -206,9 +209,6 @@ class LmdbFile implements RawStore {
   }
 
   image(): RawImage | null {
-    // If the file is mostly free pages, sending the rows is cheaper.
-    const { usedBytes, fileBytes } = this.usage();
-    if (fileBytes > 2 * usedBytes + IMAGE_WASTE_BYTES_MAX) return null;
     const view = this.view();
     const image = lmdbImage(this.path, view);
     if (image === null) view.release();
@@ -290,10 +290,10 @@ class LmdbFile implements RawStore {
     await this.#lmdb.close();
   }
 
-  async discard(remove: () => Promise<void>): Promise<void> {
+  async discard(removal: Removal): Promise<void> {
     this.#closeCursors();
     try {
-      await removeGradually(this.path, remove);
+      await removeGradually(this.path, removal);
     } finally {
       await this.#lmdb.close();
     }

@@ -1,6 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { corruptState, versionError } from './error.ts';
 import { TRUNCATE_STEP_BYTES } from './limits.ts';
+import type { Removal } from './types.ts';
 
 /*
  * Creates both files of an LMDB environment, so that LMDB has nothing to write when it opens them.
@@ -179,13 +180,13 @@ export function checkMetaPages(path: string): Promise<number> {
  * blocks the event loop, and freeing them at once delays the log's syncs. LMDB may keep the file
  * open, but must read no more rows.
  */
-export function removeGradually(path: string, remove: () => Promise<void>): Promise<void> {
+export function removeGradually(path: string, { remove, isGentle }: Removal): Promise<void> {
   return withFile(path, 'r+', async (file) => {
     await remove();
     const { size, nlink } = await file.stat();
     // Another link to the file may be somebody's backup.
     if (nlink > 0) return;
-    for (let steps = Math.floor(size / TRUNCATE_STEP_BYTES); steps > 0; steps--) {
+    for (let steps = Math.floor(size / TRUNCATE_STEP_BYTES); steps > 0 && isGentle(); steps--) {
       await file.truncate(steps * TRUNCATE_STEP_BYTES);
       await file.datasync();
     }

@@ -14,7 +14,7 @@ import {
   PAGE_FLAGS,
 } from './lmdb-page-layout.ts';
 import type { RawChange, RawSpan, RawStore, RawView } from './raw-store.ts';
-import type { Engine, EngineUsage, PageTree, StoreEntry } from './types.ts';
+import type { Engine, EngineUsage, PageTree, Removal, StoreEntry } from './types.ts';
 
 /*
  * Reads LMDB's file directly, for a read-only thread. A row costs a tenth of a read through the
@@ -281,7 +281,7 @@ class PageTreeStore implements RawStore {
 
   async close(): Promise<void> {}
 
-  discard(remove: () => Promise<void>): Promise<void> {
+  discard({ remove }: Removal): Promise<void> {
     return remove();
   }
 }

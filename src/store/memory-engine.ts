@@ -8,7 +8,15 @@ import { groupOf, rowInBlock } from './packing.ts';
 import type { RawChange, RawSpan, RawStore, RawView } from './raw-store.ts';
 import { CHECKSUM_BYTES, rawKey } from './row.ts';
 import { StoredView, type Table } from './stored-view.ts';
-import type { Engine, EngineOptions, Engines, EngineUsage, Row, StoreEntry } from './types.ts';
+import type {
+  Engine,
+  EngineOptions,
+  Engines,
+  EngineUsage,
+  Removal,
+  Row,
+  StoreEntry,
+} from './types.ts';
 
 export interface MemoryEnginesOptions {
   /**
@@ -184,7 +192,7 @@ class MemoryRawStore implements RawStore {
 
   async close(): Promise<void> {}
 
-  discard(remove: () => Promise<void>): Promise<void> {
+  discard({ remove }: Removal): Promise<void> {
     return remove();
   }
 }

@@ -21,12 +21,12 @@ async function pair() {
   const engine = await engines.open('/old', { create: true });
   await commit(
     engine,
-    Array.from({ length: 2_200 }, (_, n) => put('t', `${n}`, 'v')),
+    Array.from({ length: 2_200 }, (_, n) => put('t', `${n}`, 'v'.repeat(750))),
   );
   const options = {
     signal: new AbortController().signal,
     activate: async (): Promise<void> => {},
-    removeOld: () => engines.remove('/old'),
+    removal: { remove: () => engines.remove('/old'), isGentle: () => true },
   };
   return { engines, engine, options, target: await engines.open('/new', { create: true }) };
 }

@@ -2,7 +2,7 @@ import { assert, compareBytes, type Deferred, deferred } from '../lib/index.ts';
 import { StoreError } from './error.ts';
 import { MOVE_FREE_BYTES_MIN, MOVE_ROW_BYTES, MOVE_SLICE_BYTES } from './limits.ts';
 import type { RawChange, RawImage, RawStore, RawView } from './raw-store.ts';
-import type { CommitOptions, EngineUsage, Moved, MoveOptions } from './types.ts';
+import type { CommitOptions, EngineUsage, Moved, MoveOptions, Removal } from './types.ts';
 
 /*
  * Moves the rows of a raw store into an empty one, while reads and commits continue. The new file
@@ -83,7 +83,7 @@ export class MovableStore implements Omit<RawStore, 'discard'> {
   async moveTo(target: MovableStore, options: MoveOptions, onSwitched: () => void): Promise<Moved> {
     assert(this.#copy === null, 'a move is under way');
     const old = this.#file;
-    const copy = new Copy(old.raw, target.#file.raw, options.signal);
+    const copy = new Copy(old.raw, target.#file.raw, options);
     this.#copy = copy;
     try {
       while (!copy.isComplete) await this.#inOrder(() => copy.copySlice());
@@ -98,7 +98,7 @@ export class MovableStore implements Omit<RawStore, 'discard'> {
       await this.#stopCopy();
       throw cause;
     }
-    const removed = retire(old, options.removeOld);
+    const removed = retire(old, options.removal);
     this.#retired = Promise.allSettled([this.#retired, removed]);
     return { removed };
   }
@@ -111,9 +111,10 @@ export class MovableStore implements Omit<RawStore, 'discard'> {
     return this.#file.raw.freeBytes();
   }
 
-  async close(): Promise<void> {
+  async close(removal?: Removal): Promise<void> {
     assert(this.#copy === null, 'a move is under way');
-    await Promise.all([this.#file.raw.close(), this.#retired]);
+    const { raw } = this.#file;
+    await Promise.all([removal === undefined ? raw.close() : raw.discard(removal), this.#retired]);
   }
 
   async #commitToBoth(changes: Iterable<RawChange>, options?: CommitOptions): Promise<void> {
@@ -153,14 +154,14 @@ export class MovableStore implements Omit<RawStore, 'discard'> {
 class Copy {
   readonly #source: RawStore;
   readonly #target: RawStore;
-  readonly #signal: AbortSignal;
+  readonly #options: MoveOptions;
   #next: Uint8Array = FIRST_KEY;
   #failed: { readonly reason: unknown } | null = null;
 
-  constructor(source: RawStore, target: RawStore, signal: AbortSignal) {
+  constructor(source: RawStore, target: RawStore, options: MoveOptions) {
     this.#source = source;
     this.#target = target;
-    this.#signal = signal;
+    this.#options = options;
   }
 
   get isComplete(): boolean {
@@ -170,15 +171,15 @@ class Copy {
   /** Throws if the move was aborted, or the target has missed a commit. */
   expectIntact(): void {
     if (this.#failed !== null) throw this.#failed.reason;
-    this.#signal.throwIfAborted();
+    this.#options.signal.throwIfAborted();
   }
 
   async copySlice(): Promise<void> {
     this.expectIntact();
     await expectRoomToMove(this.#target, { bytes: 0, path: this.#source.path });
-    const { rows, next } = this.#readSlice();
-    await commitTo(this.#target, rows);
-    this.#next = next;
+    const slice = { next: END_KEY };
+    await commitTo(this.#target, this.#readSlice(slice), { pacer: this.#options.pacer });
+    this.#next = slice.next;
   }
 
   /** Repeats a commit of the source. A failure ends the move, but does not affect that commit. */
@@ -201,17 +202,19 @@ class Copy {
     }
   }
 
-  #readSlice(): { readonly rows: readonly RawChange[]; readonly next: Uint8Array } {
+  /** Sets `slice.next` if rows remain. */
+  *#readSlice(slice: { next: Uint8Array }): Generator<RawChange> {
     const view = this.#source.view();
     try {
-      const rows: RawChange[] = [];
       let bytes = 0;
       for (const row of view.range({ from: this.#next, to: END_KEY })) {
-        if (bytes >= MOVE_SLICE_BYTES) return { rows, next: row.key };
-        rows.push(row);
+        if (bytes >= MOVE_SLICE_BYTES) {
+          slice.next = row.key;
+          return;
+        }
+        yield row;
         bytes += costOf(row);
       }
-      return { rows, next: END_KEY };
     } finally {
       view.release();
     }
@@ -265,8 +268,8 @@ function counted(file: StoreFile, view: RawView): RawView {
 }
 
 /** Removes a former file after its last view, so that running backups and transfers can finish. */
-async function retire(file: StoreFile, remove: () => Promise<void>): Promise<void> {
+async function retire(file: StoreFile, removal: Removal): Promise<void> {
   file.unused = deferred<void>();
   if (file.views > 0) await file.unused.promise;
-  await file.raw.discard(remove);
+  await file.raw.discard(removal);
 }

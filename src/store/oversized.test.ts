@@ -72,7 +72,11 @@ async function defragment(engine: Engine): Promise<void> {
   const target = await lmdbEngines().open(`${directory.path}/moved.lmdb`, { create: true });
   const { signal } = new AbortController();
   const nothing = async (): Promise<void> => {};
-  const moved = await engine.moveTo(target, { signal, activate: nothing, removeOld: nothing });
+  const moved = await engine.moveTo(target, {
+    signal,
+    activate: nothing,
+    removal: { remove: nothing, isGentle: () => true },
+  });
   await moved.removed;
 }
 

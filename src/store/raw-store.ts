@@ -1,4 +1,4 @@
-import type { CommitOptions, EngineUsage, PageTree, StoreEntry } from './types.ts';
+import type { CommitOptions, EngineUsage, PageTree, Removal, StoreEntry } from './types.ts';
 
 /** A change of one raw key; `value` null removes it. */
 export interface RawChange {
@@ -60,6 +60,6 @@ export interface RawStore {
   freeBytes(): Promise<number | null>;
   /** Call with no commit in progress and all views released. Ends any open iterations. */
   close(): Promise<void>;
-  /** As `close`, for a store that is no longer needed. Calls `remove` to unlink its file. */
-  discard(remove: () => Promise<void>): Promise<void>;
+  /** As `close`, for a store that is no longer needed. */
+  discard(removal: Removal): Promise<void>;
 }

@@ -1,5 +1,5 @@
-import type { Disk, DiskLock, Log } from '../io/index.ts';
-import { assert } from '../lib/index.ts';
+import type { Disk, DiskLock, Log, Pace } from '../io/index.ts';
+import { assert, deferred } from '../lib/index.ts';
 import { readCurrent, removeCurrent, writeCurrent } from './current-file.ts';
 import { refuseDamaged, removeDamage, writeDamage } from './damage-file.ts';
 import { durableStore } from './durable-store.ts';
@@ -8,7 +8,7 @@ import { commitTraces, generationPath, listGenerations, removeGeneration } from 
 import { DEFRAGMENT_GAIN_BYTES_MIN } from './limits.ts';
 import { expectRoomToMove } from './movable-store.ts';
 import type { Packing } from './packing.ts';
-import type { DurableStore, Engine, Engines, ImageTarget, Moved } from './types.ts';
+import type { DurableStore, Engine, Engines, Gently, ImageTarget, Moved } from './types.ts';
 
 export interface StateHomeOptions {
   readonly disk: Disk;
@@ -36,7 +36,7 @@ export interface StateHome {
    * @throws (rejects) StoreError `FULL` without room for the copy; an error if the disk fails, a
    *   snapshot arrives or the home closes.
    */
-  defragment(switched?: () => void): Promise<void>;
+  defragment(switched?: () => void, pacer?: Pace): Promise<void>;
   /**
    * Marks the current state as damaged, so that the next start refuses it. Damage found while
    * reading rows is reported automatically.
@@ -243,6 +243,10 @@ class GenerationHome implements StateHome {
   /** Never used twice while this process runs. */
   #lastNumber: number;
   #closing: Promise<void> | null = null;
+  /** Resolves when the space of all replaced states is free. */
+  #freed: Promise<unknown> = Promise.resolve();
+  /** A stopping member has no writes that could wait for the disk. */
+  readonly #isGentle = (): boolean => this.#closing === null;
 
   constructor(
     options: StateHomeOptions,
@@ -284,14 +288,14 @@ class GenerationHome implements StateHome {
     };
   }
 
-  async defragment(switched = (): void => {}): Promise<void> {
+  async defragment(switched = (): void => {}, pacer?: Pace): Promise<void> {
     if (this.#closing !== null) throw new Error(STOPPING);
     const { usedBytes, fileBytes } = this.#current.usage();
     if (this.#move === null) {
       if (fileBytes - usedBytes < DEFRAGMENT_GAIN_BYTES_MIN) return;
       if (this.#fresh !== null) throw new Error(RECEIVING);
       const stop = new AbortController();
-      const ended = this.#moveRows(stop.signal).finally(() => {
+      const ended = this.#moveRows(stop.signal, pacer).finally(() => {
         this.#move = null;
       });
       this.#move = { stop, ended };
@@ -310,7 +314,7 @@ class GenerationHome implements StateHome {
     return this.#closing;
   }
 
-  async #moveRows(signal: AbortSignal): Promise<Moved> {
+  async #moveRows(signal: AbortSignal, pacer?: Pace): Promise<Moved> {
     const options = this.#options;
     const { disk, engines, directory, log } = options;
     const { engine, ...old } = this.#generation;
@@ -329,14 +333,15 @@ class GenerationHome implements StateHome {
     try {
       target = await engines.open(path, { create: true, onDamage });
       await disk.syncDirectory(directory);
-      const removeOld = (): Promise<void> => removeGeneration(options, old.number);
-      const moved = await engine.moveTo(target, { signal, activate, removeOld });
+      const remove = (): Promise<void> => removeGeneration(options, old.number);
+      const removal = { remove, isGentle: this.#isGentle };
+      const moved = await engine.moveTo(target, { signal, activate, removal, pacer });
       log.info('the state is defragmented', { path });
       return moved;
     } catch (error) {
       log.warn('the state was not defragmented', { error });
       await target?.close();
-      if (!mayBeCurrent) await removeGeneration(options, number);
+      if (!mayBeCurrent) await removeGeneration(options, number, { isGentle: this.#isGentle });
       throw error;
     }
   }
@@ -350,6 +355,8 @@ class GenerationHome implements StateHome {
   async #receive(fresh: FreshGeneration, bytes: number): Promise<ImageTarget> {
     assert(this.#fresh === fresh, 'this state was adopted or discarded');
     const { engines, packed = NOTHING_PACKED } = this.#options;
+    // The image may need the space of an abandoned one.
+    await this.#freed;
     await fresh.engine.close();
     await removeGeneration(this.#options, fresh.number);
     const onDamage = (finding: StoreError): void => this.#findings.add(fresh.number, finding);
@@ -370,7 +377,7 @@ class GenerationHome implements StateHome {
     switched: (store: DurableStore) => void,
   ): Promise<DurableStore> {
     assert(this.#fresh === fresh, 'this state was adopted or discarded');
-    const { disk, directory, log } = this.#options;
+    const { disk, directory } = this.#options;
     if (this.#move !== null) await this.#stopMove(RECEIVING);
     const old = this.#generation;
     try {
@@ -385,23 +392,34 @@ class GenerationHome implements StateHome {
     this.#current = durableStore(fresh.engine);
     switched(this.#current);
     before.close();
-    try {
-      await old.engine.close();
-      await removeGeneration(this.#options, old.number);
-    } catch (error) {
-      log.warn('the former state could not be removed; the next start tries again', {
-        path: old.path,
-        error,
-      });
-    }
+    await this.#retire(old);
     return this.#current;
+  }
+
+  #retire({ engine, number, path }: Generation): Promise<void> {
+    return this.#free(path, ({ isGentle, onUnlinked }) => {
+      const remove = () => removeGeneration(this.#options, number).then(onUnlinked);
+      return engine.close({ remove, isGentle });
+    });
+  }
+
+  /** Resolves when the file is unlinked. Freeing gigabytes takes longer, and continues. */
+  #free(path: string, remove: (gently: Gently) => Promise<void>): Promise<void> {
+    const unlinked = deferred<void>();
+    const gently = { isGentle: this.#isGentle, onUnlinked: () => unlinked.resolve() };
+    const freed = remove(gently).catch((error: unknown) => {
+      const said = 'the former state could not be removed; the next start tries again';
+      this.#options.log.warn(said, { path, error });
+    });
+    this.#freed = this.#freed.then(() => freed);
+    return Promise.race([unlinked.promise, freed]);
   }
 
   async #discard(fresh: FreshGeneration): Promise<void> {
     if (this.#fresh !== fresh) return;
     this.#fresh = null;
     await letGo(fresh);
-    await removeGeneration(this.#options, fresh.number);
+    await this.#free(fresh.path, (gently) => removeGeneration(this.#options, fresh.number, gently));
   }
 
   async #close(): Promise<void> {
@@ -409,6 +427,7 @@ class GenerationHome implements StateHome {
     if (this.#move !== null) await this.#stopMove(STOPPING);
     if (this.#fresh !== null) await letGo(this.#fresh);
     await this.#generation.engine.close();
+    await this.#freed;
     await this.#findings.noted;
     await this.#lock.release();
   }

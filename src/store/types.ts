@@ -77,9 +77,22 @@ export interface Engine {
   freeBytes(): Promise<number | null>;
   /**
    * Waits for the commit under way, whose `done` is called first; then all views end. Safe to call
-   * twice.
+   * twice. With `removal`, the first call also frees the file.
    */
-  close(): Promise<void>;
+  close(removal?: Removal): Promise<void>;
+}
+
+/** How a file that is no longer needed goes away. */
+export interface Removal {
+  /** Unlinks it. */
+  readonly remove: () => Promise<void>;
+  /** While this is true, its space is freed in small steps. */
+  readonly isGentle: () => boolean;
+}
+
+/** Frees a file's space in steps, after its name is gone. */
+export interface Gently extends Pick<Removal, 'isGentle'> {
+  readonly onUnlinked?: () => void;
 }
 
 export interface MoveOptions {
@@ -90,8 +103,10 @@ export interface MoveOptions {
    * If it fails, all later commits fail.
    */
   readonly activate: () => Promise<void>;
-  /** Unlinks the old file. */
-  readonly removeOld: () => Promise<void>;
+  /** For the old file. */
+  readonly removal: Removal;
+  /** Runs the copying. Default: each slice is read at once. */
+  readonly pacer?: Pace | undefined;
 }
 
 export interface Moved {
@@ -181,8 +196,8 @@ export interface Engines {
     bytes: number,
     options?: Omit<EngineOptions, 'create'>,
   ): Promise<ImageTarget>;
-  /** Removes a closed engine; nothing happens when there is none. */
-  remove(path: string): Promise<void>;
+  /** Removes a closed engine; nothing happens when there is none. Default: not gently. */
+  remove(path: string, gently?: Gently): Promise<void>;
   /** Paths of the engines in the directory, sorted: each is `directory/NAME`. */
   list(directory: string): Promise<string[]>;
 }

@@ -30,22 +30,54 @@ export function hashHistory(rows: HistoryRows, span: HistorySpan, crc: Crc = crc
   const old = sumOfOld(rows, span, recent.replaced, crc);
   // If no key lives at R, etcd leaves nothing out.
   const livesAny = old.keys + recent.keysAdded > 0;
-  const { sum } = livesAny ? old : sumOfOld(rows, span, new Set(), crc);
+  const { sum } = livesAny ? old : sumOfOld(rows, span, new ChangeSet(), crc);
   return joinedCrc32c(sum, recent.sum, recent.bytes);
 }
 
-/** Identifies the old row that a change replaced. Almost always a number. */
-type PlaceInHistory = number | string;
+const GROUP_REVISIONS = 4_096;
 
-function placeOf({ revision, sub }: ChangeId): PlaceInHistory {
-  return sub === 0 ? revision : `${revision}.${sub}`;
+/** Holds a change id in 8 bytes. A `Set` needs ten times as much, and ends at 16 million. */
+class ChangeSet {
+  readonly #groups = new Map<number, number[]>();
+  /** The group of the last question, sorted, and the place of that question in it. */
+  #open: { readonly group: number; readonly places: Float64Array; at: number } | null = null;
+
+  add(id: ChangeId): void {
+    const places = this.#groups.get(groupOf(id));
+    if (places === undefined) this.#groups.set(groupOf(id), [placeOf(id)]);
+    else places.push(placeOf(id));
+  }
+
+  /** Ask in ascending order, after the last `add`. */
+  has(id: ChangeId): boolean {
+    const group = groupOf(id);
+    if (this.#open?.group !== group) {
+      this.#open = {
+        group,
+        places: Float64Array.from(this.#groups.get(group) ?? []).sort(),
+        at: 0,
+      };
+    }
+    const open = this.#open;
+    const place = placeOf(id);
+    while ((open.places[open.at] ?? place) < place) open.at++;
+    return open.places[open.at] === place;
+  }
+}
+
+function groupOf({ revision }: ChangeId): number {
+  return Math.floor(revision / GROUP_REVISIONS);
+}
+
+function placeOf({ revision, sub }: ChangeId): number {
+  return (revision % GROUP_REVISIONS) * 2 ** 32 + sub;
 }
 
 interface RecentSum {
   readonly sum: number;
   readonly bytes: number;
   /** Old rows whose keys have changed since. */
-  readonly replaced: ReadonlySet<PlaceInHistory>;
+  readonly replaced: ChangeSet;
   /** Keys made minus keys deleted. */
   readonly keysAdded: number;
 }
@@ -55,7 +87,7 @@ function sumOfRecent(
   { revision, compactRevision }: HistorySpan,
   crc: Crc,
 ): RecentSum {
-  const replaced = new Set<PlaceInHistory>();
+  const replaced = new ChangeSet();
   const row = new RowSum(crc);
   let keysAdded = 0;
   for (const { id, change } of rows.history({ revision: compactRevision + 1, sub: 0 })) {
@@ -63,7 +95,7 @@ function sumOfRecent(
     row.add(id, change);
     const { before, after } = change;
     const lived = before.type === 'live';
-    if (lived && before.by.revision <= compactRevision) replaced.add(placeOf(before.by));
+    if (lived && before.by.revision <= compactRevision) replaced.add(before.by);
     keysAdded += (after === null ? 0 : 1) - (lived ? 1 : 0);
   }
   return { sum: row.sum, bytes: row.bytes, replaced, keysAdded };
@@ -73,7 +105,7 @@ function sumOfRecent(
 function sumOfOld(
   rows: HistoryRows,
   { compactRevision }: HistorySpan,
-  replaced: ReadonlySet<PlaceInHistory>,
+  replaced: ChangeSet,
   crc: Crc,
 ): { readonly sum: number; readonly keys: number } {
   const row = new RowSum(crc, crc32c(BUCKET_NAME));
@@ -83,7 +115,7 @@ function sumOfOld(
     if (id.revision > compactRevision) break;
     if (change.after === null) continue;
     keys++;
-    if (!replaced.has(placeOf(id))) row.add(id, change);
+    if (!replaced.has(id)) row.add(id, change);
   }
   return { sum: row.sum, keys };
 }

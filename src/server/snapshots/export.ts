@@ -1,7 +1,13 @@
 import type { ClusterMember } from '../../api/index.ts';
 import { type BoltBucketRows, writeBolt } from '../../bbolt/index.ts';
 import { type DatabaseFile, type DatabaseRow, databaseBuckets } from '../../etcd/file/index.ts';
-import type { Disk, DiskFile, Pace, Work } from '../../io/index.ts';
+import {
+  type Disk,
+  openScratchFile,
+  type Pace,
+  type ScratchFile,
+  type Work,
+} from '../../io/index.ts';
 import { positionOf, StateView } from '../../kv/index.ts';
 import type { EngineView } from '../../store/index.ts';
 
@@ -44,14 +50,11 @@ export async function exportDatabase(parts: DatabaseParts): Promise<DatabaseFile
 /** Numbers the temporary file names of this process. */
 let files = 0;
 
-async function openNameless({ disk, directory }: DatabaseParts): Promise<DiskFile> {
+async function openNameless({ disk, directory }: DatabaseParts): Promise<ScratchFile> {
   const folder = `${directory}/export`;
   await disk.makeDirectory(folder);
   files++;
-  const path = `${folder}/${process.pid}-${files}.db`;
-  const file = await disk.open(path, { create: true });
-  await disk.remove(path);
-  return file;
+  return openScratchFile(disk, `${folder}/${process.pid}-${files}.db`);
 }
 
 function bucketsOf({ view, members, pacer, signal }: DatabaseParts): BoltBucketRows[] {
@@ -88,11 +91,11 @@ async function* paced(
 
 class NamelessFile implements DatabaseFile {
   readonly bytes: number;
-  readonly #file: DiskFile;
+  readonly #file: ScratchFile;
   readonly #onClosed: (() => void) | undefined;
   #closing: Promise<void> | null = null;
 
-  constructor(file: DiskFile, bytes: number, onClosed: (() => void) | undefined) {
+  constructor(file: ScratchFile, bytes: number, onClosed: (() => void) | undefined) {
     this.#file = file;
     this.bytes = bytes;
     this.#onClosed = onClosed;

@@ -7,7 +7,7 @@ import { silentLog, systemDisk } from '../../io/index.ts';
 import { encodeClusterCommand } from '../../kv/index.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import type { SnapshotReader, SnapshotWriter } from '../../replica/index.ts';
-import { type Engines, lmdbEngines, memoryEngines } from '../../store/index.ts';
+import { type Engines, isImage, lmdbEngines, memoryEngines } from '../../store/index.ts';
 import { MemberState } from './state.ts';
 
 const KEYS = 3_000;
@@ -154,4 +154,17 @@ test('a state takes no snapshot of another life; one without a life takes any', 
     await settled((done) => writer.install(done));
     expect(blank.machine.life?.id).toBe('a'.repeat(32));
     await Promise.all([from.close(), other.close(), blank.close()]);
+  }));
+
+test('a mostly free file goes to a member as rows, but still has an image for hashing', () =>
+  inDirectory(async (directory) => {
+    const state = await open(directory);
+    const keys = Array.from({ length: 40 }, (_, at) => Uint8Array.of(at));
+    for (const key of keys) state.store.put('t', key, new Uint8Array(500_000));
+    await settled((done) => state.flush(done));
+    for (const key of keys) state.store.remove('t', key);
+    await settled((done) => state.flush(done));
+    expect(isImage(read(state).reader.next() as Uint8Array)).toBe(false);
+    expect(state.store.image()).not.toBeNull();
+    await state.close();
   }));

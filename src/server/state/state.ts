@@ -1,4 +1,10 @@
-import type { Disk, Log, Pacer } from '../../io/index.ts';
+import {
+  type Disk,
+  type Log,
+  openScratchFile,
+  type Pacer,
+  type ScratchFile,
+} from '../../io/index.ts';
 import {
   type ClusterState,
   clusterOf,
@@ -35,6 +41,7 @@ import {
   writeImage,
   writeSnapshot,
 } from '../../store/index.ts';
+import { pacedReader } from './paced-reader.ts';
 import { Receiving } from './receiving.ts';
 import { decodeSnapshotMeta, encodeSnapshotMeta, isStateOf } from './snapshot-meta.ts';
 
@@ -43,6 +50,9 @@ import { decodeSnapshotMeta, encodeSnapshotMeta, isStateOf } from './snapshot-me
  * 256 KiB, so the receiver can reuse its reassembly buffer.
  */
 const CHUNK_BYTES_MAX = 240 * 1024;
+
+/** A file is not sent as an image if it exceeds twice its used size by more than this. */
+const IMAGE_WASTE_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The durable state, row by row: the disk is never awaited. */
 export interface RowsReader extends SnapshotReader {
@@ -226,9 +236,22 @@ export class MemberState implements StateMachine {
     });
   }
 
+  readSnapshot(options: SnapshotReadOptions): SnapshotReader | null {
+    const { pacer } = this.#options;
+    const reader = this.#readCheapest(options);
+    if (reader === null || pacer === undefined) return reader;
+    return pacedReader(reader, { pacer, wake: options.wake });
+  }
+
+  openScratch(): Promise<ScratchFile> {
+    const { disk, directory } = this.#options;
+    return openScratchFile(disk, `${directory}/state/SPOOL`);
+  }
+
   /** As an image if there is one: rows cost the event loop several times as much. */
-  readSnapshot({ plain, wake }: SnapshotReadOptions): SnapshotReader | null {
-    if (plain) return this.readRows();
+  #readCheapest({ plain, wake }: SnapshotReadOptions): SnapshotReader | null {
+    const { usedBytes, fileBytes } = this.#store.usage();
+    if (plain || fileBytes > 2 * usedBytes + IMAGE_WASTE_BYTES_MAX) return this.readRows();
     if (this.#isBusy) return null;
     const image = this.#store.image();
     if (image === null) return this.readRows();
@@ -284,7 +307,7 @@ export class MemberState implements StateMachine {
       this.onFlushed?.();
     };
     const ended = this.timers?.defragment();
-    await this.#home.defragment(switched).finally(ended);
+    await this.#home.defragment(switched, this.#options.pacer).finally(ended);
   }
 
   /** Marks the stored state as damaged, so that the next start refuses it. */
@@ -322,7 +345,9 @@ export class MemberState implements StateMachine {
       write: (chunk, done) => {
         restore ??= isImage(chunk) ? restoreImage(fresh) : restoreSnapshot(fresh.engine);
         receiving.push(chunk);
-        restore.write(chunk, done);
+        const write = restore.write.bind(restore, chunk, done);
+        if (this.#options.pacer === undefined) write();
+        else this.#options.pacer.schedule('urgent', write);
       },
       finish: (done) => {
         restore ??= restoreSnapshot(fresh.engine);

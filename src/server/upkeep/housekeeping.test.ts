@@ -247,3 +247,21 @@ test('a slow disk gets one flush after the other, and no queue of them', async (
   expect(asked).toHaveLength(1);
   flush.mockRestore();
 });
+
+test('a long compaction stops resting between its steps', () => {
+  const command = commandOf({
+    type: 'put',
+    key: utf8Bytes('k'),
+    value: Uint8Array.of(1),
+    prevKv: false,
+  });
+  execute(command);
+  keepHouse(null);
+  const first = index;
+  vi.spyOn(state.machine, 'hasSteps', 'get').mockImplementation(() => index - first < 1_000);
+  execute(command);
+  clock.advance(1_000);
+  expect(index - first).toBe(101);
+  clock.advance(2_000);
+  expect(index - first).toBe(1_000);
+});

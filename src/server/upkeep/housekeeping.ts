@@ -14,6 +14,10 @@ import { Scrub } from './scrub.ts';
 const LEASE_LOOK_MS = 200;
 /** Time between two compaction steps while no client writes. */
 const COMPACTION_STEP_MS = 10;
+/** After this many steps, each one follows the last at once. Millions of rows need that. */
+const SLOW_STEPS = 200;
+/** Steps are slow again while this much waits for a flush. */
+const QUICK_UNFLUSHED_BYTES_MAX = 2 * 1024 * 1024;
 /** The longest delay in noticing freed space, in a full state or after a compaction. */
 const FREED_LOOK_MS = 200;
 /** The same while writes wait for that space, or soon may. */
@@ -70,7 +74,10 @@ export class Housekeeping {
   readonly #earlyFlush: EarlyFlush;
   /** The last compaction whose removals are all flushed. */
   #flushedCompaction: number;
+  /** Set from planning a step until it is answered. */
   #stepTimer: Timer | null = null;
+  /** Steps that this member has proposed since the state last had none to do. */
+  #steps = 0;
   #leaseTimer: Timer | null = null;
   #flushTimer: Timer | null = null;
   /** One flush at a time, because more would only keep a slow disk busy. */
@@ -206,16 +213,35 @@ export class Housekeeping {
 
   /** Something was applied: the state has grown, and a compaction may have something to do. */
   afterApply(): void {
-    const { clock, state, leads } = this.#parts;
     this.#lookAtQuota();
     this.#watchLeases();
     this.#earlyFlush.afterApply();
-    if (!state.machine.hasSteps || this.#stepTimer !== null || this.#closed) return;
-    this.#stepTimer = clock.setTimer(COMPACTION_STEP_MS, () => {
+    this.#planStep({ mayHurry: false });
+  }
+
+  #planStep({ mayHurry }: { readonly mayHurry: boolean }): void {
+    const { clock, pacer, state } = this.#parts;
+    if (!state.machine.hasSteps) this.#steps = 0;
+    else if (this.#stepTimer === null && !this.#closed) {
+      const isQuick =
+        mayHurry && this.#steps >= SLOW_STEPS && state.unflushedBytes < QUICK_UNFLUSHED_BYTES_MAX;
+      this.#stepTimer = isQuick
+        ? pacer.schedule('urgent', () => this.#step())
+        : clock.setTimer(COMPACTION_STEP_MS, () => this.#step());
+    }
+  }
+
+  #step(): void {
+    const { state, leads } = this.#parts;
+    const { appliedIndex } = state;
+    const done = (): void => {
       this.#stepTimer = null;
-      if (leads() && state.machine.hasSteps) this.#run({ type: 'skip' });
-      this.afterApply();
-    });
+      // A refused step must not be repeated at once.
+      this.#planStep({ mayHurry: state.appliedIndex > appliedIndex });
+    };
+    if (!leads() || !state.machine.hasSteps) return done();
+    this.#steps++;
+    this.#run({ type: 'skip' }, done);
   }
 
   /**

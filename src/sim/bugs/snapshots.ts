@@ -63,7 +63,7 @@ export const SNAPSHOT_BUGS: readonly Bug[] = [
       },
       // Code that misses the switch would not close the old state either.
       { file: 'store/state-home.js', find: 'before.close();', put: '' },
-      { file: 'store/state-home.js', find: 'await old.engine.close();', put: '' },
+      { file: 'store/state-home.js', find: 'await this.#retire(old);', put: '' },
     ],
   },
 ];

@@ -1,0 +1,89 @@
+import { checksumOf, type ScratchFile } from '../io/index.ts';
+import { asError, ByteReader, ByteWriter } from '../lib/index.ts';
+import { decodeEntry, type Entry, type EntryRun, encodeEntry } from '../raft/index.ts';
+
+/** The place of a run in the log, and in the file once it is written. */
+interface Block extends Pick<EntryRun, 'prevLogIndex' | 'prevLogTerm'> {
+  readonly lastIndex: number;
+  offset: number;
+  length: number;
+  checksum: number;
+}
+
+/** Committed entries in a temporary file. After an error it does nothing more. */
+export class Spool {
+  readonly #blocks: Block[] = [];
+  readonly #onFailure: (error: Error) => void;
+  /** The file after all operations so far, which run in order. Null if it could not be opened. */
+  #file: Promise<ScratchFile | null>;
+  #fileBytes = 0;
+  #isOver = false;
+  /** Size of all entries. */
+  bytes = 0;
+  /** Size of the entries that are still in memory. */
+  unwrittenBytes = 0;
+
+  constructor(file: Promise<ScratchFile>, onFailure: (error: Error) => void) {
+    this.#onFailure = onFailure;
+    this.#file = file.catch((error: unknown) => {
+      this.#fail(error);
+      return null;
+    });
+  }
+
+  add({ prevLogIndex, prevLogTerm, entries, bytes }: EntryRun): void {
+    const lastIndex = prevLogIndex + entries.length;
+    const block = { prevLogIndex, prevLogTerm, lastIndex, offset: 0, length: 0, checksum: 0 };
+    this.#blocks.push(block);
+    this.bytes += bytes;
+    this.unwrittenBytes += bytes;
+    this.#inOrder(async (file) => {
+      const writer = new ByteWriter();
+      for (const entry of entries) encodeEntry(writer, entry);
+      const data = writer.view();
+      block.offset = this.#fileBytes;
+      block.length = data.length;
+      block.checksum = checksumOf(data, 0, data.length);
+      this.#fileBytes += data.length;
+      await file.write(block.offset, [data]);
+      this.unwrittenBytes -= bytes;
+    });
+  }
+
+  /** Reads some entries after `index`. False if it does not have the next one. */
+  read(index: number, done: (run: Omit<EntryRun, 'bytes'>) => void): boolean {
+    const block = this.#blocks.find((each) => each.prevLogIndex <= index && index < each.lastIndex);
+    if (block === undefined) return false;
+    this.#inOrder(async (file) => {
+      const data = await file.read(block);
+      if (checksumOf(data, 0, data.length) !== block.checksum) {
+        throw new Error(`the spool is damaged after byte ${block.offset}`);
+      }
+      const reader = new ByteReader(data);
+      const entries: Entry[] = [];
+      while (reader.remaining > 0) entries.push(decodeEntry(reader));
+      const previous = entries.splice(0, index - block.prevLogIndex).at(-1);
+      const prevLogTerm = previous?.term ?? block.prevLogTerm;
+      if (!this.#isOver) done({ prevLogIndex: index, prevLogTerm, entries });
+    });
+    return true;
+  }
+
+  async close(): Promise<void> {
+    this.#isOver = true;
+    await (await this.#file)?.close();
+  }
+
+  #inOrder(use: (file: ScratchFile) => Promise<void>): void {
+    this.#file = this.#file.then(async (file) => {
+      if (file !== null && !this.#isOver) await use(file).catch((error) => this.#fail(error));
+      return file;
+    });
+  }
+
+  #fail(error: unknown): void {
+    if (this.#isOver) return;
+    this.#isOver = true;
+    this.#onFailure(asError(error));
+  }
+}
