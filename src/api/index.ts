@@ -144,4 +144,4 @@ export {
   validateOperation,
   validateQuery,
 } from './validate.ts';
-export type { Refusal } from './validate-parts.ts';
+export { keyLimitAt, LONG_KEYS_LEVEL, type Refusal } from './validate-parts.ts';

@@ -4,11 +4,10 @@
 export const API_LIMITS = {
   /** Key and value bytes of one command together (etcd: --max-request-bytes). */
   requestBytesMax: 1.5 * 1024 * 1024,
-  /**
-   * Bytes of one key. A key becomes part of row keys, one of them prefixed by an id, and LMDB
-   * limits their length. Real keys are shorter. (etcd has no separate key limit.)
-   */
-  keyBytesMax: 1536,
+  /** Bytes of one key. etcd has no separate key limit. */
+  keyBytesMax: 64 * 1024,
+  /** The same below `LONG_KEYS_LEVEL`. Logs and statistics keep about this much of a key. */
+  shortKeyBytesMax: 1536,
   /** Room for the framing around those bytes in one encoded command. */
   requestOverheadBytesMax: 64 * 1024,
   /** Compares, success and failure operations each, nested ones included (etcd: --max-txn-ops). */

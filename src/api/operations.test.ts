@@ -3,6 +3,7 @@ import { utf8Bytes } from '../lib/index.ts';
 import type { Compare, Operation, Txn, TxnOperation } from './command.ts';
 import { prefixRange, singleKey, withPrefix } from './key-range.ts';
 import { isReadTxn, levelOf, mayAdd, namesOfLevel, stepRowOf, within } from './operations.ts';
+import { LONG_KEYS } from './validate-parts.ts';
 
 type Step = Exclude<TxnOperation, Txn>;
 
@@ -57,5 +58,5 @@ test.each(EXAMPLES)('a prefix moves all keys of $type, and keeps the step valid'
       .map((use) => (use.effect === 'sets' ? singleKey(use.key) : use.range));
   const inside = within<Step>(step, prefix);
   expect(rangesOf(inside)).toEqual(rangesOf(step).map((each) => withPrefix(prefix, each)));
-  expect(stepRowOf(inside).validate(inside)).toBeNull();
+  expect(stepRowOf(inside).validate(inside, LONG_KEYS)).toBeNull();
 });

@@ -12,6 +12,7 @@ import type {
 import { type KeyRange, withPrefix } from './key-range.ts';
 import { movedRange, validateMove } from './steps.ts';
 import {
+  type KeyLimit,
   type Refusal,
   rangeBytes,
   validateGrant,
@@ -41,7 +42,7 @@ interface Row<T> {
   /** Its greatest effect on keys, values and leases. A full cluster refuses `adds`. */
   readonly data: 'adds' | 'changes' | 'keeps';
   /** Null if it is well-formed. */
-  validate(operation: T): Refusal | null;
+  validate(operation: T, limits: KeyLimit): Refusal | null;
   /** The same operation with `prefix` before each of its keys. */
   within(operation: T, prefix: Uint8Array): T;
 }
@@ -75,7 +76,7 @@ const STEPS: {
   append: {
     level: 1,
     data: 'adds',
-    validate: ({ key, value }) => validateWrite(key, value),
+    validate: ({ key, value }, limits) => validateWrite(key, value, limits),
     within: keyWithin,
     bytes: ({ key, value }) => key.length + value.length,
     keys: ({ key }) => [{ effect: 'sets', key, isRead: false }],
@@ -84,7 +85,7 @@ const STEPS: {
   delete: {
     level: 1,
     data: 'changes',
-    validate: ({ range }) => validateRange(range),
+    validate: ({ range }, limits) => validateRange(range, limits),
     within: rangeWithin,
     bytes: ({ range }) => rangeBytes(range),
     keys: ({ range }) => [{ effect: 'deletes', range, isRead: false }],
@@ -93,7 +94,7 @@ const STEPS: {
   range: {
     level: 1,
     data: 'keeps',
-    validate: ({ range }) => validateRange(range),
+    validate: ({ range }, limits) => validateRange(range, limits),
     within: rangeWithin,
     bytes: ({ range }) => rangeBytes(range),
     keys: ({ range }) => [{ effect: 'none', range, isRead: true }],
@@ -102,7 +103,7 @@ const STEPS: {
   increment: {
     level: 2,
     data: 'adds',
-    validate: ({ key }) => validateWrite(key, EMPTY_BYTES),
+    validate: ({ key }, limits) => validateWrite(key, EMPTY_BYTES, limits),
     within: keyWithin,
     bytes: ({ key }) => key.length,
     keys: ({ key }) => [{ effect: 'sets', key, isRead: true }],

@@ -3,7 +3,13 @@ import type { KeyValue, RevisionBounds } from './command.ts';
 import { KvError } from './errors.ts';
 import { type KeyRange, overlaps, prefixRange, withPrefix } from './key-range.ts';
 import { API_LIMITS } from './limits.ts';
-import { invalid, KEY_TOO_LONG, type Refusal, validateRange } from './validate-parts.ts';
+import {
+  invalid,
+  type KeyLimit,
+  keyTooLong,
+  type Refusal,
+  validateRange,
+} from './validate-parts.ts';
 
 /* Transaction steps that compute their writes from the state. etcd has none of them. */
 
@@ -79,9 +85,12 @@ function decimalOf(bytes: Uint8Array): number {
  * The new name of a key.
  * @throws KvError INVALID_ARGUMENT if it would be empty or too long.
  */
-export function movedKey({ stripBytes, to }: Move, key: Uint8Array): Uint8Array {
+export function movedKey(
+  { stripBytes, to }: Move,
+  key: Uint8Array,
+  { keyBytesMax }: KeyLimit = API_LIMITS,
+): Uint8Array {
   const moved = concatBytes([to, key.subarray(stripBytes)]);
-  const { keyBytesMax } = API_LIMITS;
   if (moved.length > 0 && moved.length <= keyBytesMax) return moved;
   const said = `a moved key would have ${moved.length} bytes; a key has 1 to ${keyBytesMax}`;
   throw new KvError('INVALID_ARGUMENT', said);
@@ -98,10 +107,11 @@ export function movedRange({ range, stripBytes, to }: Move): KeyRange {
 }
 
 /** Null if the move is well-formed. */
-export function validateMove(move: Move): Refusal | null {
+export function validateMove(move: Move, limits: KeyLimit): Refusal | null {
   const { range, stripBytes, to, limit } = move;
-  const { keyBytesMax, moveKeysMax } = API_LIMITS;
-  const refusal = to.length > keyBytesMax ? KEY_TOO_LONG : validateRange(range);
+  const { moveKeysMax } = API_LIMITS;
+  const refusal =
+    to.length > limits.keyBytesMax ? keyTooLong(limits) : validateRange(range, limits);
   if (refusal !== null) return refusal;
   if (limit < 1 || limit > moveKeysMax) {
     return invalid(`a move takes 1 to ${moveKeysMax} keys, not ${limit}`);

@@ -11,22 +11,45 @@ export interface Refusal {
   readonly message: string;
 }
 
+/** The limit that a check applies to keys. */
+export interface KeyLimit {
+  readonly keyBytesMax: number;
+}
+
+/** First feature level whose builds can store a key above `API_LIMITS.shortKeyBytesMax`. */
+export const LONG_KEYS_LEVEL = 3;
+
+const SHORT_KEYS: KeyLimit = { keyBytesMax: API_LIMITS.shortKeyBytesMax };
+export const LONG_KEYS: KeyLimit = { keyBytesMax: API_LIMITS.keyBytesMax };
+
+/** The limit for commands at a feature level. Queries store nothing, and always take long keys. */
+export function keyLimitAt(level: number): KeyLimit {
+  return level < LONG_KEYS_LEVEL ? SHORT_KEYS : LONG_KEYS;
+}
+
+export function keyTooLong({ keyBytesMax }: KeyLimit): Refusal {
+  return invalid(`key is longer than ${keyBytesMax} bytes`);
+}
+
 const NO_KEY = invalid('key is not provided');
-export const KEY_TOO_LONG = invalid(`key is longer than ${API_LIMITS.keyBytesMax} bytes`);
 const LEASE_PROVIDED = invalid('lease is provided');
 const TTL_TOO_LARGE: Refusal = { code: 'LEASE_TTL_TOO_LARGE', message: 'too large lease TTL' };
 export const TOO_LARGE: Refusal = { code: 'TOO_LARGE', message: 'request is too large' };
 
-export function validatePut(put: Put): Refusal | null {
-  const refusal = validateWrite(put.key, put.value);
+export function validatePut(put: Put, limits: KeyLimit): Refusal | null {
+  const refusal = validateWrite(put.key, put.value, limits);
   if (refusal !== null) return refusal;
   if (put.ignoreValue === true && put.value.length > 0) return invalid('value is provided');
   return put.ignoreLease === true && put.lease !== undefined ? LEASE_PROVIDED : null;
 }
 
-export function validateWrite(key: Uint8Array, value: Uint8Array): Refusal | null {
+export function validateWrite(
+  key: Uint8Array,
+  value: Uint8Array,
+  limits: KeyLimit,
+): Refusal | null {
   if (key.length === 0) return NO_KEY;
-  if (key.length > API_LIMITS.keyBytesMax) return KEY_TOO_LONG;
+  if (key.length > limits.keyBytesMax) return keyTooLong(limits);
   return key.length + value.length > API_LIMITS.requestBytesMax ? TOO_LARGE : null;
 }
 
@@ -34,14 +57,14 @@ export function validateWrite(key: Uint8Array, value: Uint8Array): Refusal | nul
  * An empty key is invalid, except as the start of a range, where it means "from the first key". A
  * bound may be one byte longer than a key, because paging resumes at the last key + a zero byte.
  */
-export function validateRange(range: KeyRange): Refusal | null {
-  const { keyBytesMax } = API_LIMITS;
+export function validateRange(range: KeyRange, limits: KeyLimit): Refusal | null {
+  const { keyBytesMax } = limits;
   if (isSingleKey(range)) {
     if (range.from.length === 0) return NO_KEY;
-    return range.from.length > keyBytesMax ? KEY_TOO_LONG : null;
+    return range.from.length > keyBytesMax ? keyTooLong(limits) : null;
   }
   const longest = Math.max(range.from.length, range.to?.length ?? 0);
-  return longest > keyBytesMax + 1 ? KEY_TOO_LONG : null;
+  return longest > keyBytesMax + 1 ? keyTooLong(limits) : null;
 }
 
 export function validateGrant({ lease, ttlMs }: LeaseGrant): Refusal | null {

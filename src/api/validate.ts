@@ -3,7 +3,15 @@ import type { Command, Compare, Operation, Query, Txn, TxnOperation } from './co
 import { isInside, type KeyRange, overlaps } from './key-range.ts';
 import { API_LIMITS } from './limits.ts';
 import { isReadTxn, rowOf, stepRowOf } from './operations.ts';
-import { invalid, type Refusal, rangeBytes, TOO_LARGE, validateRange } from './validate-parts.ts';
+import {
+  invalid,
+  type KeyLimit,
+  LONG_KEYS,
+  type Refusal,
+  rangeBytes,
+  TOO_LARGE,
+  validateRange,
+} from './validate-parts.ts';
 
 /*
  * Stateless request validation. The Clerk runs it before taking a seq, and the server before
@@ -35,17 +43,19 @@ export function validateCommand(command: Command): Refusal | null {
 }
 
 /** Null when the operation is well-formed. */
-export function validateOperation(operation: Operation): Refusal | null {
-  return operation.type === 'txn' ? validateTxn(operation) : rowOf(operation).validate(operation);
+export function validateOperation(operation: Operation, limits = LONG_KEYS): Refusal | null {
+  return operation.type === 'txn'
+    ? validateTxn(operation, limits)
+    : rowOf(operation).validate(operation, limits);
 }
 
 /** Null when the query is well-formed. */
 export function validateQuery({ query }: Query): Refusal | null {
   switch (query.type) {
     case 'range':
-      return validateRange(query.range);
+      return validateRange(query.range, LONG_KEYS);
     case 'txn':
-      return validateTxn(query) ?? (isReadTxn(query) ? null : CHANGES_SOMETHING);
+      return validateTxn(query, LONG_KEYS) ?? (isReadTxn(query) ? null : CHANGES_SOMETHING);
     case 'resolve':
       return query.seq > 0 ? null : invalid('seq counts from 1');
     case 'changes':
@@ -53,7 +63,7 @@ export function validateQuery({ query }: Query): Refusal | null {
       if (query.waitMs > API_LIMITS.changesWaitMsMax) {
         return invalid(`changes are waited for at most ${API_LIMITS.changesWaitMsMax} ms`);
       }
-      return validateRange(query.range);
+      return validateRange(query.range, LONG_KEYS);
     case 'leaseTimeToLive':
     case 'leases':
       return null;
@@ -64,14 +74,15 @@ export function validateQuery({ query }: Query): Refusal | null {
 
 /** Totals of a transaction, including nested ones. */
 interface TxnTotals {
+  readonly limits: KeyLimit;
   compares: number;
   success: number;
   failure: number;
   bytes: number;
 }
 
-function validateTxn(txn: Txn): Refusal | null {
-  const totals: TxnTotals = { compares: 0, success: 0, failure: 0, bytes: 0 };
+function validateTxn(txn: Txn, limits: KeyLimit): Refusal | null {
+  const totals: TxnTotals = { limits, compares: 0, success: 0, failure: 0, bytes: 0 };
   const refusal = validateTxnParts(txn, totals, API_LIMITS.txnDepthMax);
   if (refusal !== null) return refusal;
   if (totals.bytes > API_LIMITS.requestBytesMax) return TOO_LARGE;
@@ -92,7 +103,7 @@ function validateTxnParts(txn: Txn, totals: TxnTotals, depthLeft: number): Refus
       return invalid('unchangedSince takes no relation');
     }
     totals.bytes += rangeBytes(range) + operandBytes(operand);
-    const refusal = validateRange(range);
+    const refusal = validateRange(range, totals.limits);
     if (refusal !== null) return refusal;
   }
   for (const operations of [txn.success, txn.failure]) {
@@ -112,7 +123,7 @@ function validateTxnOperation(
   if (operation.type === 'txn') return validateTxnParts(operation, totals, depthLeft - 1);
   const row = stepRowOf(operation);
   totals.bytes += row.bytes(operation);
-  return row.validate(operation);
+  return row.validate(operation, totals.limits);
 }
 
 function operandBytes(operand: Compare['operand']): number {

@@ -8,7 +8,7 @@ import { MachineWorld } from './testing/machine-world.ts';
  * `npx vitest run src/client/wrong-calls -u` rewrites that file: read the difference.
  */
 
-const KEY = ['undefined', '7', "''", "'k'.repeat(2000)", "'\\ud800'"];
+const KEY = ['undefined', '7', "''", "'k'.repeat(70000)", "'\\ud800'"];
 const SPAN = ['undefined', "''", '{}', '{ prefix: 7 }', "{ from: 'a', to: null }"];
 const VALUE = ['undefined', '{ a: 1 }', "'v'.repeat(2e6)"];
 const SIGNAL = ['null', '{ signal: new AbortController() }', '{ signal: AbortSignal.abort() }'];
@@ -17,7 +17,7 @@ const STRICT = [...CALL, '{ timeout: 500 }'];
 const TTL = ['{ ttlMs: 0 }', '{ ttlMs: 1e15 }', '{ lease: 7 }', '{ lease: 7n }'];
 const NUMBER = ['undefined', '0', '1.5', "'1'", '1n'];
 const LEASE = ['undefined', '7', "'7'", '0n', '2n ** 64n'];
-const NAME = ['undefined', 'null', '{ ttlMs: 5 }', "'k'.repeat(2000)"];
+const NAME = ['undefined', 'null', '{ ttlMs: 5 }', "'k'.repeat(70000)"];
 const WORK = ['undefined', "'text'", 'Promise.resolve()'];
 const GRANT = [
   'undefined',

@@ -81,7 +81,7 @@ export class PlannedMessage implements MessageSource {
     while (bytesLeft > 0 && this.#change < changes.length) {
       const kv = this.#key(changes[this.#change++] as ChangeId, keysOnly);
       kvs.push(kv);
-      bytesLeft -= (kv.value?.length ?? 0) + KEY_BYTES;
+      bytesLeft -= (kv.value?.length ?? 0) + Math.max(KEY_BYTES, kv.key?.length ?? 0);
     }
     return RANGE_RESPONSE.encode({ kvs });
   }
@@ -103,7 +103,7 @@ export class PlannedMessage implements MessageSource {
   }
 }
 
-/** Cost of a key in a piece, besides its value, in bytes. */
+/** Least cost of a key in a piece, besides its value, in bytes. */
 const KEY_BYTES = 512;
 
 export const OVERTAKEN = etcdError('UNAVAILABLE', 'the answer was compacted before it was read');

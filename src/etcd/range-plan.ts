@@ -28,7 +28,7 @@ export interface PlanOptions {
   readonly count: number | null;
 }
 
-/** Cost of reading a key in a page, in bytes. */
+/** Least cost of reading a key in a page, in bytes. */
 const LOOK_BYTES = 512;
 /** Rows that a turn may read to derive the count. */
 const COUNT_STEPS_MAX = 256;
@@ -108,7 +108,7 @@ class Search {
     this.#from = null;
     for (const { key, by } of rows.keysAt({ from, to: range.to }, revision)) {
       this.#count++;
-      bytesLeft -= LOOK_BYTES;
+      bytesLeft -= Math.max(LOOK_BYTES, key.length);
       if (this.#found.length < this.#neededMax) {
         const change = changeAt(rows, by);
         const revisions = { modRevision: by.revision, createRevision: change.after.createRevision };

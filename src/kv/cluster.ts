@@ -1,5 +1,5 @@
 import { assert, ByteReader, ByteWriter, DecodeError, hex } from '../lib/index.ts';
-import { CLUSTER_KEY } from './tables.ts';
+import { CLUSTER_KEY, type Tables } from './tables.ts';
 
 /*
  * The cluster's feature level, which selects the rules for answers, and its current life. Both are
@@ -154,6 +154,11 @@ export function clusterOf(
   get: (table: string, key: Uint8Array) => Uint8Array | null,
 ): ClusterState {
   return readClusterRow(get('counters', CLUSTER_KEY));
+}
+
+/** Reads the current feature level from its row, for rare commands. */
+export function levelIn(tables: Pick<Tables, 'get'>): number {
+  return readClusterRow(tables.get('counters', CLUSTER_KEY)).level;
 }
 
 function readLevel(reader: ByteReader): number {

@@ -1,7 +1,8 @@
-import type { AuthState, Role, User } from '../api/index.ts';
+import { API_LIMITS, type AuthState, LONG_KEYS_LEVEL, type Role, type User } from '../api/index.ts';
 import { assert, ByteWriter, type OrderedStore } from '../lib/index.ts';
 import { isSoundPermission } from './access/auth.ts';
 import { encodeAuthRow, encodeRoleRow, encodeUserRow, nameKey } from './access/auth-rows.ts';
+import { writeClusterRow } from './cluster.ts';
 import { Leases } from './leases.ts';
 import { KV_LIMITS } from './limits.ts';
 import { FIRST_REVISION, FIRST_SESSION_ID, writeCounters, writePositionRow } from './position.ts';
@@ -21,6 +22,7 @@ import {
 } from './rows.ts';
 import {
   AUTH_KEY,
+  CLUSTER_KEY,
   COUNTERS_KEY,
   POSITION_KEYS,
   POSITION_TABLE,
@@ -67,6 +69,8 @@ export class StateImport {
   #last: ChangeId = { revision: 0, sub: 0 };
   #keys = 0;
   #changes = 0;
+  /** The lowest feature level whose builds can hold all rows so far. */
+  #level = 1;
 
   constructor(store: OrderedStore) {
     this.#store = store;
@@ -113,6 +117,8 @@ export class StateImport {
     else if (row !== null) this.#delete(change, row);
     else return;
     this.#changes++;
+    const isLarge = (after?.value.length ?? 0) > KV_LIMITS.valueBytesMax;
+    if (isLarge || key.length > API_LIMITS.shortKeyBytesMax) this.#level = LONG_KEYS_LEVEL;
   }
 
   /** Call once, after adding all changes and leases. */
@@ -129,8 +135,14 @@ export class StateImport {
       compactionNext: compactRevision === 0 ? null : { revision: 0, sub: 0 },
     });
     this.#tables.put('counters', COUNTERS_KEY, this.#row.view(), null);
+    const level = this.#level;
+    if (level > 1) {
+      this.#row.clear();
+      writeClusterRow(this.#row, { level, life: null });
+      this.#tables.put('counters', CLUSTER_KEY, this.#row.view(), null);
+    }
     this.#row.clear();
-    writePositionRow(this.#row, { index, term, hash: this.#tables.saveHash(), level: 1 });
+    writePositionRow(this.#row, { index, term, hash: this.#tables.saveHash(), level });
     this.#store.put(POSITION_TABLE, POSITION_KEYS.applied, this.#row.view());
     return { keys: this.#keys, leases: this.#leases.count, changes: this.#changes };
   }

@@ -43,10 +43,15 @@ export interface KvLimits {
   readonly rolesMax: number;
   /** Bytes of the name of a user or a role. */
   readonly authNameBytesMax: number;
-  /** Bytes of the row of a user with its roles, or of a role with its permissions. */
+  /**
+   * Bytes of the row of a user with its roles, or of a role with its permissions. From level 3 on,
+   * a long key counts like the longest short one.
+   */
   readonly authRowBytesMax: number;
   /** Quotas of prefixes at one time. */
   readonly quotasMax: number;
+  /** Bytes of their prefixes together, which stay in memory. Only long prefixes reach it. */
+  readonly quotaPrefixesBytesMax: number;
   /** Keys, and bytes of keys and values, that a new quota counts in one batch. */
   readonly quotaKeysPerBatch: number;
   readonly quotaBytesPerBatch: number;
@@ -80,9 +85,10 @@ export const KV_LIMITS: KvLimits = {
   alarmsMax: 100,
   usersMax: 10_000,
   rolesMax: 10_000,
-  authNameBytesMax: API_LIMITS.keyBytesMax,
+  authNameBytesMax: 1536,
   authRowBytesMax: 256 * 1024,
   quotasMax: 10_000,
+  quotaPrefixesBytesMax: 16 * 1024 * 1024,
   quotaKeysPerBatch: 256,
   quotaBytesPerBatch: 4 * 1024 * 1024,
   tokensMax: 100_000,

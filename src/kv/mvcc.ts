@@ -18,6 +18,7 @@ import {
 import { assert, EMPTY_BYTES, type RangeSpan, type Work } from '../lib/index.ts';
 import { Quotas } from './access/quotas.ts';
 import { changesFrom } from './changes.ts';
+import { levelIn } from './cluster.ts';
 import { ORDERED_KEYS_MAX } from './creation-orders.ts';
 import { deletionsSince } from './deletions.ts';
 import type { Leases } from './leases.ts';
@@ -111,6 +112,11 @@ export class Mvcc {
   /** The revision that a read sees. Inside a command, it includes the command's own changes. */
   get visibleRevision(): number {
     return this.#changes > 0 ? this.#revision + 1 : this.#revision;
+  }
+
+  /** The cluster's feature level. It costs a lookup. */
+  get level(): number {
+    return levelIn(this.#tables);
   }
 
   get compactRevision(): number {

@@ -74,10 +74,17 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   return out;
 }
 
+/** Long strings are built from runs, because each appended character takes its own heap object. */
+const RUN_BYTES = 256;
+
 /** A string with one character per byte (latin1): a Map key that no two byte strings share. */
 export function bytesKey(bytes: Uint8Array): string {
   let key = '';
-  for (let i = 0; i < bytes.length; i++) key += String.fromCharCode(bytes[i] as number);
+  let i = 0;
+  for (; i + RUN_BYTES <= bytes.length; i += RUN_BYTES) {
+    key += Reflect.apply(String.fromCharCode, null, bytes.subarray(i, i + RUN_BYTES));
+  }
+  for (; i < bytes.length; i++) key += String.fromCharCode(bytes[i] as number);
   return key;
 }
 

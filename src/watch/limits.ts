@@ -6,6 +6,8 @@ export const WATCH_LIMITS = {
   pageBytesMax: 256 * 1024,
   /** Waiting queries; more are OVERLOADED. */
   pollsMax: 100_000,
+  /** Their approximate memory. Only long keys reach it. */
+  pollsBytesMax: 256 * 1024 * 1024,
   /** A range is remembered this long after its last poll, unless memory is short. */
   quietMs: 60_000,
   /** Approximate memory of all remembered ranges. Above it, the older half is forgotten. */

@@ -471,6 +471,16 @@ test('there are only so many polls; more are refused, answers make room', async 
   expect(follow(one('a'), 3)).toEqual([]);
 });
 
+test('waiting queries for long keys are bounded by their bytes', async () => {
+  start({ pollsBytesMax: 20_000 });
+  const key = 'k'.repeat(2_000);
+  expect([follow(one(key), 2), follow(one(key), 2)]).toEqual([[], []]);
+  expect(follow(one(key), 2)).toMatchObject([{ type: 'error', code: 'OVERLOADED' }]);
+  apply(put(key));
+  await clock.advanceAsync(0);
+  expect(follow(one(key), 3)).toEqual([]);
+});
+
 test('a waiting query does not keep the message that it came in', async () => {
   const message = Uint8Array.of(0x61, 0x62);
   const range = { from: message.subarray(0, 1), to: message.subarray(1) };

@@ -14,6 +14,7 @@ import type { Timer } from '../io/index.ts';
 import { type Bookmark, Bookmarks } from './bookmarks.ts';
 import type { Follower, Part } from './cursor.ts';
 import type { WatchHub } from './hub.ts';
+import { memoryOf } from './quiet-ranges.ts';
 
 /** A query for changes, with a start revision and a time to wait. */
 export type WaitingQuery = Changes & { readonly from: number };
@@ -71,6 +72,7 @@ export class Polls {
   readonly #hub: WatchHub;
   readonly #waiting = new Set<Poll>();
   readonly #bookmarks: Bookmarks;
+  #waitingBytes = 0;
   #isClosed = false;
 
   constructor(parts: PollsParts) {
@@ -94,7 +96,9 @@ export class Polls {
     if (this.#isClosed) return void reply(refusals.stopped);
     const denial = this.#denial(caller, asked.range);
     if (denial !== null) return void reply(denial);
-    if (this.#waiting.size >= this.#hub.limits.pollsMax) return void reply(refusals.overloaded);
+    const { pollsMax, pollsBytesMax } = this.#hub.limits;
+    const isFull = this.#waiting.size >= pollsMax || this.#waitingBytes >= pollsBytesMax;
+    if (isFull) return void reply(refusals.overloaded);
     const range = copyOf(asked.range);
     const from = this.#hub.skipQuiet(range, asked.from);
     const poll: Poll = {
@@ -112,6 +116,7 @@ export class Polls {
       onFailure: (error) => this.#end(poll, encodeAnswer(this.#parts.failed(error))),
     };
     this.#waiting.add(poll);
+    this.#waitingBytes += memoryOf(range);
     this.#hub.add(poll, from, poll.mark.sub);
     return () => this.#end(poll, refusals.withdrawn);
   }
@@ -199,6 +204,7 @@ export class Polls {
   /** Does nothing if the poll has ended. */
   #end(poll: Poll, answer: Uint8Array): void {
     if (!this.#waiting.delete(poll)) return;
+    this.#waitingBytes -= memoryOf(poll.range);
     poll.timer.cancel();
     this.#hub.remove(poll);
     poll.reply(answer);

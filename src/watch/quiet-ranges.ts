@@ -101,6 +101,6 @@ export class QuietRanges {
 }
 
 /** The index keeps copies of the range. */
-function memoryOf({ from, to }: KeyRange): number {
+export function memoryOf({ from, to }: KeyRange): number {
   return 1024 + 3 * (from.length + (to?.length ?? 0));
 }

@@ -47,6 +47,20 @@ export function keyCases(store: () => Store): void {
     expect((await clerk.get('large')) === large).toBe(true);
   });
 
+  test('keys of up to 64 KiB keep their order in ranges and watches', async () => {
+    const clerk = await connect(store());
+    const prefix = 'k'.repeat(2_000);
+    const keys = [prefix, prefix.padEnd(65_536, 'a'), `${prefix}b`];
+    const revision = await fill(clerk, Object.fromEntries(keys.map((key) => [key, ''])));
+    const { entries } = await clerk.range({ prefix });
+    expect(entries.map(({ key }) => keys.indexOf(key))).toEqual([0, 1, 2]);
+    const watch = await clerk.watch({ prefix }, { fromRevision: revision });
+    expect((await watch.next()).value?.events).toMatchObject(
+      keys.map((key) => ({ entry: { key } })),
+    );
+    expect(await clerk.delete({ prefix, to: `${keys[1]}\0` })).toMatchObject({ deleted: 2 });
+  });
+
   test('bounds narrow a prefix', async () => {
     const clerk = await connect(store());
     await fill(clerk, { a: '', 'l/1': '', 'l/2': '', 'l/3': '', z: '' });

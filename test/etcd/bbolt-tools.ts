@@ -56,6 +56,9 @@ export async function makeHistory(side: Caller, { seed, steps }: { seed: number;
     await side.call(call.TXN, { success: puts.map((put) => ({ request_put: { ...put, value } })) });
   }
   await side.call(call.DELETE_RANGE, { key: utf8Bytes('many-2'), range_end: utf8Bytes('many-3') });
+  for (const bytes of [2_000, 65_536]) {
+    await side.call(call.PUT, { key: utf8Bytes('l'.repeat(bytes)), lease: 0x7fff_ffff_ffff_ff00n });
+  }
 }
 
 /** All that a client can see of a store, down to the oldest revision that is left. */

@@ -1,4 +1,5 @@
 import {
+  API_LIMITS,
   type AuthCommand,
   type AuthRefusal,
   type AuthState,
@@ -7,6 +8,7 @@ import {
   encodeAuthReply,
   KvError,
   LIMIT_NAMES,
+  LONG_KEYS_LEVEL,
   NO_LIMITS,
   type Permission,
   type Quota,
@@ -16,6 +18,7 @@ import {
   type User,
 } from '../../api/index.ts';
 import { compareBytes, DecodeError, equalBytes, utf8Bytes, utf8String } from '../../lib/index.ts';
+import { levelIn } from '../cluster.ts';
 import type { KvLimits } from '../limits.ts';
 import type { StateTime } from '../state-time.ts';
 import { AUTH_KEY, ROLE_PREFIX, type Tables, USER_PREFIX } from '../tables.ts';
@@ -323,16 +326,17 @@ export class Auth {
   }
 
   #saveRole({ name, permissions }: Role): AuthRefusal | 'changed' {
-    return this.#save(ROLE_PREFIX, name, encodeRoleRow(permissions));
+    const freeBytes = levelIn(this.#tables) < LONG_KEYS_LEVEL ? 0 : bytesBeyondShort(permissions);
+    return this.#save(ROLE_PREFIX, name, encodeRoleRow(permissions), freeBytes);
   }
 
   // ── rows ─────────────────────────────────────────────────────────────────────────────────────
 
-  /** A row that shrinks is always accepted. */
-  #save(prefix: NamePrefix, name: string, row: Uint8Array): AuthRefusal | 'changed' {
+  /** A row that shrinks is always accepted. `freeBytes` of it do not count. */
+  #save(prefix: NamePrefix, name: string, row: Uint8Array, freeBytes = 0): AuthRefusal | 'changed' {
     const key = nameKey(prefix, name);
     const was = this.#tables.get('counters', key);
-    const isTooLarge = row.length > this.#limits.authRowBytesMax;
+    const isTooLarge = row.length - freeBytes > this.#limits.authRowBytesMax;
     if (isTooLarge && row.length > (was?.length ?? 0)) return 'tooManyGrants';
     if (was === null) this.#counts[prefix] = this.#count(prefix) + 1;
     this.#tables.put('counters', key, row, was);
@@ -383,6 +387,12 @@ function compareText(a: string, b: string): number {
 }
 
 type Range = Pick<Permission, 'key' | 'rangeEnd'>;
+
+function bytesBeyondShort(ranges: readonly Range[]): number {
+  const beyond = ({ length }: Uint8Array): number =>
+    Math.max(0, length - API_LIMITS.shortKeyBytesMax);
+  return ranges.reduce((sum, { key, rangeEnd }) => sum + beyond(key) + beyond(rangeEnd), 0);
+}
 
 function isSameRange(a: Range, b: Range): boolean {
   return equalBytes(a.key, b.key) && equalBytes(a.rangeEnd, b.rangeEnd);

@@ -37,6 +37,12 @@ function used({ machine }: Harness): Record<string, number> {
 
 const NO_SPACE = { type: 'error', code: 'NO_SPACE' };
 
+test('the prefixes of all quotas have a limit in bytes', () => {
+  const kv = state({ quotaPrefixesBytesMax: 5 });
+  const refusals = ['abc', 'def', 'de', 'abc'].map((prefix) => limit(kv, prefix, 1));
+  expect(refusals).toEqual([null, 'tooManyQuotas', null, null]);
+});
+
 test('a write beyond a quota is refused, and says which one, its limit and what to do', () => {
   const kv = state();
   limit(kv, 'a/', 10);
@@ -86,8 +92,8 @@ test('quotas within one another all count, and one that is deleted counts no mor
 });
 
 test('there is a bound to their number, and to the length of a prefix', () => {
-  const kv = state({ quotasMax: 2, authNameBytesMax: 5 });
-  expect(limit(kv, '123456', 1)).toBe('nameTooLong');
+  const kv = state({ quotasMax: 2 });
+  expect(limit(kv, 'k'.repeat(65_537), 1)).toBe('nameTooLong');
   expect([limit(kv, 'a', 1), limit(kv, 'b', 1), limit(kv, 'c', 1)]).toEqual([
     null,
     null,

@@ -1,11 +1,13 @@
 import {
   type AuthRefusal,
   KvError,
+  keyLimitAt,
   prefixRange,
   type Quota,
   quotaRefusal,
 } from '../../api/index.ts';
 import { assert, ByteReader, ByteWriter, compareBytes } from '../../lib/index.ts';
+import { levelIn } from '../cluster.ts';
 import type { KvLimits } from '../limits.ts';
 import { type KeyRow, readKeyRow } from '../rows.ts';
 import { QUOTA_PREFIX, type Tables } from '../tables.ts';
@@ -159,8 +161,10 @@ export class Quotas {
       this.#unsaved.add(before);
       return null;
     }
-    if (prefix.length > this.#limits.authNameBytesMax) return 'nameTooLong';
+    if (prefix.length > keyLimitAt(levelIn(this.#tables)).keyBytesMax) return 'nameTooLong';
     if (this.#all.length >= this.#limits.quotasMax) return 'tooManyQuotas';
+    const bytes = this.#all.reduce((sum, each) => sum + each.prefix.length, prefix.length);
+    if (bytes > this.#limits.quotaPrefixesBytesMax) return 'tooManyQuotas';
     const own = prefix.slice();
     const nothing = { usedBytes: 0, addedBytes: 0, parent: null };
     const quota: Kept = { prefix: own, limitBytes, next: own, ...nothing };

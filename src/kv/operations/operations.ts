@@ -2,6 +2,7 @@ import {
   type Answer,
   type Compact,
   type CompactResult,
+  keyLimitAt,
   type Operation,
   type Skip,
   validateOperation,
@@ -59,7 +60,7 @@ export class Operations {
   /** A refusal is an answer too. */
   *execute(operation: Operation, rights: UserRights | null, level: number): Work<Answer> {
     try {
-      refuse(validateOperation(operation));
+      refuse(validateOperation(operation, keyLimitAt(level)));
       this.#guard.demandOperation(rights, operation);
       if (operation.type === 'skip') return { type: 'skip' };
       fixLeases(operation, this.#parts.leases, level);

@@ -6,6 +6,7 @@ import {
   type IncrementResult,
   incremented,
   type KeyValue,
+  keyLimitAt,
   type Move,
   type MoveResult,
   movedKey,
@@ -40,10 +41,11 @@ function executeIncrement(mvcc: Mvcc, { key, by, lease }: Increment): IncrementR
 /** @throws KvError INVALID_ARGUMENT for a new name that is too long; TOO_LARGE; as `Mvcc.put`. */
 function* executeMove(mvcc: Mvcc, move: Move): Work<MoveResult> {
   const chosen: { readonly from: Uint8Array; readonly put: Put }[] = [];
+  const limits = keyLimitAt(mvcc.level);
   let bytes = 0;
   for (const { key, row } of mvcc.keys(move.range)) {
     if (mvcc.shouldPause()) yield;
-    const target = movedKey(move, key);
+    const target = movedKey(move, key, limits);
     if (mvcc.find(target) !== null) continue;
     const value = mvcc.valueOf(row).slice();
     chosen.push({ from: key.slice(), put: putOf(target, value, move.lease ?? row.lease) });

@@ -30,16 +30,18 @@ import { encodeClusterCommand } from '../index.ts';
 import { text } from './harness.ts';
 
 const MAX = Number.MAX_SAFE_INTEGER;
-const { keyBytesMax, leaseTtlMsMax, requestBytesMax, txnDepthMax, txnOperationsMax } = API_LIMITS;
+const { leaseTtlMsMax, requestBytesMax, txnDepthMax, txnOperationsMax } = API_LIMITS;
 
 const NUMBERS = [0, 1, 127, 128, 2 ** 31, 2 ** 32, 2 ** 32 + 1, leaseTtlMsMax, MAX - 1, MAX];
 /** Around the limits of a name, a key, the store and LMDB. */
-const LENGTHS = [0, 256, 257, 511, 512, 1535, 1536, 1537, 1538, 1544, 1552, 1553, 1979, 70_000];
+const LENGTHS = [
+  0, 256, 257, 511, 512, 1535, 1536, 1537, 1538, 1544, 1552, 1553, 1979, 65_536, 65_537, 70_000,
+];
 const KEYS = ['a', 'a/1', 'a/2', 'a/3', 'a0', 'b', 'b/1', 'b/2', 'n', '\0', '\xff', '\xff\xff'];
 const VALUES = ['', 'x', '7', `${MAX}`, `${-MAX}`, '9'.repeat(64), '-0', '1e3', '\xff'];
 const LEASES = [1n, 2n, 3n, 2n ** 63n, 2n ** 64n - 1n];
 const USERS = ['root', 'ann', 'bob'];
-const ODD_NAMES = ['', '\0', '\ufeff', '\ud800', '😀', '__proto__', 'ä'.repeat(keyBytesMax / 2)];
+const ODD_NAMES = ['', '\0', '\ufeff', '\ud800', '😀', '__proto__', 'ä'.repeat(1536 / 2)];
 
 /** A session that the machine has opened, and the last seq that it has answered. */
 export interface KnownSession {

@@ -1,5 +1,6 @@
 import {
   type AccessView,
+  API_LIMITS,
   decodeAnswer,
   decodeLimitUser,
   decodeQuotaChange,
@@ -49,6 +50,10 @@ export const LIMITS = {
     },
   ),
   ChangeQuota: unaryHandler({ decode: decodeQuotaChange }, async (scope: LimitsScope, change) => {
+    const { keyBytesMax } = API_LIMITS;
+    if (change.prefix.length > keyBytesMax) {
+      throw etcdError('INVALID_ARGUMENT', `prefix is longer than ${keyBytesMax} bytes`);
+    }
     await changeAccess(scope.member, { type: 'quota', name: '', ...change });
     return EMPTY_BYTES;
   }),

@@ -112,13 +112,13 @@ describe('over gRPC', () => {
   test('a watcher with a long key is refused alone, and so is a long lock', async () => {
     const etcd = (await testMember()).etcd();
     const long = new Uint8Array(100_000).fill(97);
-    const text = 'etcdserver: key is longer than 1536 bytes';
+    const text = 'etcdserver: key is longer than 65536 bytes';
     const watch = etcd.stream(call.WATCH);
     for (const create of [{ key: long }, { key: utf8Bytes('a'), range_end: long }]) {
       watch.send({ create_request: create });
       expect(await watch.next()).toMatchObject({ canceled: true, cancel_reason: text });
     }
-    watch.send({ create_request: { key: long.subarray(0, 1536) } });
+    watch.send({ create_request: { key: long.subarray(0, 65_536) } });
     expect(await watch.next()).toMatchObject({ created: true, canceled: false });
     watch.cancel();
     expect(await etcd.call(call.LOCK, { name: long })).toMatchObject({ text });

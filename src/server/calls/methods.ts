@@ -206,11 +206,13 @@ const USERS = service('etcdserverpb.Auth', ETCD, {
   RoleDelete: row(AUTH.RoleDelete, { ...NAMED, routes: ['auth/role/delete'] }),
   RoleGrantPermission: row(AUTH.RoleGrantPermission, {
     ...ADMIN,
+    bytesMax,
     routes: ['auth/role/grant'],
     target: ({ name, perm }) => [...target.names({ name }), ...(perm ? target.range(perm) : [])],
   }),
   RoleRevokePermission: row(AUTH.RoleRevokePermission, {
     ...ADMIN,
+    bytesMax,
     routes: ['auth/role/revoke'],
     target: (request) => [...target.names(request), ...target.range(request)],
   }),
@@ -278,6 +280,7 @@ const QUORATE = [
     UserLimits: row(LIMITS.UserLimits, { ...OWN, target: (user) => target.names({ user }) }),
     ChangeQuota: row(LIMITS.ChangeQuota, {
       ...ADMIN,
+      bytesMax,
       target: ({ prefix }) => target.key({ key: prefix }),
     }),
     Quotas: row(LIMITS.Quotas, ROOT_READS),
@@ -300,7 +303,7 @@ export const JSON_ROWS: readonly JsonRow[] = GRPC_ROWS.filter(
   (each): each is JsonRow => each.routes !== undefined,
 );
 
-const ON_PAGE = { target: target.page } as const;
+const ON_PAGE = { target: target.page, bytesMax } as const;
 const EDITS = { ...WRITES, ...ON_PAGE, bytesMax: DASHBOARD_LIMITS.requestBytesMax } as const;
 
 /** The dashboard's methods. Lists and streams omit the rows that the user may not see. */

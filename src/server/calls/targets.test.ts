@@ -94,7 +94,7 @@ describe('a key is text with escapes', () => {
     expect(rangeText(Uint8Array.of(0xff), new Uint8Array())).toBe('\\xff');
   });
 
-  test('and is shortened if it is longer than any key', () => {
+  test('and is shortened if it is very long', () => {
     expect(textOf('k'.repeat(2_000_000))).toMatch(/^k{1537}…$/);
   });
 });

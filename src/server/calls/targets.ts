@@ -13,6 +13,7 @@ import {
   type Txn,
 } from '../../api/index.ts';
 import type { EtcdMember } from '../../etcd/index.ts';
+import { KV_LIMITS } from '../../kv/index.ts';
 import { equalBytes } from '../../lib/index.ts';
 import { TARGET_CHARACTERS_MAX } from '../access/audit.ts';
 import type { Request } from '../dashboard/request.ts';
@@ -56,7 +57,7 @@ export function names({ user, name, role }: { user?: Text; name?: Text; role?: T
 /** An unknown user name may be a password in the wrong place. */
 export function login({ name }: { name: string }, { member }: { member: EtcdMember }): string[] {
   if (name === '') return [];
-  const isUser = name.length <= API_LIMITS.keyBytesMax && Boolean(member.rows()?.user(name));
+  const isUser = name.length <= KV_LIMITS.authNameBytesMax && Boolean(member.rows()?.user(name));
   return [isUser ? textOf(name) : 'unknown'];
 }
 
@@ -188,7 +189,7 @@ export function rangeText(from: Uint8Array, end: Uint8Array): string {
 }
 
 /** Bytes that are shown of one name. */
-const NAME_BYTES_MAX = API_LIMITS.keyBytesMax + 1;
+const NAME_BYTES_MAX = API_LIMITS.shortKeyBytesMax + 1;
 
 /** Printable ASCII without the characters that are escaped. */
 const PLAIN = /^[\x21-\x5a\x5d-\x7e]*$/;

@@ -124,7 +124,7 @@ test('bad requests get one clear line, and an edit keeps the lease', async () =>
   for (const [bad, said] of [
     [null, '400 .*must be a JSON object'],
     [{ ...good, key: '%' }, '400 .*key must be base64'],
-    [{ ...good, key: 'AAAA'.repeat(600) }, '400 .*at most 1536 bytes, not 1800'],
+    [{ ...good, key: 'AAAA'.repeat(22_000) }, '400 .*at most 65536 bytes, not 66000'],
     [{ ...good, revision: -1 }, '400 .*revision must be a whole number'],
     [{ ...good, value: 'AAAA'.repeat(530_000) }, '400 .*value is 1590000 bytes'],
     [{ ...good, value: 'AAAA'.repeat(600_000) }, '413 .*use a smaller value'],

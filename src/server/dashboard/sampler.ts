@@ -100,7 +100,7 @@ export class Sampler {
     for (const { request, weight, ms, slowAtMs } of this.#unread.splice(0)) {
       const asked = request instanceof Uint8Array ? operationOf(request) : request;
       if (asked === null) continue;
-      const key = Buffer.from(keyOf(asked).subarray(0, API_LIMITS.keyBytesMax));
+      const key = Buffer.from(keyOf(asked).subarray(0, API_LIMITS.shortKeyBytesMax));
       for (const prefix of prefixesOf(key)) {
         prefixes.set(prefix, (prefixes.get(prefix) ?? 0) + weight);
       }

@@ -29,3 +29,16 @@ test('a leader keeps new steps out of the log until all members know them', () =
   expect(early && decodeAnswer(early)).toMatchObject({ code: 'OVERLOADED' });
   expect(later).toBeNull();
 });
+
+test('a long key waits for level 3, but neither a long value nor a key that never fits', () => {
+  const messageOf = (keyBytes: number, level: number): string | null => {
+    const operation = put('k'.repeat(keyBytes), 'v'.repeat(2_000));
+    const bytes = encodeCommand({ type: 'operation', session: null, operation });
+    const refusal = refusalOf(bytes, { quota, alarms: [], level, leads: () => true });
+    const answer = refusal && decodeAnswer(refusal);
+    return answer?.type === 'error' ? `${answer.code} ${answer.message}` : null;
+  };
+  expect(messageOf(1_537, 2)).toMatch('OVERLOADED a key above 1536 bytes needs feature level 3');
+  const others = [messageOf(1_537, 3), messageOf(1_536, 2), messageOf(65_537, 2)];
+  expect(others).toEqual([null, null, null]);
+});

@@ -1,12 +1,16 @@
 import {
   type Alarm,
   type AlarmKind,
+  API_LIMITS,
   COMMANDS_LEVEL,
   type ErrorCode,
   errorAnswer,
   isAlarmCommand,
+  keyLimitAt,
+  LONG_KEYS_LEVEL,
   levelOf,
   namesOfLevel,
+  validateOperation,
 } from '../../api/index.ts';
 import { decoded, mayAddData, mayChangeData, type Quota } from '../upkeep/quota.ts';
 
@@ -28,12 +32,23 @@ const RAISED: Readonly<Record<AlarmKind, Uint8Array>> = {
 };
 
 /** The clerk retries this one, because a new cluster reaches the level within a moment. */
-function tooNew(level: number): Uint8Array {
-  const names = namesOfLevel(level);
+function tooNew(level: number, names = namesOfLevel(level)): Uint8Array {
   const last = names.pop();
   const subject = names.length === 0 ? `${last} needs` : `${names.join(', ')} and ${last} need`;
   const advice = 'start and upgrade all members (quorate status)';
   return refusal('OVERLOADED', `${subject} feature level ${level}: ${advice}`);
+}
+
+/** True if the state machine would refuse the command only because of a key's length. */
+function awaitsLongKeys(bytes: Uint8Array, level: number): boolean {
+  if (level >= LONG_KEYS_LEVEL || bytes.length <= API_LIMITS.shortKeyBytesMax) return false;
+  const command = decoded(bytes);
+  if (command?.type !== 'operation') return false;
+  const { operation } = command;
+  return (
+    validateOperation(operation, keyLimitAt(level)) !== null &&
+    validateOperation(operation) === null
+  );
 }
 
 function refusal(code: ErrorCode, message: string): Uint8Array {
@@ -62,6 +77,9 @@ export function refusalOf(
 ): Uint8Array | null {
   const early = level < COMMANDS_LEVEL ? decoded(command) : null;
   if (early !== null && level < levelOf(early) && leads()) return tooNew(levelOf(early));
+  if (awaitsLongKeys(command, level) && leads()) {
+    return tooNew(LONG_KEYS_LEVEL, [`a key above ${API_LIMITS.shortKeyBytesMax} bytes`]);
+  }
   if (alarms.length > 0 && !isAlarmCommand(command) && leads()) {
     const isRaised = (kind: AlarmKind): boolean => alarms.some((alarm) => alarm.kind === kind);
     if (isRaised('corrupt') && mayChangeData(command)) return RAISED.corrupt;

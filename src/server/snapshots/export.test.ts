@@ -1,10 +1,13 @@
+import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { BoltReader } from '../../bbolt/index.ts';
 import { bytesSource, pageUse, tablesIn } from '../../bbolt/testing/tables.ts';
 import { databaseBuckets } from '../../etcd/file/index.ts';
+import { bucketRows } from '../../etcd/file/key-bucket.ts';
 import { type Clock, memoryDisk, Pacer, systemClock } from '../../io/index.ts';
-import { StateView } from '../../kv/index.ts';
-import { Prng, utf8Bytes } from '../../lib/index.ts';
+import { StateImport, StateView } from '../../kv/index.ts';
+import { bytesKey, Prng, settled, utf8Bytes } from '../../lib/index.ts';
+import { durableStore } from '../../store/index.ts';
 import { MachineWorld, randomOperation } from '../testing/database.ts';
 import { exportDatabase } from './export.ts';
 
@@ -33,6 +36,27 @@ function put(key: string, bytes: number) {
   const value = new Uint8Array(bytes).fill(0x76);
   return { type: 'put', key: utf8Bytes(key), value, prevKv: false } as const;
 }
+
+test('a value that is stored in pieces is exported whole, in its place', async () => {
+  const world = await MachineWorld.make(async (engine) => {
+    const store = durableStore(engine);
+    const state = new StateImport(store);
+    state.addLease(7n, 5_000);
+    for (const [sub, bytes] of [1, 17_000_000, 2].entries()) {
+      const value = Buffer.alloc(bytes, 'seven b');
+      const after = { createRevision: 2, version: 1, lease: 7n, value };
+      state.addChange({ revision: 2, sub, key: new Uint8Array(65_536).fill(sub), after });
+    }
+    state.finish({ revision: 2, compactRevision: 0, index: 1, term: 1 });
+    await settled((done) => store.flush(done));
+  });
+  const reader = new BoltReader(bytesSource(await world.database()));
+  const bucket = [...reader.buckets()].find(({ name }) => bytesKey(name) === 'key');
+  const sums = Array.from(bucket?.rows() ?? [], ({ value }) => crc32(value));
+  const whole = new StateView(world.engine);
+  expect(sums).toEqual(Array.from(bucketRows(whole, whole.span), ({ value }) => crc32(value)));
+  expect(sums).toHaveLength(3);
+});
 
 test('the file has the buckets of an etcd, row by row', async () => {
   const world = await MachineWorld.make();

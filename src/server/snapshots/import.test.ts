@@ -234,15 +234,16 @@ describe('a file is refused', () => {
 
   test('when a key or a value is longer than ours may be', async () => {
     for (const [keyBytes, valueBytes] of [
-      [1_537, 0],
+      [65_537, 0],
       [1, 1.5 * 1024 * 1024 + 1],
     ] as const) {
       const change = changeRow({ revision: 2, keyBytes, valueBytes });
       expect(await refusal(await databaseOf({ key: [change] }))).toMatch(/'k+' has \d+ bytes/);
     }
-    const longest = changeRow({ revision: 2, keyBytes: 1_536, valueBytes: 1.5 * 1024 * 1024 });
+    const longest = changeRow({ revision: 2, keyBytes: 65_536, valueBytes: 1.5 * 1024 * 1024 });
     const world = await imported(fileOf(await databaseOf({ key: [longest] })));
     expect(world.machine.revision).toBe(2);
+    expect(world.machine.level).toBe(3);
   });
 
   test('in one line, or makes a sound state, whatever its rows are', async () => {

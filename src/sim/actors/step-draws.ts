@@ -12,7 +12,9 @@ export const STEP_LEASES = [0x100n, 2n ** 63n + 0x100n];
 const FOLDERS = ['a/', 'b/', 'c/', 'd/'].map((name) => STEP_KEYS + name);
 const NAMES = ['1', '2', '22', '3'];
 /** After a folder, this leaves one byte of the longest key: `2` fits, and `22` does not. */
-const PADDING = '~'.repeat(1_536 - `${STEP_KEYS}a/1`.length);
+function paddingAt(level: number): string {
+  return '~'.repeat((level < 3 ? 1_536 : 65_536) - `${STEP_KEYS}a/1`.length);
+}
 
 const MAX = Number.MAX_SAFE_INTEGER;
 const NUMBERS = ['0', '1', '7', '10', '-3', ' 5\n', '+2', '007', '-0', '0'.repeat(64)];
@@ -50,7 +52,7 @@ export class StepDraws {
     }),
     move: (folders) => {
       const strip = folders();
-      const to = folders() + (this.#stream.chance(0.1) ? PADDING : '');
+      const to = folders() + (this.#stream.chance(0.1) ? paddingAt(this.#replay.level) : '');
       const limit = this.#stream.pick([1, 1, 2, 1_000]);
       return { move: this.#span(strip), strip, to, limit, ...this.#lease() };
     },

@@ -73,6 +73,7 @@ export class Replay {
   /** `counters` learn which steps and conditions ran, and how they ended. */
   constructor(counters = new Counters()) {
     this.#steps = new ReplaySteps({
+      level: () => this.level,
       keys: this.#keys,
       leaseLives: (lease) => this.leaseLives(lease),
       count: (name) => counters.add(name),
