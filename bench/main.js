@@ -17,6 +17,7 @@ import { helpOf, parseOptions, settings, UsageError } from './harness/options.js
 const NAMES = [
   ...['table', 'access', 'builds', 'dashboard', 'flood', 'list', 'login'],
   ...['queue', 'ranges', 'refusals', 'size', 'state', 'steady', 'watchers'],
+  'export',
 ];
 
 const args = process.argv.slice(2);

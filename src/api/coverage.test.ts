@@ -45,6 +45,7 @@ import {
   SNAPSHOT_CHUNK,
   SNAPSHOT_REQUEST,
 } from './index.ts';
+import { KEY_HISTORY, KEY_HISTORY_REQUEST } from './key-history.ts';
 import { REVISION_TIMES } from './revision-times.ts';
 import { messageType, schema } from './testing/schema.ts';
 
@@ -77,6 +78,8 @@ const RECODE: Readonly<Record<string, (bytes: Uint8Array) => Uint8Array>> = {
   UserLimitsResult: (bytes) => encodeUserLimits(decodeUserLimits(bytes)),
   ChangeQuotaRequest: (bytes) => encodeQuotaChange(decodeQuotaChange(bytes)),
   ChangeQuotaResult: (bytes) => bytes,
+  KeyHistoryRequest: (bytes) => KEY_HISTORY_REQUEST.encode(KEY_HISTORY_REQUEST.decode(bytes)),
+  KeyHistoryResult: (bytes) => KEY_HISTORY.encode(KEY_HISTORY.decode(bytes)),
   RevisionTimesRequest: (bytes) => bytes,
   RevisionTimesResult: (bytes) => REVISION_TIMES.encode(REVISION_TIMES.decode(bytes)),
   QuotasRequest: (bytes) => bytes,

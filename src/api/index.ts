@@ -60,6 +60,7 @@ export {
   type Outcome,
   type Retry,
 } from './errors.ts';
+export * from './key-history.ts';
 export {
   isInside,
   isSingleKey,

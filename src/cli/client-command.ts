@@ -3,6 +3,7 @@ import { Command, Option } from 'commander';
 import { API_LIMITS, KvError } from '../api/index.ts';
 import { Clerk, type ClerkTls, type Login } from '../client/index.ts';
 import { parseDurationMs, withoutLogin } from '../lib/index.ts';
+import { safeJson } from './data/shown.ts';
 import { CliError, EXIT, type ExitCode, oneLine, orExit, reasonOf, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 import type { OutputFormat } from './output.ts';
@@ -60,8 +61,11 @@ export function clientCommand(name: string, description: string): Command {
     .option('--password-file <FILE>', 'holds the password; - for the first line of standard input')
     .option('--timeout <TIME>', 'how long to wait for the answer', '5s')
     .addOption(
-      new Option('-w, --write-out <FORMAT>', 'simple, or json with keys and values in base64')
-        .choices(['simple', 'json'])
+      new Option(
+        '-w, --write-out <FORMAT>',
+        'json has keys and values in base64, json-text as text',
+      )
+        .choices(['simple', 'json', 'json-text'])
         .default('simple'),
     );
 }
@@ -296,7 +300,7 @@ export function print(
   host: Host,
   { text, value }: Printed,
 ): Promise<boolean> {
-  return host.out(writeOut === 'json' ? `${JSON.stringify(value)}\n` : text);
+  return host.out(writeOut !== 'simple' ? `${safeJson(value)}\n` : text);
 }
 
 export interface Printed {

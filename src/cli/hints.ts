@@ -16,6 +16,9 @@ const SYNONYMS = [
   'lease timetolive ttl expire',
   'keep-alive renew',
   'watch subscribe',
+  'undo rollback revert undelete',
+  'export dump',
+  'import load',
 ].map((words) => words.split(' '));
 
 const MEANINGS = SYNONYMS.flatMap((words) =>
@@ -23,8 +26,7 @@ const MEANINGS = SYNONYMS.flatMap((words) =>
 );
 
 /** etcdctl's `get` has these flags. Here they belong to `range`. */
-const OF_RANGE =
-  /^--(prefix|from-key|limit|rev|sort-by|order|consistency|(keys|count|print-value)-only)$/;
+const OF_RANGE = /^--(from-key|limit|sort-by|order|consistency|(keys|count|print-value)-only)$/;
 
 /** ` (did you mean 'x'?)`, or nothing. */
 export function didYouMean(meant: string | null): string {

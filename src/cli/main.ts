@@ -4,7 +4,7 @@
  * into one line and an exit code. `host.ts` is the process as a command sees it.
  *
  *   commands/   keys, leases, locks, status and the tools of proof; with doctor/ and init/
- *   data/       listings, the past, undo, export and import
+ *   data/       listings, the past, undo, export and import; with formats/
  *   admin/      members, users, roles, quotas, snapshots and recovery
  *   serve/      `serve` and `local`: variables, the YAML file, logs and signals
  *   cluster/    starts and kills member processes, for demo/ and for tests

@@ -2,7 +2,7 @@ import { writeFile } from 'node:fs/promises';
 import type { MemberStatus } from '../api/index.ts';
 import type { CommandOutcome, Entry, Resolution, WatchBatch } from '../client/index.ts';
 import { unreachable } from '../lib/index.ts';
-import { textOf } from './data/shown.ts';
+import { safeJson, textOf } from './data/shown.ts';
 import { EXIT, oneLine, orExit } from './exit.ts';
 
 /** The result of a command. */
@@ -22,7 +22,7 @@ type JsonFormat = 'json' | 'json-text';
  */
 export function bytesJson(
   fields: Readonly<Record<string, Uint8Array | null>>,
-  format: JsonFormat,
+  format: OutputFormat,
 ): Record<string, string> {
   const json: Record<string, string> = {};
   for (const [name, bytes] of Object.entries(fields)) {
@@ -35,7 +35,7 @@ export function bytesJson(
 
 /** One result on its way to standard output, as bytes: values are written as they are. */
 export function formatResult(result: Result, format: OutputFormat): Uint8Array {
-  if (format === 'json') return Buffer.from(`${JSON.stringify(resultJson(result))}\n`);
+  if (format !== 'simple') return Buffer.from(`${safeJson(resultJson(result, format))}\n`);
   switch (result.type) {
     case 'append':
       return Buffer.from(`${result.valueBytes}\n`);
@@ -78,10 +78,10 @@ export function lines(pieces: readonly Uint8Array[]): Uint8Array {
 /** A command's outcome: its state, and its answer as the command itself would print it. */
 export function formatResolution(resolution: Resolution, format: OutputFormat): Uint8Array {
   const { state } = resolution;
-  if (format === 'json') {
-    const result = state === 'executed' ? { result: resultJson(resolution.result) } : {};
+  if (format !== 'simple') {
+    const result = state === 'executed' ? { result: resultJson(resolution.result, format) } : {};
     const error = state === 'refused' ? { error: resolution.error.message } : {};
-    return Buffer.from(`${JSON.stringify({ state, ...result, ...error })}\n`);
+    return Buffer.from(`${safeJson({ state, ...result, ...error })}\n`);
   }
   const words = Buffer.from(`${STATE_WORDS[state]}\n`);
   if (state === 'executed') return Buffer.concat([words, formatResult(resolution.result, format)]);
@@ -98,26 +98,32 @@ const STATE_WORDS: Readonly<Record<Resolution['state'], string>> = {
   acknowledged: 'executed, its answer is no longer kept',
 };
 
-/** JSON as etcdctl writes it: bytes in base64, revisions as numbers. */
-export function resultJson(result: Result): object {
+/** JSON with etcdctl's fields, and revisions as numbers. */
+export function resultJson(result: Result, format: JsonFormat = 'json'): object {
+  const toJson = (entry: Entry<'bytes'>): object => entryJson(entry, format);
   const header = { revision: result.revision };
   switch (result.type) {
     case 'put':
-      return { header, ...(result.prev === null ? {} : { prev_kv: entryJson(result.prev) }) };
+      return {
+        header,
+        ...(result.prev === null ? {} : { prev_kv: entryJson(result.prev, format) }),
+      };
     case 'append':
       return { header, value_bytes: result.valueBytes };
     case 'delete': {
-      const prev = result.prev.length === 0 ? {} : { prev_kvs: result.prev.map(entryJson) };
+      const prev = result.prev.length === 0 ? {} : { prev_kvs: result.prev.map(toJson) };
       return { header, deleted: result.deleted, ...prev };
     }
     case 'move':
-      return { header, kvs: result.entries.map(entryJson) };
+      return { header, kvs: result.entries.map(toJson) };
     case 'range': {
       const { entries, more, count } = result;
-      return { header, kvs: entries.map(entryJson), more, count };
+      return { header, kvs: entries.map(toJson), more, count };
     }
     case 'txn': {
-      const responses = result.results.map((each) => ({ [responseName(each)]: resultJson(each) }));
+      const responses = result.results.map((each) => ({
+        [responseName(each)]: resultJson(each, format),
+      }));
       return { header, succeeded: result.succeeded, responses };
     }
     case 'leaseGrant':
@@ -138,13 +144,13 @@ function responseName(result: Result): string {
   return result.type === 'delete' ? 'response_delete_range' : `response_${result.type}`;
 }
 
-function entryJson(entry: Entry<'bytes'>): object {
+function entryJson(entry: Entry<'bytes'>, format: JsonFormat): object {
   return {
-    key: base64(entry.key),
+    ...bytesJson({ key: entry.key }, format),
     create_revision: entry.createRevision,
     mod_revision: entry.modRevision,
     version: entry.version,
-    value: base64(entry.value),
+    ...bytesJson({ value: entry.value }, format),
     ...(entry.lease === undefined ? {} : { lease: id(entry.lease) }),
   };
 }
@@ -154,7 +160,7 @@ function entryJson(entry: Entry<'bytes'>): object {
  * value. The value of a deletion is empty.
  */
 export function formatBatch(batch: WatchBatch<'bytes'>, format: OutputFormat): Uint8Array {
-  if (format === 'json') return Buffer.from(`${JSON.stringify(batchJson(batch))}\n`);
+  if (format !== 'simple') return Buffer.from(`${safeJson(batchJson(batch, format))}\n`);
   return lines(
     batch.events.flatMap((event) => [
       Buffer.from(event.type.toUpperCase()),
@@ -166,16 +172,16 @@ export function formatBatch(batch: WatchBatch<'bytes'>, format: OutputFormat): U
   );
 }
 
-function batchJson({ revision, events }: WatchBatch<'bytes'>): object {
+function batchJson({ revision, events }: WatchBatch<'bytes'>, format: JsonFormat): object {
   return {
     header: { revision },
     events: events.map((event) => ({
       type: event.type.toUpperCase(),
       kv:
         event.type === 'put'
-          ? entryJson(event.entry)
-          : { key: base64(event.key), mod_revision: event.revision },
-      ...(event.prev === null ? {} : { prev_kv: entryJson(event.prev) }),
+          ? entryJson(event.entry, format)
+          : { ...bytesJson({ key: event.key }, format), mod_revision: event.revision },
+      ...(event.prev === null ? {} : { prev_kv: entryJson(event.prev, format) }),
     })),
   };
 }
@@ -237,7 +243,7 @@ export function id(value: bigint): string {
   return value.toString(16).padStart(16, '0');
 }
 
-export function base64(bytes: Uint8Array | string): string {
+export function base64(bytes: Uint8Array): string {
   return Buffer.from(bytes).toString('base64');
 }
 

@@ -30,8 +30,8 @@ describe('a wrong command line ends with one line and exit code 2', () => {
     [['delete', 'a'], "error: unknown command 'delete' (did you mean 'del'?)"],
     [['xyzzy'], "error: unknown command 'xyzzy'; see quorate --help"],
     [
-      ['get', 'a', '--prefix'],
-      "error: unknown flag '--prefix'; use quorate range, which has --prefix",
+      ['get', 'a', '--limit'],
+      "error: unknown flag '--limit'; use quorate range, which has --limit",
     ],
     [
       ['get', 'k', '--pasword=secret'],
@@ -107,7 +107,7 @@ describe('a wrong command line ends with one line and exit code 2', () => {
     [
       ['get', 'k', '-w', 'xml'],
       "error: flag '-w, --write-out <FORMAT>' argument 'xml' is invalid. " +
-        'Allowed choices are simple, json.',
+        'Allowed choices are simple, json, json-text.',
     ],
     [
       ['get', 'k', '--endpoints', ','],

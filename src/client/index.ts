@@ -39,6 +39,7 @@ export {
   fetchUsers,
   type NewUser,
 } from './admin/access.ts';
+export { fetchKeyHistory, type KeyHistory } from './admin/key-history.ts';
 export {
   type ClusterMembers,
   changeMembers,

@@ -1,4 +1,4 @@
-import type { KeyRange, KeyValue } from '../api/index.ts';
+import { type KeyRange, type KeyValue, keyAfter, singleKey } from '../api/index.ts';
 import { compareBytes, equalBytes } from '../lib/index.ts';
 import { batchesOf } from './batches.ts';
 import type { GuardedWrite, OldKey, OldKeys, UndoStore } from './store.ts';
@@ -42,7 +42,9 @@ type OnChange = (change: UndoChange) => unknown;
  * @throws KvError as a read, such as COMPACTED; the errors of `old`.
  */
 export async function planUndo(request: UndoRequest, onChange?: OnChange): Promise<UndoPlan> {
-  const { revision } = await request.store.peek(request.range);
+  // A read of the whole range would count its keys.
+  const { from } = request.range;
+  const { revision } = await request.store.peek(singleKey(from.length > 0 ? from : keyAfter(from)));
   const planned = { ...request, plannedRevision: revision };
   const counts = { restore: 0, revert: 0, delete: 0, keep: 0, skip: 0 };
   const writes = writesOf(planned, (change) => {

@@ -4,7 +4,7 @@ import { byteSizeText, parseByteSize } from '../byte-size.ts';
 import { type ClientFlags, clientCommand, print } from '../client-command.ts';
 import { oneLine, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
-import { base64 } from '../output.ts';
+import { bytesJson, type OutputFormat } from '../output.ts';
 import { answered } from './access-call.ts';
 
 const HELP = `
@@ -42,7 +42,10 @@ function setCommand(host: Host): Command {
       const text = `Keys under ${quoted(prefix)} may take ${byteSizeText(limitBytes)}\n`;
       await print(flags, host, {
         text,
-        value: { prefix: base64(prefix), limit_bytes: limitBytes },
+        value: {
+          ...bytesJson({ prefix: Buffer.from(prefix) }, flags.writeOut),
+          limit_bytes: limitBytes,
+        },
       });
     });
 }
@@ -51,7 +54,7 @@ function listCommand(host: Host): Command {
   return clientCommand('list', 'Prints all quotas, and what is used of them.').action(
     async (flags: ClientFlags) => {
       const quotas = await answered(flags, host, fetchQuotas);
-      const value = { quotas: quotas.map(quotaJson) };
+      const value = { quotas: quotas.map((quota) => quotaJson(quota, flags.writeOut)) };
       await print(flags, host, { text: quotas.map(quotaText).join(''), value });
     },
   );
@@ -65,7 +68,8 @@ function deleteCommand(host: Host): Command {
         changeQuota(to, { prefix: Buffer.from(prefix), limitBytes: null }),
       );
       const text = `Quota of ${quoted(prefix)} deleted\n`;
-      await print(flags, host, { text, value: { prefix: base64(prefix) } });
+      const value = bytesJson({ prefix: Buffer.from(prefix) }, flags.writeOut);
+      await print(flags, host, { text, value });
     });
 }
 
@@ -75,9 +79,12 @@ function quotaText({ prefix, limitBytes, usedBytes, isCounting }: Quota): string
   return `${quoted(Buffer.from(prefix).toString())} ${used}${more}\n`;
 }
 
-function quotaJson({ prefix, limitBytes, usedBytes, isCounting }: Quota): object {
+function quotaJson(
+  { prefix, limitBytes, usedBytes, isCounting }: Quota,
+  format: OutputFormat,
+): object {
   return {
-    prefix: base64(prefix),
+    ...bytesJson({ prefix }, format),
     limit_bytes: limitBytes,
     used_bytes: usedBytes,
     counting: isCounting,

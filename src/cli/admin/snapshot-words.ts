@@ -9,7 +9,9 @@ export function summaryText(file: string, summary: SnapshotSummary, format: Stat
   const { position, keys, bytes } = summary;
   if (format === 'table')
     return table({ hash: position.stateHash, revision: position.revision, keys, bytes });
-  return format === 'json' ? `${JSON.stringify(summaryJson(summary))}\n` : line(file, summary);
+  return format.startsWith('json')
+    ? `${JSON.stringify(summaryJson(summary))}\n`
+    : line(file, summary);
 }
 
 function line(file: string, summary: SnapshotSummary): string {

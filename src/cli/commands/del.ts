@@ -46,7 +46,9 @@ export function makeCommand(host: Host): Command {
         const outcome = await clerk.delete(span, { ...options, as: 'bytes' });
         if ((prefix || rangeEnd !== undefined) && outcome.deleted > 0) {
           const before = outcome.revision - 1;
-          host.err(`revision before: ${before} (quorate range --rev ${before} reads the old keys)`);
+          host.err(
+            `revision before: ${before} (quorate undo --rev ${before} brings the keys back)`,
+          );
         }
         return formatResult({ type: 'delete', ...outcome }, flags.writeOut);
       });

@@ -40,7 +40,7 @@ async function doctor(flags: ClientFlags, host: Host): Promise<ExitCode> {
     });
     const problems = problemsOf(examination);
     await host.out(
-      flags.writeOut === 'json' ? asJson(examination, problems) : asText(examination, problems),
+      flags.writeOut !== 'simple' ? asJson(examination, problems) : asText(examination, problems),
     );
     return problems.length === 0 ? EXIT.ok : EXIT.failed;
   } finally {

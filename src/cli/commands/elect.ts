@@ -8,9 +8,10 @@ import {
   findCluster,
   last,
 } from '../client-command.ts';
+import { safeJson } from '../data/shown.ts';
 import { CliError, EXIT, type ExitCode, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
-import { id, lines, type OutputFormat } from '../output.ts';
+import { bytesJson, id, lines, type OutputFormat } from '../output.ts';
 import { ttlMsOf } from './lease.ts';
 import { firstOf } from './lock.ts';
 
@@ -97,7 +98,6 @@ function leaderText(
 ): Uint8Array | string {
   const { key, value, fencingToken, lease } = leader;
   if (format === 'simple') return lines([key, value]);
-  const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
-  const coded = { key: base64(key), value: base64(value) };
-  return `${JSON.stringify({ ...coded, fencing_token: fencingToken, lease: id(lease) })}\n`;
+  const coded = bytesJson({ key, value }, format);
+  return `${safeJson({ ...coded, fencing_token: fencingToken, lease: id(lease) })}\n`;
 }

@@ -1,8 +1,7 @@
 import { Command } from 'commander';
-import { KvError } from '../../api/index.ts';
+import { API_LIMITS, KvError } from '../../api/index.ts';
 import type { Clerk } from '../../client/index.ts';
 import { sleep, systemClock } from '../../io/index.ts';
-import { parseDurationMs } from '../../lib/index.ts';
 import {
   type CallOptions,
   type ClientFlags,
@@ -14,6 +13,8 @@ import {
   print,
   read,
 } from '../client-command.ts';
+import { parseLongDurationMs } from '../data/moment.ts';
+import { textOf } from '../data/shown.ts';
 import { CliError, EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { base64, id as idText, seconds } from '../output.ts';
@@ -110,7 +111,7 @@ function timeToLiveCommand(host: Host): Command {
         const remaining = Math.floor(status.remainingMs / 1000);
         const ttl = seconds(status.ttlMs);
         const { revision } = status;
-        const coded = keys ? { keys: status.keys.map(base64) } : {};
+        const coded = keys ? keysJson(status.keys, flags) : {};
         const known = { id: idText(lease), ttl: remaining, granted_ttl: ttl };
         const names = status.keys.map((key) => oneLine(Buffer.from(key).toString()));
         const attached = keys ? `, attached keys([${names.join(' ')}])` : '';
@@ -143,9 +144,17 @@ export function leaseId(text: string): bigint {
 /** A time to live, milliseconds: seconds as etcdctl has them, or a duration. */
 export function ttlMsOf(what: string, text: string): number {
   const isSeconds = /^\d{1,10}$/.test(text);
-  const ttlMs = isSeconds ? Number(text) * 1000 : parseDurationMs(text);
+  const ttlMs = isSeconds
+    ? Number(text) * 1000
+    : parseLongDurationMs(text, API_LIMITS.leaseTtlMsMax);
   if (ttlMs !== null && ttlMs > 0) return ttlMs;
   throw usageError(`${what}: '${oneLine(text)}' is neither seconds nor a duration such as 1m`);
+}
+
+function keysJson(keys: readonly Uint8Array[], { writeOut }: ClientFlags): object {
+  if (writeOut !== 'json-text') return { keys: keys.map(base64) };
+  const texts = keys.map(textOf);
+  return texts.includes(null) ? { keys_base64: keys.map(base64) } : { keys: texts };
 }
 
 async function keepAliveOf(clerk: Clerk, lease: bigint, options: CallOptions): Promise<number> {

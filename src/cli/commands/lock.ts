@@ -6,7 +6,7 @@ import { argumentBytes } from '../bytes-input.ts';
 import { type ClientFlags, clientCommand, findCluster, last } from '../client-command.ts';
 import { CliError, EXIT, type ExitCode, oneLine, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
-import { id } from '../output.ts';
+import { bytesJson, id, type OutputFormat } from '../output.ts';
 import { ttlMsOf } from './lease.ts';
 
 const EXAMPLES = `
@@ -51,7 +51,9 @@ async function hold(
     const lock = await clerk.lock(name, { ttlMs, signal });
     try {
       if (command.length > 0) return await runUnder(lock, command, host);
-      await host.out(`${flags.writeOut === 'json' ? lockJson(lock) : lock.key}\n`);
+      await host.out(
+        `${flags.writeOut !== 'simple' ? lockJson(lock, flags.writeOut) : lock.key}\n`,
+      );
       await firstOf([lock.signal, signal]);
       if (lock.signal.aborted) throw lossOf(lock);
       return EXIT.interrupted;
@@ -61,10 +63,10 @@ async function hold(
   });
 }
 
-function lockJson(lock: Lock): string {
+function lockJson(lock: Lock, format: OutputFormat): string {
   const { key, fencingToken, lease } = lock;
-  const coded = Buffer.from(key).toString('base64');
-  return JSON.stringify({ key: coded, fencing_token: fencingToken, lease: id(lease.id) });
+  const coded = bytesJson({ key: Buffer.from(key) }, format);
+  return JSON.stringify({ ...coded, fencing_token: fencingToken, lease: id(lease.id) });
 }
 
 /** Runs the command to its end. Signals it if this process is stopped or loses the lock. */

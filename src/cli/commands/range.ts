@@ -7,7 +7,9 @@ import {
   type Span,
 } from '../../client/index.ts';
 import { argumentBytes, keyBytes } from '../bytes-input.ts';
-import { type ClientFlags, clientCommand, positiveFlag, read } from '../client-command.ts';
+import { clientCommand, positiveFlag, read } from '../client-command.ts';
+import { type PastFlags, pastRevision, withPast } from '../data/past.ts';
+import { harmless } from '../data/shown.ts';
 import { EXIT, type ExitCode, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { formatKeys, formatResult, lines, type RangeResult } from '../output.ts';
@@ -15,7 +17,7 @@ import { spanOf } from './span.ts';
 
 const EXAMPLES = `
 Prints each key and its value on a line of its own, as they are. For keys or values with line
-feeds use -w json.
+feeds use -w json-text. A terminal gets other control characters as escapes.
 
 Examples:
   quorate range user/ --prefix
@@ -23,11 +25,10 @@ Examples:
   quorate range "" --prefix --sort-by MODIFY --order DESCEND --limit 1     the newest
   quorate range "" --prefix --count-only     how many keys there are`;
 
-interface RangeFlags extends ClientFlags {
+interface RangeFlags extends PastFlags {
   readonly prefix?: true;
   readonly fromKey?: true;
   readonly limit?: string;
-  readonly rev?: string;
   readonly sortBy?: keyof typeof SORT_TARGETS;
   readonly order?: 'ASCEND' | 'DESCEND';
   readonly minModRev?: string;
@@ -51,13 +52,12 @@ const SORT_TARGETS = {
 
 /** `quorate range KEY [RANGE_END]`. */
 export function makeCommand(host: Host, finish: (code: ExitCode) => void): Command {
-  return clientCommand('range', 'Prints keys and values in the order of the keys.')
+  return withPast(clientCommand('range', 'Prints keys and values in the order of the keys.'))
     .argument('<key>')
     .argument('[range_end]', 'print from <key> up to here, this key not included')
     .option('--prefix', 'all keys that begin with <key>')
     .option('--from-key', '<key> and all keys after it')
     .option('--limit <N>', 'at most N keys')
-    .option('--rev <N>', 'the state as of this revision')
     .addOption(
       new Option('--sort-by <TARGET>', 'what to sort by (default: KEY)').choices(
         Object.keys(SORT_TARGETS),
@@ -84,7 +84,8 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     });
 }
 
-async function range(
+/** Reads and prints the keys. */
+export async function range(
   key: string,
   rangeEnd: string | null,
   flags: RangeFlags,
@@ -102,14 +103,20 @@ async function range(
   if (flags.keysOnly === true && flags.printValueOnly === true) {
     throw usageError('--keys-only and --print-value-only exclude each other');
   }
-  const wanted = wantedOf(flags);
+  const chosen = wantedOf(flags);
+  const revision = await pastRevision(flags, host);
+  const wanted = revision === null ? chosen : { ...chosen, revision };
   return read(flags, host, async (clerk, options) => {
     const serializable = flags.consistency === 's';
     const found = await wholeRange(clerk, span, {
       wanted,
       read: { ...options, as: 'bytes', serializable },
     });
-    await host.out(format({ type: 'range', ...found }, flags));
+    const isShown = host.isTerminal && flags.writeOut === 'simple';
+    const entries = found.entries.map((entry) =>
+      isShown ? { ...entry, key: harmless(entry.key), value: harmless(entry.value) } : entry,
+    );
+    await host.out(format({ type: 'range', ...found, entries }, flags));
     return EXIT.ok;
   });
 }
@@ -118,7 +125,6 @@ async function range(
 function wantedOf(flags: RangeFlags): RangeOptions {
   const numbers = {
     limit: positiveFlag('--limit', flags.limit),
-    revision: positiveFlag('--rev', flags.rev),
     minModRevision: positiveFlag('--min-mod-rev', flags.minModRev),
     maxModRevision: positiveFlag('--max-mod-rev', flags.maxModRev),
     minCreateRevision: positiveFlag('--min-create-rev', flags.minCreateRev),
@@ -134,7 +140,7 @@ function wantedOf(flags: RangeFlags): RangeOptions {
 }
 
 function format(result: RangeResult, flags: RangeFlags): Uint8Array {
-  if (flags.writeOut === 'json') return formatResult(result, 'json');
+  if (flags.writeOut !== 'simple') return formatResult(result, flags.writeOut);
   if (flags.countOnly === true) return Buffer.from(`${result.count}\n`);
   if (flags.printValueOnly === true) return lines(result.entries.map(({ value }) => value));
   return flags.keysOnly === true ? formatKeys(result) : formatResult(result, 'simple');

@@ -53,11 +53,11 @@ async function status(flags: StatusFlags, host: Host): Promise<ExitCode> {
   try {
     const named = await Promise.all(endpointsOf(flags, host).map(ask));
     // Scripts expect one line for each endpoint that they named.
-    const isWhole = flags.cluster === true || (host.isTerminal && flags.writeOut !== 'json');
+    const isWhole = flags.cluster === true || (host.isTerminal && flags.writeOut === 'simple');
     const others = isWhole ? await otherEndpoints(named, flags, host) : [];
     const reports = [...named, ...(await Promise.all(others.map(ask)))];
     const asText = host.isTerminal ? asTable : asLines;
-    await host.out(flags.writeOut === 'json' ? asJson(reports) : asText(reports));
+    await host.out(flags.writeOut !== 'simple' ? asJson(reports) : asText(reports));
     return reports.some((report) => report.status instanceof KvError) ? EXIT.failed : EXIT.ok;
   } finally {
     await clerk.close();

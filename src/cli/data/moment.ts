@@ -10,11 +10,7 @@ const DATE = /^(\d{4}-\d\d-\d\d)[T ](\d\d:\d\d)(:\d\d(?:[.,]\d+)?)? ?(Z|UTC|[+-]
 
 /** Reads `10m`, `2d12h`, or a date and time with its zone. @throws CliError */
 export function parseMoment(flag: string, text: string): Moment {
-  const duration = text
-    .trim()
-    .replace(/^-| ago$/, '')
-    .replace(/^(\d{1,5})d/, (_, days: string) => `${24 * Number(days)}h`);
-  const ageMs = parseDurationMs(duration, Date.now());
+  const ageMs = parseLongDurationMs(text.trim().replace(/^-| ago$/, ''), Date.now());
   if (ageMs !== null) return { type: 'ago', ageMs };
   const refusal = (why: string) => usageError(`${flag}: '${oneLine(text)}' ${why}`);
   const [, day, minute, second = ':00', zone] = DATE.exec(text.trim().toUpperCase()) ?? [];
@@ -28,4 +24,10 @@ export function parseMoment(flag: string, text: string): Moment {
     throw refusal('is not in the calendar');
   }
   return { type: 'date', wallMs };
+}
+
+/** Like `parseDurationMs`, but it may begin with days. */
+export function parseLongDurationMs(text: string, maxMs: number): number | null {
+  const inHours = text.replace(/^(\d{1,5})d/, (_, days: string) => `${24 * Number(days)}h`);
+  return parseDurationMs(inHours, maxMs);
 }

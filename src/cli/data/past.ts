@@ -62,10 +62,7 @@ interface Told {
 }
 
 /** Asks the given endpoints in turn, and then the other members, because each has its own gaps. */
-export async function* timesOfMembers(
-  flags: ClientFlags,
-  host: Host,
-): AsyncGenerator<Told | KvError> {
+async function* timesOfMembers(flags: ClientFlags, host: Host): AsyncGenerator<Told | KvError> {
   const options = await membersOptions(flags, host);
   const ask = async (endpoints: readonly string[]): Promise<Told | KvError> => {
     const askedMs = Date.now();

@@ -1,4 +1,5 @@
-import { CliError, EXIT, reasonOf } from '../exit.ts';
+import { KvError } from '../../api/index.ts';
+import { CliError, EXIT, type ExitCode, reasonOf } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { bytesJson, type OutputFormat } from '../output.ts';
 import { brief, briefKey, safeJson } from './shown.ts';
@@ -10,6 +11,12 @@ interface Change {
   readonly key: Uint8Array;
   readonly current?: Uint8Array | null;
   readonly value?: Uint8Array | null;
+}
+
+/** The exit code of work that is not complete. `written` counts the certain writes. */
+export function unfinishedCode(failure: Error | null, written: number): ExitCode {
+  if (failure instanceof KvError && failure.outcome !== 'notApplied') return EXIT.unknown;
+  return written > 0 ? EXIT.partial : EXIT.failed;
 }
 
 /** Prints the changes of an undo or an import: lines for people, or one JSON object a line. */

@@ -11,7 +11,7 @@ export function textOf(bytes: Uint8Array): string | null {
 }
 
 /** A view of the same bytes. */
-export function bufferOf(bytes: Uint8Array): Buffer {
+function bufferOf(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
@@ -38,6 +38,13 @@ export function brief(bytes: Uint8Array, bytesMax = BRIEF_BYTES_MAX): string {
   return `${shown(bytes.subarray(0, end))}… (${counted(bytes.length, 'byte')})`;
 }
 
+/** Like `shown`, but text without controls other than line feeds and tabs stays as it is. */
+export function harmless(bytes: Uint8Array): Uint8Array {
+  const text = textOf(bytes);
+  const acts = text === null || /(?![\n\t])[\p{Cc}\p{Bidi_Control}]/u.test(text);
+  return acts ? Buffer.from(shown(bytes)) : bytes;
+}
+
 /** A key in a plan or a message. */
 export function briefKey(key: Uint8Array | string): string {
   return brief(Buffer.from(key), 200);
@@ -50,7 +57,10 @@ export function counted(count: number, noun: string): string {
 
 /** JSON that cannot act on a terminal. `JSON.stringify` escapes only the first 32 controls. */
 export function safeJson(value: unknown): string {
-  return JSON.stringify(value).replace(/[\x7f-\x9f\u2028-\u202e\u2066-\u2069\ufeff]/g, (found) => {
-    return `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`;
-  });
+  return JSON.stringify(value).replace(
+    /[\x7f-\x9f\u2028-\u202e\u2066-\u2069\ufeff\ufffe\uffff]/g,
+    (found) => {
+      return `\\u${found.charCodeAt(0).toString(16).padStart(4, '0')}`;
+    },
+  );
 }

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { type KeyRange, KvError, prefixRange, singleKey } from '../../api/index.ts';
+import { type KeyRange, prefixRange, singleKey } from '../../api/index.ts';
 import { compareBytes } from '../../lib/index.ts';
 import {
   carryOutUndo,
@@ -18,7 +18,7 @@ import { CliError, EXIT, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { isTerminal } from '../password-input.ts';
 import { type PastFlags, pastRevision, withPast } from './past.ts';
-import { Report } from './report.ts';
+import { Report, unfinishedCode } from './report.ts';
 import { counted } from './shown.ts';
 
 const EXAMPLES = `
@@ -142,8 +142,7 @@ function reversal({ words }: Target, plan: UndoPlan, revision: number, flags: Un
 }
 
 function failureOf({ written, left, failure }: UndoOutcome, origin: Origin): CliError | null {
-  const isUnknown = failure instanceof KvError && failure.outcome !== 'notApplied';
-  const code = isUnknown ? EXIT.unknown : written > 0 ? EXIT.partial : EXIT.failed;
+  const code = unfinishedCode(failure, written);
   const again = `run it again with --rev ${origin.revision}`;
   if (failure !== null) {
     return new CliError(code, `${reasonOf(failure)}; to finish the undo, ${again}`);

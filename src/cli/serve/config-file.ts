@@ -13,6 +13,7 @@ import {
 import { suggest } from '../../lib/index.ts';
 import { CliError, EXIT, oneLine, reasonOf } from '../exit.ts';
 import { flagOf } from '../setting-names.ts';
+import { encodingOf } from '../text-encoding.ts';
 import { KEYS, SECTION } from './config-file-keys.ts';
 import { ETCD_FLAGS } from './etcd-flags.ts';
 
@@ -101,11 +102,8 @@ function syntaxProblem(path: string, text: string, message: string): string {
  * and spaces, because text copied from web pages has unusual ones.
  */
 function decodeText(bytes: Uint8Array): string {
-  const [first, second] = bytes;
-  const utf16 = first === 0xff && second === 0xfe ? 'utf-16le' : 'utf-16be';
-  const isUtf16 = utf16 === 'utf-16le' || (first === 0xfe && second === 0xff);
   try {
-    const text = new TextDecoder(isUtf16 ? utf16 : 'utf-8', { fatal: true }).decode(bytes);
+    const text = new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
     return text.replace(/\r\n?/g, '\n').replaceAll('\u00a0', ' ');
   } catch (cause) {
     throw new Error('is not UTF-8 text: save it as UTF-8', { cause });

@@ -22,6 +22,7 @@ import { DASHBOARD_LIMITS } from '../dashboard/limits.ts';
 import { TIMES } from '../times/open.ts';
 import { BACKUP_RECEIPT, ENTRIES } from './backup-service.ts';
 import { CLERK, malformed } from './clerk-service.ts';
+import { HISTORY } from './history-service.ts';
 import { CALL_LIMITS } from './limits.ts';
 import { MEMBERS } from './members-service.ts';
 import { type Dialect, type Row, row, service } from './row.ts';
@@ -273,6 +274,7 @@ const QUORATE = [
   }),
   ...service('quorate.v1.Maintenance', OURS, {
     Members: row(MEMBERS.Members, STATUS),
+    KeyHistory: row(HISTORY, { ...READS, target: target.key }),
     RevisionTimes: row(TIMES, STATUS),
     ChangeMembers: row(MEMBERS.ChangeMembers, { ...ADMIN, target: target.memberChange }),
     MoveLeader: row(MEMBERS.MoveLeader, { ...ADMIN, target: (ID) => target.id({ ID }) }),

@@ -1,0 +1,181 @@
+import type { Command } from 'commander';
+import { type Clerk, KvError, type Step } from '../../client/index.ts';
+import { asError, equalBytes } from '../../lib/index.ts';
+import { batchesOf, inHalves } from '../../undo/index.ts';
+import { showProgress } from '../admin/snapshot-progress.ts';
+import { argumentBytes } from '../bytes-input.ts';
+import { type CallOptions, type ClientFlags, clientCommand, read } from '../client-command.ts';
+import { CliError, EXIT, reasonOf, usageError } from '../exit.ts';
+import { checkRows } from '../formats/check.ts';
+import {
+  expectFolder,
+  FORMATS,
+  type FormatName,
+  formatOf,
+  formatOption,
+} from '../formats/index.ts';
+import { Fault, type Row } from '../formats/row.ts';
+import type { Host } from '../host.ts';
+import { openInput } from './input.ts';
+import { Report, unfinishedCode } from './report.ts';
+import { briefKey, counted } from './shown.ts';
+
+const EXAMPLES = `
+Checks the whole file, and then writes the keys that differ. It deletes nothing. Above 128 keys or
+1 MiB it is not atomic: if it stops, run it again.
+
+Examples:
+  quorate import config.yaml config/ --dry-run
+  quorate import all.jsonl
+  quorate export prod/ | quorate import - staging/`;
+
+interface ImportFlags extends ClientFlags {
+  readonly format?: FormatName;
+  readonly dryRun?: true;
+}
+
+interface Job {
+  readonly clerk: Clerk;
+  readonly calls: CallOptions;
+  readonly report: Report;
+  readonly isDryRun: boolean;
+}
+
+interface Outcome {
+  created: number;
+  updated: number;
+  unchanged: number;
+  /** The revision before the first write; null without one. */
+  revisionBefore: number | null;
+  /** The error that ended the work early. */
+  failure: Error | null;
+}
+
+interface Change extends Row {
+  readonly current: Uint8Array | null;
+}
+
+/** `quorate import FILE [PREFIX]`. */
+export function makeCommand(host: Host): Command {
+  return clientCommand('import', 'Sets keys from a file: JSON Lines, JSON, YAML or .env.')
+    .argument('<file>', '- for standard input')
+    .argument('[prefix]', "where the keys go; it replaces an export's own prefix")
+    .addOption(formatOption())
+    .option('--dry-run', 'print what would change, and change nothing')
+    .addHelpText('after', EXAMPLES)
+    .action((file: string, prefix: string | undefined, flags: ImportFlags) =>
+      importFrom(file, prefix ?? null, flags, host),
+    );
+}
+
+async function importFrom(file: string, given: string | null, flags: ImportFlags, host: Host) {
+  const format = formatOf(file, flags.format);
+  if (format !== 'jsonl') expectFolder(given);
+  const prefix = given === null ? null : argumentBytes('prefix', given);
+  const isDryRun = flags.dryRun === true;
+  const input = await openInput(file, host);
+  const progress = isDryRun ? null : showProgress('importing');
+  const rows = (onProgress?: (doneBytes: number) => void) =>
+    FORMATS[format].read(input.chunks(onProgress), prefix);
+  try {
+    const samples = await checkRows(rows);
+    await read(flags, host, async (clerk, calls) => {
+      const report = new Report(host, flags.writeOut, { listsAll: true });
+      const job = { clerk, calls, report, isDryRun };
+      if (!isDryRun) for (const row of samples) await tryWithoutEffect(job, row);
+      const all = rows((doneBytes) => progress?.update(doneBytes, input.bytes));
+      const outcome = await importRows(job, all);
+      progress?.stop();
+      await conclude(job, outcome);
+    });
+  } catch (error) {
+    if (!(error instanceof Fault)) throw error;
+    throw usageError(`${input.name}, line ${error.line}: ${reasonOf(error)} (nothing was written)`);
+  } finally {
+    await input.close();
+  }
+}
+
+/** A member checks size and rights even for the branch of a transaction that does not run. */
+async function tryWithoutEffect({ clerk, calls }: Job, { key, value, line }: Row): Promise<void> {
+  try {
+    await clerk.txn({ failure: [{ put: key, value }] }, calls);
+  } catch (cause) {
+    if (!(cause instanceof KvError)) throw cause;
+    const isOfKey = cause.code === 'TOO_LARGE' || cause.code === 'PERMISSION_DENIED';
+    const place = `line ${line}, key ${briefKey(key)} with ${counted(value.length, 'byte')}: `;
+    const said = `${isOfKey ? place : ''}${reasonOf(cause).replace(/^txn: /, '')}`;
+    throw new CliError(EXIT.failed, `${said} (nothing was written)`, { cause });
+  }
+}
+
+/** Compares each batch while the one before it is written. */
+async function importRows(job: Job, rows: AsyncIterable<Row>): Promise<Outcome> {
+  const { clerk, calls, report, isDryRun } = job;
+  const counts = { created: 0, updated: 0, unchanged: 0 };
+  const outcome: Outcome = { ...counts, revisionBefore: null, failure: null };
+  const write = async (changes: readonly Change[]): Promise<void> => {
+    if (!isDryRun) {
+      const { revision } = await clerk.txn({ success: changes.map(stepOf) }, calls);
+      outcome.revisionBefore ??= revision - 1;
+    }
+    for (const change of changes) {
+      outcome[change.current === null ? 'created' : 'updated']++;
+      if (isDryRun) await report.change(change.current === null ? 'create' : 'update', change);
+    }
+  };
+  let writing = Promise.resolve();
+  try {
+    for await (const batch of batchesOf(rows)) {
+      const changes = (await Promise.all(batch.map((row) => changeOf(job, row)))).flat();
+      await writing;
+      if (outcome.failure !== null) break;
+      outcome.unchanged += batch.length - changes.length;
+      if (changes.length === 0) continue;
+      writing = inHalves(changes, write).catch((error: unknown) => {
+        // It replaces the failure of a read, because only a write's outcome can be unknown.
+        outcome.failure = asError(error);
+      });
+    }
+  } catch (error) {
+    outcome.failure ??= asError(error);
+  }
+  await writing;
+  return outcome;
+}
+
+/** None if the key is as wanted. A running time to live is not restarted. */
+async function changeOf({ clerk, calls }: Job, row: Row): Promise<Change[]> {
+  const now = await clerk.getEntry(row.key, { ...calls, as: 'bytes' });
+  const isSame =
+    now !== null &&
+    (now.lease === undefined) === (row.ttlMs === null) &&
+    equalBytes(now.value, row.value);
+  return isSame ? [] : [{ ...row, current: now?.value ?? null }];
+}
+
+function stepOf({ key, value, ttlMs }: Row): Step {
+  return ttlMs === null ? { put: key, value } : { put: key, value, ttlMs };
+}
+
+async function conclude({ report, isDryRun }: Job, outcome: Outcome): Promise<void> {
+  const { revisionBefore, failure, ...counts } = outcome;
+  const created = counted(counts.created, 'key');
+  const updated = counted(counts.updated, 'key');
+  const rest = `${counted(counts.unchanged, 'key')} unchanged`;
+  if (isDryRun) {
+    if (failure !== null) throw failure;
+    const said = `Would create ${created}, update ${updated}, and leave ${rest}.`;
+    return await report.say([said], { plan: counts });
+  }
+  const sentences = [
+    `Created ${created}, updated ${updated}, and left ${rest}.`,
+    revisionBefore !== null && `The revision before, for quorate undo: ${revisionBefore}`,
+  ];
+  const code = unfinishedCode(failure, counts.created + counts.updated);
+  await report.conclude(sentences, {
+    json: { done: { ...counts, revision_before: revisionBefore } },
+    failure:
+      failure && new CliError(code, `${reasonOf(failure)}; to finish, import the file again`),
+  });
+}

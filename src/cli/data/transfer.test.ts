@@ -1,0 +1,97 @@
+import { mkdtemp, readdir, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { expect, onTestFinished, test } from 'vitest';
+import { API_LIMITS } from '../../api/index.ts';
+import { changeQuota } from '../../client/index.ts';
+import { TestHost } from '../testing/host.ts';
+import { openCluster } from './testing/cluster.ts';
+
+const has = (words: string) => expect.stringContaining(words);
+
+/** A `.env` file whose names are 1000, 1001, and so on. */
+function numbered(length: number, value = 'v'): string {
+  return Array.from({ length }, (_, n) => `${1_000 + n}=${value}\n`).join('');
+}
+
+test('a file carries any bytes, the longest key and the largest value elsewhere', async () => {
+  const [from, to] = [await openCluster(), await openCluster()];
+  const directory = await mkdtemp(`${tmpdir()}/quorate-export-`);
+  onTestFinished(() => rm(directory, { recursive: true }));
+  await from.clerk.put(Uint8Array.of(0, 0xff), Uint8Array.of(0xc3));
+  await from.clerk.put('k'.repeat(API_LIMITS.keyBytesMax), '');
+  await from.clerk.put('v', 'x'.repeat(API_LIMITS.requestBytesMax - 1));
+  const refused = await from.quorate(`export '' ${directory}/a.yaml`);
+  expect([refused.err, await readdir(directory)]).toEqual([has('use --format jsonl'), []]);
+  const path = `${directory}/a.jsonl`;
+  expect((await from.quorate(`export '' ${path}`)).out).toBe('Exported 3 keys at revision 4.\n');
+  expect((await from.quorate(`export '' ${path}`)).err).toContain('--force');
+  expect(await to.quorate(`import ${path}`)).toMatchObject({ code: 0, err: '' });
+  const rowsOf = async ({ quorate }: typeof to) =>
+    (await quorate("export ''")).out.split('\n').slice(1);
+  expect(await rowsOf(to)).toEqual(await rowsOf(from));
+  expect((await to.quorate(`import ${path}`)).out).toContain('left 3 keys unchanged');
+});
+
+test('a dry run and a file with a late fault write nothing', async () => {
+  const { member, clerk, quorate } = await openCluster();
+  await Promise.all(['c/a', 'c/b'].map((key) => clerk.put(key, '1')));
+  const line = 'import - c/ --format env';
+  expect((await quorate(`${line} --dry-run`, 'a=1\nb=2\nc=3')).out).toBe(
+    'update   c/b  1 -> 2\ncreate   c/c  3\n' +
+      'Would create 1 key, update 1 key, and leave 1 key unchanged.\n',
+  );
+  for (const last of ['oops', '1000=again', `1100x=${'x'.repeat(API_LIMITS.requestBytesMax)}`]) {
+    const { err } = await quorate(line, numbered(300) + last);
+    expect(err).toMatch(/line 301.*nothing was written/);
+  }
+  expect((await quorate('import - c --format env', 'a=1')).err).toContain("as in 'c/'");
+  expect(member.server.status().revision).toBe(3);
+});
+
+test('a second import finishes one that stopped', async () => {
+  const { member, quorate } = await openCluster();
+  const limit = (limitBytes: number | null) =>
+    changeQuota({ endpoints: member.url }, { prefix: Buffer.from('c/'), limitBytes });
+  const run = () => quorate('import - c/ --format env', numbered(400));
+  await limit(1_000);
+  expect(await run()).toEqual({ code: 5, out: has('Created 128 keys'), err: has('again') });
+  await limit(null);
+  expect(await run()).toEqual({ code: 0, out: has('Created 272 keys'), err: '' });
+});
+
+test('keys with a lease travel only on request, and still expire', async () => {
+  const { clerk, quorate } = await openCluster();
+  await quorate('put a/k v --ttl 2d');
+  expect((await quorate('export a/')).err).toContain('skipped 1 key');
+  await quorate('import - b/', (await quorate('export a/ --with-ttl')).out);
+  expect(Number(await clerk.ttl('b/k')) / 86_400_000).toBeCloseTo(2, 0);
+  await quorate('import - b/ --format env', 'k=v');
+  expect(await clerk.ttl('b/k')).toBe(Infinity);
+});
+
+test.each([
+  ['new', { put: 'c/2000', value: '' }, 0],
+  ['changed', { put: 'c/1011', value: '' }, 1],
+  ['deleted', { delete: 'c/1011' }, 1],
+])('an export that is compacted after a %s key is exact, or fails', async (_name, step, code) => {
+  const { clerk, quorate } = await openCluster();
+  await quorate('import - c/ --format env', numbered(12, 'v'.repeat(110_000)));
+  const whole = await quorate('export c/');
+  const host = new TestHost();
+  const print = host.out.bind(host);
+  host.out = async (data) => {
+    host.out = print;
+    await clerk.compact((await clerk.txn({ success: [step] })).revision);
+    return await print(data);
+  };
+  const found = await quorate('export c/', host);
+  expect(found.code).toBe(code);
+  if (code === 0) expect(found).toEqual(whole);
+  else expect((await quorate('import -', found.out)).err).toContain('cut off');
+});
+
+test('an export into a closed pipe fails', async () => {
+  const host = Object.assign(new TestHost(), { out: async () => false });
+  const found = await (await openCluster()).quorate("export ''", host);
+  expect(found).toMatchObject({ code: 1, err: has('was closed') });
+});

@@ -1,0 +1,51 @@
+import { createHash } from 'node:crypto';
+import { API_LIMITS } from '../../api/index.ts';
+import { compareBytes } from '../../lib/index.ts';
+import { briefKey, counted } from '../data/shown.ts';
+import { FORMAT_LIMITS } from './limits.ts';
+import { Fault, type Row } from './row.ts';
+
+/**
+ * Reads a whole file, and checks its keys. Returns the rows that a cluster is most likely to
+ * refuse: the lowest, the highest and the largest.
+ * @throws Fault
+ */
+export async function checkRows(rows: () => AsyncIterable<Row>): Promise<Row[]> {
+  const bytesOf = ({ key, value }: Row): number => key.length + value.length;
+  let found: Record<'lowest' | 'highest' | 'largest', Row> | null = null;
+  let isOrdered = true;
+  for await (const row of rows()) {
+    checkKey(row);
+    if (found === null) found = { lowest: row, highest: row, largest: row };
+    else if (compareBytes(row.key, found.highest.key) > 0) found.highest = row;
+    else {
+      isOrdered = false;
+      if (compareBytes(row.key, found.lowest.key) < 0) found.lowest = row;
+    }
+    if (bytesOf(row) > bytesOf(found.largest)) found.largest = row;
+  }
+  if (!isOrdered) await refuseDuplicates(rows());
+  return found === null ? [] : [...new Set(Object.values(found))];
+}
+
+function checkKey({ key, line }: Row): void {
+  if (key.length === 0) throw new Fault(line, 'the key is empty');
+  if (key.length <= API_LIMITS.keyBytesMax) return;
+  const most = counted(API_LIMITS.keyBytesMax, 'byte');
+  throw new Fault(line, `the key has ${counted(key.length, 'byte')}; at most ${most} fit`);
+}
+
+async function refuseDuplicates(rows: AsyncIterable<Row>): Promise<void> {
+  const lines = new Map<string, number>();
+  for await (const { key, line } of rows) {
+    const hash = createHash('sha256').update(key).digest('binary');
+    const first = lines.get(hash);
+    if (first !== undefined) {
+      throw new Fault(line, `the key ${briefKey(key)} is also set in line ${first}; keep one`);
+    }
+    if (lines.size === FORMAT_LIMITS.unorderedKeysMax) {
+      throw new Fault(line, `above ${counted(lines.size, 'key')}, a file must be sorted by key`);
+    }
+    lines.set(hash, line);
+  }
+}

@@ -1,0 +1,84 @@
+import { TextDecoder } from 'node:util';
+import { encodingOf } from '../text-encoding.ts';
+import { FORMAT_LIMITS } from './limits.ts';
+import { type Chunks, Fault } from './row.ts';
+
+const LINE_END = /\r{0,2}\n|\r/;
+
+/**
+ * The lines of a file without their ends, some at a time. The first chunk needs two bytes.
+ * @throws Fault
+ */
+export async function* linesOf(chunks: Chunks): AsyncGenerator<string[]> {
+  let decoder: TextDecoder | null = null;
+  let line = 1;
+  let unfinished = '';
+  /** Carriage returns whose line feed may be in the next chunk. */
+  let held = '';
+  for await (const chunk of chunks) {
+    if (decoder === null && chunk[0] === 0x1f && chunk[1] === 0x8b) {
+      throw new Fault(1, 'is compressed; use gunzip -c FILE | quorate import -');
+    }
+    decoder ??= new TextDecoder(encodingOf(chunk), { fatal: true });
+    const text: string = held + decode(decoder, chunk, line);
+    held = /\r*$/.exec(text.slice(-2))?.[0] ?? '';
+    const lines = text.slice(0, text.length - held.length).split(LINE_END);
+    const binary = lines.findIndex((each) => each.includes('\0'));
+    if (binary >= 0) throw notText(line + binary);
+    lines[0] = unfinished + lines[0];
+    unfinished = lines.pop() ?? '';
+    line += lines.length;
+    if (unfinished.length > FORMAT_LIMITS.lineLengthMax) throw new Fault(line, 'is too long');
+    yield lines;
+  }
+  if (decoder !== null) decode(decoder, undefined, line);
+  yield (unfinished + held).split(LINE_END);
+}
+
+/** Without a chunk, it checks that the last character is whole. */
+function decode(decoder: TextDecoder, chunk: Uint8Array | undefined, line: number): string {
+  try {
+    return decoder.decode(chunk, { stream: chunk !== undefined });
+  } catch (error) {
+    if (!(error instanceof TypeError)) throw error;
+    if (chunk === undefined) throw new Fault(line, 'ends inside a character, so it is cut off');
+    // The chunk may begin inside a character, which is no fault.
+    const text = new TextDecoder(decoder.encoding).decode(chunk).replace(/^\ufffd+/, '');
+    const before = text.slice(0, Math.max(0, text.indexOf('\ufffd')));
+    throw notText(line + before.split(LINE_END).length - 1);
+  }
+}
+
+function notText(line: number): Fault {
+  return new Fault(line, 'is neither UTF-8 nor UTF-16 text; save the file as UTF-8');
+}
+
+/** The whole file, with a line feed for each line end. @throws Fault */
+export async function wholeText(chunks: Chunks, bytesMax: number): Promise<string> {
+  const lines: string[] = [];
+  async function* bounded(): AsyncGenerator<Uint8Array> {
+    let bytes = 0;
+    for await (const chunk of chunks) {
+      bytes += chunk.length;
+      if (bytes <= bytesMax) yield chunk;
+      else {
+        const said = `this format is read up to ${bytesMax / 1024 / 1024} MiB; use jsonl`;
+        throw new Fault(lines.length + 1, said);
+      }
+    }
+  }
+  for await (const some of linesOf(bounded())) for (const line of some) lines.push(line);
+  const text = lines.join('\n');
+  if (text.trim() === '') throw new Fault(1, 'the file is empty');
+  return text;
+}
+
+/** Finds the lines of offsets in a text. It is fast if they ascend. */
+export function lineFinder(text: string, firstLine = 1): (offset: number) => number {
+  let [at, line] = [0, firstLine];
+  return (offset) => {
+    for (; at < offset; at++) if (text[at] === '\n') line++;
+    while (at > offset) if (text[--at] === '\n') line--;
+    return line;
+  };
+}

@@ -1,0 +1,80 @@
+import { briefKey, textOf } from '../data/shown.ts';
+import { CliError, EXIT } from '../exit.ts';
+
+/** A key in a file, with its whole name. */
+export interface Item {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  /** Null for a key that stays. */
+  readonly ttlMs: number | null;
+}
+
+export interface Row extends Item {
+  /** Counted from 1. */
+  readonly line: number;
+}
+
+export type Chunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
+
+/** Gives the text of a file piece by piece. */
+export interface Writer {
+  readonly begin: string;
+  /** Keys come in the order of their bytes. @throws CliError if the format cannot hold it. */
+  add(item: Item): string;
+  end(keys: number): string;
+}
+
+export interface Format {
+  readonly fileName: RegExp;
+  /** `prefix` is the place for the keys; null if the user named none. @throws Fault */
+  read(chunks: Chunks, prefix: Uint8Array | null): AsyncIterable<Row>;
+  writer(source: { readonly prefix: Uint8Array; readonly revision: number }): Writer;
+}
+
+/** A mistake in a file, or something with two meanings. It quotes no value, which may be secret. */
+export class Fault extends Error {
+  readonly line: number;
+
+  constructor(line: number, message: string) {
+    super(message);
+    this.name = 'Fault';
+    this.line = line;
+  }
+}
+
+/** @throws Fault for text that UTF-8 cannot hold. */
+export function bytesOfText(text: string, line: number): Uint8Array {
+  if (/\p{Surrogate}/u.test(text)) throw new Fault(line, 'has half a surrogate pair in an escape');
+  return Buffer.from(text);
+}
+
+/** A name and its value in a configuration file. */
+export interface Setting {
+  readonly name: string;
+  readonly text: string;
+}
+
+export function rowOf(prefix: Uint8Array | null, { name, text }: Setting, line: number): Row {
+  const rest = bytesOfText(name, line);
+  const key = prefix === null ? rest : Buffer.concat([prefix, rest]);
+  return { key, value: bytesOfText(text, line), ttlMs: null, line };
+}
+
+/** @throws CliError unless key and value are text. */
+export function settingOf(prefix: Uint8Array, { key, value }: Item): Setting {
+  const [name, text] = [textOf(key.subarray(prefix.length)), textOf(value)];
+  if (name === null || text === null) throw unfit(key, 'holds bytes that are not UTF-8 text');
+  return { name, text };
+}
+
+export function unfit(key: Uint8Array, why: string): CliError {
+  return new CliError(EXIT.failed, `the key ${briefKey(key)} ${why}; use --format jsonl`);
+}
+
+/** Refuses the traces of a word processor or a web page around text without quotes. */
+export function expectPlain(text: string, line: number): void {
+  if (/^[“”„‘’]/.test(text)) throw new Fault(line, 'has typographic quotes; use straight ones');
+  if (/^[\p{Z}\p{Cf}]|[\p{Z}\p{Cf}]$/u.test(text)) {
+    throw new Fault(line, 'has a no-break space or an invisible character; remove or quote it');
+  }
+}

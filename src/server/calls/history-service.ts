@@ -1,0 +1,57 @@
+import {
+  API_LIMITS,
+  decodeAnswer,
+  KEY_HISTORY,
+  KEY_HISTORY_REQUEST,
+  type KeyVersion,
+  type Query,
+  singleKey,
+  validateQuery,
+} from '../../api/index.ts';
+import { type EtcdMember, type EtcdScope, errorOf } from '../../etcd/index.ts';
+import { unaryHandler } from '../../grpc/index.ts';
+import { StateView } from '../../kv/index.ts';
+import { EMPTY_BYTES, equalBytes } from '../../lib/index.ts';
+
+const PAGE_VERSIONS_MAX = 256;
+
+/** `quorate.v1.Maintenance/KeyHistory`. A version costs one row, however long the history is. */
+export const HISTORY = unaryHandler(KEY_HISTORY_REQUEST, async (scope: EtcdScope, request) => {
+  const { member } = scope;
+  const { key, from } = request;
+  await confirmRead(member, key);
+  const rows = member.rows();
+  if (!(rows instanceof StateView)) throw errorOf({ code: 'STOPPING', message: '' });
+  const { compactRevision } = member.feed;
+  const versions: KeyVersion[] = [];
+  let bytes = 0;
+  let next = from ?? rows.lastChangeOf(key);
+  while (next !== null && versions.length < PAGE_VERSIONS_MAX && bytes < API_LIMITS.pageBytes) {
+    const { revision } = next;
+    const change = rows.changeOf(next);
+    next = null;
+    // The caller's id may name a change of a key that it may not read.
+    if (change === null || !equalBytes(change.key, key)) break;
+    const { before, after } = change;
+    const value = new Uint8Array(after?.value ?? EMPTY_BYTES);
+    const hasLease = after !== null && after.lease !== null;
+    versions.push({ revision, isDeleted: after === null, value, hasLease });
+    bytes += key.length + value.length;
+    if (before.type !== 'absent' && revision > compactRevision) next = before.by;
+  }
+  return KEY_HISTORY.encode({ versions, next, compactRevision });
+});
+
+/** An ordinary read of the key checks the caller's rights, and that this member is up to date. */
+async function confirmRead(member: EtcdMember, key: Uint8Array): Promise<void> {
+  const range = singleKey(key);
+  const query: Query = {
+    serializable: false,
+    query: { type: 'range', range, limit: null, revision: null, keysOnly: true, countOnly: true },
+  };
+  const refusal = validateQuery(query);
+  if (refusal !== null) throw errorOf(refusal);
+  const bytes = await new Promise<Uint8Array>((done) => member.service.read(query, done));
+  const answer = decodeAnswer(bytes);
+  if (answer.type === 'error') throw errorOf(answer);
+}
