@@ -16,8 +16,8 @@ import { OPERATIONS, printSize, SECONDS_MAX } from './size/operations.js';
 export const benchmark = define({
   title: 'operations on a large state, beside a steady writer',
   method: `
-The keys are written in order, and half of the bytes are history. The writer rests 10 ms between
-its puts, and gives each 5 s. Memory is that of the largest member. The disk needs room for one
+The keys are written in order, and half of the bytes are history. The writer sends one put after
+another, and gives each 5 s. Memory is that of the largest member. The disk needs room for one
 more state than there are members.
 
   restart      from kill -9 of a follower, or of the only member, to its first linearizable read
@@ -33,10 +33,11 @@ more state than there are members.
     mib: count('size of the state, MiB', { full: 2_048, short: 4 }),
     keys: count('keys', { full: 2_000_000, short: 4_000 }),
     members: count('members', { full: 1, short: 3 }),
+    rest: count("the writer's pause between two puts, ms", { full: 50, short: 10 }),
     keep: text('a directory that keeps filled states for later runs'),
     consume: flag('move the kept state into the run instead of copying it'),
   },
-  async run({ only, mib, keys, members, keep, consume }) {
+  async run({ only, mib, keys, members, rest, keep, consume }) {
     if (members === 2) throw new UsageError('--members is 2, but must be 1, or at least 3');
     const state = await filled(keep || newDirectory(), { mib, keys });
     const cluster = await startOn(state, { members, moves: consume || keep === '' });
@@ -48,7 +49,7 @@ more state than there are members.
       if (only?.includes(name) === false) continue;
       try {
         await Promise.all(cluster.members.filter(({ pid }) => pid === null).map(startMember));
-        const measure = measureBeside.bind(null, { name, cluster, writer });
+        const measure = measureBeside.bind(null, { name, cluster, writer, restMs: rest });
         await operate({ cluster, clerk, keys, measure, leader: await leaderOf(cluster) });
       } catch (error) {
         console.log(`  ${name} FAILED: ${error}`);
@@ -75,10 +76,10 @@ async function filled(parent, size) {
 
 /**
  * Prints the figures even if the work fails.
- * @param {{ name: string, cluster: Cluster, writer: Clerk }} parts
+ * @param {{ name: string, cluster: Cluster, writer: Clerk, restMs: number }} parts
  * @param {() => Promise<unknown>} work
  */
-async function measureBeside({ name, cluster, writer }, work, ownElections = 0) {
+async function measureBeside({ name, cluster, writer, restMs }, work, ownElections = 0) {
   // This put waits for the disk's work from the preparation.
   await writer.put(keyOf('load', 0), VALUE, { timeoutMs: 60_000 });
   const { term } = await leaderOf(cluster);
@@ -88,7 +89,7 @@ async function measureBeside({ name, cluster, writer }, work, ownElections = 0) 
   const during = ms.then(() => sleep(sized({ full: 1_000, short: 0 })));
   let [failed, peakMib] = [0, 0];
   const [puts] = await Promise.all([
-    repeat({ during, restMs: 10 }, (n) =>
+    repeat({ during, restMs }, (n) =>
       writer.put(keyOf('load', n % 1_000), VALUE).catch(() => failed++),
     ),
     repeat({ during, restMs: 50 }, async () => {

@@ -104,7 +104,8 @@ export interface Cluster {
   readonly self: string;
   readonly term: number;
   readonly revision: number;
-  readonly keys: number;
+  /** Null while they are being counted. */
+  readonly keys: number | null;
   readonly sessions: number;
   readonly stateBytes: number;
   readonly membersHash: string;
@@ -183,7 +184,7 @@ export type Point = readonly [
   stateBytes: number,
   logBytes: number,
   memoryBytes: number | null,
-  keys: number,
+  keys: number | null,
 ];
 
 export interface SlowCall {

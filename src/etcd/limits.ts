@@ -17,6 +17,8 @@ export const ETCD_LIMITS = {
   heldAnswerBytesMax: 256 * 1024,
   /** Key and value bytes per page of such a read. A single pair may exceed it. */
   readPageBytesMax: 32 * 1024,
+  /** Keys that a sorted read may hold at a time. With a limit, it holds twice that many. */
+  sortedKeysMax: 2_000_000,
   /** Total attempts for a read that compactions interrupt before it answers. */
   readAttemptsMax: 5,
   /** Larger answers are split into fragments if the watcher asked for that. */

@@ -79,7 +79,7 @@ export class PlannedMessage implements MessageSource {
     const kvs: Draft<KeyValueMessage>[] = [];
     let bytesLeft = bytesMax;
     while (bytesLeft > 0 && this.#change < changes.length) {
-      const kv = this.#key(changes[this.#change++] as ChangeId, keysOnly);
+      const kv = this.#key(changes.at(this.#change++), keysOnly);
       kvs.push(kv);
       bytesLeft -= (kv.value?.length ?? 0) + Math.max(KEY_BYTES, kv.key?.length ?? 0);
     }

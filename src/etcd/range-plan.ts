@@ -1,9 +1,10 @@
 import { KEY_VALUE } from '../api/etcd/common.ts';
 import { isInBounds, keyAfter, type Range, type RangeOrder } from '../api/index.ts';
 import type { Work } from '../io/index.ts';
-import { compareBytes } from '../lib/index.ts';
+import { compareBytes, sortInSteps } from '../lib/index.ts';
 import type { EtcdContext } from './context.ts';
-import { errorOf } from './errors.ts';
+import { errorOf, etcdError } from './errors.ts';
+import { ChangeList } from './file/change-list.ts';
 import type { Change, ChangeId, PastCounts, StateRows } from './file/state-rows.ts';
 
 /*
@@ -13,7 +14,7 @@ import type { Change, ChangeId, PastCounts, StateRows } from './file/state-rows.
  */
 
 export interface RangePlan {
-  readonly changes: readonly ChangeId[];
+  readonly changes: ChangeList;
   readonly keysOnly: boolean;
   /** Size of the answer's keys and values, including tags and lengths. */
   readonly bytes: number;
@@ -34,6 +35,9 @@ const LOOK_BYTES = 512;
 const COUNT_STEPS_MAX = 256;
 /** Values are sorted by a prefix of this length. Only ties are read again. */
 const RANK_BYTES = 32;
+
+/** Keys that a step may move while it sorts. */
+const STEP_MOVES = 64;
 
 /** A key that matches the request. */
 interface Found {
@@ -60,24 +64,37 @@ function* planning(
   range: Range,
   options: PlanOptions,
 ): Work<RangePlan | null> {
-  const search = new Search(range, options);
+  let rows: StateRows;
+  const steps = new Search(range, options).run({ rows: () => rows, member, limits });
   for (;;) {
-    const rows = member.rows();
-    if (rows === null) throw errorOf({ code: 'STOPPING', message: '' });
+    const current = member.rows();
+    if (current === null) throw errorOf({ code: 'STOPPING', message: '' });
     if (member.feed.compactRevision > options.revision) return null;
-    if (search.isOver) return search.plan(rows);
-    search.look(rows, limits.readPageBytesMax);
-    search.shareCount(member.pastCounts());
+    rows = current;
+    const step = steps.next();
+    if (step.done === true) return step.value;
     yield;
   }
+}
+
+interface SearchParts extends Pick<EtcdContext, 'member' | 'limits'> {
+  /** Valid in this step. */
+  readonly rows: () => StateRows;
 }
 
 class Search {
   readonly #range: Range;
   readonly #options: PlanOptions;
+  /** Null for the order of the scan. */
+  readonly #order: RangeOrder | null;
   /** The limit plus one, to detect that more keys exist. Sorting needs all keys. */
   readonly #neededMax: number;
-  readonly #found: Found[] = [];
+  /** Keys within the bounds so far. */
+  #matches = 0;
+  /** Those that a sort may still bring into the answer. */
+  #unsorted: Found[] = [];
+  readonly #changes = new ChangeList();
+  #bytes = 0;
   #from: Uint8Array | null;
   /** Keys scanned so far. */
   #count = 0;
@@ -90,31 +107,55 @@ class Search {
     this.#options = options;
     this.#total = options.count;
     const isSorted = order !== undefined && (order.target !== 'key' || order.descending);
+    this.#order = isSorted ? order : null;
     const isWhole = limit === null || isSorted;
     this.#neededMax = countOnly ? 0 : isWhole ? Number.MAX_SAFE_INTEGER : limit + 1;
     this.#from = range.range.from;
   }
 
-  get isOver(): boolean {
-    return this.#from === null;
+  *run({ rows, member, limits }: SearchParts): Work<RangePlan> {
+    const { limit, keysOnly } = this.#range;
+    if (this.#total === null && this.#neededMax < Number.MAX_SAFE_INTEGER) {
+      member.pastCounts().prepareBriefly(this.#range.range, this.#options.revision);
+    }
+    while (this.#from !== null) {
+      this.#look(rows(), limits.readPageBytesMax);
+      this.#shareCount(member.pastCounts());
+      yield;
+      if (limit !== null && this.#unsorted.length > 2 * limit) yield* this.#sort(rows);
+      if (this.#unsorted.length > limits.sortedKeysMax) {
+        const said = `more than ${limits.sortedKeysMax} keys to sort`;
+        throw etcdError('RESOURCE_EXHAUSTED', `${said}: set a limit of at most half as many`);
+      }
+    }
+    yield* this.#sort(rows);
+    for (const found of this.#unsorted) {
+      this.#take(found);
+      if (this.#changes.length % STEP_MOVES === 0) yield;
+    }
+    const more = this.#changes.length < this.#matches;
+    const count = this.#total ?? this.#count;
+    return { changes: this.#changes, keysOnly, bytes: this.#bytes, more, count };
   }
 
   /** Looks at the next keys. */
-  look(rows: StateRows, bytesMax: number): void {
+  #look(rows: StateRows, bytesMax: number): void {
     const { range, bounds } = this.#range;
     const { revision } = this.#options;
     let bytesLeft = bytesMax;
     const from = this.#from ?? range.from;
     this.#from = null;
     for (const { key, by } of rows.keysAt({ from, to: range.to }, revision)) {
-      this.#count++;
+      if (by !== null) this.#count++;
       bytesLeft -= Math.max(LOOK_BYTES, key.length);
-      if (this.#found.length < this.#neededMax) {
+      if (this.#matches >= this.#neededMax) {
+        if (this.#total !== null) return;
+      } else if (by !== null) {
         const change = changeAt(rows, by);
         const revisions = { modRevision: by.revision, createRevision: change.after.createRevision };
-        if (isInBounds(revisions, bounds)) this.#found.push(this.#foundAt(by, change));
+        if (isInBounds(revisions, bounds)) this.#match(by, change);
         bytesLeft -= change.after.value.length;
-      } else if (this.#total !== null) return;
+      }
       if (bytesLeft > 0) continue;
       this.#from = keyAfter(key);
       return;
@@ -122,31 +163,34 @@ class Search {
   }
 
   /** The scan and the cache both work towards the count. The first to finish tells the other. */
-  shareCount(counts: PastCounts): void {
-    if (this.#total !== null || this.#found.length < this.#neededMax) return;
+  #shareCount(counts: PastCounts): void {
+    if (this.#total !== null || this.#matches < this.#neededMax) return;
     const { range } = this.#range;
     const { revision } = this.#options;
-    if (this.isOver) counts.remember(range, { revision, count: this.#count });
+    if (this.#from === null) counts.remember(range, { revision, count: this.#count });
     else this.#total = counts.count(range, { revision, stepsMax: COUNT_STEPS_MAX });
   }
 
-  plan(rows: StateRows): RangePlan {
-    const { limit, order, keysOnly } = this.#range;
-    const ordered = order === undefined ? this.#found : inOrder(this.#found, order, rows);
-    const cut = limit === null ? ordered : ordered.slice(0, limit);
-    return {
-      changes: cut.map(({ by }) => by),
-      keysOnly,
-      bytes: cut.reduce((sum, { bytes }) => sum + bytes, 0),
-      more: cut.length < ordered.length,
-      count: this.#total ?? this.#count,
-    };
+  #match(by: ChangeId, change: LiveChange): void {
+    const bytes = fieldBytes(keyValueBytes(by, change, this.#range.keysOnly));
+    const place = this.#matches++;
+    if (this.#order === null) this.#take({ by, bytes });
+    else this.#unsorted.push({ by, bytes, rank: rankOf(by, change, this.#order) ?? place });
   }
 
-  #foundAt(by: ChangeId, change: LiveChange): Found {
-    const { order, keysOnly } = this.#range;
-    const bytes = fieldBytes(keyValueBytes(by, change, keysOnly));
-    return { by, bytes, rank: order === undefined ? 0 : rankOf(by, change, order) };
+  #take({ by, bytes }: Omit<Found, 'rank'>): void {
+    if (this.#changes.length === this.#range.limit) return;
+    this.#changes.push(by);
+    this.#bytes += bytes;
+  }
+
+  /** Drops the keys beyond the limit. Ties stay in key order, because the sort is stable. */
+  *#sort(rows: () => StateRows): Work<void> {
+    const sign = this.#order?.descending === true ? -1 : 1;
+    const compare = (a: Found, b: Found): number => sign * compareRanks(a, b, rows());
+    let moves = 0;
+    const sorted = yield* sortInSteps(this.#unsorted, compare, () => ++moves % STEP_MOVES === 0);
+    this.#unsorted = sorted.slice(0, this.#range.limit ?? sorted.length);
   }
 }
 
@@ -185,10 +229,11 @@ export function fieldBytes(length: number): number {
   return bytes + length;
 }
 
+/** Null for the key, whose rank is its place in the scan. */
 function rankOf({ revision }: ChangeId, { after }: LiveChange, { target }: RangeOrder) {
   switch (target) {
     case 'key':
-      return 0;
+      return null;
     case 'modRevision':
       return revision;
     case 'value':
@@ -196,13 +241,6 @@ function rankOf({ revision }: ChangeId, { after }: LiveChange, { target }: Range
     default:
       return after[target];
   }
-}
-
-/** `found` is in key order and the sort is stable, so ties stay in key order. */
-function inOrder(found: Found[], { target, descending }: RangeOrder, rows: StateRows): Found[] {
-  if (target === 'key') return descending ? found.reverse() : found;
-  const sign = descending ? -1 : 1;
-  return found.sort((a, b) => sign * compareRanks(a, b, rows));
 }
 
 function compareRanks(a: Found, b: Found, rows: StateRows): number {

@@ -277,3 +277,24 @@ test('a stream that nobody reads is ended, unless its client has left', async ()
   expect(stalled.out.ended?.message).toContain('the client does not read');
   expect(left.out.ended).toBeUndefined();
 });
+
+test('a sort of too many keys is refused, unless a limit lets it drop most of them', async () => {
+  const world = new ReadWorld();
+  for (let n = 0; n < 300; n++) {
+    world.apply({
+      type: 'put',
+      key: utf8Bytes(`${1_000 + n}`),
+      value: utf8Bytes(''),
+      prevKv: false,
+    });
+  }
+  const limits = { ...SMALL, sortedKeysMax: 20 };
+  const request = { ...EVERYTHING, sort_order: 2, sort_target: 3 };
+  await expect(world.call('Range', RANGE, { request, limits })).rejects.toThrow(
+    'more than 20 keys',
+  );
+  for (const asked of [{ ...request, limit: 10 }, EVERYTHING]) {
+    const whole = await world.call('Range', RANGE, { request: asked });
+    expect(await world.call('Range', RANGE, { request: asked, limits })).toEqual(whole);
+  }
+});

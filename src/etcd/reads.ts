@@ -103,16 +103,10 @@ async function planned(
 
 /** Reads locally, because the first attempt confirmed that the state is recent enough. */
 async function planLargeRange(context: EtcdContext, range: Range): Promise<RangeParts | null> {
-  // Current keys are counted up front. Keys at a past revision are counted while planning.
-  if (range.revision !== null) {
-    const { revision } = context.member.feed;
-    return rangeParts(context, range, {
-      revision,
-      count: null,
-      header: headerOf(context, revision),
-    });
-  }
-  const { revision, count } = await ask(context, countOf(range), { serializable: true });
+  // Current keys are counted up front. Planning derives the count at a past revision from that.
+  const current = await ask(context, countOf({ ...range, revision: null }), { serializable: true });
+  const { revision } = current;
+  const count = range.revision === null ? current.count : null;
   return rangeParts(context, range, { revision, count, header: headerOf(context, revision) });
 }
 

@@ -3,7 +3,7 @@ import { assert, compareBytes, equalBytes } from '../lib/index.ts';
 import { ORDER_LIMITS } from './limits.ts';
 import type { FoundKey } from './range.ts';
 import { type KeyRow, readKeyRow } from './rows.ts';
-import { isStale, ownedRange } from './span-counts.ts';
+import { isSameSpan, isStale, ownedRange } from './span-counts.ts';
 
 /** Memory of a `Created`, beyond the bytes of its key. */
 const OVERHEAD_BYTES = 160;
@@ -103,12 +103,8 @@ export class CreationOrders {
   #orders: CreationOrder[] = [];
 
   /** Null if the span is not cached. */
-  find({ from, to }: KeyRange): CreationOrder | null {
-    const at = this.#orders.findIndex(({ range }) => {
-      const isSameEnd =
-        range.to === null || to === null ? range.to === to : equalBytes(range.to, to);
-      return isSameEnd && equalBytes(range.from, from);
-    });
+  find(span: KeyRange): CreationOrder | null {
+    const at = this.#orders.findIndex(({ range }) => isSameSpan(range, span));
     const [order] = at < 0 ? [] : this.#orders.splice(at, 1);
     if (order === undefined) return null;
     order.idleChanges = 0;
@@ -134,6 +130,14 @@ export class CreationOrders {
       order.change({ key, createRevision: readKeyRow(row).createRevision }, by);
     }
     if (this.#orders.some(isStale)) this.#orders = this.#orders.filter((each) => !isStale(each));
+    this.#trim();
+  }
+
+  /** Moves the orders of other tables here. They have the same keys now. */
+  learn(other: CreationOrders): void {
+    for (const order of other.#orders.splice(0)) {
+      if (this.find(order.range) === null) this.#orders.push(order);
+    }
     this.#trim();
   }
 

@@ -24,6 +24,10 @@ export class Effort {
     this.#rows += 1 + bytes / BYTES_PER_ROW;
   }
 
+  addRows(rows: number): void {
+    this.#rows += rows;
+  }
+
   startStep(): void {
     this.#stepEnd = this.#rows + this.#rowsPerStep;
   }

@@ -138,6 +138,10 @@ export const COUNT_LIMITS = {
   keysMin: 64,
   /** Rows that one read may visit to derive a past count, before it scans its range instead. */
   stepsMax: 2_048,
+  /** The store counts this many keys in the time of one row. It allows for pages on disk. */
+  keysPerRow: 8,
+  /** Memory for keys that come and go during a long read. Beyond it, the read caches nothing. */
+  missedBytesMax: 8 * 1024 * 1024,
 } as const;
 
 /** Reading a history row costs one more step for this many bytes. It affects only speed. */

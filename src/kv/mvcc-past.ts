@@ -1,7 +1,7 @@
 import type { KeyRange } from '../api/index.ts';
 import { assert, compareBytes, type RangeSpan } from '../lib/index.ts';
 import { deletionsSince, type Rows } from './deletions.ts';
-import type { FoundKey } from './range.ts';
+import type { Scan } from './range.ts';
 import {
   type Change,
   type ChangeId,
@@ -16,13 +16,18 @@ import {
 import type { Tables } from './tables.ts';
 
 /** The keys of a range as they were at a revision that is not compacted, in order; views. */
-export function* keysAt(tables: Tables, range: RangeSpan, revision: number): Generator<FoundKey> {
+export function* keysAt(tables: Tables, range: RangeSpan, revision: number): Scan {
   for (const { key, state, row } of keysSince(tables, range, revision)) {
     if (row !== null && row.modRevision <= revision) {
       yield { key, row };
       continue;
     }
-    const then = stateAt(tables, state, revision);
+    let then = state;
+    yield null;
+    while (then.type !== 'absent' && then.by.revision > revision) {
+      then = changeAt(tables, then.by).before;
+      yield null;
+    }
     if (then.type !== 'live') continue;
     const { by } = then;
     const { after } = changeAt(tables, by);
@@ -36,16 +41,16 @@ export function* keysAt(tables: Tables, range: RangeSpan, revision: number): Gen
 /**
  * Yields the keys that existed at an uncompacted revision, in order, each with its last change by
  * then. They are views; see `OrderedStore`. Each such key is now in `keys` or `deleted`. The search
- * walks back from there, one step per later change.
+ * walks back from there, one step per later change. Other keys that it passes have no change.
  */
 export function* lastChangesAt(
   rows: Rows,
   range: KeyRange,
   revision: number,
-): Generator<{ readonly key: Uint8Array; readonly by: ChangeId }> {
+): Generator<{ readonly key: Uint8Array; readonly by: ChangeId | null }> {
   for (const { key, state } of keysSince(rows, range, revision)) {
     const then = stateAt(rows, state, revision);
-    if (then.type === 'live') yield { key, by: then.by };
+    yield { key, by: then.type === 'live' ? then.by : null };
   }
 }
 

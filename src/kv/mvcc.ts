@@ -30,6 +30,7 @@ import {
   type FoundKey,
   isInKeyOrder,
   noting,
+  type Scan,
   type Selection,
   select,
   selectFirst,
@@ -150,11 +151,16 @@ export class Mvcc {
     return this.#tables.effort.shouldPause();
   }
 
+  /** The same keys, on a copy of the tables. */
+  copyOn(tables: Tables): Mvcc {
+    const { revision, compactRevision, quotas } = this;
+    const parts = { tables, limits: this.#limits, leases: this.#leases };
+    return new Mvcc({ ...parts, revision, compactRevision, quotas });
+  }
+
   /** A copy for one command, which has begun. See `Tables.draft`. */
   draft(): Mvcc {
-    const { revision, compactRevision, quotas } = this;
-    const parts = { tables: this.#tables.draft(), limits: this.#limits, leases: this.#leases };
-    const draft = new Mvcc({ ...parts, revision, compactRevision, quotas });
+    const draft = this.copyOn(this.#tables.draft());
     draft.#answerBytesLeft = this.#answerBytesLeft;
     return draft;
   }
@@ -225,11 +231,13 @@ export class Mvcc {
     const kvs: KeyValue[] = [];
     let bytes = 0;
     let more = false;
-    for (const { key, row } of this.#keysInOrder(range, this.#pastRevision(range))) {
+    for (const found of this.#keysInOrder(range, this.#pastRevision(range))) {
+      if (this.shouldPause()) yield;
+      if (found === null) continue;
       more = kvs.length === range.limit || bytes >= API_LIMITS.pageBytes;
       if (more) break;
-      const kv = this.#answerWith(key, row, range.keysOnly);
-      bytes += key.length + kv.value.length + KEY_VALUE_OVERHEAD_BYTES;
+      const kv = this.#answerWith(found.key, found.row, range.keysOnly);
+      bytes += kv.key.length + kv.value.length + KEY_VALUE_OVERHEAD_BYTES;
       kvs.push(kv);
     }
     return { type: 'range', revision: this.visibleRevision, kvs, more, count: kvs.length };
@@ -254,7 +262,7 @@ export class Mvcc {
   }
 
   /** The keys in the direction of the answer. `past` is null for the current keys. */
-  #keysInOrder({ range, order }: Range, past: number | null): Iterable<FoundKey> {
+  #keysInOrder({ range, order }: Range, past: number | null): Scan {
     const span = { ...range, reverse: order?.descending === true };
     return past === null ? this.keys(span) : keysAt(this.#tables, span, past);
   }
@@ -265,7 +273,7 @@ export class Mvcc {
     return this.#selected(range, this.#metered(keys));
   }
 
-  *#selected(range: Range, keys: Iterable<FoundKey>): Work<RangeResult> {
+  *#selected(range: Range, keys: Scan): Work<RangeResult> {
     const keysMax = Math.floor(this.#answerBytesLeft / KEY_VALUE_OVERHEAD_BYTES);
     return yield* this.#resultOf(range, yield* select(range, keys, this, keysMax));
   }
@@ -296,9 +304,9 @@ export class Mvcc {
     return { type: 'range', revision: this.visibleRevision, kvs, more, count };
   }
 
-  *#metered(keys: Iterable<FoundKey>): Generator<FoundKey> {
+  *#metered<Key>(keys: Iterable<Key>): Generator<Key> {
     for (const key of keys) {
-      if (this.#isMetered) this.#spendBytes(LOOK_BYTES);
+      if (this.#isMetered && key !== null) this.#spendBytes(LOOK_BYTES);
       yield key;
     }
   }
@@ -316,6 +324,7 @@ export class Mvcc {
   *#rangeOfPast(range: Range, revision: number): Work<RangeResult> {
     const isWhole = (range.limit === null && !range.countOnly) || isSingleKey(range.range);
     if (isWhole || this.#changes > 0) return yield* this.#rangeOf(range, revision);
+    yield* this.pastCounts.prepare(range.range, revision);
     const count = this.pastCounts.count(range.range, { revision, stepsMax: COUNT_LIMITS.stepsMax });
     if (count !== null) {
       return yield* this.#rangeOfFirst(range, this.#keysInOrder(range, revision), count);
@@ -326,16 +335,17 @@ export class Mvcc {
   }
 
   /** Reads only the keys of the answer. `known` is the range's count; null for current keys. */
-  *#rangeOfFirst(range: Range, keys: Iterable<FoundKey>, known: number | null): Work<RangeResult> {
+  *#rangeOfFirst(range: Range, keys: Scan, known: number | null): Work<RangeResult> {
     const kvs: KeyValue[] = [];
     let hasRest = false;
-    for (const { key, row } of keys) {
+    for (const found of keys) {
+      if (this.shouldPause()) yield;
+      if (found === null) continue;
       hasRest = range.countOnly || kvs.length === range.limit;
       if (hasRest) break;
-      if (this.shouldPause()) yield;
-      kvs.push(this.#answerWith(key, row, range.keysOnly));
+      kvs.push(this.#answerWith(found.key, found.row, range.keysOnly));
     }
-    const count = hasRest ? (known ?? this.#tables.countKeys(range.range)) : kvs.length;
+    const count = hasRest ? (known ?? (yield* this.#tables.countKeys(range.range))) : kvs.length;
     const more = hasRest && !range.countOnly;
     return { type: 'range', revision: this.visibleRevision, kvs, more, count };
   }

@@ -1,8 +1,9 @@
 import { isInside, type KeyRange } from '../api/index.ts';
+import type { Work } from '../lib/index.ts';
 import { COUNT_LIMITS, HISTORY_STEP_BYTES } from './limits.ts';
 import { keysSince, stateAt } from './mvcc-past.ts';
 import { changeKey, readChange } from './rows.ts';
-import { nearestSpan, ownedRange } from './span-counts.ts';
+import { isSameSpan, nearestSpan, ownedRange } from './span-counts.ts';
 import type { Tables } from './tables.ts';
 
 interface PastSpan extends KeyRange {
@@ -32,14 +33,14 @@ export class PastCounts {
   }
 
   /**
-   * Null if the range is short enough to scan, or if the count needs more than `stepsMax` rows of
-   * the history or of the keys. The next call then continues the work.
+   * Null if the range is not prepared, or if the count needs more than `stepsMax` rows of the
+   * history or of the keys. The next call then continues the work.
    */
   count(
     range: KeyRange,
     { revision, stepsMax }: { revision: number; stepsMax: number },
   ): number | null {
-    const span = this.#nearest(range, revision) ?? this.#fromPresent(range, revision);
+    const span = this.#nearest(range, revision);
     if (span === null) return null;
     this.#replace(span, span);
     const isExact = this.#undoLater(span, stepsMax) && this.#advance(span, range.from, stepsMax);
@@ -63,14 +64,34 @@ export class PastCounts {
     this.#spans = [...others, span].slice(-COUNT_LIMITS.spansMax);
   }
 
-  #fromPresent(range: KeyRange, revision: number): PastSpan | null {
-    const count = this.#tables.countKeys(range);
-    if (count < COUNT_LIMITS.keysMin) return null;
+  /** Starts from the current count, unless the range is known or short enough to scan. */
+  *prepare(range: KeyRange, revision: number): Work<void> {
+    if (this.#nearest(range, revision) !== null) return;
+    const count = yield* this.#tables.countKeys(range);
+    if (count < COUNT_LIMITS.keysMin) return;
     const later = {
       from: changeKey({ revision: revision + 1, sub: 0 }),
       to: changeKey({ revision: this.#newestRevision() + 1, sub: 0 }),
     };
-    return { ...ownedRange(range), revision, count, later };
+    this.#replace(null, { ...ownedRange(range), revision, count, later });
+  }
+
+  /** The same, unless the current count needs a pause. */
+  prepareBriefly(range: KeyRange, revision: number): void {
+    const work = this.prepare(range, revision);
+    this.#tables.effort.startStep();
+    work.next();
+    work.return();
+  }
+
+  /** Takes over the counts of a frozen copy of the state, or those of its original. */
+  learn(other: PastCounts): void {
+    for (const span of other.#spans) {
+      const own = this.#spans.find(
+        (each) => each.revision === span.revision && isSameSpan(each, span),
+      );
+      if (own?.later !== null) this.#replace(own ?? null, { ...span });
+    }
   }
 
   /** Takes later creations and deletions out of the count. False if some remain. */

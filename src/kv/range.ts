@@ -1,5 +1,5 @@
 import type { Range, RangeOrder, RevisionBounds } from '../api/index.ts';
-import { compareBytes, type Work } from '../lib/index.ts';
+import { compareBytes, sortInSteps, type Work } from '../lib/index.ts';
 import type { KeyRow } from './rows.ts';
 
 /** A key of a range, without its value; a view. */
@@ -7,6 +7,14 @@ export interface FoundKey {
   readonly key: Uint8Array;
   readonly row: KeyRow;
 }
+
+/** Keys in order. A null stands for work that found no key, so that the reader can pause. */
+export type Scan = Iterable<FoundKey | null>;
+
+/** Values that a sort keeps in memory. It reads the others for each comparison. */
+const SORT_BYTES_MAX = 16 * 1024 * 1024;
+/** Moves of a sort that take as long as one row. */
+const MOVES_PER_ROW = 32;
 
 /** New keys that gather at least before they are sorted, and the surplus is dropped. */
 const SORT_KEYS_MIN = 64;
@@ -34,26 +42,30 @@ export interface Selection {
  */
 export function* select(
   range: Range,
-  keys: Iterable<FoundKey>,
+  keys: Scan,
   source: KeySource,
   keysMax: number,
 ): Work<Selection> {
   const { limit, countOnly, order, bounds } = range;
   // One key beyond the limit shows that there are more.
   const neededMax = Math.min(limit ?? keysMax, keysMax) + 1;
-  const first = (all: FoundKey[]): FoundKey[] =>
-    (order === undefined ? all : inOrder(all, order, source)).slice(0, neededMax);
+  function* first(all: FoundKey[]): Work<FoundKey[]> {
+    return (order === undefined ? all : yield* inOrder(all, order, source)).slice(0, neededMax);
+  }
   let found: FoundKey[] = [];
   let count = 0;
   for (const each of keys) {
     if (source.shouldPause()) yield;
+    if (each === null) continue;
     count++;
     if (countOnly || (bounds !== undefined && !isWithin(each.row, bounds))) continue;
-    if (found.push(each) > keysMax && (limit ?? found.length) > keysMax)
+    // The view may share its memory with many keys that are dropped.
+    found.push({ key: each.key.slice(), row: each.row });
+    if (found.length > keysMax && (limit ?? found.length) > keysMax)
       return { found, more: true, count };
-    if (found.length >= 2 * neededMax + SORT_KEYS_MIN) found = first(found);
+    if (found.length >= 2 * neededMax + SORT_KEYS_MIN) found = yield* first(found);
   }
-  const ordered = first(found);
+  const ordered = yield* first(found);
   const cut = limit === null ? ordered : ordered.slice(0, limit);
   return { found: cut, more: cut.length < ordered.length, count };
 }
@@ -102,21 +114,26 @@ function isWithin({ modRevision, createRevision }: KeyRow, bounds: RevisionBound
 }
 
 /** Ties stay in key order, because they are so in `found`, and the sort is stable. */
-function inOrder(
+function* inOrder(
   found: FoundKey[],
   { target, descending }: RangeOrder,
   source: KeySource,
-): FoundKey[] {
-  const sign = descending ? -1 : 1;
-  switch (target) {
-    case 'key':
-      return descending ? found.sort((a, b) => compareBytes(b.key, a.key)) : found;
-    case 'value': {
-      const valued = found.map((each) => ({ each, value: source.valueOf(each.row) }));
-      valued.sort((a, b) => sign * compareBytes(a.value, b.value));
-      return valued.map(({ each }) => each);
-    }
-    default:
-      return found.sort((a, b) => sign * (a.row[target] - b.row[target]));
-  }
+): Work<FoundKey[]> {
+  if (target === 'key' && !descending) return found;
+  const values = new Map<FoundKey, Uint8Array>();
+  let bytes = 0;
+  const read = (each: FoundKey): Uint8Array => {
+    const value = source.valueOf(each.row);
+    bytes += value.length;
+    if (bytes <= SORT_BYTES_MAX) values.set(each, value);
+    return value;
+  };
+  const compare = (a: FoundKey, b: FoundKey): number => {
+    if (target === 'key') return compareBytes(a.key, b.key);
+    if (target !== 'value') return a.row[target] - b.row[target];
+    return compareBytes(values.get(a) ?? read(a), values.get(b) ?? read(b));
+  };
+  let moves = 0;
+  const shouldPause = (): boolean => ++moves % MOVES_PER_ROW === 0 && source.shouldPause();
+  return yield* sortInSteps(found, descending ? (a, b) => compare(b, a) : compare, shouldPause);
 }

@@ -1,5 +1,4 @@
 import {
-  type Answer,
   type CallHead,
   COMMANDS_LEVEL,
   type Command,
@@ -44,15 +43,6 @@ export function decodedCall(bytes: Uint8Array): CallHead | null {
 /** @throws KvError for a malformed request. */
 export function refuse(refusal: Refusal | null): void {
   if (refusal !== null) throw new KvError(refusal.code, refusal.message);
-}
-
-/** Returns the answer of `run`, or its refusal as an answer. */
-export function answerOf(run: () => Answer): Answer {
-  try {
-    return run();
-  } catch (cause) {
-    return errorOf(cause);
-  }
 }
 
 /** Converts a refusal to an answer. Any other error is a bug and is rethrown. */

@@ -1,5 +1,5 @@
 import { isInside, type KeyRange } from '../api/index.ts';
-import { compareBytes, equalBytes } from '../lib/index.ts';
+import { compareBytes, equalBytes, type Work } from '../lib/index.ts';
 import { COUNT_LIMITS } from './limits.ts';
 
 interface CountedSpan extends KeyRange {
@@ -16,23 +16,24 @@ interface CountedSpan extends KeyRange {
  * never changes an answer.
  */
 export class SpanCounts {
-  readonly #countStored: (range: KeyRange) => number;
+  readonly #countStored: (range: KeyRange) => Work<number>;
   /** The least recently used comes first. */
   #spans: CountedSpan[] = [];
 
-  constructor(countStored: (range: KeyRange) => number) {
+  constructor(countStored: (range: KeyRange) => Work<number>) {
     this.#countStored = countStored;
   }
 
-  count(range: KeyRange): number {
+  /** No key may change during its pauses. */
+  *count(range: KeyRange): Work<number> {
     const known = nearestSpan(this.#spans, range);
     if (known === null) {
-      const count = this.#countStored(range);
+      const count = yield* this.#countStored(range);
       if (count >= COUNT_LIMITS.keysMin) this.#add(range, { count, isRest: false });
       return count;
     }
     const isSame = equalBytes(known.from, range.from);
-    const passed = isSame ? 0 : this.#countStored({ from: known.from, to: range.from });
+    const passed = isSame ? 0 : yield* this.#countStored({ from: known.from, to: range.from });
     const count = known.count - passed;
     if (isSame || known.isRest) this.#spans.splice(this.#spans.indexOf(known), 1);
     this.#add(range, { count, isRest: known.isRest || !isSame });
@@ -48,6 +49,13 @@ export class SpanCounts {
       hasStale ||= isStale(span);
     }
     if (hasStale) this.#spans = this.#spans.filter((span) => !isStale(span));
+  }
+
+  /** Takes over the counts of other tables, which have the same keys now. */
+  learn(other: SpanCounts): void {
+    for (const span of other.#spans) {
+      if (!this.#spans.some((own) => isSameSpan(own, span))) this.#add(span, span);
+    }
   }
 
   /** Call when keys have changed without `change`. */
@@ -84,4 +92,9 @@ export function nearestSpan<Span extends KeyRange>(
 /** Copies the bounds, which may be views of a request. */
 export function ownedRange({ from, to }: KeyRange): KeyRange {
   return { from: new Uint8Array(from), to: to === null ? null : new Uint8Array(to) };
+}
+
+export function isSameSpan(a: KeyRange, b: KeyRange): boolean {
+  const isSameEnd = a.to === null || b.to === null ? a.to === b.to : equalBytes(a.to, b.to);
+  return isSameEnd && equalBytes(a.from, b.from);
 }

@@ -5,8 +5,6 @@ import {
   type ChangesPage,
   type ChangesRequest,
   type Command,
-  changesRequestOf,
-  changesResultOf,
   encodeAnswer,
   isAlarmCommand,
   isAuthCommand,
@@ -19,17 +17,8 @@ import {
   RECEIPTS_LEVEL,
   type SessionRef,
   validateCommand,
-  validateQuery,
 } from '../api/index.ts';
-import {
-  assert,
-  atOnce,
-  ByteWriter,
-  isBytes,
-  type OrderedStore,
-  unreachable,
-  type Work,
-} from '../lib/index.ts';
+import { assert, atOnce, ByteWriter, isBytes, type OrderedStore, type Work } from '../lib/index.ts';
 import { AUTH_LEVEL, Auth } from './access/auth.ts';
 import { Guard, type Sender, type UserRights } from './access/guard.ts';
 import { ALARMS_LEVEL, Alarms } from './alarms.ts';
@@ -51,7 +40,7 @@ import { KV_LIMITS, type KvLimits, PAUSE_LIMITS, type PauseLimits } from './limi
 import { MEMBERS_LEVEL, MemberRows, type Members } from './members.ts';
 import { Mvcc } from './mvcc.ts';
 import { Operations } from './operations/operations.ts';
-import { executeTxn } from './operations/txn.ts';
+import { answerQuery, type Read, readBriefly, readFrozen } from './operations/reads.ts';
 import {
   type KvPosition,
   positionOf,
@@ -61,14 +50,7 @@ import {
   writePositionRow,
 } from './position.ts';
 import { keepReceipt } from './receipt.ts';
-import {
-  answerOf,
-  decodedCall,
-  decodedCommand,
-  errorOf,
-  NOT_A_COMMAND,
-  refuse,
-} from './refusals.ts';
+import { decodedCall, decodedCommand, errorOf, NOT_A_COMMAND, refuse } from './refusals.ts';
 import { answerRow } from './sessions/kept-answers.ts';
 import { Sessions } from './sessions/sessions.ts';
 import { StateTime } from './state-time.ts';
@@ -200,9 +182,18 @@ export class KvStateMachine {
     return this.#tables.tally;
   }
 
-  /** Number of keys. */
+  /** Number of keys. The first count takes long in a large state. */
   get keys(): number {
-    return this.#tables.keys;
+    return atOnce(this.#tables.countKeys());
+  }
+
+  /** The same, or null if it needs `countInSteps` first. */
+  countBriefly(): number | null {
+    return readBriefly(this.#mvcc, ({ tables }) => tables.countKeys());
+  }
+
+  countInSteps(): Work<number> {
+    return readFrozen(this.#mvcc, ({ tables }) => tables.countKeys());
   }
 
   /** Counts keys at past revisions, for reads that span several turns. */
@@ -288,8 +279,18 @@ export class KvStateMachine {
    * Returns the encoded `Answer` to a query, from the state after the last batch. Changes nothing.
    * @param nowMs this member's estimate of the current log time, for countdowns between entries
    */
-  query(query: Query, nowMs: number = this.#time.logTimeMs): Uint8Array {
-    return encodeAnswer(answerOf(() => this.#read(query, nowMs)));
+  query(query: Query, nowMs?: number): Uint8Array {
+    return atOnce(this.#readOf(query, nowMs)(this.#mvcc));
+  }
+
+  /** The same, or null for a range or transaction that is too costly for one turn. */
+  queryBriefly(query: Query, nowMs?: number): Uint8Array | null {
+    return readBriefly(this.#mvcc, this.#readOf(query, nowMs));
+  }
+
+  /** Answers such a query, while batches go on. See `readFrozen`. */
+  queryInSteps(query: Query): Work<Uint8Array> {
+    return readFrozen(this.#mvcc, this.#readOf(query));
   }
 
   /**
@@ -301,31 +302,9 @@ export class KvStateMachine {
     return this.#mvcc.changes(request);
   }
 
-  #read({ serializable, query, answerBytesMax, caller, page }: Query, nowMs: number): Answer {
-    refuse(validateQuery({ serializable, query }));
-    const rights = this.#guard.rightsOf(caller);
-    this.#guard.demandQuery(rights, query);
-    const { revision } = this.#mvcc;
-    this.#mvcc.beginQuery(answerBytesMax);
-    switch (query.type) {
-      case 'range':
-        return atOnce(page === true ? this.#mvcc.page(query) : this.#mvcc.range(query));
-      case 'txn':
-        return atOnce(executeTxn(this.#mvcc, query));
-      case 'resolve':
-        return this.#sessions.resolve(query, rights);
-      case 'leaseTimeToLive': {
-        const times = this.#leases.timeToLive(query.lease, nowMs);
-        const keys = query.keys ? this.#mvcc.attachedKeys(query.lease) : [];
-        return { type: 'leaseTimeToLive', revision, ...times, keys };
-      }
-      case 'leases':
-        return { type: 'leases', revision, leases: this.#leases.list() };
-      case 'changes':
-        return changesResultOf(query, this.changes(changesRequestOf(query, revision)), revision);
-      default:
-        return unreachable(query);
-    }
+  #readOf(query: Query, nowMs: number = this.#time.logTimeMs): Read<Uint8Array> {
+    const parts = { guard: this.#guard, sessions: this.#sessions, leases: this.#leases, nowMs };
+    return (mvcc) => answerQuery(query, mvcc, parts);
   }
 
   // ── commands ─────────────────────────────────────────────────────────────────────────────────

@@ -102,12 +102,12 @@ export class StateView {
 
   /**
    * The keys of a range that existed at an uncompacted revision, in order, each with its last
-   * change by then.
+   * change by then. Other keys that the search passes have none.
    */
   keysAt(
     range: KeyRange,
     revision: number,
-  ): Iterable<{ readonly key: Uint8Array; readonly by: ChangeId }> {
+  ): Iterable<{ readonly key: Uint8Array; readonly by: ChangeId | null }> {
     return lastChangesAt(this.#rows, range, revision);
   }
 

@@ -5,10 +5,11 @@ import {
   type RangeSpan,
   type StoreDraft,
   type StoreEntry,
+  type Work,
 } from '../lib/index.ts';
 import { CreationOrders } from './creation-orders.ts';
 import { Effort } from './effort.ts';
-import { PAUSE_LIMITS, type PauseLimits } from './limits.ts';
+import { COUNT_LIMITS, PAUSE_LIMITS, type PauseLimits } from './limits.ts';
 import { RowSetHash } from './row-hash.ts';
 import { SpanCounts } from './span-counts.ts';
 import { newTally, type OperationTally } from './tally.ts';
@@ -64,6 +65,17 @@ export const POSITION_KEYS = { applied: Uint8Array.of(0), conf: Uint8Array.of(1)
 
 const EVERYTHING = { from: new Uint8Array(0), to: null } as const;
 
+/** The keys that were created (1) or deleted (−1) since a copy was frozen. */
+interface Missed {
+  addedKeys: number;
+  bytes: number;
+  /** Null if they are too many, or unknown. */
+  changes: { readonly key: Uint8Array; readonly row: Uint8Array; readonly by: 1 | -1 }[] | null;
+}
+
+/** Memory of such a change, beyond its key. */
+const MISSED_OVERHEAD_BYTES = 256;
+
 /** A row's value before a change. */
 interface JournalEntry {
   readonly table: TableName;
@@ -89,7 +101,8 @@ export class Tables {
   readonly #hash = new RowSetHash();
   /** Number of keys; null until first needed. */
   #keys: number | null = null;
-  readonly #spanCounts = new SpanCounts((range) => this.count('keys', range));
+  readonly #spanCounts = new SpanCounts((range) => this.#countStored(range));
+  readonly #frozen = new Map<Tables, Missed>();
   #historyBytes = 0;
   /** Changes since `startJournal`, oldest first; null when not journaling. */
   #journal: JournalEntry[] | null = null;
@@ -107,12 +120,6 @@ export class Tables {
     const row = this.#store.get(table, key);
     this.effort.addRow(row?.length ?? 0);
     return row;
-  }
-
-  /** Number of keys. The first call counts them, at 30 ms per million. */
-  get keys(): number {
-    this.#keys ??= this.count('keys', EVERYTHING);
-    return this.#keys;
   }
 
   /** `was`: the old row; null for an insert. */
@@ -150,8 +157,24 @@ export class Tables {
   }
 
   /** The same for `keys`. It is cheap for a recently counted span, and for the rest of one. */
-  countKeys(span: KeySpan): number {
-    return span.from.length === 0 && span.to === null ? this.keys : this.#spanCounts.count(span);
+  *countKeys(span: KeySpan = EVERYTHING): Work<number> {
+    if (span.from.length > 0 || span.to !== null) return yield* this.#spanCounts.count(span);
+    this.#keys ??= yield* this.#countStored(span);
+    return this.#keys;
+  }
+
+  *#countStored({ from: first, to }: KeySpan): Work<number> {
+    const { keysPerRow } = COUNT_LIMITS;
+    const keysPerStep = keysPerRow * this.#pauses.rowsPerStep;
+    for (let from = first, count = 0; ; ) {
+      const bound = this.#store.split?.('keys', { from, to }, keysPerStep) ?? null;
+      const part = this.#store.count('keys', { from, to: bound ?? to });
+      count += part;
+      this.effort.addRows((bound === null ? part : keysPerStep) / keysPerRow);
+      if (bound === null) return count;
+      from = bound;
+      if (this.effort.shouldPause()) yield;
+    }
   }
 
   #keyChanged(key: Uint8Array, row: Uint8Array, by: 1 | -1): void {
@@ -159,6 +182,51 @@ export class Tables {
     this.#addedKeys = (this.#addedKeys ?? 0) + by;
     this.#spanCounts.change(key, by);
     this.creationOrders.change(key, row, by);
+    if (this.#frozen.size === 0) return;
+    const change = { key: key.slice(), row: row.slice(), by };
+    for (const missed of this.#frozen.values()) {
+      missed.addedKeys += by;
+      missed.bytes += key.length + MISSED_OVERHEAD_BYTES;
+      if (missed.bytes > COUNT_LIMITS.missedBytesMax) missed.changes = null;
+      missed.changes?.push(change);
+    }
+  }
+
+  // ── frozen copies ────────────────────────────────────────────────────────────────────────────
+
+  get canFreeze(): boolean {
+    return this.#store.freeze !== undefined;
+  }
+
+  /** A read-only copy that later changes do not reach. `endFrozen` must follow. */
+  freeze(): Tables {
+    const store = this.#store.freeze?.();
+    assert(store !== undefined, 'the store has no frozen copies');
+    const frozen = new Tables(store, { ...this.#pauses, rowsAtOnce: this.#pauses.rowsPerStep });
+    frozen.#keys = this.#keys;
+    frozen.#spanCounts.learn(this.#spanCounts);
+    this.#frozen.set(frozen, { addedKeys: 0, bytes: 0, changes: [] });
+    return frozen;
+  }
+
+  /** Brings the caches of a frozen copy up to date, and takes them over. */
+  *learn(frozen: Tables): Work<void> {
+    const missed = this.#frozen.get(frozen);
+    assert(missed !== undefined, 'not a frozen copy');
+    if (frozen.#keys !== null) this.#keys ??= frozen.#keys + missed.addedKeys;
+    // The list may grow during the pauses.
+    for (const { key, row, by } of missed.changes ?? []) {
+      frozen.#keyChanged(key, row, by);
+      if (frozen.effort.shouldPause()) yield;
+    }
+    if (missed.changes === null) return;
+    this.#spanCounts.learn(frozen.#spanCounts);
+    this.creationOrders.learn(frozen.creationOrders);
+  }
+
+  endFrozen(frozen: Tables): void {
+    this.#frozen.delete(frozen);
+    frozen.#store.close();
   }
 
   // ── all or nothing ───────────────────────────────────────────────────────────────────────────
@@ -223,10 +291,17 @@ export class Tables {
     assert(draft.#draft !== null, 'not a draft');
     draft.#draft.adopt();
     this.restoreHash(draft.saveHash());
-    if (draft.#addedKeys === null) return;
-    if (this.#keys !== null) this.#keys += draft.#addedKeys;
-    this.#spanCounts.clear();
-    this.creationOrders.clear();
+    if (draft.#addedKeys !== null) {
+      if (this.#keys !== null) this.#keys += draft.#addedKeys;
+      this.#spanCounts.clear();
+      this.creationOrders.clear();
+      for (const missed of this.#frozen.values()) {
+        missed.addedKeys += draft.#addedKeys;
+        missed.changes = null;
+      }
+    }
+    this.#keys ??= draft.#keys;
+    this.#spanCounts.learn(draft.#spanCounts);
   }
 
   /** Its work counts even if it was not adopted, like that of a rolled-back command. */

@@ -39,5 +39,5 @@ export { misspelled, suggest } from './suggest.ts';
 export { asError, codeOf, nullOn } from './thrown.ts';
 export { utf8Bytes, utf8String } from './utf8.ts';
 export { withoutLogin } from './without-login.ts';
-export { atOnce, type Work } from './work.ts';
+export { atOnce, sortInSteps, type Work } from './work.ts';
 export { ByteWriter } from './writer.ts';

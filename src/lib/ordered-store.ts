@@ -20,6 +20,13 @@ export interface OrderedStore {
   range(table: string, span: RangeSpan): Iterable<StoreEntry>;
   /** Number of entries with `from` ≤ key < `to`. */
   count(table: string, span: KeySpan): number;
+  /**
+   * A bound inside the span with about `rows` entries before it. Null if the whole span is as cheap
+   * to count.
+   */
+  split?(table: string, span: KeySpan, rows: number): Uint8Array | null;
+  /** A cheap, read-only copy that later changes do not reach. Its iterations and views last. */
+  freeze?(): OrderedStore;
   /** Starts a draft. Until it is closed, this store may be read, but not changed or flushed. */
   draft?(): StoreDraft;
   /** Frees what the store holds. Safe to call twice; nothing else may be called afterwards. */

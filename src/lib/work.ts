@@ -7,3 +7,26 @@ export function atOnce<Result>(work: Work<Result>): Result {
   while (step.done !== true) step = work.next();
   return step.value;
 }
+
+/** A stable merge sort, which may overwrite `items`. It asks `shouldPause` after each move. */
+export function* sortInSteps<T>(
+  items: T[],
+  compare: (a: T, b: T) => number,
+  shouldPause: () => boolean,
+): Work<T[]> {
+  let [from, to] = [items, items.slice()];
+  for (let width = 1; width < items.length; width *= 2) {
+    for (let start = 0; start < items.length; start += 2 * width) {
+      const middle = start + width;
+      const end = Math.min(middle + width, items.length);
+      for (let at = start, left = start, right = middle; at < end; at++) {
+        const isLeft =
+          right >= end || (left < middle && compare(from[left] as T, from[right] as T) <= 0);
+        to[at] = from[isLeft ? left++ : right++] as T;
+        if (shouldPause()) yield;
+      }
+    }
+    [from, to] = [to, from];
+  }
+  return from;
+}

@@ -1,4 +1,4 @@
-import { assert, type StoreDraft } from '../lib/index.ts';
+import { assert, type OrderedStore, type StoreDraft } from '../lib/index.ts';
 import { Gaps, RemovedRun } from './buffer/gaps.ts';
 import { Layer } from './buffer/layer.ts';
 import { Overlay, type Rows, readAhead } from './buffer/overlay.ts';
@@ -47,6 +47,8 @@ class OverlaidEngine implements DurableStore {
   #flushing: Overlay | null = null;
   #isCommitting = false;
   #hasDraft = false;
+  /** Open frozen copies. They share nodes with the layers. */
+  readonly #frozen = new Set<Rows>();
   /** Small tables of the last flush. The engine has the same rows, but reads them more slowly. */
   #flushed: Layer | null = null;
   /** Change count per table, so that an iteration can detect changes. */
@@ -112,6 +114,32 @@ class OverlaidEngine implements DurableStore {
     return this.#active.count(table, this.#afterGap(table, asked));
   }
 
+  split(table: string, span: KeySpan, rows: number): Uint8Array | null {
+    return this.#engine.split(table, span, rows);
+  }
+
+  freeze(): OrderedStore {
+    assert(!this.#isClosed, 'store is closed');
+    const { rows: stored, release } = this.#engine.hold();
+    const { layer } = this.#active;
+    const below = this.#flushing && new Overlay(this.#flushing.layer.fork(), stored);
+    const rows = new Overlay(layer, below ?? stored);
+    this.#active = new Overlay(layer.fork(), this.#below);
+    this.#frozen.add(rows);
+    const refuse = (): void => assert(false, 'a change of a frozen store');
+    return {
+      get: (table, key) => rows.get(table, key),
+      put: refuse,
+      remove: refuse,
+      range: (table, span) => readAhead(rows, table, span),
+      count: (table, span) => rows.count(table, span),
+      split: (table, span, count) => stored.split(table, span, count),
+      close: () => {
+        if (this.#frozen.delete(rows)) release();
+      },
+    };
+  }
+
   draft(): StoreDraft {
     assert(!this.#isClosed && !this.#hasDraft, 'store is closed, or has a draft');
     this.#hasDraft = true;
@@ -123,12 +151,13 @@ class OverlaidEngine implements DurableStore {
       remove: (table, key) => layer.remove(table, key),
       range: (table, span) => readAhead(rows, table, span),
       count: (table, span) => rows.count(table, span),
+      split: (table, span, count) => this.split(table, span, count),
       noteRemovals(table, span) {
         for (const { value } of rows.range(table, span)) if (value !== null) return;
         layer.addHole(table, { from: span.from.slice(), to: span.to.slice() });
       },
       adopt: () => {
-        layer.takeOver();
+        if (this.#frozen.size === 0) layer.takeOver();
         this.#gaps.clear();
         this.#replaceActive(rows);
       },
@@ -142,7 +171,7 @@ class OverlaidEngine implements DurableStore {
     assert(!this.#isClosed, 'store is closed');
     assert(!this.#isCommitting, 'a flush is under way');
     assert(!this.#hasDraft, 'a flush beside a draft');
-    if (this.#flushing !== null) this.#takeBack(this.#flushing.layer);
+    if (this.#flushing !== null) this.#takeBack(this.#flushing.layer.fork());
     const flushing = this.#active.layer;
     const committed: Done = (error) => {
       this.#isCommitting = false;

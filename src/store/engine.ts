@@ -69,6 +69,8 @@ class StoredEngine implements Engine {
   readonly #life: Life;
   /** The state that reads see. It changes only when a commit's `done` is called. */
   #current: StoredView;
+  /** One item for each `hold` that is not released. */
+  readonly #held: StoredView[] = [];
   /** A commit under way, settled when its `done` has been called. */
   #busy: Deferred<void> | null = null;
   /** The first disk error. No commit runs after it. */
@@ -95,6 +97,20 @@ class StoredEngine implements Engine {
 
   count(table: string, span: KeySpan): number {
     return this.#current.count(table, span);
+  }
+
+  split(table: string, span: KeySpan, rows: number): Uint8Array | null {
+    return this.#current.split(table, span, rows);
+  }
+
+  hold(): ReturnType<Engine['hold']> {
+    const rows = this.#current;
+    this.#held.push(rows);
+    const release = (): void => {
+      this.#held.splice(this.#held.indexOf(rows), 1);
+      if (rows !== this.#current && !this.#held.includes(rows)) rows.close();
+    };
+    return { rows, release };
   }
 
   view(): EngineView {
@@ -246,7 +262,7 @@ class StoredEngine implements Engine {
   }
 
   #renewView(): void {
-    this.#current.close();
+    if (!this.#held.includes(this.#current)) this.#current.close();
     this.#current = this.#openView();
   }
 

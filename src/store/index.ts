@@ -16,7 +16,7 @@
  *     row-encoder.ts     encodes the changes of one commit
  *     annex.ts           room for rows that LMDB cannot hold well (long-keys.ts, large-values.ts)
  *     movable-store.ts   moves it to a compact file while it serves
- *     lmdb-engine.ts     LMDB (lmdb-package.ts, lmdb-files.ts, lmdb-image.ts)
+ *     lmdb-engine.ts     LMDB (lmdb-package.ts, lmdb-files.ts, lmdb-codecs.ts, lmdb-image.ts)
  *     lmdb-pages.ts      the same file read without LMDB, on another thread
  *     memory-engine.ts   memory, for the simulator and tests
  *   snapshot-*.ts      a view as a stream of rows, and back

@@ -13,7 +13,7 @@ let ended: unknown = null;
 
 async function run(task: CommitTask): Promise<void> {
   if (task.type === 'begin') {
-    lmdb = open(task.path, task.options);
+    lmdb = open(task.path, { ...task.options, keyEncoding: 'binary', encoding: 'binary' });
     ended = lmdb.transactionSync(() => verdict.promise);
   } else if (task.type === 'rows') write(new ByteReader(task.rows));
   else {

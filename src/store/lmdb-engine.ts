@@ -2,11 +2,12 @@ import { existsSync } from 'node:fs';
 import { readdir, rm, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { getSystemErrorName } from 'node:util';
-import { briefCopy, compareBytes, EMPTY_BYTES } from '../lib/index.ts';
+import { compareBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { CommitRows } from './commit-rows.ts';
 import { openEngine } from './engine.ts';
 import { corruptState, storeError } from './error.ts';
 import { COMMIT_PORTION_ROWS, COMMIT_ROWS_MAX } from './limits.ts';
+import { CODECS, copyOf } from './lmdb-codecs.ts';
 import {
   checkMetaPages,
   completeLockFile,
@@ -40,8 +41,6 @@ import type { CommitOptions, Engine, Engines, EngineUsage, Removal, StoreEntry }
 /** The map grows by itself. Without `overlappingSync` a commit is synced when it is reported. */
 const OPEN_OPTIONS = {
   noSubdir: true,
-  keyEncoding: 'binary',
-  encoding: 'binary',
   overlappingSync: false,
   permissionsMode: FILE_MODE,
   mapSize: MAP_BYTES_MIN,
@@ -69,6 +68,7 @@ interface Lmdb {
   remove(key: Uint8Array): Promise<boolean>;
   getBinaryFast(key: Uint8Array, options: { transaction: Txn }): Uint8Array | undefined;
   getRange(options: LmdbSpan): Iterable<StoreEntry>;
+  getKeys(options: LmdbSpan & { offset: number; limit: number }): Iterable<Uint8Array>;
   getKeysCount(options: LmdbSpan): number;
   useReadTransaction(): Txn;
   resetReadTxn(): void;
@@ -201,7 +201,7 @@ class LmdbFile implements RawStore {
   constructor({ open }: LmdbPackage, path: string, { isNew }: { isNew: boolean }) {
     this.path = path;
     this.#lastKey = isNew ? EMPTY_BYTES : null;
-    this.#lmdb = open(path, { ...OPEN_OPTIONS }) as unknown as Lmdb;
+    this.#lmdb = open(path, { ...OPEN_OPTIONS, ...CODECS }) as unknown as Lmdb;
   }
 
   view(): RawView {
@@ -331,7 +331,7 @@ class LmdbView implements RawView {
     const found = this.#lmdb.getBinaryFast(key, this.#transaction);
     if (found === undefined) return null;
     // Copy, because the next read overwrites this buffer, which is longer than it reports.
-    return briefCopy(new Uint8Array(found.buffer, found.byteOffset, this.#lmdb.lastSize));
+    return copyOf(found, 0, this.#lmdb.lastSize);
   }
 
   *range(span: RawSpan): Generator<StoreEntry, void, undefined> {
@@ -340,7 +340,7 @@ class LmdbView implements RawView {
     this.#cursors.add(cursor);
     try {
       for (let next = cursor.next(); next.done !== true; next = cursor.next()) {
-        yield { key: plain(next.value.key), value: plain(next.value.value) };
+        yield next.value;
       }
     } finally {
       if (this.#cursors.delete(cursor)) cursor.return?.();
@@ -350,6 +350,12 @@ class LmdbView implements RawView {
   count(span: RawSpan): number {
     if (compareBytes(span.from, span.to) >= 0) return 0;
     return this.#lmdb.getKeysCount(this.#lmdbSpan({ from: span.from, to: span.to }));
+  }
+
+  keyAt(span: RawSpan, offset: number): Uint8Array | null {
+    if (compareBytes(span.from, span.to) >= 0) return null;
+    const [key] = this.#lmdb.getKeys({ ...this.#lmdbSpan(span), offset, limit: 1 });
+    return key ?? null;
   }
 
   /** A cursor that is still open keeps the transaction. */
@@ -363,11 +369,6 @@ class LmdbView implements RawView {
     const bounds = { start: to, exclusiveStart: true, end: from, inclusiveEnd: true };
     return { ...bounds, reverse: true, transaction };
   }
-}
-
-/** A plain `Uint8Array` over the same bytes, because `Buffer.slice` does not copy. */
-function plain(buffer: Uint8Array): Uint8Array {
-  return new Uint8Array(buffer.buffer, buffer.byteOffset, buffer.length);
 }
 
 /** Refuses a write that would fill the disk. */

@@ -260,6 +260,7 @@ function counted(file: StoreFile, view: RawView): RawView {
     get: (key) => view.get(key),
     range: (span) => view.range(span),
     count: (span) => view.count(span),
+    keyAt: view.keyAt?.bind(view),
     release() {
       view.release();
       if (--file.views === 0) file.unused?.resolve();

@@ -19,6 +19,8 @@ export interface RawView {
   /** An iteration stays valid after `release`, but not after the store's `close`. */
   range(span: RawSpan): Iterable<StoreEntry>;
   count(span: RawSpan): number;
+  /** The key after the first `rows` of the span, or null. Absent if iterating is as quick. */
+  keyAt?: ((span: RawSpan, rows: number) => Uint8Array | null) | undefined;
   /** Called once. */
   release(): void;
 }

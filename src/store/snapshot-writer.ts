@@ -54,7 +54,7 @@ export function writeSnapshot(view: EngineView, options: SnapshotOptions): Snaps
       }
       if (length === 0) return null;
       const bytes = gathered.length === 1 ? ready : concatBytes(gathered);
-      const chunk = bytes.slice(0, chunkBytesMax);
+      const chunk = bytes.subarray(0, chunkBytesMax);
       ready = bytes.subarray(chunk.length);
       bytesWritten += chunk.length;
       return chunk;

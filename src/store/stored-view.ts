@@ -1,10 +1,11 @@
-import { EMPTY_BYTES } from '../lib/index.ts';
+import { compareBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { ANNEX_START, CATALOG, type Slots } from './annex.ts';
 import { corruptState, StoreError, storeError } from './error.ts';
 import { readInPieces, readWhole, STUB } from './large-values.ts';
+import { SHORT_KEY_BYTES_MAX } from './limits.ts';
 import { countOfTree, isLong, rangeOfTree, slotOf } from './long-keys.ts';
 import { groupOf, groupStart, type Packing, rowInBlock, type Stored, unpacked } from './packing.ts';
-import type { RawImage, RawView } from './raw-store.ts';
+import type { RawImage, RawSpan, RawView } from './raw-store.ts';
 import { checkedValue, rawKey, rawSpan, uncheckedValue } from './row.ts';
 import type {
   EngineImage,
@@ -147,6 +148,18 @@ export class StoredView implements EngineView {
     return countOfTree(this.slots, known.number, span);
   }
 
+  /** See `OrderedStore.split`. Long keys with the same start count as one. */
+  split(table: string, span: KeySpan, rows: number): Uint8Array | null {
+    this.expectOpen();
+    const known = this.#tables.get(table);
+    if (known === undefined) return null;
+    const short = (key: Uint8Array): Uint8Array => key.subarray(0, SHORT_KEY_BYTES_MAX);
+    const raw = rawSpan(known.number, { from: short(span.from), to: span.to && short(span.to) });
+    const found = this.#guard(() => keyAt(this.#raw, raw, rows));
+    const bound = found && short(found.subarray(1));
+    return bound !== null && compareBytes(bound, span.from) > 0 ? bound : null;
+  }
+
   /** The stored blocks and rows of a packed table. */
   stored(table: number): Stored {
     return {
@@ -275,4 +288,11 @@ function successorOf(key: Uint8Array): Uint8Array {
   const next = new Uint8Array(key.length + 1);
   next.set(key);
   return next;
+}
+
+function keyAt(view: RawView, span: RawSpan, rows: number): Uint8Array | null {
+  if (view.keyAt !== undefined) return view.keyAt(span, rows);
+  let passed = 0;
+  for (const { key } of view.range(span)) if (passed++ === rows) return key;
+  return null;
 }

@@ -47,6 +47,13 @@ export interface Engine {
   /** As `OrderedStore.range`; a commit during the iteration does not change what it yields. */
   range(table: string, span: RangeSpan): Iterable<StoreEntry>;
   count(table: string, span: KeySpan): number;
+  /** See `OrderedStore.split`. */
+  split(table: string, span: KeySpan, rows: number): Uint8Array | null;
+  /**
+   * The rows that reads see now, until `release` is called once. Unlike a new view, they never show
+   * a commit whose `done` is still to come.
+   */
+  hold(): { readonly rows: Pick<Engine, 'get' | 'range' | 'count' | 'split'>; release(): void };
   /**
    * Makes all changes durable, or none. An array is read at once, at about 2 µs per row. Any other
    * iterable may be read over several turns, so it must not change before `done`.

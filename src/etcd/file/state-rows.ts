@@ -12,12 +12,12 @@ export interface StateRows {
   changeOf(id: ChangeId): Change | null;
   /**
    * The keys of a range at an uncompacted revision, in order. Each comes with its last change up to
-   * that revision.
+   * that revision. Other keys that the search passes have none.
    */
   keysAt(
     range: KeyRange,
     revision: number,
-  ): Iterable<{ readonly key: Uint8Array; readonly by: ChangeId }>;
+  ): Iterable<{ readonly key: Uint8Array; readonly by: ChangeId | null }>;
   /** The last change of a key, or null if the history has none. */
   lastChangeOf(key: Uint8Array): ChangeId | null;
   /** The previous change of the same key, or null. `id` must be in the history. */
@@ -44,6 +44,8 @@ export interface HistoryEntry {
 
 /** A member's cache of key counts at uncompacted revisions. */
 export interface PastCounts {
+  /** Call before `count`. It needs the current count of the range, so that should be cached. */
+  prepareBriefly(range: KeyRange, revision: number): void;
   /** Null if `stepsMax` rows were not enough to derive the count. The next call continues. */
   count(range: KeyRange, at: { revision: number; stepsMax: number }): number | null;
   /** Records the result of a scan. */

@@ -27,7 +27,7 @@ export class Activity {
     this.#member = member;
     this.#clock = clock;
     // The first read counts all keys, which can take seconds. The member has no peers yet.
-    const { puts, deletes, ranges } = member.keys.tally;
+    const { puts, deletes, ranges } = member.tally;
     this.#before = { nowMs: clock.nowMs(), writes: puts + deletes, reads: ranges };
     this.#timer = this.#schedule();
   }
@@ -54,8 +54,8 @@ export class Activity {
   }
 
   #record(): void {
-    const { keys, state } = this.#member;
-    const { puts, deletes, ranges } = keys.tally;
+    const { tally, state } = this.#member;
+    const { puts, deletes, ranges } = tally;
     const before = this.#before;
     const now = { nowMs: this.#clock.nowMs(), writes: puts + deletes, reads: ranges };
     this.#before = now;
@@ -76,7 +76,7 @@ export class Activity {
       state.usage().usedBytes,
       this.#member.status().logBytes,
       residentBytes(),
-      keys.count,
+      state.keyCount(),
     ]);
     if (this.#points.length > pointsMax) this.#points.shift();
   }

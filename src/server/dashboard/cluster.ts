@@ -39,7 +39,7 @@ export function clusterOf(member: Member, survey: Survey, atMs: number): Cluster
     term,
     revision,
     sessions,
-    keys: member.keys.count,
+    keys: member.state.keyCount(),
     stateBytes: member.state.usage().usedBytes,
     membersHash: membersHashOf(member),
     members: rowsOf(member, survey, examination),

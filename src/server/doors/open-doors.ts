@@ -209,7 +209,7 @@ function metricSources(
     },
     state: member.state,
     isLearner: () => member.requests.isLearner,
-    keys: () => member.keys,
+    keys: () => ({ count: member.state.keyCount(), tally: member.tally }),
     quotaBytes: config.quotaBytes,
     disagreeingMembers: () => member.disagreeing.length,
     isApart: () => member.isApart,

@@ -49,6 +49,8 @@ export interface LocalState {
   openRows(): Promise<{ readonly rows: StateView; close(): void } | null>;
   /** The state's file with all applied entries. Null if none was to be had. */
   openImage(): Promise<EngineImage | null>;
+  /** Null while the keys are being counted. */
+  keyCount(): number | null;
   members(): readonly ClusterMember[];
   /** Bytes in use, also unflushed ones; the file's size; and the quota (0: unlimited). */
   usage(): EngineUsage & { readonly quotaBytes: number };
@@ -145,6 +147,7 @@ export function localStateOf(parts: FaceParts): LocalState {
       const view = state.store.view();
       return { rows: new StateView(view), close: () => view.close() };
     },
+    keyCount: () => state.longReads.keyCount(),
     openImage: () => imageOf(state),
     members: () => parts.members().map((each) => clusterMember(each, infoOf(each.memberId))),
     usage() {

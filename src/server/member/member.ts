@@ -247,6 +247,7 @@ export class Member {
       held: this.held,
       delayed: () => this.#duties.housekeeping.delayed,
       machine: () => this.#state.machine,
+      longReads: this.#state.longReads,
       hintOf: (leader) => this.#hintOf(leader),
       isApart: () => this.isApart,
       isSuspended: () => this.isSuspended,
@@ -376,10 +377,9 @@ export class Member {
     return this.#leaderChanges;
   }
 
-  /** The number of keys, and of operations since the state was opened. */
-  get keys(): { readonly count: number; readonly tally: Readonly<OperationTally> } {
-    const { keys: count, tally } = this.#state.machine;
-    return { count, tally };
+  /** The operations on keys since the state was opened. */
+  get tally(): Readonly<OperationTally> {
+    return this.#state.machine.tally;
   }
 
   /** Times that this member was late with its heartbeats as a leader. */

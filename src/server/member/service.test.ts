@@ -46,6 +46,7 @@ function doors({ leads = true } = {}) {
     held: replica,
     delayed: () => ({ mustWait: () => false, add: (_command, resume) => resume(null) }),
     machine: () => machine,
+    longReads: { answer: async () => 'stopped' },
     hintOf: (memberId) => ({ memberId, clientUrls: [] }),
     isSuspended: () => false,
     isApart: () => false,

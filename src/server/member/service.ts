@@ -22,6 +22,7 @@ import { unreachable } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Refusal, Replica } from '../../replica/index.ts';
 import { Polls, type WaitingQuery, type WatchHub } from '../../watch/index.ts';
+import type { LongReads } from '../state/long-reads.ts';
 import type { DelayedWrites } from '../upkeep/delayed-writes.ts';
 import { type AttemptDone, Forwarder, type ForwarderParts } from './forwarder.ts';
 import type { HeldCommands } from './held-commands.ts';
@@ -36,6 +37,7 @@ export interface ServiceParts {
   readonly delayed: () => Pick<DelayedWrites, 'mustWait' | 'add'>;
   /** The current machine. A snapshot replaces it. */
   readonly machine: () => KvStateMachine;
+  readonly longReads: Pick<LongReads, 'answer'>;
   /** How clients reach the leader. */
   readonly hintOf: (leader: MemberId) => LeaderHint;
   readonly status: () => MemberStatus;
@@ -244,15 +246,22 @@ function readerOf<Refused>(
   diverts?: (query: Query, reply: Reply) => boolean,
 ): (query: Query, done: (answer: Uint8Array | Refused) => void) => void {
   const { replica, machine } = parts;
-  const answerTo = (query: Query): Uint8Array => {
+  const answerTo = (query: Query): Uint8Array | null => {
     try {
-      return machine().query(query, replica.logTimeMs());
+      return machine().queryBriefly(query, replica.logTimeMs());
     } catch (error) {
       return encodeAnswer(failureOf(error, parts));
     }
   };
   const answer = (query: Query, done: Reply): void => {
-    if (diverts?.(query, done) !== true) done(answerTo(query));
+    if (diverts?.(query, done) === true) return;
+    const brief = answerTo(query);
+    if (brief !== null) return done(brief);
+    parts.longReads.answer(query).then(
+      (long) =>
+        done(typeof long === 'string' ? encodeRefusal({ type: long }, 'read', parts) : long),
+      (error: unknown) => done(encodeAnswer(failureOf(error, parts))),
+    );
   };
   return (query, done) => {
     if (query.serializable) {

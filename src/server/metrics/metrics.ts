@@ -34,7 +34,7 @@ export interface MetricSources {
   /** Bytes that the state may take; 0: no bound. */
   readonly quotaBytes: number;
   readonly quotaTally: () => Member['quotaTally'];
-  readonly keys: () => Member['keys'];
+  readonly keys: () => { readonly count: number | null; readonly tally: Member['tally'] };
   readonly watchers: () => WatcherCounts;
   /** Requests refused because of a limit of their user, since the start. */
   readonly refusedByLimit: Readonly<Record<LimitName, number>>;
@@ -213,7 +213,7 @@ function etcdGauges(sources: MetricSources): Readings {
       () => state.usage().fileBytes,
     ],
     ['etcd_mvcc_db_total_size_in_use_in_bytes', 'Bytes in use.', () => state.usage().usedBytes],
-    ['etcd_debugging_mvcc_keys_total', 'Number of keys.', () => keys().count],
+    ['etcd_debugging_mvcc_keys_total', 'Number of keys.', () => keys().count ?? Number.NaN],
     ['etcd_debugging_mvcc_watcher_total', 'Number of watchers.', () => watchers().watchers],
     ['etcd_debugging_mvcc_slow_watcher_total', 'Watchers that lag behind.', () => watchers().slow],
     [

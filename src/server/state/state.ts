@@ -41,6 +41,7 @@ import {
   writeImage,
   writeSnapshot,
 } from '../../store/index.ts';
+import { LongReads } from './long-reads.ts';
 import { pacedReader } from './paced-reader.ts';
 import { Receiving } from './receiving.ts';
 import { decodeSnapshotMeta, encodeSnapshotMeta, isStateOf } from './snapshot-meta.ts';
@@ -98,6 +99,7 @@ export interface MemberStateOptions {
  * beside the current state and replaces it atomically.
  */
 export class MemberState implements StateMachine {
+  readonly longReads: LongReads;
   readonly #options: MemberStateOptions;
   readonly #home: StateHome;
   #store: DurableStore;
@@ -127,6 +129,8 @@ export class MemberState implements StateMachine {
   private constructor(options: MemberStateOptions, home: StateHome) {
     this.#options = options;
     this.#home = home;
+    const machine = () => (this.#closing === null ? this.#machine : null);
+    this.longReads = new LongReads({ ...options, machine });
     this.#store = home.current;
     this.#machine = new KvStateMachine({
       store: this.#store,

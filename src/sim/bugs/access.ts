@@ -7,7 +7,7 @@ const run = { access: true } as const;
 /** The code that runs when a member may answer a read. */
 const CONFIRMED = `replica.readBarrier((outcome) => {
                 if (outcome.type === 'confirmed')
-                    return done(answerTo(`;
+                    return answer(`;
 
 /** Checks rights before the barrier, but reads after it. */
 const CHECKED_EARLY = `const { range } = query.query;

@@ -55,8 +55,8 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     patches: [
       {
         file: 'server/member/service.js',
-        find: "if (outcome.type === 'confirmed')\n                    return done(answerTo(",
-        put: "if (outcome.type !== 'stopped')\n                    return done(answerTo(",
+        find: "if (outcome.type === 'confirmed')\n                    return answer(",
+        put: "if (outcome.type !== 'stopped')\n                    return answer(",
       },
     ],
   },

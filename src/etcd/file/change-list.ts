@@ -1,0 +1,35 @@
+import type { ChangeId } from './state-rows.ts';
+
+const CHUNK_IDS = 256;
+const ID_BYTES = 12;
+
+/** A list of change ids that needs about 13 bytes for each, because it may hold every key. */
+export class ChangeList {
+  readonly #chunks: DataView[] = [];
+  #length = 0;
+
+  get length(): number {
+    return this.#length;
+  }
+
+  push({ revision, sub }: ChangeId): void {
+    if (this.#length % CHUNK_IDS === 0) {
+      this.#chunks.push(new DataView(new ArrayBuffer(ID_BYTES * CHUNK_IDS)));
+    }
+    const [chunk, offset] = this.#placeOf(this.#length++);
+    chunk.setUint32(offset, sub);
+    chunk.setFloat64(offset + 4, revision);
+  }
+
+  at(index: number): ChangeId {
+    const [chunk, offset] = this.#placeOf(index);
+    return { revision: chunk.getFloat64(offset + 4), sub: chunk.getUint32(offset) };
+  }
+
+  #placeOf(index: number): [DataView, number] {
+    return [
+      this.#chunks[Math.floor(index / CHUNK_IDS)] as DataView,
+      ID_BYTES * (index % CHUNK_IDS),
+    ];
+  }
+}
