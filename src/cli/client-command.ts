@@ -46,7 +46,7 @@ export interface CallerOptions extends CallOptions {
 
 /** A subcommand that talks to a cluster. */
 export function clientCommand(name: string, description: string): Command {
-  return new Command(name)
+  const command: Command = new Command(name)
     .description(description)
     .option(
       '--endpoints <LIST>',
@@ -60,6 +60,11 @@ export function clientCommand(name: string, description: string): Command {
     .option('--password <PASSWORD>', 'the password; others on this machine can read it')
     .option('--password-file <FILE>', 'holds the password; - for the first line of standard input')
     .option('--timeout <TIME>', 'how long to wait for the answer', '5s')
+    // etcdctl's name for it.
+    .addOption(new Option('--command-timeout <TIME>').hideHelp())
+    .on('option:command-timeout', (time) =>
+      command.setOptionValueWithSource('timeout', time, 'cli'),
+    )
     .addOption(
       new Option(
         '-w, --write-out <FORMAT>',
@@ -68,6 +73,7 @@ export function clientCommand(name: string, description: string): Command {
         .choices(['simple', 'json', 'json-text'])
         .default('simple'),
     );
+  return command;
 }
 
 /** A subcommand that changes something, exactly once if a session is named. */

@@ -71,6 +71,8 @@ describe('a snapshot of etcd', () => {
       bytes: 77_824,
       hash: 'b68a1a09',
       sha256,
+      totalKey: 497,
+      totalSize: 77_824,
     });
   });
 
@@ -182,6 +184,11 @@ describe("the spellings of etcd's tools", () => {
     ]);
   });
 
+  test('-w fields prints their fields', async () => {
+    const { output } = await typed('--command-timeout 1m -w fields snapshot status DIR/etcd.db');
+    expect(output).toBe(`"Hash" : ${0xb68a1a09}\n"Revision" : 16\n"Keys" : 497\n"Size" : 77824\n`);
+  });
+
   test('restore and save, with flags first and values for switches', async () => {
     write('copy.db', bytes.subarray(0, -32));
     const restore = '--data-dir DIR/spelt --wal-dir DIR/wal snapshot restore DIR/copy.db';
@@ -194,10 +201,13 @@ describe("the spellings of etcd's tools", () => {
     await typed(`--endpoints ${server.clientUrls[0]} snapshot save DIR/ours.snap`);
     const { output } = await typed('-w table snapshot status DIR/ours.snap');
     expect(output).toMatch(/^\| [0-9a-f]{32} \| +16 \| +245 \| +[\d.]+ kB \|$/m);
+    const json = JSON.parse((await typed('-w json snapshot status DIR/ours.snap')).output);
+    expect(json).toMatchObject({ hash: json.state_hash, totalKey: 245, totalSize: json.bytes });
   });
 
   test.each([
     ['--user a put snapshot save', "unknown flag '--user' here"],
+    ['--command-timeout soon snapshot save DIR/f', "'soon' is not a duration"],
     ['--data-dri=x snapshot restore f', "did you mean '--data-dir'"],
   ])('%s is refused', async (line, text) => {
     expect(await typed(line)).toMatchObject({

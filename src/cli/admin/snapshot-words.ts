@@ -2,13 +2,23 @@ import type { DatabaseSummary, SnapshotSummary } from '../../server/internal.ts'
 import { oneLine } from '../exit.ts';
 import { id, type OutputFormat } from '../output.ts';
 
-export type StatusFormat = OutputFormat | 'table';
+export type StatusFormat = OutputFormat | 'table' | 'fields';
+
+/** The values that `etcdutl snapshot status` prints. */
+interface Totals {
+  /** The CRC of an etcd file, or our state hash in hex. */
+  readonly hash: number | string;
+  readonly revision: number;
+  readonly keys: number;
+  readonly bytes: number;
+}
 
 /** The summary of a verified snapshot. */
 export function summaryText(file: string, summary: SnapshotSummary, format: StatusFormat): string {
   const { position, keys, bytes } = summary;
-  if (format === 'table')
-    return table({ hash: position.stateHash, revision: position.revision, keys, bytes });
+  const totals = { hash: position.stateHash, revision: position.revision, keys, bytes };
+  if (format === 'table') return table(totals);
+  if (format === 'fields') return fields(totals);
   return format.startsWith('json')
     ? `${JSON.stringify(summaryJson(summary))}\n`
     : line(file, summary);
@@ -45,6 +55,9 @@ function summaryJson({ position, ...summary }: SnapshotSummary): object {
     cluster_id: id(summary.clusterId),
     state_hash: position.stateHash,
     sha256: summary.sha256,
+    hash: position.stateHash,
+    totalKey: summary.keys,
+    totalSize: summary.bytes,
   };
 }
 
@@ -52,10 +65,12 @@ function summaryJson({ position, ...summary }: SnapshotSummary): object {
 export function databaseText(file: string, summary: DatabaseSummary, format: StatusFormat): string {
   const { revision, compactRevision, changes, leases, rows, bytes, sha256 } = summary;
   const hash = summary.hash.toString(16);
-  if (format === 'table') return table({ hash, revision, keys: rows, bytes });
+  const totals = { hash: summary.hash, revision, keys: rows, bytes };
+  if (format === 'table') return table(totals);
+  if (format === 'fields') return fields(totals);
   if (format === 'json') {
     const counts = { revision, compact_revision: compactRevision, changes, leases, rows, bytes };
-    return `${JSON.stringify({ ...counts, hash, sha256 })}\n`;
+    return `${JSON.stringify({ ...counts, hash, sha256, totalKey: rows, totalSize: bytes })}\n`;
   }
   const words = [
     oneLine(file),
@@ -72,10 +87,16 @@ export function databaseText(file: string, summary: DatabaseSummary, format: Sta
   return `${words.join('  ')}\n`;
 }
 
+function fields({ hash, revision, keys, bytes }: Totals): string {
+  return Object.entries({ Hash: hash, Revision: revision, Keys: keys, Size: bytes })
+    .map(([name, value]) => `"${name}" : ${JSON.stringify(value)}\n`)
+    .join('');
+}
+
 /** The columns and frame of `etcdutl snapshot status -w table`. */
-function table(row: { hash: string; revision: number; keys: number; bytes: number }): string {
+function table(row: Totals): string {
   const cells = {
-    HASH: row.hash,
+    HASH: row.hash.toString(16),
     REVISION: `${row.revision}`,
     'TOTAL KEYS': `${row.keys}`,
     'TOTAL SIZE': decimalSize(row.bytes),

@@ -32,7 +32,15 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
 }
 
 /** Scripts pass these to etcd's tools, where they do not change the result either. */
-const UNUSED_FLAGS = ['endpoints', 'cacert', 'cert', 'key', 'timeout', 'initial-memory-map-size'];
+const UNUSED_FLAGS = [
+  'endpoints',
+  'cacert',
+  'cert',
+  'key',
+  'timeout',
+  'command-timeout',
+  'initial-memory-map-size',
+];
 
 function withUnusedFlags(command: Command): Command {
   for (const name of UNUSED_FLAGS) command.addOption(new Option(`--${name} <VALUE>`).hideHelp());
@@ -48,8 +56,8 @@ function statusCommand(host: Host, finish: (code: ExitCode) => void): Command {
     .description('Verifies a snapshot and says what it holds.')
     .argument('<file>', 'the snapshot')
     .addOption(
-      new Option('-w, --write-out <FORMAT>', 'simple, json or table')
-        .choices(['simple', 'json', 'table'])
+      new Option('-w, --write-out <FORMAT>', 'simple, json, table or fields')
+        .choices(['simple', 'json', 'table', 'fields'])
         .default('simple'),
     )
     .addHelpText('after', STATUS_EXAMPLES)
