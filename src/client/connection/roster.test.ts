@@ -57,6 +57,23 @@ describe('the roster', () => {
     expect(roster.find(hint, 10)).toBe(second);
   });
 
+  it('follows one hint to a member that failed before the last leader did', () => {
+    const roster = rosterOf(3, false);
+    const first = roster.next(0);
+    roster.met(first, 9n);
+    roster.served(first);
+    roster.failed(first, 0);
+    const second = roster.next(0);
+    roster.served(second);
+    const hint = { memberId: 9n, clientUrls: [] };
+    expect(roster.find(hint, 400)).toBeNull();
+    roster.failed(second, 500);
+    expect(roster.find(hint, 510)).toBe(first);
+    roster.failed(first, 520);
+    roster.failed(second, 530);
+    expect(roster.find(hint, 540)).toBeNull();
+  });
+
   it('learns members from hints only if it may, and skips addresses it cannot use', () => {
     const hint = { memberId: 9n, clientUrls: ['ftp://x:1', 'http://m.1:5', 'http://new:5'] };
     expect(rosterOf(1, false).find(hint, 0)).toBeNull();

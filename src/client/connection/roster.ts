@@ -28,6 +28,10 @@ export class Roster {
   /** The application requires TLS, so hints to plain endpoints are ignored. */
   readonly #tlsOnly: boolean;
   #uses = 0;
+  /** The member that gave the last answer; null once it has failed. */
+  #serving: Place | null = null;
+  /** When a serving member last failed; null if none has. */
+  #outageMs: number | null = null;
 
   /** `discover`: follow hints to members outside `endpoints`. */
   constructor(options: {
@@ -60,7 +64,7 @@ export class Roster {
   /** The hinted leader's address; null if it is unknown, unusable or failed recently. */
   find(hint: LeaderHint, nowMs: number): Place | null {
     for (const place of this.#places.values()) {
-      if (place.memberId === hint.memberId && this.#healthy(place, nowMs)) return place;
+      if (place.memberId === hint.memberId && this.#mayLead(place, nowMs)) return place;
     }
     // It may have been started again under another address.
     if (!this.#discover) return null;
@@ -69,7 +73,7 @@ export class Roster {
       if (endpoint === null || (this.#tlsOnly && !endpoint.tls)) continue;
       const place = this.#places.get(endpointText(endpoint)) ?? this.#add(endpoint, false);
       place.isSpare = false;
-      if (this.#healthy(place, nowMs)) return place;
+      if (this.#mayLead(place, nowMs)) return place;
     }
     return null;
   }
@@ -100,11 +104,22 @@ export class Roster {
   /** Records that the member was unreachable, silent, or sent invalid data. */
   failed(place: Place, nowMs: number): void {
     place.failedAtMs = nowMs;
+    if (place !== this.#serving) return;
+    this.#serving = null;
+    this.#outageMs = nowMs;
   }
 
   /** Records a successful answer. */
   served(place: Place): void {
     place.failedAtMs = null;
+    this.#serving = place;
+  }
+
+  /** Followers name a dead leader for a while. A member that failed before it may be back. */
+  #mayLead(place: Place, nowMs: number): boolean {
+    const { failedAtMs } = place;
+    if (failedAtMs !== null && this.#outageMs !== null && failedAtMs < this.#outageMs) return true;
+    return this.#healthy(place, nowMs);
   }
 
   #healthy(place: Place, nowMs: number): boolean {
