@@ -98,6 +98,7 @@ export function nodeExchange(
       response.on('drain', () => handlers.onDrain());
       const onStopping = (): void => handlers.onStopping?.();
       stopping?.addEventListener('abort', onStopping);
+      if (stopping?.aborted) queueMicrotask(onStopping);
       response.on('close', () => {
         stopping?.removeEventListener('abort', onStopping);
         holding.close();

@@ -59,8 +59,10 @@ export const GRPC_LIMITS = {
   keepaliveMs: 30_000,
   /** How long a client may go on sending after its call was answered, or after GOAWAY. */
   lingerMs: 1_000,
-  /** How long `close` lets open calls finish. */
-  closeMs: 2_000,
+  /** How long `close` accepts calls of a client that does not confirm the first GOAWAY. */
+  lastCallMs: 1_000,
+  /** How long `close` lets open calls finish. The last one gets a whole default request timeout. */
+  closeMs: 6_000,
   /** Compressed messages that are inflated at the same time: half of Node's threads. */
   inflationsMax: 2,
 } as const;

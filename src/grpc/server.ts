@@ -124,7 +124,12 @@ class SocketGrpcServer implements GrpcServer {
       const timer = clock.setTimer(limits.closeMs, () => {
         for (const connection of [...this.#connections]) connection.destroy();
       });
+      // Without the final GOAWAY, a client cannot know that its unread calls are safe to retry.
+      const refusing = clock.setTimer(limits.lastCallMs, () => {
+        for (const connection of [...this.#connections]) connection.refuse();
+      });
       this.#onEmpty = () => {
+        refusing.cancel();
         timer.cancel();
         resolve();
       };

@@ -234,6 +234,7 @@ async function openServer(parts: Parts): Promise<Server> {
   // Closed first, so that pending requests are answered while the doors are still open.
   closers.add(() => member.close());
   closers.add(closeTimes);
+  closers.add(() => member.administration.sayFarewell(links()?.connectedPeers() ?? []));
   // The member may have become leader again while calls were draining.
   closers.add(() => member.handOver());
   closers.add(() => doors.drain());

@@ -88,7 +88,7 @@ export class Http2Connection implements StreamHost {
   #state: 'open' | 'draining' | 'closing' | 'closed' = 'open';
   /** `stop` was called. */
   #isStopping = false;
-  /** The client has seen our GOAWAY, so streams above #lastStreamId are not served. */
+  /** After the final GOAWAY, streams above #lastStreamId are not served. */
   #isRefusing = false;
   /** The first frame, which must be SETTINGS, has come. */
   #isGreeted = false;
@@ -394,7 +394,7 @@ export class Http2Connection implements StreamHost {
       return;
     }
     if (payload[7] === KEEPALIVE_PING[7]) this.#lifeline.answered();
-    else if (payload[7] === DRAIN_PING[7] && this.#state === 'draining') this.#refuse();
+    else if (payload[7] === DRAIN_PING[7] && this.#state === 'draining') this.refuse();
     else this.#guard.count('ignored');
   }
 
@@ -426,9 +426,9 @@ export class Http2Connection implements StreamHost {
     throw new Http2Error('PROTOCOL_ERROR', 'a frame on a stream that is not open');
   }
 
-  /** Sends the final GOAWAY after the client has seen the first. */
-  #refuse(): void {
-    if (this.#isRefusing) return;
+  /** Sends the final GOAWAY, after `stop` has sent the first. */
+  refuse(): void {
+    if (this.#isRefusing || this.#isDeaf) return;
     this.#isRefusing = true;
     this.sender.goaway(this.#lastStreamId, 'NO_ERROR', '');
     this.#maybeFinish();

@@ -229,6 +229,21 @@ describe('the end of a connection', () => {
     await closing;
   });
 
+  test('names the last call to a silent client, and gives it a whole request timeout', async () => {
+    const { wire, server, clock, streams } = fixture();
+    const client = wire();
+    client.feed(GREETING, openCall(1), frame('DATA', END_STREAM, 1));
+    const closing = server.close();
+    clock.advance(1_000);
+    expect(goaways(await client.frames())).toEqual([2 ** 31 - 1, 1]);
+    clock.advance(4_999);
+    streams[0]?.end(null);
+    expect(await client.statuses()).toEqual({ 1: '0' });
+    expect(client.hasEnded).toBe(true);
+    client.cut();
+    await closing;
+  });
+
   test('is cut after closeMs, and nothing is left running', async () => {
     const { wire, server, clock, events } = fixture({ closeMs: 500 });
     const client = wire();

@@ -17,7 +17,9 @@ export const DOOR_LIMITS = {
   /** Requests that a client may send ahead on a connection of HTTP/1.1. */
   pipelinedMax: 256,
   /** How long requests over HTTP/1.1 may go on when the port is being closed. */
-  closeMs: 2_000,
+  closeMs: 6_000,
+  /** An idle connection then stays open this long, because a request may be on its way. */
+  lastRequestMs: 200,
   /** At most one log line about bad connections in this time. */
   logIntervalMs: 10_000,
 } as const;
@@ -61,8 +63,10 @@ export const FORWARD_LIMITS = {
   messageItemsMax: 10_000,
   /** A request that found no leader is retried after this long. */
   retryMs: 50,
-  /** Time for a connected former leader to answer forwarded commands. */
-  lateAnswerMs: 500,
+  /** A stopping member waits this long for its peers to confirm its farewell. */
+  farewellMs: 2_000,
+  /** Time between two checks for those confirmations. */
+  farewellLookMs: 2,
   /** An answer waits this long for this member to apply its command, and is then sent anyway. */
   applyWaitMs: 1_000,
 } as const;

@@ -253,13 +253,26 @@ describe('the door', () => {
     await drained;
   });
 
+  test('drains: a connection that was kept alive gets one more answer, not a reset', async () => {
+    const http: RequestListener = (request, response) => response.end(request.url);
+    const { port, door } = await open({ clock: new ManualClock() }, http);
+    const socket = await dial(port);
+    socket.write('GET /first HTTP/1.1\r\nhost: x\r\n\r\n');
+    await once(socket, 'data');
+    const drained = door.drain();
+    socket.write('GET /last HTTP/1.1\r\nhost: x\r\n\r\n');
+    expect(await rest(socket)).toMatch(/connection: close[\s\S]*\/last/i);
+    await drained;
+  });
+
   test('drains for a limited time', async () => {
     const { port, door } = await open({ closeMs: 20 }, () => {});
     const busy = await dial(port);
     busy.write('GET /never HTTP/1.1\r\nhost: x\r\n\r\n');
+    const received = rest(busy);
     await door.drain();
     await door.close();
-    expect(await rest(busy)).toBe('');
+    expect(await received).toBe('');
   });
 
   test('closes: connections that are not gRPC are cut, and the port is free again', async () => {

@@ -250,7 +250,7 @@ class SniffingDoor implements Door {
     this.#listener.close();
     for (const socket of [...this.#sockets.keys()]) {
       const response = this.#answering.get(socket);
-      if (response === undefined) socket.destroy();
+      if (response === undefined) this.#awaitLastRequest(socket);
       else response.shouldKeepAlive = false;
     }
     if (this.#sockets.size === 0) return;
@@ -261,6 +261,18 @@ class SniffingDoor implements Door {
         resolve();
       };
     });
+  }
+
+  /** HTTP/1.1 can announce the close only in an answer. Without that, a request sees a reset. */
+  #awaitLastRequest(socket: Socket): void {
+    this.#sockets.get(socket)?.cancel();
+    const timer = this.#clock.setTimer(this.#limits.lastRequestMs, () => {
+      // After a pause of this process, timers run before the sockets are read.
+      this.#clock.defer(() => {
+        if (!this.#answering.has(socket)) socket.destroySoon();
+      });
+    });
+    this.#sockets.set(socket, timer);
   }
 
   close(): Promise<void> {
@@ -375,8 +387,9 @@ class SniffingDoor implements Door {
     request.on('end', () => timer.cancel());
     response.on('close', () => {
       if (this.#answering.get(socket) === response) this.#answering.delete(socket);
-      if (this.#draining !== null) socket.end();
-      else if (this.#sockets.has(socket)) this.#watch(socket, httpIdleMs);
+      if (!this.#sockets.has(socket)) return;
+      if (this.#draining === null) this.#watch(socket, httpIdleMs);
+      else this.#awaitLastRequest(socket);
     });
   }
 

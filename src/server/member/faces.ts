@@ -70,6 +70,8 @@ export interface MemberAdministration {
   campaign(): void;
   /** Starts a leadership transfer. False if this member cannot transfer to that target. */
   transferLeadership(to: bigint): boolean;
+  /** Ends the peers' forwarding to this member, before it is closed. */
+  sayFarewell(peers: readonly bigint[]): Promise<void>;
   /** The state as an etcd file. Damage rejects with a StoreError, and stops the member. */
   openDatabase(options: { readonly signal: AbortSignal }): Promise<DatabaseFile>;
   /** Reads applied entries for a backup. Null begins at the first mark. */

@@ -23,6 +23,7 @@ class World {
   hasLinks = true;
   /** True: messages are taken and lost. */
   loses = false;
+  delayMs = 0;
   /** The executed commands, in order. */
   readonly executed: string[] = [];
   readonly members = new Map<MemberId, Forwarder>();
@@ -66,7 +67,10 @@ class World {
 
   #send(message: Forward | ForwardReply): boolean {
     if (!this.hasLinks) return false;
-    if (!this.loses) this.clock.defer(() => this.members.get(message.to)?.receive(message));
+    if (this.loses) return true;
+    const deliver = () => this.members.get(message.to)?.receive(message);
+    if (this.delayMs === 0) this.clock.defer(deliver);
+    else this.clock.setTimer(this.delayMs, deliver);
     return true;
   }
 
@@ -222,20 +226,61 @@ test('a new leader ends at once what was given to one that is out of reach', () 
   expect(answers).toEqual(['leadershipLost']);
 });
 
-test('a former leader that is connected may still answer, for a while', () => {
+test('a former leader may answer late, for as long as it is connected', () => {
   const world = new World();
   const silent = givenToFormerLeader(world);
   const late = new World();
   const answers = givenToFormerLeader(late);
   for (const { members } of [world, late]) members.get(2n)?.leaderChanged();
+  late.clock.advance(900);
   const reply = { id: 7 * 2 ** 20, answer: utf8Bytes('done given') };
   const message = { type: 'forwardReply', from: 1n, to: 2n, appliedIndex: null } as const;
   late.members.get(2n)?.receive({ ...message, answers: [reply] });
   expect(answers).toEqual(['done given']);
-  world.clock.advance(400);
-  expect(silent).toEqual([]);
   world.clock.advance(200);
+  expect(silent).toEqual([]);
+  world.hasLinks = false;
+  world.clock.advance(50);
   expect(silent).toEqual(['leadershipLost']);
+});
+
+/** Stops member 1, which has led. Returns the time that its farewell took. */
+async function stopFirst({ members, clock }: World): Promise<number> {
+  let isOver = false;
+  members.get(1n)?.leaderChanged();
+  const said = members
+    .get(1n)
+    ?.sayFarewell([2n])
+    .then(() => {
+      isOver = true;
+    });
+  while (!isOver && clock.nowMs() < 10_000) {
+    clock.advance(1);
+    await Promise.resolve();
+  }
+  await said;
+  members.get(1n)?.close();
+  return clock.nowMs();
+}
+
+test('a member that stops answers commands on their way, and gets no later ones', async () => {
+  const world = new World();
+  world.delayMs = 100;
+  const early = world.ask(2n, 'early');
+  expect(await stopFirst(world)).toBeLessThan(450);
+  expect(early).toEqual(['done early']);
+  // Member 2 has not heard of the next leader yet.
+  const late = world.ask(2n, 'late');
+  world.clock.advance(300);
+  Object.assign(world, { leader: 2n, term: 2, hasLinks: false });
+  world.members.get(2n)?.leaderChanged();
+  expect(late).toEqual(['done late']);
+});
+
+test('a peer that does not answer a farewell delays a stop for a limited time', async () => {
+  const world = new World({ farewellMs: 300 });
+  world.loses = true;
+  expect(await stopFirst(world)).toBeCloseTo(300, -2);
 });
 
 test('an answer of somebody who was not asked, or to another id, is not taken', () => {

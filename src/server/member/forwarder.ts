@@ -1,11 +1,14 @@
 import type { KvService, Query, Reply } from '../../api/index.ts';
-import type { Clock, Random, Timer } from '../../io/index.ts';
+import { type Clock, type Random, sleep, type Timer } from '../../io/index.ts';
 import { assert, equalBytes, IntMap, rethrow } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Backlog } from '../../replica/index.ts';
 import type { Forward, ForwardAnswer, ForwardReply } from '../../transport/index.ts';
 import { FORWARD_LIMITS, type ForwardLimits } from '../base/limits.ts';
 import { refusesOversized } from './oversized.ts';
+
+/** Asks a peer to forward nothing more to the sender. Every member refuses it as a command. */
+const FAREWELL = Uint8Array.of(0, 1, 0x7f, 0);
 
 /** Gets the encoded answer of a local attempt; null if nothing happened for lack of a leader. */
 export type AttemptDone = (answer: Uint8Array | null) => void;
@@ -114,6 +117,11 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   #nextId: number | null = null;
   /** The age of the oldest pending command at the last look. */
   #ageMs = 0;
+  /** Ids of this member's unanswered farewells, by peer. */
+  readonly #farewells = new Map<MemberId, number>();
+  /** The last term whose leader has said farewell; null if none has. */
+  #leftTerm: number | null = null;
+  #hasLed = false;
   #isFlushing = false;
   #timer: Timer | null = null;
   #isClosed = false;
@@ -156,20 +164,20 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
 
   /**
    * The leader changed or became unknown. A former leader answers every forwarded command, even if
-   * it can no longer commit it. If it is still connected, its answers get a little time to arrive.
+   * it can no longer commit it. So its answers are awaited while it is connected.
    */
   leaderChanged(): void {
-    const { leadership, clock, isConnected, refusals } = this.#parts;
+    const { leadership, memberId, isConnected, refusals } = this.#parts;
     const { leader, term } = leadership();
     if (leader === null) return;
+    this.#hasLed ||= leader === memberId;
     const refusal = refusals.leadershipLost;
-    const endMs = clock.nowMs() + this.#limits.lateAnswerMs;
     for (const pending of this.#pending.values()) {
-      const { id, deadlineMs } = pending;
+      const { id } = pending;
       if (pending.term >= term || pending.refusal === refusal) continue;
       if (pending.answer !== null) continue;
       if (!isConnected(pending.leader)) this.#end(id, refusal);
-      else Object.assign(pending, { refusal, deadlineMs: Math.min(deadlineMs, endMs) });
+      else pending.refusal = refusal;
     }
     for (const attempt of this.#waiting.splice(0)) attempt();
   }
@@ -178,6 +186,27 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   settle(command: Uint8Array, answer: Uint8Array): void {
     for (const pending of this.#pending.values()) {
       if (equalBytes(pending.command, command)) this.#end(pending.id, answer);
+    }
+  }
+
+  /**
+   * Call this before `close`. A slow peer may still take this member for the leader, and its
+   * commands would end as unknown. Farewells share a connection with commands and answers. So the
+   * first reply follows the peer's last command, and the second proves that it has all answers.
+   */
+  async sayFarewell(peers: readonly MemberId[]): Promise<void> {
+    const { memberId: from, clock, send, isConnected, mayTellIndex } = this.#parts;
+    if (!this.#hasLed || !mayTellIndex()) return;
+    const endMs = clock.nowMs() + this.#limits.farewellMs;
+    const isOpen = (): boolean =>
+      this.#serving > 0 || [...this.#farewells.keys()].some(isConnected);
+    for (let round = 0; round < 2; round++) {
+      for (const to of peers) {
+        const firstId = this.#takeIds(1);
+        const isSent = send({ type: 'forward', from, to, firstId, commands: [FAREWELL] });
+        if (isSent) this.#farewells.set(to, firstId);
+      }
+      while (isOpen() && clock.nowMs() < endMs) await sleep(clock, this.#limits.farewellLookMs);
     }
   }
 
@@ -251,6 +280,9 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     const endMs = this.#parts.clock.nowMs() + this.#limits.applyWaitMs;
     for (const { id, answer } of message.answers) {
       const pending = this.#pending.get(id);
+      if (pending === undefined && this.#farewells.get(message.from) === id) {
+        this.#farewells.delete(message.from);
+      }
       if (pending === undefined || pending.leader !== message.from) continue;
       if (answer === null) {
         this.#pending.delete(id);
@@ -277,6 +309,10 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   }
 
   #serve({ from, firstId, commands }: Forward): void {
+    if (commands[0] !== undefined && equalBytes(commands[0], FAREWELL)) {
+      const { leader, term } = this.#parts.leadership();
+      if (leader === from) this.#leftTerm = term;
+    }
     this.#parts.expectCommit(from);
     this.#serving += commands.length;
     for (const [i, command] of commands.entries()) {
@@ -320,7 +356,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     for (const part of partsOf(queue, ({ command }) => command.length, this.#limits)) {
       const commands = part.map(({ command }) => command);
       const firstId = this.#takeIds(commands.length);
-      const isElsewhere = leader !== null && leader !== memberId;
+      const isElsewhere = leader !== null && leader !== memberId && term !== this.#leftTerm;
       if (
         !isElsewhere ||
         !send({ type: 'forward', from: memberId, to: leader, firstId, commands })
@@ -367,12 +403,14 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
 
   /** Fails expired requests and retries the rest. */
   #look(): void {
-    const { clock, requestTimeoutMs } = this.#parts;
+    const { clock, requestTimeoutMs, refusals, isConnected } = this.#parts;
     const nowMs = clock.nowMs();
     this.#ageMs = 0;
-    for (const { id, deadlineMs, refusal, answer } of this.#pending.values()) {
+    for (const { id, leader, deadlineMs, refusal, answer } of this.#pending.values()) {
       if (deadlineMs <= nowMs) this.#end(id, answer ?? refusal);
-      else if (answer === null) this.#ageMs ||= nowMs + requestTimeoutMs - deadlineMs;
+      else if (answer !== null) continue;
+      else if (refusal === refusals.leadershipLost && !isConnected(leader)) this.#end(id, refusal);
+      else this.#ageMs ||= nowMs + requestTimeoutMs - deadlineMs;
     }
     for (const attempt of this.#waiting.splice(0)) attempt();
     if (this.#pending.size > 0) this.#arm();

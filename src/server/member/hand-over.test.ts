@@ -10,6 +10,11 @@ async function handedOver(options: {
   successors: readonly MemberId[];
   connected: readonly MemberId[];
   able: readonly MemberId[];
+  /** An heir campaigns from this time on. */
+  readyMs?: number;
+  electionMs?: number;
+  /** Time between two turns of the process. */
+  turnMs?: number;
 }): Promise<{ asked: MemberId[]; leader: MemberId | null; tookMs: number }> {
   const clock = new ManualClock();
   const asked: MemberId[] = [];
@@ -23,10 +28,10 @@ async function handedOver(options: {
     isConnected: (id) => options.connected.includes(id),
     leader: () => leader,
     transferTo: (heir) => {
-      asked.push(heir);
-      if (options.able.includes(heir)) {
+      if (asked.at(-1) !== heir) asked.push(heir);
+      if (options.able.includes(heir) && clock.nowMs() >= (options.readyMs ?? 0)) {
         leader = null;
-        clock.setTimer(30, () => {
+        clock.setTimer(options.electionMs ?? 30, () => {
           leader = heir;
         });
       }
@@ -38,7 +43,7 @@ async function handedOver(options: {
   });
   for (let i = 0; i < 1_000 && !isOver; i++) {
     await Promise.resolve();
-    if (!isOver) clock.advance(10);
+    if (!isOver) clock.advance(options.turnMs ?? 10);
   }
   await done;
   return { asked, leader, tookMs: clock.nowMs() };
@@ -55,7 +60,16 @@ test('if one does not take over, the next one is asked', async () => {
   const all = { successors: [2n, 3n], connected: [2n, 3n], able: [3n] };
   const { asked, leader, tookMs } = await handedOver(all);
   expect([asked, leader]).toEqual([[2n, 3n], 3n]);
-  expect(tookMs).toBeLessThan(600);
+  expect(tookMs).toBeLessThan(1_100);
+});
+
+test.for([
+  ['a slow heir gets no rival', { readyMs: 900 }],
+  ['a pause of the leader does not count against the heir', { readyMs: 1_500, turnMs: 400 }],
+  ['the former leader stays for a slow election', { electionMs: 2_500 }],
+] as const)('%s', async ([, slow]) => {
+  const all = { successors: [2n, 3n], connected: [2n, 3n], able: [2n, 3n], ...slow };
+  expect(await handedOver(all)).toMatchObject({ asked: [2n], leader: 2n });
 });
 
 test('it ends in time when nobody takes over', async () => {
@@ -65,8 +79,8 @@ test('it ends in time when nobody takes over', async () => {
     connected: successors,
     able: [],
   });
-  expect([asked, leader]).toEqual([[2n, 3n, 4n, 5n], 1n]);
-  expect(tookMs).toBeLessThan(2_100);
+  expect([asked, leader]).toEqual([[2n, 3n, 4n], 1n]);
+  expect(tookMs).toBeLessThan(3_100);
   const alone = { successors: [2n], connected: [], able: [] };
   expect(await handedOver(alone)).toMatchObject({ asked: [], tookMs: 0 });
 });

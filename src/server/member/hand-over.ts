@@ -9,36 +9,33 @@ export interface HandOverParts {
   readonly successors: () => readonly MemberId[];
   readonly isConnected: (member: MemberId) => boolean;
   readonly leader: () => MemberId | null;
-  /** Returns false if the transfer is not possible. */
+  /** Starts a transfer, or continues it. Returns false if it is not possible. */
   readonly transferTo: (heir: MemberId) => boolean;
   readonly isClosing: () => boolean;
 }
 
 /**
  * Transfers leadership, so that writes pause for a round trip instead of an election. Tries the
- * connected member with the longest log first, and the next one after half an election timeout.
- * Resolves when another member leads or none can, within two election timeouts.
+ * connected member with the longest log first. Resolves when another member leads or none can,
+ * within three election timeouts.
  */
 export async function handOver(parts: HandOverParts): Promise<void> {
-  const { clock, timing, successors, isConnected, transferTo, isClosing } = parts;
-  const endMs = clock.nowMs() + 2 * timing.electionTimeoutMs;
+  const { memberId, clock, timing, successors, isConnected, leader, transferTo, isClosing } = parts;
+  const endMs = clock.nowMs() + 3 * timing.electionTimeoutMs;
+  const isOpen = (): boolean =>
+    (leader() ?? memberId) === memberId && !isClosing() && clock.nowMs() < endMs;
   const tried = new Set<MemberId>();
-  while (!isClosing() && clock.nowMs() < endMs) {
+  while (isOpen()) {
     const heir = successors().find((id) => !tried.has(id) && isConnected(id));
-    if (heir === undefined || !transferTo(heir)) return;
+    if (heir === undefined) return;
     tried.add(heir);
-    await anotherLeads(parts, Math.min(endMs, clock.nowMs() + timing.electionTimeoutMs / 2));
-  }
-}
-
-/** Resolves when another member leads, when this one is closed, and at `endMs`. */
-async function anotherLeads(parts: HandOverParts, endMs: number): Promise<void> {
-  const { memberId, clock, timing, leader, isClosing } = parts;
-  const isOver = (): boolean => {
-    const isElsewhere = leader() !== null && leader() !== memberId;
-    return isElsewhere || isClosing() || clock.nowMs() >= endMs;
-  };
-  while (!isOver()) {
-    await sleep(clock, timing.tickMs);
+    // A slow heir gets a whole timeout, because a second candidate would split the vote. Only ticks
+    // count, so a pause of this process uses up none of that time.
+    for (let waitedMs = 0; isOpen() && isConnected(heir); waitedMs += timing.tickMs) {
+      // Without a leader, the election has begun, and may need this member's vote.
+      const leads = leader() === memberId;
+      if (leads && (waitedMs >= timing.electionTimeoutMs || !transferTo(heir))) break;
+      await sleep(clock, timing.tickMs);
+    }
   }
 }

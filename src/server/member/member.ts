@@ -15,7 +15,7 @@ import type { Lineage, Transport, TransportHandlers } from '../../transport/inde
 import type { Wal } from '../../wal/index.ts';
 import type { WatchHub } from '../../watch/index.ts';
 import type { MemberChanges } from '../membership/member-changes.ts';
-import { MemberRemovedError, removalOf } from '../membership/removed.ts';
+import { MemberRemovedError, removalOf, stayMs } from '../membership/removed.ts';
 import { Roster } from '../membership/roster.ts';
 import { MemberState } from '../state/state.ts';
 import { accessView } from './access-view.ts';
@@ -215,8 +215,7 @@ export class Member {
       known: () => this.#state.machine.members,
       first: firstRecords(this.#options),
       onChange: (members) => onMembers?.(members),
-      // A removed leader first has to tell the others that it is gone.
-      onRemoved: () => this.#removed(config.timing.electionTimeoutMs),
+      onRemoved: () => this.#removed(stayMs(this.#leader, config)),
     });
   }
 
@@ -298,6 +297,7 @@ export class Member {
       defragment: () => this.#state.defragment(),
       campaign: () => this.#replica.campaign(),
       transferLeadership: (to) => this.#replica.transferLeadership(to),
+      sayFarewell: (peers) => this.#forwarder.sayFarewell(peers),
       openDatabase: (asked) => this.#snapshots.openDatabase(asked),
       followLog: (fromIndex) => this.#snapshots.followLog(fromIndex),
     };

@@ -27,3 +27,14 @@ export function removalOf(memberId: MemberId): readonly [request: Uint8Array, re
   const request = encodeMemberRequest({ type: 'remove', memberId });
   return [request, encodeMemberReply({ type: 'changed', memberId })];
 }
+
+/**
+ * How long a removed member stays before it begins to stop. A leader first has to tell the others.
+ * A follower sends its clients away at once, while the leader still answers their last calls.
+ */
+export function stayMs(
+  leader: MemberId | null,
+  own: { readonly memberId: MemberId; readonly timing: { readonly electionTimeoutMs: number } },
+): number {
+  return leader === null || leader === own.memberId ? own.timing.electionTimeoutMs : 0;
+}
