@@ -8,7 +8,7 @@ import {
 } from './membership.ts';
 import type { Message } from './message.ts';
 import type { Progress } from './progress.ts';
-import { quorumValue } from './quorum.ts';
+import { quorumValue, voteResult } from './quorum.ts';
 import { expireReads, handleReadConfirmation, handleReadIndex } from './read-index.ts';
 import {
   advanceCommit,
@@ -20,6 +20,9 @@ import {
 import { becomeFollower } from './roles.ts';
 import type { LeaderRole, State } from './state.ts';
 import { maybeTimeoutNow, sendTimeoutNow, tickTransfer } from './transfer.ts';
+
+/** Election timeouts for which a leader that nobody can replace waits for its quorum. */
+const IRREPLACEABLE_TIMEOUTS = 3;
 
 /** A new leader appends an empty entry, which commits the entries of earlier terms. Raft §8. */
 export function startLeading(state: State, role: LeaderRole): void {
@@ -106,9 +109,22 @@ export function tickLeader(state: State, role: LeaderRole): void {
   settle(state, role);
 }
 
-/** CheckQuorum: true when no quorum answered within an election timeout. Thesis §6.2. */
+/** CheckQuorum: true when no quorum answered in time. Thesis §6.2. */
 function lostQuorum(state: State, role: LeaderRole): boolean {
-  return unheardTicks(state, role) >= state.settings.electionTimeoutTicks;
+  const timeouts = unheardTicks(state, role) / state.settings.electionTimeoutTicks;
+  return timeouts >= 1 && (timeouts >= IRREPLACEABLE_TIMEOUTS || !isIrreplaceable(state, role));
+}
+
+/**
+ * True if the connected voters are a quorum only with this leader, as during a rolling restart.
+ * Stepping down for one slow follower would then help nobody, and leave commands in doubt.
+ */
+function isIrreplaceable({ id, log }: State, { peers }: LeaderRole): boolean {
+  const wins = (ownVote: boolean): boolean =>
+    voteResult(log.conf, (voter) =>
+      voter === id ? ownVote : peers.get(voter)?.isUnreachable === false,
+    ) === 'won';
+  return wins(true) && !wins(false);
 }
 
 /** Ticks since a quorum last answered. */

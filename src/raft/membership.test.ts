@@ -57,7 +57,8 @@ describe('a removed member', () => {
     solo.changeConf(simple('remove', 3n));
     solo.receive(accepted({ from: 3n, matchIndex: 2 }));
     expect(solo.raft.commitIndex).toBe(1);
-    tickHeard(solo, ELECTION_TICKS, [3n]);
+    // Of two voters, the leader cannot be replaced, so it waits longer.
+    tickHeard(solo, 3 * ELECTION_TICKS, [3n]);
     expect(solo.raft.role).toBe('follower');
   });
 

@@ -23,6 +23,7 @@ export class Progress {
   #sentCommitIndex = 0;
   #owesAppend = true;
   #heardTick: number;
+  #isUnreachable = false;
   #readAttempt = 0;
   readonly #inflight: InflightWindow;
 
@@ -70,8 +71,18 @@ export class Progress {
     return this.#inflight.full;
   }
 
+  /** True if its connection was lost, and it has not answered since. */
+  get isUnreachable(): boolean {
+    return this.#isUnreachable;
+  }
+
+  lost(): void {
+    this.#isUnreachable = true;
+  }
+
   heard(tick: number): void {
     this.#heardTick = tick;
+    this.#isUnreachable = false;
   }
 
   confirmRead(attempt: number): void {

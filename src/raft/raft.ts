@@ -287,6 +287,7 @@ export class Raft {
   reportUnreachable(memberId: MemberId): void {
     if (this.role === 'follower' && this.leader === memberId) hastenElection(this.#state, memberId);
     const peer = this.#peer(memberId);
+    peer?.lost();
     if (peer?.state === 'replicate') peer.becomeProbe({ owesAppend: false });
   }
 

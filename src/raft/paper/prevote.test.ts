@@ -152,6 +152,24 @@ describe('Thesis §6.2, a leader without a majority steps down (CheckQuorum)', (
     expect(solo.state).toMatchObject({ role: 'follower', leader: null, term: 1 });
   });
 
+  test.for([
+    { voters: [1n, 2n, 3n], lost: [3n], back: [], timeouts: 3 },
+    { voters: [1n, 2n, 3n], lost: [3n], back: [3n], timeouts: 1 },
+    { voters: [1n, 2n, 3n], lost: [2n, 3n], back: [], timeouts: 1 },
+    { voters: [1n, 2n], lost: [], back: [], timeouts: 3 },
+    { voters: FIVE, lost: [5n], back: [], timeouts: 1 },
+    { voters: FIVE, lost: [4n, 5n], back: [], timeouts: 3 },
+  ])('it waits longer only for a connected quorum that needs it: case %#', (given) => {
+    const solo = new Solo({ voters: given.voters });
+    solo.becomeSettledLeader();
+    for (const id of given.lost) solo.run((raft) => raft.reportUnreachable(id));
+    for (const from of given.back) solo.receive(heartbeatReply({ from }));
+    solo.tick(given.timeouts * ELECTION_TICKS - 1);
+    expect(solo.raft.role).toBe('leader');
+    solo.tick();
+    expect(solo.raft.role).toBe('follower');
+  });
+
   test('§6.2: any answer counts, and half the peers of three suffice', () => {
     const solo = new Solo();
     solo.becomeSettledLeader();
