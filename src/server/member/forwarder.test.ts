@@ -342,6 +342,21 @@ test('closing answers everything: sent ones as unknown, others as not applied', 
   expect(world.clock.timers).toBe(0);
 });
 
+test('a removed member finishes sent commands, and sends the other callers elsewhere', () => {
+  const world = new World();
+  world.delayMs = 100;
+  const sent = world.ask(2n, 'sent');
+  world.clock.advance(1);
+  world.hasLinks = false;
+  const waiting = world.ask(2n, 'waiting');
+  world.clock.advance(1);
+  world.hasLinks = true;
+  world.members.get(2n)?.refuseNew();
+  const late = world.ask(2n, 'late');
+  world.clock.advance(300);
+  expect([sent, waiting, late]).toEqual([['done sent'], ['stopped'], ['stopped']]);
+});
+
 test('a waiting command goes to a new leader at once', () => {
   const world = new World();
   world.leader = null;

@@ -124,6 +124,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   #hasLed = false;
   #isFlushing = false;
   #timer: Timer | null = null;
+  #isRefusing = false;
   #isClosed = false;
   readonly #executeAgain = this.execute.bind(this);
 
@@ -153,7 +154,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   }
 
   #tryRead(query: Query, reply: Reply, deadlineMs: number): void {
-    if (this.#isClosed) return this.#tell(reply, this.#parts.refusals.stopped);
+    if (this.#isRefusing) return this.#tell(reply, this.#parts.refusals.stopped);
     this.#parts.read(query, (answer) => {
       if (answer !== null) this.#tell(reply, answer);
       else if (this.#parts.clock.nowMs() >= deadlineMs)
@@ -210,8 +211,14 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     }
   }
 
+  /** Refuses requests that are not sent yet, so that their clients retry at another member. */
+  refuseNew(): void {
+    this.#isRefusing = true;
+  }
+
   /** Answers everything that waits. Safe to call twice. */
   close(): void {
+    this.refuseNew();
     this.#isClosed = true;
     this.#timer?.cancel();
     this.#timer = null;
@@ -227,7 +234,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
 
   #try(request: Request): void {
     const { refusals, execute } = this.#parts;
-    if (this.#isClosed) return this.#tell(request.reply, refusals.stopped);
+    if (this.#isRefusing) return this.#tell(request.reply, refusals.stopped);
     execute(request.command, (answer) => {
       if (answer !== null) return this.#tell(request.reply, answer);
       const { pendingMax, pendingBytesMax } = this.#limits;

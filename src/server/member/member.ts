@@ -225,6 +225,7 @@ export class Member {
     const { config, io } = this.#options;
     this.#forwarder.settle(...removalOf(config.memberId));
     this.#leaving = io.clock.setTimer(afterMs, () => {
+      this.#forwarder.refuseNew();
       this.#onRemoved(new MemberRemovedError(config.name, config.dataDir));
     });
   }
@@ -483,7 +484,6 @@ export class Member {
   }
 
   #reportChange(status: ReplicaStatus): void {
-    const { log } = this.#options.io;
     if (status.leader !== null) this.#ready.resolve();
     this.#forwarder.leaderChanged();
     this.#duties.leadershipChanged();
@@ -491,7 +491,7 @@ export class Member {
     this.#leader = status.leader;
     if (status.leader !== null) this.#leaderChanges++;
     const fields = { term: status.term, role: status.role };
-    if (status.leader === null) log.warn('no leader', fields);
-    else log.info('leader', { ...fields, leader: status.leader.toString(16) });
+    if (status.leader === null) this.#options.io.log.warn('no leader', fields);
+    else this.#options.io.log.info('leader', { ...fields, leader: status.leader.toString(16) });
   }
 }
