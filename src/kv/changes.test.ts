@@ -27,6 +27,15 @@ function history(): Harness {
 }
 
 describe('changes', () => {
+  test('of other keys end a page early if they are large', () => {
+    const kv = new Harness();
+    for (const key of ['a', 'b', 'c']) kv.put(key, 'v'.repeat(100_000));
+    expect(page(kv, 2, { range: span('x', null), changesMax: 10 })).toEqual({
+      events: [],
+      next: 4,
+    });
+  });
+
   test('come in the order of revisions, and in one as the command made them', () => {
     const kv = history();
     expect(shortly(kv, 1)).toEqual([

@@ -13,6 +13,9 @@ import type { Tables } from './tables.ts';
 /** A revision is large if it exceeds this many pages. It then starts a page of its own. */
 const PAGES_PER_PART = 8;
 
+/** A row outside the range counts as one more change for this many bytes. */
+const SKIPPED_BYTES_PER_CHANGE = 16 * 1024;
+
 /** The part of the history that can be read. */
 export interface HistorySpan {
   readonly compactRevision: number;
@@ -54,7 +57,10 @@ export function changesFrom(
     }
     looked++;
     const change = readChange(value);
-    if (!isInside(change.key, range)) continue;
+    if (!isInside(change.key, range)) {
+      looked += Math.floor(value.length / SKIPPED_BYTES_PER_CHANGE);
+      continue;
+    }
     const event = eventOf(tables, span, { revision, change, prevKv: request.prevKv });
     bytes += sizeOf(event.kv) + (event.prevKv === null ? 0 : sizeOf(event.prevKv));
     events.push(event);

@@ -29,7 +29,8 @@ export interface SlotChange extends Slot {
 
 /** Reads the slots of one state, and verifies their checksums. */
 export interface Slots {
-  get(slot: Slot): Uint8Array | null;
+  /** For `isBrief`, see `RawView.get`. */
+  get(slot: Slot, isBrief?: boolean): Uint8Array | null;
   has(slot: Slot): boolean;
   range(table: number, span: RangeSpan): Iterable<StoreEntry>;
   count(table: number, span: KeySpan): number;

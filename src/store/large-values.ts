@@ -33,9 +33,13 @@ export function isLarge(value: Uint8Array | null): boolean {
 }
 
 /** Reads the first piece of a stub's value. @throws StoreError `CORRUPT`, also from `rest`. */
-export function readInPieces(slots: Slots, slot: Slot): Required<Omit<StoreEntry, 'key'>> {
+export function readInPieces(
+  slots: Slots,
+  slot: Slot,
+  { isBrief = false } = {},
+): Required<Omit<StoreEntry, 'key'>> {
   const demand = (part: Slot): Uint8Array => {
-    const value = slots.get(part);
+    const value = slots.get(part, isBrief);
     if (value === null) throw slots.damage('a part of a large value is missing');
     return value;
   };
@@ -49,7 +53,7 @@ export function readInPieces(slots: Slots, slot: Slot): Required<Omit<StoreEntry
 
 /** Reads all of a stub's value. @throws StoreError `CORRUPT`. */
 export function readWhole(slots: Slots, slot: Slot): Uint8Array {
-  const { value, rest } = readInPieces(slots, slot);
+  const { value, rest } = readInPieces(slots, slot, { isBrief: true });
   const whole = new Uint8Array(value.length + rest.bytes);
   whole.set(value);
   let at = value.length;

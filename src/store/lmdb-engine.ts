@@ -327,9 +327,10 @@ class LmdbView implements RawView {
     lmdb.resetReadTxn();
   }
 
-  get(key: Uint8Array): Uint8Array | null {
+  get(key: Uint8Array, isBrief = false): Uint8Array | null {
     const found = this.#lmdb.getBinaryFast(key, this.#transaction);
     if (found === undefined) return null;
+    if (isBrief) return new Uint8Array(found.buffer, found.byteOffset, this.#lmdb.lastSize);
     // Copy, because the next read overwrites this buffer, which is longer than it reports.
     return copyOf(found, 0, this.#lmdb.lastSize);
   }

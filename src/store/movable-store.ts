@@ -257,7 +257,7 @@ function commitTo(
 function counted(file: StoreFile, view: RawView): RawView {
   file.views++;
   return {
-    get: (key) => view.get(key),
+    get: (key, isBrief) => view.get(key, isBrief),
     range: (span) => view.range(span),
     count: (span) => view.count(span),
     keyAt: view.keyAt?.bind(view),

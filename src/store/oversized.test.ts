@@ -243,6 +243,8 @@ describe('a large value', () => {
     expect(digests(copy.range('packed', { ...ALL, reverse: true })).reverse()).toEqual(
       digests(rows),
     );
+    const [first, second] = [0, 1].map(() => copy.get('packed', Uint8Array.of(1, 1)));
+    expect(first?.buffer === second?.buffer, 'readers share one copy').toBe(true);
     const pages = await openPageTree(imageOf(copy).tree);
     opened.push(pages);
     expect(digests(pages.range('packed', ALL))).toEqual(digests(rows));

@@ -15,7 +15,8 @@ export interface RawSpan {
 
 /** One state of a raw store. The caller may keep returned bytes, but must not change them. */
 export interface RawView {
-  get(key: Uint8Array): Uint8Array | null;
+  /** With `isBrief`, the result is valid only until the next read, which may save a copy. */
+  get(key: Uint8Array, isBrief?: boolean): Uint8Array | null;
   /** An iteration stays valid after `release`, but not after the store's `close`. */
   range(span: RawSpan): Iterable<StoreEntry>;
   count(span: RawSpan): number;

@@ -1,5 +1,5 @@
 import { compareBytes, EMPTY_BYTES } from '../lib/index.ts';
-import { ANNEX_START, CATALOG, type Slots } from './annex.ts';
+import { ANNEX_START, CATALOG, nameOf, type Slot, type Slots } from './annex.ts';
 import { corruptState, StoreError, storeError } from './error.ts';
 import { readInPieces, readWhole, STUB } from './large-values.ts';
 import { SHORT_KEY_BYTES_MAX } from './limits.ts';
@@ -81,9 +81,11 @@ export class StoredView implements EngineView {
   #iterations = 0;
   /** Null until first needed. */
   #hasAnnex: boolean | null = null;
+  /** The large value read last. Its readers share it, and it takes no memory after them. */
+  #lastLarge: { readonly name: string; readonly buffer: WeakRef<ArrayBufferLike> } | null = null;
 
   readonly slots: Slots = {
-    get: ({ table, key }) => this.#getSlot(table, key),
+    get: ({ table, key }, isBrief) => this.#getSlot(table, key, isBrief),
     has: ({ table, key }) => this.#getRaw(rawKey(table, key)) !== null,
     range: (table, span) => this.#rangeOfSlots(table, span),
     count: (table, span) => this.#guard(() => this.#raw.count(rawSpan(table, span))),
@@ -207,17 +209,17 @@ export class StoredView implements EngineView {
     return !this.hasOversizedRows && !isLong(from) && !isLong(to);
   }
 
-  #getSlot(table: number, key: Uint8Array): Uint8Array | null {
+  #getSlot(table: number, key: Uint8Array, isBrief = false): Uint8Array | null {
     const raw = rawKey(table, key);
-    const stored = this.#getRaw(raw);
+    const stored = this.#getRaw(raw, isBrief);
     if (stored === null) return null;
-    if (stored.length === STUB.length) return readWhole(this.slots, { table, key });
+    if (stored.length === STUB.length) return this.#largeValue({ table, key });
     return this.#checked(raw, stored);
   }
 
-  #getRaw(key: Uint8Array): Uint8Array | null {
+  #getRaw(key: Uint8Array, isBrief = false): Uint8Array | null {
     this.#expectReadable();
-    return this.#guard(() => this.#raw.get(key));
+    return this.#guard(() => this.#raw.get(key, isBrief));
   }
 
   *#rangeOfSlots(table: number, span: RangeSpan): Generator<StoreEntry, void, undefined> {
@@ -242,7 +244,16 @@ export class StoredView implements EngineView {
 
   #largeEntry(table: number, key: Uint8Array, { inPieces }: RangeSpan): StoreEntry {
     if (inPieces === true) return { key, ...readInPieces(this.slots, { table, key }) };
-    return { key, value: readWhole(this.slots, { table, key }) };
+    return { key, value: this.#largeValue({ table, key }) };
+  }
+
+  #largeValue(slot: Slot): Uint8Array {
+    const name = nameOf(slot);
+    const known = this.#lastLarge?.name === name ? this.#lastLarge.buffer.deref() : undefined;
+    if (known !== undefined) return new Uint8Array(known);
+    const value = readWhole(this.slots, slot);
+    this.#lastLarge = { name, buffer: new WeakRef(value.buffer) };
+    return value;
   }
 
   #expectReadable(): void {
