@@ -15,7 +15,7 @@ import { closeClusters } from './harness/clusters.js';
 import { helpOf, parseOptions, settings, UsageError } from './harness/options.js';
 
 const NAMES = [
-  ...['table', 'access', 'builds', 'dashboard', 'flood', 'list', 'login'],
+  ...['table', 'access', 'backup', 'builds', 'dashboard', 'flood', 'list', 'login'],
   ...['queue', 'ranges', 'refusals', 'size', 'state', 'steady', 'watchers'],
   'export',
 ];

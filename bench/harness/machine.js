@@ -65,7 +65,7 @@ function threadsOf({ pid }) {
 /**
  * Returns resident memory. The anonymous part excludes mapped files, such as the program and the
  * database.
- * @param {Member} member
+ * @param {Pick<Member, 'pid'>} member
  */
 export function memoryMib(member) {
   const status = readOf(member, 'status');

@@ -302,7 +302,7 @@ function limitOf({ code }: KvError): string {
 
 /** Prints `text` for people, or `value` for `-w json`. False if the reader is gone. */
 export function print(
-  { writeOut }: ClientFlags,
+  { writeOut }: Pick<ClientFlags, 'writeOut'>,
   host: Host,
   { text, value }: Printed,
 ): Promise<boolean> {

@@ -6,6 +6,7 @@
  *   commands/   keys, leases, locks, status and the tools of proof; with doctor/ and init/
  *   data/       listings, the past, undo, export and import; with formats/
  *   admin/      members, users, roles, quotas, snapshots and recovery
+ *   backup/     `backup`, and the files with its keys and credentials
  *   serve/      `serve` and `local`: variables, the YAML file, logs and signals
  *   cluster/    starts and kills member processes, for demo/ and for tests
  *

@@ -30,6 +30,7 @@ export type { CommandBatch } from './batch.ts';
 export { StateCensus } from './census.ts';
 export {
   type ClusterCommand,
+  ClusterLevelError,
   type ClusterState,
   clusterOf,
   encodeClusterCommand,

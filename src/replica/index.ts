@@ -20,6 +20,7 @@
  * It is generic over `StateMachine`, so you can replicate your own.
  */
 
+export { applyEntry } from './apply.ts';
 export type { Backlog } from './backlog.ts';
 export { type Batch, decodeBatch, encodeBatch } from './batch.ts';
 export {
@@ -30,6 +31,7 @@ export {
   SNAPSHOT_LIMITS,
   type SnapshotLimits,
 } from './limits.ts';
+export { LogTime } from './log-time.ts';
 export type { ReplicaOptions, ReplicaTiming } from './options.ts';
 export type { ProposeOutcome, ReadOutcome, Refusal } from './outcome.ts';
 export type { ProposeDone } from './parked.ts';

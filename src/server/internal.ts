@@ -1,5 +1,5 @@
 /**
- * The entry for the command and the simulator: the public one, and internals. Some of those are
+ * The entry for the command, the simulator and `backup`: the public one, and internals. Some are
  * public but deprecated, so they are named here again.
  */
 
@@ -21,3 +21,5 @@ export { discardLife } from './recovery/discard.ts';
 export { LOCAL_FILE, layoutOf, wrongLayout } from './recovery/foreign-data.ts';
 export { openSurvivor, type Survivor } from './recovery/recover.ts';
 export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';
+export { decodeSnapshotMeta } from './state/snapshot-meta.ts';
+export { MemberState } from './state/state.ts';

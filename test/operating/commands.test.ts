@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { eventually } from '../../src/cli/testing/process.ts';
 import { Machines, type Result } from './machines.ts';
-import { SECTIONS } from './page.ts';
+import { blocksOf, SECTIONS, WITH_BUCKET } from './page.ts';
 
 /*
  * Every command of OPERATING.md and BACKUP.md runs, from the pages' own code blocks. machines.ts
@@ -66,10 +66,6 @@ afterEach(async () => {
   rmSync(root, { recursive: true });
 });
 
-function blocksOf(heading: string): readonly string[] {
-  return SECTIONS.find((section) => section.heading === heading)?.blocks ?? [];
-}
-
 async function runAll(blocks: readonly string[]): Promise<void> {
   for (const block of blocks) {
     for (const result of await machines.run(block)) expectSuccess(result);
@@ -106,7 +102,7 @@ async function healthyMembers(): Promise<readonly string[]> {
 test('each section with commands has its place in a life', () => {
   const headings = SECTIONS.filter(({ blocks }) => blocks.length > 0).map(({ heading }) => heading);
   const run = [...new Set([START, ...LIVES.flat().map(({ heading }) => heading)])];
-  expect(run.toSorted()).toEqual(headings.toSorted());
+  expect([...run, ...Object.values(WITH_BUCKET)].sort()).toEqual(headings.toSorted());
 });
 
 test.each(LIVES.map((life) => [life.map(({ heading }) => heading).join(', '), life] as const))(

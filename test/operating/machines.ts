@@ -58,7 +58,7 @@ export class Machines {
   readonly #root: string;
   readonly #machines: ReadonlyMap<string, Machine>;
   /** Variables set by `export`. */
-  readonly #environment: Record<string, string> = {};
+  readonly environment: Record<string, string> = {};
   #isFounded = false;
 
   private constructor(root: string, machines: ReadonlyMap<string, Machine>) {
@@ -133,7 +133,7 @@ export class Machines {
     }
     const [, variable, value = ''] = /^export (\w+)=(.*)$/.exec(mapped) ?? [];
     if (variable !== undefined) {
-      this.#environment[variable] = value;
+      this.environment[variable] = value;
       return null;
     }
     await this.ready();
@@ -151,7 +151,7 @@ export class Machines {
       name: machine.directory,
       command: ['bash', '--norc', '-c', line],
       flags: [],
-      environment: { ...this.#environment, PATH: process.env['PATH'] },
+      environment: { ...this.environment, PATH: process.env['PATH'] },
       logPath: join(machine.directory, 'log'),
     };
     machine.member = new MemberProcess(spec, () => {});
@@ -162,7 +162,7 @@ export class Machines {
 
   async #quorate(command: string, mapped: string): Promise<Result> {
     const [, ...words] = mapped.split(/\s+/);
-    const host = new TestHost({ environment: this.#environment });
+    const host = new TestHost({ environment: this.environment });
     const code = await run(words[0] === 'recover' ? [...words, '--yes'] : words, host);
     return { command, code, output: host.output, errors: host.errors.join('\n') };
   }

@@ -19,6 +19,19 @@ export const SECTIONS: readonly Section[] = TEXTS.map((text) => ({
   blocks: [...text.matchAll(/^```sh\n(.*?)^```$/gms)].map(([, block = '']) => block),
 }));
 
+/** These sections need a bucket, so test/backup/manual.ts runs them. */
+export const WITH_BUCKET = {
+  run: 'Back up continuously',
+  check: 'Check the archive',
+  undo: 'Undo a mistake',
+  restore: 'Get a snapshot from the archive',
+  end: 'End backups',
+} as const;
+
+export function blocksOf(heading: string): readonly string[] {
+  return SECTIONS.find((section) => section.heading === heading)?.blocks ?? [];
+}
+
 /** All headings of OPERATING.md, of every level. */
 export const HEADINGS: readonly string[] = [...PAGE.matchAll(/^#+ (.+)$/gm)].map(
   ([, heading = '']) => heading,

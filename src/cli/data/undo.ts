@@ -11,6 +11,7 @@ import {
   type UndoPlan,
   type UndoStore,
 } from '../../undo/index.ts';
+import { type ReplayFlags, withReplay } from '../backup/archive-flags.ts';
 import { argumentBytes, keyBytes } from '../bytes-input.ts';
 import { clientCommand, quoted, read } from '../client-command.ts';
 import { confirm } from '../confirm.ts';
@@ -28,9 +29,11 @@ had a lease, and keys that change after the plan. Exit code 5 means that only a 
 Examples:
   quorate undo config/ --prefix --at 10m
   quorate undo config/ --prefix --rev 4711 --delete-new --yes
+  quorate undo config/ --prefix --at 3d --from s3://bucket/prod
   quorate undo greeting --at 2027-01-05T09:14:00Z --dry-run`;
 
-interface UndoFlags extends PastFlags {
+interface UndoFlags extends PastFlags, ReplayFlags {
+  readonly from?: string;
   readonly prefix?: true;
   readonly deleteNew?: true;
   readonly dryRun?: true;
@@ -51,7 +54,7 @@ interface Target {
 
 /** `quorate undo KEY [RANGE_END]`. */
 export function makeCommand(host: Host): Command {
-  return withPast(
+  const command = withPast(
     clientCommand('undo', 'Brings a key, a range or a prefix back to an earlier state.'),
   )
     .argument('<key>')
@@ -60,9 +63,18 @@ export function makeCommand(host: Host): Command {
     .option('--delete-new', 'also delete the keys that did not exist then')
     .option('--dry-run', 'print the whole plan, and change nothing')
     .option('--yes', 'do not ask')
+    .option('--from <ARCHIVE>', 'read the earlier state from a backup, not from the history');
+  return withReplay(command)
     .addHelpText('after', EXAMPLES)
     .action(async (key: string, rangeEnd: string | undefined, flags: UndoFlags) => {
       const target = targetOf(key, rangeEnd ?? null, flags);
+      const { from, at, rev } = flags;
+      if (from !== undefined && (at ?? rev ?? flags.revision) !== undefined) {
+        const state = await (await import('../backup/archive.ts')).openState(from, flags, host);
+        const origin = { revision: state.revision, keysOf: () => state.keys };
+        return await undo(target, origin, flags, host).finally(state.close);
+      }
+      if (from === undefined && flags.life !== undefined) throw usageError('--life: needs --from');
       const revision = await pastRevision(flags, host);
       if (revision === null) throw usageError('undo needs the earlier state: --at 10m, or --rev N');
       await undo(target, { revision, keysOf: (store) => keysAt(store, revision) }, flags, host);

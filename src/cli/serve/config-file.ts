@@ -101,7 +101,7 @@ function syntaxProblem(path: string, text: string, message: string): string {
  * Decodes by the byte order mark that Windows editors write, or else as UTF-8. Normalizes line ends
  * and spaces, because text copied from web pages has unusual ones.
  */
-function decodeText(bytes: Uint8Array): string {
+export function decodeText(bytes: Uint8Array): string {
   try {
     const text = new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
     return text.replace(/\r\n?/g, '\n').replaceAll('\u00a0', ' ');

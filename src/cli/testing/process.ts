@@ -49,9 +49,9 @@ export class Running {
   #stderr = '';
   #wake: () => void = () => {};
 
-  constructor(args: readonly string[]) {
+  constructor(args: readonly string[], env = process.env) {
     const [program = '', ...first] = quorateCommand();
-    this.#child = spawn(program, [...first, ...args], { stdio: ['ignore', 'pipe', 'pipe'] });
+    this.#child = spawn(program, [...first, ...args], { stdio: ['ignore', 'pipe', 'pipe'], env });
     this.#child.stdout?.on('data', (part: Buffer) => {
       this.#unread += String(part);
       this.#wake();
@@ -65,6 +65,11 @@ export class Running {
         this.#wake();
       });
     });
+  }
+
+  /** Its standard error so far. */
+  get stderr(): string {
+    return this.#stderr;
   }
 
   /** The next `count` lines. @throws Error when the command ends before. */

@@ -30,7 +30,7 @@ async function drain(stream: ReturnType<typeof fetchEntries>): Promise<void> {
 }
 
 test('every member knows the newest receipt, also after a restart, until backups end', async () => {
-  const cluster = await start(2);
+  const cluster = await start(3);
   expect(await ageMinutes('m2')).toBeNull();
   await sendReceipt(cluster, Date.now() - 10 * 60_000);
   await sendReceipt(cluster, Date.now() - 20 * 60_000);
@@ -43,8 +43,8 @@ test('every member knows the newest receipt, also after a restart, until backups
 });
 
 test('a member that is cut off makes no mark', async () => {
-  const cluster = await start(2);
-  await members.stop('m2');
+  const cluster = await start(3);
+  await members.stop('m2', 'm3');
   await expect(fetchEntries(cluster, 1).next()).rejects.toThrow(/no leader confirms/);
 });
 
@@ -52,9 +52,8 @@ test('streams have a limit, and end when their caller lacks the role root', asyn
   const cluster = await start(1);
   await expect(fetchEntries(cluster, 1e6).next()).rejects.toThrow(/the log ends at entry/);
   const streams = Array.from({ length: ENTRIES_LIMITS.streamsMax }, () => fetchEntries(cluster, 1));
-  const { appliedIndex: index, stateHash } = members.server('m1').status();
   for (const stream of streams) {
-    expect((await stream.next()).value?.mark).toMatchObject({ index, stateHash });
+    expect((await stream.next()).value?.mark).toMatchObject({ revision: 2 });
   }
   await expect(fetchEntries(cluster, 1).next()).rejects.toThrow(/16 times already/);
   await changeAccess(cluster, { type: 'addUser', name: 'root', password: null });

@@ -42,6 +42,12 @@ export class SnapshotCheck {
   /** The last bytes that came. */
   #tail: Uint8Array = new Uint8Array(0);
 
+  /** Null until the header has arrived. */
+  get header(): KvSnapshotMeta | null {
+    const { meta } = this.#parser;
+    return meta && describing(() => decodeSnapshotMeta(meta));
+  }
+
   /** @throws SnapshotError */
   push(chunk: Uint8Array): void {
     describing(() => {

@@ -1,0 +1,125 @@
+import { createHash } from 'node:crypto';
+import { promisify } from 'node:util';
+import { gunzip, gzip } from 'node:zlib';
+import {
+  type Bucket,
+  BucketError,
+  directoryBucket,
+  type ListCall,
+  s3Bucket,
+  s3OptionsOf,
+} from '../io/bucket/index.ts';
+import { oneLine, withoutLogin } from '../lib/index.ts';
+import { decrypterOf, encrypterOf, isEncrypted, type Transform } from './cipher.ts';
+import { BackupError } from './error.ts';
+import { PLAIN_BYTES_MAX } from './limits.ts';
+import type { ArchiveOptions, BackupOptions, ReplayOptions } from './options.ts';
+
+/** The smallest level keeps up with a busy cluster. Large chunks need fewer turns. */
+const ZLIB = { level: 1, chunkSize: 256 * 1024, maxOutputLength: PLAIN_BYTES_MAX };
+
+export interface StoredObject {
+  readonly name: string;
+  readonly bytes: number;
+}
+
+type Options = ArchiveOptions &
+  Pick<BackupOptions, 'recipients'> &
+  Pick<ReplayOptions, 'identities'>;
+
+/** The objects of an archive. Each name ends with the checksum of the stored bytes. */
+export class Archive {
+  readonly signal: AbortSignal | undefined;
+  /** Changes with the set of recipients; null without encryption. */
+  readonly recipientsHash: string | null;
+  readonly #bucket: Bucket;
+  #encrypt: Transform | null = null;
+  #decrypt: Transform | null = null;
+
+  private constructor(options: Options) {
+    const { signal, recipients } = options;
+    this.signal = signal;
+    this.recipientsHash = recipients ? checksumOf(recipients.toSorted().join()) : null;
+    this.#bucket = bucketOf(options);
+  }
+
+  /** Sends no request. @throws BackupError INVALID_ARGUMENT */
+  static async open(options: Options): Promise<Archive> {
+    const archive = new Archive(options);
+    if (options.recipients) archive.#encrypt = await encrypterOf(options.recipients);
+    if (options.identities) archive.#decrypt = await decrypterOf(options.identities);
+    return archive;
+  }
+
+  list(folder: string, bounds: ListCall = {}): AsyncIterable<StoredObject> {
+    return this.#bucket.list(folder, { ...bounds, signal: this.signal });
+  }
+
+  delete(name: string): Promise<void> {
+    return this.#bucket.delete(name, { signal: this.signal });
+  }
+
+  /** Stores the bytes as they are, under `stem` and their checksum. */
+  async put(stem: string, data: Uint8Array): Promise<StoredObject> {
+    const name = `${stem}-${checksumOf(data)}`;
+    await this.#bucket.put(name, data, { signal: this.signal });
+    return { name, bytes: data.length };
+  }
+
+  /** @throws BackupError DAMAGED */
+  async get(name: string): Promise<Uint8Array> {
+    this.signal?.throwIfAborted();
+    const data = await this.#bucket.get(name, { signal: this.signal });
+    if (data !== null && name.endsWith(checksumOf(data))) return data;
+    const said = data === null ? 'is missing' : 'is damaged: its checksum differs';
+    throw new BackupError('DAMAGED', `${name} ${said}`);
+  }
+
+  /** Like `put`, but compresses and encrypts. */
+  async pack(stem: string, pieces: readonly Uint8Array[]): Promise<StoredObject> {
+    const packed = await promisify(gzip)(Buffer.concat(pieces), ZLIB);
+    return await this.put(stem, (await this.#encrypt?.(packed)) ?? packed);
+  }
+
+  /** @throws BackupError DAMAGED, UNREADABLE */
+  async unpack(name: string): Promise<Uint8Array> {
+    const stored = await this.get(name);
+    const packed = isEncrypted(stored) ? await this.#decrypted(name, stored) : stored;
+    const plain = await promisify(gunzip)(packed, ZLIB).catch((cause: Error) => {
+      throw new BackupError('DAMAGED', `${name} is damaged: ${cause.message}`, { cause });
+    });
+    // Decoders copy with `slice`, which copies nothing in a Buffer.
+    return new Uint8Array(plain.buffer, plain.byteOffset, plain.length);
+  }
+
+  async #decrypted(name: string, data: Uint8Array): Promise<Uint8Array> {
+    if (this.#decrypt === null) {
+      throw new BackupError('UNREADABLE', `${name} is encrypted: give its key with --identity`);
+    }
+    return await this.#decrypt(data).catch((cause: Error) => {
+      const said = `${name} cannot be decrypted: ${oneLine(cause.message)}`;
+      throw new BackupError('UNREADABLE', said, { cause });
+    });
+  }
+}
+
+/** The first half of the SHA-256. */
+function checksumOf(data: Uint8Array | string): string {
+  return createHash('sha256').update(data).digest('hex').slice(0, 32);
+}
+
+function bucketOf({ archive, s3 = s3OptionsOf(process.env) }: ArchiveOptions): Bucket {
+  if (typeof archive !== 'string') return archive;
+  // A mistyped URL must not become a directory on this machine.
+  if (!/^\s*(s3\/\/|[a-z][\w+.-]+:)/i.test(archive)) return directoryBucket(archive);
+  if (!/^s3:\/\//i.test(archive)) {
+    const said = `'${oneLine(withoutLogin(archive))}' is not a directory or s3://BUCKET/FOLDER`;
+    throw new BackupError('INVALID_ARGUMENT', said);
+  }
+  try {
+    return s3Bucket(archive, s3);
+  } catch (cause) {
+    if (!(cause instanceof BucketError)) throw cause;
+    throw new BackupError('INVALID_ARGUMENT', cause.message, { cause });
+  }
+}

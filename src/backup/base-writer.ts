@@ -1,0 +1,79 @@
+import { KvError } from '../api/index.ts';
+import { fetchSnapshot, type MembersOptions } from '../client/index.ts';
+import { assert } from '../lib/index.ts';
+import { SnapshotCheck } from '../server/internal.ts';
+import type { StoredObject } from './archive.ts';
+import type { Base, Life, WholeBase } from './life.ts';
+import type { OnProgress } from './options.ts';
+import { fetchMark } from './source.ts';
+
+interface BaseParts {
+  readonly life: Life;
+  /** Names one member. */
+  readonly call: MembersOptions;
+  readonly partBytes: number;
+  readonly onProgress: OnProgress | undefined;
+  /** Called before the first upload. */
+  readonly onBegin: (base: Base) => void;
+  /** Called after the last part, for the manifest. */
+  readonly gapAfter: (base: Base) => Promise<number | null>;
+}
+
+/** Stores and verifies a snapshot, and then its manifest. @throws KvError, BucketError */
+export async function writeBase(given: BaseParts): Promise<WholeBase> {
+  const { life, call, partBytes, onProgress } = given;
+  const check = new SnapshotCheck();
+  const stored: StoredObject[] = [];
+  const held: Uint8Array[] = [];
+  let base: Base | null = null;
+  let [bytes, cutBytes] = [0, 0];
+  // One part is uploaded while the next one arrives.
+  let upload: Promise<unknown> = Promise.resolve();
+  let ended = upload;
+  const cut = async (into: Base): Promise<void> => {
+    await upload;
+    cutBytes = bytes;
+    upload = life.putPart(into, stored.length, held.splice(0)).then((part) => stored.push(part));
+    ended = Promise.allSettled([upload]);
+  };
+  try {
+    for await (const { data, estimatedBytes } of fetchSnapshot(call)) {
+      check.push(data);
+      base ??= await begin(check, given);
+      if (base !== null && bytes - cutBytes >= partBytes) await cut(base);
+      held.push(data);
+      bytes += data.length;
+      onProgress?.('storing a base', bytes, estimatedBytes);
+    }
+    check.finish();
+    assert(base !== null, 'a whole snapshot has no header');
+    await cut(base);
+    await upload;
+  } finally {
+    await ended;
+  }
+  const { folder } = base;
+  const manifest = {
+    parts: stored.map(({ name }) => name.slice(folder.length)),
+    bytes,
+    storedBytes: stored.reduce((sum, part) => sum + part.bytes, 0),
+    gapAfter: await given.gapAfter(base),
+    recipientsHash: life.archive.recipientsHash,
+  };
+  await life.putManifest(base, manifest);
+  return { ...base, ...manifest };
+}
+
+/** The index comes from the snapshot's own header, and the time from a later mark. */
+async function begin(
+  { header }: SnapshotCheck,
+  { life, call, onBegin }: BaseParts,
+): Promise<Base | null> {
+  if (header === null) return null;
+  const mark = await fetchMark(call);
+  if (mark.life !== life.id) throw new KvError('CLUSTER_REPLACED', 'the cluster has a new life');
+  const { index, revision } = header.position;
+  const base = life.newBase({ index, revision, wallMs: mark.wallMs });
+  onBegin(base);
+  return base;
+}

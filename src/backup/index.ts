@@ -1,0 +1,26 @@
+/**
+ * Continuous backup: the public `quorate/backup`. An archive holds bases, which are snapshots, and
+ * the log entries after them (docs/internals/ARCHIVE.md).
+ *
+ *   archive.ts    a bucket's objects: compressed, encrypted (cipher.ts), named by their checksum
+ *   life.ts       the bases and segments of one life; chain.ts: the segments that follow a base
+ *   segment.ts    the bytes of a segment
+ *   run.ts        the running backup, as a series of recordings (recording.ts)
+ *   source.ts     its members; log-writer.ts, base-writer.ts, retention.ts: its three jobs
+ *   replay.ts     a scratch state that applies entries, without clock and Raft
+ *   player.ts     feeds it the log, and compares it with the marks
+ *   restore.ts    the state of a time or revision; status.ts and verify.ts: reports
+ */
+export {
+  type Bucket,
+  BucketError,
+  memoryBucket,
+  type S3Credentials,
+  type S3Options,
+} from '../io/bucket/index.ts';
+export { BackupError } from './error.ts';
+export type { ArchiveOptions, BackupOptions, ReplayOptions, RestoreOptions } from './options.ts';
+export { type BackupState, openBackup } from './restore.ts';
+export { endBackups, runBackup } from './run.ts';
+export { backupStatus, type LifeStatus } from './status.ts';
+export { type Verification, verifyBackup } from './verify.ts';

@@ -1,0 +1,219 @@
+import { randomBytes } from 'node:crypto';
+import type { EntriesChunk } from '../api/index.ts';
+import { nullOn, oneLine, utf8Bytes } from '../lib/index.ts';
+import type { Archive, StoredObject } from './archive.ts';
+import { BackupError } from './error.ts';
+import { ARCHIVE_VERSION } from './limits.ts';
+import { checkVersion, decodeSegment, encodeSegment, type SegmentItem } from './segment.ts';
+
+/*
+ *   LIFE/base/INDEX-REVISION-TIME-RANDOM/NUMBER-CHECKSUM
+ *   LIFE/base/INDEX-REVISION-TIME-RANDOM/manifest-CHECKSUM
+ *   LIFE/log/LAST-FIRST[-REVISION-TIME]-CHECKSUM
+ *
+ * Names tell enough to resume, to delete and to report, so these need no secret key.
+ */
+const LIFE = /^([\da-f]{32})\/$/;
+const BASE = /^(\d{16})-(\d{1,16})-(\d{1,15})-[\da-f]{8}\/$/;
+const PART = /^\d{8}-[\da-f]{32}$/;
+const MANIFEST = /^manifest-[\da-f]{32}$/;
+const SEGMENT = /^(\d{16})-(\d{16})(?:-(\d{1,16})-(\d{1,15}))?-[\da-f]{32}$/;
+
+/** A state that holds no write after `wallMs`. */
+export interface Point {
+  readonly index: number;
+  readonly revision: number;
+  readonly wallMs: number;
+}
+
+/** A base's folder. The base may be unfinished. */
+export interface Base extends Point {
+  readonly folder: string;
+}
+
+export interface Manifest {
+  /** Names inside the folder, in order. */
+  readonly parts: readonly string[];
+  /** Size of the snapshot, and of its parts in the bucket. */
+  readonly bytes: number;
+  readonly storedBytes: number;
+  /** The log was stored only up to this index. Null if it reaches the base. */
+  readonly gapAfter: number | null;
+  readonly recipientsHash: string | null;
+}
+
+export type WholeBase = Base & Manifest;
+
+export interface Segment extends StoredObject {
+  /** `last + 1` if it holds only marks. */
+  readonly first: number;
+  readonly last: number;
+  /** The mark at its end. Null if it holds no mark at all. */
+  readonly end: Point | null;
+}
+
+/** The folder of one life of a cluster. It ignores objects with other names. */
+export class Life {
+  readonly archive: Archive;
+  readonly id: string;
+  /** Kept, because listing a month's log takes hundreds of requests. */
+  #listed: { readonly after: string; readonly objects: readonly StoredObject[] } | null = null;
+
+  constructor(archive: Archive, id: string) {
+    // The id comes from a member, and becomes part of a path.
+    if (!LIFE.test(`${id}/`)) throw new BackupError('DAMAGED', `'${oneLine(id)}' is not a life`);
+    this.archive = archive;
+    this.id = id;
+  }
+
+  /** The lives whose id begins so. @throws BackupError NOT_COVERED if there is none. */
+  static async all(archive: Archive, start = ''): Promise<[Life, ...Life[]]> {
+    const lives: Life[] = [];
+    for await (const { name } of archive.list('')) {
+      const id = LIFE.exec(name)?.[1];
+      if (id?.startsWith(start.toLowerCase())) lives.push(new Life(archive, id));
+    }
+    const [first, ...more] = lives;
+    if (first !== undefined) return [first, ...more];
+    const said = start === '' ? 'backup: check its name' : `life ${oneLine(start)}`;
+    throw new BackupError('NOT_COVERED', `the archive holds no ${said}`);
+  }
+
+  /** Oldest first. */
+  async bases(): Promise<Base[]> {
+    const bases: Base[] = [];
+    for await (const { name } of this.archive.list(`${this.id}/base/`)) {
+      const [, index, revision, time] = BASE.exec(name) ?? [];
+      const point = pointOf(index, revision, time);
+      if (point !== null) bases.push({ ...point, folder: `${this.id}/base/${name}` });
+    }
+    return bases;
+  }
+
+  newBase(point: Point): Base {
+    const { index, revision, wallMs } = point;
+    const name = [padded(index), revision, wallMs, randomBytes(4).toString('hex')].join('-');
+    return { ...point, folder: `${this.id}/base/${name}/` };
+  }
+
+  putPart({ folder }: Base, number: number, pieces: readonly Uint8Array[]): Promise<StoredObject> {
+    return this.archive.pack(folder + String(number).padStart(8, '0'), pieces);
+  }
+
+  async putManifest({ folder }: Base, manifest: Manifest): Promise<void> {
+    const text = `${JSON.stringify({ version: ARCHIVE_VERSION, ...manifest })}\n`;
+    await this.archive.put(`${folder}manifest`, utf8Bytes(text));
+  }
+
+  /** Null without a manifest. @throws BackupError if that is damaged, or a part is missing. */
+  async whole(base: Base): Promise<WholeBase | null> {
+    const names = await this.#namesIn(base);
+    const name = names.find((each) => MANIFEST.test(each));
+    if (name === undefined) return null;
+    const manifest = manifestOf(base.folder + name, await this.archive.get(base.folder + name));
+    const present = new Set(names);
+    const missing = manifest.parts.find((part) => !present.has(part));
+    if (missing === undefined) return { ...manifest, ...base };
+    throw new BackupError('DAMAGED', `${base.folder}${missing} is missing`);
+  }
+
+  /** Like `whole`, but a damaged base counts as none. */
+  async usable(base: Base): Promise<WholeBase | null> {
+    return await this.whole(base).catch((error: unknown) => {
+      if (error instanceof BackupError && error.code === 'DAMAGED') return null;
+      throw error;
+    });
+  }
+
+  async newestUsable(bases: readonly Base[]): Promise<WholeBase | null> {
+    for (const base of bases.toReversed()) {
+      const whole = await this.usable(base);
+      if (whole !== null) return whole;
+    }
+    return null;
+  }
+
+  async isUnfinished(base: Base): Promise<boolean> {
+    return !(await this.#namesIn(base)).some((name) => MANIFEST.test(name));
+  }
+
+  /** Deletes the manifest first, so that an interruption leaves no damaged base. */
+  async deleteBase(base: Base): Promise<void> {
+    const names = await this.#namesIn(base);
+    for (const name of names.reverse()) await this.archive.delete(base.folder + name);
+  }
+
+  /** The segments that end at `index` or later, by their ends. Later uploads may be missing. */
+  async *segments(index: number): AsyncGenerator<Segment, void, undefined> {
+    const after = padded(index);
+    if (this.#listed === null || after < this.#listed.after) {
+      const objects: StoredObject[] = [];
+      for await (const each of this.archive.list(`${this.id}/log/`, { after })) objects.push(each);
+      this.#listed = { after, objects };
+    }
+    for (const { name, bytes } of this.#listed.objects) {
+      const match = name > after ? SEGMENT.exec(name) : null;
+      if (match === null) continue;
+      const [, last, first, revision, time] = match;
+      const span = { first: Number(first), last: Number(last), end: pointOf(last, revision, time) };
+      yield { name: `${this.id}/log/${name}`, bytes, ...span };
+    }
+  }
+
+  /** Deletes the segments that end before `index`, oldest first, until the signal aborts. */
+  async deleteLogBefore(index: number, signal: AbortSignal): Promise<void> {
+    const before = padded(index);
+    for await (const { name } of this.archive.list(`${this.id}/log/`, { before })) {
+      if (signal.aborted) return;
+      // Checked again, because the bucket may be an application's own.
+      if (name < before && SEGMENT.test(name)) await this.archive.delete(`${this.id}/log/${name}`);
+    }
+  }
+
+  /** The start of the name of a segment that ends at `last`. */
+  segmentStem(last: number): string {
+    return `${this.id}/log/${padded(last)}`;
+  }
+
+  putSegment(
+    { first, last, end }: Omit<Segment, keyof StoredObject>,
+    chunks: readonly EntriesChunk[],
+  ): Promise<StoredObject> {
+    const mark = end === null ? '' : `-${end.revision}-${end.wallMs}`;
+    const stem = `${this.segmentStem(last)}-${padded(first)}${mark}`;
+    return this.archive.pack(stem, [encodeSegment(chunks)]);
+  }
+
+  /** @throws BackupError */
+  async itemsOf(segment: Segment): Promise<SegmentItem[]> {
+    return decodeSegment(await this.archive.unpack(segment.name), segment);
+  }
+
+  async #namesIn({ folder }: Base): Promise<string[]> {
+    const names: string[] = [];
+    for await (const { name } of this.archive.list(folder)) {
+      if (PART.test(name) || MANIFEST.test(name)) names.push(name);
+    }
+    return names;
+  }
+}
+
+function padded(index: number): string {
+  return String(index).padStart(16, '0');
+}
+
+function pointOf(index?: string, revision?: string, time?: string): Point | null {
+  if (time === undefined) return null;
+  return { index: Number(index), revision: Number(revision), wallMs: Number(time) };
+}
+
+function manifestOf(name: string, data: Uint8Array): Manifest {
+  const found = Object(nullOn(SyntaxError, () => JSON.parse(Buffer.from(data).toString())));
+  const { version, parts, bytes, storedBytes, gapAfter = null, recipientsHash = null } = found;
+  if (Number.isSafeInteger(version)) checkVersion(name, version);
+  const hasNumbers = [version, bytes, storedBytes, gapAfter ?? 0].every(Number.isSafeInteger);
+  if (hasNumbers && Array.isArray(parts) && parts.every((part) => PART.test(part))) {
+    return { parts, bytes, storedBytes, gapAfter, recipientsHash };
+  }
+  throw new BackupError('DAMAGED', `${name} is damaged: it is not a manifest`);
+}

@@ -1,0 +1,44 @@
+const MIB = 1024 * 1024;
+const HOUR_MS = 3_600_000;
+
+/** The version that this build writes, and the newest that it reads. */
+export const ARCHIVE_VERSION = 1;
+/** Part of the format: it bounds how far a segment can overlap the others. */
+export const SEGMENT_ENTRIES_MAX = 100_000;
+/** Size of one object after decompression. */
+export const PLAIN_BYTES_MAX = 256 * MIB;
+/** A replay flushes after this many bytes of entries or of rows. */
+export const REPLAY_FLUSH_BYTES = 8 * MIB;
+/** Bytes of a base that are parsed at once. */
+export const LOAD_CHUNK_BYTES = 256 * 1024;
+export const KEYS_PER_PAGE = 256;
+export const KEEP_MS_DEFAULT = 30 * 24 * HOUR_MS;
+
+/** Bounds of a running backup. */
+export const RUN_LIMITS = {
+  /** The first mark after this time ends a segment. That leaves a second of five for the upload. */
+  segmentMs: 3_500,
+  /** The same if there are only marks. */
+  idleSegmentMs: 25_000,
+  /** Before compression. A member waits only 30 s for the upload of a part. */
+  objectBytes: 4 * MIB,
+  baseMs: 24 * HOUR_MS,
+  /** A small state gets an early base only after this much log. */
+  logBytesMin: 64 * MIB,
+  /** Interval of the deletion of old objects. */
+  pruneMs: 6 * HOUR_MS,
+  /** A base without a manifest counts as abandoned after this time. */
+  abandonedMs: 24 * HOUR_MS,
+  /** A receipt follows the first upload after this time. */
+  receiptMs: 25_000,
+  /** Pauses after failures double, up to their bound. */
+  retryMs: 100,
+  retryMsMax: 5_000,
+  /** Each failed base costs a member work, and leaves parts behind. */
+  baseRetryMs: 1_000,
+  baseRetryMsMax: HOUR_MS / 6,
+  /** Time for storing the last entries at the end. */
+  stopMs: 10_000,
+};
+
+export type RunLimits = Readonly<typeof RUN_LIMITS>;

@@ -1,0 +1,80 @@
+import { type EntriesChunk, KvError } from '../api/index.ts';
+import type { Clock } from '../io/index.ts';
+import type { Life, Point } from './life.ts';
+import { type RunLimits, SEGMENT_ENTRIES_MAX } from './limits.ts';
+
+export type StreamEnd = 'cut' | 'otherLife' | 'done';
+
+interface LogWriterParts {
+  readonly life: Life;
+  readonly limits: RunLimits;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly onStored: (bytes: number, end: Point | null) => void;
+}
+
+/** Stores entries as segments. It reads nothing during an upload, so it holds only one. */
+export class LogWriter {
+  readonly #parts: LogWriterParts;
+  /** The last entry that is stored. */
+  index: number;
+  /** Chunks stay here until they are stored, because the cluster may be lost meanwhile. */
+  #held: EntriesChunk[] = [];
+  #heldBytes = 0;
+  /** The start of the last upload. */
+  #uploadMs: number | null = null;
+
+  constructor(index: number, parts: LogWriterParts) {
+    this.index = index;
+    this.#parts = parts;
+  }
+
+  /**
+   * Stores all that the stream brings, also if it fails. With `once`, it stops at the first mark.
+   * @throws KvError, BucketError
+   */
+  async copy(
+    open: (fromIndex: number) => AsyncIterable<EntriesChunk>,
+    { once }: { readonly once: boolean },
+  ): Promise<StreamEnd> {
+    await this.#flush();
+    try {
+      for await (const chunk of open(this.index + 1)) {
+        if (chunk.life !== this.#parts.life.id) return 'otherLife';
+        if (chunk.isCut) return 'cut';
+        if (chunk.lastIndex - this.index > SEGMENT_ENTRIES_MAX) await this.#flush();
+        this.#held.push(chunk);
+        this.#heldBytes += chunk.entries.length;
+        if (once && chunk.mark !== null) return 'done';
+        if (this.#isDue(chunk)) await this.#store();
+      }
+      throw new KvError('CONNECTION_LOST', 'the member ended the stream of entries');
+    } finally {
+      await this.#flush();
+    }
+  }
+
+  #isDue({ mark, lastIndex }: EntriesChunk): boolean {
+    const { objectBytes, segmentMs, idleSegmentMs } = this.#parts.limits;
+    if (this.#heldBytes >= objectBytes) return true;
+    if (mark === null) return false;
+    const waitMs = lastIndex > this.index ? segmentMs : idleSegmentMs;
+    return this.#uploadMs === null || this.#parts.clock.nowMs() - this.#uploadMs >= waitMs;
+  }
+
+  async #flush(): Promise<void> {
+    while (this.#held.length > 0) await this.#store();
+  }
+
+  /** A segment ends with a mark if it has any, so its name tells a state that can be restored. */
+  async #store(): Promise<void> {
+    const count = this.#held.findLastIndex(({ mark }) => mark !== null) + 1 || this.#held.length;
+    const chunks = this.#held.slice(0, count);
+    const { lastIndex: last, mark: end } = chunks.at(-1) as EntriesChunk;
+    this.#uploadMs = this.#parts.clock.nowMs();
+    const stored = await this.#parts.life.putSegment({ first: this.index + 1, last, end }, chunks);
+    this.#held = this.#held.slice(count);
+    this.#heldBytes = this.#held.reduce((sum, { entries }) => sum + entries.length, 0);
+    this.index = last;
+    this.#parts.onStored(stored.bytes, end);
+  }
+}

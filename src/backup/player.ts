@@ -1,0 +1,116 @@
+import type { Mark } from '../api/index.ts';
+import { Chain, laterOf } from './chain.ts';
+import { BackupError, findingOf, timeText } from './error.ts';
+import type { Base, Life, Point, Segment } from './life.ts';
+import { SEGMENT_ENTRIES_MAX } from './limits.ts';
+import type { OnProgress } from './options.ts';
+import type { Replay } from './replay.ts';
+import type { SegmentItem } from './segment.ts';
+
+/** Where a replay stops. */
+export type Goal =
+  | { readonly type: 'index' | 'revision'; readonly value: number }
+  | { readonly type: 'end' };
+
+/** Feeds a replay with the log after its base, and compares its state with every mark. */
+export class Player {
+  readonly chain: Chain;
+  /** Segments that could not be read. Those of another writer may stand in for them. */
+  readonly skipped: { readonly segment: Segment; readonly error: BackupError }[] = [];
+  /** The base, or the last mark that matched. */
+  point: Point;
+  marks = 0;
+  readonly #life: Life;
+  readonly #base: Base;
+  readonly #replay: Replay;
+  /** Checksums of the last entries, by index. */
+  readonly #checksums = new Uint32Array(SEGMENT_ENTRIES_MAX);
+
+  constructor(life: Life, base: Base, replay: Replay) {
+    this.#life = life;
+    this.#base = base;
+    this.#replay = replay;
+    this.chain = new Chain(life, base);
+    this.point = base;
+  }
+
+  /** The reason why the log could not be read further, if that is an object. */
+  get obstacle(): BackupError | null {
+    return this.skipped.find(({ segment }) => segment.last > this.chain.index)?.error ?? null;
+  }
+
+  /** False if the log ends or breaks first. @throws BackupError for a contradiction. */
+  async play(goal: Goal, onProgress?: OnProgress): Promise<boolean> {
+    if (this.#isAt(goal)) return true;
+    const totalBytes = onProgress === undefined ? 0 : await this.#bytesUntil(goal);
+    for await (const segment of this.chain.segments()) {
+      const items = await this.#life.itemsOf(segment).catch(findingOf);
+      if (items instanceof BackupError) {
+        this.skipped.push({ segment, error: items });
+        continue;
+      }
+      for (const item of items) {
+        if (item.type === 'entry' && this.#isAt(goal)) return true;
+        // Never after the last entry, which `backTo` may have to take back.
+        if (item.type === 'entry' && this.#replay.needsFlush) await this.#replay.flush();
+        this.#take(item, segment, goal);
+      }
+      if (this.#isAt(goal)) return true;
+      this.chain.take(segment);
+      onProgress?.('replaying the log', this.chain.bytes, totalBytes);
+    }
+    return goal.type === 'end' && this.obstacle === null && this.chain.resumesAt === null;
+  }
+
+  /** Adds the last good time to a finding. */
+  failure(code: BackupError['code'], said: string): BackupError {
+    const { wallMs, revision } = this.point;
+    const good = `the last good time is ${timeText(wallMs)} (revision ${revision})`;
+    return new BackupError(code, `${said}; ${good}`);
+  }
+
+  #take(item: SegmentItem, { name }: Segment, goal: Goal): void {
+    if (item.type === 'mark') {
+      if (goal.type !== 'revision' || item.mark.revision <= goal.value)
+        this.#check(item.mark, name);
+      return;
+    }
+    const { index } = item.entry;
+    const slot = index % SEGMENT_ENTRIES_MAX;
+    if (index > this.#replay.state.appliedIndex) {
+      this.#replay.apply(item.entry);
+      this.#checksums[slot] = item.checksum;
+    } else if (index > this.#base.index && this.#checksums[slot] !== item.checksum) {
+      throw this.failure('DAMAGED', `${name} and an earlier object differ in entry ${index}`);
+    }
+  }
+
+  #check(mark: Mark, name: string): void {
+    const { appliedIndex, machine } = this.#replay.state;
+    if (mark.index !== appliedIndex) return;
+    if (mark.stateHash !== machine.stateHash()) {
+      const said = `${name}: the replayed state differs from the cluster's at entry ${mark.index}`;
+      throw this.failure('DAMAGED', said);
+    }
+    this.point = laterOf(this.point, mark);
+    this.marks++;
+  }
+
+  #isAt(goal: Goal): boolean {
+    const { appliedIndex: index, machine } = this.#replay.state;
+    return reaches({ index, revision: machine.revision }, goal);
+  }
+
+  async #bytesUntil(goal: Goal): Promise<number> {
+    const chain = new Chain(this.#life, this.#base);
+    for await (const segment of chain.segments()) {
+      chain.take(segment);
+      if (reaches(chain.point, goal)) break;
+    }
+    return chain.bytes;
+  }
+}
+
+function reaches(point: Omit<Point, 'wallMs'>, goal: Goal): boolean {
+  return goal.type !== 'end' && point[goal.type] >= goal.value;
+}

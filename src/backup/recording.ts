@@ -1,0 +1,220 @@
+import { fetchEntries, sendReceipt } from '../client/internal.ts';
+import { type Log, onAbort, sleep, systemClock } from '../io/index.ts';
+import { asError, deferred } from '../lib/index.ts';
+import { writeBase } from './base-writer.ts';
+import type { Base, Life, Point, WholeBase } from './life.ts';
+import { KEEP_MS_DEFAULT, type RunLimits } from './limits.ts';
+import { LogWriter, type StreamEnd } from './log-writer.ts';
+import type { BackupOptions } from './options.ts';
+import { prune } from './retention.ts';
+import type { Source } from './source.ts';
+import { momentOf } from './status.ts';
+
+/** The things that outlast a recording. */
+export interface Run {
+  readonly options: BackupOptions;
+  readonly limits: RunLimits;
+  readonly source: Source;
+  readonly log: Pick<Log, 'info' | 'warn'>;
+  /** Aborts `stopMs` after the caller's signal. */
+  readonly deadline: AbortSignal;
+  /** Logs a failure, chooses the next member and pauses. It throws what a retry cannot cure. */
+  failed(error: unknown, signal: AbortSignal): Promise<void>;
+  worked(): void;
+  /** Bases that failed in a row. */
+  failedBases: number;
+}
+
+/** The end of a life's archive. Without a base, the recording begins with one. */
+export interface Resumption {
+  readonly base: WholeBase | null;
+  readonly index: number;
+  /** Stored size of the log after the base. */
+  readonly bytes: number;
+}
+
+/**
+ * Records one life without a gap, through failures of members and of the bucket. Bases, deletions
+ * and receipts run beside the log, so they never delay it.
+ */
+export class Recording {
+  readonly #run: Run;
+  readonly #life: Life;
+  readonly #writer: LogWriter;
+  readonly #over = new AbortController();
+  /** The jobs that run now, and the earliest next start of each. */
+  readonly #jobs = new Map<string, Promise<void>>();
+  readonly #dueMs = new Map<string, number>();
+  /** Null until the first base is complete. Nothing can be restored before that. */
+  #base: WholeBase | null;
+  #logBytes: number;
+  /** The newest stored mark. */
+  #point: Point | null = null;
+  /** Resolves when the log has grown or ended. */
+  #moved = deferred<void>();
+  #hasLogEnded = false;
+
+  constructor(run: Run, life: Life, { base, index, bytes }: Resumption) {
+    this.#run = run;
+    this.#life = life;
+    this.#base = base;
+    this.#logBytes = bytes;
+    this.#writer = new LogWriter(index, {
+      life,
+      limits: run.limits,
+      clock: systemClock,
+      onStored: (more, end) => {
+        this.#logBytes += more;
+        this.#point = end ?? this.#point;
+        this.#moved.resolve();
+        this.#moved = deferred();
+        this.#afterStore();
+      },
+    });
+  }
+
+  /** The last entry that is stored. */
+  get index(): number {
+    return this.#writer.index;
+  }
+
+  /** @throws if the first base fails, or the last entries cannot be stored. */
+  async record(): Promise<StreamEnd> {
+    const { options, deadline } = this.#run;
+    options.signal?.throwIfAborted();
+    const forget = onAbort(options.signal, () => this.#over.abort());
+    const begun = deferred<void>();
+    const first = this.#base === null ? this.#storeFirstBase(begun.resolve) : null;
+    try {
+      await Promise.race([first, begun.promise]);
+      const end = await this.#copyLog();
+      this.#endLog();
+      // Otherwise a backup that is always too slow for the log would never finish a base.
+      if (end === 'cut') await Promise.all([first, this.#jobs.get('base')]);
+      this.#over.abort();
+      const failure = await first;
+      if (failure !== null) throw failure;
+      return end ?? (await this.#copy(deadline, { once: true }));
+    } finally {
+      forget();
+      this.#over.abort();
+      this.#endLog();
+      await Promise.all([first, ...this.#jobs.values()]);
+    }
+  }
+
+  /** Null if the recording was stopped. A cut counts only when all members were tried. */
+  async #copyLog(): Promise<StreamEnd | null> {
+    const { source } = this.#run;
+    const { signal } = this.#over;
+    const cuts = new Map<string, number>();
+    while (!signal.aborted) {
+      try {
+        const end = await this.#copy(signal, { once: false });
+        if (end !== 'cut' || cuts.get(source.endpoint) === this.index) return end;
+        cuts.set(source.endpoint, this.index);
+        source.rotate();
+      } catch (error) {
+        if (!signal.aborted) await this.#run.failed(error, signal);
+      }
+    }
+    return null;
+  }
+
+  #copy(signal: AbortSignal, how: { readonly once: boolean }): Promise<StreamEnd> {
+    return this.#writer.copy((from) => fetchEntries(this.#run.source.call(signal), from), how);
+  }
+
+  #endLog(): void {
+    this.#hasLogEnded = true;
+    this.#moved.resolve();
+  }
+
+  /** Returns its failure, which also stops the log. */
+  async #storeFirstBase(onBegun: () => void): Promise<Error | null> {
+    const gapAfter = this.index;
+    const onBegin = ({ index }: Base): void => {
+      this.#writer.index = index;
+      onBegun();
+    };
+    try {
+      await this.#storeBase(onBegin, async () => gapAfter);
+      return null;
+    } catch (error) {
+      this.#over.abort();
+      return asError(error);
+    }
+  }
+
+  /** Its manifest waits for the log, because the next start resumes after the newest base. */
+  #storeNextBase(): Promise<void> {
+    return this.#storeBase(null, async ({ index }) => {
+      while (this.index < index && !this.#hasLogEnded) await this.#moved.promise;
+      this.#over.signal.throwIfAborted();
+      return this.index < index ? this.index : null;
+    });
+  }
+
+  async #storeBase(
+    onBegin: ((base: Base) => void) | null,
+    gapAfter: (base: Base) => Promise<number | null>,
+  ): Promise<void> {
+    const { source, limits, options, log, failedBases } = this.#run;
+    const { signal } = this.#over;
+    const pauseMs = Math.min(limits.baseRetryMs * (2 ** failedBases - 1), limits.baseRetryMsMax);
+    await sleep(systemClock, pauseMs, signal);
+    const earlierBytes = this.#logBytes;
+    this.#run.failedBases++;
+    this.#base = await writeBase({
+      life: this.#life,
+      call: source.call(signal),
+      partBytes: limits.objectBytes,
+      onProgress: options.onProgress,
+      onBegin: (base) => onBegin?.(base),
+      gapAfter,
+    });
+    this.#run.failedBases = 0;
+    this.#logBytes -= earlierBytes;
+    this.#point ??= this.#base;
+    log.info('stored a base', { revision: this.#base.revision, bytes: this.#base.storedBytes });
+    this.#afterStore();
+  }
+
+  #afterStore(): void {
+    const [base, point] = [this.#base, this.#point];
+    if (base === null || point === null) return;
+    const { options, limits, source } = this.#run;
+    const { keepMs = KEEP_MS_DEFAULT } = options;
+    const { signal } = this.#over;
+    this.#run.worked();
+    options.onStored?.(momentOf(point));
+    this.#start('receipt', limits.receiptMs, () => sendReceipt(source.call(signal), point.wallMs));
+    const needsBase =
+      point.wallMs - base.wallMs >= limits.baseMs ||
+      this.#logBytes > Math.max(base.storedBytes, limits.logBytesMin) ||
+      base.recipientsHash !== this.#life.archive.recipientsHash;
+    if (needsBase) this.#start('base', 0, () => this.#storeNextBase());
+    if (keepMs === 'forever') return;
+    // One clock that is far ahead must not delete the history.
+    const nowMs = Math.min(point.wallMs, systemClock.wallMs());
+    const times = { fromMs: nowMs - keepMs, abandonedMs: nowMs - limits.abandonedMs };
+    this.#start('deletion of old objects', limits.pruneMs, () => prune(this.#life, times, signal));
+  }
+
+  /** Starts a job, unless it runs or was started less than `everyMs` ago. */
+  #start(name: string, everyMs: number, job: () => Promise<void>): void {
+    const { signal } = this.#over;
+    const nowMs = systemClock.nowMs();
+    if (signal.aborted || this.#jobs.has(name) || nowMs < (this.#dueMs.get(name) ?? 0)) return;
+    this.#dueMs.set(name, nowMs + everyMs);
+    const warn = (error: unknown): void => {
+      if (!signal.aborted) this.#run.log.warn(`a ${name} failed: ${asError(error).message}`);
+    };
+    this.#jobs.set(
+      name,
+      job()
+        .catch(warn)
+        .finally(() => this.#jobs.delete(name)),
+    );
+  }
+}

@@ -1,0 +1,121 @@
+import { KvError } from '../api/index.ts';
+import type { MembersOptions } from '../client/index.ts';
+import { sendReceipt } from '../client/internal.ts';
+import { BucketError } from '../io/bucket/index.ts';
+import { onAbort, sleep, systemClock, type Timer } from '../io/index.ts';
+import { asError, InvariantViolation } from '../lib/index.ts';
+import { Archive } from './archive.ts';
+import { Chain } from './chain.ts';
+import { BackupError } from './error.ts';
+import { Life } from './life.ts';
+import { RUN_LIMITS, type RunLimits } from './limits.ts';
+import { BACKUP_KINDS, type BackupOptions, checkOptions } from './options.ts';
+import { Recording, type Resumption, type Run } from './recording.ts';
+import { fetchMark, Source } from './source.ts';
+
+/**
+ * Backs a cluster up until the signal aborts. It then stores all writes acknowledged so far, or
+ * warns that it could not. Once it has stored anything, it logs failures and retries them.
+ * @throws BackupError, BucketError, KvError before that, for wrong settings and missing rights.
+ */
+export async function runBackup(options: BackupOptions): Promise<void> {
+  checkOptions(options, BACKUP_KINDS);
+  await new Backup(options, RUN_LIMITS).run();
+}
+
+/** Tells the cluster that backups were ended on purpose, so it reports no age. @throws KvError */
+export async function endBackups(options: MembersOptions): Promise<void> {
+  await sendReceipt(options, null);
+}
+
+/** Starts a recording at its own start, after each gap, and for each new life. */
+export class Backup implements Run {
+  readonly options: BackupOptions;
+  readonly limits: RunLimits;
+  readonly source: Source;
+  readonly log: Run['log'];
+  readonly #expired = new AbortController();
+  readonly deadline = this.#expired.signal;
+  failedBases = 0;
+  #failures = 0;
+  #hasWorked = false;
+  /** No member has the entry after this one. */
+  #cut: { readonly life: string; readonly index: number } | null = null;
+
+  constructor(options: BackupOptions, limits: RunLimits) {
+    this.options = options;
+    this.limits = limits;
+    this.source = new Source(options);
+    this.log = options.log ?? {
+      info() {},
+      warn: (said) => console.warn(`quorate backup: ${said}`),
+    };
+  }
+
+  async run(): Promise<void> {
+    const { signal = this.deadline } = this.options;
+    const archive = await Archive.open({ ...this.options, signal: this.deadline });
+    let timer: Timer | undefined;
+    const forget = onAbort(signal, () => {
+      timer = systemClock.setTimer(this.limits.stopMs, () => this.#expired.abort());
+    });
+    try {
+      while (!signal.aborted) {
+        if (await this.#record(archive, signal).catch((error) => this.failed(error, signal)))
+          return;
+      }
+      this.log.warn('the backup has stopped without the newest writes');
+    } finally {
+      forget();
+      timer?.cancel();
+    }
+  }
+
+  worked(): void {
+    if (this.#failures > 0) this.log.info('the backup works again');
+    this.#failures = 0;
+    this.#hasWorked = true;
+  }
+
+  async failed(error: unknown, signal: AbortSignal): Promise<void> {
+    if (error instanceof InvariantViolation) throw error;
+    if (signal.aborted) return;
+    this.#failures++;
+    if (!this.#hasWorked && this.#isLasting(error)) throw error;
+    this.log.warn(`${asError(error).message}; trying again`);
+    this.source.rotate();
+    const { retryMs, retryMsMax } = this.limits;
+    const rounds = Math.floor(this.#failures / this.source.count);
+    await sleep(systemClock, Math.min(retryMs * 2 ** rounds, retryMsMax), signal);
+  }
+
+  #isLasting(error: unknown): boolean {
+    if (error instanceof BucketError) return !error.isTransient;
+    if (!(error instanceof KvError)) return error instanceof BackupError;
+    // In a mixed cluster, only some members stream their log.
+    if (error.code === 'INVALID_ARGUMENT') return this.#failures >= this.source.count;
+    return error.code === 'LOGIN_REQUIRED' || error.code === 'PERMISSION_DENIED';
+  }
+
+  /** True if it was stopped, and has stored everything. */
+  async #record(archive: Archive, signal: AbortSignal): Promise<boolean> {
+    const life = new Life(archive, (await fetchMark(this.source.call(signal))).life);
+    const recording = new Recording(this, life, await this.#resumptionOf(life));
+    this.log.info('backing up', { life: life.id, from: this.source.endpoint });
+    const end = await recording.record();
+    if (end === 'cut') this.#cut = { life: life.id, index: recording.index };
+    if (end === 'otherLife') this.log.warn('the cluster has a new life, which gets its own folder');
+    return end === 'done';
+  }
+
+  async #resumptionOf(life: Life): Promise<Resumption> {
+    const base = await life.newestUsable(await life.bases());
+    if (base === null) return { base, index: 0, bytes: 0 };
+    const { index, bytes } = await new Chain(life, base).takeAll();
+    if (this.#cut?.life !== life.id || index > this.#cut.index) return { base, index, bytes };
+    this.log.warn(
+      `no member has entry ${index + 1} any more: the archive gets a gap and a new base`,
+    );
+    return { base: null, index, bytes: 0 };
+  }
+}

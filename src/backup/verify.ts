@@ -1,0 +1,100 @@
+import { Archive } from './archive.ts';
+import { findingOf } from './error.ts';
+import { Life, type WholeBase } from './life.ts';
+import { checkOptions, type ReplayOptions, VERIFY_KINDS } from './options.ts';
+import { type Goal, Player } from './player.ts';
+import { Replay } from './replay.ts';
+
+interface VerifyOptions extends ReplayOptions {
+  /** Verifies only what restores from this time on need. Default: everything. */
+  readonly since?: Date | undefined;
+}
+
+export interface Verification {
+  readonly life: string;
+  /** Bases that were loaded. */
+  bases: number;
+  /** Entries that were replayed. */
+  entries: number;
+  /** Marks at which the replay had the cluster's state hash. */
+  marks: number;
+  /** Gaps that a backup recorded when it was too slow or stopped. They are no problems. */
+  gaps: number;
+  /** One line each. */
+  problems: string[];
+}
+
+/**
+ * Loads each base and replays the log up to the next one, for each life.
+ * @throws BackupError if it cannot begin or lacks an identity; BucketError; the signal's reason.
+ */
+export async function verifyBackup(options: VerifyOptions): Promise<Verification[]> {
+  checkOptions(options, VERIFY_KINDS);
+  const reports: Verification[] = [];
+  for (const life of await Life.all(await Archive.open(options), options.life)) {
+    reports.push(await verifyLife(life, options));
+  }
+  return reports;
+}
+
+async function verifyLife(life: Life, options: VerifyOptions): Promise<Verification> {
+  const problems: string[] = [];
+  const report = { life: life.id, bases: 0, entries: 0, marks: 0, gaps: 0, problems };
+  const note = (thrown: unknown): null => {
+    if (findingOf(thrown).code !== 'DAMAGED') throw thrown;
+    problems.push(findingOf(thrown).message);
+    return null;
+  };
+  const bases: WholeBase[] = [];
+  for (const listed of (await life.bases()).reverse()) {
+    const base = await life.whole(listed).catch(note);
+    if (base === null) continue;
+    bases.unshift(base);
+    if (base.wallMs <= (options.since?.getTime() ?? 0)) break;
+  }
+  if (bases.length === 0) problems.push(`${life.id}/base/ holds no complete base`);
+  let reachedHash: string | null = null;
+  for (const [at, base] of bases.entries()) {
+    const replay = await Replay.open(life.archive, base, options).catch(note);
+    if (replay && reachedHash !== null && reachedHash !== replay.state.machine.stateHash()) {
+      problems.push(`${base.folder} differs from the replay of the log before it`);
+    }
+    const stretch = replay && { life, base, replay, next: bases[at + 1] ?? null };
+    reachedHash = stretch && (await verifyLog(stretch, report, options).catch(note));
+  }
+  return { ...report, problems: [...new Set(problems)] };
+}
+
+interface Stretch {
+  readonly life: Life;
+  readonly base: WholeBase;
+  readonly next: WholeBase | null;
+  readonly replay: Replay;
+}
+
+/** Returns the state hash at the next base, or null after a gap. It closes the replay. */
+async function verifyLog(
+  { life, base, next, replay }: Stretch,
+  report: Verification,
+  { onProgress }: VerifyOptions,
+): Promise<string | null> {
+  const player = new Player(life, base, replay);
+  const { chain } = player;
+  try {
+    const goal: Goal = next === null ? { type: 'end' } : { type: 'index', value: next.index };
+    if (await player.play(goal, onProgress)) return replay.state.machine.stateHash();
+    if (player.obstacle !== null) throw player.failure('DAMAGED', player.obstacle.message);
+    if (next === null || next.gapAfter === null || chain.index < next.gapAfter) {
+      throw player.failure('DAMAGED', chain.holeBefore(chain.resumesAt ?? (next?.index ?? 0) + 1));
+    }
+    report.gaps++;
+    return null;
+  } finally {
+    const others = player.skipped.filter(({ error }) => error !== player.obstacle);
+    for (const { error } of others) report.problems.push(error.message);
+    report.bases++;
+    report.entries += replay.state.appliedIndex - base.index;
+    report.marks += player.marks;
+    await replay.close();
+  }
+}

@@ -1,0 +1,147 @@
+import {
+  backupStatus,
+  endBackups,
+  type LifeStatus,
+  runBackup,
+  verifyBackup,
+} from '../../backup/index.ts';
+import { membersOptions } from '../admin/member-call.ts';
+import { openTarget } from '../admin/snapshot-target.ts';
+import { byteSizeText } from '../byte-size.ts';
+import { type ClientFlags, print } from '../client-command.ts';
+import { parseLongDurationMs } from '../data/moment.ts';
+import { counted } from '../data/shown.ts';
+import { CliError, EXIT, oneLine, usageError } from '../exit.ts';
+import type { Host } from '../host.ts';
+import { processLog } from '../serve/log.ts';
+import {
+  archiveOptions,
+  dateOf,
+  explained,
+  openState,
+  progressLines,
+  progressOf,
+  replaying,
+  type StateFlags,
+} from './archive.ts';
+import type { BucketFlags, ReplayFlags } from './archive-flags.ts';
+import { readKeys } from './key-files.ts';
+
+/** `--keep 6m` means minutes, and would delete what was meant to stay for months. */
+const KEEP_MS_MIN = 3_600_000;
+/** Time for the reader of a pipe to appear, or to take the last log lines. */
+const READER_MS = 5_000;
+
+type Format = Pick<ClientFlags, 'writeOut'>;
+
+interface RunFlags extends ClientFlags, BucketFlags {
+  readonly keep?: string;
+  readonly recipient?: readonly string[];
+  readonly recipientsFile?: readonly string[];
+}
+
+export async function run(archive: string, flags: RunFlags, host: Host): Promise<void> {
+  const keepMs = keepMsOf(flags.keep);
+  const keys = (await readKeys(flags.recipientsFile ?? [], 'recipient')).concat(
+    flags.recipient ?? [],
+  );
+  const format = flags.writeOut === 'json' ? 'json' : 'pretty';
+  const log = await processLog({ outputs: [{ fd: process.stderr.fd, format }], level: 'info' });
+  const options = {
+    ...(await membersOptions(flags, host)),
+    ...archiveOptions(archive, flags, host),
+    keepMs,
+    recipients: keys.length === 0 ? undefined : keys,
+    log,
+    onProgress: progressLines((line) => log.info(line)),
+  };
+  await explained(host, () => runBackup(options)).finally(() => log.flush(READER_MS));
+}
+
+function keepMsOf(text: string | undefined): number | 'forever' | undefined {
+  if (text === undefined || text === 'forever') return text;
+  const keepMs = parseLongDurationMs(text, Date.now());
+  if (keepMs !== null && keepMs >= KEEP_MS_MIN) return keepMs;
+  throw usageError(`--keep: '${oneLine(text)}' is not a time from 1h on, such as 30d, or forever`);
+}
+
+export async function end(flags: ClientFlags, host: Host): Promise<void> {
+  await explained(host, async () => endBackups(await membersOptions(flags, host)));
+  const text = 'The cluster expects no backup until one runs again. The archive is unchanged.\n';
+  await print(flags, host, { text, value: { ended: true } });
+}
+
+export async function status(
+  archive: string,
+  flags: BucketFlags & Format,
+  host: Host,
+): Promise<void> {
+  const found = await explained(host, () => backupStatus(archiveOptions(archive, flags, host)));
+  const lives = found.map(({ isEncrypted, ...rest }) => ({ ...rest, encrypted: isEncrypted }));
+  await print(flags, host, { text: found.map(lifeText).join('\n'), value: { lives } });
+}
+
+function lifeText({ life, periods, bases, bytes, isEncrypted }: LifeStatus): string {
+  const secrecy = isEncrypted ? 'encrypted' : 'not encrypted';
+  const lines = periods.map(({ from, to }) => {
+    const times = `${from.time.toISOString()} to ${to.time.toISOString()}`;
+    return `  ${times}, revisions ${from.revision} to ${to.revision}\n`;
+  });
+  if (bases === 0) return `life ${life}: no complete base, so nothing can be restored\n`;
+  const head = `life ${life}: ${counted(bases, 'base')}, ${byteSizeText(bytes)}, ${secrecy}\n`;
+  return head + lines.join('  (gap)\n');
+}
+
+export async function verify(
+  archive: string,
+  flags: ReplayFlags & Format & { readonly since?: string },
+  host: Host,
+): Promise<void> {
+  const since = dateOf('--since', flags.since);
+  const lives = await replaying(archive, flags, host, (how) => verifyBackup({ ...how, since }));
+  const lines = lives.flatMap(({ life, bases, marks, gaps, problems }) => [
+    `life ${life}: ${problems.length === 0 ? 'intact' : 'damaged'}; ${counted(bases, 'base')}, ` +
+      `${counted(marks, 'matching mark')}, ${counted(gaps, 'recorded gap')}\n`,
+    ...problems.map((problem) => `  ${problem}\n`),
+  ]);
+  await print(flags, host, { text: lines.join(''), value: { lives } });
+  const { length } = lives.flatMap(({ problems }) => problems);
+  if (length > 0) throw new CliError(EXIT.failed, `the archive has ${counted(length, 'problem')}`);
+}
+
+export async function snapshot(
+  { archive, file }: Readonly<Record<'archive' | 'file', string>>,
+  flags: StateFlags & Format & { readonly force?: true },
+  host: Host,
+): Promise<void> {
+  const target = await openTarget(file, {
+    host,
+    force: flags.force === true,
+    timeoutMs: READER_MS,
+  });
+  const { onProgress, stop } = progressOf(host);
+  let state: Awaited<ReturnType<typeof openState>> | null = null;
+  try {
+    state = await openState(archive, flags, host);
+    let bytes = 0;
+    for (const chunk of state.snapshot()) {
+      if (host.signal.aborted) throw new CliError(EXIT.interrupted, 'interrupted');
+      await target.write(chunk);
+      bytes += chunk.length;
+      onProgress('writing the snapshot', bytes, state.estimatedBytes);
+    }
+    await target.finish();
+  } catch (error) {
+    await target.discard();
+    throw error;
+  } finally {
+    stop();
+    await state?.close();
+  }
+  const { life, revision, time, stateHash } = state;
+  const text = `${oneLine(file)}: revision ${revision}, time ${time.toISOString()}`;
+  const value = { file, life, revision, time, state_hash: stateHash };
+  const line = flags.writeOut === 'json' ? JSON.stringify(value) : text;
+  if (target.isStandardOutput) host.err(line);
+  else await host.out(`${line}\n`);
+}

@@ -1,0 +1,32 @@
+import type { Command } from 'commander';
+
+export interface BucketFlags {
+  readonly s3Endpoint?: string;
+  readonly s3Region?: string;
+  readonly s3Credentials?: string;
+}
+
+export interface ReplayFlags extends BucketFlags {
+  readonly life?: string;
+  readonly identity?: readonly string[];
+  readonly workDir?: string;
+}
+
+/** For a flag that may be repeated. */
+export function collect(value: string, earlier: readonly string[] = []): string[] {
+  return [...earlier, value];
+}
+
+export function withBucket(command: Command): Command {
+  return command
+    .option('--s3-endpoint <URL>', "a store other than Amazon's (or AWS_ENDPOINT_URL)")
+    .option('--s3-region <NAME>', "the bucket's region (or AWS_REGION)")
+    .option('--s3-credentials <FILE>', 'instead of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
+}
+
+export function withReplay(command: Command): Command {
+  return withBucket(command)
+    .option('--life <ID>', "one of the archive's lives; the first digits are enough")
+    .option('--identity <FILE>', 'secret keys of age, for an encrypted archive', collect)
+    .option('--work-dir <DIR>', 'gets a temporary copy of the state (default: $TMPDIR or /tmp)');
+}

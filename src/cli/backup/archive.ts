@@ -1,0 +1,132 @@
+import { KvError } from '../../api/index.ts';
+import {
+  type ArchiveOptions,
+  BackupError,
+  type BackupState,
+  BucketError,
+  openBackup,
+  type ReplayOptions,
+} from '../../backup/index.ts';
+import { s3OptionsOf } from '../../io/bucket/index.ts';
+import { type Progress, showProgress } from '../admin/snapshot-progress.ts';
+import { byteSizeText } from '../byte-size.ts';
+import { failureOf, positiveFlag } from '../client-command.ts';
+import { parseMoment } from '../data/moment.ts';
+import type { PastFlags } from '../data/past.ts';
+import { CliError, EXIT, oneLine } from '../exit.ts';
+import type { Host } from '../host.ts';
+import type { BucketFlags, ReplayFlags } from './archive-flags.ts';
+import { readCredentials, readKeys } from './key-files.ts';
+
+/** Without a terminal, long work prints a line at this interval. */
+const PROGRESS_LINE_MS = 10_000;
+/** A state that is this much older than the wanted time is worth a note. */
+const NOTED_MS = 5_000;
+
+export type StateFlags = ReplayFlags & Pick<PastFlags, 'at' | 'rev' | 'revision'>;
+
+export function archiveOptions(archive: string, flags: BucketFlags, host: Host): ArchiveOptions {
+  const { environment, signal } = host;
+  const { endpoint, region, credentials } = s3OptionsOf(environment);
+  const file =
+    flags.s3Credentials ?? (credentials ? '' : environment['AWS_SHARED_CREDENTIALS_FILE']);
+  const read = (path: string) =>
+    readCredentials(path, environment['AWS_PROFILE'] || 'default').catch((cause: Error) => {
+      throw new BackupError('INVALID_ARGUMENT', cause.message, { cause });
+    });
+  const s3 = {
+    endpoint: flags.s3Endpoint ?? endpoint,
+    region: flags.s3Region ?? region,
+    credentials: file ? () => read(file) : credentials,
+  };
+  return { archive, s3, signal };
+}
+
+/** Runs a replay with the options of the flags, and shows its progress. */
+export async function replaying<T>(
+  archive: string,
+  flags: ReplayFlags,
+  host: Host,
+  run: (options: ReplayOptions) => Promise<T>,
+): Promise<T> {
+  const { life, workDir } = flags;
+  const identities = flags.identity && (await readKeys(flags.identity, 'identity'));
+  const { onProgress, stop } = progressOf(host);
+  const options = {
+    ...archiveOptions(archive, flags, host),
+    life,
+    workDir,
+    identities,
+    onProgress,
+  };
+  return await explained(host, () => run(options)).finally(stop);
+}
+
+/** The state that the flags choose. The caller closes it. */
+export async function openState(
+  archive: string,
+  flags: StateFlags,
+  host: Host,
+): Promise<BackupState> {
+  const at = dateOf('--at', flags.at);
+  const revision = positiveFlag('--rev', flags.rev) ?? positiveFlag('--revision', flags.revision);
+  const state = await replaying(archive, flags, host, (options) =>
+    openBackup({ ...options, at, revision: revision ?? undefined }),
+  );
+  for (const warning of state.warnings) host.err(`warning: ${warning}; it was not needed`);
+  if (at !== undefined && at.getTime() - state.time.getTime() > NOTED_MS) {
+    const said = `no backup ran at that time, so this is the state of ${state.time.toISOString()}`;
+    host.err(`note: ${said}; --revision reaches the states after it`);
+  }
+  return state;
+}
+
+export function dateOf(flag: string, text: string | undefined): Date | undefined {
+  if (text === undefined) return undefined;
+  const moment = parseMoment(flag, text);
+  return new Date(moment.type === 'date' ? moment.wallMs : Date.now() - moment.ageMs);
+}
+
+/** Turns the expected failures of `run` into one line and an exit code. */
+export async function explained<T>(host: Host, run: () => Promise<T>): Promise<T> {
+  try {
+    return await run();
+  } catch (cause) {
+    if (host.signal.aborted) throw new CliError(EXIT.interrupted, 'interrupted');
+    if (cause instanceof KvError) throw failureOf(cause, '');
+    if (cause instanceof Error && /^(Store|Disk)Error$/.test(cause.name)) {
+      throw new CliError(EXIT.failed, `--work-dir: ${oneLine(cause.message)}`, { cause });
+    }
+    if (!(cause instanceof BackupError || cause instanceof BucketError)) throw cause;
+    const isUsage = cause instanceof BackupError && cause.code === 'INVALID_ARGUMENT';
+    throw new CliError(isUsage ? EXIT.usage : EXIT.failed, cause.message, { cause });
+  }
+}
+
+type OnProgress = NonNullable<ReplayOptions['onProgress']>;
+
+/** A bar for each kind of work on a terminal, and otherwise lines. */
+export function progressOf(host: Host): { onProgress: OnProgress; stop: () => void } {
+  let shown: { work: string; bar: Progress } | null = null;
+  const stop = (): void => shown?.bar.stop();
+  const draw: OnProgress = (work, bytes, totalBytes) => {
+    if (shown?.work !== work) {
+      stop();
+      shown = { work, bar: showProgress(work) };
+    }
+    shown.bar.update(bytes, totalBytes);
+  };
+  return {
+    onProgress: process.stderr.isTTY ? draw : progressLines((line) => host.err(line)),
+    stop,
+  };
+}
+
+export function progressLines(say: (line: string) => void): OnProgress {
+  let saidMs = performance.now();
+  return (work, bytes, totalBytes) => {
+    if (performance.now() - saidMs < PROGRESS_LINE_MS) return;
+    saidMs = performance.now();
+    say(`${work}: ${byteSizeText(bytes)} of about ${byteSizeText(Math.max(bytes, totalBytes))}`);
+  };
+}

@@ -1,0 +1,79 @@
+import { createHash } from 'node:crypto';
+import { type IncomingHttpHeaders, request as requestPlain } from 'node:http';
+import { request as requestTls } from 'node:https';
+import { AwsV4Signer } from 'aws4fetch';
+import { codeOf, EMPTY_BYTES, oneLine } from '../../lib/index.ts';
+import { type BucketCall, BucketError, OBJECT_BYTES_MAX } from './bucket.ts';
+import type { S3Credentials } from './s3-settings.ts';
+
+export interface S3Request extends BucketCall {
+  readonly method: 'GET' | 'PUT' | 'DELETE';
+  readonly url: string;
+  readonly body?: Uint8Array;
+}
+
+export interface S3Response {
+  readonly status: number;
+  readonly headers: IncomingHttpHeaders;
+  readonly body: Buffer;
+}
+
+interface Sender {
+  readonly credentials: S3Credentials;
+  readonly region: string;
+  /** The request fails if no byte moves for this long. */
+  readonly silenceMs: number;
+}
+
+/**
+ * Sends one signed request, and follows no redirect. It avoids `fetch`, which copies bodies and has
+ * no timeout for silence.
+ * @throws BucketError
+ */
+export async function sendSigned(request: S3Request, sender: Sender): Promise<S3Response> {
+  const { method, signal, body } = request;
+  const url = new URL(request.url);
+  const headers = await signedHeaders(request, sender);
+  return await new Promise((resolve, reject) => {
+    const fail = (cause: Error): void => {
+      const said = `${url.origin}: ${oneLine(cause.message) || codeOf(cause)}`;
+      reject(new BucketError(said, { cause, isTransient: true }));
+      call.destroy();
+    };
+    const send = url.protocol === 'https:' ? requestTls : requestPlain;
+    const call = send(url, { method, headers, signal, timeout: sender.silenceMs }, (response) => {
+      const parts: Buffer[] = [];
+      let bytes = 0;
+      response.on('data', (part: Buffer) => {
+        bytes += part.length;
+        if (bytes <= OBJECT_BYTES_MAX) parts.push(part);
+        else fail(new Error(`the answer has more than ${OBJECT_BYTES_MAX} bytes`));
+      });
+      response.on('error', fail).on('end', () => {
+        const status = response.statusCode ?? 0;
+        resolve({ status, headers: response.headers, body: Buffer.concat(parts.splice(0)) });
+      });
+    });
+    call.on('timeout', () => fail(new Error(`silent for ${sender.silenceMs} ms`)));
+    call.on('error', fail).end(body);
+  });
+}
+
+async function signedHeaders(
+  { method, url, body = EMPTY_BYTES }: S3Request,
+  { credentials, region }: Sender,
+): Promise<Record<string, string>> {
+  const { accessKeyId, secretAccessKey, sessionToken = '' } = credentials;
+  // The error of `Headers` would quote them.
+  if (!accessKeyId || !secretAccessKey || /[^!-~]/.test(accessKeyId + sessionToken)) {
+    throw new BucketError('the credentials are incomplete, or hold spaces or special characters');
+  }
+  const headers = {
+    'x-amz-content-sha256': createHash('sha256').update(body).digest('hex'),
+    // Buckets with Object Lock demand it.
+    ...(method === 'PUT' && { 'content-md5': createHash('md5').update(body).digest('base64') }),
+  };
+  const key = { accessKeyId, secretAccessKey, sessionToken };
+  const signer = new AwsV4Signer({ ...key, service: 's3', region, method, url, headers });
+  return Object.fromEntries((await signer.sign()).headers);
+}

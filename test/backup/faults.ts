@@ -1,0 +1,159 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { writeFile } from 'node:fs/promises';
+import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { expect, onTestFinished, test } from 'vitest';
+import {
+  type Bucket,
+  BucketError,
+  backupStatus,
+  memoryBucket,
+  openBackup,
+  verifyBackup,
+} from '../../src/backup/index.ts';
+import {
+  addBase,
+  backUp,
+  marksOf,
+  oneMember,
+  restored,
+  scratch,
+  startBackup,
+} from '../../src/backup/testing/rig.ts';
+import { deferred, Prng } from '../../src/lib/index.ts';
+import { restoreMember } from '../../src/server/index.ts';
+
+const MIB = 1024 * 1024;
+
+/** The last revision of each life. */
+async function ends(archive: Bucket | string): Promise<unknown[]> {
+  return (await backupStatus({ archive })).map(({ periods }) => periods.at(-1)?.to.revision);
+}
+
+test('two backups share an archive, a restored cluster uses it too, and both lives restore', async () => {
+  const { members, clerk, endpoints } = await oneMember();
+  const [archive, file] = [scratch(), `${scratch()}/snap`];
+  const backups = await Promise.all([
+    startBackup({ archive, endpoints }, { segmentMs: 0, objectBytes: 500 }),
+    startBackup({ archive, endpoints }, { segmentMs: 1_500 }),
+  ]);
+  const write = () => clerk.append('k', '.').then(() => marksOf(archive));
+  await expect.poll(async () => (await write()).length).toBeGreaterThan(6);
+  const { revision } = await clerk.put('only-old', '');
+  await expect.poll(() => ends(archive)).toEqual([revision]);
+  await clerk.close();
+  await members.loseDisk('m1');
+  const old = await openBackup({ archive, revision: revision - 1 });
+  await writeFile(file, old.snapshot()).finally(old.close);
+  const member = {
+    name: 'm1',
+    dataDir: members.directory('m1'),
+    initialCluster: members.listed('m1'),
+  };
+  await restoreMember({
+    file,
+    member: { ...member, initialAdvertisePeerUrls: [members.peerUrl('m1')] },
+  });
+  await members.start('m1', { ...member, listenPeerUrls: [members.peerUrl('m1')] });
+  await members.use((other) => other.put('only-new', ''));
+  await expect.poll(() => ends(archive)).toEqual([revision, revision]);
+  await Promise.all(backups.map(({ stop }) => stop()));
+  await expect(restored({ archive })).rejects.toThrow('2 lives: choose one');
+  const life = members.server('m1').status().life?.slice(0, 8);
+  expect((await restored({ archive, life })).keys).toEqual(['k', 'only-new']);
+  expect((await restored({ archive, life: old.life })).keys).toEqual(['k', 'only-old']);
+  expect(await verifyBackup({ archive })).toMatchObject([{ problems: [] }, { problems: [] }]);
+});
+
+test('a hanging bucket holds no client, log or memory, and leaves a recorded gap', async () => {
+  const { clerk, endpoints } = await oneMember({ maxLogBytes: 8 * MIB });
+  const archive = memoryBucket();
+  const released = deferred<void>();
+  let [hangs, waiting] = [false, 0];
+  const put: Bucket['put'] = async (name, data) => {
+    if (hangs) {
+      waiting++;
+      await released.promise;
+    }
+    await archive.put(name, data);
+  };
+  const backup = await startBackup({ archive: { ...archive, put }, endpoints }, { segmentMs: 0 });
+  onTestFinished(() => released.resolve());
+  hangs = true;
+  await clerk.put('k', '');
+  await expect.poll(() => waiting).toBe(1);
+  let inGap = new Date();
+  for (let count = 0; count < 64; count++) {
+    inGap = new Date();
+    await clerk.compact((await clerk.put('k', new Uint8Array(MIB))).revision);
+  }
+  expect(waiting).toBe(1);
+  released.resolve();
+  await backup.says('gets a gap');
+  await expect.poll(() => ends(archive)).toEqual([66]);
+  await backup.stop();
+  // Everything that member and backup had buffered is in the archive now.
+  await expect(restored({ archive, revision: 2 + 24 })).rejects.toThrow('has a gap');
+  await expect(restored({ archive, at: inGap })).rejects.toThrow(/has a gap.*last good time/);
+  expect((await backupStatus({ archive }))[0]?.periods).toHaveLength(2);
+  expect(await verifyBackup({ archive })).toMatchObject([{ gaps: 1, problems: [] }]);
+  expect((await restored({ archive })).revision).toBe(66);
+});
+
+test('a backup stops although its bucket hangs, and says what is missing', async () => {
+  const { endpoints } = await oneMember();
+  const archive = memoryBucket();
+  const backup = await startBackup({ archive, endpoints }, { stopMs: 50 });
+  archive.put = async (_name, _data, { signal } = {}) => {
+    if (signal?.aborted === false) await once(signal, 'abort');
+    throw signal?.reason;
+  };
+  await backup.stop();
+  await backup.says('without the newest writes');
+});
+
+test('puts that fail before or after their effect lose nothing, and a long log brings bases', async () => {
+  const { clerk, endpoints } = await oneMember();
+  const [archive, prng] = [memoryBucket(), new Prng(1)];
+  let fails = true;
+  const put: Bucket['put'] = async (name, data) => {
+    const fate = fails ? prng.below(6) : 2;
+    if (fate !== 0) await archive.put(name, data);
+    if (fate < 2) throw new BucketError('lost', { isTransient: true });
+  };
+  const limits = { objectBytes: 1_000, logBytesMin: 0, retryMs: 1, baseRetryMs: 1 };
+  const backup = await startBackup({ archive: { ...archive, put }, endpoints }, limits);
+  const write = async () => {
+    await clerk.compact((await clerk.put('k', randomBytes(1_000))).revision);
+    return (await backupStatus({ archive }))[0]?.bases;
+  };
+  await expect.poll(write).toBeGreaterThan(5);
+  fails = false;
+  const { revision } = await clerk.put('k', '');
+  await backup.stop();
+  expect(await verifyBackup({ archive })).toMatchObject([{ gaps: 0, problems: [] }]);
+  expect((await restored({ archive })).revision).toBe(revision);
+});
+
+test('a running backup deletes old bases unless it keeps them forever; new keys bring a base', async () => {
+  const { clerk, endpoints } = await oneMember();
+  const archive = memoryBucket();
+  const bases = async () => (await backupStatus({ archive }))[0]?.bases;
+  await backUp({ archive, endpoints });
+  await clerk.put('k', '');
+  await addBase({ archive, endpoints, keepMs: 'forever' });
+  expect(await bases()).toBeGreaterThan(1);
+  const identity = await generateIdentity();
+  const options = {
+    archive,
+    endpoints,
+    keepMs: 1,
+    recipients: [await identityToRecipient(identity)],
+  };
+  const backup = await startBackup(options, { segmentMs: 0, idleSegmentMs: 0, pruneMs: 0 });
+  await backup.says('stored a base');
+  await expect.poll(bases).toBe(1);
+  await backup.stop();
+  await expect(restored({ archive })).rejects.toThrow('is encrypted');
+  expect((await restored({ archive, identities: [identity] })).keys).toEqual(['k']);
+});
