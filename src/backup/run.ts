@@ -35,7 +35,7 @@ export class Backup implements Run {
   readonly source: Source;
   readonly log: Run['log'];
   readonly #expired = new AbortController();
-  readonly deadline = this.#expired.signal;
+  readonly deadline: AbortSignal = this.#expired.signal;
   failedBases = 0;
   #failures = 0;
   #hasWorked = false;
