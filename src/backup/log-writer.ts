@@ -1,5 +1,6 @@
 import { type EntriesChunk, KvError } from '../api/index.ts';
 import type { Clock } from '../io/index.ts';
+import { BackupError } from './error.ts';
 import type { Life, Point } from './life.ts';
 import { type RunLimits, SEGMENT_ENTRIES_MAX } from './limits.ts';
 
@@ -40,6 +41,7 @@ export class LogWriter {
     try {
       for await (const chunk of open(this.index + 1)) {
         if (chunk.life !== this.#parts.life.id) return 'otherLife';
+        if (chunk.lastIndex < this.index) throw wentBack(chunk.lastIndex);
         if (chunk.isCut) return 'cut';
         if (chunk.lastIndex - this.index > SEGMENT_ENTRIES_MAX) await this.#flush();
         this.#held.push(chunk);
@@ -77,4 +79,9 @@ export class LogWriter {
     this.index = last;
     this.#parts.onStored(stored.bytes, end);
   }
+}
+
+function wentBack(index: number): BackupError {
+  const said = `the cluster's log ends at entry ${index}, before the archive's`;
+  return new BackupError('DAMAGED', `${said}: if it runs from copied disks, use a new archive`);
 }

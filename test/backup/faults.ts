@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
-import { writeFile } from 'node:fs/promises';
+import { cp, writeFile } from 'node:fs/promises';
 import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
 import {
@@ -156,4 +156,30 @@ test('a running backup deletes old bases unless it keeps them forever; new keys 
   await backup.stop();
   await expect(restored({ archive })).rejects.toThrow('is encrypted');
   expect((await restored({ archive, identities: [identity] })).keys).toEqual(['k']);
+});
+
+test('a running backup notices a new life whose log is shorter than the old one', async () => {
+  const { members, clerk, endpoints } = await oneMember();
+  const archive = memoryBucket();
+  for (let count = 0; count < 20; count++) await clerk.put('k', '');
+  await clerk.close();
+  await startBackup({ archive, endpoints });
+  await members.loseDisk('m1');
+  await members.start('m1');
+  await expect.poll(() => ends(archive)).toEqual([21, 1]);
+});
+
+test('a cluster that went back to a copy of its disk may not continue the archive', async () => {
+  const { members, clerk, endpoints } = await oneMember();
+  const [archive, copy] = [memoryBucket(), members.directory('copy')];
+  await members.stop('m1');
+  await cp(members.directory('m1'), copy, { recursive: true });
+  await members.start('m1');
+  for (let count = 0; count < 20; count++) await clerk.put('k', '');
+  await backUp({ archive, endpoints });
+  await clerk.close();
+  await members.stop('m1');
+  await members.start('m1', { dataDir: copy });
+  await expect(backUp({ archive, endpoints })).rejects.toThrow('use a new archive');
+  expect((await restored({ archive })).revision).toBe(21);
 });

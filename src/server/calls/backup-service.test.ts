@@ -50,7 +50,6 @@ test('a member that is cut off makes no mark', async () => {
 
 test('streams have a limit, and end when their caller lacks the role root', async () => {
   const cluster = await start(1);
-  await expect(fetchEntries(cluster, 1e6).next()).rejects.toThrow(/the log ends at entry/);
   const streams = Array.from({ length: ENTRIES_LIMITS.streamsMax }, () => fetchEntries(cluster, 1));
   for (const stream of streams) {
     expect((await stream.next()).value?.mark).toMatchObject({ revision: 2 });

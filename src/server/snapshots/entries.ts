@@ -74,8 +74,8 @@ export class EntryCursor {
     if (life === null || life.isProvisional) {
       return 'the cluster has no life yet: start and upgrade all members (quorate status)';
     }
-    this.#index ??= index;
-    if (this.#index > index) return `the log ends at entry ${index}, before entry ${this.#index}`;
+    // A reader beyond the end gets this mark, and learns from it that the life is another one.
+    this.#index = Math.min(this.#index ?? index, index);
     this.#life = life.id;
     if (this.#marks.length === MARKS_MAX) return null;
     const wallMs = Math.ceil(this.#source.clock.wallMs());
