@@ -26,7 +26,16 @@ export function oddSize(dice: Dice): number {
   const { keyBytesMax, sessionNameBytesMax, requestBytesMax, streamMessageBytesMax } = API_LIMITS;
   const { shortBytesMax, dataBytesMax } = CALL_LIMITS;
   if (dice.chance(0.85)) {
-    const small = [16, 72, 128, sessionNameBytesMax, 1024, keyBytesMax, keyBytesMax, 2048];
+    const small = [
+      16,
+      72,
+      128,
+      sessionNameBytesMax,
+      1024,
+      API_LIMITS.shortKeyBytesMax,
+      2048,
+      keyBytesMax,
+    ];
     // A queue adds up to 17 bytes to its name.
     return dice.around(dice.pick(small)) - (dice.chance(0.2) ? dice.below(16) : 0);
   }

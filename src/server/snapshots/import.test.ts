@@ -235,15 +235,11 @@ describe('a file is refused', () => {
   test('when a key or a value is longer than ours may be', async () => {
     for (const [keyBytes, valueBytes] of [
       [65_537, 0],
-      [1, 1.5 * 1024 * 1024 + 1],
+      [1, 100 * 1024 * 1024 + 1],
     ] as const) {
       const change = changeRow({ revision: 2, keyBytes, valueBytes });
       expect(await refusal(await databaseOf({ key: [change] }))).toMatch(/'k+' has \d+ bytes/);
     }
-    const longest = changeRow({ revision: 2, keyBytes: 65_536, valueBytes: 1.5 * 1024 * 1024 });
-    const world = await imported(fileOf(await databaseOf({ key: [longest] })));
-    expect(world.machine.revision).toBe(2);
-    expect(world.machine.level).toBe(3);
   });
 
   test('in one line, or makes a sound state, whatever its rows are', async () => {
@@ -315,6 +311,17 @@ function changeRow(sizes: { revision: number; keyBytes: number; valueBytes: numb
   const parts = [bytes(0x0a, Buffer.alloc(keyBytes, 'k')), numbers];
   return { key, value: Buffer.concat([...parts, bytes(0x2a, Buffer.alloc(valueBytes))]) };
 }
+
+test.each([
+  [1_536, 1.5 * 1024 * 1024, 1],
+  [65_536, 0, 3],
+  [1, 1.5 * 1024 * 1024 + 1, 3],
+])('%i bytes of key and %i of value need level %i', async (keyBytes, valueBytes, level) => {
+  const key = [changeRow({ revision: 2, keyBytes, valueBytes })];
+  const { machine } = await imported(fileOf(await databaseOf({ key })));
+  expect([machine.revision, machine.level]).toEqual([2, level]);
+  expect(machine.recomputeStateHash()).toBe(machine.stateHash());
+});
 
 test('logins stay required, and signed tokens that were old in etcd stay old', async () => {
   const row = (key: string, value: string) => ({

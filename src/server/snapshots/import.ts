@@ -28,6 +28,8 @@ const TURN_ROWS = 500;
 const TURN_BYTES = 512 * 1024;
 /** Buffered bytes that trigger a commit. */
 const COMMIT_BYTES = 8 * 1024 * 1024;
+/** The highest --max-request-bytes. The source may have run with any setting. */
+const VALUE_BYTES_MAX = 100 * 1024 * 1024;
 
 export interface ImportOptions extends SnapshotFileOptions {
   /** Take a file without a SHA-256, or with a wrong one. */
@@ -192,13 +194,13 @@ function refuseTooLongName({ length }: Uint8Array): void {
 }
 
 function refuseTooLong(key: Uint8Array, valueBytes: number): void {
-  const isFine = key.length <= API_LIMITS.keyBytesMax && valueBytes <= KV_LIMITS.valueBytesMax;
+  const isFine = key.length <= API_LIMITS.keyBytesMax && valueBytes <= VALUE_BYTES_MAX;
   if (isFine) return;
   const shown = Buffer.from(key.subarray(0, 32))
     .toString('latin1')
     .replace(/[^ -~]/g, '.');
   throw new SnapshotError(
     `the key '${shown}' has ${key.length} bytes and its value ${valueBytes}: the limits are ` +
-      `${API_LIMITS.keyBytesMax} and ${KV_LIMITS.valueBytesMax}`,
+      `${API_LIMITS.keyBytesMax} and ${VALUE_BYTES_MAX}`,
   );
 }
