@@ -167,12 +167,13 @@ class OverlaidEngine implements DurableStore {
     };
   }
 
-  flush(done: Done, options?: CommitOptions): void {
+  flush(done: Done, given?: CommitOptions): void {
     assert(!this.#isClosed, 'store is closed');
     assert(!this.#isCommitting, 'a flush is under way');
     assert(!this.#hasDraft, 'a flush beside a draft');
     if (this.#flushing !== null) this.#takeBack(this.#flushing.layer.fork());
     const flushing = this.#active.layer;
+    const options = { ...given, rows: flushing.rows };
     const committed: Done = (error) => {
       this.#isCommitting = false;
       if (error === null) this.#flushing = null;

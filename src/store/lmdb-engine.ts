@@ -229,7 +229,10 @@ class LmdbFile implements RawStore {
 
   async #commit(source: Iterable<RawChange>, options: CommitOptions): Promise<void> {
     const rows = new CommitRows(source, options);
-    const first = await rows.take(hasCommitThread() ? COMMIT_ROWS_MAX : Number.POSITIVE_INFINITY);
+    // Packing makes fewer rows, so the estimate decides only if it is far above the limit.
+    const rowsMax =
+      (options.rows ?? 0) > 4 * COMMIT_ROWS_MAX ? COMMIT_PORTION_ROWS : COMMIT_ROWS_MAX;
+    const first = await rows.take(hasCommitThread() ? rowsMax : Number.POSITIVE_INFINITY);
     if (first.length === 0) return;
     if (this.#failed !== null) throw this.#failed.reason;
     await this.#expectRoom(rows.bytes);

@@ -1,6 +1,6 @@
 import { existsSync } from 'node:fs';
 import { Thread } from '../io/index.ts';
-import { ByteWriter } from '../lib/index.ts';
+import { ByteWriter, compareBytes } from '../lib/index.ts';
 import type { RawChange } from './raw-store.ts';
 
 /*
@@ -46,7 +46,7 @@ export async function commitInThread(
     try {
       await run({ type: 'begin', ...file });
       for await (const portion of portions) {
-        for (const rows of messagesOf(portion)) await run({ type: 'rows', rows });
+        for (const rows of messagesOf(interleaved(portion))) await run({ type: 'rows', rows });
       }
     } catch (cause) {
       if (!thread.isOver) await run({ type: 'abort' });
@@ -56,6 +56,20 @@ export async function commitInThread(
   } finally {
     thread.end(new Error('the commit has ended'));
   }
+}
+
+/**
+ * Ascending inserts leave LMDB's pages half empty, and it keeps a commit's pages in memory until
+ * the file is closed. So three of seven rows come later, and fill those pages.
+ */
+function interleaved(rows: readonly RawChange[]): readonly RawChange[] {
+  const isAscending = rows.every(
+    ({ key }, at) => at === 0 || compareBytes((rows[at - 1] as RawChange).key, key) < 0,
+  );
+  // Otherwise a key may occur twice, and the order matters.
+  if (!isAscending) return rows;
+  const isLate = (row: RawChange, at: number): boolean => row.value !== null && (at % 7) % 2 === 1;
+  return [...rows.filter((row, at) => !isLate(row, at)), ...rows.filter(isLate)];
 }
 
 function* messagesOf(rows: readonly RawChange[]): Generator<Uint8Array> {

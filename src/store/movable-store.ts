@@ -121,7 +121,7 @@ export class MovableStore implements Omit<RawStore, 'discard'> {
     if (this.#failure !== null) throw this.#failure;
     const seen: RawChange[] = [];
     // It is never gentle, because the copy waits for it.
-    await commitTo(this.#file.raw, recorded(changes, seen), { pacer: options?.pacer });
+    await commitTo(this.#file.raw, recorded(changes, seen), { ...options, isGentle: false });
     await this.#copy?.follow(seen);
   }
 

@@ -25,6 +25,8 @@ export interface CommitOptions {
   readonly pacer?: Pace | undefined;
   /** Takes longer, but hardly delays other work. For a commit that nobody waits for. */
   readonly isGentle?: boolean;
+  /** The approximate number of changes. A very large commit needs less memory if it is given. */
+  readonly rows?: number;
 }
 
 /** An engine's disk usage. */

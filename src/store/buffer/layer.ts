@@ -35,6 +35,11 @@ export class Layer {
     return this.#bytes;
   }
 
+  /** Keys that were put or removed here. */
+  get rows(): number {
+    return [...this.#tables.values()].reduce((sum, tree) => sum + tree.size, 0);
+  }
+
   /** The value as a view; null when removed; undefined when this layer does not know the key. */
   get(table: string, key: Uint8Array): Uint8Array | null | undefined {
     const place = this.#tables.get(table)?.find(key) ?? null;

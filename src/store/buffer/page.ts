@@ -29,6 +29,8 @@ export class Page {
   readonly #bounds = new Uint32Array(new ArrayBuffer(4 * BOUNDS + MARKS), 0, BOUNDS);
   readonly #marks = new Uint8Array(this.#bounds.buffer, 4 * BOUNDS, MARKS);
   #size = 0;
+  /** The position of the last insertion, which later changes may have shifted. Only a hint. */
+  insertedAt = 0;
 
   constructor(capacityBytes = CAPACITY_BYTES_MIN) {
     this.#bytes = new Uint8Array(capacityBytes);
@@ -144,6 +146,7 @@ export class Page {
     copyBytes(this.#bytes, start + key.length, value);
     if (at < this.#size) this.#marks.copyWithin(at + 1, at, this.#size);
     this.#marks[at] = mark;
+    this.insertedAt = at;
     this.#size++;
   }
 

@@ -282,6 +282,7 @@ function putIntoPage(page: Page, entry: Entry): NewSibling | null {
   const { key, value, mark } = entry;
   const found = page.find(key);
   const at = found < 0 ? ~found : found;
+  const isAscending = found < 0 && at === page.insertedAt + 1;
   if (found >= 0) replace(page, at, entry);
   else if (at < page.size || page.hasRoom(key.length + value.length)) {
     page.insert(at, key, value, mark);
@@ -293,7 +294,8 @@ function putIntoPage(page: Page, entry: Entry): NewSibling | null {
     return { separator: key.slice(), node: next };
   }
   if (!page.overfull) return null;
-  const right = page.split(page.size >> 1);
+  // An ascending run in the middle of the tree then continues at the end of its page.
+  const right = page.split(isAscending && at + 1 < page.size ? at + 1 : page.size >> 1);
   return { separator: right.key(0).slice(), node: right };
 }
 
