@@ -25,7 +25,7 @@ more state than there are members.
   hash         HashKV
   backup       streaming a snapshot to this process
   replace      an empty member replaces a dead follower; a sole member gets a learner instead
-  delete       a prefix with a twentieth of the keys
+  delete       a prefix with a twentieth of the keys, until that is flushed
   compact      until all history is removed
   defragment   the leader, until its former file is gone`,
   options: {

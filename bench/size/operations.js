@@ -41,10 +41,12 @@ export const OPERATIONS = {
     print('  size of the backup, MiB', bytes / 2 ** 20);
   },
   replace,
-  async delete({ clerk, keys, measure }) {
+  async delete({ clerk, leader, keys, measure }) {
     await measure(async () => {
       const { deleted } = await clerk.delete({ prefix: `${prefixOf(0)}/` });
       expectCount('deleted keys', { got: deleted, wanted: Math.ceil(keys / PREFIXES) });
+      // A snapshot begins after the flush, which would otherwise count for the next operation.
+      for await (const _ of fetchSnapshot({ endpoints: [leader.url], timeoutMs: 300_000 })) break;
     });
   },
   async compact({ leader: { url, revision }, measure }) {
