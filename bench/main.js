@@ -17,7 +17,7 @@ import { helpOf, parseOptions, settings, UsageError } from './harness/options.js
 const NAMES = [
   ...['table', 'access', 'backup', 'builds', 'dashboard', 'flood', 'list', 'login'],
   ...['queue', 'ranges', 'refusals', 'size', 'state', 'steady', 'watchers'],
-  'export',
+  ...['export', 'large-requests'],
 ];
 
 const args = process.argv.slice(2);
@@ -52,7 +52,7 @@ async function load(name) {
 async function printHelp() {
   if (given !== undefined) return console.log(helpOf(await load(given)));
   console.log('Usage: npm run bench -- [NAME] [OPTIONS]. Each NAME has its own --help.\n');
-  for (const name of NAMES) console.log(`  ${name.padEnd(12)}${(await load(name)).title}`);
+  for (const name of NAMES) console.log(`  ${name.padEnd(16)}${(await load(name)).title}`);
   console.log('\nThe default is the table.\n');
   console.log(helpOf(await load('table')));
 }

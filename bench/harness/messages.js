@@ -2,7 +2,11 @@
 import { bool, bytes, int, list, MessageType, message, string } from './build.js';
 
 const SPAN = { key: bytes(1), range_end: bytes(2) };
-export const PUT_REQUEST = new MessageType('PutRequest', { key: bytes(1), value: bytes(2) });
+export const PUT_REQUEST = new MessageType('PutRequest', {
+  key: bytes(1),
+  value: bytes(2),
+  prev_kv: bool(4),
+});
 export const RANGE_REQUEST = new MessageType('RangeRequest', {
   ...SPAN,
   limit: int(3),
@@ -22,7 +26,7 @@ export const RANGE_RESPONSE = new MessageType('RangeResponse', {
   count: int(4),
 });
 
-const CREATE = new MessageType('WatchCreateRequest', SPAN);
+const CREATE = new MessageType('WatchCreateRequest', { ...SPAN, start_revision: int(3) });
 export const WATCH_REQUEST = new MessageType('WatchRequest', {
   create_request: message(1, () => CREATE),
 });

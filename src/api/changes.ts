@@ -1,3 +1,4 @@
+import { isShared } from '../lib/index.ts';
 import type { Changes, ChangesResult, KeyValue } from './command.ts';
 import type { KeyRange } from './key-range.ts';
 import { API_LIMITS } from './limits.ts';
@@ -87,4 +88,19 @@ const KEY_VALUE_OVERHEAD_BYTES = 64;
 
 function bytesOf({ key, value }: KeyValue): number {
   return key.length + value.length + KEY_VALUE_OVERHEAD_BYTES;
+}
+
+/** True if the change should be encoded in steps. */
+export function hasHugeValue({ kv, prevKv }: ChangeEvent): boolean {
+  return isShared(kv.value) || (prevKv !== null && isShared(prevKv.value));
+}
+
+/** The same change, which stays valid after this turn. */
+export function ownedChange({ type, kv, prevKv }: ChangeEvent): ChangeEvent {
+  return { type, kv: ownedKeyValue(kv), prevKv: prevKv && ownedKeyValue(prevKv) };
+}
+
+/** Copies the key and value bytes, unless the store keeps them valid. */
+export function ownedKeyValue(kv: KeyValue): KeyValue {
+  return { ...kv, key: kv.key.slice(), value: isShared(kv.value) ? kv.value : kv.value.slice() };
 }

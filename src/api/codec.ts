@@ -6,17 +6,21 @@
 export {
   decodeAnswer,
   encodeAnswer,
+  encodeAnswerInSteps,
   encodeCloseSessionResult,
   encodeOpenSessionResult,
   encodeResolveResult,
   errorAnswer,
+  isErrorAnswer,
 } from './codec/answer.ts';
 export {
   decodeCloseSession,
   decodeCommand,
   decodeCommandAt,
+  decodeCommandInSteps,
   decodeOpenSession,
   encodeCommand,
+  encodeCommandInSteps,
 } from './codec/command.ts';
 export {
   decodeExecuteReply,
@@ -26,6 +30,7 @@ export {
   encodeExecuteReplies,
   encodeExecuteRequests,
   encodeHello,
+  encodeRepliesInSteps,
   type Hello,
   type IdentifiedAnswer,
   REPLY_OVERHEAD_BYTES_MAX,

@@ -50,6 +50,9 @@ export {
   type ChangesRequest,
   changesRequestOf,
   changesResultOf,
+  hasHugeValue,
+  ownedChange,
+  ownedKeyValue,
 } from './changes.ts';
 export * from './codec.ts';
 export type * from './command.ts';
@@ -72,7 +75,7 @@ export {
   rangeEndOf,
   singleKey,
 } from './key-range.ts';
-export { API_LIMITS } from './limits.ts';
+export * from './limits.ts';
 export {
   decodeMemberCommand,
   encodeMemberCommand,
@@ -120,6 +123,7 @@ export {
   type QuotaChange,
   quotaRefusal,
 } from './quota.ts';
+export * from './raised.ts';
 export * from './revision-times.ts';
 export type {
   ClusterMember,
@@ -129,6 +133,7 @@ export type {
   StateFeed,
   Withdraw,
 } from './service.ts';
+export { isHuge, isWithin, sizeOf } from './sizes.ts';
 export * from './steps.ts';
 export {
   LIMIT_NAMES,
@@ -142,6 +147,7 @@ export {
 } from './user-limits.ts';
 export {
   validateCommand,
+  validateInSteps,
   validateOperation,
   validateQuery,
 } from './validate.ts';

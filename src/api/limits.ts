@@ -2,7 +2,7 @@
  * Bounds both sides know: the client checks before it takes a seq, the server before it proposes.
  */
 export const API_LIMITS = {
-  /** Key and value bytes of one command together (etcd: --max-request-bytes). */
+  /** Key and value bytes of one command together, unless --max-request-bytes raises it. */
   requestBytesMax: 1.5 * 1024 * 1024,
   /** Bytes of one key. etcd has no separate key limit. */
   keyBytesMax: 64 * 1024,
@@ -10,7 +10,7 @@ export const API_LIMITS = {
   shortKeyBytesMax: 1536,
   /** Room for the framing around those bytes in one encoded command. */
   requestOverheadBytesMax: 64 * 1024,
-  /** Compares, success and failure operations each, nested ones included (etcd: --max-txn-ops). */
+  /** Compares, success and failure operations each, nested ones included; see --max-txn-ops. */
   txnOperationsMax: 128,
   /** Nesting of transactions. */
   txnDepthMax: 8,
@@ -45,3 +45,52 @@ export const API_LIMITS = {
   memberUrlsMax: 16,
   memberUrlBytesMax: 512,
 } as const;
+
+/** The limits that a member's flags can raise. They travel with its commands (decision 0019). */
+export interface RequestLimits {
+  readonly requestBytesMax: number;
+  readonly txnOperationsMax: number;
+}
+
+export const DEFAULT_LIMITS: RequestLimits = {
+  requestBytesMax: API_LIMITS.requestBytesMax,
+  txnOperationsMax: API_LIMITS.txnOperationsMax,
+};
+
+export const HIGHEST_LIMITS: RequestLimits = {
+  requestBytesMax: 100 * 1024 * 1024,
+  txnOperationsMax: 100_000,
+};
+
+/** Bytes of the largest answer: one change with the previous value, and its framing. */
+export const ANSWER_BYTES_MAX =
+  2 * HIGHEST_LIMITS.requestBytesMax + API_LIMITS.streamMessageBytesMax;
+
+/** The nearest limits from the default to the highest ones. */
+export function possibleLimits(wanted: RequestLimits): RequestLimits {
+  const nearest = (name: keyof RequestLimits): number =>
+    Math.min(Math.max(wanted[name], DEFAULT_LIMITS[name]), HIGHEST_LIMITS[name]);
+  return {
+    requestBytesMax: nearest('requestBytesMax'),
+    txnOperationsMax: nearest('txnOperationsMax'),
+  };
+}
+
+export function areRaised(limits: RequestLimits): boolean {
+  return extraBytesOf(limits) > 0;
+}
+
+/** Framing and protobuf fields of a condition together with one step of each branch. */
+const OPERATION_BYTES = 192;
+const OPERATION_FIELDS = 24;
+
+/** How much every bound on an encoded request grows under these limits. */
+export function extraBytesOf({ requestBytesMax, txnOperationsMax }: RequestLimits): number {
+  const operations = txnOperationsMax - API_LIMITS.txnOperationsMax;
+  return requestBytesMax - API_LIMITS.requestBytesMax + operations * OPERATION_BYTES;
+}
+
+/** The same for bounds on its fields. */
+export function extraFieldsOf({ txnOperationsMax }: RequestLimits): number {
+  return (txnOperationsMax - API_LIMITS.txnOperationsMax) * OPERATION_FIELDS;
+}

@@ -12,7 +12,7 @@ import type {
 import { type KeyRange, withPrefix } from './key-range.ts';
 import { movedRange, validateMove } from './steps.ts';
 import {
-  type KeyLimit,
+  type CheckedLimits,
   type Refusal,
   rangeBytes,
   validateGrant,
@@ -42,7 +42,7 @@ interface Row<T> {
   /** Its greatest effect on keys, values and leases. A full cluster refuses `adds`. */
   readonly data: 'adds' | 'changes' | 'keeps';
   /** Null if it is well-formed. */
-  validate(operation: T, limits: KeyLimit): Refusal | null;
+  validate(operation: T, limits: CheckedLimits): Refusal | null;
   /** The same operation with `prefix` before each of its keys. */
   within(operation: T, prefix: Uint8Array): T;
 }

@@ -1,7 +1,7 @@
 import type { LeaseGrant, Put } from './command.ts';
 import type { ErrorCode } from './errors.ts';
 import { isSingleKey, type KeyRange } from './key-range.ts';
-import { API_LIMITS } from './limits.ts';
+import { API_LIMITS, DEFAULT_LIMITS, type RequestLimits } from './limits.ts';
 
 /* Checks of keys, ranges and single operations. The rules of validate.ts apply. */
 
@@ -16,14 +16,17 @@ export interface KeyLimit {
   readonly keyBytesMax: number;
 }
 
+/** All limits of a check. */
+export interface CheckedLimits extends KeyLimit, RequestLimits {}
+
 /** First feature level whose builds can store a key above `API_LIMITS.shortKeyBytesMax`. */
 export const LONG_KEYS_LEVEL = 3;
 
-const SHORT_KEYS: KeyLimit = { keyBytesMax: API_LIMITS.shortKeyBytesMax };
-export const LONG_KEYS: KeyLimit = { keyBytesMax: API_LIMITS.keyBytesMax };
+const SHORT_KEYS: CheckedLimits = { ...DEFAULT_LIMITS, keyBytesMax: API_LIMITS.shortKeyBytesMax };
+export const LONG_KEYS: CheckedLimits = { ...DEFAULT_LIMITS, keyBytesMax: API_LIMITS.keyBytesMax };
 
 /** The limit for commands at a feature level. Queries store nothing, and always take long keys. */
-export function keyLimitAt(level: number): KeyLimit {
+export function keyLimitAt(level: number): CheckedLimits {
   return level < LONG_KEYS_LEVEL ? SHORT_KEYS : LONG_KEYS;
 }
 
@@ -36,7 +39,7 @@ const LEASE_PROVIDED = invalid('lease is provided');
 const TTL_TOO_LARGE: Refusal = { code: 'LEASE_TTL_TOO_LARGE', message: 'too large lease TTL' };
 export const TOO_LARGE: Refusal = { code: 'TOO_LARGE', message: 'request is too large' };
 
-export function validatePut(put: Put, limits: KeyLimit): Refusal | null {
+export function validatePut(put: Put, limits: CheckedLimits): Refusal | null {
   const refusal = validateWrite(put.key, put.value, limits);
   if (refusal !== null) return refusal;
   if (put.ignoreValue === true && put.value.length > 0) return invalid('value is provided');
@@ -46,11 +49,11 @@ export function validatePut(put: Put, limits: KeyLimit): Refusal | null {
 export function validateWrite(
   key: Uint8Array,
   value: Uint8Array,
-  limits: KeyLimit,
+  limits: CheckedLimits,
 ): Refusal | null {
   if (key.length === 0) return NO_KEY;
   if (key.length > limits.keyBytesMax) return keyTooLong(limits);
-  return key.length + value.length > API_LIMITS.requestBytesMax ? TOO_LARGE : null;
+  return key.length + value.length > limits.requestBytesMax ? TOO_LARGE : null;
 }
 
 /**

@@ -1,14 +1,14 @@
-import { bytesKey } from '../lib/index.ts';
-import type { Command, Compare, Operation, Query, Txn, TxnOperation } from './command.ts';
-import { isInside, type KeyRange, overlaps } from './key-range.ts';
-import { API_LIMITS } from './limits.ts';
+import { atOnce, type Work } from '../lib/index.ts';
+import type { Command, Operation, Query, Txn, TxnOperation } from './command.ts';
+import { API_LIMITS, type RequestLimits } from './limits.ts';
 import { isReadTxn, rowOf, stepRowOf } from './operations.ts';
+import { writesTwice } from './overlap.ts';
+import { compareBytesOf, type OperationSize } from './sizes.ts';
 import {
+  type CheckedLimits,
   invalid,
-  type KeyLimit,
   LONG_KEYS,
   type Refusal,
-  rangeBytes,
   TOO_LARGE,
   validateRange,
 } from './validate-parts.ts';
@@ -43,10 +43,27 @@ export function validateCommand(command: Command): Refusal | null {
 }
 
 /** Null when the operation is well-formed. */
-export function validateOperation(operation: Operation, limits = LONG_KEYS): Refusal | null {
+export function validateOperation(
+  operation: Operation,
+  given: RequestLimits | CheckedLimits = LONG_KEYS,
+): Refusal | null {
+  const limits = 'keyBytesMax' in given ? given : withLongKeys(given);
   return operation.type === 'txn'
-    ? validateTxn(operation, limits)
+    ? atOnce(validateTxn(operation, limits))
     : rowOf(operation).validate(operation, limits);
+}
+
+/** The same with pauses, under raised limits. */
+export function* validateInSteps(
+  operation: Operation,
+  limits: RequestLimits,
+): Work<Refusal | null> {
+  if (operation.type !== 'txn') return validateOperation(operation, limits);
+  return yield* validateTxn(operation, withLongKeys(limits));
+}
+
+function withLongKeys({ requestBytesMax, txnOperationsMax }: RequestLimits): CheckedLimits {
+  return { requestBytesMax, txnOperationsMax, keyBytesMax: API_LIMITS.keyBytesMax };
 }
 
 /** Null when the query is well-formed. */
@@ -55,7 +72,7 @@ export function validateQuery({ query }: Query): Refusal | null {
     case 'range':
       return validateRange(query.range, LONG_KEYS);
     case 'txn':
-      return validateTxn(query, LONG_KEYS) ?? (isReadTxn(query) ? null : CHANGES_SOMETHING);
+      return atOnce(validateTxn(query, LONG_KEYS)) ?? (isReadTxn(query) ? null : CHANGES_SOMETHING);
     case 'resolve':
       return query.seq > 0 ? null : invalid('seq counts from 1');
     case 'changes':
@@ -72,22 +89,16 @@ export function validateQuery({ query }: Query): Refusal | null {
 
 // ── transactions ───────────────────────────────────────────────────────────────────────────────
 
-/** Totals of a transaction, including nested ones. */
-interface TxnTotals {
-  readonly limits: KeyLimit;
-  compares: number;
-  success: number;
-  failure: number;
-  bytes: number;
+interface TxnTotals extends OperationSize {
+  readonly limits: CheckedLimits;
 }
 
-function validateTxn(txn: Txn, limits: KeyLimit): Refusal | null {
+function* validateTxn(txn: Txn, limits: CheckedLimits): Work<Refusal | null> {
   const totals: TxnTotals = { limits, compares: 0, success: 0, failure: 0, bytes: 0 };
   const refusal = validateTxnParts(txn, totals, API_LIMITS.txnDepthMax);
   if (refusal !== null) return refusal;
-  if (totals.bytes > API_LIMITS.requestBytesMax) return TOO_LARGE;
-  const unique = writesOf(txn.success) !== null && writesOf(txn.failure) !== null;
-  return unique ? null : DUPLICATE_KEY;
+  if (totals.bytes > limits.requestBytesMax) return TOO_LARGE;
+  return (yield* writesTwice(txn)) ? DUPLICATE_KEY : null;
 }
 
 /** Adds the transaction to `totals` and validates each of its parts. */
@@ -97,12 +108,13 @@ function validateTxnParts(txn: Txn, totals: TxnTotals, depthLeft: number): Refus
   totals.success += txn.success.length;
   totals.failure += txn.failure.length;
   const most = Math.max(totals.compares, totals.success, totals.failure);
-  if (most > API_LIMITS.txnOperationsMax) return TOO_MANY_OPERATIONS;
-  for (const { range, relation, operand } of txn.compares) {
+  if (most > totals.limits.txnOperationsMax) return TOO_MANY_OPERATIONS;
+  for (const compare of txn.compares) {
+    const { range, relation, operand } = compare;
     if (operand.target === 'unchangedSince' && relation !== 'equal') {
       return invalid('unchangedSince takes no relation');
     }
-    totals.bytes += rangeBytes(range) + operandBytes(operand);
+    totals.bytes += compareBytesOf(compare);
     const refusal = validateRange(range, totals.limits);
     if (refusal !== null) return refusal;
   }
@@ -124,74 +136,4 @@ function validateTxnOperation(
   const row = stepRowOf(operation);
   totals.bytes += row.bytes(operation);
   return row.validate(operation, totals.limits);
-}
-
-function operandBytes(operand: Compare['operand']): number {
-  return operand.target === 'value' ? operand.value.length : 0;
-}
-
-/** The keys that a list of operations may write, and the ranges that it may delete. */
-interface Writes {
-  readonly keys: Map<string, Uint8Array>;
-  readonly deleted: KeyRange[];
-  /** Targets of moves: no other operation may write there. */
-  readonly filled: KeyRange[];
-}
-
-/**
- * Null if two operations may write the same key: two puts or appends, or one inside a deleted
- * range. Two deletes may overlap. The branches of a nested transaction may write the same keys,
- * because only one runs. Unlike etcd, this also refuses a put and a delete of one key in two
- * sibling transactions.
- */
-function writesOf(operations: readonly TxnOperation[]): Writes | null {
-  const all: Writes = { keys: new Map(), deleted: [], filled: [] };
-  for (const operation of operations) {
-    const one = writesOfOne(operation);
-    if (one === null || overlap(all, one)) return null;
-    for (const [name, key] of one.keys) all.keys.set(name, key);
-    for (const range of one.deleted) all.deleted.push(range);
-    for (const range of one.filled) all.filled.push(range);
-  }
-  return all;
-}
-
-function writesOfOne(operation: TxnOperation): Writes | null {
-  if (operation.type === 'txn') return writesOfBranches(operation);
-  const writes: Writes = { keys: new Map(), deleted: [], filled: [] };
-  for (const use of stepRowOf(operation).keys(operation)) {
-    if (use.effect === 'sets') writes.keys.set(bytesKey(use.key), use.key);
-    else if (use.effect === 'deletes') writes.deleted.push(use.range);
-    else if (use.effect === 'fills') writes.filled.push(use.range);
-  }
-  return writes;
-}
-
-function writesOfBranches(txn: Txn): Writes | null {
-  const success = writesOf(txn.success);
-  const failure = writesOf(txn.failure);
-  if (success === null || failure === null) return null;
-  return {
-    keys: new Map([...success.keys, ...failure.keys]),
-    deleted: [...success.deleted, ...failure.deleted],
-    filled: [...success.filled, ...failure.filled],
-  };
-}
-
-function overlap(a: Writes, b: Writes): boolean {
-  for (const name of b.keys.keys()) if (a.keys.has(name)) return true;
-  return hitsRanges(a, b) || hitsRanges(b, a);
-}
-
-function hitsRanges(a: Writes, { deleted, filled }: Writes): boolean {
-  if (anyInside(a.keys, deleted) || anyInside(a.keys, filled)) return true;
-  return filled.some((target) => [...a.deleted, ...a.filled].some((one) => overlaps(one, target)));
-}
-
-function anyInside(keys: ReadonlyMap<string, Uint8Array>, ranges: readonly KeyRange[]): boolean {
-  if (ranges.length === 0) return false;
-  for (const key of keys.values()) {
-    if (ranges.some((range) => isInside(key, range))) return true;
-  }
-  return false;
 }

@@ -1,6 +1,6 @@
 import { fstatSync } from 'node:fs';
 import { addAbortSignal } from 'node:stream';
-import { API_LIMITS } from '../api/index.ts';
+import { HIGHEST_LIMITS } from '../api/index.ts';
 import { CliError, EXIT, reasonOf, usageError } from './exit.ts';
 import type { Host } from './host.ts';
 
@@ -44,7 +44,7 @@ export async function readAll(host: Host, what: string): Promise<Uint8Array> {
       const chunk = Buffer.from(part as Uint8Array);
       parts.push(chunk);
       bytes += chunk.length;
-      if (bytes > API_LIMITS.requestBytesMax) throw tooLarge(what);
+      if (bytes > HIGHEST_LIMITS.requestBytesMax) throw tooLarge(what);
     }
   } catch (error) {
     if (error instanceof CliError) throw error;
@@ -55,14 +55,14 @@ export async function readAll(host: Host, what: string): Promise<Uint8Array> {
 }
 
 function checkSize(bytes: Uint8Array): Uint8Array {
-  if (bytes.length > API_LIMITS.requestBytesMax) throw tooLarge('value');
+  if (bytes.length > HIGHEST_LIMITS.requestBytesMax) throw tooLarge('value');
   return bytes;
 }
 
 function tooLarge(what: string): CliError {
-  const mib = API_LIMITS.requestBytesMax / 1024 / 1024;
+  const mib = HIGHEST_LIMITS.requestBytesMax / 1024 / 1024;
   return new CliError(
     EXIT.failed,
-    `the ${what} is larger than ${mib} MiB, the limit of one request: split it (not applied)`,
+    `the ${what} is larger than ${mib} MiB, the limit of any request: split it (not applied)`,
   );
 }

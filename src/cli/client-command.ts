@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { Command, Option } from 'commander';
-import { API_LIMITS, KvError } from '../api/index.ts';
+import { KvError } from '../api/index.ts';
 import { Clerk, type ClerkTls, type Login } from '../client/index.ts';
 import { parseDurationMs, withoutLogin } from '../lib/index.ts';
 import { safeJson } from './data/shown.ts';
@@ -295,9 +295,7 @@ export function quoted(word: string): string {
 }
 
 function limitOf({ code }: KvError): string {
-  if (code !== 'TOO_LARGE') return '';
-  const bytes = API_LIMITS.requestBytesMax;
-  return `: key and value may have ${bytes} bytes (${bytes / 1024 / 1024} MiB) together; split it`;
+  return code === 'TOO_LARGE' ? ': split it, or raise --max-request-bytes of the members' : '';
 }
 
 /** Prints `text` for people, or `value` for `-w json`. False if the reader is gone. */

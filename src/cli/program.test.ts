@@ -1,5 +1,5 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { API_LIMITS } from '../api/index.ts';
+import { HIGHEST_LIMITS } from '../api/index.ts';
 import { findFreePorts } from './cluster/index.ts';
 import { EXIT } from './exit.ts';
 import { run } from './program.ts';
@@ -191,11 +191,11 @@ test('a command without a word shows the help and exits with 2', async () => {
   expect(host.errors.join('\n')).toMatch(/^Usage: quorate.*── Keys ──\n {2}get .*── Access ──/s);
 });
 
-test('a value over 1.5 MiB on standard input is refused before anything is sent', async () => {
-  const host = new TestHost({ stdin: Buffer.alloc(API_LIMITS.requestBytesMax + 1) });
+test('a value over 100 MiB on standard input is refused before anything is sent', async () => {
+  const host = new TestHost({ stdin: Buffer.alloc(HIGHEST_LIMITS.requestBytesMax + 1) });
   expect(await run(['put', 'k', '-', ...NOWHERE], host)).toBe(EXIT.failed);
   expect(host.errors).toEqual([
-    'error: the value is larger than 1.5 MiB, the limit of one request: split it (not applied)',
+    'error: the value is larger than 100 MiB, the limit of any request: split it (not applied)',
   ]);
 });
 

@@ -207,8 +207,8 @@ test('everything that is wrong with values is told at once', () => {
 
 describe('a value that goes further than this build', () => {
   test.each<[Flags, string]>([
-    [{ 'max-txn-ops': '1000' }, '--max-txn-ops: 1000 is more than is possible: .* at most 128'],
-    [{ 'max-request-bytes': '0x1000000' }, '--max-request-bytes: 16777216 .* at most 1572864'],
+    [{ 'max-txn-ops': '100001' }, '--max-txn-ops: 100001 is more than is possible: .* 100000'],
+    [{ 'max-request-bytes': '0x10000000' }, '--max-request-bytes: 268435456 .* most 104857600'],
     [
       { 'feature-gates': 'FastLeaseKeepAlive=false,PriorityRequest=true' },
       '--feature-gates: PriorityRequest ',

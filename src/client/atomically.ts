@@ -1,4 +1,4 @@
-import { API_LIMITS, KvError, validateOperation } from '../api/index.ts';
+import { KvError, validateOperation } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import { expected, expectFunction } from './arguments.ts';
@@ -107,7 +107,7 @@ export async function atomically<T, D extends ValueAs>(
 
 function transactionOf<D extends ValueAs>(core: Core, open: () => Attempt): Transaction<D> {
   const checkRoom = (what: string): void => {
-    const { txnOperationsMax } = API_LIMITS;
+    const { txnOperationsMax } = core.limits;
     if (open().writes <= txnOperationsMax) return;
     const said = `${what}: a transaction makes at most ${txnOperationsMax} writes: split the work`;
     throw new KvError('INVALID_ARGUMENT', said);

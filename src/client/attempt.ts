@@ -10,9 +10,9 @@ import {
   type KeyValue,
   KvError,
   keyAfter,
+  overlaps,
   type Put,
   type Range,
-  singleKey,
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
@@ -45,7 +45,11 @@ export class Attempt {
   readonly #puts = new Map<string, Put>();
   /** Only for keys that this attempt has neither put nor deleted. */
   readonly #changes = new Map<string, Change>();
+  /** In the order of the calls. */
   readonly #deleted: KeyRange[] = [];
+  /** The same, with single keys apart, so that a call on one key looks at no other key. */
+  readonly #deletedKeys = new Map<string, Pick<Row, 'key'>>();
+  readonly #deletedSpans: KeyRange[] = [];
 
   constructor(core: Core, what: string, options: CallOptions) {
     this.#core = core;
@@ -65,9 +69,14 @@ export class Attempt {
 
   /** The rows of a range, with the writes that this attempt made before the call. */
   async read(range: Range): Promise<Row[]> {
-    const own = [...this.#puts.values()].filter(({ key }) => isInside(key, range.range));
-    const hidden = [...this.#deleted, ...own.map(({ key }) => singleKey(key))];
-    const changes = [...this.#changes.values()].filter(({ key }) => isInside(key, range.range));
+    const own = inside(this.#puts, range.range);
+    const hidden = {
+      keys: new Set(
+        [...inside(this.#deletedKeys, range.range), ...own].map(({ key }) => bytesKey(key)),
+      ),
+      spans: this.#deletedSpans.filter((span) => overlaps(span, range.range)),
+    };
+    const changes = inside(this.#changes, range.range);
     try {
       if (this.#firstRead !== null) await this.#firstRead;
       const reading = this.#readStored(range, hidden);
@@ -93,7 +102,8 @@ export class Attempt {
   change(change: Change): void {
     const name = bytesKey(change.key);
     const put = this.#puts.get(name);
-    if (put !== undefined || this.#deleted.some((range) => isInside(change.key, range))) {
+    const deleted = { keys: this.#deletedKeys, spans: this.#deletedSpans };
+    if (put !== undefined || covers(deleted, change.key)) {
       this.put({ type: 'put', prevKv: false, ...put, ...changed(put, change) });
     } else {
       this.#changes.set(name, merged(this.#changes.get(name), change));
@@ -102,8 +112,10 @@ export class Attempt {
 
   delete(range: KeyRange): void {
     for (const writes of [this.#puts, this.#changes]) {
-      for (const [name, { key }] of writes) if (isInside(key, range)) writes.delete(name);
+      for (const { key } of inside<Put | Change>(writes, range)) writes.delete(bytesKey(key));
     }
+    if (isSingleKey(range)) this.#deletedKeys.set(bytesKey(range.from), { key: range.from });
+    else this.#deletedSpans.push(range);
     this.#deleted.push(range);
   }
 
@@ -127,21 +139,21 @@ export class Attempt {
     };
   }
 
-  async #readStored(asked: Range, hidden: readonly KeyRange[]): Promise<KeyValue[]> {
+  async #readStored(asked: Range, hidden: KeySet): Promise<KeyValue[]> {
     // A hidden key takes one place of the limit. A hidden span may take any number.
     const { limit } = asked;
-    const isBounded = limit !== null && hidden.every(isSingleKey);
+    const isBounded = limit !== null && hidden.spans.length === 0;
     const whole = {
       ...asked,
       revision: this.#revision,
-      limit: isBounded ? Math.min(limit + hidden.length, Number.MAX_SAFE_INTEGER) : null,
+      limit: isBounded ? Math.min(limit + hidden.keys.size, Number.MAX_SAFE_INTEGER) : null,
     };
     const found: KeyValue[] = [];
     let modRevision = 0;
     for await (const page of pagesOf(this.#core, this.#what, whole, this.#options)) {
       this.#revision = page.revision;
       modRevision = page.kvs[0]?.modRevision ?? 0;
-      for (const kv of page.kvs) if (!hidden.some((each) => isInside(kv.key, each))) found.push(kv);
+      for (const kv of page.kvs) if (!covers(hidden, kv.key)) found.push(kv);
       if (asked.limit !== null && found.length >= asked.limit) break;
     }
     if (isSingleKey(asked.range)) this.#noteKey(asked.range, modRevision);
@@ -159,6 +171,32 @@ export class Attempt {
     this.#keysRead.add(bytesKey(range.from));
     this.#conditions.push({ range, relation: 'equal', operand: { target: 'modRevision', value } });
   }
+}
+
+interface KeySet {
+  readonly keys: Pick<ReadonlySet<string>, 'has' | 'size'>;
+  readonly spans: readonly KeyRange[];
+}
+
+function covers({ keys, spans }: KeySet, key: Uint8Array): boolean {
+  return (keys.size > 0 && keys.has(bytesKey(key))) || spans.some((span) => isInside(key, span));
+}
+
+function inside<T extends Pick<Row, 'key'>>(writes: ReadonlyMap<string, T>, range: KeyRange): T[] {
+  if (!isSingleKey(range)) return [...writes.values()].filter(({ key }) => isInside(key, range));
+  const write = writes.get(bytesKey(range.from));
+  return write === undefined ? [] : [write];
+}
+
+/** The number of puts with a lower key. */
+function countBelow(sortedPuts: readonly Put[], key: Uint8Array): number {
+  let [low, high] = [0, sortedPuts.length];
+  while (low < high) {
+    const middle = (low + high) >> 1;
+    if (compareBytes((sortedPuts[middle] as Put).key, key) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
 }
 
 /** The row that a change makes of an earlier one. @throws KvError as the change would. */
@@ -204,7 +242,8 @@ function unchanged(range: KeyRange, value: number): Compare {
 function without(range: KeyRange, sortedPuts: readonly Put[]): KeyRange[] {
   const parts: KeyRange[] = [];
   let { from } = range;
-  for (const { key } of sortedPuts.filter((put) => isInside(put.key, range))) {
+  const end = range.to === null ? sortedPuts.length : countBelow(sortedPuts, range.to);
+  for (const { key } of sortedPuts.slice(countBelow(sortedPuts, from), end)) {
     parts.push({ from, to: key });
     from = keyAfter(key);
   }

@@ -1,4 +1,4 @@
-import { API_LIMITS, type Operation, type TxnOperation } from '../api/index.ts';
+import { API_LIMITS, type Operation, type RequestLimits, type TxnOperation } from '../api/index.ts';
 
 /** Keys in messages are truncated to this length. */
 const KEY_CHARACTERS_MAX = 100;
@@ -7,10 +7,14 @@ const KEY_CHARACTERS_MAX = 100;
  * Adds the object and the limit to an operation's error message. Members and the shared validation
  * use etcd's short texts, because etcd's clients compare them.
  */
-export function clarify(message: string, operation: Operation): string {
+export function clarify(
+  message: string,
+  operation: Operation,
+  limits: RequestLimits = API_LIMITS,
+): string {
   return message
     .replace('requested lease not found', () => leaseWords(operation))
-    .replace('request is too large', () => sizeWords(operation))
+    .replace('request is too large', () => sizeWords(operation, limits.requestBytesMax))
     .replace(/^(.*)value would be longer/, (text, before) =>
       operation.type === 'append'
         ? `${before}the value of ${keyText(operation.key)} would be longer`
@@ -20,7 +24,7 @@ export function clarify(message: string, operation: Operation): string {
     .replace('the counter', (text) => counterWords(operation) ?? text)
     .replace(
       'too many operations in txn request',
-      `$&: at most ${API_LIMITS.txnOperationsMax} conditions, and as many steps, fit`,
+      `$&: at most ${limits.txnOperationsMax} conditions, and as many steps, fit`,
     );
 }
 
@@ -53,8 +57,7 @@ function leasesOf(operation: Operation | TxnOperation): readonly bigint[] {
   return 'lease' in operation && operation.lease !== undefined ? [operation.lease] : [];
 }
 
-function sizeWords(operation: Operation): string {
-  const most = API_LIMITS.requestBytesMax;
+function sizeWords(operation: Operation, most: number): string {
   const writes = writesOf(operation);
   const large = writes.find(({ key, value }) => key.length + value.length > most);
   if (large !== undefined) {

@@ -183,7 +183,8 @@ describe('transactions', () => {
       'INVALID_ARGUMENT',
       expect.stringMatching(message),
     ]);
-    expect(world.cluster.requests).toBe(0);
+    const sent = world.cluster.arrivals.map((each) => each.type === 'command' && each.command.type);
+    expect(sent).not.toContain('operation');
   });
 });
 

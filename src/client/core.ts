@@ -7,6 +7,7 @@ import {
   type Operation,
   type Query,
   type Refusal,
+  type RequestLimits,
   validateOperation,
   validateQuery,
 } from '../api/index.ts';
@@ -86,7 +87,7 @@ export class ClerkCore {
     this.#clock = clock;
     this.#random = random;
     this.#channels = channels;
-    this.#session = new ClientSession(options.session, random, trouble);
+    this.#session = new ClientSession(options.session, random, trouble, () => this.limits);
     const { readsInFlightMax, pollsInFlightMax } = CLERK_LIMITS;
     const withdraw = (id: number) => this.#link.withdraw(id);
     const asking = { trouble, withdraw };
@@ -114,6 +115,11 @@ export class ClerkCore {
     return this.#session.opened;
   }
 
+  /** See `Link.limits`. */
+  get limits(): RequestLimits {
+    return this.#link.limits;
+  }
+
   /** Waits until the session is open. */
   async open(options: CallOptions): Promise<OpenedSession> {
     return await answerTo(this.#open(this.#patience('opening a session', options)));
@@ -126,8 +132,8 @@ export class ClerkCore {
     options: CallOptions & { readonly seq?: number },
   ): Promise<Written> {
     const patience = this.#patience(what, options);
-    const clarified = (message: string): string => clarify(message, asked);
-    refuse(what, validateOperation(asked), clarified);
+    const clarified = (message: string): string => clarify(message, asked, this.limits);
+    refuse(what, validateOperation(asked, this.limits), clarified);
     const operation = this.#expiries.withLeases(asked, options);
     const { seq } = options;
     const written =

@@ -29,6 +29,9 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
     get session() {
       return core.session;
     },
+    get limits() {
+      return core.limits;
+    },
     get isClosed() {
       return core.isClosed;
     },
@@ -44,7 +47,10 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
     close: core.close.bind(core),
     async write(what, operation, options) {
       // An empty key must be refused before the prefix makes it a valid one.
-      refuse(what, validateOperation(operation), (message) => clarify(message, operation));
+      const { limits } = core;
+      refuse(what, validateOperation(operation, limits), (text) =>
+        clarify(text, operation, limits),
+      );
       const { seq, answer } = await core.write(what, within(operation, prefix), options);
       return { seq, answer: keys.answer(answer) };
     },

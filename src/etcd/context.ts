@@ -3,20 +3,28 @@ import {
   type AccessNeed,
   type Answer,
   type AuthState,
+  areRaised,
   type Caller,
   type ClusterMember,
+  DEFAULT_LIMITS,
   encodeCommand,
+  encodeCommandInSteps,
+  isWithin,
   type KvError,
   type KvService,
   type Operation,
   type Query,
+  type RequestLimits,
+  type SessionRef,
   type StateFeed,
+  sizeOf,
   type Txn,
+  validateInSteps,
 } from '../api/index.ts';
 import { GRPC_STATUS, type GrpcCall, GrpcError } from '../grpc/index.ts';
 import type { Clock, Pace, Random } from '../io/index.ts';
 import type { OpenState } from './database-hash.ts';
-import { etcdError, expectAnswer } from './errors.ts';
+import { errorOf, etcdError, expectAnswer } from './errors.ts';
 import type { OpenDatabase } from './file/snapshot-file.ts';
 import type { HistorySpan, PastCounts, StateRows } from './file/state-rows.ts';
 import type { EtcdLimits } from './limits.ts';
@@ -85,6 +93,8 @@ export interface EtcdContext {
   readonly pacer: Pace;
   readonly random: Random;
   readonly limits: EtcdLimits;
+  /** The limits of this member's commands. */
+  readonly raised: RequestLimits;
   /** Resolves with a token; rejects with a GrpcError. Default: nobody can log in. */
   readonly login?: (request: LoginRequest) => Promise<string>;
 }
@@ -136,19 +146,33 @@ export function leaderWanted(context: EtcdContext, call: GrpcCall): Promise<void
 export type AnswerTo<T extends Answer['type']> = Answer & { readonly type: T };
 
 /** Executes an operation; rejects with a GrpcError when it is refused. */
-export function execute<T extends Operation['type']>(
+export async function execute<T extends Operation['type']>(
   context: EtcdContext,
   operation: Operation & { readonly type: T },
 ): Promise<AnswerTo<T>> {
-  return new Promise((resolve, reject) => {
-    context.member.service.execute(plainCommand(operation), (answer) => {
-      try {
-        resolve(expectAnswer<T>(answer, operation.type));
-      } catch (refusal) {
-        reject(refusal);
-      }
-    });
+  const command = isLarge(context, operation)
+    ? await largeCommand(context, null, operation)
+    : plainCommand(operation);
+  const answer = await new Promise<Uint8Array>((resolve) => {
+    context.member.service.execute(command, resolve);
   });
+  return expectAnswer<T>(answer, operation.type);
+}
+
+/** True if limits are raised and the operation needs that. Its work is then done in steps. */
+export function isLarge({ raised }: EtcdContext, operation: Operation): boolean {
+  return areRaised(raised) && !isWithin(sizeOf(operation), DEFAULT_LIMITS);
+}
+
+/** Rejects with a GrpcError if the operation is malformed, so that it is not staged in vain. */
+export async function largeCommand(
+  { pacer, raised }: EtcdContext,
+  session: SessionRef | null,
+  operation: Operation,
+): Promise<Uint8Array> {
+  const refusal = await pacer.run('urgent', validateInSteps(operation, raised));
+  if (refusal !== null) throw errorOf(refusal);
+  return await pacer.run('urgent', encodeCommandInSteps(session, operation));
 }
 
 /** The command of an operation outside any session. */

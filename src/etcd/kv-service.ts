@@ -10,10 +10,17 @@ import {
   TXN_REQUEST,
   TXN_RESPONSE,
 } from '../api/etcd/kv.ts';
-import { isReadTxn, type Txn, validateOperation } from '../api/index.ts';
+import {
+  isHuge,
+  isReadTxn,
+  type Txn,
+  type TxnOperationResult,
+  validateOperation,
+} from '../api/index.ts';
 import type { GrpcCall } from '../grpc/index.ts';
+import type { Draft, MessageType, Work } from '../lib/index.ts';
 import { watchCall } from './call-watch.ts';
-import type { EtcdContext } from './context.ts';
+import { type EtcdContext, isLarge } from './context.ts';
 import { errorOf } from './errors.ts';
 import { checkKey, checkPut, checkTxn } from './kv-check.ts';
 import { encodePutResponse } from './kv-responses.ts';
@@ -22,13 +29,14 @@ import {
   deleteResponse,
   isSerializable,
   putOf,
+  putResponse,
   rangeOf,
   txnOf,
   txnResponse,
 } from './kv-translate.ts';
 import { RANGE_STREAM } from './range-stream.ts';
 import { readRange, readTxn } from './reads.ts';
-import { operationUnary } from './session-writes.ts';
+import { encoded, operationUnary } from './session-writes.ts';
 import { encodedUnary, unary } from './unary.ts';
 
 /** etcdserverpb.KV */
@@ -44,7 +52,12 @@ export const KV = {
       checkPut(request);
       return putOf(request);
     },
-    responseOf: (result, write) => encodePutResponse(result, write.headerOf(result.revision)),
+    responseOf: (result, write) => {
+      const header = write.headerOf(result.revision);
+      return isHuge(result)
+        ? PUT_RESPONSE.encodeInSteps(putResponse(result, header))
+        : encodePutResponse(result, header);
+    },
   }),
   DeleteRange: operationUnary(DELETE_RANGE_REQUEST, DELETE_RANGE_RESPONSE, {
     operationOf(request) {
@@ -52,20 +65,28 @@ export const KV = {
       return deleteOf(request);
     },
     responseOf: (result, write) =>
-      DELETE_RANGE_RESPONSE.encode(deleteResponse(result, write.headerOf(result.revision))),
+      responseOf(DELETE_RANGE_RESPONSE, result, () =>
+        deleteResponse(result, write.headerOf(result.revision)),
+      ),
   }),
   Txn: encodedUnary(TXN_REQUEST, TXN_RESPONSE, (scope, request, call, reply) => {
     const response = scope.writes.run(call, async (write) => {
       checkTxn(request, scope.limits.txnOperationsMax);
       const txn = txnOf(request);
+      // Only commands have raised limits, so a large read goes through the log.
+      const isSmall = !isLarge(scope, txn);
       // etcd's check allows nested transactions that the store could not even decode.
-      const refusal = isNested(txn) ? validateOperation(txn) : null;
+      const refusal = isSmall && isNested(txn) ? validateOperation(txn) : null;
       if (refusal !== null) throw errorOf(refusal);
-      if (!write.isNumbered && isReadTxn(txn)) {
+      if (isSmall && !write.isNumbered && isReadTxn(txn)) {
         return readTxn(scope, txn, { serializable: isSerializable(request) });
       }
       const result = await write.execute(txn);
-      return TXN_RESPONSE.encode(txnResponse(result, write.headerOf(result.revision)));
+      const header = write.headerOf(result.revision);
+      return encoded(
+        scope,
+        responseOf(TXN_RESPONSE, result, () => txnResponse(result, header)),
+      );
     });
     response.then(
       (message) =>
@@ -82,6 +103,18 @@ export const KV = {
     }),
   ),
 };
+
+function responseOf<T>(
+  type: MessageType<T>,
+  result: TxnOperationResult,
+  draft: () => Draft<T>,
+): Uint8Array | Work<Uint8Array> {
+  return isHuge(result) ? responseInSteps(type, draft) : type.encode(draft());
+}
+
+function* responseInSteps<T>(type: MessageType<T>, draft: () => Draft<T>): Work<Uint8Array> {
+  return yield* type.encodeInSteps(draft());
+}
 
 function isNested({ success, failure }: Txn): boolean {
   return success.concat(failure).some(({ type }) => type === 'txn');

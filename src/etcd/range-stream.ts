@@ -64,6 +64,7 @@ class Chunks implements GrpcReply, StreamEvents {
     if (this.#call.isOver) return source.close();
     const stream = this.#stream;
     this.#large = new LargeAnswer({
+      keepsPieces: true,
       source,
       prefix: EMPTY_BYTES,
       sink: {

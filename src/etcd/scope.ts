@@ -1,3 +1,4 @@
+import { DEFAULT_LIMITS, type RequestLimits } from '../api/index.ts';
 import type { WatchHub } from '../watch/index.ts';
 import type { EtcdContext, EtcdMember } from './context.ts';
 import { ETCD_LIMITS, type EtcdLimits } from './limits.ts';
@@ -12,15 +13,21 @@ export interface EtcdScope extends EtcdContext {
   readonly files: { sending: number };
 }
 
-export interface EtcdOptions extends Omit<EtcdContext, 'limits'> {
+export interface EtcdOptions extends Omit<EtcdContext, 'limits' | 'raised'> {
   readonly hub: WatchHub;
   /** Default ETCD_LIMITS. */
   readonly limits?: Partial<EtcdLimits>;
+  /** Default DEFAULT_LIMITS. */
+  readonly raised?: RequestLimits;
 }
 
 /** Returns a function that makes the scope of a caller, from that caller's view of the member. */
 export function etcdScopes(options: EtcdOptions): (member: EtcdMember) => EtcdScope {
-  const shared: EtcdContext = { ...options, limits: { ...ETCD_LIMITS, ...options.limits } };
+  const shared: EtcdContext = {
+    raised: DEFAULT_LIMITS,
+    ...options,
+    limits: { ...ETCD_LIMITS, ...options.limits },
+  };
   const { hub } = options;
   const room = new WaitingRoom(shared);
   const files = { sending: 0 };

@@ -11,8 +11,16 @@ import {
   type SessionRef,
 } from '../api/index.ts';
 import { type GrpcCall, GrpcError, type GrpcReply, replyWith } from '../grpc/index.ts';
-import type { MessageType } from '../lib/index.ts';
-import { type AnswerTo, type EtcdContext, execute, headerOf, plainCommand } from './context.ts';
+import type { MessageType, Work } from '../lib/index.ts';
+import {
+  type AnswerTo,
+  type EtcdContext,
+  execute,
+  headerOf,
+  isLarge,
+  largeCommand,
+  plainCommand,
+} from './context.ts';
 import { errorOf, expectAnswer } from './errors.ts';
 import { invalid, numberIn, SESSION_METADATA, sessionOfWrite } from './session-open.ts';
 import { type EtcdUnary, encodedUnary } from './unary.ts';
@@ -36,7 +44,8 @@ export interface Write {
 export interface OperationMethod<Request, T extends Operation['type']> {
   /** @throws GrpcError if the request is refused before execution. */
   readonly operationOf: (request: Request) => Operation & { readonly type: T };
-  readonly responseOf: (result: AnswerTo<T>, write: Write) => Uint8Array;
+  /** A huge response is encoded in steps. */
+  readonly responseOf: (result: AnswerTo<T>, write: Write) => Uint8Array | Work<Uint8Array>;
 }
 
 /** The handler of a single-operation method. */
@@ -54,8 +63,17 @@ export function operationUnary<Request, Response, T extends Operation['type']>(
 function workOf<Request, T extends Operation['type']>(
   { operationOf, responseOf }: OperationMethod<Request, T>,
   request: Request,
+  context: EtcdContext,
 ): (write: Write) => Promise<Uint8Array> {
-  return async (write) => responseOf(await write.execute<T>(operationOf(request)), write);
+  return async (write) =>
+    encoded(context, responseOf(await write.execute<T>(operationOf(request)), write));
+}
+
+export function encoded(
+  { pacer }: EtcdContext,
+  response: Uint8Array | Work<Uint8Array>,
+): Uint8Array | Promise<Uint8Array> {
+  return response instanceof Uint8Array ? response : pacer.run('urgent', response);
 }
 
 /**
@@ -100,17 +118,22 @@ export class Writes {
     const ref = placeIn(call, this.#context);
     if (ref === null) {
       const operation = method.operationOf(request);
+      if (isLarge(this.#context, operation)) {
+        return replyWith(workOf(method, request, this.#context)(this.#plain), reply);
+      }
       const { type } = operation;
       this.#context.member.service.execute(plainCommand(operation), (answer) => {
         try {
-          reply.answer(method.responseOf(expectAnswer<T>(answer, type), this.#plain));
+          const response = method.responseOf(expectAnswer<T>(answer, type), this.#plain);
+          if (response instanceof Uint8Array) reply.answer(response);
+          else replyWith(this.#context.pacer.run('urgent', response), reply);
         } catch (error) {
           reply.fail(error);
         }
       });
       return;
     }
-    replyWith(this.#runNumbered(call, ref, workOf(method, request)), reply);
+    replyWith(this.#runNumbered(call, ref, workOf(method, request, this.#context)), reply);
   }
 
   async #runNumbered<T>(
@@ -190,8 +213,11 @@ class SessionWrite implements Write {
   async execute<T extends Operation['type']>(
     operation: Operation & { readonly type: T },
   ): Promise<AnswerTo<T>> {
+    const command = isLarge(this.#context, operation)
+      ? await largeCommand(this.#context, this.#ref, operation)
+      : this.#commandOf(operation);
     this.isSent = true;
-    const answer = await this.#decide(operation);
+    const answer = await this.#decide(command);
     if (answer.type === 'error' && answer.code === 'NO_SPACE' && leavesSeqUnused(answer)) {
       // An earlier attempt may still have run. Skipping the seq returns its answer.
       const kept = await this.skip();
@@ -205,7 +231,7 @@ class SessionWrite implements Write {
    * Uses up the seq without any effect. Resolves with the seq's earlier answer, if there is one.
    */
   async skip(): Promise<Answer> {
-    const answer = await this.#decide({ type: 'skip' });
+    const answer = await this.#decide(this.#commandOf({ type: 'skip' }));
     if (answer.type === 'error' && leavesSeqUnused(answer)) throw errorOf(answer);
     return answer;
   }
@@ -222,10 +248,13 @@ class SessionWrite implements Write {
     return idOf(createHash('sha256').update(name).digest());
   }
 
+  #commandOf(operation: Operation): Uint8Array {
+    return encodeCommand({ type: 'operation', session: this.#ref, operation });
+  }
+
   /** The answer for this seq, or an error. A successful answer always comes from the log. */
-  async #decide(operation: Operation): Promise<Answer> {
+  async #decide(command: Uint8Array): Promise<Answer> {
     const { member } = this.#context;
-    const command = encodeCommand({ type: 'operation', session: this.#ref, operation });
     for (;;) {
       const bytes = await new Promise<Uint8Array>((resolve) => {
         member.service.execute(command, resolve);

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, test } from 'vitest';
 import { SNAPSHOT_RESPONSE } from '../api/etcd/cluster.ts';
+import { DEFAULT_LIMITS } from '../api/index.ts';
 import { GRPC_STATUS, type GrpcCall, GrpcError, type GrpcStream } from '../grpc/index.ts';
 import { Pacer } from '../io/index.ts';
 import { ManualClock } from '../io/testing/manual-clock.ts';
@@ -89,6 +90,7 @@ function world(openDatabase: OpenDatabase) {
     pacer: new Pacer(clock),
     random,
     limits: LIMITS,
+    raised: DEFAULT_LIMITS,
     files: { sending: 0 },
   };
   const call = () => {

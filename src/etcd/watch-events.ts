@@ -1,6 +1,7 @@
 import { EVENT, EVENT_TYPE, RESPONSE_HEADER, type ResponseHeader } from '../api/etcd/common.ts';
+import { WATCH_RESPONSE } from '../api/etcd/watch.ts';
 import type { ChangeEvent } from '../api/index.ts';
-import { bool, bytes, int, list, MessageType, message } from '../lib/index.ts';
+import { bool, bytes, int, list, MessageType, message, type Work } from '../lib/index.ts';
 import { keyValueOf } from './kv-translate.ts';
 
 /* Encodes events once for all watchers of a range. The hub gives them the same array. */
@@ -39,7 +40,7 @@ export function eventsResponse(
   const cache = prevKv ? WITH_PREVIOUS : PLAIN;
   const known = cache.get(changes);
   if (known?.id === id) return known.response;
-  const events = known?.events ?? changes.map((change) => encodeEvent(change, prevKv));
+  const events = known?.events ?? changes.map((change) => EVENT.encode(eventOf(change, prevKv)));
   const response = EVENTS_RESPONSE.encode({ header, watch_id: id, fragment, events });
   cache.set(changes, { events, id, response });
   return response;
@@ -50,10 +51,19 @@ export function encodedEvents(changes: readonly ChangeEvent[], prevKv: boolean):
   return eventsResponse(changes, { header: null, id: 0, fragment: false, prevKv });
 }
 
-function encodeEvent({ type, kv, prevKv }: ChangeEvent, withPrevious: boolean): Uint8Array {
-  return EVENT.encode({
+/** A response with huge values. The changes must stay valid meanwhile. */
+export function responseInSteps(
+  changes: readonly ChangeEvent[],
+  { header, id, fragment, prevKv }: Envelope,
+): Work<Uint8Array> {
+  const events = changes.map((change) => eventOf(change, prevKv));
+  return WATCH_RESPONSE.encodeInSteps({ header, watch_id: id, fragment, events });
+}
+
+function eventOf({ type, kv, prevKv }: ChangeEvent, withPrevious: boolean) {
+  return {
     type: type === 'put' ? EVENT_TYPE.PUT : EVENT_TYPE.DELETE,
     kv: keyValueOf(kv),
     prev_kv: withPrevious && prevKv !== null ? keyValueOf(prevKv) : null,
-  });
+  };
 }

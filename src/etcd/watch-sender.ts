@@ -1,15 +1,22 @@
 import type { ResponseHeader } from '../api/etcd/common.ts';
-import type { ChangeEvent } from '../api/index.ts';
-import { type GrpcStream, NO_ROOM } from '../grpc/index.ts';
+import { type ChangeEvent, hasHugeValue, ownedChange } from '../api/index.ts';
+import { type GrpcStream, type HeldBytes, NO_ROOM } from '../grpc/index.ts';
+import type { Pace } from '../io/index.ts';
 import { concatBytes } from '../lib/index.ts';
 import type { EtcdLimits } from './limits.ts';
-import { encodedEvents, eventsResponse } from './watch-events.ts';
+import { encodedEvents, eventsResponse, responseInSteps } from './watch-events.ts';
 
 /** How a watcher wants its events. */
 export interface Recipient {
   readonly id: number;
   readonly prevKv: boolean;
   readonly fragment: boolean;
+}
+
+interface SenderParts {
+  readonly limits: EtcdLimits;
+  readonly pacer: Pace;
+  readonly held: HeldBytes;
 }
 
 /** The unsent events of a large revision, encoded in pieces of at most one fragment. */
@@ -30,6 +37,8 @@ const EVENT_OVERHEAD_BYTES = 128;
 export class WatchSender {
   readonly #stream: GrpcStream;
   readonly #limits: EtcdLimits;
+  readonly #pacer: Pace;
+  readonly #held: HeldBytes;
   readonly #onFree: () => void;
   readonly #gathered = new Map<Recipient, Gathered>();
   /** The watcher that has more than a fragment of an unfinished revision. Others wait for it. */
@@ -37,7 +46,9 @@ export class WatchSender {
   readonly #waiting: Uint8Array[] = [];
 
   /** `onFree` is called when `mustWait` has ended. */
-  constructor(stream: GrpcStream, limits: EtcdLimits, onFree: () => void) {
+  constructor(stream: GrpcStream, { limits, pacer, held }: SenderParts, onFree: () => void) {
+    this.#pacer = pacer;
+    this.#held = held;
     this.#stream = stream;
     this.#limits = limits;
     this.#onFree = onFree;
@@ -60,10 +71,37 @@ export class WatchSender {
   sendEvents(watcher: Recipient, events: readonly ChangeEvent[], header: ResponseHeader): void {
     const { id, prevKv } = watcher;
     const parts = watcher.fragment ? this.#fragments(events, prevKv) : [events];
+    if (events.some(hasHugeValue)) return this.#sendInSteps(watcher, parts, header);
     for (const [i, part] of parts.entries()) {
       const fragment = i < parts.length - 1;
       this.#stream.send(eventsResponse(part, { header, id, fragment, prevKv }));
     }
+  }
+
+  /** All watchers of the stream wait meanwhile, this one too. */
+  #sendInSteps(
+    { id, prevKv }: Recipient,
+    parts: readonly (readonly ChangeEvent[])[],
+    header: ResponseHeader,
+  ): void {
+    const bytes = parts.flat().reduce((sum, change) => sum + sizeOf(change), 0);
+    if (!this.#held.hold(bytes)) return this.#stream.end(NO_ROOM);
+    const works = parts.map((part, i) =>
+      responseInSteps(part.map(ownedChange), {
+        header,
+        id,
+        prevKv,
+        fragment: i < parts.length - 1,
+      }),
+    );
+    const owner = { id, prevKv, fragment: false };
+    this.#owner = owner;
+    const send = async (): Promise<void> => {
+      for (const work of works) this.#stream.send(await this.#pacer.run('urgent', work));
+      this.#held.release(bytes);
+      this.forget(owner, null);
+    };
+    send().catch((error: unknown) => this.#stream.fail(error));
   }
 
   /** Takes the next events of a large revision. */

@@ -79,7 +79,7 @@ export class WatchStream implements RequestEvents<WatchRequest> {
     this.#context = context;
     this.#hub = hub;
     this.#stream = stream;
-    this.#sender = new WatchSender(stream, context.limits, () => hub.resume());
+    this.#sender = new WatchSender(stream, { ...context, held }, () => hub.resume());
     this.#held = held;
     this.#leaderTimer = wantsLeader ? watchLeader(context, () => stream.end(NO_LEADER)) : null;
   }

@@ -1,11 +1,13 @@
+import { areRaised, DEFAULT_LIMITS, extraBytesOf, type RequestLimits } from '../api/index.ts';
 import type { GrpcError, GrpcMethod } from '../grpc/index.ts';
-import type { Clock } from '../io/index.ts';
+import type { Clock, Pace } from '../io/index.ts';
 import type { MessageType } from '../lib/index.ts';
 import { type HttpExchange, NOT_LISTENING } from './exchange.ts';
 import { JsonCall, type JsonFormat } from './json-call.ts';
 import { fromJson, JsonError, toJson } from './json-codec.ts';
 import { JsonWriter } from './json-writer.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
+import { fromLongJson } from './long-json.ts';
 import { httpStatusOf, refusalBody, streamError } from './refusal.ts';
 
 /** Prefixes of the paths; older clients use the second one. */
@@ -20,11 +22,16 @@ export interface GatewayMethod {
   readonly request: MessageType<unknown>;
   readonly response: MessageType<unknown>;
   readonly method: GrpcMethod;
+  /** True if raised limits add to the size of its request. */
+  readonly isRaisable?: true;
 }
 
 export interface GatewayOptions {
   readonly methods: readonly GatewayMethod[];
   readonly clock: Clock;
+  readonly pacer: Pace;
+  /** Default DEFAULT_LIMITS. */
+  readonly raised?: RequestLimits;
   /** Reports a bug: an exception other than GrpcError. */
   readonly onDefect: (error: unknown) => void;
 }
@@ -34,10 +41,11 @@ export interface Gateway {
   handle(exchange: HttpExchange): void;
 }
 
-export function createGateway({ methods, clock, onDefect }: GatewayOptions): Gateway {
+export function createGateway(options: GatewayOptions): Gateway {
+  const { methods, clock, onDefect } = options;
   const byUrl = new Map(
     methods.flatMap((each) => {
-      const served = { path: each.path, method: each.method, format: formatOf(each) };
+      const served = { path: each.path, method: each.method, format: formatOf(each, options) };
       const urls = GATEWAY_PREFIXES.flatMap((prefix) => each.routes.map((route) => prefix + route));
       return urls.map((url) => [url, served] as const);
     }),
@@ -56,18 +64,32 @@ export function createGateway({ methods, clock, onDefect }: GatewayOptions): Gat
 }
 
 const HEADERS = { 'content-type': 'application/json', 'x-content-type-options': 'nosniff' };
-const { messageBytesMax } = GATEWAY_LIMITS;
-const TOO_LARGE = new JsonError(
-  `the request is too large: at most ${messageBytesMax} bytes fit, or 1.5 MiB of keys and values`,
-);
+
+function bytesMaxOf(limits: RequestLimits): number {
+  const base64Bytes = Math.ceil((extraBytesOf(limits) * 4) / 3);
+  return GATEWAY_LIMITS.messageBytesMax + base64Bytes;
+}
 
 /** A method's messages as grpc-gateway writes them. */
-function formatOf({ request, response }: GatewayMethod): JsonFormat {
+function formatOf(
+  { request, response, isRaisable }: GatewayMethod,
+  { pacer, raised = DEFAULT_LIMITS }: GatewayOptions,
+): JsonFormat {
+  const limits = isRaisable ? raised : DEFAULT_LIMITS;
+  const bytesMax = bytesMaxOf(limits);
+  const mib = Number((limits.requestBytesMax / 2 ** 20).toFixed(1));
   const jsonOf = (message: Uint8Array): object => toJson(response, response.decode(message));
   return {
     headers: HEADERS,
-    bytesMax: messageBytesMax,
-    tooLarge: TOO_LARGE,
+    bytesMax,
+    tooLarge: new JsonError(
+      `the request is too large: at most ${bytesMax} bytes fit, or ${mib} MiB of keys and values`,
+    ),
+    paced: {
+      pacer,
+      request: areRaised(limits) ? (chunks) => fromLongJson(request, chunks) : null,
+      line: { before: '{"result":', after: '}\n' },
+    },
     request: ({ buffer, byteOffset, length }) => {
       // An empty body is a request without fields.
       const text = length === 0 ? '{}' : Buffer.from(buffer, byteOffset, length).toString();

@@ -1,3 +1,4 @@
+import { ANSWER_BYTES_MAX } from '../api/index.ts';
 import {
   GRPC_LIMITS,
   type GrpcCall,
@@ -13,12 +14,19 @@ import {
   type MessageSource,
   NO_ROOM,
   parseTimeoutMs,
+  whileOpen,
 } from '../grpc/index.ts';
-import type { Clock, Timer } from '../io/index.ts';
-import { EMPTY_BYTES } from '../lib/index.ts';
+import type { Clock, Pace, Timer } from '../io/index.ts';
+import { EMPTY_BYTES, rethrow, type Work } from '../lib/index.ts';
 import type { HttpExchange, HttpHandlers } from './exchange.ts';
 import { JsonSplitter } from './json-splitter.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
+
+/** The text around a response. */
+interface Frame {
+  readonly before: string;
+  readonly after: string;
+}
 
 /** How a method's messages look in HTTP bodies. */
 export interface JsonFormat {
@@ -35,6 +43,14 @@ export interface JsonFormat {
   largeAnswer(length: number): { push(piece: Uint8Array): string };
   /** One response of a stream. */
   line(message: Uint8Array): Uint8Array;
+  /** Converts long messages in steps. Absent if all are converted at once. */
+  readonly paced?: {
+    readonly pacer: Pace;
+    /** Like `request`. Null if no request is that long. */
+    readonly request: ((chunks: readonly Uint8Array[]) => Work<Uint8Array>) | null;
+    /** Makes a `line` of a `largeAnswer`. */
+    readonly line: Frame;
+  };
   /** The answer for an error before any response. */
   refusal(error: GrpcError): { readonly status: number; readonly body: Uint8Array };
   /** The end of a stream that has failed. Null aborts the exchange instead. */
@@ -79,6 +95,9 @@ export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
   #isPaused = false;
   #isClosed = false;
   #large: LargeAnswer | null = null;
+  /** Output of a stream that waits for a long response, and its size with that response. */
+  readonly #queued: (() => void)[] = [];
+  #queuedBytes = 0;
   readonly #controller = new AbortController();
   readonly #stopping = new AbortController();
   #deadline: Timer | null = null;
@@ -172,24 +191,50 @@ export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
   // ── its answer ───────────────────────────────────────────────────────────────────────────────
 
   get bufferedBytes(): number {
-    return this.#parts.exchange.bufferedBytes;
+    return this.#parts.exchange.bufferedBytes + this.#queuedBytes;
   }
 
   send(message: Uint8Array): void {
     if (this.#state === 'ended') return;
     const { exchange, format } = this.#parts;
+    if (this.#large !== null) {
+      this.#queued.push(() => this.send(message));
+      this.#queuedBytes += message.length;
+      if (this.#queuedBytes > ANSWER_BYTES_MAX) this.#abort();
+      return;
+    }
+    const { paced } = format;
+    if (paced !== undefined && message.length > GATEWAY_LIMITS.atOnceResponseBytesMax) {
+      this.#queuedBytes = message.length;
+      return this.#sendLarge(sourceOf(message, paced.pacer), paced.line, () => this.#sendQueued());
+    }
     const line = format.line(message);
     if (this.#state === 'silent') this.#beginStream();
     exchange.write(line);
     if (exchange.bufferedBytes > GATEWAY_LIMITS.unreadBytesMax) this.#abort();
   }
 
+  #sendQueued(): void {
+    this.#queuedBytes = 0;
+    for (const output of this.#queued.splice(0)) this.#guard(output);
+    if (this.#large === null) this.onDrain();
+  }
+
   answer(response: Uint8Array): void {
+    const { paced } = this.#parts.format;
+    if (paced !== undefined && response.length > GATEWAY_LIMITS.atOnceAnswerBytesMax) {
+      return this.answerFrom(sourceOf(response, paced.pacer));
+    }
     if (this.#state === 'silent') this.#respond(200, this.#parts.format.answer(response));
   }
 
   answerFrom(source: MessageSource): void {
     if (this.#state !== 'silent') return source.close();
+    this.#sendLarge(source, { before: '', after: '' }, () => this.end(null));
+  }
+
+  #sendLarge(source: MessageSource, frame: Frame, onSent: () => void): void {
+    let { before } = frame;
     const { exchange, format, clock } = this.#parts;
     const json = format.largeAnswer(source.length);
     const sink = {
@@ -199,7 +244,8 @@ export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
         return isUnread(exchange) ? exchange.bufferedBytes : 0;
       },
       write: (_prefix: Uint8Array, piece: Uint8Array, isLast: boolean): boolean => {
-        const text = json.push(piece);
+        const text = before + json.push(piece) + (isLast ? frame.after : '');
+        before = '';
         if (this.#state === 'silent') this.#beginStream();
         if (text !== '') exchange.write(Buffer.from(text), !isLast);
         return true;
@@ -208,7 +254,7 @@ export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
     const onOver = (failure: unknown): void => {
       if (failure !== null) return this.fail(failure);
       this.#large = null;
-      this.end(null);
+      onSent();
     };
     const limits = GRPC_LIMITS;
     this.#large = new LargeAnswer({ source, prefix: EMPTY_BYTES, sink, clock, limits, onOver });
@@ -217,6 +263,7 @@ export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
 
   end(error: GrpcError | null): void {
     if (this.#state === 'ended') return;
+    if (error === null && this.#large !== null) return void this.#queued.push(() => this.end(null));
     const { exchange, format } = this.#parts;
     this.#large?.cancel();
     if (this.#state === 'silent' && error !== null) return this.#refuse(error);
@@ -343,8 +390,28 @@ export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
     this.#hasValue ||= this.#splitter.scan();
     this.#checkSize(this.#receivedBytes);
     if (this.#input === 'open' || this.#isPaused) return false;
-    this.#deliverValue();
-    return true;
+    const { paced } = this.#parts.format;
+    if (paced?.request == null || this.#splitter.bytes <= GATEWAY_LIMITS.atOnceRequestBytesMax) {
+      this.#deliverValue();
+      return true;
+    }
+    this.#deliverLater(paced.pacer, paced.request);
+    return false;
+  }
+
+  #deliverLater(pacer: Pace, convert: (chunks: Uint8Array[]) => Work<Uint8Array>): void {
+    this.#countHeld();
+    // The budget counts the text until it is converted.
+    const { bytes } = this.#splitter;
+    this.#heldBytes -= bytes;
+    this.#input = 'delivered';
+    const deliver = (message: Uint8Array): void => {
+      this.release(bytes);
+      if (!this.isOver) this.#handlers?.onMessage(message);
+      if (!this.isOver) this.#handlers?.onEnd();
+    };
+    const converted = pacer.run('urgent', whileOpen(this, convert(this.#splitter.takeChunks())));
+    converted.then(deliver).catch((error: unknown) => this.#guardInput(() => rethrow(error)));
   }
 
   /** Returns true if the last request was delivered. */
@@ -396,6 +463,11 @@ export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
       this.fail(error);
     }
   }
+}
+
+function sourceOf(message: Uint8Array, pacer: Pace): MessageSource {
+  const later = (proceed: () => void): void => void pacer.schedule('urgent', proceed);
+  return { length: message.length, next: () => message, later, close() {} };
 }
 
 function isUnread(exchange: HttpExchange): boolean {

@@ -8,7 +8,7 @@ import { ENUMS, SIGNED_IDS, SMALL_INTEGERS } from './json-kinds.ts';
  * numeric strings, and enum names or numbers. Unknown fields are ignored.
  */
 
-type Field = MessageType<unknown>['fields'][number];
+export type Field = MessageType<unknown>['fields'][number];
 
 /** A malformed request. The text is shown to the client. */
 export class JsonError extends GrpcError {
@@ -19,7 +19,7 @@ export class JsonError extends GrpcError {
 }
 
 /** Maximum nesting depth, the same as over gRPC. */
-const DEPTH_MAX = 32;
+export const DEPTH_MAX = 32;
 
 // ── writing ────────────────────────────────────────────────────────────────────────────────────
 
@@ -79,7 +79,7 @@ export function fromJson(type: MessageType<unknown>, text: string): object {
 }
 
 /** Parses JSON. Integers too large for a JavaScript number become strings, to stay exact. */
-function parsed(text: string): unknown {
+export function parsed(text: string): unknown {
   try {
     const value: unknown = JSON.parse(text);
     return LONG_INTEGER.test(text) ? JSON.parse(withQuotedIntegers(text)) : value;
@@ -116,7 +116,7 @@ function withQuotedIntegers(text: string): string {
   return parts.join('') + text.slice(from);
 }
 
-function messageIn(type: MessageType<unknown>, json: unknown, depth: number): object {
+export function messageIn(type: MessageType<unknown>, json: unknown, depth: number): object {
   if (depth > DEPTH_MAX) throw new JsonError('messages nested too deep');
   if (typeof json !== 'object' || json === null || Array.isArray(json)) {
     throw new JsonError(`${type.name} is not an object`);
@@ -158,7 +158,7 @@ function valueIn(type: MessageType<unknown>, field: Field, value: unknown, depth
 const BASE64 = /^([\w+/-]*)=*$/;
 
 /** Accepts both base64 alphabets, with or without padding. */
-function bytesIn(type: MessageType<unknown>, field: Field, value: unknown): Uint8Array {
+export function bytesIn(type: MessageType<unknown>, field: Field, value: unknown): Uint8Array {
   const [, digits] = (typeof value === 'string' && BASE64.exec(value)) || [];
   if (digits !== undefined) {
     // Node drops an incomplete last group, so that one is encoded again and compared.
@@ -202,7 +202,7 @@ function integerIn(type: MessageType<unknown>, field: Field, value: unknown): bi
   throw wrong(type, field, 'not a 64-bit integer');
 }
 
-function wrong(type: MessageType<unknown>, { name }: Field, what: string): JsonError {
+export function wrong(type: MessageType<unknown>, { name }: Field, what: string): JsonError {
   return new JsonError(`${type.name}.${name} is ${what}`);
 }
 
@@ -218,7 +218,7 @@ function inner(field: Field): MessageType<unknown> {
 const FIELDS = new WeakMap<MessageType<unknown>, ReadonlyMap<string, Field>>();
 
 /** Indexed by both snake-case and camel-case names. */
-function fieldsByName(type: MessageType<unknown>): ReadonlyMap<string, Field> {
+export function fieldsByName(type: MessageType<unknown>): ReadonlyMap<string, Field> {
   const known = FIELDS.get(type);
   if (known !== undefined) return known;
   const fields = new Map(

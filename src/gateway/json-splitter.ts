@@ -66,13 +66,19 @@ export class JsonSplitter {
 
   /** The present object, even if it is incomplete. Empty if none has begun. */
   take(): Uint8Array {
+    const parts = this.takeChunks();
+    return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
+  }
+
+  /** The same without a copy. */
+  takeChunks(): Uint8Array[] {
     const parts: Uint8Array[] = [];
     for (let part = this.#scanned.take(ALL); part !== null; part = this.#scanned.take(ALL)) {
       parts.push(part);
     }
     this.#values = 0;
     this.#depth = 0;
-    return parts.length === 1 ? (parts[0] as Uint8Array) : concatBytes(parts);
+    return parts;
   }
 
   /** The offset after the present object; null if it continues in a later chunk. */
@@ -114,6 +120,6 @@ function withoutLeadingSpace(bytes: Uint8Array): Uint8Array {
   return bytes.subarray(at);
 }
 
-function isSpace(byte: number): boolean {
+export function isSpace(byte: number): boolean {
   return byte === 0x20 || byte === 0x0a || byte === 0x0d || byte === 0x09;
 }

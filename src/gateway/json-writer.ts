@@ -23,6 +23,8 @@ export class JsonWriter {
   #pending: Uint8Array = EMPTY_BYTES;
   #at = 0;
   #text = '{';
+  /** Bytes still to come of a value whose base64 text is open. */
+  #valueBytesLeft = 0;
 
   /** @param length bytes of the encoded message. */
   constructor(type: MessageType<unknown>, length: number) {
@@ -33,7 +35,9 @@ export class JsonWriter {
   push(piece: Uint8Array): string {
     this.#pending = this.#pending.length === 0 ? piece : concatBytes([this.#pending, piece]);
     for (let open = this.#open.at(-1); open !== undefined; open = this.#open.at(-1)) {
-      if (this.#at === open.end) {
+      if (this.#valueBytesLeft > 0) {
+        if (!this.#convertValue()) break;
+      } else if (this.#at === open.end) {
         this.#text += open.last?.isList === true ? ']}' : '}';
         this.#open.pop();
       } else if (!this.#convertField(open)) break;
@@ -59,12 +63,30 @@ export class JsonWriter {
       }
       return true;
     }
+    if (field.kind === 'bytes') {
+      this.#begin(open, field);
+      this.#text += '"';
+      this.#valueBytesLeft = next.value;
+      this.#consume(next.end);
+      return true;
+    }
     if (field.message === null) return false;
     this.#begin(open, field);
     this.#text += '{';
     this.#open.push({ type: field.message(), end: this.#at + end, last: null });
     this.#consume(next.end);
     return true;
+  }
+
+  /** Continues the open value, in groups of three bytes. False if more input is needed. */
+  #convertValue(): boolean {
+    const { length } = this.#pending;
+    const isLast = length >= this.#valueBytesLeft;
+    const bytes = this.#consume(isLast ? this.#valueBytesLeft : length - (length % 3));
+    this.#valueBytesLeft -= bytes.length;
+    this.#text += Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
+    if (isLast) this.#text += '"';
+    return isLast;
   }
 
   /** Writes the text before a value of the field. */

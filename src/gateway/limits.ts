@@ -3,6 +3,12 @@ import { API_LIMITS } from '../api/index.ts';
 export const GATEWAY_LIMITS = {
   /** Size of one JSON value in a request. Base64 needs four bytes for every three. */
   messageBytesMax: Math.ceil(((API_LIMITS.requestBytesMax + 512 * 1024) * 4) / 3),
+  /** Under raised limits, a longer request is converted in steps. */
+  atOnceRequestBytesMax: 256 * 1024,
+  /** A longer response is converted while it is sent. Its text would exceed `unreadBytesMax`. */
+  atOnceResponseBytesMax: 12 * 1024 * 1024,
+  /** The same for the only response of a call, which may hold very many small results. */
+  atOnceAnswerBytesMax: 256 * 1024,
   /** Unread answer bytes at which a call waits for its client. Above a socket's high-water mark. */
   unreadBytesHigh: 256 * 1024,
   /** Unread answer bytes of a client. Above this, its stream is aborted. */

@@ -1,3 +1,4 @@
+import type { Work } from '../lib/index.ts';
 import type { GrpcCall, GrpcReply, GrpcStream, GrpcStreamHandlers } from './method.ts';
 import { GrpcError } from './status.ts';
 
@@ -82,4 +83,14 @@ export function onlyRequest(earlier: Uint8Array | null, message: Uint8Array): Ui
 export function demandRequest(request: Uint8Array | null): Uint8Array {
   if (request === null) throw new GrpcError('UNIMPLEMENTED', 'no request');
   return request;
+}
+
+/** Stops the work when the call is over, because the budget no longer counts its memory then. */
+export function* whileOpen<T>(call: Pick<GrpcCall, 'isOver'>, work: Work<T>): Work<T> {
+  while (!call.isOver) {
+    const next = work.next();
+    if (next.done) return next.value;
+    yield;
+  }
+  throw new GrpcError('CANCELLED', 'the client has left');
 }

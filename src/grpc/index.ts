@@ -27,6 +27,7 @@ export {
   type StreamEvents,
   type UnaryHandler,
   unaryHandler,
+  whileOpen,
 } from './handler.ts';
 export { headerValue, parseTimeoutMs } from './headers.ts';
 export { headerList } from './hpack/index.ts';

@@ -4,6 +4,9 @@ import type { GrpcLimits } from './limits.ts';
 import type { MessageSource } from './method.ts';
 import { GrpcError } from './status.ts';
 
+/** A longer piece is sent in several steps. */
+const STEP_BYTES_MAX = 64 * 1024;
+
 /** Takes the pieces of an answer. */
 export interface AnswerSink {
   /** Returns false and sends nothing if the bytes do not fit now. */
@@ -17,6 +20,8 @@ export interface LargeAnswerParts {
   /** Sent before the first piece. */
   readonly prefix: Uint8Array;
   readonly sink: AnswerSink;
+  /** True if each piece is a message, which must not be cut. */
+  readonly keepsPieces?: true;
   readonly clock: Clock;
   readonly limits: Pick<GrpcLimits, 'crowdedLookMs' | 'answerStallMs'>;
   /** Called with null on success, or with the failure. Not called after `cancel`. */
@@ -31,7 +36,7 @@ export class LargeAnswer {
   readonly #parts: LargeAnswerParts;
   /** Bytes to send before the next piece. */
   #prefix: Uint8Array;
-  /** A piece that did not fit in the buffer. */
+  /** The rest of the last piece. */
   #unsent: Uint8Array | null = null;
   #sentBytes = 0;
   #isOver = false;
@@ -78,17 +83,18 @@ export class LargeAnswer {
 
   #sendPiece(): void {
     const { source, sink, limits } = this.#parts;
-    const piece = this.#unsent ?? source.next();
+    const whole = this.#unsent ?? source.next();
+    const piece = this.#parts.keepsPieces ? whole : whole.subarray(0, STEP_BYTES_MAX);
     const sentBytes = this.#sentBytes + piece.length;
     assert(piece.length > 0 && sentBytes <= source.length, 'a message has another length', {
       sentBytes,
       length: source.length,
     });
     if (!sink.write(this.#prefix, piece, sentBytes === source.length)) {
-      this.#unsent = piece;
+      this.#unsent = whole;
       return this.#later(limits.crowdedLookMs);
     }
-    this.#unsent = null;
+    this.#unsent = piece.length < whole.length ? whole.subarray(piece.length) : null;
     this.#prefix = EMPTY_BYTES;
     this.#sentBytes = sentBytes;
     if (this.#sentBytes === source.length) return this.#end(null);

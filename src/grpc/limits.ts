@@ -30,6 +30,8 @@ export const GRPC_LIMITS = {
   connectionBufferedBytesMax: 64 * 1024 * 1024,
   /** … and for all connections. */
   bufferedBytesMax: 512 * 1024 * 1024,
+  /** A larger message counts only against the last of these three limits. */
+  usualMessageBytesMax: 16 * 1024 * 1024,
   /** A client that takes longer to read a piece of a large answer loses its call. */
   answerStallMs: 60_000,
   /** Retry interval of a large answer that waits for its client to read other answers. */

@@ -40,8 +40,9 @@ export function changesFrom(
   const rows = {
     from: changeKey({ revision: from, sub }),
     to: changeKey({ revision: sub > 0 ? from + 1 : end, sub: 0 }),
+    isSkimmed: true,
   };
-  for (const { key, value } of tables.range('history', rows)) {
+  for (const { key, value, rest } of tables.range('history', rows)) {
     const { revision, sub: nextSub } = changeIdOf(key);
     const isFull = looked >= changesMax || bytes >= bytesMax;
     if (isFull && revision !== lastRevision) return { events, next: revision };
@@ -56,11 +57,12 @@ export function changesFrom(
       if (request.sub !== undefined) return { events, next: from, nextSub };
     }
     looked++;
-    const change = readChange(value);
-    if (!isInside(change.key, range)) {
+    const head = readChange(value);
+    if (!isInside(head.key, range)) {
       looked += Math.floor(value.length / SKIPPED_BYTES_PER_CHANGE);
       continue;
     }
+    const change = rest === undefined ? head : changeAt(tables, { revision, sub: nextSub });
     const event = eventOf(tables, span, { revision, change, prevKv: request.prevKv });
     bytes += sizeOf(event.kv) + (event.prevKv === null ? 0 : sizeOf(event.prevKv));
     events.push(event);

@@ -84,14 +84,15 @@ export class Compaction {
     const span = {
       from: changeKey(from),
       to: changeKey({ revision: compactRevision + 1, sub: 0 }),
+      isSkimmed: true,
     };
     const seen: Seen[] = [];
     let seenBytes = 0;
-    for (const { key: id, value } of this.#tables.range('history', span)) {
+    for (const { key: id, value, rest } of this.#tables.range('history', span)) {
       const { key, before, after } = readChange(value);
       const isDeletion = after === null;
       seen.push({ change: changeIdOf(id), key: key.slice(), before, isDeletion });
-      seenBytes += value.length;
+      seenBytes += value.length + (rest?.bytes ?? 0);
       if (seen.length === rows || seenBytes >= bytes) return { seen, isAll: false };
     }
     return { seen, isAll: true };

@@ -1,5 +1,5 @@
 import { API_LIMITS, type AuthState, LONG_KEYS_LEVEL, type Role, type User } from '../api/index.ts';
-import { assert, ByteWriter, type OrderedStore } from '../lib/index.ts';
+import { assert, atOnce, ByteWriter, type OrderedStore } from '../lib/index.ts';
 import { isSoundPermission } from './access/auth.ts';
 import { encodeAuthRow, encodeRoleRow, encodeUserRow, nameKey } from './access/auth-rows.ts';
 import { writeClusterRow } from './cluster.ts';
@@ -118,6 +118,7 @@ export class StateImport {
     else return;
     this.#changes++;
     const isLarge = (after?.value.length ?? 0) > KV_LIMITS.valueBytesMax;
+    if (isLarge) atOnce(this.#tables.finishHash());
     if (isLarge || key.length > API_LIMITS.shortKeyBytesMax) this.#level = LONG_KEYS_LEVEL;
   }
 

@@ -14,6 +14,7 @@
  *   changes.ts         the history as a watch reads it
  *   compaction.ts      discards history, a bounded number of rows per batch
  *   cluster.ts         feature level and life of the cluster; the command that sets them
+ *   staged.ts          long commands, which come in parts
  *   alarms.ts          manually raised alarms
  *   receipt.ts         how far the continuous backup has come
  *   members.ts         current and removed members

@@ -2,7 +2,8 @@ import { API_LIMITS } from '../api/index.ts';
 
 /**
  * Limits of the state machine. They affect answers, so all members must use the same values. No
- * command line flag sets them, and changing one makes a new version.
+ * command line flag sets them, and changing one makes a new version. A command may carry higher
+ * limits for its values and its answer.
  */
 export interface KvLimits {
   /**
@@ -111,6 +112,18 @@ export const PAUSE_LIMITS: PauseLimits = { rowsAtOnce: 8_192, rowsPerStep: 512 }
 
 /** A deletion copies this many keys, or bytes of keys, before it deletes them. */
 export const DELETE_LIMITS = { keys: 256, bytes: 256 * 1024 } as const;
+
+/** Bytes of an answer under raised limits, or with values that needed them. */
+export const RAISED_ANSWER_BYTES_MAX = 120 * 1024 * 1024;
+
+/** Bounds of the commands that are staged in parts. They affect answers, like `KV_LIMITS`. */
+export const STAGED_LIMITS = {
+  commandsMax: 64,
+  /** Their full sizes together. */
+  bytesMax: 512 * 1024 * 1024,
+  /** A command is discarded this long after its latest part, in log time. */
+  idleMs: 30_000,
+} as const;
 
 /** Entries that only record the log time, for fixed leases. A restart loses at most one pause. */
 export const TIME_MARK_LIMITS = {

@@ -6,17 +6,21 @@ import {
   type ChangesRequest,
   type Delete,
   type DeleteResult,
+  extraBytesOf,
   isSingleKey,
   type KeyRange,
   type KeyValue,
   KvError,
+  ownedKeyValue,
   type Put,
   type PutResult,
   type Range,
   type RangeResult,
+  type RequestLimits,
 } from '../api/index.ts';
-import { assert, EMPTY_BYTES, type RangeSpan, type Work } from '../lib/index.ts';
+import { assert, EMPTY_BYTES, isShared, type RangeSpan, type Work } from '../lib/index.ts';
 import { Quotas } from './access/quotas.ts';
+import { AnswerRoom, KEY_VALUE_OVERHEAD_BYTES } from './answer-room.ts';
 import { changesFrom } from './changes.ts';
 import { levelIn } from './cluster.ts';
 import { ORDERED_KEYS_MAX } from './creation-orders.ts';
@@ -47,9 +51,6 @@ import type { Tables } from './tables.ts';
 import type { OperationTally } from './tally.ts';
 import { Versions } from './versions.ts';
 
-/** Maximum size of a key/value pair in an answer, beyond its key and value bytes. */
-const KEY_VALUE_OVERHEAD_BYTES = 56;
-
 /** Cost of reading a key, counted against the caller's limit, in bytes. */
 const LOOK_BYTES = 64;
 
@@ -71,10 +72,9 @@ export class Mvcc {
   #revision: number;
   /** Changes of the command in progress; each makes a sub-revision. */
   #changes = 0;
-  /** Bytes left for the answer of the current command or query. */
-  #answerBytesLeft = 0;
-  /** True if the caller set that limit. It then also limits the scanning time. */
-  #isMetered = false;
+  readonly #room = new AnswerRoom();
+  /** The limits that the current command carries. */
+  #raised: RequestLimits | null = null;
   /** The oldest revision that can be read; 0 while nothing was compacted. */
   #compactRevision: number;
 
@@ -125,16 +125,23 @@ export class Mvcc {
   }
 
   /** Call before each command. Discards the leftovers of a refused one. */
-  begin(): void {
+  begin(raised: RequestLimits | null = null): void {
+    this.#raised = raised;
+    this.beginAgain();
+  }
+
+  /** Call before another attempt at the same command. */
+  beginAgain(): void {
     this.quotas.begin();
-    this.beginQuery();
+    this.#changes = 0;
+    const extraBytes = this.#raised === null ? 0 : extraBytesOf(this.#raised);
+    this.#room.reset(this.#limits.answerBytesMax + extraBytes, false);
   }
 
   /** Call before each query, which may set its own limit. A command may be pausing on a draft. */
   beginQuery(answerBytesMax?: number): void {
     this.#changes = 0;
-    this.#answerBytesLeft = answerBytesMax ?? this.#limits.answerBytesMax;
-    this.#isMetered = answerBytesMax !== undefined;
+    this.#room.reset(answerBytesMax ?? this.#limits.answerBytesMax, answerBytesMax !== undefined);
   }
 
   /** Call after a successful command. Makes its changes, if any, a revision; returns the count. */
@@ -161,7 +168,7 @@ export class Mvcc {
   /** A copy for one command, which has begun. See `Tables.draft`. */
   draft(): Mvcc {
     const draft = this.copyOn(this.#tables.draft());
-    draft.#answerBytesLeft = this.#answerBytesLeft;
+    draft.begin(this.#raised);
     return draft;
   }
 
@@ -274,7 +281,7 @@ export class Mvcc {
   }
 
   *#selected(range: Range, keys: Scan): Work<RangeResult> {
-    const keysMax = Math.floor(this.#answerBytesLeft / KEY_VALUE_OVERHEAD_BYTES);
+    const { keysMax } = this.#room;
     return yield* this.#resultOf(range, yield* select(range, keys, this, keysMax));
   }
 
@@ -306,7 +313,7 @@ export class Mvcc {
 
   *#metered<Key>(keys: Iterable<Key>): Generator<Key> {
     for (const key of keys) {
-      if (this.#isMetered && key !== null) this.#spendBytes(LOOK_BYTES);
+      if (this.#room.isMetered && key !== null) this.#room.spend(LOOK_BYTES);
       yield key;
     }
   }
@@ -373,22 +380,15 @@ export class Mvcc {
    */
   attachedKeys(lease: bigint): Uint8Array[] {
     return Array.from(this.#leases.keysOf(lease), (key) => {
-      this.#spendBytes(key.length);
+      this.#room.spend(key.length);
       return key;
     });
   }
 
   /** Counts a key that goes into the answer. @throws KvError TOO_LARGE. */
   spend(kv: KeyValue): KeyValue {
-    this.#spendBytes(kv.key.length + kv.value.length);
+    this.#room.spendPair(kv);
     return kv;
-  }
-
-  #spendBytes(bytes: number): void {
-    this.#answerBytesLeft -= bytes + KEY_VALUE_OVERHEAD_BYTES;
-    if (this.#answerBytesLeft >= 0) return;
-    const max = this.#limits.answerBytesMax;
-    throw new KvError('TOO_LARGE', `answer is larger than ${max} bytes, ask for less`);
   }
 
   // ── changing ─────────────────────────────────────────────────────────────────────────────────
@@ -419,6 +419,13 @@ export class Mvcc {
     return { type: 'put', revision: this.visibleRevision, prevKv: previous };
   }
 
+  /** Work that shortens the step in which a huge value is written. It changes nothing. */
+  preparationOf(step: { readonly type: string } | Put | Append): Work<void> | null {
+    return 'value' in step && isShared(step.value)
+      ? this.#versions.prepare(step.key, step.value)
+      : null;
+  }
+
   /** @throws KvError TOO_LARGE when the value would outgrow its limit. */
   append({ key, value }: Append): AppendResult {
     this.tally.puts++;
@@ -426,8 +433,8 @@ export class Mvcc {
     const before = old === null ? null : readKeyRow(old);
     const head = before === null ? EMPTY_BYTES : this.valueOf(before);
     const valueBytes = head.length + value.length;
-    if (valueBytes > this.#limits.valueBytesMax) {
-      const max = this.#limits.valueBytesMax;
+    const max = this.#raised?.requestBytesMax ?? this.#limits.valueBytesMax;
+    if (valueBytes > max) {
       throw new KvError('TOO_LARGE', `value would be longer than ${max} bytes`);
     }
     const version = { before, lease: before?.lease ?? null, head, tail: value };
@@ -486,9 +493,4 @@ function inFuture(): KvError {
 
 function compacted(compactRevision: number): KvError {
   return new KvError('COMPACTED', 'required revision has been compacted', { compactRevision });
-}
-
-/** Copies the key and value bytes. */
-export function ownedKeyValue(kv: KeyValue): KeyValue {
-  return { ...kv, key: kv.key.slice(), value: kv.value.slice() };
 }

@@ -1,4 +1,4 @@
-import { assert, copyBytes, type StoreEntry } from '../lib/index.ts';
+import { assert, copyBytes, type StoreEntry, type Work } from '../lib/index.ts';
 
 /** Four 32-bit lanes. */
 export const ROW_SET_HASH_BYTES = 16;
@@ -10,6 +10,16 @@ const C1 = 0x239b961b;
 const C2 = 0xab0e9789;
 const C3 = 0x38b34ae5;
 const C4 = 0xa1e38b93;
+
+const STEP_BYTES = 256 * 1024;
+
+/** A row that is added (1) or removed (−1). */
+export interface SignedRow {
+  readonly table: number;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly sign: 1 | -1;
+}
 
 /** A row's old and new value. */
 export interface RowChange {
@@ -46,6 +56,19 @@ export class RowSetHash {
     }
     absorb(this.#row, last, value.length + rest.bytes);
     for (let i = 0; i < 4; i++) this.#sum[i] = (this.#sum[i] as number) + (this.#row[i] as number);
+  }
+
+  /** As `add` or `remove`, with pauses. */
+  *changeInSteps({ table, key, value, sign }: SignedRow): Work<void> {
+    this.#hashKey(table, key);
+    const lanes = this.#key.slice();
+    let rest = value;
+    for (; rest.length > STEP_BYTES; rest = rest.subarray(STEP_BYTES)) {
+      yield;
+      absorbWholeBlocks(lanes, rest.subarray(0, STEP_BYTES));
+    }
+    absorb(lanes, rest, value.length);
+    for (const [i, lane] of lanes.entries()) this.#sum[i] = (this.#sum[i] as number) + sign * lane;
   }
 
   remove(table: number, key: Uint8Array, value: Uint8Array): void {

@@ -6,15 +6,20 @@ import {
   type ChangesRequest,
   type Command,
   encodeAnswer,
+  encodeAnswerInSteps,
   isAlarmCommand,
   isAuthCommand,
   isCall,
+  isHuge,
   isMemberCommand,
+  isRaisedCommand,
   isReceipt,
   type KvError,
   type Operation,
   type Query,
+  RAISED_LEVEL,
   RECEIPTS_LEVEL,
+  type RequestLimits,
   type SessionRef,
   validateCommand,
 } from '../api/index.ts';
@@ -53,6 +58,7 @@ import { keepReceipt } from './receipt.ts';
 import { decodedCall, decodedCommand, errorOf, NOT_A_COMMAND, refuse } from './refusals.ts';
 import { answerRow } from './sessions/kept-answers.ts';
 import { Sessions } from './sessions/sessions.ts';
+import { StagedCommands } from './staged.ts';
 import { StateTime } from './state-time.ts';
 import { CLUSTER_KEY, COUNTERS_KEY, POSITION_KEYS, POSITION_TABLE, Tables } from './tables.ts';
 import type { OperationTally } from './tally.ts';
@@ -78,6 +84,7 @@ export class KvStateMachine {
   readonly #operations: Operations;
   readonly #compaction: Compaction;
   readonly #sessions: Sessions;
+  readonly #staged: StagedCommands;
   readonly #alarms: Alarms;
   readonly #members: MemberRows;
   readonly #auth: Auth;
@@ -114,6 +121,7 @@ export class KvStateMachine {
     this.#mvcc = new Mvcc({ tables, limits, leases: this.#leases, revision, compactRevision });
     this.#compaction = new Compaction({ tables, limits, next: counters.compactionNext });
     this.#sessions = new Sessions({ tables, limits, nextId: counters.nextSessionId, time });
+    this.#staged = new StagedCommands(tables);
     this.#alarms = new Alarms(tables, limits.alarmsMax);
     this.#members = new MemberRows(tables);
     this.#auth = new Auth({ tables, limits, time, quotas: this.#mvcc.quotas });
@@ -211,6 +219,11 @@ export class KvStateMachine {
     return this.#leases.nextEntryMs;
   }
 
+  /** The same for abandoned parts of long commands. */
+  get stagedDeadlineMs(): number | null {
+    return this.#staged.deadlineMs;
+  }
+
   /** Number of sessions. */
   get sessions(): number {
     return this.#sessions.count;
@@ -257,6 +270,7 @@ export class KvStateMachine {
     const { effort } = this.#tables;
     let pausedAt = effort.rows;
     yield* this.#operations.startBatch(this.level);
+    yield* this.#staged.endExpired(this.logTimeMs);
     const answers: Uint8Array[] = [];
     for (const command of batch.commands) {
       if (effort.rows - pausedAt > this.#pauses.rowsAtOnce) {
@@ -269,6 +283,7 @@ export class KvStateMachine {
     this.#sessions.flush();
     this.#operations.endBatch(this.level);
     this.#saveCounters();
+    yield* this.#tables.finishHash();
     this.#index = index;
     this.#savePosition(batch);
     this.#isApplying = false;
@@ -338,10 +353,21 @@ export class KvStateMachine {
       const reply = this.level < AUTH_LEVEL ? null : this.#auth.execute(bytes.subarray(at));
       return reply ?? encodeAnswer(NOT_A_COMMAND);
     }
+    if (isRaisedCommand(bytes, at) && this.level >= RAISED_LEVEL) {
+      return this.#applyRaised(bytes.subarray(at), rights);
+    }
     const command = decodedCommand(bytes, at, this.level);
     if (command === null) return encodeAnswer(NOT_A_COMMAND);
     if (command.type !== 'operation') return encodeAnswer(this.#applyToSession(command, rights));
-    return this.#applyOperation(command.session, command.operation, rights);
+    return this.#applyOperation(command.session, command.operation, rights, null);
+  }
+
+  *#applyRaised(bytes: Uint8Array, rights: UserRights | null): Work<Uint8Array> {
+    const whole = yield* this.#staged.receive(bytes, this.logTimeMs);
+    if (whole === null) return encodeAnswer({ type: 'skip' });
+    const { command, limits } = whole;
+    if (command.type !== 'operation') return encodeAnswer(this.#applyToSession(command, rights));
+    return yield* this.#applyOperation(command.session, command.operation, rights, limits);
   }
 
   #applyClusterCommand(bytes: Uint8Array): Answer {
@@ -393,11 +419,12 @@ export class KvStateMachine {
     ref: SessionRef | null,
     operation: Operation,
     rights: UserRights | null,
+    raised: RequestLimits | null,
   ): Work<Uint8Array> {
     const admission = ref === null ? null : this.#sessions.admit(ref, rights, this.level);
     if (admission?.type === 'answered') return admission.answer;
-    const result = yield* this.#operations.execute(operation, rights, this.level);
-    const answer = encodeAnswer(result);
+    const result = yield* this.#operations.execute(operation, rights, this.level, raised);
+    const answer = isHuge(result) ? yield* encodeAnswerInSteps(result) : encodeAnswer(result);
     if (admission === null) return answer;
     const row = result.type === 'error' ? answer : answerRow(operation, answer, this.level);
     this.#sessions.record(admission.session, row);

@@ -1,5 +1,6 @@
 import {
   assert,
+  isShared,
   type KeySpan,
   type OrderedStore,
   type RangeSpan,
@@ -10,7 +11,7 @@ import {
 import { CreationOrders } from './creation-orders.ts';
 import { Effort } from './effort.ts';
 import { COUNT_LIMITS, PAUSE_LIMITS, type PauseLimits } from './limits.ts';
-import { RowSetHash } from './row-hash.ts';
+import { RowSetHash, type SignedRow } from './row-hash.ts';
 import { SpanCounts } from './span-counts.ts';
 import { newTally, type OperationTally } from './tally.ts';
 
@@ -55,6 +56,9 @@ export const TOKEN_PREFIX = 8;
 export const TOKEN_END_PREFIX = 9;
 /** First byte of a quota's key. The limited prefix follows. */
 export const QUOTA_PREFIX = 10;
+/** Key prefixes of staged commands, and of their parts. */
+export const STAGED_PREFIX = 12;
+export const PART_PREFIX = 13;
 
 /**
  * This member's own rows, which are not hashed. `applied` holds the last applied entry and the
@@ -99,6 +103,8 @@ export class Tables {
   /** Created keys minus deleted ones; null if there were neither. */
   #addedKeys: number | null = null;
   readonly #hash = new RowSetHash();
+  /** Huge rows that the hash lacks until `finishHash`. */
+  readonly #unhashed: SignedRow[] = [];
   /** Number of keys; null until first needed. */
   #keys: number | null = null;
   readonly #spanCounts = new SpanCounts((range) => this.#countStored(range));
@@ -128,7 +134,8 @@ export class Tables {
     this.effort.addRow(key.length + row.length);
     if (table === 'history') this.#historyBytes += row.length;
     if (was === null && table === 'keys') this.#keyChanged(key, row, 1);
-    if (was === null) this.#hash.add(HASHED_TABLES[table], key, row);
+    if (was === null && isShared(row)) this.#hashLater(table, key, row, 1);
+    else if (was === null) this.#hash.add(HASHED_TABLES[table], key, row);
     else this.#hash.replace(HASHED_TABLES[table], key, { was, value: row });
     this.#store.put(table, key, row, was === null);
   }
@@ -137,7 +144,8 @@ export class Tables {
     this.#journal?.push({ table, key: key.slice(), was: was.slice() });
     this.effort.addRow(key.length + was.length);
     if (table === 'keys') this.#keyChanged(key, was, -1);
-    this.#hash.remove(HASHED_TABLES[table], key, was);
+    if (isShared(was)) this.#hashLater(table, key, was, -1);
+    else this.#hash.remove(HASHED_TABLES[table], key, was);
     this.#store.remove(table, key);
   }
 
@@ -277,7 +285,7 @@ export class Tables {
     const draft = new Tables(store, { ...this.#pauses, rowsAtOnce: this.#pauses.rowsPerStep });
     draft.#draft = store;
     draft.#keys = this.#keys;
-    draft.restoreHash(this.saveHash());
+    draft.restoreHash(this.#hash.save());
     return draft;
   }
 
@@ -290,7 +298,8 @@ export class Tables {
   adopt(draft: Tables): void {
     assert(draft.#draft !== null, 'not a draft');
     draft.#draft.adopt();
-    this.restoreHash(draft.saveHash());
+    this.restoreHash(draft.#hash.save());
+    for (const row of draft.#unhashed) this.#unhashed.push(row);
     if (draft.#addedKeys !== null) {
       if (this.#keys !== null) this.#keys += draft.#addedKeys;
       this.#spanCounts.clear();
@@ -314,6 +323,15 @@ export class Tables {
 
   // ── hash ─────────────────────────────────────────────────────────────────────────────────────
 
+  #hashLater(table: TableName, key: Uint8Array, value: Uint8Array, sign: 1 | -1): void {
+    this.#unhashed.push({ table: HASHED_TABLES[table], key: key.slice(), value, sign });
+  }
+
+  /** Call before the hash is read. */
+  *finishHash(): Work<void> {
+    for (const row of this.#unhashed.splice(0)) yield* this.#hash.changeInSteps(row);
+  }
+
   /** 32 hexadecimal digits over all rows of all tables. */
   get hash(): string {
     return this.#hash.toString();
@@ -332,6 +350,7 @@ export class Tables {
 
   /** The hash as stored in the position row. */
   saveHash(): Uint8Array {
+    assert(this.#unhashed.length === 0, 'the hash lacks a row');
     return this.#hash.save();
   }
 

@@ -1,4 +1,4 @@
-import { ByteWriter } from '../lib/index.ts';
+import { ByteWriter, type Work } from '../lib/index.ts';
 import type { Quotas } from './access/quotas.ts';
 import type { Leases } from './leases.ts';
 import { valueAt } from './mvcc-past.ts';
@@ -18,6 +18,9 @@ import {
 } from './rows.ts';
 import type { Tables } from './tables.ts';
 
+/** The numbers in a row of `history`. */
+const ROW_HEAD_BYTES_MAX = 64;
+
 /** A key's old and new state. The new value comes in two parts. */
 interface NewVersion {
   readonly before: KeyRow | null;
@@ -31,7 +34,8 @@ export class Versions {
   readonly #tables: Tables;
   readonly #quotas: Quotas;
   readonly #leases: Leases;
-  readonly #row = new ByteWriter();
+  /** Empty between two changes. */
+  #row = new ByteWriter();
   readonly #keyRow = new ByteWriter();
   readonly #changeKey = new Uint8Array(CHANGE_KEY_BYTES);
 
@@ -41,6 +45,11 @@ export class Versions {
     this.#leases = leases;
   }
 
+  /** Makes the next `write` of a huge value fast. */
+  *prepare(key: Uint8Array, value: Uint8Array): Work<void> {
+    this.#row = yield* ByteWriter.mapped(ROW_HEAD_BYTES_MAX + key.length + value.length);
+  }
+
   /** `old` is the key's row. */
   delete(change: ChangeId, key: Uint8Array, old: Uint8Array): void {
     const before = readKeyRow(old);
@@ -48,12 +57,11 @@ export class Versions {
     if (this.#quotas.covers(key)) this.#quotas.add(key, -key.length - this.#valueBytes(before));
     this.#leases.move(key, lease, null, this.#tables);
     const row = this.#row;
-    row.clear();
     writeDeletion(row, key, { revision: modRevision, sub: modSub });
     this.#putChange(change);
-    row.clear();
     writeChangeId(row, change);
     this.#tables.put('deleted', key, row.view(), null);
+    row.clear();
     this.#tables.remove('keys', key, old);
   }
 
@@ -71,7 +79,6 @@ export class Versions {
     };
     const state = before === null ? this.#revive(key) : lastState(before);
     const row = this.#row;
-    row.clear();
     writeUpdate(row, { key, before: state, after });
     row.raw(head);
     row.raw(tail);
@@ -93,6 +100,7 @@ export class Versions {
   #putChange(change: ChangeId): void {
     setChangeKey(this.#changeKey, change);
     this.#tables.put('history', this.#changeKey, this.#row.view(), null);
+    this.#row.clear();
   }
 
   /** Returns the previous state of a key being created, and removes its row from `deleted`. */

@@ -22,6 +22,13 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   return a.length === b.length && compareBytes(a, b) === 0;
 }
 
+const COPIED_BYTES_MAX = 16 * 1024 * 1024;
+
+/** True for a value that is too costly to copy. Stores and writers never change its bytes. */
+export function isShared(value: Uint8Array): boolean {
+  return value.length > COPIED_BYTES_MAX;
+}
+
 /** Up to this size a loop is faster than `set`, which calls out of compiled code. */
 const LOOP_COPY_BYTES_MAX = 24;
 
@@ -59,6 +66,14 @@ export function briefCopy(source: Uint8Array): Uint8Array {
   const copy = briefBytes(source.length);
   copy.set(source);
   return copy;
+}
+
+/** Two arrays joined, for short-lived use; see `briefBytes`. */
+export function briefConcat(head: Uint8Array, rest: Uint8Array): Uint8Array {
+  const bytes = briefBytes(head.length + rest.length);
+  copyBytes(bytes, 0, head);
+  bytes.set(rest, head.length);
+  return bytes;
 }
 
 /** One new array with all parts in order. */

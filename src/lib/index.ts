@@ -6,6 +6,7 @@
 export { assert, InvariantViolation, rethrow, unreachable } from './assert.ts';
 export {
   briefBytes,
+  briefConcat,
   briefCopy,
   bytesKey,
   compareBytes,
@@ -15,6 +16,7 @@ export {
   equalBytes,
   hex,
   isBytes,
+  isShared,
 } from './bytes.ts';
 export { recognizeCopies } from './copies.ts';
 export { type Deferred, deferred, settled } from './deferred.ts';
@@ -32,12 +34,13 @@ export type {
   ValueRest,
 } from './ordered-store.ts';
 export { Prng } from './prng.ts';
-export { ProtoReader, ProtoWriter, TooManyFieldsError } from './proto.ts';
+export { ProtoReader, TooManyFieldsError } from './proto.ts';
 export * from './proto-table.ts';
+export { ProtoWriter } from './proto-writer.ts';
 export { ByteReader, DecodeError } from './reader.ts';
 export { misspelled, suggest } from './suggest.ts';
 export { asError, codeOf, nullOn } from './thrown.ts';
 export { utf8Bytes, utf8String } from './utf8.ts';
 export { withoutLogin } from './without-login.ts';
-export { atOnce, sortInSteps, type Work } from './work.ts';
+export { atOnce, concatInSteps, sortInSteps, type Work } from './work.ts';
 export { ByteWriter } from './writer.ts';

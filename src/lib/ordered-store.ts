@@ -4,6 +4,9 @@
  * `put` copies its arguments. `get` and `range` return views that are valid until the next `put` or
  * `remove` in the same table. Copy a view to keep it longer. Do not change a view, or pass it to
  * `put` of its own table.
+ *
+ * A huge value (`isShared`) must not change after `put`, and stays valid after `get`. A member's
+ * store promises that for `range` too.
  */
 export interface OrderedStore {
   /** The value, or null when there is none. A view, see above. */
@@ -51,6 +54,8 @@ export interface RangeSpan extends KeySpan {
   readonly reverse?: boolean;
   /** Allows entries with a `rest`, for a reader that must pause inside a very large value. */
   readonly inPieces?: boolean;
+  /** The same for a reader that takes only the size of a `rest`. A changing store allows this. */
+  readonly isSkimmed?: boolean;
 }
 
 export interface StoreEntry {

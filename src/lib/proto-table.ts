@@ -1,6 +1,8 @@
 import { EMPTY_BYTES } from './bytes.ts';
-import { ProtoReader, ProtoWriter } from './proto.ts';
+import { ProtoReader } from './proto.ts';
+import { ProtoWriter } from './proto-writer.ts';
 import { DecodeError } from './reader.ts';
+import { concatInSteps, type Work } from './work.ts';
 
 /*
  * Protobuf messages as tables. A message is a list of named fields, and one pair of functions reads
@@ -151,6 +153,52 @@ export class MessageType<T> {
     return this.read(new ProtoReader(input, DEPTH_MAX, fieldsMax));
   }
 
+  /** Like `encode`, for a huge message. The value must not change meanwhile. */
+  *encodeInSteps(value: Draft<T>): Work<Uint8Array> {
+    const writer = new ProtoWriter();
+    yield* this.#writeInSteps(writer, value);
+    return yield* concatInSteps(writer.pieces());
+  }
+
+  *#writeInSteps(writer: ProtoWriter, value: unknown): Work<void> {
+    for (const field of this.fields) {
+      const each = (value as Readonly<Record<string, unknown>>)[field.name];
+      if (each === undefined || each === null) continue;
+      for (const item of field.isList ? (each as readonly unknown[]) : [each]) {
+        if (field.message === null) writeField(writer, field, item, field.isList || field.isMember);
+        else {
+          const start = writer.begin(field.number);
+          yield* field.message().#writeInSteps(writer, item);
+          writer.end(start);
+        }
+        if (field.isList) yield;
+      }
+    }
+  }
+
+  /** Like `decode`, for a huge message. */
+  decodeInSteps(input: Uint8Array, fieldsMax?: number): Work<T> {
+    return this.#readInSteps(new ProtoReader(input, DEPTH_MAX, fieldsMax));
+  }
+
+  *#readInSteps(reader: ProtoReader): Work<T> {
+    const values = this.#defaults();
+    while (reader.next()) {
+      const field = this.#byNumber[reader.field];
+      if (field === undefined || field.message === null) readInto(values, reader, field);
+      else {
+        const type = field.message();
+        const outerEnd = reader.enter();
+        const value = reader.isLong ? yield* type.#readInSteps(reader) : type.read(reader);
+        reader.leave(outerEnd);
+        if (field.isList) (values[field.name] as unknown[]).push(value);
+        else values[field.name] = value;
+      }
+      yield;
+    }
+    return values as T;
+  }
+
   /** The fields, without the tag and length around them. */
   write(writer: ProtoWriter, value: Draft<T>): void {
     const values = value as Readonly<Record<string, unknown>>;
@@ -163,16 +211,22 @@ export class MessageType<T> {
   }
 
   read(reader: ProtoReader): T {
-    const values: Record<string, unknown> = { ...this.#empty };
-    for (const name of this.#lists) values[name] = [];
-    while (reader.next()) {
-      const field = this.#byNumber[reader.field];
-      if (field === undefined) reader.skip();
-      else if (field.isList) readItems(reader, field, values[field.name] as unknown[]);
-      else values[field.name] = readField(reader, field);
-    }
+    const values = this.#defaults();
+    while (reader.next()) readInto(values, reader, this.#byNumber[reader.field]);
     return values as T;
   }
+
+  #defaults(): Record<string, unknown> {
+    const values: Record<string, unknown> = { ...this.#empty };
+    for (const name of this.#lists) values[name] = [];
+    return values;
+  }
+}
+
+function readInto(values: Record<string, unknown>, reader: ProtoReader, field?: NamedField): void {
+  if (field === undefined) reader.skip();
+  else if (field.isList) readItems(reader, field, values[field.name] as unknown[]);
+  else values[field.name] = readField(reader, field);
 }
 
 function writeField(writer: ProtoWriter, field: Field<unknown>, value: unknown, always: boolean) {

@@ -1,8 +1,5 @@
-import { assert } from './assert.ts';
-import { copyBytes } from './bytes.ts';
 import { DecodeError } from './reader.ts';
-import { utf8Bytes, utf8String } from './utf8.ts';
-import { setVarint } from './writer.ts';
+import { utf8String } from './utf8.ts';
 
 /*
  * The protobuf wire format (https://protobuf.dev/programming-guides/encoding), as far as proto3
@@ -16,210 +13,19 @@ import { setVarint } from './writer.ts';
  * with `Always` also write defaults: for members of a oneof and for elements of a list.
  */
 
-const VARINT = 0;
-const FIXED64 = 1;
-const LENGTH = 2;
+export const VARINT = 0;
+export const FIXED64 = 1;
+export const LENGTH = 2;
 const FIXED32 = 5;
 
-/** A buffer that grew beyond this is given back after the message. */
-const RETAINED_BYTES_MAX = 256 * 1024;
 /** Longest varint of a uint64. */
-const VARINT_BYTES_MAX = 10;
-/** Messages up to this size share one allocation, like Node's Buffers. That saves 400 ns each. */
-const SHARED_BYTES_MAX = 1024;
-const SLAB_BYTES = 8192;
+export const VARINT_BYTES_MAX = 10;
+const STEP_BYTES = 4096;
 /** The default bound on fields. It is a small integer for V8, and no message reaches it. */
 const FIELDS_MAX = 2 ** 30 - 1;
 
-/**
- * Writes protobuf messages consecutively into a slab. Messages up to SHARED_BYTES_MAX are returned
- * as views of it. Larger ones are copied out.
- */
-export class ProtoWriter {
-  #slab = new Uint8Array(SLAB_BYTES);
-  /** Where the next message begins in the slab. */
-  #slabAt = 0;
-  /** For messages that have no room in a slab; null until there was one. */
-  #large: Uint8Array<ArrayBuffer> | null = null;
-  /** The buffer being written: `#slab` or `#large`. */
-  #bytes = this.#slab;
-  #buffer = this.#bytes.buffer;
-  #view = new DataView(this.#buffer);
-  /** The start and current end of the message in that buffer. */
-  #start = 0;
-  #length = 0;
-
-  /** An integer in 0 … 2^53 − 1 (uint32, uint64, enum); 0 is left out. */
-  uint(field: number, value: number): void {
-    if (value !== 0) this.uintAlways(field, value);
-  }
-
-  uintAlways(field: number, value: number): void {
-    const isInRange = Number.isSafeInteger(value) && value >= 0;
-    if (!isInRange) assert(false, 'uint out of range', { field, value });
-    this.#reserve(2 * VARINT_BYTES_MAX);
-    this.#varint((field << 3) | VARINT);
-    this.#varint(value);
-  }
-
-  /** The low 64 bits as a varint (uint64, and int64 in two's complement); 0 is left out. */
-  uint64(field: number, value: bigint): void {
-    if (value !== 0n) this.uint64Always(field, value);
-  }
-
-  uint64Always(field: number, value: bigint): void {
-    this.#reserve(2 * VARINT_BYTES_MAX);
-    this.#varint((field << 3) | VARINT);
-    // Split through memory, because every bigint operation allocates.
-    this.#view.setBigUint64(this.#length, value, true);
-    let low = this.#view.getUint32(this.#length, true);
-    let high = this.#view.getUint32(this.#length + 4, true);
-    while (high > 0 || low >= 0x80) {
-      this.#bytes[this.#length++] = (low & 0x7f) | 0x80;
-      low = ((high << 25) | (low >>> 7)) >>> 0;
-      high >>>= 7;
-    }
-    this.#bytes[this.#length++] = low;
-  }
-
-  /** A boolean; false is left out. */
-  bool(field: number, value: boolean): void {
-    if (value) this.uintAlways(field, 1);
-  }
-
-  /** 64 opaque bits; 0 is left out. */
-  fixed64(field: number, value: bigint): void {
-    if (value !== 0n) this.fixed64Always(field, value);
-  }
-
-  fixed64Always(field: number, value: bigint): void {
-    this.#reserve(VARINT_BYTES_MAX + 8);
-    this.#varint((field << 3) | FIXED64);
-    this.#view.setBigUint64(this.#length, value, true);
-    this.#length += 8;
-  }
-
-  /** Bytes; empty ones are left out. */
-  bytes(field: number, value: Uint8Array): void {
-    if (value.length !== 0) this.bytesAlways(field, value);
-  }
-
-  bytesAlways(field: number, value: Uint8Array): void {
-    const length = value.length;
-    this.#reserve(2 * VARINT_BYTES_MAX + length);
-    this.#varint((field << 3) | LENGTH);
-    this.#varint(length);
-    copyBytes(this.#bytes, this.#length, value);
-    this.#length += length;
-  }
-
-  /** Fields that are already encoded. */
-  fields(encoded: Uint8Array): void {
-    this.#reserve(encoded.length);
-    copyBytes(this.#bytes, this.#length, encoded);
-    this.#length += encoded.length;
-  }
-
-  /** Text as UTF-8; the empty string is left out. */
-  string(field: number, value: string): void {
-    if (value !== '') this.bytesAlways(field, utf8Bytes(value));
-  }
-
-  stringAlways(field: number, value: string): void {
-    this.bytesAlways(field, utf8Bytes(value));
-  }
-
-  /** Begins a nested message. Write its fields, then pass the result to `end`. */
-  begin(field: number): number {
-    this.#reserve(VARINT_BYTES_MAX + 1);
-    this.#varint((field << 3) | LENGTH);
-    return ++this.#length - this.#start;
-  }
-
-  /** Ends a nested message, and writes its length in front, where one byte was reserved. */
-  end(begun: number): void {
-    let start = this.#start + begun;
-    const length = this.#length - start;
-    if (length < 0x80) {
-      this.#bytes[start - 1] = length;
-      return;
-    }
-    const shift = varintBytes(length) - 1;
-    this.#reserve(shift);
-    start = this.#start + begun;
-    this.#bytes.copyWithin(start + shift, start, this.#length);
-    this.#length = start - 1;
-    this.#varint(length);
-    this.#length += length;
-  }
-
-  /**
-   * Returns the message, which will not change, and empties the writer. Messages up to
-   * SHARED_BYTES_MAX share a slab, so keeping one retains SLAB_BYTES.
-   */
-  finish(): Uint8Array {
-    const length = this.#length - this.#start;
-    if (this.#bytes === this.#slab && length <= SHARED_BYTES_MAX) {
-      this.#slabAt = this.#length;
-      this.#start = this.#length;
-      return new Uint8Array(this.#buffer, this.#slabAt - length, length);
-    }
-    const out = this.#bytes.slice(this.#start, this.#length);
-    this.clear();
-    return out;
-  }
-
-  /** Forgets what was written. */
-  clear(): void {
-    if (this.#large !== null && this.#large.length > RETAINED_BYTES_MAX) this.#large = null;
-    if (this.#bytes !== this.#slab) this.#writeTo(this.#slab);
-    this.#start = this.#slabAt;
-    this.#length = this.#slabAt;
-  }
-
-  /** The caller has reserved the room. */
-  #varint(value: number): void {
-    this.#length = setVarint(this.#bytes, this.#length, value);
-  }
-
-  #reserve(bytes: number): void {
-    if (this.#length + bytes > this.#bytes.length) this.#move(bytes);
-  }
-
-  /** Moves to a new slab or a larger buffer, with room for `bytes` more. */
-  #move(bytes: number): void {
-    const written = this.#bytes.subarray(this.#start, this.#length);
-    const needed = written.length + bytes;
-    if (needed <= SLAB_BYTES) {
-      this.#slab = new Uint8Array(SLAB_BYTES);
-      this.#slabAt = 0;
-      this.#writeTo(this.#slab);
-    } else {
-      if (this.#large === null || this.#large.length < needed) {
-        this.#large = new Uint8Array(Math.max(needed, 2 * written.length));
-      }
-      this.#writeTo(this.#large);
-    }
-    this.#bytes.set(written);
-    this.#start = 0;
-    this.#length = written.length;
-  }
-
-  #writeTo(bytes: Uint8Array<ArrayBuffer>): void {
-    this.#bytes = bytes;
-    this.#buffer = bytes.buffer;
-    this.#view = new DataView(this.#buffer);
-  }
-}
-
 /** A message has more fields than its reader accepts. */
 export class TooManyFieldsError extends DecodeError {}
-
-function varintBytes(value: number): number {
-  let bytes = 1;
-  for (let rest = value; rest >= 0x80; rest = Math.floor(rest / 0x80)) bytes++;
-  return bytes;
-}
 
 /**
  * Reads one protobuf message. Every read is bounds-checked, and nothing is allocated by a length
@@ -364,15 +170,30 @@ export class ProtoReader {
 
   /** A message inside this message: `read` reads its fields until `next` says false. */
   message<T>(read: (reader: ProtoReader) => T): T {
+    const outerEnd = this.enter();
+    const value = read(this);
+    this.leave(outerEnd);
+    return value;
+  }
+
+  /** Begins a message inside this one. Read its fields, then pass the result to `leave`. */
+  enter(): number {
     const length = this.#length();
     if (++this.#depth > this.#depthMax) throw this.error('messages nested too deep');
     const outerEnd = this.#end;
     this.#demand(length);
     this.#end = this.#at + length;
-    const value = read(this);
+    return outerEnd;
+  }
+
+  leave(outerEnd: number): void {
     this.#end = outerEnd;
     this.#depth--;
-    return value;
+  }
+
+  /** True if the rest of the present message is too long to be read in one step. */
+  get isLong(): boolean {
+    return this.#end - this.#at > STEP_BYTES;
   }
 
   /** Skips a field that this version does not know. */

@@ -30,3 +30,25 @@ export function* sortInSteps<T>(
   }
   return from;
 }
+
+/** Bytes that one step copies. Touching new memory costs far more than the copy. */
+export const STEP_BYTES = 256 * 1024;
+
+/** Like `concatBytes`, but a single piece is not copied. The pieces must not change meanwhile. */
+export function* concatInSteps(pieces: readonly Uint8Array[]): Work<Uint8Array> {
+  if (pieces.length === 1) return pieces[0] as Uint8Array;
+  const whole = new Uint8Array(pieces.reduce((sum, piece) => sum + piece.length, 0));
+  let at = 0;
+  let yieldedAt = 0;
+  for (const piece of pieces) {
+    for (let from = 0; from < piece.length; from += STEP_BYTES) {
+      const slice = piece.length > STEP_BYTES ? piece.subarray(from, from + STEP_BYTES) : piece;
+      whole.set(slice, at);
+      at += slice.length;
+      if (at - yieldedAt < STEP_BYTES) continue;
+      yieldedAt = at;
+      yield;
+    }
+  }
+  return whole;
+}

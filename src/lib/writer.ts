@@ -1,5 +1,6 @@
 import { assert } from './assert.ts';
-import { copyBytes, EMPTY_BYTES } from './bytes.ts';
+import { copyBytes, EMPTY_BYTES, isShared } from './bytes.ts';
+import { STEP_BYTES, type Work } from './work.ts';
 
 const CAPACITY_MIN_BYTES = 64;
 /** Numbers up to this are shifted. Larger ones are divided, which is slower. */
@@ -32,6 +33,16 @@ export class ByteWriter {
     this.#buffer = new ArrayBuffer(Math.max(capacityBytes, CAPACITY_MIN_BYTES));
     this.#bytes = new Uint8Array(this.#buffer);
     this.#view = new DataView(this.#buffer);
+  }
+
+  /** A writer whose memory the system has mapped already. Mapping costs ten times a copy. */
+  static *mapped(capacityBytes: number): Work<ByteWriter> {
+    const writer = new ByteWriter(capacityBytes);
+    for (let at = 0; at < capacityBytes; at += STEP_BYTES) {
+      yield;
+      writer.#bytes.fill(1, at, at + STEP_BYTES);
+    }
+    return writer;
   }
 
   /** Bytes written so far. */
@@ -100,9 +111,10 @@ export class ByteWriter {
     return this.#bytes.slice(0, this.#length);
   }
 
-  /** Forgets what was written and keeps the buffer. */
+  /** Forgets what was written and keeps the buffer, unless it may be shared. */
   clear(): void {
     this.#length = 0;
+    if (isShared(this.#bytes)) this.#use(new Uint8Array(CAPACITY_MIN_BYTES));
   }
 
   #reserve(bytes: number): void {
@@ -113,9 +125,13 @@ export class ByteWriter {
   #grow(needed: number): void {
     const grown = new Uint8Array(Math.max(needed, this.#bytes.length * 2));
     grown.set(this.view());
+    this.#use(grown);
+  }
+
+  #use(bytes: Uint8Array<ArrayBuffer>): void {
     this.#written = EMPTY_BYTES;
-    this.#bytes = grown;
-    this.#buffer = grown.buffer;
+    this.#bytes = bytes;
+    this.#buffer = bytes.buffer;
     this.#view = new DataView(this.#buffer);
   }
 }

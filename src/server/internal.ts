@@ -12,6 +12,7 @@ export * from './index.ts';
 export { Member } from './member/member.ts';
 export type { MemberOptions } from './member/member-options.ts';
 export { EmptyLifeError } from './member/older-life.ts';
+export { Stager } from './member/stager.ts';
 export type { OpenAskLink } from './membership/ask-terms.ts';
 export { JoinError } from './membership/join.ts';
 export { keepMembership, readNote } from './membership/members-file.ts';

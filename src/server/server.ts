@@ -259,7 +259,7 @@ function memberOptions(parts: Parts) {
   const { config, io, choices, diskTimes } = parts;
   const engines: Engines = config.dataDir === null ? memoryEngines() : lmdbEngines();
   return {
-    config,
+    config: { ...config, raised: parts.limits.raised },
     io,
     engines,
     ...choices,

@@ -36,6 +36,7 @@ export const MUST_HAPPEN: readonly string[] = [
   'sometimes: sole founder returned with a fetched member list',
   'sometimes: unwritten life discarded',
   'sometimes: answered with the kept answer',
+  'sometimes: staged command ran',
   'sometimes: stream at its request limit',
   'sometimes: call ended DEADLINE_NOT_APPLIED',
   'sometimes: call ended DEADLINE_UNKNOWN',

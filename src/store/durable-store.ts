@@ -93,14 +93,14 @@ class OverlaidEngine implements DurableStore {
     while (rest !== null) {
       const entries = this.#active.range(table, rest);
       rest = null;
-      for (const { key, value } of entries) {
+      for (const { key, value, rest: unread } of entries) {
         if (value === null) {
           rest = run.pass(key);
           if (rest === null) continue;
           break;
         }
         run.endAt(key);
-        yield { key, value };
+        yield unread === undefined ? { key, value } : { key, value, rest: unread };
         assert(this.#changes.get(table)?.count === changes, 'table changed while iterating', {
           table,
         });

@@ -1,4 +1,4 @@
-import { assert } from '../lib/index.ts';
+import { assert, isShared } from '../lib/index.ts';
 import { Tree } from './buffer/tree.ts';
 import type { OrderedStore } from './types.ts';
 
@@ -17,7 +17,10 @@ export function memoryStore(): OrderedStore {
   }
 
   return {
-    get: (table, key) => tableOf(table).get(key),
+    get(table, key) {
+      const value = tableOf(table).get(key);
+      return value !== null && isShared(value) ? value.slice() : value;
+    },
     put: (table, key, value) => tableOf(table).put(key, value),
     remove: (table, key) => tableOf(table).remove(key),
     range: (table, span) => tableOf(table).range(span),

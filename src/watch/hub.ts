@@ -63,6 +63,7 @@ export class WatchHub {
   /** Exceptions in its timers go to `onDefect`. */
   readonly clock: Pick<Clock, 'setTimer' | 'defer' | 'nowMs'>;
   readonly limits: WatchLimits;
+  readonly pacer: Pace;
   readonly #parts: WatchHubParts;
   readonly #quiet: QuietRanges;
   readonly #cursors = new Map<Follower, Cursor>();
@@ -101,6 +102,7 @@ export class WatchHub {
       setTimer: (delayMs, run) => clock.setTimer(delayMs, () => this.#contained(run)),
       defer: (run) => clock.defer(() => this.#contained(run)),
     };
+    this.pacer = parts.pacer;
     this.limits = { ...WATCH_LIMITS, ...parts.limits };
     this.#quiet = new QuietRanges(this.limits);
   }
@@ -287,7 +289,7 @@ export class WatchHub {
     if (this.hasNews) this.#serveLive();
     this.#serveLagging();
     if (!this.hasNews && this.#lagging.size === 0) return;
-    this.#backlog ??= this.#parts.pacer.schedule('urgent', () => {
+    this.#backlog ??= this.pacer.schedule('urgent', () => {
       this.#backlog = null;
       this.#contained(() => this.#run());
     });

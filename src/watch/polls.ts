@@ -2,11 +2,15 @@ import {
   type Caller,
   type ChangeEvent,
   type Changes,
+  type ChangesResult,
   changesResultOf,
   type ErrorResult,
   encodeAnswer,
+  encodeAnswerInSteps,
+  hasHugeValue,
   type KeyRange,
   type KvError,
+  ownedChange,
   type Reply,
   type Withdraw,
 } from '../api/index.ts';
@@ -52,7 +56,7 @@ interface Poll extends Follower {
 
 /** An encoded answer with events, and the revision at which the next poll starts. */
 interface Delivery {
-  readonly answer: Uint8Array;
+  readonly answer: Uint8Array | Promise<Uint8Array>;
   readonly next: number;
 }
 
@@ -136,11 +140,24 @@ export class Polls {
       const result = changesResultOf(query, page, this.#hub.feed.revision);
       // The client has all of these events already.
       if (result.events.length === 0) return;
-      delivery = { answer: encodeAnswer(result), next: result.next };
+      delivery = { answer: this.#encoded(result), next: result.next };
       shared?.set(events, delivery);
     }
     if (delivery.next > this.#hub.revision) this.#hub.noteQuiet(poll.range, delivery.next);
-    this.#answer(poll, delivery.answer);
+    this.#answerWhenEncoded(poll, delivery.answer);
+  }
+
+  #encoded(result: ChangesResult): Delivery['answer'] {
+    if (!result.events.some(hasHugeValue)) return encodeAnswer(result);
+    const owned = { ...result, events: result.events.map(ownedChange) };
+    return this.#hub.pacer.run('urgent', encodeAnswerInSteps(owned));
+  }
+
+  #answerWhenEncoded(poll: Poll, answer: Delivery['answer']): void {
+    if (answer instanceof Uint8Array) return this.#answer(poll, answer);
+    poll.timer.cancel();
+    this.#hub.remove(poll);
+    answer.then((bytes) => this.#answer(poll, bytes)).catch(poll.onFailure);
   }
 
   /** The client joins the parts, until an answer has `skip` 0. */
@@ -159,7 +176,7 @@ export class Polls {
     const skip = result.next === from ? told + result.events.length : 0;
     // A full answer ends inside the part.
     if (skip > 0) this.#bookmarks.note({ range, from, skip }, result.skip > 0 ? mark : poll.mark);
-    this.#answer(poll, encodeAnswer({ ...result, skip }));
+    this.#answerWhenEncoded(poll, this.#encoded({ ...result, skip }));
   }
 
   /** The poll stays in the hub meanwhile, so a change still ends it at once. */

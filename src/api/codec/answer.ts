@@ -7,6 +7,7 @@ import {
   ProtoReader,
   type ProtoWriter,
   string,
+  type Work,
 } from '../../lib/index.ts';
 import type { ChangeEvent } from '../changes.ts';
 import type {
@@ -37,7 +38,7 @@ import {
   uint,
   writeInner,
 } from './tables.ts';
-import { MESSAGE_DEPTH_MAX, writeMessage } from './writing.ts';
+import { MESSAGE_DEPTH_MAX, writeInSteps, writeMessage } from './writing.ts';
 
 /** A hint with more URLs is refused. */
 const CLIENT_URLS_MAX = 64;
@@ -130,6 +131,8 @@ const STEP_RESULTS: Cases<TxnOperationResult> = {
 
 const STEP_RESULT = new OneOf<TxnOperationResult>('transaction result', STEP_RESULTS);
 
+const ERROR_FIELD = 15;
+
 const ANSWER = new OneOf<Answer>('answer', {
   ...STEP_RESULTS,
   skip: [6, tagged('skip', {})],
@@ -141,7 +144,7 @@ const ANSWER = new OneOf<Answer>('answer', {
   leaseKeepAlive: [12, tagged('leaseKeepAlive', { revision, ttlMs: uint(2) })],
   leaseRevoke: [13, tagged('leaseRevoke', { revision, deleted: uint(2) })],
   leaseTimeToLive: [14, LEASE_TIME],
-  error: [15, ERROR],
+  error: [ERROR_FIELD, ERROR],
   leases: [16, tagged('leases', { revision, leases: list(fixed64(2)) })],
   changes: [17, CHANGES],
 });
@@ -149,6 +152,11 @@ const ANSWER = new OneOf<Answer>('answer', {
 /** @throws InvariantViolation on numbers out of range. */
 export function encodeAnswer(answer: Answer): Uint8Array {
   return writeMessage((writer) => ANSWER.write(writer, answer));
+}
+
+/** The same for a huge answer. Its keys and values must not change meanwhile. */
+export function encodeAnswerInSteps(answer: Answer): Work<Uint8Array> {
+  return writeInSteps((writer) => ANSWER.write(writer, answer));
 }
 
 /**
@@ -232,4 +240,9 @@ function readRangeResult(reader: ProtoReader): RangeResult {
 /** An error as an encoded answer, without a hint at the leader. */
 export function errorAnswer({ code, message }: Pick<ErrorResult, 'code' | 'message'>): Uint8Array {
   return encodeAnswer({ type: 'error', code, message, leader: null });
+}
+
+/** Looks only at the first byte, because other answers may be large. */
+export function isErrorAnswer(answer: Uint8Array): boolean {
+  return answer[0] === ((ERROR_FIELD << 3) | 2);
 }

@@ -1,8 +1,9 @@
-import { bytes, ProtoReader, type ProtoWriter } from '../../lib/index.ts';
+import { bytes, concatInSteps, ProtoReader, ProtoWriter, type Work } from '../../lib/index.ts';
 import type { CloseSession, Command, OpenSession, Operation, SessionRef } from '../command.ts';
+import { API_LIMITS, extraFieldsOf, type RequestLimits } from '../limits.ts';
 import { APPEND, DELETE, PUT } from './operation.ts';
 import { fixed64, OneOf, tagged, uint } from './tables.ts';
-import { TXN } from './txn.ts';
+import { budgetOf, readTxnInSteps, TXN, writeTxnInSteps } from './txn.ts';
 import { MESSAGE_DEPTH_MAX, writeMessage } from './writing.ts';
 
 const OPEN_SESSION = tagged('openSession', { name: bytes(1), nonce: bytes(2), ttlMs: uint(3) });
@@ -10,11 +11,13 @@ const CLOSE_SESSION = tagged('closeSession', { sessionId: uint(1), incarnation: 
 
 type Body = Operation | OpenSession | CloseSession;
 
+const TXN_FIELD = 5;
+
 const BODY = new OneOf<Body>('command', {
   put: [2, PUT],
   append: [3, APPEND],
   delete: [4, DELETE],
-  txn: [5, TXN],
+  txn: [TXN_FIELD, TXN],
   skip: [6, tagged('skip', {})],
   openSession: [7, OPEN_SESSION],
   closeSession: [8, CLOSE_SESSION],
@@ -66,6 +69,38 @@ export function readCommand(reader: ProtoReader): Command {
     if (reader.field === 1) session = reader.message(readSessionRef);
     else body = BODY.readField(reader) ?? body;
   }
+  return commandOf(reader, session, body);
+}
+
+/** Like `encodeCommand`, for a huge operation, which must not change meanwhile. */
+export function* encodeCommandInSteps(
+  session: SessionRef | null,
+  operation: Operation,
+): Work<Uint8Array> {
+  const writer = new ProtoWriter();
+  if (session !== null) writeSessionRef(writer, session);
+  if (operation.type === 'txn') yield* writeTxnInSteps(writer, TXN_FIELD, operation);
+  else BODY.write(writer, operation);
+  return yield* concatInSteps(writer.pieces());
+}
+
+/** Like `decodeCommand`, under raised limits. */
+export function* decodeCommandInSteps(bytes: Uint8Array, limits: RequestLimits): Work<Command> {
+  // A translated request has a few more fields than the one that passed the door.
+  const fieldsMax = API_LIMITS.streamMessageFieldsMax + 2 * extraFieldsOf(limits);
+  const reader = new ProtoReader(bytes, MESSAGE_DEPTH_MAX, fieldsMax);
+  let session: SessionRef | null = null;
+  let body: Body | null = null;
+  while (reader.next()) {
+    if (reader.field === 1) session = reader.message(readSessionRef);
+    else if (reader.field === TXN_FIELD) body = yield* readTxnInSteps(reader, budgetOf(limits));
+    else body = BODY.readField(reader) ?? body;
+    if (reader.isLong) yield;
+  }
+  return commandOf(reader, session, body);
+}
+
+function commandOf(reader: ProtoReader, session: SessionRef | null, body: Body | null): Command {
   if (body === null) throw reader.error('command without body');
   if (body.type !== 'openSession' && body.type !== 'closeSession') {
     return { type: 'operation', session, operation: body };

@@ -7,14 +7,15 @@ import {
   string,
   TooManyFieldsError,
   unreachable,
+  type Work,
 } from '../../lib/index.ts';
 import type { Query } from '../command.ts';
-import { API_LIMITS } from '../limits.ts';
+import { API_LIMITS, type RequestLimits } from '../limits.ts';
 import type { Refusal } from '../validate-parts.ts';
 import { readCommand } from './command.ts';
 import { readQuery, writeQuery } from './query.ts';
 import { fixed64, uint } from './tables.ts';
-import { MESSAGE_DEPTH_MAX, readNothing, writeMessage } from './writing.ts';
+import { MESSAGE_DEPTH_MAX, readNothing, writeInSteps, writeMessage } from './writing.ts';
 
 /** One request on the Execute stream. */
 export interface ExecuteRequest {
@@ -43,6 +44,8 @@ export interface Hello {
   readonly part?: ClusterPart;
   /** Client URLs of all members. Absent: the member does not say. */
   readonly memberUrls?: readonly string[];
+  /** Absent unless the flags of this member raise them. */
+  readonly limits?: RequestLimits;
   /** The cluster got its life, or other members, after the first hello. */
   readonly isNews?: true;
 }
@@ -56,6 +59,8 @@ const HELLO = new MessageType('Hello', {
   life: string(3),
   part: uint(4),
   memberUrls: list(string(5)),
+  requestBytesMax: uint(6),
+  txnOperationsMax: uint(7),
 });
 
 /** One message of the server on the Execute stream. */
@@ -180,20 +185,27 @@ function readRequests<T>(reader: ProtoReader, read: (reader: ProtoReader) => T):
 }
 
 export function encodeExecuteReplies(replies: readonly IdentifiedAnswer[]): Uint8Array {
-  return writeMessage((writer) => {
-    for (const reply of replies) {
-      const start = writer.begin(1);
-      writer.uint(1, reply.id);
-      writer.bytes(2, reply.answer);
-      writer.end(start);
-    }
-  });
+  return writeMessage((writer) => writeReplies(writer, replies));
+}
+
+/** The same for huge answers. */
+export function encodeRepliesInSteps(replies: readonly IdentifiedAnswer[]): Work<Uint8Array> {
+  return writeInSteps((writer) => writeReplies(writer, replies));
+}
+
+function writeReplies(writer: ProtoWriter, replies: readonly IdentifiedAnswer[]): void {
+  for (const reply of replies) {
+    const start = writer.begin(1);
+    writer.uint(1, reply.id);
+    writer.bytes(2, reply.answer);
+    writer.end(start);
+  }
 }
 
 export function encodeHello(hello: Hello): Uint8Array {
   return writeMessage((writer) => {
     const start = writer.begin(hello.isNews === true ? 3 : 2);
-    HELLO.write(writer, { ...hello, part: PARTS.indexOf(hello.part ?? null) });
+    HELLO.write(writer, { ...hello, ...hello.limits, part: PARTS.indexOf(hello.part ?? null) });
     writer.end(start);
   });
 }
@@ -294,10 +306,12 @@ function readReply(reader: ProtoReader): IdentifiedAnswer {
 }
 
 function readHello(reader: ProtoReader): Hello {
-  const { life, part: number, memberUrls, ...ids } = HELLO.read(reader);
+  const { life, part: number, memberUrls, clusterId, memberId, ...limits } = HELLO.read(reader);
   const part = PARTS[number] ?? null;
   return {
-    ...ids,
+    clusterId,
+    memberId,
+    ...(limits.requestBytesMax + limits.txnOperationsMax > 0 ? { limits } : {}),
     ...(life === '' ? {} : { life }),
     ...(part === null ? {} : { part }),
     ...(memberUrls.length === 0 ? {} : { memberUrls }),

@@ -1,7 +1,13 @@
-import { EMPTY_BYTES, type ProtoReader, type ProtoWriter, unreachable } from '../../lib/index.ts';
+import {
+  EMPTY_BYTES,
+  type ProtoReader,
+  type ProtoWriter,
+  unreachable,
+  type Work,
+} from '../../lib/index.ts';
 import type { Compare, Txn, TxnOperation } from '../command.ts';
 import { keyRange } from '../key-range.ts';
-import { API_LIMITS } from '../limits.ts';
+import { API_LIMITS, type RequestLimits } from '../limits.ts';
 import { APPEND, DELETE, PUT, RANGE } from './operation.ts';
 import { COMPUTED_STEPS } from './steps.ts';
 import { type Codec, OneOf, writeInner } from './tables.ts';
@@ -9,7 +15,7 @@ import { writeKeyRange } from './writing.ts';
 
 /** An outermost transaction. Written by hand, because its parts are counted while they are read. */
 export const TXN: Codec<Txn> = {
-  read: (reader) => readTxn(reader, { items: TXN_ITEMS_MAX, depth: API_LIMITS.txnDepthMax }),
+  read: (reader) => readTxn(reader, budgetOf(API_LIMITS)),
   write: writeTxn,
 };
 
@@ -108,7 +114,9 @@ interface TxnBudget {
 }
 
 /** All three lists together; the finer bound of each is `validateOperation`'s. */
-const TXN_ITEMS_MAX = 3 * API_LIMITS.txnOperationsMax;
+export function budgetOf({ txnOperationsMax }: RequestLimits): TxnBudget {
+  return { items: 3 * txnOperationsMax, depth: API_LIMITS.txnDepthMax };
+}
 
 function writeTxn(writer: ProtoWriter, txn: Txn): void {
   for (const compare of txn.compares) writeCompare(writer, compare);
@@ -116,32 +124,77 @@ function writeTxn(writer: ProtoWriter, txn: Txn): void {
   for (const operation of txn.failure) writeInner(writer, 3, STEP, operation);
 }
 
-function readTxn(reader: ProtoReader, budget: TxnBudget): Txn {
-  const compares: Compare[] = [];
-  const success: TxnOperation[] = [];
-  const failure: TxnOperation[] = [];
-  const readOperation = (fields: ProtoReader): TxnOperation => readTxnOperation(fields, budget);
-  if (--budget.depth < 0) throw reader.error('transactions nested too deep');
-  while (reader.next()) {
-    switch (reader.field) {
-      case 1:
-        spend(reader, budget);
-        compares.push(reader.message(readCompare));
-        break;
-      case 2:
-        spend(reader, budget);
-        success.push(reader.message(readOperation));
-        break;
-      case 3:
-        spend(reader, budget);
-        failure.push(reader.message(readOperation));
-        break;
-      default:
-        reader.skip();
+/** Like `writeTxn`, with the transaction's own tag. */
+export function* writeTxnInSteps(writer: ProtoWriter, field: number, txn: Txn): Work<void> {
+  const start = writer.begin(field);
+  for (const compare of txn.compares) yield writeCompare(writer, compare);
+  for (const [branch, operations] of [txn.success, txn.failure].entries()) {
+    for (const operation of operations) {
+      const stepStart = writer.begin(2 + branch);
+      if (operation.type === 'txn') yield* writeTxnInSteps(writer, NESTED_FIELD, operation);
+      else STEP.write(writer, operation);
+      writer.end(stepStart);
+      yield;
     }
   }
+  writer.end(start);
+}
+
+interface OpenTxn extends Txn {
+  readonly compares: Compare[];
+  readonly success: TxnOperation[];
+  readonly failure: TxnOperation[];
+}
+
+function openTxn(reader: ProtoReader, budget: TxnBudget): OpenTxn {
+  if (--budget.depth < 0) throw reader.error('transactions nested too deep');
+  return { type: 'txn', compares: [], success: [], failure: [] };
+}
+
+/** Returns the branch of the present field. Reads any other field, and returns null. */
+function branchOf(txn: OpenTxn, reader: ProtoReader, budget: TxnBudget): TxnOperation[] | null {
+  const { field } = reader;
+  if (field > 3) {
+    reader.skip();
+    return null;
+  }
+  spend(reader, budget);
+  if (field > 1) return field === 2 ? txn.success : txn.failure;
+  txn.compares.push(reader.message(readCompare));
+  return null;
+}
+
+function readTxn(reader: ProtoReader, budget: TxnBudget): Txn {
+  const txn = openTxn(reader, budget);
+  const readOperation = (fields: ProtoReader): TxnOperation => readTxnOperation(fields, budget);
+  while (reader.next()) branchOf(txn, reader, budget)?.push(reader.message(readOperation));
   budget.depth++;
-  return { type: 'txn', compares, success, failure };
+  return txn;
+}
+
+/** Reads the transaction in the present field. */
+export function* readTxnInSteps(reader: ProtoReader, budget: TxnBudget): Work<Txn> {
+  const outerEnd = reader.enter();
+  const txn = openTxn(reader, budget);
+  while (reader.next()) {
+    branchOf(txn, reader, budget)?.push(yield* readOperationInSteps(reader, budget));
+    if (reader.isLong) yield;
+  }
+  budget.depth++;
+  reader.leave(outerEnd);
+  return txn;
+}
+
+function* readOperationInSteps(reader: ProtoReader, budget: TxnBudget): Work<TxnOperation> {
+  const outerEnd = reader.enter();
+  let body: TxnOperation | null = null;
+  while (reader.next()) {
+    if (reader.field === NESTED_FIELD) body = yield* readTxnInSteps(reader, budget);
+    else body = STEP.readField(reader) ?? body;
+  }
+  if (body === null) throw reader.error('transaction operation without body');
+  reader.leave(outerEnd);
+  return body;
 }
 
 function spend(reader: ProtoReader, budget: TxnBudget): void {

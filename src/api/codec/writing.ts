@@ -1,4 +1,4 @@
-import { type ProtoReader, ProtoWriter } from '../../lib/index.ts';
+import { concatInSteps, type ProtoReader, ProtoWriter, type Work } from '../../lib/index.ts';
 import { isSingleKey, type KeyRange, rangeEndOf } from '../key-range.ts';
 import { API_LIMITS } from '../limits.ts';
 
@@ -13,6 +13,13 @@ export function writeMessage(write: (writer: ProtoWriter) => void): Uint8Array {
   WRITER.clear();
   write(WRITER);
   return WRITER.finish();
+}
+
+/** The same for a huge message. Its keys and values must not change meanwhile. */
+export function writeInSteps(write: (writer: ProtoWriter) => void): Work<Uint8Array> {
+  WRITER.clear();
+  write(WRITER);
+  return concatInSteps(WRITER.pieces());
 }
 
 /** Skips all fields of a message. */

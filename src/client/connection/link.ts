@@ -1,10 +1,14 @@
 import {
   type Answer,
+  DEFAULT_LIMITS,
   decodeAnswer,
   type Hello,
+  HIGHEST_LIMITS,
   type IdentifiedAnswer,
   KvError,
   type LeaderHint,
+  possibleLimits,
+  type RequestLimits,
 } from '../../api/index.ts';
 import type { Clock, Random, Timer } from '../../io/index.ts';
 import { DecodeError } from '../../lib/index.ts';
@@ -43,6 +47,7 @@ type State =
       readonly type: 'open';
       readonly channel: ClerkChannel;
       readonly place: Place;
+      readonly limits: RequestLimits;
       /** One request at a time, until a member has shown that it serves. */
       probing: boolean;
       /** Nothing is sent before it ends. */
@@ -109,6 +114,11 @@ export class Link {
   get place(): Place | null {
     const { type } = this.#state;
     return type === 'open' || type === 'connecting' ? this.#state.place : null;
+  }
+
+  /** The limits of the connected member. Without one, the highest that a member may have. */
+  get limits(): RequestLimits {
+    return this.#state.type === 'open' ? this.#state.limits : HIGHEST_LIMITS;
   }
 
   /** A channel is open and its member has said hello. */
@@ -201,7 +211,8 @@ export class Link {
     if (isNews) return;
     this.#silence.stop();
     this.#roster.met(place, hello.memberId);
-    this.#state = { type: 'open', channel, place, probing: true, pause: null };
+    const limits = possibleLimits(hello.limits ?? DEFAULT_LIMITS);
+    this.#state = { type: 'open', channel, place, limits, probing: true, pause: null };
     this.#flushSoon();
   }
 

@@ -1,4 +1,4 @@
-import { API_LIMITS, KvError } from '../../api/index.ts';
+import { ANSWER_BYTES_MAX, KvError } from '../../api/index.ts';
 import { DecodeError } from '../../lib/index.ts';
 import { CLERK_LIMITS } from '../limits.ts';
 import { denialBy, wantsLogin } from './credentials.ts';
@@ -12,8 +12,6 @@ import {
 } from './grpc-connection.ts';
 import { accessCodeOf, type GrpcStatus, OK, UNIMPLEMENTED } from './grpc-status.ts';
 
-/** Allows more than the agreed size, for the server's message framing. */
-const MESSAGE_BYTES_MAX = 2 * API_LIMITS.streamMessageBytesMax;
 const FOR_ETCD = "on etcd, a clerk needs store: 'etcd'";
 
 /** Callbacks of a call that waits for a token; never called from inside `ask`. */
@@ -126,7 +124,7 @@ export class MemberCall {
     const connection = new GrpcConnection(this.#endpoint, this.#io, {
       headers: token === null ? {} : { authorization: token },
       pings: true,
-      messageBytesMax: MESSAGE_BYTES_MAX,
+      messageBytesMax: ANSWER_BYTES_MAX,
       windowBytes,
       onProgress: () => {
         if (held !== null && connection.isGreeted) {

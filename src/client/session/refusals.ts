@@ -1,5 +1,17 @@
-import { ERRORS, type ErrorCode, type ErrorResult, KvError, type Retry } from '../../api/index.ts';
+import {
+  ERRORS,
+  type ErrorCode,
+  type ErrorResult,
+  isWithin,
+  KvError,
+  type Operation,
+  type RequestLimits,
+  type Retry,
+  sizeOf,
+  validateOperation,
+} from '../../api/index.ts';
 import type { Call, GiveUpReason } from './call.ts';
+import type { Write } from './write-queue.ts';
 
 /** A command's place in a session, for messages. */
 export interface CommandPlace {
@@ -81,4 +93,26 @@ export function sessionLoss(
   if (code !== 'SESSION_FENCED') return new KvError(code, `${session}: ${message}`);
   const why = 'another clerk was opened later under the same name';
   return new KvError(code, `${session} was taken over: ${why}`);
+}
+
+export function outOfOrder(what: string, seq: number, next: number): KvError {
+  const said = `${what}: seq ${seq} leaves a gap, the next one is ${next}`;
+  return new KvError('OUT_OF_ORDER', said);
+}
+
+/** The answer of a member with these limits, if the operation exceeds them. Otherwise null. */
+export function excessOf(operation: Operation, limits: RequestLimits): ErrorResult | null {
+  const refusal = isWithin(sizeOf(operation), limits) ? null : validateOperation(operation, limits);
+  return refusal && { type: 'error', ...refusal, leader: null };
+}
+
+/** Why a queued write cannot take the next seq; null if it can. */
+export function unfitError(
+  { what, operation, wantedSeq }: Write,
+  nextSeq: number,
+  limits: RequestLimits,
+): KvError | null {
+  if (wantedSeq !== null && wantedSeq !== nextSeq) return outOfOrder(what, wantedSeq, nextSeq);
+  const excess = excessOf(operation, limits);
+  return excess && new KvError(excess.code, `${what}: ${excess.message}`);
 }

@@ -6,6 +6,7 @@ import {
   isQuotaRefusal,
   KvError,
   type Operation,
+  type RequestLimits,
 } from '../../api/index.ts';
 import type { Random } from '../../io/index.ts';
 import { assert } from '../../lib/index.ts';
@@ -14,7 +15,15 @@ import { type Resolution, resolutionOf } from '../result.ts';
 import { Call, type GiveUpReason, type Patience } from './call.ts';
 import { Endings } from './endings.ts';
 import { type OpenedSession, Opening, type SessionOptions } from './opening.ts';
-import { deniedError, givenUpError, retryOfSeq, sessionLoss } from './refusals.ts';
+import {
+  deniedError,
+  excessOf,
+  givenUpError,
+  outOfOrder,
+  retryOfSeq,
+  sessionLoss,
+  unfitError,
+} from './refusals.ts';
 import type { Outgoing, Source, Urgency, Verdict } from './source.ts';
 import { SeqWindow, type Slot } from './window.ts';
 import { type Write, WriteQueue, type Written } from './write-queue.ts';
@@ -60,6 +69,7 @@ export class ClientSession implements Source {
   readonly #options: SessionOptions;
   readonly #random: Random;
   readonly #trouble: () => KvError | null;
+  readonly #limits: () => RequestLimits;
   readonly #queue = new WriteQueue();
   #state: State = { type: 'none' };
   /** Writes in the window whose caller still waits. */
@@ -68,7 +78,13 @@ export class ClientSession implements Source {
   #windowBytes = 0;
 
   /** `trouble`: why the last try to reach a member failed, for messages. */
-  constructor(options: SessionOptions, random: Random, trouble: () => KvError | null) {
+  constructor(
+    options: SessionOptions,
+    random: Random,
+    trouble: () => KvError | null,
+    limits: () => RequestLimits,
+  ) {
+    this.#limits = limits;
     this.#options = options;
     this.#random = random;
     this.#trouble = trouble;
@@ -261,8 +277,9 @@ export class ClientSession implements Source {
           : CLERK_LIMITS.windowBytesMax - this.#windowBytes;
       const write = this.#queue.take(roomBytes);
       if (write === null) return null;
-      if (write.wantedSeq !== null && write.wantedSeq !== window.nextSeq) {
-        write.call.reject(outOfOrder(write.what, write.wantedSeq, window.nextSeq));
+      const error = unfitError(write, window.nextSeq, this.#limits());
+      if (error !== null) {
+        write.call.reject(error);
         continue;
       }
       this.#windowCount++;
@@ -278,12 +295,16 @@ export class ClientSession implements Source {
     const isSkip = slot.item === null;
     const wanted = slot.item !== null && slot.item.wantedSeq !== null;
     const ackedSeq = ackedSeqFor(slot.seq, wanted, window.answeredSeq);
-    const command = encodeInSession(live, slot.seq, ackedSeq, slot.item?.operation ?? SKIP);
+    // An earlier attempt may have run at a member with higher limits. A skip fetches its answer.
+    const excess = slot.item && excessOf(slot.item.operation, this.#limits());
+    const operation = slot.item === null || excess !== null ? SKIP : slot.item.operation;
+    const command = encodeInSession(live, slot.seq, ackedSeq, operation);
     window.markSent(slot);
     return {
       body: { type: 'command', command },
       bytes: command.length,
-      answered: (answer) => {
+      answered: (given) => {
+        const answer = given.type === 'skip' ? (excess ?? given) : given;
         const verdict =
           answer.type === 'error'
             ? this.#answeredError(live, slot, answer, isSkip)
@@ -461,11 +482,6 @@ function ackedSeqFor(seq: number, wanted: boolean, answeredSeq: number): number 
 
 function refused(what: string, code: KvError['code'], message: string, cause?: KvError): KvError {
   return new KvError(code, `${what}: ${message}`, { cause });
-}
-
-function outOfOrder(what: string, seq: number, next: number): KvError {
-  const said = `${what}: seq ${seq} leaves a gap, the next one is ${next}`;
-  return new KvError('OUT_OF_ORDER', said);
 }
 
 /** Error code for a command of a lost session that definitely did not run. */

@@ -8,6 +8,7 @@ import {
   type MemberStatus,
   type Query,
   type Reply,
+  type RequestLimits,
   type Withdraw,
 } from '../../api/index.ts';
 import type { ManualClock } from '../../io/testing/manual-clock.ts';
@@ -48,6 +49,7 @@ export interface FakeMember {
   /** `down` refuses connections. `deaf` never completes them. `mute` says only hello. */
   condition: 'up' | 'down' | 'deaf' | 'mute';
   clusterId: bigint;
+  limits?: RequestLimits;
   /** Requests that arrived. */
   requests: number;
   /** Messages that arrived: a coalesced turn is one. */
@@ -262,7 +264,11 @@ class FakeChannel implements ClerkChannel {
     this.#later(() => {
       if (member.condition === 'down') this.cut('connection refused');
       else if (member.condition !== 'deaf') {
-        handlers.onHello({ clusterId: member.clusterId, memberId: member.id });
+        handlers.onHello({
+          ...(member.limits && { limits: member.limits }),
+          clusterId: member.clusterId,
+          memberId: member.id,
+        });
       }
     });
   }

@@ -1,6 +1,5 @@
 import { WATCH_RESPONSE, type WatchResponse } from '../../api/etcd/watch.ts';
-import type { StateFeed } from '../../api/index.ts';
-import { encodeCommand, type Operation } from '../../api/index.ts';
+import { DEFAULT_LIMITS, encodeCommand, type Operation, type StateFeed } from '../../api/index.ts';
 import { GrpcError, type GrpcStream } from '../../grpc/index.ts';
 import { Pacer } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
@@ -66,6 +65,7 @@ export class WatchWorld {
       pacer,
       clock: this.clock,
       random,
+      raised: DEFAULT_LIMITS,
       limits: { ...ETCD_LIMITS, ...limits },
     };
     const auth = () => member.auth;

@@ -1,9 +1,10 @@
 /** A connection that holds less is never slowed down because of other connections. */
 const SMALL_BYTES = 1024 * 1024;
+const ORDINARY_SHARE = 1 / 8;
 
 /** Counts bytes held for clients, against a per-connection limit and a server-wide limit. */
 export class Budget {
-  readonly #bytesMax: number;
+  #bytesMax: number;
   readonly #shared: Budget | null;
   #used = 0;
 
@@ -26,6 +27,21 @@ export class Budget {
   fits(bytes: number): boolean {
     if (this.#used + bytes > this.#bytesMax) return false;
     return this.#shared === null || this.#shared.fits(bytes);
+  }
+
+  /**
+   * Raises this limit for one huge message, until `shrink`. Returns false if the message would
+   * leave too little of the shared limit for ordinary ones.
+   */
+  stretch(bytes: number): boolean {
+    const shared = this.#shared;
+    if (shared !== null && !shared.fits(bytes + shared.#bytesMax * ORDINARY_SHARE)) return false;
+    this.#bytesMax += bytes;
+    return true;
+  }
+
+  shrink(bytes: number): void {
+    this.#bytesMax -= bytes;
   }
 
   /** Counts newly held bytes. Check `fits` first. */

@@ -30,6 +30,7 @@ export interface ConnectionLimits extends FloodLimits, HeaderLimits, LifelineLim
   readonly callBytes: number;
   readonly rapidResetMs: number;
   readonly streamBufferedBytesMax: number;
+  readonly usualMessageBytesMax: number;
   readonly connectionBufferedBytesMax: number;
   readonly settingsEntriesMax: number;
   readonly lingerMs: number;

@@ -31,6 +31,7 @@ export interface StreamHost {
   readonly limits: {
     readonly streamWindowBytes: number;
     readonly streamBufferedBytesMax: number;
+    readonly usualMessageBytesMax: number;
     readonly lingerMs: number;
   };
   /** Budget for open calls and retained request bytes. */
@@ -61,6 +62,8 @@ export class Http2Stream implements SendingStream {
   readonly #host: StreamHost;
   #handlers: StreamHandlers = NO_HANDLERS;
   #isClosed = false;
+  /** Size of the huge messages since the buffer was last empty. The limits grow by it. */
+  #hugeBytes = 0;
   #isAnswered = false;
   #remoteEnded = false;
   /** Our side accepts no more headers or data for sending. */
@@ -153,7 +156,10 @@ export class Http2Stream implements SendingStream {
     if (this.#localEnded) return true;
     const { sender, limits } = this.#host;
     const bytes = prefix.length + body.length;
-    if (this.bufferedBytes + bytes > limits.streamBufferedBytesMax) return false;
+    if (body.length > limits.usualMessageBytesMax && sender.buffered.stretch(bytes)) {
+      this.#hugeBytes += bytes;
+    }
+    if (this.bufferedBytes + bytes > limits.streamBufferedBytesMax + this.#hugeBytes) return false;
     if (!sender.buffered.fits(bytes)) return false;
     sender.data(this, prefix, body);
     return true;
@@ -272,7 +278,13 @@ export class Http2Stream implements SendingStream {
     return this.#buffered?.take(bytesMax) ?? null;
   }
 
+  #forgetHuge(): void {
+    this.#host.sender.buffered.shrink(this.#hugeBytes);
+    this.#hugeBytes = 0;
+  }
+
   onBufferEmpty(): void {
+    this.#forgetHuge();
     if (this.#trailers === null) {
       this.#handlers.onDrain();
       return;
@@ -321,6 +333,7 @@ export class Http2Stream implements SendingStream {
     this.#localEnded = true;
     this.#linger?.cancel();
     this.#host.sender.forget(this);
+    this.#forgetHuge();
     this.#buffered = null;
     this.#dropUnread();
     const handlers = this.#handlers;

@@ -31,7 +31,9 @@ export function* allOrNothing<Result>(mvcc: Mvcc, change: Change<Result>): Work<
   // This closes its cursors.
   (work as Work<unknown>).return(null);
   tables.forgetAttempt();
-  mvcc.begin();
+  mvcc.beginAgain();
+  // The first step may have read a huge value.
+  yield;
   return yield* onDraft(mvcc, change);
 }
 

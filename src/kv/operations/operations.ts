@@ -4,7 +4,9 @@ import {
   type CompactResult,
   keyLimitAt,
   type Operation,
+  type RequestLimits,
   type Skip,
+  validateInSteps,
   validateOperation,
 } from '../../api/index.ts';
 import { unreachable, type Work } from '../../lib/index.ts';
@@ -58,13 +60,20 @@ export class Operations {
   }
 
   /** A refusal is an answer too. */
-  *execute(operation: Operation, rights: UserRights | null, level: number): Work<Answer> {
+  *execute(
+    operation: Operation,
+    rights: UserRights | null,
+    level: number,
+    raised: RequestLimits | null,
+  ): Work<Answer> {
     try {
-      refuse(validateOperation(operation, keyLimitAt(level)));
+      if (raised === null) refuse(validateOperation(operation, keyLimitAt(level)));
+      else refuse(yield* validateInSteps(operation, raised));
       this.#guard.demandOperation(rights, operation);
       if (operation.type === 'skip') return { type: 'skip' };
+      if (raised !== null) yield* this.#mvcc.preparationOf(operation) ?? [];
       fixLeases(operation, this.#parts.leases, level);
-      this.#mvcc.begin();
+      this.#mvcc.begin(raised);
       const change = this.#change(operation);
       const result = 'type' in change ? change : yield* change;
       this.#changes += this.#mvcc.commit();

@@ -3,6 +3,8 @@ import {
   changesRequestOf,
   changesResultOf,
   encodeAnswer,
+  encodeAnswerInSteps,
+  isHuge,
   type Query,
   validateQuery,
 } from '../../api/index.ts';
@@ -57,7 +59,8 @@ interface QueryParts {
 /** Returns the encoded answer or refusal. It uses `parts` only before its first pause. */
 export function* answerQuery(query: Query, mvcc: Mvcc, parts: QueryParts): Work<Uint8Array> {
   try {
-    return encodeAnswer(yield* resultOf(query, mvcc, parts));
+    const result = yield* resultOf(query, mvcc, parts);
+    return isHuge(result) ? yield* encodeAnswerInSteps(result) : encodeAnswer(result);
   } catch (cause) {
     return encodeAnswer(errorOf(cause));
   }

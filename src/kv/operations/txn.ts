@@ -1,13 +1,14 @@
 import {
   type Compare,
   isSingleKey,
+  ownedKeyValue,
   type Txn,
   type TxnOperation,
   type TxnOperationResult,
   type TxnResult,
 } from '../../api/index.ts';
 import { compareBytes, unreachable, type Work } from '../../lib/index.ts';
-import { type Mvcc, ownedKeyValue } from '../mvcc.ts';
+import type { Mvcc } from '../mvcc.ts';
 import type { KeyRow } from '../rows.ts';
 import { executeComputed } from './steps.ts';
 
@@ -51,6 +52,8 @@ function* runPlan(mvcc: Mvcc, plan: Plan): Work<TxnResult> {
   const results: TxnOperationResult[] = [];
   for (const step of plan.steps) {
     if (mvcc.shouldPause()) yield;
+    const preparation = mvcc.preparationOf(step);
+    if (preparation !== null) yield* preparation;
     results.push(yield* runStep(mvcc, step));
   }
   return { type: 'txn', revision: mvcc.visibleRevision, succeeded: plan.succeeded, results };

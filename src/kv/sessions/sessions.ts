@@ -9,7 +9,7 @@ import {
   type ResolveResult,
   type SessionRef,
 } from '../../api/index.ts';
-import { assert, ByteWriter } from '../../lib/index.ts';
+import { assert, ByteWriter, isShared } from '../../lib/index.ts';
 import type { UserRights } from '../access/guard.ts';
 import type { Rights } from '../access/permissions.ts';
 import { Deadlines } from '../deadlines.ts';
@@ -334,7 +334,8 @@ export class Sessions {
     const row = this.#tables.get('answers', answerKey(sessionId, seq));
     assert(row !== null, 'answer not acknowledged and not kept', { sessionId, seq });
     const kept = readAnswerRow(row);
-    return mayRead(rights, kept) ? kept.answer.slice() : null;
+    if (!mayRead(rights, kept)) return null;
+    return isShared(kept.answer) ? kept.answer : kept.answer.slice();
   }
 
   // ── rows and cache ───────────────────────────────────────────────────────────────────────────

@@ -6,7 +6,7 @@ import {
   type KvService,
   type Query,
 } from '../../api/index.ts';
-import { briefBytes, copyBytes, EMPTY_BYTES } from '../../lib/index.ts';
+import { briefConcat, EMPTY_BYTES } from '../../lib/index.ts';
 
 const NOT_A_COMMAND = errorAnswer({ code: 'INVALID_ARGUMENT', message: 'not a command' });
 
@@ -22,19 +22,12 @@ export function serviceOf(service: KvService, caller: Caller | undefined): KvSer
     execute(command, reply) {
       // A client that writes a caller into its command is trying to impersonate a user.
       if (isCall(command)) return reply(NOT_A_COMMAND);
-      service.execute(head === null ? command : behind(head, command), reply);
+      service.execute(head === null ? command : briefConcat(head, command), reply);
     },
     read: (query, reply) =>
       service.read(caller === undefined ? query : queryOf(query, caller), reply),
     status: () => service.status(),
   };
-}
-
-function behind(head: Uint8Array, command: Uint8Array): Uint8Array {
-  const bytes = briefBytes(head.length + command.length);
-  copyBytes(bytes, 0, head);
-  bytes.set(command, head.length);
-  return bytes;
 }
 
 /** Copies field by field, because a spread costs more than the rest of the path to the state. */

@@ -59,6 +59,8 @@ export const FORWARD_LIMITS = {
   pendingBytesMax: 64 * 1024 * 1024,
   /** Bytes of one message to another member; a single command may exceed it. */
   messageBytesMax: 2 * 1024 * 1024,
+  /** A larger answer is not sent. Only raised limits allow one. */
+  answerBytesMax: 12 * 1024 * 1024,
   /** Commands, or answers, in one message. */
   messageItemsMax: 10_000,
   /** A request that found no leader is retried after this long. */
@@ -72,3 +74,16 @@ export const FORWARD_LIMITS = {
 } as const;
 
 export type ForwardLimits = { readonly [Name in keyof typeof FORWARD_LIMITS]: number };
+
+/** Long commands of a member with raised limits. */
+export const STAGING_LIMITS = {
+  /** A longer command enters the log in parts of this size. */
+  partBytes: 1024 * 1024,
+  /** Bytes of the commands that wait for their turn; more are OVERLOADED. */
+  waitingBytesMax: 512 * 1024 * 1024,
+  /** A refused or lost part is sent again after `retryMs`, for `patienceMs`. */
+  retryMs: 50,
+  patienceMs: 5_000,
+  /** A command waits this long for a new cluster to reach its feature level. */
+  levelWaitMs: 1_000,
+} as const;

@@ -32,7 +32,7 @@ export interface ClerkScope {
   streamed(
     call: GrpcCall,
     fail: (error: unknown) => void,
-  ): Pick<ExecuteOptions, 'service' | 'clock' | 'observe' | 'limits'>;
+  ): Pick<ExecuteOptions, 'service' | 'clock' | 'observe' | 'limits' | 'large'>;
   /** Client URLs of all members. Returns a new array after a change. Default: none are sent. */
   readonly memberUrls?: () => readonly string[];
 }

@@ -1,30 +1,37 @@
 import {
   API_LIMITS,
+  areRaised,
   type Command,
   decodeCommand,
+  decodeCommandInSteps,
   decodeExecuteRequests,
   type ExecuteRequest,
   encodeExecuteReplies,
   encodeHello,
+  encodeRepliesInSteps,
   errorAnswer,
+  extraBytesOf,
   type IdentifiedAnswer,
   type KvService,
   type Query,
   REPLY_OVERHEAD_BYTES_MAX,
   type Refusal,
   type Reply,
+  type RequestLimits,
   type Txn,
   type Withdraw,
 } from '../../api/index.ts';
-import type { HeldBytes } from '../../grpc/index.ts';
-import type { Clock } from '../../io/index.ts';
-import { assert, DecodeError } from '../../lib/index.ts';
+import { type HeldBytes, NO_ROOM as NO_ROOM_STATUS } from '../../grpc/index.ts';
+import type { Clock, Pace, Timer } from '../../io/index.ts';
+import { assert, DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
 import { EXECUTE_LIMITS, type ExecuteLimits } from '../base/limits.ts';
 import { CALL_LIMITS } from './limits.ts';
 
 /** Time between checks whether the cluster has a life yet, milliseconds. */
 const LOOK_MS = 100;
 
+/** Time between signs of life during large work. A clerk leaves after a silent second. */
+const BEAT_MS = 250;
 /** Smaller requests are bounded well enough by their number. */
 const UNCOUNTED_BYTES_MAX = 4 * 1024;
 
@@ -32,6 +39,13 @@ const NO_ROOM: Refusal = { code: 'OVERLOADED', message: 'too many bytes in fligh
 
 /** Sees a request (null: not decoded). Returns the function that sees its answer. */
 export type Observer = (asked: Command | Query['query'] | null) => Reply;
+
+interface LargeWork {
+  readonly limits: RequestLimits;
+  readonly pacer: Pace;
+  /** Takes an exception of paced work. */
+  readonly fail: (error: unknown) => void;
+}
 
 /** The carrier of an Execute stream: gRPC in production, a virtual link in simulations. */
 export interface ExecuteOptions {
@@ -49,6 +63,8 @@ export interface ExecuteOptions {
   readonly held?: HeldBytes;
   /** Sees every request and its answer, even after the client has left. */
   readonly observe?: Observer;
+  /** Default: no limit is raised, and all work is done at once. */
+  readonly large?: LargeWork;
   /** Default EXECUTE_LIMITS. */
   readonly limits?: Partial<ExecuteLimits>;
 }
@@ -75,10 +91,27 @@ export class ExecuteSession {
   /** The member URLs last sent to the client. */
   #toldUrls: readonly string[] | undefined;
   #refused: { readonly refusal: Refusal; readonly answer: Uint8Array } | null = null;
+  /** Null with default limits. */
+  readonly #raised: LargeWork | null;
+  /** Large commands and answers under way. They count as in flight too. */
+  #largeCount = 0;
+  #largeAnswerBytes = 0;
+  #beat: Timer | null = null;
+  /** Resolves when the commands that wait to be decoded have been passed on, in order. */
+  #decoded: Promise<void> = Promise.resolve();
+  #undecodedCount = 0;
 
   constructor(options: ExecuteOptions) {
     this.#options = options;
-    this.#limits = { ...EXECUTE_LIMITS, ...options.limits };
+    const { large } = options;
+    this.#raised = large !== undefined && areRaised(large.limits) ? large : null;
+    const extraBytes = extraBytesOf(large?.limits ?? API_LIMITS);
+    this.#limits = {
+      ...EXECUTE_LIMITS,
+      commandBytesMax: EXECUTE_LIMITS.commandBytesMax + extraBytes,
+      inFlightBytesMax: EXECUTE_LIMITS.inFlightBytesMax + extraBytes,
+      ...options.limits,
+    };
     this.#greet(false);
   }
 
@@ -109,6 +142,7 @@ export class ExecuteSession {
   /** The client is gone. Cancels its waiting queries and discards later answers. */
   close(): void {
     this.#state = 'closed';
+    this.#beat?.cancel();
     for (const withdraw of [...this.#waiting.values()]) withdraw();
     this.#answers = [];
     this.#answersBytes = 0;
@@ -116,6 +150,9 @@ export class ExecuteSession {
 
   #admit({ id, body }: ExecuteRequest, denial: Refusal | null): void {
     if (body.type === 'withdrawal') return this.#waiting.get(id)?.();
+    if (this.#raised !== null && body.type === 'command' && this.#mustWait(body.command)) {
+      return this.#admitLarge({ id, command: body.command, denial }, this.#raised);
+    }
     const { service, held } = this.#options;
     const asked = body.type === 'query' ? body.query.query : this.#decode(body.command);
     const isReadable = !('code' in asked);
@@ -130,6 +167,75 @@ export class ExecuteSession {
     if (body.type === 'command') return service.execute(body.command, reply);
     const withdraw = service.read(body.query, reply);
     if (withdraw !== undefined) this.#waiting.set(id, withdraw);
+  }
+
+  /** The message's budget of fields covers only commands within the default limits. */
+  #mustWait(command: Uint8Array): boolean {
+    if (command.length > this.#limits.commandBytesMax) return false;
+    if (this.#undecodedCount > 0 || command.length > CALL_LIMITS.atOnceBytesMax) return true;
+    return 'code' in this.#decode(command);
+  }
+
+  #admitLarge(
+    { id, command, denial }: { id: number; command: Uint8Array; denial: Refusal | null },
+    { limits, pacer, fail }: LargeWork,
+  ): void {
+    const { service, held } = this.#options;
+    const { length } = command;
+    const lacksRoom = (): boolean => length > UNCOUNTED_BYTES_MAX && held?.hold(length) === false;
+    const refusal = denial ?? this.#refusal() ?? (lacksRoom() ? NO_ROOM : null);
+    if (refusal !== null) return this.#refuse(id, refusal, this.#observed(null));
+    let observed: Reply | null = null;
+    const reply = this.#expect(id, length, (answer) => {
+      this.#largeCount--;
+      observed?.(answer);
+    });
+    const passOn = async (): Promise<void> => {
+      if (this.#state === 'closed') return;
+      const asked = await pacer
+        .run('urgent', decodeCommandInSteps(command, limits))
+        .catch(unreadable);
+      this.#undecodedCount--;
+      observed = this.#observed('code' in asked ? null : asked);
+      if ('code' in asked) reply(errorAnswer(asked));
+      else service.execute(command, reply);
+    };
+    this.#largeCount++;
+    this.#undecodedCount++;
+    this.#decoded = this.#decoded.then(passOn).catch(fail);
+    this.#keepBeating();
+  }
+
+  #keepBeating(): void {
+    this.#beat ??= this.#options.clock.setTimer(BEAT_MS, () => {
+      this.#beat = null;
+      if (this.#largeCount === 0) return;
+      this.#keepBeating();
+      this.#options.send(EMPTY_BYTES);
+    });
+  }
+
+  #answerLarge(reply: IdentifiedAnswer, { pacer, fail }: LargeWork): void {
+    const { held } = this.#options;
+    // A refusal would say that the command has not run.
+    if (held?.hold(reply.answer.length) === false) return fail(NO_ROOM_STATUS);
+    const send = (message: Uint8Array): void => {
+      held?.release(reply.answer.length);
+      this.#inFlight--;
+      this.#largeCount--;
+      this.#largeAnswerBytes -= reply.answer.length;
+      if (this.#state === 'closed') return;
+      this.#options.send(message);
+      this.#scheduleFlush();
+    };
+    this.#inFlight++;
+    this.#largeCount++;
+    this.#largeAnswerBytes += reply.answer.length;
+    this.#keepBeating();
+    pacer
+      .run('urgent', encodeRepliesInSteps([reply]))
+      .then(send)
+      .catch(fail);
   }
 
   #observed(asked: Parameters<Observer>[0]): Reply | null {
@@ -160,7 +266,7 @@ export class ExecuteSession {
     const { inFlightRequestsMax, inFlightBytesMax, unreadBytesMax } = this.#limits;
     if (this.#inFlight >= inFlightRequestsMax) return 'too many requests in flight on this stream';
     if (this.#inFlightBytes >= inFlightBytesMax) return 'too many bytes in flight on this stream';
-    const unread = this.#options.bufferedBytes() + this.#answersBytes;
+    const unread = this.#options.bufferedBytes() + this.#answersBytes + this.#largeAnswerBytes;
     return unread > unreadBytesMax ? 'too many answers on this stream were not read' : null;
   }
 
@@ -174,8 +280,7 @@ export class ExecuteSession {
     try {
       return decodeCommand(command);
     } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
-      return { code: 'INVALID_ARGUMENT', message: `not a command: ${error.message}` };
+      return unreadable(error);
     }
   }
 
@@ -198,6 +303,10 @@ export class ExecuteSession {
   #answer(id: number, answer: Uint8Array): void {
     if (this.#state === 'closed') return;
     const bytes = answer.length + REPLY_OVERHEAD_BYTES_MAX;
+    const { large } = this.#options;
+    if (bytes > API_LIMITS.streamMessageBytesMax && large !== undefined) {
+      return this.#answerLarge({ id, answer }, large);
+    }
     const full =
       this.#answersBytes + bytes > API_LIMITS.streamMessageBytesMax ||
       this.#answers.length === API_LIMITS.streamMessageRequestsMax;
@@ -234,6 +343,7 @@ export class ExecuteSession {
         ...(typeof life === 'string' ? { life } : {}),
         ...(leader === null ? {} : { part }),
         ...(memberUrls === undefined ? {} : { memberUrls }),
+        ...(this.#raised === null ? {} : { limits: this.#raised.limits }),
         ...(isNews ? { isNews } : {}),
       }),
     );
@@ -250,6 +360,11 @@ export class ExecuteSession {
     this.#answersBytes = 0;
     this.#options.send(message);
   }
+}
+
+function unreadable(error: unknown): Refusal {
+  if (!(error instanceof DecodeError)) throw error;
+  return { code: 'INVALID_ARGUMENT', message: `not a command: ${error.message}` };
 }
 
 /** A decoded transaction takes far more memory than its bytes. Other queries are small. */

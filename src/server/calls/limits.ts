@@ -1,8 +1,8 @@
 import { getHeapStatistics } from 'node:v8';
-import { API_LIMITS } from '../../api/index.ts';
+import { API_LIMITS, extraBytesOf, extraFieldsOf, type RequestLimits } from '../../api/index.ts';
 import { GRPC_LIMITS } from '../../grpc/index.ts';
 
-/** Bounds of requests, the same at every door. */
+/** Bounds of requests, the same at every door. Raised limits add to them. */
 export const CALL_LIMITS = {
   /** A request without keys or values. Also any request of a caller that has to log in first. */
   shortBytesMax: 64 * 1024,
@@ -12,13 +12,23 @@ export const CALL_LIMITS = {
   fieldsMax: 16_384,
   /** Approximate memory of one decoded step of a transaction. */
   stepBytes: 512,
+  /** The same for one field, while a large request is being decoded. */
+  fieldBytes: 64,
+  /** Under raised limits, a longer request is decoded in steps. */
+  atOnceBytesMax: 64 * 1024,
   /** A stream lets other work run after this many requests. */
   requestsPerTurnMax: 256,
 } as const;
 
 /** The budget for all open calls and their input. Much of that is on the heap. */
-export function heldBytesMax(): number {
-  return Math.min(GRPC_LIMITS.heldBytesMax, Math.floor(getHeapStatistics().heap_size_limit / 3));
+export function heldBytesMax(raised: RequestLimits): number {
+  const heapBytes = Math.floor(getHeapStatistics().heap_size_limit / 3);
+  return Math.min(GRPC_LIMITS.heldBytesMax, heapBytes) + extraHeldBytesOf(raised);
+}
+
+/** Room for the largest request: as it came, decompressed or converted, and decoded. */
+export function extraHeldBytesOf(raised: RequestLimits): number {
+  return 2 * extraBytesOf(raised) + extraFieldsOf(raised) * CALL_LIMITS.fieldBytes;
 }
 
 /** Bounds of the streams of log entries to backups. */

@@ -64,7 +64,7 @@ const KEYS = [
       // Not every client retries a refused stream at another member.
       learners: always,
     }),
-    Put: row(KV.Put, { ...WRITES, routes: ['kv/put'], target: target.key }),
+    Put: row(KV.Put, { ...WRITES, isRaisable: true, routes: ['kv/put'], target: target.key }),
     DeleteRange: row(KV.DeleteRange, {
       ...WRITES,
       routes: ['kv/deleterange'],
@@ -74,6 +74,7 @@ const KEYS = [
       ...WRITES,
       routes: ['kv/txn'],
       target: target.txn,
+      isRaisable: true,
       steps: countSteps,
       tooManyFields: TOO_MANY_OPERATIONS,
     }),
@@ -264,6 +265,7 @@ const QUORATE = [
     Execute: row(CLERK.Execute, {
       ...WRITES,
       bytesMax: API_LIMITS.streamMessageBytesMax,
+      isRaisable: true,
       stream: 'batched',
     }),
     // A session belongs to the user who opened it. The state checks that.

@@ -1,4 +1,4 @@
-import type { AccessView, Caller } from '../../api/index.ts';
+import { type AccessView, type Caller, extraBytesOf, extraFieldsOf } from '../../api/index.ts';
 import { changesSession, errorOf, etcdError, limitReached } from '../../etcd/index.ts';
 import {
   GRPC_LIMITS,
@@ -8,9 +8,10 @@ import {
   type GrpcMethod,
   NO_ROOM,
   type RequestEvents,
+  whileOpen,
 } from '../../grpc/index.ts';
 import type { Clock } from '../../io/index.ts';
-import { DecodeError, TooManyFieldsError } from '../../lib/index.ts';
+import { assert, DecodeError, MessageType, TooManyFieldsError } from '../../lib/index.ts';
 import type { Audit } from '../access/audit.ts';
 import type { Proof } from '../access/login.ts';
 import type { UserUsage } from '../access/user-usage.ts';
@@ -79,7 +80,16 @@ export class Pipeline implements Stages {
    * and `take` before. A request that has to wait keeps only its bytes, and is decoded again.
    */
   run(call: Call, bytes: Uint8Array | null, known?: Login): void {
-    const request = bytes === null ? OPENING : decode(call.row, bytes);
+    if (bytes === null) this.#runDecoded(call, bytes, OPENING, known);
+    else if (this.#isLarge(call.row, bytes)) this.#runLarge(call, bytes, known);
+    else this.#runDecoded(call, bytes, this.#decode(call.row, bytes), known);
+  }
+
+  #runLarge(call: Call, bytes: Uint8Array, known?: Login): void {
+    this.#decodeInSteps(call, bytes, (request) => this.#runDecoded(call, bytes, request, known));
+  }
+
+  #runDecoded(call: Call, bytes: Uint8Array | null, request: unknown, known?: Login): void {
     if (this.audit !== null) this.#describe(call, request);
     this.#checkSettled(call.row);
     const kept = call.row.stream === 'outlivesToken' ? call.caller : null;
@@ -96,11 +106,12 @@ export class Pipeline implements Stages {
 
   checkSize(call: Call, bytes: number, fields: number): void {
     const { row } = call;
-    if (fields > CALL_LIMITS.fieldsMax) throw tooManyFields(row);
+    if (fields > this.#fieldsMax(row)) throw tooManyFields(row, this.#fieldsMax(row));
     if (bytes <= CALL_LIMITS.shortBytesMax) return;
     // Only a caller that has logged in may send more.
     if (call.caller === null && !call.isWaiting) this.#logInEarly(call);
-    const bytesMax = row.bytesMax ?? CALL_LIMITS.shortBytesMax;
+    const extraBytes = row.isRaisable ? extraBytesOf(this.#nobody.raised) : 0;
+    const bytesMax = (row.bytesMax ?? CALL_LIMITS.shortBytesMax) + extraBytes;
     if (bytes > bytesMax) throw tooLarge(bytesMax);
   }
 
@@ -126,6 +137,44 @@ export class Pipeline implements Stages {
     const isOverFlag = length > requestBytesMax && row.type === 'unary' && row.dialect.isEtcd;
     if (isOverFlag) throw tooLarge(requestBytesMax);
     if (length > GRPC_LIMITS.callBytes && !door.hold(length)) throw NO_ROOM;
+  }
+
+  #fieldsMax({ steps }: Row): number {
+    return CALL_LIMITS.fieldsMax + (steps === undefined ? 0 : extraFieldsOf(this.#nobody.raised));
+  }
+
+  #isLarge(row: Row, { length }: Uint8Array): boolean {
+    return length > CALL_LIMITS.atOnceBytesMax && this.#fieldsMax(row) > CALL_LIMITS.fieldsMax;
+  }
+
+  #decode(row: Row, bytes: Uint8Array): unknown {
+    try {
+      return row.request.decode(bytes, this.#fieldsMax(row));
+    } catch (error) {
+      throw this.#unreadable(row, error);
+    }
+  }
+
+  #decodeInSteps(call: Call, bytes: Uint8Array, proceed: (request: unknown) => void): void {
+    const { row, door } = call;
+    assert(row.request instanceof MessageType, 'a request with steps has no table');
+    const fieldsMax = this.#fieldsMax(row);
+    // A field has at least two bytes.
+    const heldBytes = Math.min(fieldsMax, bytes.length >> 1) * CALL_LIMITS.fieldBytes;
+    if (!door.hold(heldBytes)) throw NO_ROOM;
+    const work = whileOpen(door, row.request.decodeInSteps(bytes, fieldsMax));
+    const decoded = this.#nobody.pacer.run('urgent', work).catch((error: unknown) => {
+      throw this.#unreadable(row, error);
+    });
+    call.waitFor(decoded, (request) => {
+      door.release(heldBytes);
+      proceed(request);
+    });
+  }
+
+  #unreadable(row: Row, error: unknown): unknown {
+    if (error instanceof TooManyFieldsError) return tooManyFields(row, this.#fieldsMax(row));
+    return error instanceof DecodeError ? row.dialect.malformed(error) : error;
   }
 
   // ── audit ────────────────────────────────────────────────────────────────────────────────────
@@ -231,7 +280,9 @@ export class Pipeline implements Stages {
 
   /** A function of its own, so that no other closure keeps the bytes of a dropped request. */
   #handlerOf(call: Call, bytes: Uint8Array): () => void {
-    return () => this.#handle(call, decode(call.row, bytes));
+    const handle = (request: unknown): void => this.#handle(call, request);
+    if (this.#isLarge(call.row, bytes)) return () => this.#decodeInSteps(call, bytes, handle);
+    return () => handle(this.#decode(call.row, bytes));
   }
 
   // ── handler ──────────────────────────────────────────────────────────────────────────────────
@@ -254,15 +305,6 @@ export class Pipeline implements Stages {
       row.type === 'bidi' ? row.open(scope, door, call) : row.open(scope, request, door, call);
     if (row.type === 'bidi' && row.dialect.isEtcd && caller !== null) this.#keepToken(call);
     if (door.isStopping) call.events.onStopping();
-  }
-}
-
-function decode(row: Row, bytes: Uint8Array): unknown {
-  try {
-    return row.request.decode(bytes, CALL_LIMITS.fieldsMax);
-  } catch (error) {
-    if (error instanceof TooManyFieldsError) throw tooManyFields(row);
-    throw error instanceof DecodeError ? row.dialect.malformed(error) : error;
   }
 }
 
@@ -298,8 +340,8 @@ function tooLarge(bytesMax: number): GrpcError {
   return etcdError('INVALID_ARGUMENT', `request is too large${text}`, trailers);
 }
 
-function tooManyFields(row: Row): GrpcError {
-  const text = `request is too large: at most ${CALL_LIMITS.fieldsMax} fields and list items fit`;
+function tooManyFields(row: Row, fieldsMax: number): GrpcError {
+  const text = `request is too large: at most ${fieldsMax} fields and list items fit`;
   return row.tooManyFields ?? etcdError('INVALID_ARGUMENT', text, NOT_APPLIED);
 }
 

@@ -28,6 +28,8 @@ export interface Rules<Request> {
   readonly routes?: readonly string[];
   /** Size of one request. Default: `CALL_LIMITS.shortBytesMax`. */
   readonly bytesMax?: number;
+  /** True if raised limits add to that size. */
+  readonly isRaisable?: true;
   /** Steps in a request. Each takes far more memory than its bytes. */
   steps?(request: Request): number;
   /** The error above `CALL_LIMITS.fieldsMax`, if clients know one. */

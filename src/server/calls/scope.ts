@@ -1,4 +1,10 @@
-import { type Caller, decodeAnswer, ERRORS, type KvService } from '../../api/index.ts';
+import {
+  type Caller,
+  decodeAnswer,
+  ERRORS,
+  isErrorAnswer,
+  type KvService,
+} from '../../api/index.ts';
 import {
   type EtcdMember,
   type EtcdOptions,
@@ -15,6 +21,7 @@ import type { LimitsScope } from '../access/limits-service.ts';
 import type { UserUsage } from '../access/user-usage.ts';
 import type { PageScope } from '../dashboard/handlers.ts';
 import type { Member } from '../member/member.ts';
+import { Stager } from '../member/stager.ts';
 import type { TimesScope } from '../times/open.ts';
 import type { BackupScope } from './backup-service.ts';
 import type { ClerkScope } from './clerk-service.ts';
@@ -44,6 +51,7 @@ export type Scope = EtcdScope &
 export interface ScopeParts
   extends Pick<EtcdOptions, 'limits' | 'login'>,
     TimesScope,
+    Pick<EtcdScope, 'raised'>,
     Pick<PageScope, 'pages'> {
   readonly member: Member;
   readonly threads: Threads;
@@ -76,11 +84,15 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
   });
   const backups: BackupScope['backups'] = { source: member, streams: new Set() };
   const shared = { cluster: member, access: member.access, memberUrls, pages, snapshots, backups };
+  const { raised } = parts;
+  const level = (): number => member.state.level;
+  const stager = new Stager({ limits: raised, clock, random: io.random, pacer, level, onDefect });
+  const wrapped = (service: KvService): KvService => parts.sampled(stager.around(service));
   const make = (caller: Caller | null): Scope => {
-    const service = parts.sampled(serviceOf(member.service, caller ?? undefined));
+    const service = wrapped(serviceOf(member.service, caller ?? undefined));
     const user = caller?.user ?? null;
     return {
-      ...etcdScopeOf(memberOf(etcd, caller, parts)),
+      ...etcdScopeOf(memberOf(etcd, caller, { ...parts, sampled: wrapped })),
       ...shared,
       times: parts.times,
       service: containedService(service, onDefect),
@@ -90,6 +102,7 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
         return {
           service: containedService(limited, fail),
           clock: containedClock(io.clock, fail),
+          large: { limits: raised, pacer, fail },
           ...(audit === noAudit ? {} : { observe: observerOf(audit, user, call) }),
         };
       },
@@ -140,10 +153,7 @@ function observerOf(audit: Audit, user: string | null, { path, remote }: GrpcCal
   };
 }
 
-/** The first byte of an encoded error. Other answers may be large, and need not be decoded. */
-const ERROR_TAG = (15 << 3) | 2;
-
 function statusOf(bytes: Uint8Array): number {
-  const answer = bytes[0] === ERROR_TAG ? decodeAnswer(bytes) : null;
+  const answer = isErrorAnswer(bytes) ? decodeAnswer(bytes) : null;
   return answer?.type === 'error' ? ERRORS[answer.code].grpcStatus : 0;
 }

@@ -81,7 +81,7 @@ export function page(request: Request): string[] {
 
 /** The keys of one step of a transaction. */
 interface Step {
-  readonly text: string;
+  readonly text: () => string;
   readonly isRead: boolean;
 }
 
@@ -92,10 +92,10 @@ export function txn(request: TxnRequest): string[] {
 function etcdSteps({ success, failure }: TxnRequest): Step[] {
   return success.concat(failure).flatMap((op) => {
     const { request_range: read, request_put: put, request_delete_range: removal } = op;
-    if (read !== null) return [{ text: rangeText(read.key, read.range_end), isRead: true }];
-    if (put !== null) return [{ text: textOf(put.key), isRead: false }];
+    if (read !== null) return [{ text: () => rangeText(read.key, read.range_end), isRead: true }];
+    if (put !== null) return [{ text: () => textOf(put.key), isRead: false }];
     if (removal !== null)
-      return [{ text: rangeText(removal.key, removal.range_end), isRead: false }];
+      return [{ text: () => rangeText(removal.key, removal.range_end), isRead: false }];
     return op.request_txn === null ? [] : etcdSteps(op.request_txn);
   });
 }
@@ -105,17 +105,31 @@ function clerkSteps(txn: Txn): Step[] {
     if (step.type === 'txn') return clerkSteps(step);
     const uses = stepRowOf(step).keys(step);
     return uses.map((use) => ({
-      text: use.effect === 'sets' ? textOf(use.key) : textOfRange(use.range),
+      text: () => (use.effect === 'sets' ? textOf(use.key) : textOfRange(use.range)),
       isRead: use.effect === 'none',
     }));
   });
 }
 
 /** If a record cannot name all keys, written ones come first, so that reads do not hide them. */
-function textsOf(steps: Step[]): string[] {
-  const length = steps.reduce((sum, { text }) => sum + text.length + 2, 0);
-  if (length > TARGET_CHARACTERS_MAX) steps.sort((a, b) => Number(a.isRead) - Number(b.isRead));
-  return steps.map(({ text }) => text);
+function textsOf(steps: readonly Step[]): string[] {
+  const inOrder = firstTexts(steps);
+  if (inOrder.isComplete) return inOrder.texts;
+  const reads = steps.filter(({ isRead }) => isRead);
+  return firstTexts(steps.filter(({ isRead }) => !isRead).concat(reads)).texts;
+}
+
+/** Stops when the record is full, because a transaction may have very many steps. */
+function firstTexts(steps: readonly Step[]): { texts: string[]; isComplete: boolean } {
+  const texts = new Set<string>();
+  let length = -', '.length;
+  for (const step of steps) {
+    const text = step.text();
+    if (!texts.has(text)) length += ', '.length + text.length;
+    texts.add(text);
+    if (length > TARGET_CHARACTERS_MAX) break;
+  }
+  return { texts: [...texts], isComplete: length <= TARGET_CHARACTERS_MAX };
 }
 
 /** One request on a clerk's stream. Its target begins with the operation. */

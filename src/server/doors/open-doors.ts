@@ -82,8 +82,11 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
     tokens: config.access.tokens,
     passwords: threads.passwords,
   });
+  const { raised } = parts.limits;
+  const { pacer } = member;
   const calls = openCalls({
     ...parts,
+    raised,
     limits: parts.limits.etcd,
     login,
     threads,
@@ -93,11 +96,11 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
     pages: dashboard.pages,
     onDefect,
   });
-  const held = new Budget(heldBytesMax());
+  const held = new Budget(heldBytesMax(raised));
   const intake = new Intake(clock, () => member.isCongested);
   const live = { calls: () => grpc.tallies, heldBytes: () => held.used, intake };
   const pages = pagesOf(parts, calls, live);
-  const gateway = createGateway({ methods: calls.json, clock, onDefect });
+  const gateway = createGateway({ methods: calls.json, clock, pacer, raised, onDefect });
   const handle = allowOrigins(config.corsOrigins, createHttpHandler({ ...pages, gateway }));
   // The dashboard comes first, so that `--cors` does not open it to other sites.
   const withPage = dashboard.door(calls.page, handle);

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { DEFAULT_LIMITS, HIGHEST_LIMITS } from '../../api/index.ts';
 import { Caller } from '../../etcd/testing/caller.ts';
 import * as call from '../../etcd/testing/exchanges.ts';
 import { GRPC_LIMITS } from '../../grpc/index.ts';
@@ -7,12 +8,16 @@ import { type Server, startServer } from '../server.ts';
 import { serviceLimits } from './service-limits.ts';
 
 describe('limits that an operator sets', () => {
-  test('replace those of the services only where they are lower', () => {
-    expect(serviceLimits({})).toEqual({ etcd: {}, grpc: {} });
+  test('replace those of the services as far as is possible', () => {
+    expect(serviceLimits({})).toEqual({ raised: DEFAULT_LIMITS, etcd: {}, grpc: {} });
     const etcds = { maxRequestBytes: 1_572_864, maxTxnOps: 128, maxConcurrentStreams: 2 ** 32 - 1 };
     const { streamsMax } = GRPC_LIMITS;
-    expect(serviceLimits(etcds)).toEqual({ etcd: { txnOperationsMax: 128 }, grpc: { streamsMax } });
-    expect(serviceLimits({ maxTxnOps: 500 }).etcd).toEqual({ txnOperationsMax: 128 });
+    expect(serviceLimits(etcds)).toEqual({
+      raised: DEFAULT_LIMITS,
+      etcd: { txnOperationsMax: 128 },
+      grpc: { streamsMax },
+    });
+    expect(serviceLimits({ maxTxnOps: 1e6, maxRequestBytes: 1e9 }).raised).toEqual(HIGHEST_LIMITS);
     expect(serviceLimits({ maxConcurrentStreams: 7 }).grpc).toEqual({ streamsMax: 7 });
     const keepalive = (grpcKeepaliveIntervalMs: number, grpcKeepaliveTimeoutMs: number) =>
       serviceLimits({ grpcKeepaliveIntervalMs, grpcKeepaliveTimeoutMs }).grpc.keepaliveMs;

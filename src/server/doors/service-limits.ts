@@ -1,6 +1,8 @@
-import { API_LIMITS } from '../../api/index.ts';
+import { API_LIMITS, extraBytesOf, type RequestLimits } from '../../api/index.ts';
 import { ETCD_LIMITS, type EtcdLimits } from '../../etcd/index.ts';
 import { GRPC_LIMITS, type GrpcLimits } from '../../grpc/index.ts';
+import { extraHeldBytesOf } from '../calls/limits.ts';
+import { raisedLimitsOf } from '../settings/derived.ts';
 import type { ServerOptions } from '../settings/options.ts';
 
 /** About 12 days. From twice as much on, a timer of Node would fire at once. */
@@ -8,25 +10,35 @@ const PROGRESS_MS_MAX = 2 ** 30;
 
 /** Service limits that an operator has changed. */
 export interface ServiceLimits {
+  /** At least the defaults. Lower flags hold only for etcd's clients. */
+  readonly raised: RequestLimits;
   readonly etcd: Partial<EtcdLimits>;
   readonly grpc: Partial<GrpcLimits>;
 }
 
 export function serviceLimits(options: ServerOptions): ServiceLimits {
+  const raised = raisedLimitsOf(options);
+  const extraBytes = extraBytesOf(raised);
+  const plus = (bytes: number, more: number): number | undefined =>
+    more === 0 ? undefined : bytes + more;
   // Otherwise the store's own limit applies, which does not count the frame.
   const isLower = (options.maxRequestBytes ?? Infinity) < API_LIMITS.requestBytesMax;
   const etcd = {
-    requestBytesMax: isLower ? options.maxRequestBytes : undefined,
-    // The state machine of every member has the same bound.
-    txnOperationsMax: atMost(options.maxTxnOps, ETCD_LIMITS.txnOperationsMax),
+    requestBytesMax: isLower
+      ? options.maxRequestBytes
+      : plus(ETCD_LIMITS.requestBytesMax, extraBytes),
+    txnOperationsMax: atMost(options.maxTxnOps, raised.txnOperationsMax),
     progressIntervalMs: atMost(options.watchProgressNotifyIntervalMs, PROGRESS_MS_MAX),
   };
   return {
+    raised,
     etcd: onlyGiven(etcd),
     // etcd's default of 2^32 − 1 means "no limit". Our own limit is high enough for that.
     grpc: onlyGiven({
       streamsMax: atMost(options.maxConcurrentStreams, GRPC_LIMITS.streamsMax),
       keepaliveMs: keepaliveMs(options),
+      messageBytesMax: plus(GRPC_LIMITS.messageBytesMax, extraBytes),
+      connectionHeldBytesMax: plus(GRPC_LIMITS.connectionHeldBytesMax, extraHeldBytesOf(raised)),
     }),
   };
 }

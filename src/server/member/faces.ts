@@ -41,6 +41,8 @@ export interface LocalState {
    * while the backup runs. Null if none was started, or it was ended on purpose.
    */
   readonly backupAgeMs: number | null;
+  /** Feature level of the cluster. */
+  readonly level: number;
   /** Valid in this turn. Null once the member is closed. */
   rows(): StateView | null;
   /** Valid in this turn, if `rows` is not null. */
@@ -130,6 +132,9 @@ export function localStateOf(parts: FaceParts): LocalState {
     feed,
     get auth() {
       return state.machine.auth.state;
+    },
+    get level() {
+      return state.machine.level;
     },
     get life() {
       return state.machine.life;

@@ -5,6 +5,7 @@ import type { MemberId } from '../../raft/index.ts';
 import type { Backlog } from '../../replica/index.ts';
 import type { Forward, ForwardAnswer, ForwardReply } from '../../transport/index.ts';
 import { FORWARD_LIMITS, type ForwardLimits } from '../base/limits.ts';
+import { type AppliedEntry, isPlace, LargeAnswers } from './large-answers.ts';
 import { refusesOversized } from './oversized.ts';
 
 /** Asks a peer to forward nothing more to the sender. Every member refuses it as a command. */
@@ -115,6 +116,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
    * before the first id.
    */
   #nextId: number | null = null;
+  readonly #large: LargeAnswers;
   /** The age of the oldest pending command at the last look. */
   #ageMs = 0;
   /** Ids of this member's unanswered farewells, by peer. */
@@ -131,6 +133,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   constructor(parts: ForwarderParts) {
     this.#parts = parts;
     this.#limits = { ...FORWARD_LIMITS, ...parts.limits };
+    this.#large = new LargeAnswers(this.#limits.answerBytesMax);
   }
 
   /** The commands on their way to a leader and back. */
@@ -298,11 +301,16 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
         this.#end(id, answer);
       } else {
         pending.answer = answer;
-        pending.deadlineMs = Math.min(pending.deadlineMs, endMs);
+        if (!isPlace(answer)) pending.deadlineMs = Math.min(pending.deadlineMs, endMs);
         ids.push(id);
       }
     }
     if (ids.length > 0) this.#answered.push({ index, ids });
+  }
+
+  /** Takes the answers of an entry, before `applied` and before they go to their callers. */
+  computed(entry: AppliedEntry, answers: readonly Uint8Array[]): void {
+    this.#large.note(entry, answers, this.#pending);
   }
 
   /** This member has applied the log up to `index`. */
@@ -326,7 +334,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
       this.#parts.execute(command, (answer) => {
         const answers = this.#answers.get(from) ?? [];
         if (answers.length === 0) this.#answers.set(from, answers);
-        answers.push({ id: firstId + i, answer });
+        answers.push({ id: firstId + i, answer: answer && this.#large.toSend(answer) });
         if (--this.#serving === 0) this.#sendAnswers();
         else this.#schedule();
       });
@@ -340,7 +348,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     this.#bytes -= pending.command.length;
     const isEmpty = this.#queue.length + this.#pending.size + this.#waiting.length === 0;
     assert(!isEmpty || this.#bytes === 0, 'commands that are gone count', { bytes: this.#bytes });
-    this.#tell(pending.reply, answer);
+    this.#tell(pending.reply, this.#large.received(pending, answer) ?? pending.refusal);
   }
 
   // ── once a turn ──────────────────────────────────────────────────────────────────────────────

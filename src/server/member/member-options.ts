@@ -1,4 +1,10 @@
-import type { KnownMembers, MemberRecord } from '../../api/index.ts';
+import {
+  DEFAULT_LIMITS,
+  extraBytesOf,
+  type KnownMembers,
+  type MemberRecord,
+  type RequestLimits,
+} from '../../api/index.ts';
 import type { Io } from '../../io/index.ts';
 import type { Members } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
@@ -33,7 +39,7 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses'> {
         | 'scrubIntervalMs'
         | 'access'
       >
-    >;
+    > & { readonly raised?: RequestLimits };
   readonly io: Pick<Io, 'clock' | 'disk' | 'log' | 'random'>;
   /** Storage for the state's rows. */
   readonly engines: Engines;
@@ -60,8 +66,11 @@ export function boundsOf({
   compaction,
   autoCompaction = null,
   scrubIntervalMs = 0,
+  raised = DEFAULT_LIMITS,
 }: MemberOptions['config']) {
-  const reserveBytes = reserveBytesOf(compaction?.bytesMax ?? SERVER_DEFAULTS.maxLogBytes);
+  // A staged command writes its data, and a kept answer, after the last check for room.
+  const reserveBytes =
+    reserveBytesOf(compaction?.bytesMax ?? SERVER_DEFAULTS.maxLogBytes) + 2 * extraBytesOf(raised);
   return { quotaBytes, reserveBytes, autoCompaction, scrubIntervalMs };
 }
 

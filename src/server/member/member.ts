@@ -152,6 +152,7 @@ export class Member {
     this.state = localStateOf(faces);
     this.administration = this.#administration();
     this.access = accessView(state, () => this.#replica.logTimeMs());
+    state.onAnswers = (batch, answers) => this.#forwarder.computed(batch, answers);
     state.onApplied = (index) => {
       this.#duties.applied(index);
       this.#roster.afterApply();

@@ -1,3 +1,4 @@
+import { possibleLimits, type RequestLimits } from '../../api/index.ts';
 import type { Section, Setting } from './kinds.ts';
 import { ConfigError, type ServerOptions } from './options.ts';
 import { type Flag, SETTINGS, type SettingValues } from './table.ts';
@@ -75,4 +76,10 @@ export function boundErrors(options: ServerOptions): ConfigError[] {
     );
   }
   return lines.map((line) => new ConfigError(line));
+}
+
+/** The limits of this member's commands. */
+export function raisedLimitsOf(options: ServerOptions): RequestLimits {
+  const { maxRequestBytes, maxTxnOps } = withDefaults(options);
+  return possibleLimits({ requestBytesMax: maxRequestBytes, txnOperationsMax: maxTxnOps });
 }

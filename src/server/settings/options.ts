@@ -177,11 +177,11 @@ export interface ServerOptions {
    */
   readonly quotaBackendBytes?: number;
   /**
-   * Bytes of the largest request of etcd's clients. A key and its value have their own bound of
-   * 1.5 MiB, so a larger number changes nothing [--max-request-bytes, 1.5 MiB].
+   * Bytes of the largest request, up to 100 MiB. A number below the default holds only for etcd's
+   * clients [--max-request-bytes, 1.5 MiB].
    */
   readonly maxRequestBytes?: number;
-  /** Operations in one transaction of etcd's clients, 1 to 128 [--max-txn-ops, 128]. */
+  /** The same for the operations in one transaction, up to 100,000 [--max-txn-ops, 128]. */
   readonly maxTxnOps?: number;
   /**
    * Milliseconds after which an idle etcd watch is sent the current revision, if it asked for that

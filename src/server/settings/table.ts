@@ -1,4 +1,4 @@
-import { API_LIMITS } from '../../api/index.ts';
+import { API_LIMITS, HIGHEST_LIMITS, type RequestLimits } from '../../api/index.ts';
 import { ETCD_LIMITS } from '../../etcd/index.ts';
 import { GRPC_LIMITS } from '../../grpc/index.ts';
 import { PASSWORD_COST } from '../base/password-cost.ts';
@@ -151,15 +151,15 @@ export const SETTINGS = {
     note: (bytes) => (bytes > 0 && bytes < MIB ? `${bytes} bytes hold hardly any data` : null),
   }),
   'max-request-bytes': kind.bytes('maxRequestBytes', {
-    ...canOnlyLower(API_LIMITS.requestBytesMax, 'bytes of a key and its value'),
-    help: "the largest request of etcd's clients",
+    ...requestLimit('requestBytesMax', 'bytes of one request'),
+    help: 'size of the largest request',
   }),
   'max-txn-ops': kind.count('maxTxnOps', {
-    ...canOnlyLower(API_LIMITS.txnOperationsMax, 'operations in one transaction'),
-    help: "operations in a transaction of etcd's clients",
+    ...requestLimit('txnOperationsMax', 'operations in one transaction'),
+    help: 'operations in one transaction',
   }),
   'max-concurrent-streams': kind.count('maxConcurrentStreams', {
-    ...canOnlyLower(GRPC_LIMITS.streamsMax, null),
+    ...canOnlyLower(GRPC_LIMITS.streamsMax),
     help: 'calls that a client may have open on one connection',
   }),
   'grpc-keepalive-interval': kind.interval('grpcKeepaliveIntervalMs', {
@@ -344,14 +344,23 @@ function inMilliseconds(range: { readonly min: number; readonly max: number }) {
   return { argument: 'MS', parse: parse.milliseconds(range), bounds };
 }
 
-/** For a limit whose default is its maximum. A higher value is a warning, if `what` is given. */
-function canOnlyLower(max: number, what: string | null) {
-  const note = (value: number): string | null =>
-    value <= max || what === null
-      ? null
-      : `${value} is more than is possible: ${what} are at most ${max}`;
+/** For a limit whose default is its maximum. */
+function canOnlyLower(max: number) {
   const defaultWords = 'also the maximum';
-  return { parse: parse.countFromOne, default: max, defaultWords, bounds: from(1), note };
+  return { parse: parse.countFromOne, default: max, defaultWords, bounds: from(1) };
+}
+
+/** A value above the highest limit only gets a warning, so that etcd's unit files start. */
+function requestLimit(name: keyof RequestLimits, what: string) {
+  const max = HIGHEST_LIMITS[name];
+  const note = (value: number): string | null =>
+    value <= max ? null : `${value} is more than is possible: ${what} are at most ${max}`;
+  return {
+    parse: parse.countFromOne,
+    default: API_LIMITS[name],
+    bounds: from(1, `1 to ${max}`),
+    note,
+  };
 }
 
 function slowLogins(cost: number): string | null {

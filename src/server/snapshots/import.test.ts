@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { KeyValue, StateFeed } from '../../api/index.ts';
+import { DEFAULT_LIMITS, type KeyValue, type StateFeed } from '../../api/index.ts';
 import { databaseOf } from '../../bbolt/testing/tables.ts';
 import { hashKeys } from '../../etcd/hash-kv.ts';
 import { ETCD_LIMITS, type EtcdMember } from '../../etcd/index.ts';
@@ -111,6 +111,7 @@ describe('a snapshot that a real etcd made', () => {
       clock: systemClock,
       pacer: new Pacer(systemClock),
       random,
+      raised: DEFAULT_LIMITS,
       limits: ETCD_LIMITS,
     };
     const { hash } = await hashKeys(context, 0);

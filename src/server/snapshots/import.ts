@@ -1,4 +1,4 @@
-import { API_LIMITS, ROOT_ROLE } from '../../api/index.ts';
+import { API_LIMITS, HIGHEST_LIMITS, ROOT_ROLE } from '../../api/index.ts';
 import type { BoltBucket, BoltReader } from '../../bbolt/index.ts';
 import {
   readAuthRevision,
@@ -29,7 +29,7 @@ const TURN_BYTES = 512 * 1024;
 /** Buffered bytes that trigger a commit. */
 const COMMIT_BYTES = 8 * 1024 * 1024;
 /** The highest --max-request-bytes. The source may have run with any setting. */
-const VALUE_BYTES_MAX = 100 * 1024 * 1024;
+const VALUE_BYTES_MAX = HIGHEST_LIMITS.requestBytesMax;
 
 export interface ImportOptions extends SnapshotFileOptions {
   /** Take a file without a SHA-256, or with a wrong one. */

@@ -119,6 +119,8 @@ export class MemberState implements StateMachine {
   timers: StateTimers | null = null;
   /** Called before every batch, which waits for the returned work. */
   onApplying: ((commands: readonly Uint8Array[]) => Work<void> | null) | null = null;
+  /** Gets the answers of every batch, before `onApplied`. */
+  onAnswers: ((batch: CommandBatch, answers: readonly Uint8Array[]) => void) | null = null;
   /** Called after every batch, and after a snapshot is installed. */
   onApplied: ((index: number) => void) | null = null;
   /** Called whenever more has become durable. */
@@ -211,6 +213,7 @@ export class MemberState implements StateMachine {
     this.#appliedTerm = term;
     ended?.();
     this.#options.pacer?.noteWrite();
+    this.onAnswers?.(batch, answers);
     this.onApplied?.(index);
     this.#runWaiting();
     return answers;

@@ -1,6 +1,6 @@
 import { errorAnswer } from '../../api/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
-import { decoded, mayAddData } from './quota.ts';
+import { decoded, needsQuota } from './quota.ts';
 
 /** Longest wait of a write for space. It is shorter than the timeouts of requests. */
 export const DELAY_MS_MAX = 3_000;
@@ -75,7 +75,7 @@ export class DelayedWrites {
   mustWait(command: Uint8Array): boolean {
     const { isFreeing, revision } = this.#parts;
     if (this.#isClosed || (this.#waiting.length === 0 && !isFreeing(revision()))) return false;
-    if (mayAddData(command)) return true;
+    if (needsQuota(command)) return true;
     const sessionId = sessionOf(command);
     return sessionId !== null && this.#lastOf.has(sessionId);
   }

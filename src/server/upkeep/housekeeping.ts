@@ -284,14 +284,17 @@ export class Housekeeping {
     state.flush(flushed);
   }
 
-  /** Leases end by log time, and log time passes with entries. */
+  /** Leases and abandoned parts end by log time, and log time passes with entries. */
   #watchLeases(): void {
     const { clock, state, leads, logTimeMs } = this.#parts;
-    if (this.#leaseTimer !== null || state.machine.leases === 0 || this.#closed) return;
+    if (this.#leaseTimer !== null || this.#closed) return;
+    if (state.machine.leases === 0 && state.machine.stagedDeadlineMs === null) return;
     this.#leaseTimer = clock.setTimer(LEASE_LOOK_MS, () => {
       this.#leaseTimer = null;
-      const deadlineMs = state.machine.nextLeaseDeadlineMs;
-      if (deadlineMs !== null && deadlineMs <= logTimeMs() && leads()) this.#run({ type: 'skip' });
+      const { nextLeaseDeadlineMs, stagedDeadlineMs } = state.machine;
+      const isDue = (deadlineMs: number | null) => deadlineMs !== null && deadlineMs <= logTimeMs();
+      if ((isDue(nextLeaseDeadlineMs) || isDue(stagedDeadlineMs)) && leads())
+        this.#run({ type: 'skip' });
       this.#watchLeases();
     });
   }

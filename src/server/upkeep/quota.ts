@@ -1,6 +1,15 @@
-import { type Command, decodeCommand, mayAdd, mayChange } from '../../api/index.ts';
+import {
+  type Command,
+  decodeCommand,
+  decodeCommandInSteps,
+  decodeRaisedCommand,
+  isRaisedCommand,
+  mayAdd,
+  mayChange,
+  type RaisedCommand,
+} from '../../api/index.ts';
 import type { Log } from '../../io/index.ts';
-import { DecodeError } from '../../lib/index.ts';
+import { atOnce, DecodeError, nullOn } from '../../lib/index.ts';
 
 /** The state is full at this share of the quota. */
 const FULL_SHARE = 1;
@@ -76,7 +85,7 @@ export class Quota {
 
   /** True when the encoded command has to be refused now. */
   refuses(command: Uint8Array): boolean {
-    return this.isFull && mayAddData(command);
+    return this.isFull && needsQuota(command);
   }
 }
 
@@ -85,20 +94,38 @@ export class Quota {
  * because a new clerk needs one to delete or compact. Sessions have their own limit, and expire.
  */
 export function mayAddData(bytes: Uint8Array): boolean {
+  const raised = raisedOf(bytes);
+  if (raised?.type === 'part') return raised.mayAdd;
   const command = decoded(bytes);
   return command?.type === 'operation' && mayAdd(command.operation);
 }
 
+/** Only the first part of a staged command counts. Otherwise its own parts could block it. */
+export function needsQuota(bytes: Uint8Array): boolean {
+  const raised = raisedOf(bytes);
+  return (raised?.type !== 'part' || raised.offset === 0) && mayAddData(bytes);
+}
+
 /** Whether it may change keys or leases; one that keeps a lease alive does not. */
 export function mayChangeData(bytes: Uint8Array): boolean {
+  const raised = raisedOf(bytes);
+  if (raised !== null && raised.type !== 'whole') return true;
   const command = decoded(bytes);
   return command?.type === 'operation' && mayChange(command.operation);
 }
 
-/** Null for a malformed command. The state machine answers it and changes nothing. */
+function raisedOf(bytes: Uint8Array): RaisedCommand | null {
+  return isRaisedCommand(bytes) ? nullOn(DecodeError, () => decodeRaisedCommand(bytes)) : null;
+}
+
+/** Null for a staged command, and for a malformed one, which changes nothing. */
 export function decoded(bytes: Uint8Array): Command | null {
   try {
-    return decodeCommand(bytes);
+    if (!isRaisedCommand(bytes)) return decodeCommand(bytes);
+    const raised = decodeRaisedCommand(bytes);
+    return raised.type === 'whole'
+      ? atOnce(decodeCommandInSteps(raised.command, raised.limits))
+      : null;
   } catch (error) {
     if (error instanceof DecodeError) return null;
     throw error;

@@ -41,5 +41,7 @@ export function seenFrom(
   place: string,
   door: ClientDoor | null,
 ): ClientDoor | null {
-  return access === null || door === null ? door : access.callers.doorFrom(place, door);
+  if (door === null) return null;
+  const seen = access?.callers.doorFrom(place, door) ?? door;
+  return { ...seen, service: door.raised(seen.service), etcd: door.raised(seen.etcd) };
 }

@@ -54,8 +54,8 @@ export const ACCESS_BUGS: readonly Bug[] = [
   }),
   bug('a kept answer goes to a user who may not read it', {
     file: 'kv/sessions/sessions.js',
-    find: 'mayRead(rights, kept) ?',
-    put: 'true ?',
+    find: '!mayRead(rights, kept)',
+    put: 'false',
   }),
   bug('a user who is added again keeps the old proof', {
     file: 'kv/access/auth.js',

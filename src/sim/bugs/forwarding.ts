@@ -45,8 +45,8 @@ export const FORWARDING_BUGS: readonly Bug[] = [
     patches: [
       {
         file: 'server/member/forwarder.js',
-        find: 'answers.push({ id: firstId + i, answer });',
-        put: 'answers.push({ id: firstId + commands.length - 1 - i, answer });',
+        find: 'answers.push({ id: firstId + i,',
+        put: 'answers.push({ id: firstId + commands.length - 1 - i,',
       },
     ],
   },

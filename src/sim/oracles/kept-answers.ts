@@ -4,6 +4,7 @@ import {
   decodeCommand,
   isAuthCommand,
   isMemberRequest,
+  isRaisedCommand,
 } from '../../api/index.ts';
 import type { Counters } from '../counters.ts';
 import type { Oracle } from './oracle.ts';
@@ -21,7 +22,7 @@ export function keptAnswers({
 }): (command: Uint8Array) => (answer: Uint8Array) => void {
   return (bytes) => {
     const inner = commandOf(bytes);
-    if (isMemberRequest(inner) || isAuthCommand(inner)) return () => {};
+    if (isMemberRequest(inner) || isAuthCommand(inner) || isRaisedCommand(inner)) return () => {};
     const command = decodeCommand(inner);
     const session = command.type === 'operation' ? command.session : null;
     const isKnown = session !== null && oracle.hasCommitted(session.sessionId, session.seq);

@@ -12,6 +12,7 @@ import type { Counters } from '../counters.ts';
 import { Violation } from '../violation.ts';
 import { checkCandidacy, checkChange } from './change-rules.ts';
 import { type Configuration, isQuorum, membersIn } from './configuration.ts';
+import { ReplayParts } from './replay-parts.ts';
 import { type ShadowCopy, type ShadowEntry, ShadowLog } from './shadow-log.ts';
 import { type BatchSeen, readBatch, readLogBegin } from './wal-reader.ts';
 
@@ -52,6 +53,7 @@ export class Oracle {
   /** The configuration before the first entry. The initial members are its voters. */
   readonly first: Configuration;
   readonly #members = new Map<MemberId, Observed>();
+  readonly #parts = new ReplayParts(() => {});
   readonly #counters: Counters;
   readonly #leaders = new Map<number, MemberId>();
   /** Index 1 first. */
@@ -432,10 +434,12 @@ export class Oracle {
 
   #readCommands({ entry }: ShadowEntry): void {
     if (entry.kind !== 'command') return;
-    for (const bytes of decodeBatch(entry.data).commands) {
+    const { timeMs, commands } = decodeBatch(entry.data);
+    this.#parts.advanceTo(timeMs);
+    for (const bytes of commands) {
       if (isClusterCommand(bytes) || isMemberCommand(bytes)) continue;
-      const inner = commandOf(bytes);
-      if (isAuthCommand(inner)) continue;
+      const inner = this.#parts.commandOf(commandOf(bytes));
+      if (inner === null || isAuthCommand(inner)) continue;
       const command = decodeCommand(inner);
       if (command.type !== 'operation' || command.session === null) continue;
       const { sessionId, seq } = command.session;

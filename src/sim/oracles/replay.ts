@@ -20,6 +20,7 @@ import { Counters } from '../counters.ts';
 import { ReplayCluster } from './replay-cluster.ts';
 import { type ReplayChange, ReplayKeys } from './replay-keys.ts';
 import { type LeaseEnd, ReplayLeases } from './replay-leases.ts';
+import { ReplayParts } from './replay-parts.ts';
 import { ReplaySessions } from './replay-sessions.ts';
 import { type Expected, firstLevelOf, ReplaySteps } from './replay-steps.ts';
 import { ReplayTime } from './replay-time.ts';
@@ -63,6 +64,7 @@ export class Replay {
   readonly conditionWatchers = new Set<(condition: ReplayCondition) => void>();
   readonly #keys = new ReplayKeys();
   readonly #steps: ReplaySteps;
+  readonly #parts: ReplayParts;
   /** By the position of the command in the last entry. */
   readonly #expected = new Map<number, Expected>();
   /** By session id and seq. */
@@ -72,6 +74,7 @@ export class Replay {
 
   /** `counters` learn which steps and conditions ran, and how they ended. */
   constructor(counters = new Counters()) {
+    this.#parts = new ReplayParts((name) => counters.add(name));
     this.#steps = new ReplaySteps({
       level: () => this.level,
       keys: this.#keys,
@@ -154,6 +157,7 @@ export class Replay {
     const batch = entry.kind === 'command' ? decodeBatch(entry.data) : null;
     const { timeMs, commands } = batch ?? { timeMs: 0, commands: [] };
     this.#time.advance({ term: entry.term, timeMs }, this.#cluster.level);
+    this.#parts.advanceTo(this.#time.logMs);
     this.#sessions.advanceTo(this.#time.sessionMs);
     for (const lease of this.#leases.advanceTo(this.#time)) {
       this.#endLease(lease, { how: 'expired', term: entry.term });
@@ -170,13 +174,15 @@ export class Replay {
   }
 
   #applyBytes(bytes: Uint8Array, term: number): Verdict {
-    const { caller, command } = isCall(bytes)
+    const { caller, command: inner } = isCall(bytes)
       ? decodeCall(bytes)
       : { caller: undefined, command: bytes };
     const rights = this.access.now;
     const denial = denialOf(rights, caller);
     if (denial !== null) return denial;
     const user = ownerOf(rights, caller);
+    const command = this.#parts.commandOf(inner);
+    if (command === null) return null;
     if (!isAuthCommand(command)) return this.#applyCommand(decodeCommand(command), { term, user });
     if (!mayDo(rights, user, ['root'])) return 'PERMISSION_DENIED';
     return this.access.execute(decodeAuthCommand(command), this.#time.logMs);

@@ -53,6 +53,8 @@ export interface ClientDoor {
   /** The service for etcd clients. It forwards commands to the leader. */
   readonly etcd: KvService;
   readonly access: AccessView;
+  /** Gives a service, which has its caller, the member's raised limits. */
+  readonly raised: (service: KvService) => KvService;
   /** Ends the process after a bug in handling a request. */
   readonly onDefect: (error: unknown) => void;
 }

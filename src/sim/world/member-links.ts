@@ -1,5 +1,12 @@
+import { HIGHEST_LIMITS } from '../../api/index.ts';
 import type { MemberId } from '../../raft/index.ts';
-import type { Member, MemberOptions, Opening, OpenMemberOptions } from '../../server/internal.ts';
+import {
+  type Member,
+  type MemberOptions,
+  type Opening,
+  type OpenMemberOptions,
+  Stager,
+} from '../../server/internal.ts';
 import type { Peer, Transport, TransportHandlers } from '../../transport/index.ts';
 import { keptAnswers } from '../oracles/kept-answers.ts';
 import { watched } from '../oracles/patience.ts';
@@ -68,7 +75,36 @@ export function openDoor({ host, member, onDefect }: Opened, parts: MemberParts)
     service: watched(planted.service?.(member.service) ?? member.service, watching),
     etcd: watched(member.requests.service, watching),
     access: member.access,
+    raised: stagerOf({ host, member, onDefect }, parts),
   };
+}
+
+/** Shares of the members that have raised limits, and of their commands that use them. */
+const RAISED_MEMBERS = 0.3;
+const RAISED_COMMANDS = 0.1;
+const PARTS_MAX = 4;
+
+/** Cuts some commands into a few tiny parts. */
+function stagerOf(
+  { host, member, onDefect }: Opened,
+  { world, planted }: MemberParts,
+): ClientDoor['raised'] {
+  const { clock, random } = host.process;
+  const stream = world.stream(`limits of ${host.name}`);
+  // Some planted bugs decode every command.
+  const hasWrapper = planted.service !== undefined || planted.substitute !== undefined;
+  if (hasWrapper || !stream.chance(RAISED_MEMBERS)) return (service) => service;
+  const level = (): number => member.state.level;
+  const parts = { limits: HIGHEST_LIMITS, clock, random, pacer: member.pacer, level, onDefect };
+  return (service) => ({
+    execute(command, reply) {
+      if (!stream.chance(RAISED_COMMANDS)) return service.execute(command, reply);
+      const partBytes = Math.ceil(command.length / (1 + stream.below(PARTS_MAX)));
+      new Stager({ ...parts, partBytes }).around(service).execute(command, reply);
+    },
+    read: (query, reply) => service.read(query, reply),
+    status: () => service.status(),
+  });
 }
 
 /** Links the member to its peers. The result closes its peer port. */

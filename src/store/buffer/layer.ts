@@ -1,4 +1,4 @@
-import { assert, bytesKey, EMPTY_BYTES } from '../../lib/index.ts';
+import { assert, bytesKey, EMPTY_BYTES, isShared, type ValueRest } from '../../lib/index.ts';
 import { PAGED_VALUE_BYTES_MAX, ROW_OVERHEAD_BYTES } from '../limits.ts';
 import type { Change, KeySpan, RangeSpan } from '../types.ts';
 import { type Hole, Holes } from './holes.ts';
@@ -8,6 +8,8 @@ import { type Place, Tree } from './tree.ts';
 export interface LayerEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array | null;
+  /** Only in an entry from the engine; see `RangeSpan.isSkimmed`. */
+  readonly rest?: ValueRest;
 }
 
 /** An entry's mark records whether the key was put or removed. */
@@ -53,7 +55,10 @@ export class Layer {
     const mark = PUT | (isNew ? BELOW_ABSENT : BELOW_UNKNOWN);
     if (value.length > PAGED_VALUE_BYTES_MAX) {
       const outside = this.#outside.get(table) ?? new Map<string, Uint8Array>();
-      this.#outside.set(table, outside.set(bytesKey(key), new Uint8Array(value)));
+      this.#outside.set(
+        table,
+        outside.set(bytesKey(key), isShared(value) ? value : new Uint8Array(value)),
+      );
       this.#treeOf(table).put(key, EMPTY_BYTES, mark | OUTSIDE);
     } else {
       if (!isNew) this.#freeOutside(table, key);

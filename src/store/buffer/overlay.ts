@@ -43,8 +43,9 @@ export class Overlay implements Rows {
   }
 
   #merged(table: string, span: RangeSpan): Iterable<LayerEntry> {
-    const whole = span.inPieces === true ? { ...span, inPieces: false } : span;
-    const below = this.#below.range(table, whole);
+    const inPieces = span.isSkimmed === true;
+    const asked = inPieces === (span.inPieces === true) ? span : { ...span, inPieces };
+    const below = this.#below.range(table, asked);
     if (this.layer.count(table, span) === 0) return below;
     return merged(this.layer.range(table, span), below, span.reverse === true);
   }
@@ -57,7 +58,7 @@ export class Overlay implements Rows {
 export function* readAhead(rows: Rows, table: string, span: RangeSpan): Generator<StoreEntry> {
   let rest: RangeSpan | null = span;
   for (let rowsMax = 2; rest !== null; rowsMax = Math.min(4 * rowsMax, READ_AHEAD_ROWS_MAX)) {
-    const entries = rows.range(table, rest);
+    const entries = rows.range(table, { ...rest, isSkimmed: false });
     const found: StoreEntry[] = [];
     let bytes = 0;
     rest = null;

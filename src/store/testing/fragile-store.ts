@@ -1,3 +1,4 @@
+import { isShared } from '../../lib/index.ts';
 import type { OrderedStore } from '../types.ts';
 
 const POISON = 0xee;
@@ -25,7 +26,7 @@ export function fragileStore(inner: OrderedStore): OrderedStore {
   return {
     get(table, key) {
       const value = inner.get(table, key);
-      return value === null ? null : lend(table, value);
+      return value === null || isShared(value) ? value : lend(table, value);
     },
     put(table, key, value) {
       const owned = [key.slice(), value.slice()] as const;

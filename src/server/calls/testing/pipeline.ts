@@ -1,4 +1,4 @@
-import { KvError } from '../../../api/index.ts';
+import { DEFAULT_LIMITS, KvError } from '../../../api/index.ts';
 import { ETCD_LIMITS } from '../../../etcd/index.ts';
 import { systemClock } from '../../../io/index.ts';
 import { UserUsage } from '../../access/user-usage.ts';
@@ -27,7 +27,12 @@ export function testPipeline(parts: Partial<PipelineParts> = {}, scope: object =
     usage: new UserUsage({ state, user: () => null }, clock),
     audit: null,
     scopeOf: (caller) =>
-      ({ member: { caller, isLearner: false }, limits: ETCD_LIMITS, ...scope }) as Scope,
+      ({
+        member: { caller, isLearner: false },
+        limits: ETCD_LIMITS,
+        raised: DEFAULT_LIMITS,
+        ...scope,
+      }) as Scope,
     ...parts,
   });
 }

@@ -1,0 +1,99 @@
+import { compareBytes, sortInSteps, type Work } from '../lib/index.ts';
+import type { Txn, TxnOperation } from './command.ts';
+import { isInside } from './key-range.ts';
+import { stepRowOf } from './operations.ts';
+
+/** Keys that a step may write. */
+interface Write {
+  readonly from: Uint8Array;
+  /** Null: no upper bound. */
+  readonly to: Uint8Array | null;
+  /** True for one key, which is both bounds. Otherwise `to` is excluded. */
+  readonly isKey: boolean;
+  readonly isDelete: boolean;
+  /** Position of its step in the list that is being checked. */
+  step: number;
+}
+
+const WRITES_PER_STEP = 256;
+
+/**
+ * True if two operations may write the same key: two puts or appends, or one inside a deleted
+ * range. Two deletes may overlap. The branches of a transaction may write the same keys, because
+ * only one runs. Unlike etcd, this also finds a put and a delete in two sibling transactions.
+ *
+ * The transaction's own writes are added to `writes`.
+ */
+export function* writesTwice(txn: Txn, writes: Write[] = []): Work<boolean> {
+  for (const steps of [txn.success, txn.failure]) {
+    const first = writes.length;
+    for (let at = 0; at < steps.length; at++) {
+      const step = steps[at] as TxnOperation;
+      const own = writes.length;
+      if (step.type !== 'txn') addWrites(step, writes);
+      else if (yield* writesTwice(step, writes)) return true;
+      for (let i = own; i < writes.length; i++) (writes[i] as Write).step = at;
+      if (step.type === 'txn' || (at + 1) % WRITES_PER_STEP === 0) yield;
+    }
+    if (steps.length > 1 && (yield* collide(writes.slice(first)))) return true;
+  }
+  return false;
+}
+
+function addWrites(step: Exclude<TxnOperation, Txn>, writes: Write[]): void {
+  for (const use of stepRowOf(step).keys(step)) {
+    if (use.effect === 'sets') {
+      writes.push({ from: use.key, to: use.key, isKey: true, isDelete: false, step: 0 });
+    } else if (use.effect !== 'none' && isInside(use.range.from, use.range)) {
+      const { from, to } = use.range;
+      writes.push({ from, to, isKey: false, isDelete: use.effect === 'deletes', step: 0 });
+    }
+  }
+}
+
+/** Goes through the writes in key order, and looks whether an earlier one reaches each. */
+function* collide(writes: Write[]): Work<boolean> {
+  const [deletes, others] = [new Furthest(), new Furthest()];
+  let count = 0;
+  const shouldPause = (): boolean => ++count % WRITES_PER_STEP === 0;
+  for (const write of yield* sortInSteps(
+    writes,
+    (a, b) => compareBytes(a.from, b.from),
+    shouldPause,
+  )) {
+    if (others.reaches(write) || (!write.isDelete && deletes.reaches(write))) return true;
+    (write.isDelete ? deletes : others).add(write);
+    if (shouldPause()) yield;
+  }
+  return false;
+}
+
+/** The write that ends last, and the one that ends last among those of all other steps. */
+class Furthest {
+  #first: Write | null = null;
+  #second: Write | null = null;
+
+  add(write: Write): void {
+    const isOtherStep = write.step !== this.#first?.step;
+    if (endsAfter(write, this.#first)) {
+      if (isOtherStep) this.#second = this.#first;
+      this.#first = write;
+    } else if (isOtherStep && endsAfter(write, this.#second)) this.#second = write;
+  }
+
+  /** True if a write of another step covers the first key of this one. */
+  reaches({ step, from }: Write): boolean {
+    const other = step === this.#first?.step ? this.#second : this.#first;
+    return other !== null && goesBeyond(other, from);
+  }
+}
+
+function endsAfter(write: Write, other: Write | null): boolean {
+  return other === null || (other.to !== null && goesBeyond(write, other.to));
+}
+
+/** True if the write covers this key or a later one. */
+function goesBeyond({ to, isKey }: Write, key: Uint8Array): boolean {
+  const order = to === null ? 1 : compareBytes(to, key);
+  return order > 0 || (order === 0 && isKey);
+}

@@ -1,0 +1,84 @@
+import { ByteReader, ByteWriter, DecodeError } from '../lib/index.ts';
+import { possibleLimits, type RequestLimits } from './limits.ts';
+
+/*
+ * The commands of a member with raised limits (decision 0019). They follow the caller, if there is
+ * one. Only members write these bytes.
+ *
+ *   06, 00, limits, command                             runs a command under these limits
+ *   06, 01, id, offset, totalBytes, mayAdd, bytes       stages a part of a long command
+ *   06, 02, limits, id                                  runs the staged command
+ */
+
+/** First feature level that knows them. */
+export const RAISED_LEVEL = 3;
+
+/** No protobuf message begins with this byte: a field has a number above 0. */
+const RAISED = 6;
+const FIRST_TAG = 1 << 3;
+const KINDS = ['whole', 'part', 'staged'] as const;
+
+export interface CommandPart {
+  readonly type: 'part';
+  /** Random; the same in all parts of one attempt. */
+  readonly id: bigint;
+  /** Position of `bytes` in the command. */
+  readonly offset: number;
+  readonly totalBytes: number;
+  /** Whether the command may add data. A full leader refuses it by this. */
+  readonly mayAdd: boolean;
+  readonly bytes: Uint8Array;
+}
+
+export type RaisedCommand =
+  | { readonly type: 'whole'; readonly limits: RequestLimits; readonly command: Uint8Array }
+  | CommandPart
+  | { readonly type: 'staged'; readonly limits: RequestLimits; readonly id: bigint };
+
+/** Checks only the byte at `at`; the rest may be malformed. */
+export function isRaisedCommand(bytes: Uint8Array, at = 0): boolean {
+  return bytes[at] === RAISED;
+}
+
+/** False for the commands about users, alarms and members, which have limits of their own. */
+export function mayBeRaised(command: Uint8Array): boolean {
+  return (command[0] ?? 0) >= FIRST_TAG;
+}
+
+export function encodeRaisedCommand(raised: RaisedCommand): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(RAISED);
+  writer.u8(KINDS.indexOf(raised.type));
+  if (raised.type === 'part') {
+    writer.u64(raised.id);
+    writer.varint(raised.offset);
+    writer.varint(raised.totalBytes);
+    writer.bool(raised.mayAdd);
+    writer.raw(raised.bytes);
+  } else {
+    writer.varint(raised.limits.requestBytesMax);
+    writer.varint(raised.limits.txnOperationsMax);
+    if (raised.type === 'whole') writer.raw(raised.command);
+    else writer.u64(raised.id);
+  }
+  return writer.view();
+}
+
+/** Its bytes are views of the input. @throws DecodeError */
+export function decodeRaisedCommand(bytes: Uint8Array): RaisedCommand {
+  const reader = new ByteReader(bytes);
+  const type = reader.u8() === RAISED ? KINDS[reader.u8()] : undefined;
+  if (type === undefined) throw new DecodeError('no command with raised limits', 0);
+  if (type === 'part') {
+    const place = { id: reader.u64(), offset: reader.varint(), totalBytes: reader.varint() };
+    return { type, ...place, mayAdd: reader.bool(), bytes: reader.raw(reader.remaining) };
+  }
+  const limits = possibleLimits({
+    requestBytesMax: reader.varint(),
+    txnOperationsMax: reader.varint(),
+  });
+  if (type === 'whole') return { type, limits, command: reader.raw(reader.remaining) };
+  const id = reader.u64();
+  reader.end();
+  return { type, limits, id };
+}

@@ -1,0 +1,78 @@
+import { expect, test } from 'vitest';
+import {
+  decodeAnswer,
+  type ErrorCode,
+  encodeCommand,
+  errorAnswer,
+  HIGHEST_LIMITS,
+  type KvService,
+  type Operation,
+} from '../../api/index.ts';
+import { Pacer } from '../../io/index.ts';
+import { ManualClock } from '../../io/testing/manual-clock.ts';
+import { encodeClusterCommand } from '../../kv/index.ts';
+import { append, del, Harness, put, txn } from '../../kv/testing/harness.ts';
+import { rethrow } from '../../lib/index.ts';
+import { needsQuota } from '../upkeep/quota.ts';
+import { Stager } from './stager.ts';
+
+/** Three parts, and the command that runs them. */
+const LONG = append('key', 'x'.repeat(40));
+
+/** `faults` replace the answers to the first commands. All but OVERLOADED ones run anyway. */
+function rig({ level = 3, faults = [] as (ErrorCode | null)[] } = {}) {
+  const [kv, clock] = [new Harness(), new ManualClock()];
+  kv.applyBytes(encodeClusterCommand({ level, life: null, isProvisional: false }));
+  const sent: Uint8Array[] = [];
+  const execute: KvService['execute'] = (command, reply) => {
+    const code = faults[sent.push(command) - 1] ?? null;
+    const [answer] = code === 'OVERLOADED' ? [] : kv.applyBytes(command);
+    reply(code === null ? (answer as Uint8Array) : errorAnswer({ code, message: '' }));
+  };
+  const service = new Stager({
+    limits: HIGHEST_LIMITS,
+    clock,
+    random: { bytes: (length) => new Uint8Array(length) },
+    pacer: new Pacer(clock),
+    level: () => level,
+    onDefect: rethrow,
+    partBytes: 20,
+  }).around({ execute } as KvService);
+  const run = (operation: Operation) => {
+    const command = encodeCommand({ type: 'operation', session: null, operation });
+    return clock.until(
+      new Promise<Uint8Array>((resolve) => service.execute(command, resolve)).then(decodeAnswer),
+    );
+  };
+  return { kv, sent, run };
+}
+
+test('parts are sent again after a leader change or a refusal', async () => {
+  const { run } = rig({
+    faults: [null, 'LEADERSHIP_LOST', 'OVERLOADED', null, null, 'OVERLOADED'],
+  });
+  expect(await run(LONG)).toMatchObject({ type: 'append', valueBytes: 40 });
+});
+
+test('a staged command whose outcome is unknown is not sent again', async () => {
+  const { kv, run } = rig({ faults: [null, null, null, 'LEADERSHIP_LOST'] });
+  expect(await run(LONG)).toMatchObject({ code: 'LEADERSHIP_LOST' });
+  expect(kv.value('key')).toHaveLength(40);
+});
+
+test('the quota judges a command by its first part, and lets deletes pass', async () => {
+  const { sent, run } = rig();
+  for (const operation of [LONG, del('x'.repeat(20)), put('k', ''), del('k')]) await run(operation);
+  expect(sent.map((command) => Number(needsQuota(command))).join('')).toBe('100000010');
+});
+
+test('below level 3, only commands within the default limits enter the log', async () => {
+  const { sent, run } = rig({ level: 2 });
+  expect(await run(LONG)).toMatchObject({ type: 'append' });
+  const wide = txn(
+    [],
+    Array.from({ length: 129 }, (_, n) => put(`${n}`, '')),
+  );
+  expect(await run(wide)).toMatchObject({ message: expect.stringContaining('feature level 3') });
+  expect(sent).toHaveLength(1);
+});

@@ -1,0 +1,165 @@
+import {
+  areRaised,
+  DEFAULT_LIMITS,
+  decodeAnswer,
+  decodeCommandInSteps,
+  type ErrorCode,
+  encodeRaisedCommand,
+  errorAnswer,
+  isErrorAnswer,
+  isWithin,
+  type KvService,
+  mayAdd,
+  mayBeRaised,
+  RAISED_LEVEL,
+  type RaisedCommand,
+  type Reply,
+  type RequestLimits,
+  sizeOf,
+} from '../../api/index.ts';
+import type { Clock, Pace, Random } from '../../io/index.ts';
+import { ByteReader, briefConcat, DecodeError, EMPTY_BYTES, type Work } from '../../lib/index.ts';
+import { STAGING_LIMITS } from '../base/limits.ts';
+import { decoded } from '../upkeep/quota.ts';
+
+export interface StagerParts {
+  readonly limits: RequestLimits;
+  readonly clock: Clock;
+  readonly random: Pick<Random, 'bytes'>;
+  readonly pacer: Pace;
+  /** Feature level of the cluster, as far as this member knows. */
+  readonly level: () => number;
+  readonly onDefect: (error: unknown) => void;
+  /** Default: that of STAGING_LIMITS. */
+  readonly partBytes?: number;
+}
+
+const TOO_MANY = errorAnswer({
+  code: 'OVERLOADED',
+  message: 'too many large requests are waiting',
+});
+const TOO_NEW = errorAnswer({
+  code: 'OVERLOADED',
+  message:
+    `raised limits need feature level ${RAISED_LEVEL}: start and upgrade all members ` +
+    '(quorate status)',
+});
+const NOT_A_COMMAND = errorAnswer({ code: 'INVALID_ARGUMENT', message: 'not a command' });
+const INTERNAL = errorAnswer({ code: 'BAD_PEER', message: 'internal error' });
+
+/** A part may enter the log twice. A command is repeated only if it has certainly not run. */
+const PART_RETRIES: readonly ErrorCode[] = ['OVERLOADED', 'LEADERSHIP_LOST', 'REQUEST_TIMEOUT'];
+const COMMAND_RETRIES: readonly ErrorCode[] = ['OVERLOADED'];
+
+/**
+ * Gives each command this member's raised limits, and sends long ones in parts (decision 0019).
+ * One part is under way at a time, so other commands wait for at most one.
+ */
+export class Stager {
+  readonly #parts: StagerParts;
+  readonly #partBytes: number;
+  /** The beginning of each command that is sent whole. */
+  readonly #head: Uint8Array;
+  /** Resolves when the last long command has its answer. */
+  #last: Promise<void> = Promise.resolve();
+  #waitingBytes = 0;
+
+  constructor(parts: StagerParts) {
+    this.#parts = parts;
+    this.#partBytes = parts.partBytes ?? STAGING_LIMITS.partBytes;
+    this.#head = encodeRaisedCommand({ type: 'whole', limits: parts.limits, command: EMPTY_BYTES });
+  }
+
+  /** `service` must name the caller itself. With default limits it is returned as it is. */
+  around(service: KvService): KvService {
+    if (!areRaised(this.#parts.limits)) return service;
+    return {
+      execute: (command, reply) => this.#execute(service, command, reply),
+      read: (query, reply) => service.read(query, reply),
+      status: () => service.status(),
+    };
+  }
+
+  #execute(service: KvService, command: Uint8Array, reply: Reply): void {
+    const isKnown = this.#parts.level() >= RAISED_LEVEL;
+    if (!mayBeRaised(command) || (!isKnown && fitsDefaults(command)))
+      service.execute(command, reply);
+    else if (!isKnown || command.length > this.#partBytes) this.#enqueue(service, command, reply);
+    else service.execute(briefConcat(this.#head, command), reply);
+  }
+
+  #enqueue(service: KvService, command: Uint8Array, reply: Reply): void {
+    const { clock, onDefect } = this.#parts;
+    if (this.#waitingBytes + command.length > STAGING_LIMITS.waitingBytesMax)
+      return reply(TOO_MANY);
+    this.#waitingBytes += command.length;
+    const untilMs = clock.nowMs() + STAGING_LIMITS.levelWaitMs;
+    const run = async (): Promise<void> => {
+      let answer = INTERNAL;
+      try {
+        answer = (await this.#reachesLevel(untilMs))
+          ? await this.#stage(service, command)
+          : TOO_NEW;
+      } finally {
+        this.#waitingBytes -= command.length;
+        reply(answer);
+      }
+    };
+    this.#last = this.#last.then(run).catch(onDefect);
+  }
+
+  async #reachesLevel(untilMs: number): Promise<boolean> {
+    const { level, clock } = this.#parts;
+    while (level() < RAISED_LEVEL && clock.nowMs() < untilMs) await this.#pause();
+    return level() >= RAISED_LEVEL;
+  }
+
+  async #stage(service: KvService, command: Uint8Array): Promise<Uint8Array> {
+    const { limits, pacer, random } = this.#parts;
+    const adds = await pacer.run('urgent', mayAddData(command, limits));
+    if (adds === null) return NOT_A_COMMAND;
+    const id = new ByteReader(random.bytes(8)).u64();
+    const part = { type: 'part', id, totalBytes: command.length, mayAdd: adds } as const;
+    for (let offset = 0; offset < command.length; offset += this.#partBytes) {
+      const bytes = command.subarray(offset, offset + this.#partBytes);
+      const answer = await this.#send(service, { ...part, offset, bytes });
+      if (isErrorAnswer(answer)) return answer;
+    }
+    return await this.#send(service, { type: 'staged', limits, id });
+  }
+
+  async #send(service: KvService, raised: RaisedCommand): Promise<Uint8Array> {
+    const { clock } = this.#parts;
+    const retries = raised.type === 'part' ? PART_RETRIES : COMMAND_RETRIES;
+    const command = encodeRaisedCommand(raised);
+    const untilMs = clock.nowMs() + STAGING_LIMITS.patienceMs;
+    for (;;) {
+      const answer = await new Promise<Uint8Array>((resolve) => service.execute(command, resolve));
+      const error = isErrorAnswer(answer) ? decodeAnswer(answer) : null;
+      const mayRetry = error?.type === 'error' && retries.includes(error.code);
+      if (!mayRetry || clock.nowMs() >= untilMs) return answer;
+      await this.#pause();
+    }
+  }
+
+  #pause(): Promise<void> {
+    return new Promise((resolve) => this.#parts.clock.setTimer(STAGING_LIMITS.retryMs, resolve));
+  }
+}
+
+function fitsDefaults(bytes: Uint8Array): boolean {
+  const command = decoded(bytes);
+  if (command?.type !== 'operation') return command !== null;
+  return isWithin(sizeOf(command.operation), DEFAULT_LIMITS);
+}
+
+/** Null for a malformed command. */
+function* mayAddData(bytes: Uint8Array, limits: RequestLimits): Work<boolean | null> {
+  try {
+    const command = yield* decodeCommandInSteps(bytes, limits);
+    return command.type === 'operation' && mayAdd(command.operation);
+  } catch (error) {
+    if (error instanceof DecodeError) return null;
+    throw error;
+  }
+}
