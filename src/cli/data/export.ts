@@ -64,6 +64,9 @@ async function exportTo(given: string, file: string, flags: ExportFlags, host: H
   const [format, withTtl] = [formatOf(file, flags.format), flags.withTtl === true];
   if (format !== 'jsonl') expectFolder(given);
   if (format !== 'jsonl' && withTtl) throw usageError('--with-ttl: needs --format jsonl');
+  if (/\.(gz|zst|xz|bz2|zip)$/i.test(file)) {
+    throw usageError('export does not compress; use quorate export PREFIX | gzip > FILE');
+  }
   const past = await pastRevision(flags, host);
   const opening = { ...callOptions(flags, host), host, force: flags.force === true };
   const isOutput = file === '-' || file === '/dev/stdout';

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { type Clerk, KvError, type Step } from '../../client/index.ts';
+import { type Clerk, type Entry, KvError, type Step } from '../../client/index.ts';
 import { asError, equalBytes } from '../../lib/index.ts';
 import { batchesOf, inHalves } from '../../undo/index.ts';
 import { showProgress } from '../admin/snapshot-progress.ts';
@@ -16,6 +16,7 @@ import {
 } from '../formats/index.ts';
 import { Fault, type Row } from '../formats/row.ts';
 import type { Host } from '../host.ts';
+import { currentEntries } from './current.ts';
 import { openInput } from './input.ts';
 import { Report, unfinishedCode } from './report.ts';
 import { briefKey, counted } from './shown.ts';
@@ -127,7 +128,9 @@ async function importRows(job: Job, rows: AsyncIterable<Row>): Promise<Outcome> 
   let writing = Promise.resolve();
   try {
     for await (const batch of batchesOf(rows)) {
-      const changes = (await Promise.all(batch.map((row) => changeOf(job, row)))).flat();
+      const keys = batch.map(({ key }) => key);
+      const current = await currentEntries(clerk, keys, calls);
+      const changes = batch.flatMap((row, at) => changeOf(row, current[at] ?? null));
       await writing;
       if (outcome.failure !== null) break;
       outcome.unchanged += batch.length - changes.length;
@@ -145,8 +148,7 @@ async function importRows(job: Job, rows: AsyncIterable<Row>): Promise<Outcome> 
 }
 
 /** None if the key is as wanted. A running time to live is not restarted. */
-async function changeOf({ clerk, calls }: Job, row: Row): Promise<Change[]> {
-  const now = await clerk.getEntry(row.key, { ...calls, as: 'bytes' });
+function changeOf(row: Row, now: Entry<'bytes'> | null): Change[] {
   const isSame =
     now !== null &&
     (now.lease === undefined) === (row.ttlMs === null) &&

@@ -1,9 +1,11 @@
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
+import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
 import { API_LIMITS } from '../../api/index.ts';
 import { changeQuota } from '../../client/index.ts';
 import { TestHost } from '../testing/host.ts';
+import { currentEntries } from './current.ts';
 import { openCluster } from './testing/cluster.ts';
 
 const has = (words: string) => expect.stringContaining(words);
@@ -25,6 +27,7 @@ test('a file carries any bytes, the longest key and the largest value elsewhere'
   const path = `${directory}/a.jsonl`;
   expect((await from.quorate(`export '' ${path}`)).out).toBe('Exported 3 keys at revision 4.\n');
   expect((await from.quorate(`export '' ${path}`)).err).toContain('--force');
+  expect((await from.quorate(`export '' ${path}.gz`)).err).toContain('does not compress');
   expect(await to.quorate(`import ${path}`)).toMatchObject({ code: 0, err: '' });
   const rowsOf = async ({ quorate }: typeof to) =>
     (await quorate("export ''")).out.split('\n').slice(1);
@@ -94,4 +97,20 @@ test('an export into a closed pipe fails', async () => {
   const host = Object.assign(new TestHost(), { out: async () => false });
   const found = await (await openCluster()).quorate("export ''", host);
   expect(found).toMatchObject({ code: 1, err: has('was closed') });
+});
+
+test('an import finds the current values of its keys among other keys', async () => {
+  const { clerk } = await openCluster();
+  const stored = [...'bcdfi'];
+  await Promise.all(stored.map((key) => clerk.put(key, key)));
+  const calls = { timeoutMs: 30_000, signal: new AbortController().signal };
+  const all = [...'abcdefghij'];
+  const wanted = fc.oneof(fc.subarray(all), fc.shuffledSubarray(all));
+  const property = fc.asyncProperty(wanted, async (names) => {
+    const keys = names.map((name) => Buffer.from(name));
+    const found = await currentEntries(clerk, keys, calls);
+    const values = found.map((entry) => entry && String(Buffer.from(entry.value)));
+    expect(values).toEqual(names.map((name) => (stored.includes(name) ? name : null)));
+  });
+  await fc.assert(property, { numRuns: 50 });
 });

@@ -80,6 +80,10 @@ describe.each(NAMES)('%s', (format) => {
     );
   });
 
+  test('names a code fence that was copied with the text', async () => {
+    await expect(read(format, `\`\`\`\n${write(format, [])}`)).rejects.toThrow('code fence');
+  });
+
   test('reads a damaged file, or names one of its lines', async () => {
     const file = write(format, itemsOf(Object.entries({ a: "it's", 'b/c': '1\n2', 'b/d': 'x' })));
     const edit = fc.tuple(fc.nat(file.length), fc.nat(4), fc.oneof(TRICKY, TEXT, fc.uint8Array()));
@@ -161,6 +165,8 @@ test.each<[FormatName, string, string | Buffer]>([
   ['yaml', 'second document', 'a: 1\n---\nb: 1'],
   ['yaml', 'Tabs', 'a:\n\tb: 1'],
   ['yaml', 'no-break space', 'a:\n\u00a0\u00a0b: 1'],
+  ['yaml', 'no-break space', 'a:\n  b:\u00a01'],
+  ['yaml', 'no-break space', 'a: 1\nb:\u00a01\nc: 1'],
   ['yaml', 'tag', '\na: !secret b'],
   ['yaml', 'anchor without', '\npassword: &x7'],
   ['yaml', 'alias', 'a: &a\n  b: *a'],

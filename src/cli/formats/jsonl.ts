@@ -66,15 +66,15 @@ class Reading {
     this.#lastLine = line;
     if (fields.has('quorate_export')) {
       this.end();
-      if (fields.get('quorate_export') !== String(VERSION)) {
-        throw new Fault(line, 'is an export of a newer version; upgrade this command');
+      if (Number(fields.get('quorate_export')) !== VERSION) {
+        throw new Fault(line, `quorate_export is not ${VERSION}; a newer command may read it`);
       }
       this.#open = { prefix: bytesOf(fields, 'prefix', line), keys: 0 };
       return null;
     }
     if (!fields.has('exported_keys')) return this.#rowOf(fields, line);
     if (this.#open === null) throw new Fault(line, `the export lacks its first line; ${UNCHECKED}`);
-    if (fields.get('exported_keys') !== String(this.#open.keys)) {
+    if (Number(fields.get('exported_keys')) !== this.#open.keys) {
       const found = counted(this.#open.keys, 'key');
       throw new Fault(line, `this count differs from the ${found} above it; ${UNCHECKED}`);
     }

@@ -25,6 +25,9 @@ export async function* linesOf(chunks: Chunks): AsyncGenerator<string[]> {
     const lines = text.slice(0, text.length - held.length).split(LINE_END);
     const binary = lines.findIndex((each) => each.includes('\0'));
     if (binary >= 0) throw notText(line + binary);
+    if (line === 1 && unfinished === '' && text.startsWith('```')) {
+      throw new Fault(1, 'is a code fence of Markdown; remove the lines with ```');
+    }
     lines[0] = unfinished + lines[0];
     unfinished = lines.pop() ?? '';
     line += lines.length;

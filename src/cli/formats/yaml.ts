@@ -55,6 +55,9 @@ function parseYaml(text: string): Tree | null {
     const line = lineAt(first.pos[0]);
     if (first.code === 'RESOURCE_EXHAUSTION') throw tooDeep(line);
     if (first.code === 'MULTIPLE_DOCS') throw new Fault(line, 'begins a second document; keep one');
+    if (text.split('\n')[line - 1]?.includes('\u00a0')) {
+      throw new Fault(line, 'is not YAML, and has a no-break space; use a plain one');
+    }
     throw new Fault(line, `is not YAML: ${first.message.replace(/: .*/s, '').slice(0, 200)}`);
   } catch (error) {
     // The parser is recursive.
@@ -91,6 +94,9 @@ class Reading {
       const text = node.source;
       const isPlain = node.type === 'PLAIN' && node.tag?.endsWith(':str') !== true;
       if (isPlain) expectPlain(text, line);
+      if (isPlain && /^(-|\S+:)\u00a0/.test(text)) {
+        throw new Fault(line, 'has a no-break space after : or -; use a plain one, or quotes');
+      }
       if (isPlain && text === '' && node.anchor !== undefined) {
         throw new Fault(line, 'has an anchor without a value; quote text that begins with &');
       }
