@@ -134,7 +134,7 @@ describe('a bug ends only its call', () => {
 
   test('in a query, which changes nothing', async () => {
     const member = await testMember();
-    vi.spyOn(KvStateMachine.prototype, 'query').mockImplementation(bug);
+    vi.spyOn(KvStateMachine.prototype, 'queryBriefly').mockImplementation(bug);
     for (const serializable of [true, false]) {
       const outcome = await member.etcd().call(call.RANGE, { key: KEY, serializable });
       expect(outcome).toMatchObject({ code: 13 });
@@ -157,7 +157,7 @@ describe('a bug ends only its call', () => {
 describe('a member still stops', () => {
   test('at a bug in a command that it applies', async () => {
     const member = await testMember();
-    vi.spyOn(KvStateMachine.prototype, 'apply').mockImplementation(bug);
+    vi.spyOn(KvStateMachine.prototype, 'applyInSteps').mockImplementation(bug);
     await member.etcd().call(call.PUT, { key: KEY });
     expect((await member.server.stopped)?.message).toBe('planted');
   });
@@ -165,7 +165,7 @@ describe('a member still stops', () => {
   test.each([true, false])('at a damaged row that a call reads (%s)', async (serializable) => {
     const member = await testMember();
     const damage = new StoreError('CORRUPT', 'a row is damaged');
-    vi.spyOn(KvStateMachine.prototype, 'query').mockImplementation(() => {
+    vi.spyOn(KvStateMachine.prototype, 'queryBriefly').mockImplementation(() => {
       throw damage;
     });
     await member.etcd().call(call.RANGE, { key: KEY, serializable });
