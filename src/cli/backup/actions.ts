@@ -45,7 +45,7 @@ export async function run(archive: string, flags: RunFlags, host: Host): Promise
   const keys = (await readKeys(flags.recipientsFile ?? [], 'recipient')).concat(
     flags.recipient ?? [],
   );
-  const format = flags.writeOut === 'json' ? 'json' : 'pretty';
+  const format = flags.writeOut.startsWith('json') ? 'json' : 'pretty';
   const log = await processLog({ outputs: [{ fd: process.stderr.fd, format }], level: 'info' });
   const options = {
     ...(await membersOptions(flags, host)),
@@ -141,7 +141,7 @@ export async function snapshot(
   const { life, revision, time, stateHash } = state;
   const text = `${oneLine(file)}: revision ${revision}, time ${time.toISOString()}`;
   const value = { file, life, revision, time, state_hash: stateHash };
-  const line = flags.writeOut === 'json' ? JSON.stringify(value) : text;
+  const line = flags.writeOut.startsWith('json') ? JSON.stringify(value) : text;
   if (target.isStandardOutput) host.err(line);
   else await host.out(`${line}\n`);
 }
