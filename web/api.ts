@@ -36,8 +36,11 @@ export async function post(path: string, body: object, signal?: AbortSignal): Pr
 export async function call<Name extends keyof Calls>(
   name: Name,
   request: Parameters<Calls[Name]>[0],
+  timeoutMs = CALL_MS_MAX,
 ): Promise<ReturnType<Calls[Name]>> {
-  return await (await post(`dashboard/api/${name}`, request)).json();
+  return await (
+    await post(`dashboard/api/${name}`, request, AbortSignal.timeout(timeoutMs))
+  ).json();
 }
 
 /** Passes on each line of a stream. Resolves at its end, and rejects if it breaks or stalls. */

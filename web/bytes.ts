@@ -11,13 +11,47 @@ export type Format = 'Text' | 'JSON' | 'Bytes';
 const DECODER = new TextDecoder('utf-8', { ignoreBOM: true });
 const INVISIBLE = /[\p{C}\p{Zl}\p{Zp}\p{Default_Ignorable_Code_Point}\ufffd]/u;
 const INDENT_MAX = 20;
+const SAMPLE_BYTES = 256;
 
 export function fromBase64(text: string): Uint8Array<ArrayBuffer> {
-  return Uint8Array.from(atob(text), (character) => character.charCodeAt(0));
+  const characters = atob(text);
+  const bytes = new Uint8Array(characters.length);
+  for (let at = 0; at < bytes.length; at++) bytes[at] = characters.charCodeAt(at);
+  return bytes;
 }
 
 export function toBase64(bytes: Uint8Array): string {
   return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+}
+
+/** Moves a cut back to the start of a UTF-8 character. */
+export function boundary(bytes: Uint8Array, at: number): number {
+  const start = [at, at - 1, at - 2, at - 3].find((each) => ((bytes[each] ?? 0) & 0xc0) !== 0x80);
+  return Math.max(0, start ?? at);
+}
+
+/** The format that suits a value. */
+export function formatOf(bytes: Uint8Array): Format {
+  const start = bytes.subarray(0, boundary(bytes, SAMPLE_BYTES));
+  if (/^\s*[{[]/.test(DECODER.decode(start)) && formatted(bytes, 'JSON') !== null) return 'JSON';
+  const escapes = piecesOf(start, true).filter(({ isEscape }) => isEscape);
+  const hidden = escapes.reduce((sum, { text }) => sum + text.length / '\\x00'.length, 0);
+  return hidden > start.length / 3 ? 'Bytes' : 'Text';
+}
+
+export interface Token {
+  readonly kind: 'name' | 'string' | 'scalar' | 'punctuation';
+  readonly bytes: Uint8Array;
+}
+
+/** Splits indented JSON, or a start of it, for colors. The tokens add up to the same bytes. */
+export function tokensOf(json: Uint8Array): Token[] {
+  const text = DECODER.decode(json);
+  const found = text.matchAll(/("[^"\\]*(?:\\.[^"\\]*)*"?)|([\w.+-]+)|[^"\w.+-]+/g);
+  return Array.from(found, ({ 0: token, 1: string, 2: scalar, index }) => {
+    const quoted = text[index + token.length] === ':' ? 'name' : 'string';
+    return { kind: string ? quoted : scalar ? 'scalar' : 'punctuation', bytes: utf8(token) };
+  });
 }
 
 /** `hasLines` keeps line breaks and tabs. */

@@ -5,8 +5,8 @@ import { Alert, Button, fieldsOf, useAction } from './parts.tsx';
 
 export interface Preview {
   readonly shown: ComponentChildren;
-  /** Sends exactly the change that is shown. */
-  readonly apply: () => Promise<Done>;
+  /** Sends exactly the change that is shown. Null if there is nothing to change. */
+  readonly apply: (() => Promise<Done>) | null;
 }
 
 /** A change that the visitor has begun. It keeps the revision or term of that moment. */
@@ -14,7 +14,7 @@ export interface Change {
   readonly title: string;
   /** Without fields, the dialog starts at the preview. */
   readonly fields?: VNode;
-  readonly preview: (field: (name: string) => string) => Preview;
+  readonly preview: (field: (name: string) => string) => Preview | Promise<Preview>;
 }
 
 /** Every change passes this dialog: fields, preview, result. */
@@ -25,10 +25,13 @@ export function ChangeDialog(props: {
   const { title, fields, preview: previewOf } = props.change;
   const dialog = useRef<HTMLDialogElement>(null);
   const wasSent = useRef(false);
-  const [preview, setPreview] = useState(() => (fields ? null : previewOf(() => '')));
+  const [preview, setPreview] = useState<Preview | null>(null);
   const [done, setDone] = useState<Done | null>(null);
   const { run, error, isBusy } = useAction();
-  useLayoutEffect(() => dialog.current?.showModal(), []);
+  useLayoutEffect(() => {
+    dialog.current?.showModal();
+    if (!fields) run(async () => setPreview(await previewOf(() => '')));
+  }, []);
   // The focus moves to the text, so that a second Enter does not apply an unread preview.
   useLayoutEffect(() => {
     dialog.current?.querySelector<HTMLElement>(preview ? '.preview' : 'input, textarea')?.focus();
@@ -36,7 +39,8 @@ export function ChangeDialog(props: {
   const submit = (event: Event): void => {
     const field = fieldsOf(event);
     run(async () => {
-      if (preview === null) return setPreview(previewOf(field));
+      if (preview === null) return setPreview(await previewOf(field));
+      if (preview.apply === null) return;
       wasSent.current = true;
       setDone(await preview.apply());
     });
@@ -66,7 +70,7 @@ export function ChangeDialog(props: {
           {fields && preview && !done && (
             <Button onClick={() => run(async () => setPreview(null))}>Back</Button>
           )}
-          {!done && (
+          {!done && preview?.apply !== null && (
             <button type="submit" aria-disabled={isBusy}>
               {preview ? 'Apply' : 'Preview'}
             </button>

@@ -1,21 +1,29 @@
 import type { VNode } from 'preact';
-import type { ShownKey, Version } from '../src/dashboard/protocol.ts';
+import type { Base64, ShownKey, Version } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
-import { escaped, parseEscaped, toBase64 } from './bytes.ts';
+import { escaped, formatOf, formatted, fromBase64, parseEscaped, toBase64 } from './bytes.ts';
 import type { Change, Preview } from './change.tsx';
 import { Name } from './parts.tsx';
-import { Difference, fetchValue } from './value.tsx';
+import { undoKey } from './undo.tsx';
+import { Difference, fetchValue, isHuge } from './value.tsx';
 import { size } from './words.ts';
 
 /* The changes of a key. `newest` is the version on the page, which the member checks. */
 
-export function createKey(): Change {
+export function createKey(folder: Base64): Change {
   return {
     title: 'New key',
     fields: (
       <>
         <label>
-          Key <input name="key" spellcheck={false} autocapitalize="off" required />
+          Key{' '}
+          <input
+            name="key"
+            defaultValue={escaped(fromBase64(folder), false)}
+            spellcheck={false}
+            autocapitalize="off"
+            required
+          />
         </label>
         <ValueField text="" />
       </>
@@ -52,6 +60,7 @@ export async function appendToKey(newest: Version): Promise<Change> {
 }
 
 export async function restoreKey(newest: Version, old: Version): Promise<Change> {
+  if (isHuge(newest) || isHuge(old)) return undoKey(old.key, old.id.revision);
   const [before, after] = await Promise.all([fetchValue(newest), fetchValue(old)]);
   return {
     title: `Restore revision ${old.id.revision}`,
@@ -80,7 +89,10 @@ function putPreview({ key, revision }: ShownKey, before: Uint8Array, after: Uint
         <p>
           This writes <Name of={key} /> ({size(after.length)}), if it {condition}.
         </p>
-        <Difference before={before} after={after} format="Text" />
+        {formatOf(before) === 'JSON' && formatted(after, 'JSON') === null && (
+          <p class="alert warning">The old value is JSON, but the new one is not.</p>
+        )}
+        <Difference before={before} after={after} format={null} />
       </>
     ),
     apply: () => call('Put', { key, revision, value: toBase64(after) }),

@@ -1,6 +1,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import type { Base64, LeaseRow, LockRow, SessionRow, Version } from '../src/dashboard/protocol.ts';
+import type { Base64, LeaseRow, SessionRow, Version } from '../src/dashboard/protocol.ts';
+import { LOCKS } from './locks.tsx';
 import { Alert, Button, Card, type Column, KeyLink, Name, Search, Table } from './parts.tsx';
 import type { Known } from './stream.ts';
 import { idOf, ValueInRow } from './value.tsx';
@@ -17,7 +18,7 @@ const WORDS = {
   watch: ['Watch', 'Key prefix', 'Changes since you opened this view, newest first.'],
   leases: ['Leases', 'Key prefix', 'The keys of a lease are deleted when its time runs out.'],
   locks: [
-    'Locks and elections',
+    'Locks, elections and semaphores',
     'Name prefix',
     'Each holder has a larger fencing token than all earlier ones.',
   ],
@@ -70,26 +71,6 @@ const LEASES: readonly Column<LeaseRow>[] = [
   ['Time to live', ({ ttlMs }) => duration(ttlMs), 'figure'],
 ];
 
-const LOCKS: readonly Column<LockRow>[] = [
-  ['Name', ({ name }) => <Name of={name} />],
-  ['Kind', ({ queue }) => <span class="badge">{queue[0]?.bytes ? 'election' : 'lock'}</span>],
-  ['Holder', ({ queue: [holder] }) => holder && <Candidate key={holder.key} version={holder} />],
-  [
-    'Queue',
-    ({ queue, waiting }) => (
-      <ol>
-        {queue.slice(1).map((each) => (
-          <li key={each.key}>
-            <Candidate version={each} />
-          </li>
-        ))}
-        <li class="note">{count(waiting)} waiting</li>
-      </ol>
-    ),
-  ],
-  ['Fencing token', ({ queue }) => queue[0]?.token, 'figure'],
-];
-
 const SESSIONS: readonly Column<SessionRow>[] = [
   ['Name', ({ name }) => (name === null ? <small>anonymous</small> : <Name of={name} />)],
   ['Id', ({ id }) => <code>{Number.parseInt(id, 16)}</code>],
@@ -107,15 +88,6 @@ const SESSIONS: readonly Column<SessionRow>[] = [
     'figure',
   ],
 ];
-
-function Candidate({ version }: { version: Version }): VNode {
-  return (
-    <>
-      <KeyLink of={version.key} /> <ValueInRow version={version} />
-      {version.lease === null && <span class="badge warning">never expires</span>}
-    </>
-  );
-}
 
 type LiveTab = keyof typeof WORDS;
 
@@ -153,8 +125,8 @@ export function Live(props: {
           <code>quorate watch</code>.
         </p>
       )}
-      {known.refusal ? <Alert text={known.refusal} /> : tableOf(tab, known)}
-      {known.locks?.hasMore && <p class="note">There are more: search for a longer prefix.</p>}
+      {known.refusal ? <Alert text={known.refusal} /> : tableOf(tab, known, key)}
+      {known.locks?.hasMore && <p class="note">There may be more: search for a longer prefix.</p>}
       <div class="tools">
         {pages.length > 0 && (
           <Button onClick={() => show({ key, pages: pages.slice(0, -1) })}>Previous page</Button>
@@ -167,8 +139,13 @@ export function Live(props: {
   );
 }
 
-function tableOf(tab: LiveTab, { watch, leases, locks, sessions }: Known): VNode {
-  const common = { label: WORDS[tab][0], empty: `No ${tab} that you may see.` };
+function tableOf(
+  tab: LiveTab,
+  { watch, leases, locks, sessions, viewer }: Known,
+  prefix: Base64,
+): VNode {
+  const which = `${prefix && ' with this prefix'}${viewer?.isRoot ? '' : ' that you may see'}`;
+  const common = { label: WORDS[tab][0], empty: `No ${tab}${which}.` };
   switch (tab) {
     case 'watch':
       return (

@@ -12,7 +12,8 @@ import { Health } from './health.tsx';
 import { Keys } from './keys.tsx';
 import { type Filter, Live } from './live.tsx';
 import { Members } from './members.tsx';
-import { Alert, Button, Card, fieldsOf, nameOf, Switches, useAction } from './parts.tsx';
+import { Alert, Button, Card, fieldsOf, nameOf, Switches, useAction, Visit } from './parts.tsx';
+import type { Chosen } from './paths.tsx';
 import { useStream } from './stream.ts';
 
 const TABS = {
@@ -29,19 +30,20 @@ type Tab = keyof typeof TABS;
 
 interface Place extends Filter {
   readonly tab: Tab;
-  /** The key that is open. */
-  readonly chosen: string | null;
+  readonly chosen: Chosen;
 }
 
-/** The address is `#TAB` or `#keys:BASE64`. */
+/** The address is `#TAB`, `#keys:BASE64` or `#keys:BASE64:folder`. */
 function placeInAddress(): Place {
-  const [tab = '', key = ''] = location.hash.slice(1).split(':');
+  const [tab = '', key = '', kind] = location.hash.slice(1).split(':');
   const isKey = /^[A-Za-z\d+/]+={0,2}$/.test(key) && key.length % 4 === 0;
   const known = Object.hasOwn(TABS, tab) ? (tab as Tab) : 'members';
-  return { tab: known, chosen: isKey ? key : null, key: '', pages: [] };
+  const chosen = { key: isKey ? key : '', isFolder: !isKey || kind === 'folder' };
+  return { tab: known, chosen, key: '', pages: [] };
 }
 
-function viewOf({ tab: type, key, pages }: Place): View {
+function viewOf({ tab: type, key, pages, chosen }: Place): View {
+  if (type === 'keys' && !chosen.isFolder) return { type: 'key', key: chosen.key };
   if (type === 'members' || type === 'keys') return { type: 'cluster' };
   if (type === 'activity') return { type, afterMs: {} };
   if (type === 'watch') return { type, key, from: null };
@@ -73,7 +75,7 @@ function App(): VNode {
   const content = (): VNode | null => {
     if (cluster === undefined) return null;
     if (tab === 'members') return <Members cluster={cluster} known={known} />;
-    if (tab === 'keys') return <Keys chosen={place.chosen} />;
+    if (tab === 'keys') return <Keys chosen={place.chosen} now={known.key} />;
     if (tab === 'activity') return <Activity cluster={cluster} activity={known.activity} />;
     const onFilter = (filter: Filter): void => setPlace({ ...place, ...filter });
     return <Live key={tab} tab={tab} known={known} filter={place} onFilter={onFilter} />;
@@ -99,7 +101,9 @@ function App(): VNode {
       <main class={known.link} data-demo={known.isDemo}>
         <Health known={known} />
         {known.isDemo && cluster && <Demo cluster={cluster} />}
-        {content()}
+        <Visit.Provider value={{ nowMs: cluster?.atMs ?? 0, isRoot: viewer?.isRoot === true }}>
+          {content()}
+        </Visit.Provider>
       </main>
       <footer>
         <a href="dashboard/licenses.txt">Licenses</a>

@@ -6,7 +6,7 @@ import { type Change, ChangeDialog } from './change.tsx';
 import { Button, Card, type Column, Switches, Table } from './parts.tsx';
 import type { Known } from './stream.ts';
 import { Timeline } from './timeline.tsx';
-import { count, duration, size } from './words.ts';
+import { ago, count, duration, size } from './words.ts';
 
 const TONES: Readonly<Record<MemberRow['role'], string>> = {
   leader: 'accent',
@@ -40,12 +40,6 @@ const COLUMNS: readonly Column<MemberRow>[] = [
 export function Members({ cluster, known }: { cluster: Cluster; known: Known }): VNode {
   const mayEdit = useContext(Switches).isEditing && known.viewer?.isRoot === true;
   const [change, begin] = useState<Change | null>(null);
-  const totals = {
-    Keys: count(cluster.keys),
-    Revision: count(cluster.revision),
-    Sessions: count(cluster.sessions),
-    'State size': size(cluster.stateBytes),
-  };
   const actions = (member: MemberRow): VNode => (
     <div class="tools">
       <Button label={`Replace ${member.name}`} onClick={() => begin(addMember(cluster, member))}>
@@ -63,14 +57,7 @@ export function Members({ cluster, known }: { cluster: Cluster; known: Known }):
   );
   return (
     <>
-      <dl class="totals">
-        {Object.entries(totals).map(([title, text]) => (
-          <div key={title} class="card">
-            <dt>{title}</dt>
-            <dd>{text}</dd>
-          </div>
-        ))}
-      </dl>
+      <Totals cluster={cluster} />
       <Card
         title="Members"
         tools={
@@ -88,6 +75,55 @@ export function Members({ cluster, known }: { cluster: Cluster; known: Known }):
       <Timeline cluster={cluster} events={known.timeline ?? []} />
       {change && <ChangeDialog change={change} onClose={() => begin(null)} />}
     </>
+  );
+}
+
+/** From this share of the quota on, `quorate doctor` warns too. */
+const FULL_SHARE = 0.8;
+
+function Totals({ cluster }: { cluster: Cluster }): VNode {
+  const { stateBytes, quotaBytes, backup } = cluster;
+  const share = stateBytes / (quotaBytes ?? Number.POSITIVE_INFINITY);
+  const percent = share < 0.01 ? 'under 1' : Math.floor(100 * share);
+  return (
+    <dl class="totals">
+      <div class="card">
+        <dt>Keys</dt>
+        <dd>
+          {count(cluster.keys)} <small>at revision {count(cluster.revision)}</small>
+        </dd>
+      </div>
+      <div class="card">
+        <dt>Sessions</dt>
+        <dd>{count(cluster.sessions)}</dd>
+      </div>
+      <div class={share > FULL_SHARE ? 'card warning' : 'card'}>
+        <dt>State size</dt>
+        <dd>
+          {size(stateBytes)}
+          <small>
+            {quotaBytes === null ? 'no quota' : `${percent} % of the ${size(quotaBytes)} quota`}
+          </small>
+          {quotaBytes !== null && <progress aria-label="Used quota" value={share} />}
+        </dd>
+      </div>
+      <div class={backup?.isStopped ? 'card critical' : 'card'}>
+        <dt>Continuous backup</dt>
+        {backup === null ? (
+          <dd>
+            none{' '}
+            <small>
+              start <code>quorate backup run</code>
+            </small>
+          </dd>
+        ) : (
+          <dd>
+            {ago(backup.ageMs)}{' '}
+            <small>{backup.isStopped ? 'it has stopped' : 'all earlier writes are saved'}</small>
+          </dd>
+        )}
+      </div>
+    </dl>
   );
 }
 

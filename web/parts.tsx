@@ -1,13 +1,16 @@
 import { type ComponentChildren, createContext, type VNode } from 'preact';
-import { useEffect, useMemo, useState } from 'preact/hooks';
-import type { Base64, Cluster } from '../src/dashboard/protocol.ts';
-import { fromBase64, parseEscaped, piecesOf, toBase64 } from './bytes.ts';
-import { sentence } from './words.ts';
+import { useContext, useEffect, useMemo, useState } from 'preact/hooks';
+import type { Base64, Cluster, Moment } from '../src/dashboard/protocol.ts';
+import { boundary, fromBase64, parseEscaped, piecesOf, toBase64 } from './bytes.ts';
+import { ago, duration, sentence, size, time } from './words.ts';
 
 /* Parts that several views use. */
 
 /** The visitor's two switches. Both are off after every load. */
 export const Switches = createContext({ showsValues: false, isEditing: false });
+
+/** The member's clock at its last update, and whether the visitor may see everything. */
+export const Visit = createContext({ nowMs: 0, isRoot: false });
 
 interface Parent {
   readonly children?: ComponentChildren;
@@ -76,8 +79,64 @@ export function Literal(props: { bytes: Uint8Array; hasLines?: boolean }): VNode
   );
 }
 
-export function Name({ of }: { of: Base64 }): VNode {
-  return <Literal bytes={fromBase64(of)} />;
+/** Bytes that are shown of each end of a long name. */
+const NAME_END_BYTES = 80;
+
+/** True if `Name` may omit the middle. */
+export function isLong(name: Base64): boolean {
+  return atob(name).length > 3 * NAME_END_BYTES;
+}
+
+/** A name without its prefix `after`, unless nothing would remain. */
+export function Name({ of, after = '' }: { of: Base64; after?: Base64 | undefined }): VNode {
+  return useMemo(() => {
+    const bytes = fromBase64(of).subarray(of === after ? 0 : atob(after).length);
+    if (bytes.length <= 3 * NAME_END_BYTES) return <Literal bytes={bytes} />;
+    const [head, tail] = [
+      boundary(bytes, NAME_END_BYTES),
+      boundary(bytes, bytes.length - NAME_END_BYTES),
+    ];
+    return (
+      <span>
+        <Literal bytes={bytes.subarray(0, head)} />
+        <span class="badge">… {size(tail - head)} …</span>
+        <Literal bytes={bytes.subarray(tail)} />
+      </span>
+    );
+  }, [of, after]);
+}
+
+/** A less certain time is marked as such. */
+const EXACT_MS = 5_000;
+
+/** The time of a revision, as its age alone or together with the time of day. */
+export function When({
+  at,
+  as = 'age',
+}: {
+  at: Moment | null;
+  as?: 'age' | 'full' | 'since';
+}): VNode {
+  const { nowMs } = useContext(Visit);
+  if (at === null) return <span title="This member does not know the time.">–</span>;
+  const { atMs, withinMs } = at;
+  // A member that was down knows only that the revision existed when it returned.
+  const isBound = withinMs === null || withinMs > Math.max(EXACT_MS, (nowMs - atMs) / 10);
+  const doubt = isBound ? 'before ' : withinMs > EXACT_MS ? 'about ' : '';
+  const age = `${isBound ? 'over ' : ''}${ago(nowMs - atMs)}`;
+  const clock = doubt + time(atMs);
+  const texts = {
+    age,
+    full: `${age} · ${clock}`,
+    since: `since ${clock} (${age.replace(' ago', '')})`,
+  };
+  const title =
+    doubt === 'about ' ? `${time(atMs)}, or up to ${duration(withinMs)} earlier` : clock;
+  return (
+    <time dateTime={new Date(atMs).toISOString()} title={title}>
+      {texts[as]}
+    </time>
+  );
 }
 
 export function KeyLink({ of }: { of: Base64 }): VNode {
@@ -196,7 +255,10 @@ export function useAction(): Action {
 export function fieldsOf(event: Event): (name: string) => string {
   event.preventDefault();
   const { elements } = event.currentTarget as HTMLFormElement;
-  return (name) => (elements.namedItem(name) as HTMLInputElement).value;
+  return (name) => {
+    const { type, checked, value } = elements.namedItem(name) as HTMLInputElement;
+    return type === 'checkbox' && !checked ? '' : value;
+  };
 }
 
 /** The id itself if the member has left. */

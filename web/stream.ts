@@ -22,7 +22,7 @@ export function useStream(view: View): Known {
   const wanted = JSON.stringify(view);
   useEffect(() => {
     const left = new AbortController();
-    update(({ watch, leases, sessions, locks, activity, refusal, ...kept }) => kept);
+    update(({ key, watch, leases, sessions, locks, activity, refusal, ...kept }) => kept);
     void follow(JSON.parse(wanted), left.signal, update);
     return () => left.abort();
   }, [wanted]);

@@ -3,35 +3,91 @@ import type { VNode } from 'preact';
 import { useContext, useMemo, useState } from 'preact/hooks';
 import type { Version } from '../src/dashboard/protocol.ts';
 import { call } from './api.ts';
-import { type Format, formatted, fromBase64, toBase64 } from './bytes.ts';
+import {
+  boundary,
+  type Format,
+  formatOf,
+  formatted,
+  fromBase64,
+  type Token,
+  toBase64,
+  tokensOf,
+} from './bytes.ts';
 import { Alert, Button, Literal, Switches, useLoaded } from './parts.tsx';
 import { size } from './words.ts';
 
 /** More would make the page slow, so the rest waits for a click. */
 const SHOWN_BYTES = 20_000;
 const SHOWN_IN_ROW_BYTES = 200;
+const WHOLE_BYTES_MAX = 1.5 * 1024 * 1024;
 const CONTEXT_LINES = 3;
 const DIFF_MS_MAX = 500;
 
-/** Empty for a deletion, or if there is no version. */
-export async function fetchValue(version: Version | undefined): Promise<Uint8Array> {
-  if (!version?.bytes) return new Uint8Array(0);
-  return fromBase64((await call('Value', { key: version.key, id: version.id })).value);
+type Stored = Pick<Version, 'key' | 'id'>;
+
+async function fetchPiece({ key, id }: Stored, offset: number, length: number) {
+  const { value, bytes } = await call('Value', { key, id, offset, length });
+  return { piece: fromBase64(value), bytes };
 }
 
-export function idOf({ id }: Version): string {
+/** The page neither edits nor compares such a value, and shows only its start. */
+export function isHuge(version: Version | undefined): boolean {
+  return (version?.bytes ?? 0) > WHOLE_BYTES_MAX;
+}
+
+/** Empty for a deletion, or if there is no version. @throws Error for a huge value. */
+export async function fetchValue(version: Version | undefined): Promise<Uint8Array> {
+  if (!version?.bytes) return new Uint8Array(0);
+  if (!isHuge(version)) return (await fetchPiece(version, 0, version.bytes)).piece;
+  const limit = `the page edits and compares at most ${size(WHOLE_BYTES_MAX)}`;
+  throw new Error(`the value has ${size(version.bytes)}; ${limit}`);
+}
+
+export async function fetchShown(version: Version): Promise<Uint8Array> {
+  if (!isHuge(version)) return await fetchValue(version);
+  const { piece } = await fetchPiece(version, 0, SHOWN_BYTES + 1);
+  return piece.subarray(0, boundary(piece, SHOWN_BYTES));
+}
+
+/** Saves a value of any size as a file. */
+export async function download(version: Version): Promise<void> {
+  const pieces: Blob[] = [];
+  for (let offset = 0; offset < (version.bytes ?? 0); offset += WHOLE_BYTES_MAX) {
+    pieces.push(new Blob([(await fetchPiece(version, offset, WHOLE_BYTES_MAX)).piece]));
+  }
+  const link = document.createElement('a');
+  link.href = URL.createObjectURL(new Blob(pieces, { type: 'application/octet-stream' }));
+  link.download = atob(version.key)
+    .slice(-100)
+    .replace(/[^\w.-]+/g, '-');
+  link.click();
+  URL.revokeObjectURL(link.href);
+}
+
+export function idOf({ id }: Stored): string {
   return `${id.revision}.${id.sub}`;
 }
 
-function Clipped({ bytes, max = SHOWN_BYTES }: { bytes: Uint8Array; max?: number }): VNode {
+function Clipped({ bytes, isJson = false }: { bytes: Uint8Array; isJson?: boolean }): VNode {
   const [isWhole, setWhole] = useState(false);
-  const shown = useMemo(() => (isWhole ? bytes : bytes.subarray(0, max)), [bytes, isWhole, max]);
-  return (
-    <>
-      <Literal bytes={shown} hasLines />
-      {shown.length < bytes.length && <Button onClick={() => setWhole(true)}>Show the rest</Button>}
-    </>
-  );
+  return useMemo(() => {
+    const end = boundary(bytes, SHOWN_BYTES);
+    const [start, rest] = [bytes.subarray(0, end), bytes.subarray(end)];
+    const colored = (token: Token): VNode => (
+      <span class={token.kind}>
+        <Literal bytes={token.bytes} hasLines />
+      </span>
+    );
+    return (
+      <>
+        {isJson ? tokensOf(start).map(colored) : <Literal bytes={start} hasLines />}
+        {isWhole && <Literal bytes={rest} hasLines />}
+        {!isWhole && rest.length > 0 && (
+          <Button onClick={() => setWhole(true)}>Show the rest</Button>
+        )}
+      </>
+    );
+  }, [bytes, isJson, isWhole]);
 }
 
 export function Value({ bytes, format }: { bytes: Uint8Array; format: Format }): VNode {
@@ -39,32 +95,40 @@ export function Value({ bytes, format }: { bytes: Uint8Array; format: Format }):
   if (bytes.length === 0) return <p class="note">The value is empty.</p>;
   return (
     <>
-      {shown === null && <p class="note">The value is not JSON, so it is shown as text.</p>}
+      {shown === null && <p class="note">This is not complete JSON, so it is shown as text.</p>}
       <pre class="value">
-        <Clipped bytes={shown ?? bytes} />
+        <Clipped bytes={shown ?? bytes} isJson={format === 'JSON' && shown !== null} />
       </pre>
     </>
   );
 }
 
-/** A value in a table. A large one needs a click, even if all values are shown. */
+/** The start of a value, for a table. */
+export function Excerpt({ of }: { of: Stored }): VNode {
+  const { value, error } = useLoaded(idOf(of), () => fetchPiece(of, 0, SHOWN_IN_ROW_BYTES + 1));
+  if (value === undefined) return <Alert text={error} />;
+  const { piece, bytes } = value;
+  return (
+    <>
+      <Literal bytes={piece.subarray(0, boundary(piece, SHOWN_IN_ROW_BYTES))} hasLines />
+      {bytes > SHOWN_IN_ROW_BYTES && <small class="whole"> … of {size(bytes)}</small>}
+    </>
+  );
+}
+
 export function ValueInRow({ version }: { version: Version }): VNode | null {
   const [isAsked, ask] = useState(false);
   const { showsValues } = useContext(Switches);
-  const isShown = isAsked || (showsValues && (version.bytes ?? 0) <= SHOWN_BYTES);
-  const { value, error } = useLoaded(`${idOf(version)} ${isShown}`, () =>
-    fetchValue(isShown ? version : undefined),
-  );
   if (!version.bytes) return null;
-  if (!isShown)
-    return <Button onClick={() => ask(true)}>Show value ({size(version.bytes)})</Button>;
-  return value ? <Clipped bytes={value} max={SHOWN_IN_ROW_BYTES} /> : <Alert text={error} />;
+  if (isAsked || (showsValues && !isHuge(version))) return <Excerpt of={version} />;
+  return <Button onClick={() => ask(true)}>Show value ({size(version.bytes)})</Button>;
 }
 
 interface Compared {
   readonly before: Uint8Array;
   readonly after: Uint8Array;
-  readonly format: Format;
+  /** Null: the one that suits the values. */
+  readonly format: Format | null;
 }
 
 export function Difference({ before, after, format }: Compared): VNode {
@@ -72,7 +136,8 @@ export function Difference({ before, after, format }: Compared): VNode {
 }
 
 /** Compares lines of bytes, so that values that are not text work too. */
-function differenceOf({ before, after, format }: Compared): VNode {
+function differenceOf({ before, after, format: chosen }: Compared): VNode {
+  const format = chosen ?? formatOf(after.length > 0 ? after : before);
   const linesOf = (bytes: Uint8Array): string[] =>
     bytes.length === 0 ? [] : atob(toBase64(formatted(bytes, format) ?? bytes)).split('\n');
   const [old, now] = [linesOf(before), linesOf(after)];
@@ -80,8 +145,11 @@ function differenceOf({ before, after, format }: Compared): VNode {
     { value: old, added: false, removed: true },
     { value: now, added: true, removed: false },
   ];
-  if (!parts.some(({ added, removed }) => added || removed))
+  if (!parts.some(({ added, removed }) => added || removed)) {
+    // Indenting hides a change of white space.
+    if (format === 'JSON') return differenceOf({ before, after, format: 'Text' });
     return <p class="note">No line differs.</p>;
+  }
   const text = (lines: string[]): VNode => (
     <Clipped bytes={fromBase64(btoa(`${lines.join('\n')}\n`))} />
   );

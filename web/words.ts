@@ -4,6 +4,10 @@ export function count(value: number | null): string {
   return value?.toLocaleString('en', { maximumFractionDigits: value < 10 ? 1 : 0 }) ?? '–';
 }
 
+export function keyCount(keys: number): string {
+  return `${count(keys)} ${keys === 1 ? 'key' : 'keys'}`;
+}
+
 export function size(bytes: number | null): string {
   if (bytes === null) return '–';
   const power = Math.min(4, Math.floor(Math.log2(Math.max(1, bytes)) / 10));

@@ -63,6 +63,7 @@ export {
   type Outcome,
   type Retry,
 } from './errors.ts';
+export { decodeHolder, encodeHolder } from './holder.ts';
 export * from './key-history.ts';
 export {
   isInside,

@@ -1,5 +1,5 @@
 import { KvError, type MemberStatus } from '../api/index.ts';
-import { systemClock, systemRandom } from '../io/index.ts';
+import { processName, systemClock, systemRandom } from '../io/index.ts';
 import { EMPTY_BYTES } from '../lib/index.ts';
 import {
   type AtomicOptions,
@@ -25,7 +25,7 @@ import {
 } from './coordination/election.ts';
 import { type FollowOptions, LiveMap } from './coordination/follow.ts';
 import { type GrantOptions, holdLease, type Lease, Leases } from './coordination/lease.ts';
-import { acquireLock, Lock, type LockOptions } from './coordination/lock.ts';
+import { acquireLock, type Lock, type LockOptions, takeLock } from './coordination/lock.ts';
 import { openWatch, WATCH_NAMES, type Watch, type WatchOptions } from './coordination/watch.ts';
 import { ClerkCore, type ClerkIo, type Core } from './core.ts';
 import type { ClerkEvents } from './events.ts';
@@ -103,7 +103,7 @@ export class Clerk<D extends ValueAs = 'text'> {
       options.store === 'etcd'
         ? (await import('./on-etcd/index.ts')).etcdChannels({ ...system, dial, login })
         : grpcChannels(systemClock, dial, login);
-    return await createClerk(options, { ...system, channels });
+    return await createClerk(options, { ...system, channels, holder: processName() });
   }
 
   /**
@@ -344,14 +344,14 @@ export class Clerk<D extends ValueAs = 'text'> {
    * @throws KvError LEASE_LOST if the lease ends; CANCELLED_* if the signal aborts.
    */
   async lock(name: string, options: LockOptions = {}): Promise<Lock> {
-    screenOf('lock', options, ENTER_NAMES, RISKY.expiry);
+    screenOf('lock', options, { ...ENTER_NAMES, holder: true }, RISKY.expiry);
     return await acquireLock(this.#candidate, name, options);
   }
 
   /** Takes a lock if nobody holds it or waits for it; null otherwise. */
   async tryLock(name: string, options: LockOptions & CallOptions = {}): Promise<Lock | null> {
-    refuseOf('tryLock', options, { ...ENTER_NAMES, ...CALL_NAMES });
-    return await Lock.take(this.#candidate.clerk, name, options);
+    refuseOf('tryLock', options, { ...ENTER_NAMES, ...CALL_NAMES, holder: true });
+    return await takeLock(this.#candidate, name, options);
   }
 
   /**

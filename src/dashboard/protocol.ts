@@ -9,11 +9,22 @@ export type Base64 = string;
 /** The methods with one answer. `Follow` takes a `View` and answers with lines of `News`. */
 export interface Calls {
   List(request: { key: Base64; from: Base64 }): Listing;
+  Folders(request: TreePage): Rows<FolderRow>;
+  Keys(request: TreePage): Rows<KeyRow>;
+  Count(request: TreePage): Count;
+  Deletions(request: { key: Base64 }): Deletions;
   History(request: { key: Base64; from: ChangeId | null }): KeyHistory;
-  Value(request: { key: Base64; id: ChangeId }): { readonly value: Base64 };
+  Value(request: {
+    key: Base64;
+    id: ChangeId;
+    offset: number | null;
+    length: number | null;
+  }): Piece;
   Put(request: ShownKey & { value: Base64 }): Done;
   Append(request: ShownKey & { value: Base64 }): Done;
   Delete(request: ShownKey): Done;
+  PlanUndo(request: UndoWish & { revision: number | null; ageMs: number | null }): UndoPreview;
+  Undo(request: UndoWish & { revision: number; plannedRevision: number }): Done;
   MoveLeader(request: { member: string; term: number }): Done;
   AddMember(request: NewMember): Done;
 }
@@ -22,6 +33,31 @@ export interface ShownKey {
   readonly key: Base64;
   /** The key's revision in the preview; 0 if the key did not exist. */
   readonly revision: number;
+}
+
+/** The keys that return to a revision. */
+export interface UndoWish {
+  /** `deletion`: only the keys of the folder that the following revision deleted. */
+  readonly type: 'key' | 'folder' | 'deletion';
+  readonly key: Base64;
+  readonly deletesNew: boolean;
+}
+
+export interface UndoPreview {
+  readonly revision: number;
+  readonly at: Moment | null;
+  readonly plannedRevision: number;
+  readonly counts: Readonly<Record<UndoRow['action'], number>>;
+  readonly transactions: number;
+  /** The first keys that change, and the first that stay. */
+  readonly rows: readonly UndoRow[];
+}
+
+export interface UndoRow {
+  readonly key: Base64;
+  readonly action: 'restore' | 'revert' | 'delete' | 'keep' | 'skip';
+  /** Size of the old value; null for a new key. */
+  readonly bytes: number | null;
 }
 
 export interface NewMember {
@@ -40,7 +76,75 @@ export interface Failure {
   readonly error: string;
 }
 
-/** One level of the key tree. A folder is a prefix that ends with `/`. */
+/** The existing or the deleted keys with the prefix `key`, starting at `from`. */
+export interface TreePage {
+  readonly key: Base64;
+  readonly from: Base64;
+  readonly isDeleted: boolean;
+}
+
+/** A prefix that ends with `/`, or one of several keys that ends with `:`. */
+export interface FolderRow {
+  readonly key: Base64;
+  /** Readable keys at any depth. With `hasMore`, counting stopped here. */
+  readonly count: number;
+  readonly hasMore: boolean;
+}
+
+/** A key and its last change. */
+export interface KeyRow {
+  readonly key: Base64;
+  readonly id: ChangeId;
+  readonly at: Moment | null;
+  readonly life: Life | null;
+}
+
+export interface Count {
+  readonly count: number;
+  /** The first key that is not counted. */
+  readonly next: Base64 | null;
+}
+
+export interface Deletions {
+  /** Newest first. */
+  readonly rows: readonly Deletion[];
+  /** There are more deleted keys than one search reads. */
+  readonly isPartial: boolean;
+}
+
+/** The keys that one revision deleted, and that are still missing. */
+export interface Deletion extends FolderRow {
+  /** False if `key` is the only key. */
+  readonly isFolder: boolean;
+  readonly revision: number;
+  readonly at: Moment | null;
+}
+
+/** A revision was written by `atMs`, and at most `withinMs` earlier. Null: any time earlier. */
+export interface Moment {
+  readonly atMs: number;
+  readonly withinMs: number | null;
+}
+
+/** A lease's time to live, and the rest of it. */
+export interface Life {
+  readonly ttlMs: number;
+  readonly remainingMs: number;
+}
+
+export interface KeyNow {
+  /** Of the last change; null if the history has none. */
+  readonly revision: number | null;
+  readonly life: Life | null;
+}
+
+export interface Piece {
+  readonly value: Base64;
+  /** Size of the whole value. */
+  readonly bytes: number;
+}
+
+/** Folders and keys in one order, split only at `/`. The page of version 0.1 asks for it. */
 export interface Listing {
   readonly entries: readonly { readonly key: Base64; readonly isFolder: boolean }[];
   readonly next: Base64 | null;
@@ -58,6 +162,7 @@ export interface Version {
   /** Size of the value; null for a deletion. */
   readonly bytes: number | null;
   readonly lease: string | null;
+  readonly at: Moment | null;
 }
 
 export interface KeyHistory {
@@ -69,11 +174,11 @@ export interface KeyHistory {
   readonly mayWrite: boolean;
 }
 
-/** The data that a viewer follows besides the cluster. `key` is a prefix. */
+/** The data that a viewer follows besides the cluster. `key` is a prefix, except for 'key'. */
 export type View =
   | { readonly type: 'cluster' }
   | { readonly type: 'watch'; readonly key: Base64; readonly from: ChangeId | null }
-  | { readonly type: 'locks'; readonly key: Base64 }
+  | { readonly type: 'locks' | 'key'; readonly key: Base64 }
   | { readonly type: 'leases' | 'sessions'; readonly key: Base64; readonly from: string }
   /** The time of the newest point that the viewer has, by member. */
   | { readonly type: 'activity'; readonly afterMs: Readonly<Record<string, number>> };
@@ -82,6 +187,7 @@ export interface News {
   readonly viewer?: { readonly user: string | null; readonly isRoot: boolean };
   readonly cluster?: Cluster;
   readonly timeline?: readonly TimelineEvent[];
+  readonly key?: KeyNow;
   readonly watch?: { readonly changes: readonly Version[]; readonly skippedRevisions: number };
   readonly leases?: Rows<LeaseRow>;
   readonly sessions?: Rows<SessionRow>;
@@ -108,6 +214,10 @@ export interface Cluster {
   readonly keys: number | null;
   readonly sessions: number;
   readonly stateBytes: number;
+  /** Null without a quota. */
+  readonly quotaBytes: number | null;
+  /** The continuous backup holds all writes older than `ageMs`. Null if there is none. */
+  readonly backup: { readonly ageMs: number; readonly isStopped: boolean } | null;
   readonly membersHash: string;
   readonly members: readonly MemberRow[];
   readonly health: 'well' | 'warning' | 'critical';
@@ -150,10 +260,8 @@ export interface TimelineEvent {
   readonly term?: number;
 }
 
-export interface LeaseRow {
+export interface LeaseRow extends Life {
   readonly id: string;
-  readonly ttlMs: number;
-  readonly remainingMs: number;
   readonly keys: readonly Base64[];
   readonly hasMore: boolean;
 }
@@ -169,9 +277,25 @@ export interface SessionRow {
 
 export interface LockRow {
   readonly name: Base64;
-  /** The holder, then the first waiters. */
-  readonly queue: readonly (Version & { readonly token: number })[];
+  readonly kind: 'lock' | 'election' | 'semaphore';
+  /** Null for a semaphore whose callers do not tell. */
+  readonly permits: number | null;
+  /** The first holders, then the first waiters. */
+  readonly queue: readonly Contender[];
+  readonly holding: number;
   readonly waiting: number;
+  /** The queue has more keys than were read, so its order is unknown. */
+  readonly isPartial: boolean;
+}
+
+export interface Contender extends Version {
+  readonly token: number;
+  /** The name that the caller gave, or the short value of a candidate. */
+  readonly who: Base64 | null;
+  readonly state: 'holds' | 'waits' | 'unknown';
+  /** When it entered the queue, and when it began to hold. */
+  readonly asked: Moment | null;
+  readonly since: Moment | null;
 }
 
 /** One member's figures over a few seconds. Latencies are null without calls. */

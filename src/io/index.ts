@@ -52,4 +52,5 @@ export interface Io {
   readonly network: Network;
   readonly random: Random;
 }
+export { processName } from './process-name.ts';
 export { Thread } from './thread.ts';

@@ -54,6 +54,6 @@ export {
 } from './position.ts';
 export type { Change } from './rows.ts';
 export { KvStateMachine } from './state-machine.ts';
-export { StateView } from './state-view.ts';
+export { type ChangeStart, type ListedKey, StateView } from './state-view.ts';
 export { PACKED_TABLES } from './tables.ts';
 export type { OperationTally } from './tally.ts';

@@ -18,6 +18,7 @@ import {
   readUserRow,
 } from './access/auth-rows.ts';
 import { type Rights, rightsOf } from './access/permissions.ts';
+import { deletionsSince } from './deletions.ts';
 import { readLease } from './leases.ts';
 import { changeAt, lastChangesAt } from './mvcc-past.ts';
 import { readCounters } from './position.ts';
@@ -46,6 +47,19 @@ import {
   ROLE_PREFIX,
   USER_PREFIX,
 } from './tables.ts';
+
+/** A key and its last change. A deleted key has neither a create revision nor a lease. */
+export interface ListedKey {
+  readonly key: Uint8Array;
+  readonly id: ChangeId;
+  readonly createRevision: number | null;
+  readonly lease: bigint | null;
+}
+
+/** With a `rest`, the change has only the start of its value. */
+export interface ChangeStart extends Change {
+  readonly rest: ValueRest | undefined;
+}
 
 /** A key and its lease. */
 interface Attachment {
@@ -82,16 +96,23 @@ export class StateView {
     return { revision, compactRevision, compacting: compactionNext !== null };
   }
 
-  /** The changes starting at `from`, ascending. For `inPieces` and `rest`, see `RangeSpan`. */
+  /** The changes starting at `from`, ascending. For the options and `rest`, see `RangeSpan`. */
   *history(
     from: ChangeId,
-    { inPieces = false } = {},
+    { inPieces = false, isSkimmed = false } = {},
   ): Generator<{ readonly id: ChangeId; readonly change: Change; readonly rest?: ValueRest }> {
-    const span = { from: changeKey(from), to: null, inPieces };
+    const span = { from: changeKey(from), to: null, inPieces, isSkimmed };
     for (const { key, value, rest } of this.#rows.range('history', span)) {
       const entry = { id: changeIdOf(key), change: readChange(value) };
       yield rest === undefined ? entry : { ...entry, rest };
     }
+  }
+
+  /** Like `changeOf`, but it reads only the start of a very large value. Use the rest at once. */
+  startOf(id: ChangeId): ChangeStart | null {
+    const [from, to] = [changeKey(id), changeKey({ ...id, sub: id.sub + 1 })];
+    const [row] = this.#rows.range('history', { from, to, isSkimmed: true });
+    return row === undefined ? null : { ...readChange(row.value), rest: row.rest };
   }
 
   /** A change; null when it is compacted. */
@@ -178,8 +199,33 @@ export class StateView {
     return this.#first('keys', range, count, (key, row) => ({ key, row: readKeyRow(row) }));
   }
 
+  /** Copies of the first `count` existing or deleted keys of a range. */
+  listed(range: KeyRange, count: number, isDeleted: boolean): ListedKey[] {
+    if (isDeleted) return this.#first('deleted', range, count, deletedKey);
+    return this.#first('keys', range, count, (key, row) => {
+      const { modRevision, modSub, createRevision, lease } = readKeyRow(row);
+      return { key, id: { revision: modRevision, sub: modSub }, createRevision, lease };
+    });
+  }
+
+  /** Copies of `count` deleted keys. It may omit those deleted up to an uncompacted `revision`. */
+  deletedSince(range: KeyRange, revision: number, count: number): ListedKey[] {
+    const found: ListedKey[] = [];
+    for (const { key, value } of deletionsSince(this.#rows, range, revision)) {
+      if (found.push(deletedKey(new Uint8Array(key), value)) === count) break;
+    }
+    return found;
+  }
+
+  /** True for a lease of keys with a time to live, which nobody renews. */
+  isFixed(lease: bigint): boolean {
+    const row = this.#rows.get('leases', leaseKey(lease));
+    return row !== null && readLease(row).isFixed;
+  }
+
   /** Copies of `count` keys that have a lease, ordered by lease and then by key. */
   attachments(from: Attachment, count: number): Attachment[] {
+    if (from.lease >= 2n ** 64n) return [];
     const range = { from: attachmentKey(from.lease, from.key), to: null };
     return this.#first('leaseKeys', range, count, (key) => ({
       lease: leaseOf(key),
@@ -222,4 +268,8 @@ export class StateView {
       yield { lease: leaseOf(key), ttlMs: readLease(value).ttlMs };
     }
   }
+}
+
+function deletedKey(key: Uint8Array, row: Uint8Array): ListedKey {
+  return { key, id: readChangeId(row), createRevision: null, lease: null };
 }

@@ -54,7 +54,7 @@ export interface RangeSpan extends KeySpan {
   readonly reverse?: boolean;
   /** Allows entries with a `rest`, for a reader that must pause inside a very large value. */
   readonly inPieces?: boolean;
-  /** The same for a reader that takes only the size of a `rest`. A changing store allows this. */
+  /** The same for a reader that uses a `rest` at once, or never. A changing store allows this. */
   readonly isSkimmed?: boolean;
 }
 
@@ -69,5 +69,5 @@ export interface StoreEntry {
 export interface ValueRest {
   readonly bytes: number;
   /** Reads one piece at a time. The view that returned the entry must still be open. */
-  pieces(): Iterable<Uint8Array>;
+  pieces(skippedBytes?: number): Iterable<Uint8Array>;
 }

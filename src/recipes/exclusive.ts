@@ -1,9 +1,16 @@
-import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clerk, LockOptions } from '../client/index.ts';
+import { processName } from '../io/index.ts';
 import { check, checkClerk, checkOptions, FUNCTION, NAME, STRING } from './arguments.ts';
 import { isInterruption, whenThereIsRoom } from './failures.ts';
-import { type Held, HOLD_RULES, type HoldOptions, holding } from './holding.ts';
+import {
+  type Held,
+  HOLD_RULES,
+  HOLDER_RULES,
+  type HolderOptions,
+  type HoldOptions,
+  holding,
+} from './holding.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
 /** Options of `whileLeader`. */
@@ -21,15 +28,15 @@ export async function withLock<T>(
   clerk: Clerk,
   name: string,
   work: (held: Held) => T | Promise<T>,
-  options: HoldOptions = {},
+  options: HolderOptions = {},
 ): Promise<T> {
   checkClerk('withLock', clerk);
   check('withLock: name', name, NAME);
   check('withLock: work', work, FUNCTION);
-  checkOptions('withLock', options, HOLD_RULES);
+  checkOptions('withLock', options, HOLDER_RULES);
   try {
     const { key, lease, fencingToken } = await clerk.lock(name, queueOptions(options));
-    const hold = { what: `lock ${JSON.stringify(name)}`, key, value: '', lease, fencingToken };
+    const hold = { what: `lock ${JSON.stringify(name)}`, key, value: null, lease, fencingToken };
     return await holding(clerk, hold, options.signal, work);
   } catch (error) {
     options.signal?.throwIfAborted();
@@ -63,7 +70,7 @@ export async function lead(
   work: (held: Held) => unknown,
   options: WhileLeaderOptions,
 ): Promise<void> {
-  const { signal, value = `${hostname()}:${process.pid}` } = options;
+  const { signal, value = processName() } = options;
   const what = `leader of ${JSON.stringify(name)}`;
   for (;;) {
     let workSignal: AbortSignal | null = null;
@@ -85,6 +92,10 @@ export async function lead(
   }
 }
 
-function queueOptions({ leaseTtlMs, signal }: HoldOptions): LockOptions {
-  return { ttlMs: leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs, ...(signal !== undefined && { signal }) };
+function queueOptions({ leaseTtlMs, signal, holder }: HolderOptions): LockOptions {
+  return {
+    ttlMs: leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs,
+    ...(signal !== undefined && { signal }),
+    ...(holder !== undefined && { holder }),
+  };
 }

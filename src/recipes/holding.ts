@@ -1,7 +1,7 @@
 import { KvError } from '../api/index.ts';
 import type { CallOptions, Clerk, Condition, Lease, Transaction } from '../client/index.ts';
 import { onAbort } from '../io/index.ts';
-import { LEASE_TTL, type Rules, SIGNAL } from './arguments.ts';
+import { LEASE_TTL, type Rules, SIGNAL, STRING } from './arguments.ts';
 import { hasCode, isLeaseEnd } from './failures.ts';
 import { RECIPE_LIMITS } from './limits.ts';
 
@@ -14,6 +14,14 @@ export interface HoldOptions {
 }
 
 export const HOLD_RULES: Rules<HoldOptions> = { leaseTtlMs: LEASE_TTL, signal: SIGNAL };
+
+/** Options of `withLock` and `semaphore`. */
+export interface HolderOptions extends HoldOptions {
+  /** The dashboard shows this name while the caller waits or holds. Default: `HOST:PID`. */
+  readonly holder?: string;
+}
+
+export const HOLDER_RULES: Rules<HolderOptions> = { ...HOLD_RULES, holder: STRING };
 
 interface Fenced {
   /** Aborted if the work must stop: its lease is lost, or the caller's signal is aborted. */
@@ -41,7 +49,8 @@ export interface Hold {
   /** Names the recipe and its object in errors. */
   readonly what: string;
   readonly key: string;
-  readonly value: string;
+  /** Null if the key alone is unique, because it names the lease. */
+  readonly value: string | null;
   /** The key's create revision. */
   readonly fencingToken: number;
   readonly lease: Lease;
@@ -77,7 +86,8 @@ export async function holding<T>(
     clerk
       .atomically(async (tx) => {
         // This read is the fence: the transaction commits only if the key is unchanged.
-        if ((await tx.get(key)) !== value) stop.abort(lostError(what));
+        const found = await tx.get(key);
+        if (found === null || (value !== null && found !== value)) stop.abort(lostError(what));
         signal.throwIfAborted();
         return await body(tx);
       }, patiently(signal))

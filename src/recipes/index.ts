@@ -19,7 +19,7 @@ export { type WhileLeaderOptions, whileLeader, withLock } from './exclusive.ts';
 export { type ExpressOnce, expressOnce } from './express.ts';
 export { type FastifyOnce, type FastifyOnceHandler, fastifyOnce } from './fastify.ts';
 export { type FencedFile, fencedFile } from './fenced-file.ts';
-export type { Held, HoldOptions, Run } from './holding.ts';
+export type { Held, HolderOptions, HoldOptions, Run } from './holding.ts';
 export type { HttpHandler } from './http-handler.ts';
 export { onceOf } from './http-once.ts';
 export type { HttpOnceOptions, HttpRequest } from './http-request.ts';

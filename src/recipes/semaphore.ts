@@ -1,13 +1,13 @@
-import { KvError } from '../api/index.ts';
+import { encodeHolder, KvError } from '../api/index.ts';
 import type { Clerk, Entry, Span } from '../client/index.ts';
-import { onAbort, Turns } from '../io/index.ts';
+import { onAbort, processName, Turns } from '../io/index.ts';
 import { check, checkClerk, checkOptions, FUNCTION, integer, NAME, segment } from './arguments.ts';
 import { hasCode } from './failures.ts';
 import {
   type Held,
-  HOLD_RULES,
+  HOLDER_RULES,
   type Hold,
-  type HoldOptions,
+  type HolderOptions,
   holding,
   lostError,
   patiently,
@@ -22,7 +22,7 @@ import { RECIPE_LIMITS } from './limits.ts';
  */
 
 /** Options of `semaphore`. */
-export interface SemaphoreOptions extends HoldOptions {
+export interface SemaphoreOptions extends HolderOptions {
   /** Callers that may work at the same time; from 1. */
   readonly permits: number;
 }
@@ -52,7 +52,7 @@ export async function semaphore<T>(
   checkClerk('semaphore', clerk);
   check('semaphore: name', name, NAME);
   check('semaphore: work', work, FUNCTION);
-  checkOptions('semaphore', options ?? {}, { ...HOLD_RULES, permits: PERMITS });
+  checkOptions('semaphore', options ?? {}, { ...HOLDER_RULES, permits: PERMITS });
   check('semaphore: permits', options?.permits, PERMITS);
   const what = `semaphore ${JSON.stringify(name)}`;
   const queue = { what, prefix: `semaphore/${segment(name)}/`, permits: options.permits };
@@ -69,14 +69,19 @@ export async function semaphore<T>(
   }
 }
 
-async function enter(clerk: Clerk, { what, prefix }: Queue, options: HoldOptions): Promise<Hold> {
+async function enter(
+  clerk: Clerk,
+  { what, prefix, permits }: Queue,
+  options: HolderOptions,
+): Promise<Hold> {
   const calls = patiently(options.signal);
   const ttlMs = options.leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs;
   const lease = await clerk.lease({ ttlMs, ...calls });
   const key = `${prefix}${lease.id.toString(16)}`;
+  const value = encodeHolder({ holder: options.holder ?? processName(), permits });
   try {
-    const { revision } = await clerk.put(key, '', { lease: lease.id, ...calls });
-    return { what, key, value: '', lease, fencingToken: revision };
+    const { revision } = await clerk.put(key, value, { lease: lease.id, ...calls });
+    return { what, key, value, lease, fencingToken: revision };
   } catch (error) {
     await release(lease);
     throw hasCode(error, 'LEASE_NOT_FOUND') ? lostError(what) : error;

@@ -45,8 +45,11 @@ export function readInPieces(
   };
   const id = idOf(slot.table, slot.key);
   const bytes = new ByteReader(demand(noteOn('size', slot))).varint();
-  function* pieces(): Generator<Uint8Array, void, undefined> {
-    for (let at = PIECE_BYTES; at < bytes; at += PIECE_BYTES) yield demand(pieceAt(id, at));
+  function* pieces(skippedBytes = 0): Generator<Uint8Array, void, undefined> {
+    const start = PIECE_BYTES + skippedBytes;
+    for (let at = start - (start % PIECE_BYTES); at < bytes; at += PIECE_BYTES) {
+      yield demand(pieceAt(id, at)).subarray(Math.max(0, start - at));
+    }
   }
   return { value: demand(pieceAt(id, 0)), rest: { bytes: bytes - PIECE_BYTES, pieces } };
 }

@@ -173,12 +173,25 @@ test.each([
 test('a client certificate is a login, and every method checks the rights', async () => {
   const id = { revision: secretRevision, sub: 0 };
   const body = { key: base64('secret/key'), id, value: '', revision: 0 };
-  const methods = ['History', 'Value', 'Put', 'Append', 'Delete', 'MoveLeader', 'AddMember'];
-  for (const name of [...methods, 'List', 'Follow']) {
+  const undo = { ...body, type: 'key', plannedRevision: 1 };
+  const methods = [
+    'History',
+    'Value',
+    'Put',
+    'Append',
+    'Delete',
+    'PlanUndo',
+    'Undo',
+    'MoveLeader',
+    'AddMember',
+  ];
+  for (const name of [...methods, 'List', 'Folders', 'Keys', 'Count', 'Deletions', 'Follow']) {
     expect(await post(null, `dashboard/api/${name}`, body), name).toMatch(/^401/);
   }
-  for (const name of methods)
-    expect(await post(ann, `dashboard/api/${name}`, body), name).toMatch(/^403/);
+  for (const name of methods) {
+    const sent = name.endsWith('Undo') ? undo : body;
+    expect(await post(ann, `dashboard/api/${name}`, sent), name).toMatch(/^403/);
+  }
   expect(await post(root, 'dashboard/api/Value', body)).toContain(base64('secret'));
   const own = { ...body, key: base64('shop/new') };
   expect(await post(ann, 'dashboard/api/Value', own)).toMatch(/^404/);

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { escaped, formatted, parseEscaped } from '../../web/bytes.ts';
+import { boundary, escaped, formatOf, formatted, parseEscaped, tokensOf } from '../../web/bytes.ts';
 
 const part = fc.oneof(
   fc.uint8Array({ maxLength: 3 }),
@@ -33,4 +33,20 @@ test('the JSON view changes only white space', () => {
     }),
   );
   expect(shown('["\\ud800",1.0]')).toBe('[\n  "\\ud800",\n  1.0\n]');
+});
+
+test('colors change no byte of JSON, wherever it is cut', () => {
+  fc.assert(
+    fc.property(fc.json({ stringUnit: 'grapheme' }), fc.nat(200), (json, at) => {
+      const whole = formatted(Buffer.from(`[${json},1e400,-0.10]`), 'JSON') as Uint8Array;
+      const start = Buffer.from(whole.subarray(0, boundary(whole, at)));
+      expect(Buffer.concat(tokensOf(start).map(({ bytes }) => bytes))).toEqual(start);
+    }),
+  );
+});
+
+test('a value opens in the format that suits it', () => {
+  const values = [' {"a":1}', '[section]\r\n', '42', '', '\0\x01\x02a'];
+  const formats = values.map((value) => formatOf(Buffer.from(value)));
+  expect(formats).toEqual(['JSON', 'Text', 'Text', 'Text', 'Bytes']);
 });

@@ -9,6 +9,7 @@ import type { Browser } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, inject, onTestFinished, test } from 'vitest';
 import { findFreePorts, MemberProcess, ProcessCluster } from '../../src/cli/cluster/index.ts';
 import { Clerk } from '../../src/client/index.ts';
+import { sendReceipt } from '../../src/client/internal.ts';
 import { base64, launch, sees, Visitor } from './visitor.ts';
 
 /* One visit to three member processes. Each test continues where the last one ended. */
@@ -91,26 +92,28 @@ test('Tab reaches the tree, which opens folders, pages, and searches by prefix',
   const { page } = visitor;
   for (const key of ['Tab', 'Tab', 'Enter']) await page.keyboard.press(key);
   const tree = visitor.labelled('Keys');
-  await sees(tree, /^config\/ jobs\/ users\/$/);
-  for (let tabs = 0; tabs < 12; tabs++) await page.keyboard.press('Tab');
+  await sees(tree, /^config\/ 3 jobs\/ 2 users\/ 1,000$/);
+  for (let tabs = 0; tabs < 14; tabs++) await page.keyboard.press('Tab');
   await page.keyboard.press('Space');
   await sees(tree, /1049 More keys$/);
   await visitor.press('More keys');
   await sees(tree, /1049 1050 .* 1099 More keys$/);
-  await visitor.press('users/');
+  await visitor.press('users/ 1,000');
   await visitor.labelled('Search by prefix').fill('users/177');
   await sees(tree, /^users\/1770 .* users\/1779$/);
   await visitor.labelled('Search by prefix').fill('');
 });
 
 test('a value is fetched only on request, as text, JSON or bytes, with its history', async () => {
-  await visitor.press('config/');
+  await visitor.press('config/ 3');
   await visitor.follow('shop');
   await sees(visitor.labelled('History'), `Revision ${firstRevision} `);
   expect(visitor.requests.filter((each) => each.endsWith('/Value'))).toEqual([]);
-  expect(await visitor.button(/Edit|Append|Delete|Restore|New key/).count()).toBe(0);
+  expect(await visitor.button(/Edit|Append|Delete$|Undo|Restore|New key/).count()).toBe(0);
   const value = visitor.page.locator('.value');
   await visitor.press('Show value');
+  await sees(value, '"workers": 8');
+  await visitor.press('Text');
   await sees(value, CONFIG(8));
   await visitor.press('Bytes');
   await sees(value, '000000 7b 22 63');
@@ -118,7 +121,6 @@ test('a value is fetched only on request, as text, JSON or bytes, with its histo
   await sees(value, '"account": 12345678901234567890');
   await sees(visitor.page.locator('del, ins'), /^ "workers": 4, "workers": 8, $/);
   await visitor.page.getByLabel('Enable editing').check();
-  await visitor.inspect('keys', 'dark', 'narrow');
 });
 
 test('changes of a key have a preview, and an outdated one is refused', async () => {
@@ -127,6 +129,7 @@ test('changes of a key have a preview, and an outdated one is refused', async ()
   await field.fill('mine');
   await visitor.press('Preview');
   await sees(visitor.dialog.locator('del, ins'), `${CONFIG(8)} mine`);
+  await sees(visitor.dialog, 'The old value is JSON, but the new one is not');
   await visitor.inspect('preview', 'light');
   await clerk.put('config/shop', 'theirs');
   await visitor.apply('The preview is outdated');
@@ -185,8 +188,8 @@ test('a watch shows the changes of its prefix', async () => {
 
 test('leases count down, locks show their queue, and sessions their commands', async () => {
   const lease = await clerk.lease({ ttlMs: 600_000 });
-  const lock = await clerk.lock('backup', { ttlMs: 600_000 });
-  const waiter = clerk.lock('backup', { lease });
+  const lock = await clerk.lock('backup', { ttlMs: 600_000, holder: '<b>one' });
+  const waiter = clerk.lock('backup', { lease, holder: 'two' });
   await clerk.elect('scheduler', 'host-a', { lease });
   await visitor.follow('Leases');
   const row = visitor.page.locator('tr', { hasText: lock.key });
@@ -195,12 +198,16 @@ test('leases count down, locks show their queue, and sessions their commands', a
   await expect.poll(leftMs).toBeLessThan(await leftMs());
   await visitor.inspect('leases', 'narrow');
   await visitor.follow('Locks');
-  const id = lease.id.toString(16);
-  await sees(visitor.main, `backup lock ${lock.key} backup/${id} 1 waiting ${lock.fencingToken}`);
-  await sees(visitor.main, `scheduler election scheduler/${id}`);
-  await visitor.inspect('locks', 'light');
+  await sees(
+    visitor.main,
+    new RegExp(`backup lock <b>one since .* two asked .* ago ${lock.fencingToken}`),
+  );
+  await sees(visitor.main, 'scheduler election host-a since');
   await lock.lease.revoke();
-  await sees(visitor.main, `backup lock backup/${id} 0 waiting ${(await waiter).fencingToken}`);
+  await sees(
+    visitor.main,
+    new RegExp(`backup lock two since .* nobody ${(await waiter).fencingToken}`),
+  );
   const { seq } = await clerk.put('other', '');
   await visitor.follow('Sessions');
   await sees(visitor.labelled('Sessions'), new RegExp(`shop \\d+ – 1 ${seq} 1 \\(no. ${seq}\\)`));
@@ -280,6 +287,8 @@ test('a killed leader is reported, and after its restart its page shows the fail
   await Promise.all([visitor.inspect('failure', 'dark'), cluster.restart(name)]);
   await visitor.page.goto(url);
   await sees(visitor.health, WELL);
+  await sendReceipt({ endpoints: cluster.endpoints }, Date.now() - 4_000);
+  await sees(visitor.main, /Continuous backup \d+ s ago/);
   await visitor.inspect('members', 'light', 'narrow');
   await visitor.press(/Show all/);
   const events = visitor.labelled('Events');

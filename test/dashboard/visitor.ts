@@ -76,7 +76,7 @@ export class Visitor {
   }
 
   async follow(name: string): Promise<void> {
-    await this.page.getByRole('link', { name, exact: true }).press('Enter');
+    await this.page.getByRole('link', { name, exact: true }).first().press('Enter');
     await sees(this.page.locator('[aria-current="page"], [aria-current="true"]'), name);
   }
 

@@ -7,7 +7,7 @@ export default defineConfig({
   resolve: SEEDED,
   test: {
     globalSetup: ['test/global-setup.ts', 'test/dashboard/setup.ts'],
-    include: ['test/dashboard/{cluster,access,demo}.ts'],
+    include: ['test/dashboard/{cluster,access,data,demo}.ts'],
     testTimeout: 120_000,
     hookTimeout: 120_000,
     expect: { poll: { timeout: 30_000, interval: 100 } },

@@ -135,6 +135,7 @@ export class Candidacy {
     clerk: Clerk,
     name: string,
     options: CandidacyOptions & CallOptions,
+    value = '',
   ): Promise<T | null> {
     checkEntrance(name, options);
     const { ttlMs = CLERK_LIMITS.leaseTtlMs, lease: given, ...calls } = options;
@@ -146,7 +147,7 @@ export class Candidacy {
     const key = `${name}/${lease.id.toString(16)}`;
     const entrance = { clerk, name, key, lease, ownsLease: given === undefined };
     const compares = [{ key: queue, createRevision: 0 }];
-    const success = [{ put: key, value: '', lease: lease.id }];
+    const success = [{ put: key, value, lease: lease.id }];
     try {
       const { succeeded, revision } = await clerk.txn({ compares, success }, calls);
       if (succeeded) return new this(entrance, revision);

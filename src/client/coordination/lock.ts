@@ -1,8 +1,13 @@
-import { EMPTY_BYTES } from '../../lib/index.ts';
+import { encodeHolder } from '../../api/index.ts';
+import { expected } from '../arguments.ts';
+import type { CallOptions } from '../options.ts';
 import { Candidacy, type CandidacyOptions, type Candidate } from './candidacy.ts';
 
 /** Options of `clerk.lock`. */
-export type LockOptions = CandidacyOptions;
+export interface LockOptions extends CandidacyOptions {
+  /** The dashboard shows this name. `''` leaves the key's value empty. Default: `HOST:PID`. */
+  readonly holder?: string;
+}
 
 /**
  * A held lock. Its key stays first in the lock's queue while its lease lives.
@@ -28,5 +33,19 @@ export async function acquireLock(
   name: string,
   options: LockOptions,
 ): Promise<Lock> {
-  return await Lock.reach(candidate, { name, value: EMPTY_BYTES }, options);
+  return await Lock.reach(candidate, { name, value: noteOf(candidate, options.holder) }, options);
+}
+
+/** Takes a free lock. @throws KvError as `Candidacy.take`. */
+export async function takeLock(
+  candidate: Candidate,
+  name: string,
+  { holder, ...options }: LockOptions & CallOptions,
+): Promise<Lock | null> {
+  return await Lock.take(candidate.clerk, name, options, noteOf(candidate, holder));
+}
+
+function noteOf({ core }: Candidate, holder = core.holder): string {
+  if (typeof holder !== 'string') throw expected('holder', 'a string', holder);
+  return encodeHolder({ holder });
 }

@@ -314,11 +314,17 @@ const EDITS = { ...WRITES, ...ON_PAGE, bytesMax: DASHBOARD_LIMITS.requestBytesMa
 export const PAGE_ROWS: readonly Row[] = service('dashboard', OURS, {
   Follow: row(PAGE.Follow, { ...STATUS, ...ON_PAGE }),
   List: row(PAGE.List, { ...STATUS, ...ON_PAGE }),
+  Folders: row(PAGE.Folders, { ...STATUS, ...ON_PAGE }),
+  Keys: row(PAGE.Keys, { ...STATUS, ...ON_PAGE }),
+  Count: row(PAGE.Count, { ...STATUS, ...ON_PAGE }),
+  Deletions: row(PAGE.Deletions, { ...STATUS, ...ON_PAGE }),
   History: row(PAGE.History, { need: 'keys', audit: 'all', ...ON_PAGE }),
   Value: row(PAGE.Value, { need: 'keys', audit: 'all', ...ON_PAGE }),
   Put: row(PAGE.Put, EDITS),
   Append: row(PAGE.Append, EDITS),
   Delete: row(PAGE.Delete, EDITS),
+  PlanUndo: row(PAGE.PlanUndo, { need: 'keys', audit: 'all', ...ON_PAGE }),
+  Undo: row(PAGE.Undo, EDITS),
   MoveLeader: row(PAGE.MoveLeader, { ...ADMIN, ...ON_PAGE }),
   AddMember: row(PAGE.AddMember, { ...ADMIN, ...ON_PAGE }),
 });

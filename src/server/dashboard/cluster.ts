@@ -33,6 +33,9 @@ export function clusterOf(member: Member, survey: Survey, atMs: number): Cluster
     text,
     next: kind === 'majority-lost' ? `${caution} ${next}` : next,
   }));
+  const { usedBytes, quotaBytes } = member.state.usage();
+  const ageMs = member.state.backupAgeMs;
+  const isStopped = problems.some(({ kind }) => kind === 'backup-stopped');
   return {
     atMs,
     self: memberId.toString(16),
@@ -40,7 +43,9 @@ export function clusterOf(member: Member, survey: Survey, atMs: number): Cluster
     revision,
     sessions,
     keys: member.state.keyCount(),
-    stateBytes: member.state.usage().usedBytes,
+    stateBytes: usedBytes,
+    quotaBytes: quotaBytes || null,
+    backup: ageMs === null ? null : { ageMs, isStopped },
     membersHash: membersHashOf(member),
     members: rowsOf(member, survey, examination),
     health: problems.some(isCritical) ? 'critical' : problems.length > 0 ? 'warning' : 'well',

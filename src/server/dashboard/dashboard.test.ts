@@ -1,19 +1,14 @@
 import { appendFileSync, mkdtempSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import fc from 'fast-check';
 import { expect, onTestFinished, test } from 'vitest';
-import { encodeCommand, type KvService, prefixRange } from '../../api/index.ts';
+import { encodeCommand, type KvService } from '../../api/index.ts';
 import { Clerk } from '../../client/index.ts';
 import { silentLog, systemClock } from '../../io/index.ts';
-import { KvStateMachine, StateView } from '../../kv/index.ts';
 import { EMPTY_BYTES, utf8Bytes } from '../../lib/index.ts';
-import { memoryStore } from '../../store/memory-store.ts';
 import { TIMELINE_FILE } from '../base/file-names.ts';
 import { startServer } from '../server.ts';
-import { listKeys } from './keys.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
-import type { Reader } from './reader.ts';
 import { Sampler } from './sampler.ts';
 import { Timeline } from './timeline.ts';
 
@@ -48,36 +43,6 @@ async function call(url: string, name: string, body: unknown): Promise<string> {
   });
   return `${response.status} ${await response.text()}`;
 }
-
-test('the tree has exactly the folders and keys that readable keys imply', () => {
-  const text = (minLength: number, maxLength: number) =>
-    fc.string({ unit: fc.constantFrom('a', '/', '0'), minLength, maxLength });
-  const keys = fc.array(text(1, 5), { minLength: 20 });
-  fc.assert(
-    fc.property(keys, fc.uniqueArray(text(2, 2)), text(0, 2), (all, allowed, prefix) => {
-      const store = memoryStore();
-      new KvStateMachine({ store }).apply({
-        index: 1,
-        term: 1,
-        timeMs: 0,
-        conf: null,
-        commands: all.map(put),
-      });
-      const read = allowed.toSorted().map((each) => prefixRange(utf8Bytes(each)));
-      const reader: Partial<Reader> = {
-        rows: new StateView(store),
-        rights: { isRoot: false, read, write: [] },
-      };
-      const scan = listKeys(reader as Reader, utf8Bytes(prefix), EMPTY_BYTES);
-      let step = scan.next();
-      while (!step.done) step = scan.next();
-      const expected = all
-        .filter((key) => key.startsWith(prefix) && allowed.includes(key.slice(0, 2)))
-        .map((key) => key.slice(0, key.indexOf('/', prefix.length) + 1 || undefined));
-      expect(step.value.entries.map(({ key }) => atob(key))).toEqual([...new Set(expected)].sort());
-    }),
-  );
-});
 
 test('the sampler times few of many calls, and still estimates their rate', () => {
   const sampler = new Sampler(systemClock);

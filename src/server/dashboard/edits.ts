@@ -5,6 +5,7 @@ import {
   ERRORS,
   encodeCommand,
   encodeMemberRequest,
+  type KvError,
   singleKey,
   type Txn,
   type TxnOperation,
@@ -13,7 +14,7 @@ import {
 import type { Done } from '../../dashboard/index.ts';
 import { errorOf } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
-import { sleep } from '../../io/index.ts';
+import { sleep, type Work } from '../../io/index.ts';
 import { askBarrier } from '../access/barrier.ts';
 import { membersHashOf } from './cluster.ts';
 import type { Sources } from './open.ts';
@@ -24,14 +25,16 @@ import type { Request } from './request.ts';
 const MOVES_WITHIN_MS = 5_000;
 const LOOK_MS = 20;
 
-export interface Edit {
+export interface Asked {
   readonly sources: Sources;
   readonly seen: Seen;
   readonly request: Request;
+  /** Runs a scan in slices, while the caller waits. */
+  readonly paced: <Result>(scan: Work<Result>) => Promise<Result>;
 }
 
 /** Changes a key if it still has the revision of the preview. A put keeps the key's lease. */
-export async function changeKey(type: 'put' | 'append' | 'delete', edit: Edit): Promise<Done> {
+export async function changeKey(type: 'put' | 'append' | 'delete', edit: Asked): Promise<Done> {
   const { sources, seen, request } = edit;
   const [key, revision] = [request.key(), request.count('revision')];
   const range = singleKey(key);
@@ -66,7 +69,7 @@ export async function changeKey(type: 'put' | 'append' | 'delete', edit: Edit): 
 }
 
 /** Works at any member, because the page can call only its own. */
-export async function moveLeader({ sources, request }: Edit): Promise<Done> {
+export async function moveLeader({ sources, request }: Asked): Promise<Done> {
   const { member, peers, io } = sources;
   const [to, term] = [request.id('member'), request.count('term')];
   await catchUp(sources);
@@ -86,7 +89,7 @@ export async function moveLeader({ sources, request }: Edit): Promise<Done> {
   throw refused(`${heir.name} did not take over in time: check that it runs and has caught up`);
 }
 
-export async function addMember({ sources, seen, request }: Edit): Promise<Done> {
+export async function addMember({ sources, seen, request }: Asked): Promise<Done> {
   const [name, peerUrls] = [request.text('name'), [request.text('peerUrl')]];
   const replaces = request.has('replaces') ? request.id('replaces') : null;
   const shown = request.text('membersHash');
@@ -101,7 +104,7 @@ export async function addMember({ sources, seen, request }: Edit): Promise<Done>
 }
 
 /** Another member may know of a change that outdates the preview. */
-async function catchUp({ member }: Sources): Promise<void> {
+export async function catchUp({ member }: Sources): Promise<void> {
   if (await new Promise<boolean>((resolve) => askBarrier(member.requests, resolve))) return;
   throw new GrpcError('UNAVAILABLE', 'no leader answers, so nothing was changed: try again');
 }
@@ -113,15 +116,19 @@ function execute({ service }: Seen, command: Uint8Array): Promise<Uint8Array> {
 function failureOf(bytes: Uint8Array): Error {
   const answer = decodeAnswer(bytes);
   if (answer.type !== 'error') return new Error(`the store answered ${answer.type} to an edit`);
+  return errorOfEdit(answer);
+}
+
+export function errorOfEdit(answer: Pick<KvError, 'code' | 'message'>): GrpcError {
   if (ERRORS[answer.code].outcome !== 'unknown') return errorOf(answer);
   return new GrpcError('UNAVAILABLE', `${answer.message}: the change may have happened, so reload`);
 }
 
-function outdated(reason: string): GrpcError {
+export function outdated(reason: string): GrpcError {
   const text = `the preview is outdated, because ${reason}. Nothing was changed: look again`;
   return new GrpcError('ABORTED', text);
 }
 
-function refused(text: string): GrpcError {
+export function refused(text: string): GrpcError {
   return new GrpcError('FAILED_PRECONDITION', text);
 }

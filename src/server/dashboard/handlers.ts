@@ -42,11 +42,17 @@ const FOLLOW: ServerStreamHandler<PageScope, Request> = {
 export const PAGE = {
   Follow: FOLLOW,
   List: page('List'),
+  Folders: page('Folders'),
+  Keys: page('Keys'),
+  Count: page('Count'),
+  Deletions: page('Deletions'),
   History: page('History'),
   Value: page('Value'),
   Put: page('Put'),
   Append: page('Append'),
   Delete: page('Delete'),
+  PlanUndo: page('PlanUndo'),
+  Undo: page('Undo'),
   MoveLeader: page('MoveLeader'),
   AddMember: page('AddMember'),
 };

@@ -26,6 +26,27 @@ export const DASHBOARD_LIMITS = {
   requestBytesMax: 2_200_000,
   /** Rows in one answer. */
   rowsMax: 50,
+  /** Bytes of keys after which an answer takes no further row. */
+  listedBytesMax: 128 * 1024,
+  /** The part of a value in one answer. */
+  pieceBytesMax: 2 * 1024 * 1024,
+  /** Bytes of values after which a page of versions ends. */
+  historyBytesMax: 128 * 1024 * 1024,
+  /** Rows that one search or count reads. A seek and a long key count as several rows. */
+  scannedMax: 50_000,
+  seekRows: 8,
+  rowBytes: 256,
+  /** Keys read in one step, without their values. */
+  aheadRowsMax: 128,
+  /** Revisions that a list of deletions shows, and that it examines. */
+  deletionsMax: 10,
+  deletionsExaminedMax: 10_000,
+  /** Existing keys, and deleted ones, in the folder of an undo. */
+  undoneMax: 100_000,
+  /** Keys of one lock that are put in order. */
+  queuedMax: 10_000,
+  /** A longer value does not count as the name of a holder. */
+  holderBytesMax: 1_280,
   /** Keys shown for one lease or one lock. */
   keysPerRowMax: 10,
   /** Rows read in one step of a scan. */

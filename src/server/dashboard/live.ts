@@ -1,8 +1,7 @@
-import { decodeAnswer, isInside, keyAfter, overlaps, prefixRange } from '../../api/index.ts';
+import { isInside, type KeyRange, keyAfter, overlaps, prefixRange } from '../../api/index.ts';
 import type {
   ChangeId,
   LeaseRow,
-  LockRow,
   News,
   Point,
   SessionRow,
@@ -12,10 +11,11 @@ import type {
 import { errorOf } from '../../etcd/index.ts';
 import type { Work } from '../../io/index.ts';
 import { EMPTY_BYTES, unreachable } from '../../lib/index.ts';
-import type { Member } from '../member/member.ts';
 import { pointsAfter } from './activity.ts';
-import { versionOf } from './keys.ts';
+import { Room } from './cursor.ts';
+import { keyNow, versionOf } from './keys.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
+import { locksOf } from './locks.ts';
 import type { Reader } from './reader.ts';
 import { base64, fromBase64 } from './request.ts';
 import { busiest } from './sampler.ts';
@@ -23,11 +23,11 @@ import type { Survey } from './survey.ts';
 
 /* The live views. Each omits the rows that the user may not see, also from its cursors. */
 
-const { rowsMax, keysPerRowMax, stepRows, watchedMax, slowCallsMax } = DASHBOARD_LIMITS;
+const { rowsMax, keysPerRowMax, stepRows, watchedMax, slowCallsMax, listedBytesMax } =
+  DASHBOARD_LIMITS;
 
 export interface LiveParts {
   readonly reader: Reader;
-  readonly member: Member;
   readonly survey: Survey;
   /** The last revision that a watch examines; null: the newest. */
   readonly revision: number | null;
@@ -38,14 +38,16 @@ export function* newsOf(parts: LiveParts, view: View): Work<News> {
   switch (view.type) {
     case 'cluster':
       return {};
+    case 'key':
+      return { key: keyNow(reader, fromBase64(view.key)) };
     case 'watch':
       return yield* watch(parts, fromBase64(view.key), view.from);
     case 'leases':
-      return yield* leases(parts, fromBase64(view.key), BigInt(`0x${view.from}`));
+      return yield* leases(reader, fromBase64(view.key), BigInt(`0x${view.from}`));
     case 'sessions':
       return yield* sessions(reader, fromBase64(view.key), Number.parseInt(view.from, 16));
     case 'locks':
-      return yield* locks(reader, fromBase64(view.key));
+      return yield* locksOf(reader, fromBase64(view.key));
     case 'activity':
       return activity(parts, view.afterMs);
     default:
@@ -62,23 +64,26 @@ function* watch(parts: LiveParts, prefix: Uint8Array, start: ChangeId | null): W
   }
   const { revision, compactRevision } = reader.rows.span;
   const end = { revision: (parts.revision ?? revision) + 1, sub: 0 };
+  const room = new Room();
   const changes: Version[] = [];
   let from = start ?? end;
   const compacted = Math.max(0, compactRevision - from.revision);
   if (compacted > 0) from = { revision: compactRevision, sub: 0 };
   let examined = 0;
-  while (from.revision < end.revision && changes.length < rowsMax && examined < watchedMax) {
-    const history = reader.rows.history(from);
+  while (from.revision < end.revision && !room.isFull && examined < watchedMax) {
+    const history = reader.rows.history(from, { isSkimmed: true });
     const stepEnd = examined + 2 * stepRows;
     from = end;
-    for (const { id, change } of history) {
+    for (const { id, change, rest } of history) {
       if (id.revision >= end.revision) break;
-      if (examined++ === stepEnd || changes.length === rowsMax) {
+      if (examined >= stepEnd || room.isFull) {
         from = id;
         break;
       }
-      const isShown = isInside(change.key, range) && reader.mayRead(change.key);
-      if (isShown) changes.push(versionOf(id, change));
+      examined += 1 + Math.floor((change.after?.value.length ?? 0) / listedBytesMax);
+      if (!isInside(change.key, range) || !reader.mayRead(change.key)) continue;
+      changes.push(versionOf(reader, id, { ...change, rest }));
+      room.addRow(change.key.length);
     }
     yield;
   }
@@ -91,23 +96,20 @@ function* watch(parts: LiveParts, prefix: Uint8Array, start: ChangeId | null): W
 }
 
 /** A user sees a lease only through a readable key, because the id allows ending the lease. */
-function* leases({ reader, member }: LiveParts, prefix: Uint8Array, start: bigint): Work<News> {
+function* leases(reader: Reader, prefix: Uint8Array, start: bigint): Work<News> {
+  const room = new Room();
   const rows: LeaseRow[] = [];
   const showsAll = reader.rights.isRoot && prefix.length === 0;
+  const ranges = reader.readable(prefixRange(prefix));
   const ids = reader.rows.leaseIds(start, stepRows);
   for (let lease = ids.shift(); lease !== undefined; lease = ids.shift()) {
-    const keys = yield* keysOfLease(reader, lease, prefix);
+    const shown = yield* keysOfLease(reader, lease, ranges);
     const id = lease.toString(16);
-    if (keys.length > 0 || showsAll) {
-      if (rows.length === rowsMax) return { leases: { rows, next: id } };
-      const shown = { keys: keys.slice(0, keysPerRowMax), hasMore: keys.length > keysPerRowMax };
-      const query = { type: 'leaseTimeToLive', lease, keys: false } as const;
-      // A serializable query is answered at once. It fails if the lease has just ended.
-      member.service.read({ serializable: true, caller: null, query }, (bytes) => {
-        const answer = decodeAnswer(bytes);
-        if (answer.type !== 'leaseTimeToLive') return;
-        rows.push({ id, ttlMs: answer.ttlMs, remainingMs: answer.remainingMs, ...shown });
-      });
+    const life = shown.keys.length > 0 || showsAll ? reader.lifeOf(lease) : null;
+    if (life !== null) {
+      if (room.isFull) return { leases: { rows, next: id } };
+      rows.push({ id, ...life, ...shown });
+      room.addRow(shown.keys.join('').length);
     }
     yield;
     if (ids.length === 0) ids.push(...reader.rows.leaseIds(lease + 1n, stepRows));
@@ -115,21 +117,29 @@ function* leases({ reader, member }: LiveParts, prefix: Uint8Array, start: bigin
   return { leases: { rows, next: null } };
 }
 
-function* keysOfLease(reader: Reader, lease: bigint, prefix: Uint8Array): Work<string[]> {
-  const range = prefixRange(prefix);
+/** Keys outside the ranges cost one seek for each range, however many they are. */
+function* keysOfLease(
+  reader: Reader,
+  lease: bigint,
+  ranges: readonly KeyRange[],
+): Work<Pick<LeaseRow, 'keys' | 'hasMore'>> {
+  const room = new Room();
   const keys: string[] = [];
-  for (let from = prefix; keys.length <= keysPerRowMax; yield) {
-    // Most leases have one key, and the second row shows that.
-    const count = from === prefix ? 2 : stepRows;
-    const found = reader.rows.attachments({ lease, key: from }, count);
-    for (const each of found) {
-      if (each.lease !== lease || !isInside(each.key, range)) return keys;
-      if (reader.mayRead(each.key)) keys.push(base64(each.key));
-      from = keyAfter(each.key);
+  let next: Uint8Array | null = null;
+  for (const range of ranges) {
+    if (next !== null && !isInside(next, { from: EMPTY_BYTES, to: range.to })) continue;
+    for (let key = range.from; ; key = keyAfter(next)) {
+      const [found] = reader.rows.attachments({ lease, key }, 1);
+      if (found?.lease !== lease) return { keys, hasMore: false };
+      next = found.key;
+      if (!isInside(next, range)) break;
+      if (keys.length === keysPerRowMax || room.isFull) return { keys, hasMore: true };
+      keys.push(base64(next));
+      room.addRow(next.length);
     }
-    if (found.length < count) break;
+    yield;
   }
-  return keys;
+  return { keys, hasMore: false };
 }
 
 function* sessions(reader: Reader, prefix: Uint8Array, start: number): Work<News> {
@@ -147,54 +157,6 @@ function* sessions(reader: Reader, prefix: Uint8Array, start: number): Work<News
     }
     if (found.length < stepRows) return { sessions: { rows, next: null } };
   }
-}
-
-/** Finds locks and elections by their keys, `NAME/LEASE`. */
-function* locks(reader: Reader, prefix: Uint8Array): Work<News> {
-  const range = prefixRange(prefix);
-  const folders = new Set<string>();
-  for (let from = { lease: 0n, key: EMPTY_BYTES }; folders.size <= rowsMax; yield) {
-    const found = reader.rows.attachments(from, stepRows);
-    for (const { lease, key } of found) {
-      from = { lease, key: keyAfter(key) };
-      const text = Buffer.from(key).toString('latin1');
-      const end = text.lastIndexOf('/') + 1;
-      // etcd's clients write the id with a sign, and the npm client etcd3 writes it in decimal.
-      const signed = BigInt.asIntN(64, lease);
-      const ids = [lease.toString(16), signed.toString(16), signed.toString()];
-      if (end === 0 || !ids.includes(text.slice(end)) || !isInside(key, range)) continue;
-      if (reader.mayReadAll(prefixRange(key.subarray(0, end)))) folders.add(text.slice(0, end));
-    }
-    if (found.length < stepRows) break;
-  }
-  const rows: LockRow[] = [];
-  for (const folder of [...folders].sort().slice(0, rowsMax)) {
-    const row = yield* queueOf(reader, Buffer.from(folder, 'latin1'));
-    if (row.queue.length > 0) rows.push(row);
-    yield;
-  }
-  return { locks: { rows, hasMore: folders.size > rowsMax } };
-}
-
-/** The oldest key of the folder holds the lock, even if it has no lease. */
-function* queueOf(reader: Reader, folder: Uint8Array): Work<LockRow> {
-  const queue: LockRow['queue'][number][] = [];
-  const { to } = prefixRange(folder);
-  let count = 0;
-  for (let from = folder; ; yield) {
-    const { rows } = reader;
-    const found = rows.keys({ from, to }, stepRows);
-    for (const { key, row } of found) {
-      from = keyAfter(key);
-      const id = { revision: row.modRevision, sub: row.modSub };
-      const change = rows.changeOf(id);
-      if (change !== null) queue.push({ ...versionOf(id, change), token: row.createRevision });
-    }
-    count += found.length;
-    queue.sort((a, b) => a.token - b.token).splice(keysPerRowMax + 1);
-    if (found.length < stepRows) break;
-  }
-  return { name: base64(folder.subarray(0, -1)), queue, waiting: count - 1 };
 }
 
 function activity({ reader, survey }: LiveParts, known: Readonly<Record<string, number>>): News {

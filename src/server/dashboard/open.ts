@@ -2,9 +2,10 @@
  * A member's dashboard. Only this file, the recorders (timeline, activity, sampler) and
  * peer-calls.ts load at the start. report.ts loads when a peer asks, the rest at the first visit:
  *
- *   visits.ts ──── pipeline ──────▶ keys.ts, edits.ts             one answer
+ *   visits.ts ──── pipeline ──────▶ tree.ts, keys.ts              one read
+ *                              ├──▶ edits.ts, undo.ts             one change
  *                              └──▶ viewers.ts ──▶ survey.ts      asks the members, once for all
- *                                              └─▶ live.ts        leases, locks, sessions, watch
+ *                                              └─▶ live.ts        leases, sessions, watch; locks.ts
  */
 import type { KvService } from '../../api/index.ts';
 import { type HttpExchange, type HttpHandlers, NOT_LISTENING } from '../../gateway/index.ts';

@@ -2,15 +2,21 @@ import {
   type AccessNeed,
   type AuthState,
   type Caller,
+  decodeAnswer,
   isInside,
   type KeyRange,
   type KvError,
   type KvService,
+  overlaps,
   prefixRange,
+  type RevisionTimes,
+  timeOfRevision,
 } from '../../api/index.ts';
+import type { Life, Moment } from '../../dashboard/index.ts';
 import { errorOf } from '../../etcd/index.ts';
 import { type Rights, StateView } from '../../kv/index.ts';
-import { EMPTY_BYTES } from '../../lib/index.ts';
+import { compareBytes, EMPTY_BYTES } from '../../lib/index.ts';
+import type { TimesScope } from '../times/open.ts';
 
 const ALL = [prefixRange(EMPTY_BYTES)];
 
@@ -27,15 +33,22 @@ export interface Seen {
   rows(): unknown;
 }
 
+interface ReaderParts extends TimesScope {
+  readonly member: { readonly service: Pick<KvService, 'read'> };
+}
+
 /** This member's rows, and one user's rights when the read began. Reads need no leader. */
 export class Reader {
   /** Null if nobody has to log in. */
   readonly user: string | null;
   readonly rights: Rights;
   readonly #seen: Seen;
+  readonly #parts: ReaderParts;
+  #times: RevisionTimes | null = null;
 
   /** @throws GrpcError if the login is no longer valid. */
-  constructor(seen: Seen) {
+  constructor(seen: Seen, parts: ReaderParts) {
+    this.#parts = parts;
     this.#seen = seen;
     this.user = seen.caller?.user ?? null;
     const { rows } = this;
@@ -56,6 +69,46 @@ export class Reader {
 
   mayRead(key: Uint8Array): boolean {
     return this.rights.read.some((range) => isInside(key, range));
+  }
+
+  mayWrite(key: Uint8Array): boolean {
+    return this.rights.write.some((range) => isInside(key, range));
+  }
+
+  /** The parts of a range that the user may read, ascending. */
+  readable(range: KeyRange): KeyRange[] {
+    return this.rights.read
+      .filter((allowed) => overlaps(allowed, range))
+      .map(({ from, to }) => ({
+        from: compareBytes(from, range.from) > 0 ? from : range.from,
+        to: to !== null && isInside(to, range) ? to : range.to,
+      }));
+  }
+
+  /** Null if this member does not know when the revision was written. */
+  timeOf(revision: number): Moment | null {
+    // A copy of the map serves until a newer revision is asked for.
+    if (this.#times === null || revision > (this.#times.marks.at(-1)?.revision ?? 0)) {
+      this.#times = this.#parts.times();
+    }
+    const time = timeOfRevision(this.#times, revision);
+    if (time === null) return null;
+    const { earliestMs, latestMs } = time;
+    return { atMs: latestMs, withinMs: earliestMs === null ? null : latestMs - earliestMs };
+  }
+
+  /** Null without a lease, or if it has just ended. */
+  lifeOf(lease: bigint | null): Life | null {
+    if (lease === null) return null;
+    let life: Life | null = null;
+    const query = { type: 'leaseTimeToLive', lease, keys: false } as const;
+    // A serializable query is answered at once.
+    this.#parts.member.service.read({ serializable: true, caller: null, query }, (bytes) => {
+      const answer = decodeAnswer(bytes);
+      if (answer.type !== 'leaseTimeToLive') return;
+      life = { ttlMs: answer.ttlMs, remainingMs: answer.remainingMs };
+    });
+    return life;
   }
 
   mayReadAll(range: KeyRange): boolean {

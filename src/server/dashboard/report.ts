@@ -55,6 +55,7 @@ function metricsOf({ member, diskTimes, secured, links, io, config }: Sources): 
   const { median, longest } = diskTimes.recentWrites.read();
   const values: Record<string, number | null> = {
     process_resident_memory_bytes: residentBytes(),
+    quorate_backup_age_seconds: (member.state.backupAgeMs ?? 0) / 1000,
     quorate_clock_seconds: io.clock.wallMs() / 1000,
     quorate_disk_room_bytes: member.roomBytes,
     quorate_members_disagreeing: member.disagreeing.length,

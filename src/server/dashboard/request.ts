@@ -41,6 +41,19 @@ export class Request {
     throw invalid(name, 'a whole number from 0');
   }
 
+  choice<const Option extends string>(name: string, options: readonly Option[]): Option {
+    const found = options.find((option) => option === this.#fields[name]);
+    if (found === undefined) throw invalid(name, `one of ${options.join(', ')}`);
+    return found;
+  }
+
+  /** False if the field is missing. */
+  flag(name: string): boolean {
+    const value = this.#fields[name] ?? false;
+    if (typeof value !== 'boolean') throw invalid(name, 'true or false');
+    return value;
+  }
+
   id(name: string): bigint {
     const text = this.text(name);
     if (!/^[0-9a-f]{1,16}$/.test(text)) throw invalid(name, '1 to 16 hexadecimal digits');
@@ -80,6 +93,8 @@ export class Request {
         return { type };
       case 'watch':
         return { type, key: key(), from: this.has('from') ? this.changeId('from') : null };
+      case 'key':
+        return { type, key: base64(this.key()) };
       case 'locks':
         return { type, key: key() };
       case 'leases':
@@ -91,7 +106,7 @@ export class Request {
         return { type, afterMs: Object.fromEntries(entries) };
       }
       default:
-        throw invalid('type', 'cluster, watch, locks, leases, sessions or activity');
+        throw invalid('type', 'cluster, key, watch, locks, leases, sessions or activity');
     }
   }
 }

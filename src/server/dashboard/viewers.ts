@@ -64,7 +64,7 @@ export class Viewers {
       const text = `this member has ${viewersMax} viewers already: open another member's page`;
       throw new GrpcError('RESOURCE_EXHAUSTED', text);
     }
-    const reader = new Reader(seen);
+    const reader = new Reader(seen, this.#sources);
     const watches = view.type === 'watch' ? seen.watches : undefined;
     const refusal = watches?.open() ?? null;
     if (refusal !== null) throw errorOf(refusal);
@@ -155,14 +155,14 @@ export class Viewers {
 
   /** All watches of a round end at `revision`, so that they can be merged. Null: the newest. */
   async #scan(audience: Audience, revision: number | null): Promise<void> {
-    const { member, io, onDefect } = this.#sources;
+    const { io, onDefect } = this.#sources;
     const { reader, view, viewers } = audience;
     if (view.type === 'cluster') return;
     const startMs = io.clock.nowMs();
     audience.dueMs = null;
     let line: Buffer;
     try {
-      const scan = newsOf({ reader, member, survey: this.#survey, revision }, view);
+      const scan = newsOf({ reader, survey: this.#survey, revision }, view);
       const news = await this.#scans.run(scan, () => viewers.size > 0);
       audience.view = news.resume ?? view;
       line = jsonLine(news);

@@ -9,36 +9,49 @@ import { errorOf } from '../../etcd/index.ts';
 import { httpStatusOf, JsonCall, type JsonFormat } from '../../gateway/index.ts';
 import { GrpcError, type GrpcMethod } from '../../grpc/index.ts';
 import type { Work } from '../../io/index.ts';
-import { addMember, changeKey, type Edit, moveLeader } from './edits.ts';
+import { type Asked, addMember, changeKey, moveLeader } from './edits.ts';
 import type { Pages } from './handlers.ts';
-import { historyOf, listKeys, valueAt } from './keys.ts';
+import { historyOf, pieceOf } from './keys.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import type { Sources, Visit } from './open.ts';
 import { Reader } from './reader.ts';
-import { jsonLine } from './request.ts';
+import { jsonLine, type Request } from './request.ts';
 import { Scans } from './scans.ts';
+import { type Branch, countOf, deletionsOf, foldersOf, keysOf, listKeys } from './tree.ts';
+import { previewUndo, undo } from './undo.ts';
 import { Viewers } from './viewers.ts';
 
-interface Asked extends Edit {
-  readonly paced: <Result>(scan: Work<Result>) => Promise<Result>;
-}
-
 const CALLS: { [Name in keyof Calls]: (asked: Asked) => Promise<ReturnType<Calls[Name]>> } = {
-  List: ({ seen, request, paced }) =>
-    paced(listKeys(new Reader(seen), request.prefix('key'), request.prefix('from'))),
-  History({ seen, request, paced }) {
-    const from = request.has('from') ? request.changeId('from') : null;
-    return paced(historyOf(new Reader(seen), request.key(), from));
-  },
-  Value: async ({ seen, request }) => ({
-    value: valueAt(new Reader(seen), request.key(), request.changeId('id')),
-  }),
+  List: scanning((reader, request) =>
+    listKeys(reader, request.prefix('key'), request.prefix('from')),
+  ),
+  Folders: scanning((reader, request) => foldersOf(reader, branchOf(request))),
+  Keys: scanning((reader, request) => keysOf(reader, branchOf(request))),
+  Count: scanning((reader, request) => countOf(reader, branchOf(request))),
+  Deletions: scanning((reader, request) => deletionsOf(reader, request.prefix('key'))),
+  History: scanning((reader, request) =>
+    historyOf(reader, request.key(), request.has('from') ? request.changeId('from') : null),
+  ),
+  Value: scanning(pieceOf),
   Put: (asked) => changeKey('put', asked),
   Append: (asked) => changeKey('append', asked),
   Delete: (asked) => changeKey('delete', asked),
+  PlanUndo: previewUndo,
+  Undo: undo,
   MoveLeader: moveLeader,
   AddMember: addMember,
 };
+
+function scanning<Result>(
+  scan: (reader: Reader, request: Request) => Work<Result>,
+): (asked: Asked) => Promise<Result> {
+  return ({ sources, seen, request, paced }) => paced(scan(new Reader(seen, sources), request));
+}
+
+function branchOf(request: Request): Branch {
+  const [prefix, from] = [request.prefix('key'), request.prefix('from')];
+  return { prefix, from, isDeleted: request.flag('isDeleted') };
+}
 
 export function openPages(sources: Sources): Pages {
   const scans = new Scans(sources.member.pacer, 'awaited');

@@ -1,0 +1,182 @@
+import { expect, test } from 'vitest';
+import { API_LIMITS } from '../../api/index.ts';
+import { sendReceipt } from '../../client/internal.ts';
+import type { Calls, LockRow, News } from '../../dashboard/index.ts';
+import { processName } from '../../io/index.ts';
+import { semaphore, withLock } from '../../recipes/index.ts';
+import { b64, testMember } from '../calls/testing/member.ts';
+import type { ServerOptions } from '../index.ts';
+
+const PATIENT = { timeout: 20_000 };
+
+async function visit(options: ServerOptions = {}) {
+  const member = await testMember({ auditLogLevel: 'write', ...options });
+  const headers: Record<string, string> = { 'content-type': 'application/json' };
+  const send = (name: string, body: object): Promise<Response> =>
+    fetch(`${member.url}/dashboard/api/${name}`, {
+      method: 'POST',
+      headers,
+      body: JSON.stringify(body),
+    });
+  return {
+    member,
+    headers,
+    clerk: await member.clerk(),
+    async call<Name extends keyof Calls>(
+      name: Name,
+      body: object,
+    ): Promise<ReturnType<Calls[Name]>> {
+      const response = await send(name, body);
+      if (!response.ok) throw new Error(`${response.status} ${await response.text()}`);
+      return (await response.json()) as ReturnType<Calls[Name]>;
+    },
+    async news<Part extends keyof News>(type: Part): Promise<News[Part]> {
+      let text = '';
+      for await (const bytes of (await send('Follow', { type, key: '', from: '0' })).body ?? []) {
+        text += Buffer.from(bytes);
+        const line = new RegExp(`^\\{"${type}".*\\n`, 'm').exec(text)?.[0];
+        if (line !== undefined) return JSON.parse(line)[type];
+      }
+      throw new Error(`the stream ended with ${text}`);
+    },
+  };
+}
+
+test('a deletion is found among expired keys, and its undo changes nothing else', async () => {
+  const { clerk, call } = await visit();
+  await Promise.all(Array.from({ length: 200 }, (_, at) => clerk.put(`a/b/x${at}`, `${at}`)));
+  for (const key of ['a/b/edited', 'a/b/later']) await clerk.put(key, 'old');
+  await clerk.put('a/b/x-lock', '', { ttlMs: 600_000 });
+  const { revision } = await clerk.delete({ prefix: 'a/b/x' });
+  await clerk.put('a/b/edited', 'new');
+  await clerk.delete('a/b/later');
+  await withLock(clerk, 'a/lock', () => {});
+  expect((await call('Deletions', { key: '' })).rows).toMatchObject([
+    { key: b64('a/b/later'), count: 1 },
+    { key: b64('a/b/'), count: 201, revision, at: { atMs: expect.any(Number) } },
+  ]);
+  const wish = { type: 'deletion', key: '', revision: revision - 1 };
+  const { plannedRevision, ...plan } = await call('PlanUndo', wish);
+  expect(plan).toMatchObject({ counts: { restore: 200, revert: 0, skip: 1 }, transactions: 2 });
+  expect((await clerk.put('a/b/x7', 'theirs')).revision).toBe(plannedRevision + 1);
+  expect((await call('Undo', { ...wish, plannedRevision })).text).toContain('Changed 199 keys');
+  const keys = ['x199', 'x7', 'x-lock', 'edited', 'later'].map((name) => `a/b/${name}`);
+  expect(await clerk.getMany(keys)).toEqual(['199', 'theirs', null, 'new', null]);
+  await expect(call('Undo', { ...wish, plannedRevision })).rejects.toThrow(/409 .*outdated/);
+});
+
+test('a folder returns as previewed, and bad wishes get one line', async () => {
+  const { clerk, call, member } = await visit();
+  await clerk.put('f/a', 'old');
+  const { revision } = await clerk.put('f/b', 'old');
+  for (const key of ['f/a', 'f/b', 'f/c']) await clerk.put(key, 'bad');
+  const wish = { type: 'folder', key: b64('f/'), revision, deletesNew: true };
+  const { plannedRevision, rows } = await call('PlanUndo', wish);
+  expect(rows.map(({ action }) => action)).toEqual(['revert', 'revert', 'delete']);
+  for (const key of ['f/b', 'f/d']) await clerk.put(key, 'theirs');
+  expect((await call('Undo', { ...wish, plannedRevision })).text).toMatch(/2 keys.*Skipped 1 key/);
+  expect(await clerk.getMany(['f/a', 'f/b', 'f/c', 'f/d'])).toEqual([
+    'old',
+    'theirs',
+    null,
+    'theirs',
+  ]);
+  await expect
+    .poll(() => call('PlanUndo', { ...wish, ageMs: 0 }), PATIENT)
+    .toMatchObject({ transactions: 0 });
+  await clerk.compact(plannedRevision);
+  for (const [bad, said] of [
+    [{}, 'is compacted: use `quorate undo --from`'],
+    [{ revision: 0 }, 'must be from 1 to'],
+    [{ revision: 999 }, 'must be from 1 to'],
+    [{ ageMs: 1e9 }, 'no record of that time'],
+    [{ type: 'all' }, 'type must be one of'],
+    [{ deletesNew: 'no' }, 'true or false'],
+  ] as const) {
+    await expect(call('PlanUndo', { ...wish, ...bad })).rejects.toThrow(said);
+  }
+  expect(member.errors).toEqual([]);
+});
+
+test('a user finds and undoes only her part of a deletion, and the audit log has it', async () => {
+  const { clerk, call, member, headers } = await visit();
+  for (const key of ['ann/1', 'ann/2', 'read/1', 'secret/1']) await clerk.put(key, 'v');
+  const { revision } = await clerk.delete({ prefix: '' });
+  await member.json('auth/role/add', { name: 'ann' });
+  await member.json('auth/role/grant', { name: 'ann', perm: { key: b64('read/1') } });
+  headers['authorization'] = await member.enableLogins();
+  expect((await call('Deletions', { key: '' })).rows).toMatchObject([{ count: 3 }]);
+  const wish = { type: 'deletion', revision: revision - 1, plannedRevision: revision };
+  for (const name of ['PlanUndo', 'Undo'] as const) {
+    for (const type of ['deletion', 'folder']) {
+      for (const key of ['', 'read/', 'secret/'].map(b64)) {
+        await expect(call(name, { ...wish, type, key })).rejects.toThrow('403');
+      }
+    }
+  }
+  expect((await call('Undo', { ...wish, key: b64('a') })).text).toContain('Changed 2 keys');
+  expect(member.audited.slice(-2)).toMatchObject([
+    { user: 'ann', method: '/dashboard/Undo', outcome: 'PERMISSION_DENIED' },
+    { user: 'ann', target: expect.stringMatching(/^deletion.* a$/), outcome: 'OK' },
+  ]);
+});
+
+test('callers with a name share a queue with those of earlier versions', async () => {
+  const { clerk, news } = await visit();
+  const told = ({ kind, queue }: LockRow): string =>
+    `${kind}: ${queue.map(({ who, state }) => `${who && atob(who)} ${state}`).join(', ')}`;
+  const queues = async () => (await news('locks'))?.rows.map(told);
+  for (let callers = 0; callers < 2; callers++) {
+    const { id } = await clerk.lease({ ttlMs: 600_000 });
+    await clerk.put(`semaphore/s/${id.toString(16)}`, '', { lease: id });
+  }
+  await clerk.within('app/').tryLock('a');
+  expect(await clerk.get((await clerk.lock('b', { holder: '' })).key)).toBe('');
+  await clerk.elect('c', '{"holder":"');
+  expect(
+    await withLock(clerk, 'd', ({ atomically }) => atomically(queues), { holder: '"x"' }),
+  ).toEqual([
+    `lock: ${processName()} holds`,
+    'lock: null holds',
+    'election: {"holder":" holds',
+    'lock: "x" holds',
+    'semaphore: null holds, null unknown',
+  ]);
+  const all = 'semaphore: null holds, null holds, new holds';
+  const look = async () => await expect.poll(queues, PATIENT).toContain(all);
+  await semaphore(clerk, 's', look, { permits: 3, holder: 'new' });
+  await expect(clerk.lock('e', { holder: 1 as never })).rejects.toThrow(
+    'holder: expected a string',
+  );
+});
+
+test('the first page has the quota, and tells of a backup that has stopped', async () => {
+  const { member, news, clerk } = await visit();
+  expect(await news('cluster')).toMatchObject({ quotaBytes: 2 ** 31, backup: null });
+  await expect.poll(async () => (await clerk.status()).level, PATIENT).toBeGreaterThanOrEqual(3);
+  await sendReceipt({ endpoints: [member.url] }, Date.now() - 3_600_000);
+  await expect
+    .poll(() => news('cluster'), PATIENT)
+    .toMatchObject({
+      backup: { ageMs: expect.closeTo(3_600_000, -6), isStopped: true },
+      health: 'warning',
+    });
+});
+
+test('the longest keys make short pages that go on, and can be undone', async () => {
+  const { clerk, call, news } = await visit();
+  const { id: lease } = await clerk.lease({ ttlMs: 600_000 });
+  const folder = `${'f'.repeat(API_LIMITS.keyBytesMax - 2)}/`;
+  await expect.poll(async () => (await clerk.status()).level, PATIENT).toBeGreaterThanOrEqual(3);
+  for (const name of 'abcde') await clerk.put(folder + name, name, name < 'd' ? { lease } : {});
+  const { next } = await call('Keys', { key: b64(folder), from: '' });
+  const { rows } = await call('Keys', { key: b64(folder), from: next });
+  expect(rows.map(({ key }) => atob(key).at(-1))).toEqual(['c', 'd']);
+  const [leased] = (await news('leases'))?.rows ?? [];
+  expect([leased?.keys.length, leased?.hasMore]).toEqual([2, true]);
+  const { revision } = await clerk.delete({ prefix: folder });
+  const wish = { key: b64(`${folder}e`), revision: revision - 1, plannedRevision: revision };
+  await call('Undo', { ...wish, type: 'key' });
+  await call('Undo', { ...wish, type: 'deletion', key: b64(folder) });
+  expect(await clerk.getMany([`${folder}d`, `${folder}e`])).toEqual(['d', 'e']);
+});

@@ -1,0 +1,180 @@
+import { errorAnswer, KvError, prefixRange, revisionAt, singleKey } from '../../api/index.ts';
+import type { Done, UndoPreview, UndoRow } from '../../dashboard/index.ts';
+import { errorOf } from '../../etcd/index.ts';
+import { GrpcError } from '../../grpc/index.ts';
+import type { Work } from '../../io/index.ts';
+import { asError } from '../../lib/index.ts';
+import { carryOutUndo, keysAt, planUndo, serviceStore, type UndoStore } from '../../undo/index.ts';
+import { KeyCursor, Room } from './cursor.ts';
+import { type Asked, catchUp, errorOfEdit, outdated, refused } from './edits.ts';
+import { DASHBOARD_LIMITS } from './limits.ts';
+import { Reader } from './reader.ts';
+import { base64 } from './request.ts';
+
+/* The page's door to src/undo. Two revisions fix a plan, so the member keeps nothing in between. */
+
+const { undoneMax, aheadRowsMax, listedBytesMax } = DASHBOARD_LIMITS;
+const DENIED = { code: 'PERMISSION_DENIED', message: '' } as const;
+
+export async function previewUndo(asked: Asked): Promise<UndoPreview> {
+  const reader = new Reader(asked.seen, asked.sources);
+  const revision = asked.request.has('ageMs')
+    ? revisionOfAge(asked)
+    : asked.request.count('revision');
+  // Keys that stay must not crowd out those that change.
+  const [written, kept] = [new Room(), new Room()];
+  const rows: UndoRow[] = [];
+  const plan = await planUndo(
+    await requestOf(asked, reader, revision),
+    ({ key, action, value }) => {
+      const room = action === 'keep' || action === 'skip' ? kept : written;
+      if (room === written && !reader.mayWrite(key)) throw errorOf(DENIED);
+      if (room.isFull) return;
+      rows.push({ key: base64(key), action, bytes: value?.length ?? null });
+      room.addRow(key.length);
+    },
+  ).catch((error: unknown) => Promise.reject(explained(error)));
+  const { plannedRevision, counts, transactions } = plan;
+  return { revision, at: reader.timeOf(revision), plannedRevision, counts, transactions, rows };
+}
+
+export async function undo(asked: Asked): Promise<Done> {
+  const { seen, sources, request } = asked;
+  const reader = new Reader(seen, sources);
+  const plannedRevision = request.count('plannedRevision');
+  const wanted = await requestOf(asked, reader, request.count('revision'));
+  demandHistory(reader, plannedRevision);
+  const left = { conflict: 0, tooLarge: 0 };
+  const outcome = await carryOutUndo({ ...wanted, plannedRevision }, (_, reason) => left[reason]++);
+  const { written, revisionBefore } = outcome;
+  if (outcome.failure !== null) {
+    const error = explained(outcome.failure);
+    if (written === 0 || !(error instanceof GrpcError)) throw error;
+    const text = `the undo stopped after ${keys(written)} (${error.message})`;
+    throw new GrpcError('ABORTED', `${text}: undo again for the rest`, { cause: error });
+  }
+  const tooLarge = `The old values of ${keys(left.tooLarge)} exceed the size of a request.`;
+  if (written === 0)
+    throw left.tooLarge > 0 ? refused(tooLarge) : outdated('its keys have changed');
+  const sentences = [
+    `Changed ${keys(written)}. The state before this undo is revision ${revisionBefore}.`,
+    left.conflict > 0 && `Skipped ${keys(left.conflict)} that changed after the preview.`,
+    left.tooLarge > 0 && tooLarge,
+  ];
+  return { text: sentences.filter(Boolean).join(' ') };
+}
+
+function revisionOfAge({ sources, request }: Asked): number {
+  const times = sources.times();
+  const found = revisionAt(times, times.nowMs - request.count('ageMs'));
+  if (found !== null) return found.revision;
+  throw refused(
+    "this member has no record of that time: give a revision, or use another member's page",
+  );
+}
+
+async function requestOf(
+  asked: Asked,
+  reader: Reader,
+  revision: number,
+): Promise<Parameters<typeof planUndo>[0]> {
+  const { sources, request, paced } = asked;
+  const type = request.choice('type', ['key', 'folder', 'deletion']);
+  const range = type === 'key' ? singleKey(request.key()) : prefixRange(request.prefix('key'));
+  const deleteNew = request.flag('deletesNew');
+  const [readable] = reader.readable(range);
+  if (readable === undefined || (type !== 'deletion' && !reader.mayReadAll(range)))
+    throw errorOf(DENIED);
+  await catchUp(sources);
+  demandHistory(reader, revision);
+  await paced(demandFew(new KeyCursor(reader, range, true)));
+  const store = pacedStore(asked);
+  if (type !== 'deletion') {
+    await paced(demandFew(new KeyCursor(reader, range, false)));
+    return { store, range, old: keysAt(store, revision), deleteNew };
+  }
+  // These keys are all missing, so no existing key needs reading. One key tells the revision.
+  return {
+    store: { ...store, async *scan() {} },
+    range: singleKey(readable.from.length === 0 ? Uint8Array.of(0) : readable.from),
+    deleteNew: false,
+    async *old() {
+      const cursor = new KeyCursor(reader, range, true);
+      for (;;) {
+        const page = await paced(deletedAfter(reader, cursor, revision));
+        if (page.length === 0) return;
+        yield* page;
+      }
+    },
+  };
+}
+
+/** Reads of a past revision need no leader, so each is one step of the pacer. */
+function pacedStore({ seen: { service }, sources, paced }: Asked): UndoStore {
+  const { scan } = serviceStore({
+    execute: (command, reply) => service.execute(command, reply),
+    read(query, reply) {
+      function* step(): Work<void> {
+        yield;
+        service.read({ ...query, serializable: true }, reply);
+      }
+      paced(step()).catch((error: unknown) => {
+        if (!(error instanceof GrpcError)) sources.onDefect(error);
+        reply(errorAnswer(new KvError('OVERLOADED', asError(error).message)));
+      });
+      return undefined;
+    },
+  });
+  return { ...serviceStore(service), scan };
+}
+
+interface OldKey {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly lease?: bigint;
+}
+
+/** The next keys that the revision after `revision` deleted. Empty at the end. */
+function* deletedAfter(reader: Reader, cursor: KeyCursor, revision: number): Work<OldKey[]> {
+  const page: OldKey[] = [];
+  for (let bytes = 0; page.length < aheadRowsMax && bytes < listedBytesMax; ) {
+    const found = yield* cursor.take();
+    if (found === null) break;
+    if (found.id.revision !== revision + 1) continue;
+    yield;
+    const before = reader.rows.changeOf(found.id)?.before;
+    const old = before?.type === 'live' ? reader.rows.changeOf(before.by)?.after : null;
+    if (!old) break;
+    const { value, lease } = old;
+    page.push({ key: found.key, value: new Uint8Array(value), ...(lease !== null && { lease }) });
+    bytes += found.key.length + value.length;
+  }
+  // A compaction in between may have removed some of the keys.
+  demandHistory(reader, revision);
+  return page;
+}
+
+function* demandFew(cursor: KeyCursor): Work<void> {
+  for (let count = 0; (yield* cursor.take()) !== null; count++) {
+    if (count < undoneMax) continue;
+    const text = `the page undoes a folder of at most ${keys(undoneMax)}`;
+    throw refused(`${text}: choose a smaller one, or use \`quorate undo\``);
+  }
+}
+
+function demandHistory({ rows: { span } }: Reader, revision: number): void {
+  if (revision < 1 || revision > span.revision) {
+    throw new GrpcError('INVALID_ARGUMENT', `the revision must be from 1 to ${span.revision}`);
+  }
+  if (revision >= span.compactRevision) return;
+  const text = `the history before revision ${span.compactRevision} is compacted`;
+  throw refused(`${text}: use \`quorate undo --from\` with a backup`);
+}
+
+function explained(error: unknown): unknown {
+  return error instanceof KvError ? errorOfEdit(error) : error;
+}
+
+function keys(count: number): string {
+  return `${count.toLocaleString('en')} ${count === 1 ? 'key' : 'keys'}`;
+}
