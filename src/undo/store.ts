@@ -9,6 +9,7 @@ import {
   keyAfter,
   type Range,
   type Reply,
+  type RequestLimits,
   singleKey,
   type Txn,
   validateOperation,
@@ -72,7 +73,10 @@ export function clerkStore(clerk: Clerk, calls: CallOptions = {}): UndoStore {
 }
 
 /** The store as a door of a member sees it. */
-export function serviceStore(service: Pick<KvService, 'read' | 'execute'>): UndoStore {
+export function serviceStore(
+  service: Pick<KvService, 'read' | 'execute'>,
+  limits?: RequestLimits,
+): UndoStore {
   const read = async (wanted: Omit<Range, 'type' | 'countOnly'>) => {
     const query: Range = { type: 'range', countOnly: false, ...wanted };
     const page = await ask((reply) =>
@@ -97,7 +101,7 @@ export function serviceStore(service: Pick<KvService, 'read' | 'execute'>): Undo
     },
     async write(writes) {
       const operation = txnOf(writes);
-      const refusal = validateOperation(operation);
+      const refusal = validateOperation(operation, limits);
       if (refusal !== null) throw new KvError(refusal.code, refusal.message);
       const command = encodeCommand({ type: 'operation', session: null, operation });
       const answer = await ask((reply) => service.execute(command, reply));

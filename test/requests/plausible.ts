@@ -130,8 +130,7 @@ const SOURCES = new Map<string, Source>(
     term: ({ known }) => BigInt(known.term),
     membershash: ({ known }) => known.membersHash,
     'page.addmember.name': newName,
-    'page.list.key': oneOf('', PREFIX),
-    'page.list.from': key,
+    plannedrevision: (context) => BigInt(stored(context).revision),
     'page.follow.key': oneOf('', PREFIX),
     'page.follow.from': oneOf('0', 'ff'),
     'changeid.revision': (context) => BigInt(stored(context).revision),
@@ -141,6 +140,14 @@ const SOURCES = new Map<string, Source>(
 for (const method of ['put', 'append', 'delete', 'value', 'history']) {
   SOURCES.set(`page.${method}.key`, (context) => stored(context).key);
   SOURCES.set(`page.${method}.revision`, (context) => BigInt(stored(context).revision));
+}
+for (const method of ['list', 'folders', 'keys', 'count', 'deletions']) {
+  SOURCES.set(`page.${method}.key`, oneOf('', PREFIX));
+  SOURCES.set(`page.${method}.from`, key);
+}
+for (const method of ['planundo', 'undo']) {
+  SOURCES.set(`page.${method}.key`, (context) => stored(context).key);
+  SOURCES.set(`page.${method}.revision`, (context) => BigInt(stored(context).revision - 1));
 }
 
 /** For a field that is not a message. A field without a source gets a small value of its kind. */

@@ -180,3 +180,14 @@ test('the longest keys make short pages that go on, and can be undone', async ()
   await call('Undo', { ...wish, type: 'deletion', key: b64(folder) });
   expect(await clerk.getMany([`${folder}d`, `${folder}e`])).toEqual(['d', 'e']);
 });
+
+test('a value that needs raised limits returns', async () => {
+  const { clerk, call, member } = await visit({ maxRequestBytes: 4_000_000 });
+  await expect.poll(async () => (await clerk.status()).level, PATIENT).toBeGreaterThanOrEqual(3);
+  const key = b64('large');
+  await member.json('kv/put', { key, value: 'AAAA'.repeat(1_000_000) });
+  const { revision } = await clerk.delete('large');
+  await call('Undo', { type: 'key', key, revision: revision - 1, plannedRevision: revision });
+  const { versions } = await call('History', { key });
+  expect(versions.map(({ bytes }) => bytes)).toEqual([3_000_000, null, 3_000_000]);
+});

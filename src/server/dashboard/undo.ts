@@ -5,6 +5,7 @@ import { GrpcError } from '../../grpc/index.ts';
 import type { Work } from '../../io/index.ts';
 import { asError } from '../../lib/index.ts';
 import { carryOutUndo, keysAt, planUndo, serviceStore, type UndoStore } from '../../undo/index.ts';
+import { raisedLimitsOf } from '../settings/derived.ts';
 import { KeyCursor, Room } from './cursor.ts';
 import { type Asked, catchUp, errorOfEdit, outdated, refused } from './edits.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
@@ -125,7 +126,7 @@ function pacedStore({ seen: { service }, sources, paced }: Asked): UndoStore {
       return undefined;
     },
   });
-  return { ...serviceStore(service), scan };
+  return { ...serviceStore(service, raisedLimitsOf(sources.options)), scan };
 }
 
 interface OldKey {
