@@ -65,6 +65,8 @@ class EntryStream implements StreamEvents {
   #timer: Timer;
   /** Null while a mark is being made. */
   #markDueMs: number | null;
+  /** The last message left entries behind. Otherwise new ones wait for the next tick. */
+  #hasBacklog = false;
   #isScheduled = false;
   #isOver = false;
 
@@ -77,7 +79,9 @@ class EntryStream implements StreamEvents {
     scope.backups.streams.add(this);
   }
 
-  readonly onDrain = (): void => this.#pump();
+  readonly onDrain = (): void => {
+    if (this.#hasBacklog) this.#pump();
+  };
   readonly onClosed = (): void => this.#end(null);
   readonly onStopping = (): void => {
     this.#end(new GrpcError('UNAVAILABLE', 'this member is stopping'));
@@ -111,10 +115,11 @@ class EntryStream implements StreamEvents {
     const refusal = this.#scope.member.refusalOf('root');
     if (refusal !== null) return this.#end(errorOf(refusal));
     const chunk = this.#cursor.next();
+    this.#hasBacklog = this.#cursor.isBehind;
     if (chunk === null) return;
     this.#stream.send(ENTRIES_CHUNK.encode(chunk));
     if (chunk.isCut) this.#end(null);
-    else if (this.#cursor.isBehind) this.#pump();
+    else if (this.#hasBacklog) this.#pump();
   }
 
   #end(error: GrpcError | null): void {
