@@ -4,11 +4,10 @@
  * an `OrderedStore`.
  *
  *   state-machine.ts   decodes, dispatches, keeps counters and position
- *   sessions.ts        seq checks, retained answers, expiry by log time
- *   kept-answers.ts    the rows of those answers, and who may read them
- *   mvcc.ts, txn.ts    revisions, versions, history; compares and atomicity
+ *   sessions/          seq checks, retained answers, expiry by log time
+ *   operations/        transactions and lease commands; a costly one runs on a draft
+ *   mvcc.ts            revisions, versions, history
  *   leases.ts          leases and their attached keys; expiry by log time
- *   lease-commands.ts  changes leases and their keys together
  *   deadlines.ts       finds the next lease or session to expire
  *   state-time.ts      the effect of log time and terms on leases and sessions
  *   changes.ts         the history as a watch reads it

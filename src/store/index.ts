@@ -9,7 +9,7 @@
  *   state-home.ts      generations; switches between them (current-file.ts); records damage
  *                      for the next start (damage-file.ts)
  *   generations.ts     the file of each generation, and the only code that removes one
- *   durable-store.ts   changes in memory (layer.ts) over an engine
+ *   durable-store.ts   changes in memory (buffer/) over an engine
  *   engine.ts          tables, checksums (row.ts), small rows in blocks (packing.ts) and
  *                      commits, on a raw store:
  *     stored-view.ts     reads one state of it
@@ -21,7 +21,7 @@
  *     memory-engine.ts   memory, for the simulator and tests
  *   snapshot-*.ts      a view as a stream of rows, and back
  *   image-*.ts         a view as a stream of the file's own pages, and back
- *   memory-store.ts    a store without an engine: a B+tree of packed pages (tree.ts, page.ts)
+ *   memory-store.ts    a store without an engine: a B+tree of packed pages (buffer/tree.ts)
  *
  * `testing/` holds the conformance suites of stores and engines.
  */

@@ -3,7 +3,7 @@ import { encodeCommand, type Operation, singleKey } from '../../api/index.ts';
 import { Pacer } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { KvStateMachine } from '../../kv/index.ts';
-import { rethrow, utf8Bytes } from '../../lib/index.ts';
+import { atOnce, rethrow, utf8Bytes } from '../../lib/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import { MemberFeed } from './feed.ts';
 import { openWatchHub } from './watch-hub.ts';
@@ -17,7 +17,8 @@ test('a turn that applies writes and their compaction ends no watcher', () => {
   let index = 0;
   const apply = (operation: Operation): void => {
     const commands = [encodeCommand({ type: 'operation', session: null, operation })];
-    state.onApplying?.(commands);
+    const preparation = state.onApplying?.(commands) ?? null;
+    if (preparation !== null) atOnce(preparation);
     machine.apply({ index: ++index, term: 1, timeMs: 0, commands, conf: null });
     feed.applied();
   };
