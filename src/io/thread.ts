@@ -1,6 +1,9 @@
 import { Worker } from 'node:worker_threads';
 import { type Deferred, deferred } from '../lib/index.ts';
 
+/** The tasks keep few objects. V8 would let their garbage take tens of megabytes. */
+const YOUNG_MB_MAX = 6;
+
 /**
  * A thread that runs one task at a time. Its program answers each message with one result, which is
  * never null.
@@ -20,7 +23,8 @@ export class Thread<Task, Result> {
     const code = `import ${JSON.stringify(program.href)};
       import { parentPort } from 'node:worker_threads';
       parentPort.postMessage(null);`;
-    this.#worker = new Worker(new URL(`data:text/javascript,${encodeURIComponent(code)}`));
+    const url = new URL(`data:text/javascript,${encodeURIComponent(code)}`);
+    this.#worker = new Worker(url, { resourceLimits: { maxYoungGenerationSizeMb: YOUNG_MB_MAX } });
     this.#worker.on('message', (result: Result | null) => {
       if (result === null) this.#loaded();
       else this.#running?.resolve(result);
