@@ -1,5 +1,5 @@
 import { KvError, type MemberStatus } from '../api/index.ts';
-import { processName, systemClock, systemRandom } from '../io/index.ts';
+import { systemClock, systemRandom } from '../io/index.ts';
 import { EMPTY_BYTES } from '../lib/index.ts';
 import {
   type AtomicOptions,
@@ -103,7 +103,7 @@ export class Clerk<D extends ValueAs = 'text'> {
       options.store === 'etcd'
         ? (await import('./on-etcd/index.ts')).etcdChannels({ ...system, dial, login })
         : grpcChannels(systemClock, dial, login);
-    return await createClerk(options, { ...system, channels, holder: processName() });
+    return await createClerk(options, { ...system, channels });
   }
 
   /**

@@ -43,8 +43,6 @@ export interface ClerkIo {
   readonly clock: Clock;
   readonly random: Random;
   readonly channels: ChannelFactory;
-  /** The default `holder` of locks. Default: none. */
-  readonly holder?: string;
 }
 
 /** A `ClerkCore`, or a namespace of one. */
@@ -54,7 +52,6 @@ export type Core = Omit<ClerkCore, 'open'>;
 export class ClerkCore {
   /** The format of calls that name none. */
   readonly as: ValueAs;
-  readonly holder: string;
   readonly events: Listeners<ClerkEvents>;
   readonly #expiries: Expiries;
   readonly suspensions: Suspensions;
@@ -83,7 +80,6 @@ export class ClerkCore {
     const trouble = () => this.#link.trouble;
     const channels = new ObservedChannels(io.channels, trouble);
     this.as = options.as;
-    this.holder = io.holder ?? '';
     this.events = channels.listeners;
     this.#expiries = new Expiries(this, options.requestTimeoutMs);
     this.suspensions = new Suspensions(clock);

@@ -21,7 +21,6 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
   const { clock, random, events, suspensions } = core;
   return {
     as,
-    holder: core.holder,
     clock,
     random,
     events,

@@ -51,7 +51,6 @@ export {
   provisionalLifeRows,
   type RowLookup,
 } from './position.ts';
-export type { Change } from './rows.ts';
 export { KvStateMachine } from './state-machine.ts';
 export { type ChangeStart, type ListedKey, StateView } from './state-view.ts';
 export { PACKED_TABLES } from './tables.ts';

@@ -35,7 +35,8 @@ export async function withLock<T>(
   check('withLock: work', work, FUNCTION);
   checkOptions('withLock', options, HOLDER_RULES);
   try {
-    const { key, lease, fencingToken } = await clerk.lock(name, queueOptions(options));
+    const named = { ...queueOptions(options), holder: options.holder ?? processName() };
+    const { key, lease, fencingToken } = await clerk.lock(name, named);
     const hold = { what: `lock ${JSON.stringify(name)}`, key, value: null, lease, fencingToken };
     return await holding(clerk, hold, options.signal, work);
   } catch (error) {
@@ -92,10 +93,9 @@ export async function lead(
   }
 }
 
-function queueOptions({ leaseTtlMs, signal, holder }: HolderOptions): LockOptions {
+function queueOptions({ leaseTtlMs, signal }: HoldOptions): LockOptions {
   return {
     ttlMs: leaseTtlMs ?? RECIPE_LIMITS.leaseTtlMs,
     ...(signal !== undefined && { signal }),
-    ...(holder !== undefined && { holder }),
   };
 }

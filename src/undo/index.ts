@@ -12,5 +12,5 @@
  */
 export { batchesOf, inHalves } from './batches.ts';
 export { carryOutUndo, type UndoOutcome } from './carry-out.ts';
-export { planUndo, type UndoChange, type UndoPlan } from './plan.ts';
+export { planUndo, type UndoPlan } from './plan.ts';
 export { clerkStore, keysAt, type OldKeys, serviceStore, type UndoStore } from './store.ts';

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import type { Command } from 'commander';
 import type { Lock } from '../../client/index.ts';
+import { processName } from '../../io/index.ts';
 import { argumentBytes } from '../bytes-input.ts';
 import { type ClientFlags, clientCommand, findCluster, last } from '../client-command.ts';
 import { CliError, EXIT, type ExitCode, oneLine, reasonOf, usageError } from '../exit.ts';
@@ -48,7 +49,7 @@ async function hold(
   const { signal } = host;
   return await last(flags, host, async (clerk, options) => {
     await findCluster(clerk, options);
-    const lock = await clerk.lock(name, { ttlMs, signal });
+    const lock = await clerk.lock(name, { ttlMs, signal, holder: processName() });
     try {
       if (command.length > 0) return await runUnder(lock, command, host);
       await host.out(

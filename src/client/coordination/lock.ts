@@ -5,7 +5,7 @@ import { Candidacy, type CandidacyOptions, type Candidate } from './candidacy.ts
 
 /** Options of `clerk.lock`. */
 export interface LockOptions extends CandidacyOptions {
-  /** The dashboard shows this name. `''` leaves the key's value empty. Default: `HOST:PID`. */
+  /** The dashboard shows this name. Default: none. */
   readonly holder?: string;
 }
 
@@ -33,7 +33,7 @@ export async function acquireLock(
   name: string,
   options: LockOptions,
 ): Promise<Lock> {
-  return await Lock.reach(candidate, { name, value: noteOf(candidate, options.holder) }, options);
+  return await Lock.reach(candidate, { name, value: noteOf(options.holder) }, options);
 }
 
 /** Takes a free lock. @throws KvError as `Candidacy.take`. */
@@ -42,10 +42,11 @@ export async function takeLock(
   name: string,
   { holder, ...options }: LockOptions & CallOptions,
 ): Promise<Lock | null> {
-  return await Lock.take(candidate.clerk, name, options, noteOf(candidate, holder));
+  return await Lock.take(candidate.clerk, name, options, noteOf(holder));
 }
 
-function noteOf({ core }: Candidate, holder = core.holder): string {
+/** The default must stay empty, because `withLock` of version 0.1 expects that of any clerk. */
+function noteOf(holder = ''): string {
   if (typeof holder !== 'string') throw expected('holder', 'a string', holder);
   return encodeHolder({ holder });
 }

@@ -130,8 +130,8 @@ test('callers with a name share a queue with those of earlier versions', async (
     const { id } = await clerk.lease({ ttlMs: 600_000 });
     await clerk.put(`semaphore/s/${id.toString(16)}`, '', { lease: id });
   }
-  await clerk.within('app/').tryLock('a');
-  expect(await clerk.get((await clerk.lock('b', { holder: '' })).key)).toBe('');
+  await clerk.within('app/').tryLock('a', { holder: processName() });
+  expect(await clerk.get((await clerk.lock('b')).key)).toBe('');
   await clerk.elect('c', '{"holder":"');
   expect(
     await withLock(clerk, 'd', ({ atomically }) => atomically(queues), { holder: '"x"' }),
