@@ -34,6 +34,10 @@ const READS = {
   'two keys of a span': (tx) => tx.range({ prefix: 'a/' }, { limit: 2 }),
   '300 keys': (tx) =>
     Promise.all(Array.from({ length: 300 }, (_, n) => tx.get(`${n % 2 ? 'a' : 'z'}/${n}`))),
+  'long keys': (tx) =>
+    Promise.all(
+      Array.from({ length: 30 }, (_, n) => tx.get(`a/${n}`.padEnd(n === 5 ? 0 : 60_000))),
+    ),
 } satisfies Record<string, (tx: Transaction) => Promise<unknown>>;
 
 test.each([
@@ -47,6 +51,8 @@ test.each([
   ['two keys of a span', 'put', 'a/2', 2],
   ['two keys of a span', 'delete', 'a/3', 2],
   ['two keys of a span', 'put', 'a/4', 1],
+  ['long keys', 'delete', 'a/5', 2],
+  ['long keys', 'put', 'b', 1],
   ['300 keys', 'delete', 'a/5', 2],
   ['300 keys', 'put', 'z/298', 2],
   ['300 keys', 'put', 'm', 1],

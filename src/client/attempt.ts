@@ -257,15 +257,21 @@ function without(range: KeyRange, sortedPuts: readonly Put[]): KeyRange[] {
  * keys in between, so those with the longest common prefix are joined.
  */
 function fitted(conditions: readonly Compare[], revision: number): readonly Compare[] {
-  const { txnOperationsMax } = API_LIMITS;
-  if (conditions.length <= txnOperationsMax) return conditions;
+  const longest = conditions.reduce(
+    (most, { range }) => Math.max(most, range.from.length, range.to?.length ?? 0),
+    1,
+  );
+  // The ends of the ranges may take a third of the command.
+  const byBytes = Math.floor(API_LIMITS.requestBytesMax / 3 / (2 * longest));
+  const countMax = Math.min(API_LIMITS.txnOperationsMax, byBytes);
+  if (conditions.length <= countMax) return conditions;
   const ranges = conditions.map(({ range }) => range).sort((a, b) => compareBytes(a.from, b.from));
   const shared = ranges.map(({ from }, at) => {
     const before = ranges[at - 1]?.from;
     const differsAt = from.findIndex((byte, index) => byte !== before?.[index]);
     return { at, bytes: differsAt < 0 ? from.length : differsAt };
   });
-  const cuts = shared.sort((a, b) => a.bytes - b.bytes).slice(0, txnOperationsMax);
+  const cuts = shared.sort((a, b) => a.bytes - b.bytes).slice(0, countMax);
   const starts = new Set(cuts.map(({ at }) => at));
   const joined: KeyRange[] = [];
   for (const [at, range] of ranges.entries()) {

@@ -66,6 +66,7 @@ function sizeWords(operation: Operation, most: number): string {
     return `${said}; key and value may have ${most} together`;
   }
   const bytes = writes.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  if (bytes <= most) return `its conditions and steps together exceed ${most} bytes; use fewer`;
   return `its keys and values are ${bytes} bytes; at most ${most} fit into a transaction`;
 }
 
