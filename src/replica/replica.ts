@@ -436,7 +436,12 @@ export class Replica {
   #tick(ticks: number): void {
     const { tickMs, heartbeatMs } = this.#options.timing;
     if (this.#leads && ticks * tickMs > heartbeatMs) this.#lateHeartbeats++;
+    const { id, log } = this.#options;
+    const wasLeader = this.#raft.role === 'leader';
     for (let i = 0; i < ticks; i++) this.#raft.tick();
+    if (wasLeader && this.#raft.role !== 'leader' && this.confState.voters.includes(id)) {
+      log.warn('no majority has answered in time: stepping down');
+    }
     const deadlineMs = this.#awake.nowMs() - this.#options.timing.requestTimeoutMs;
     this.#parked.refuseOlderThan(deadlineMs);
     this.#reads.refuseOlderThan(deadlineMs, this.#applied);

@@ -185,7 +185,9 @@ describe("the spellings of etcd's tools", () => {
   });
 
   test('-w fields prints their fields', async () => {
-    const { output } = await typed('--command-timeout 1m -w fields snapshot status DIR/etcd.db');
+    const { output } = await typed(
+      '--command-timeout 1m -w fields snapshot status DIR/etcd.db --user a:b',
+    );
     expect(output).toBe(`"Hash" : ${0xb68a1a09}\n"Revision" : 16\n"Keys" : 497\n"Size" : 77824\n`);
   });
 

@@ -37,6 +37,8 @@ const UNUSED_FLAGS = [
   'cacert',
   'cert',
   'key',
+  'user',
+  'password',
   'timeout',
   'command-timeout',
   'initial-memory-map-size',
@@ -44,7 +46,8 @@ const UNUSED_FLAGS = [
 
 function withUnusedFlags(command: Command): Command {
   for (const name of UNUSED_FLAGS) command.addOption(new Option(`--${name} <VALUE>`).hideHelp());
-  return command;
+  const hasFormat = command.options.some(({ short }) => short === '-w');
+  return hasFormat ? command : command.addOption(new Option('-w, --write-out <VALUE>').hideHelp());
 }
 
 interface StatusFlags {

@@ -160,6 +160,7 @@ function failureOf({ written, left, failure }: UndoOutcome, origin: Origin): Cli
     return new CliError(code, `${reasonOf(failure)}; to finish the undo, ${again}`);
   }
   if (left === 0) return null;
-  const said = `left out ${counted(left, 'key')} (changed after the plan, or too large)`;
+  const causes = "changed after the plan, or above the members' --max-request-bytes";
+  const said = `left out ${counted(left, 'key')} (${causes})`;
   return new CliError(code, `${said}; for a new plan, ${again}`);
 }
