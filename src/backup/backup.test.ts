@@ -66,6 +66,7 @@ test('parts and segments are gzip inside age, and only a restore needs the ident
     /^recipient 1 is/,
   );
   await expect(runBackup({ ...options, recipients: [] })).rejects.toThrow('list of keys');
+  await expect(runBackup({ archive, endpoints })).rejects.toThrow('name its recipients');
   const misspelled = { archive, endpoints, recipient: options.recipients };
   await expect(runBackup(misspelled)).rejects.toThrow('did you mean "recipients"');
 });
@@ -90,6 +91,12 @@ test('retention deletes only before a complete base, and may stop at any object'
     const rest = [...objects].filter(([name]) => !name.startsWith(kept?.folder + lost));
     expect(await pruned(new Map(rest), kept?.wallMs)).toBe(0);
   }
+  const flipped = new Map(objects);
+  for (const [name, data] of objects) {
+    if (name.startsWith(`${kept?.folder}0`)) flipped.set(name, data.with(0, 0));
+  }
+  await expect(pruned(flipped, kept?.wallMs)).rejects.toThrow('checksum differs');
+  expect(flipped.size).toBe(objects.size);
   expect(await pruned(objects, kept?.wallMs)).toBeGreaterThan(2);
   expect([...objects.keys()].join()).not.toContain(oldest?.folder);
 });

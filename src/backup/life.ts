@@ -105,16 +105,28 @@ export class Life {
     await this.archive.put(`${folder}manifest`, utf8Bytes(text));
   }
 
-  /** Null without a manifest. @throws BackupError if that is damaged, or a part is missing. */
+  /** Null without a manifest. @throws BackupError if it is damaged, or a part is gone or cut. */
   async whole(base: Base): Promise<WholeBase | null> {
-    const names = await this.#namesIn(base);
-    const name = names.find((each) => MANIFEST.test(each));
+    const sizes = await this.#sizesIn(base);
+    const name = [...sizes.keys()].find((each) => MANIFEST.test(each));
     if (name === undefined) return null;
     const manifest = manifestOf(base.folder + name, await this.archive.get(base.folder + name));
-    const present = new Set(names);
-    const missing = manifest.parts.find((part) => !present.has(part));
-    if (missing === undefined) return { ...manifest, ...base };
-    throw new BackupError('DAMAGED', `${base.folder}${missing} is missing`);
+    const missing = manifest.parts.find((part) => !sizes.has(part));
+    if (missing !== undefined) {
+      throw new BackupError('DAMAGED', `${base.folder}${missing} is missing`);
+    }
+    const whole = { ...manifest, ...base };
+    const bytes = manifest.parts.reduce((sum, part) => sum + (sizes.get(part) ?? 0), 0);
+    if (bytes !== manifest.storedBytes) await this.checkParts(whole);
+    return whole;
+  }
+
+  /** Reads all parts, which needs no secret key. @throws BackupError DAMAGED */
+  async checkParts({ folder, parts }: WholeBase, signal?: AbortSignal): Promise<void> {
+    for (const part of parts) {
+      signal?.throwIfAborted();
+      await this.archive.get(folder + part);
+    }
   }
 
   /** Like `whole`, but a damaged base counts as none. */
@@ -189,12 +201,16 @@ export class Life {
     return decodeSegment(await this.archive.unpack(segment.name), segment);
   }
 
-  async #namesIn({ folder }: Base): Promise<string[]> {
-    const names: string[] = [];
-    for await (const { name } of this.archive.list(folder)) {
-      if (PART.test(name) || MANIFEST.test(name)) names.push(name);
+  async #namesIn(base: Base): Promise<string[]> {
+    return [...(await this.#sizesIn(base)).keys()];
+  }
+
+  async #sizesIn({ folder }: Base): Promise<Map<string, number>> {
+    const sizes = new Map<string, number>();
+    for await (const { name, bytes } of this.archive.list(folder)) {
+      if (PART.test(name) || MANIFEST.test(name)) sizes.set(name, bytes);
     }
-    return names;
+    return sizes;
   }
 }
 

@@ -25,6 +25,8 @@ export const RUN_LIMITS = {
   baseMs: 24 * HOUR_MS,
   /** A small state gets an early base only after this much log. */
   logBytesMin: 64 * MIB,
+  /** Interval of the check that the newest base and its log are still there. */
+  checkMs: 120_000,
   /** Interval of the deletion of old objects. */
   pruneMs: 6 * HOUR_MS,
   /** A base without a manifest counts as abandoned after this time. */

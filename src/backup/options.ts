@@ -19,6 +19,8 @@ export interface BackupOptions extends ArchiveOptions, Omit<MembersOptions, 'sig
   readonly keepMs?: number | 'forever' | undefined;
   /** Public keys of `age`. Default: no encryption. */
   readonly recipients?: readonly string[] | undefined;
+  /** Takes a base at the start, as after damage or to end encryption. Default false. */
+  readonly newBase?: boolean | undefined;
   /** Default: warnings go to the console. */
   readonly log?: Pick<Log, 'info' | 'warn'> | undefined;
   readonly onProgress?: OnProgress | undefined;
@@ -82,6 +84,7 @@ export const BACKUP_KINDS: Record<keyof BackupOptions, Kind> = {
     (value) => isCount(value) || value === 'forever',
   ],
   recipients: KEYS,
+  newBase: ['true or false', (value) => typeof value === 'boolean'],
   log: ['an object with info and warn', (value) => hasMethods(value, ['info', 'warn'])],
   onProgress: FUNCTION,
   onStored: FUNCTION,

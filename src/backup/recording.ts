@@ -2,13 +2,16 @@ import { fetchEntries, sendReceipt } from '../client/internal.ts';
 import { type Log, onAbort, sleep, systemClock } from '../io/index.ts';
 import { asError, deferred } from '../lib/index.ts';
 import { writeBase } from './base-writer.ts';
-import type { Base, Life, Point, WholeBase } from './life.ts';
+import { Chain } from './chain.ts';
+import { type Base, Life, type Point, type WholeBase } from './life.ts';
 import { KEEP_MS_DEFAULT, type RunLimits } from './limits.ts';
 import { LogWriter, type StreamEnd } from './log-writer.ts';
 import type { BackupOptions } from './options.ts';
 import { prune } from './retention.ts';
 import type { Source } from './source.ts';
 import { momentOf } from './status.ts';
+
+const CHECK = 'check of the archive';
 
 /** The things that outlast a recording. */
 export interface Run {
@@ -47,6 +50,8 @@ export class Recording {
   readonly #dueMs = new Map<string, number>();
   /** Null until the first base is complete. Nothing can be restored before that. */
   #base: WholeBase | null;
+  /** A base from which the newest state may not be restorable. */
+  #distrusted: WholeBase | null;
   #logBytes: number;
   /** The newest stored mark. */
   #point: Point | null = null;
@@ -58,6 +63,8 @@ export class Recording {
     this.#run = run;
     this.#life = life;
     this.#base = base;
+    this.#distrusted = run.options.newBase === true ? base : null;
+    this.#dueMs.set(CHECK, systemClock.nowMs() + run.limits.checkMs);
     this.#logBytes = bytes;
     this.#writer = new LogWriter(index, {
       life,
@@ -187,6 +194,9 @@ export class Recording {
     const { keepMs = KEEP_MS_DEFAULT } = options;
     const { signal } = this.#over;
     this.#run.worked();
+    // Without receipts, doctor reports the backup if the new base fails too.
+    if (base === this.#distrusted) return this.#start('base', 0, () => this.#storeNextBase());
+    this.#start(CHECK, limits.checkMs, () => this.#check(base, this.index));
     options.onStored?.(momentOf(point));
     this.#start('receipt', limits.receiptMs, () => sendReceipt(source.call(signal), point.wallMs));
     const needsBase =
@@ -199,6 +209,17 @@ export class Recording {
     const nowMs = Math.min(point.wallMs, systemClock.wallMs());
     const times = { fromMs: nowMs - keepMs, abandonedMs: nowMs - limits.abandonedMs };
     this.#start('deletion of old objects', limits.pruneMs, () => prune(this.#life, times, signal));
+  }
+
+  /** Notices objects that somebody has deleted. It reads only names and the manifest. */
+  async #check(base: WholeBase, index: number): Promise<void> {
+    const life = new Life(this.#life.archive, this.#life.id);
+    const hasBase = (await life.usable(base)) !== null;
+    if (hasBase && (await new Chain(life, base).takeAll()).index >= index) return;
+    if (base !== this.#base) return;
+    this.#run.log.warn('objects of the archive are missing or damaged: taking a new base');
+    this.#distrusted = base;
+    this.#afterStore();
   }
 
   /** Starts a job, unless it runs or was started less than `everyMs` ago. */

@@ -2,7 +2,7 @@ import type { Life } from './life.ts';
 
 /**
  * Deletes the objects that no restore from `fromMs` on needs, oldest first. It deletes them only
- * before a complete base that stays. Unfinished bases from before `abandonedMs` go too.
+ * before an intact base that stays. Unfinished bases from before `abandonedMs` go too.
  */
 export async function prune(
   life: Life,
@@ -12,6 +12,7 @@ export async function prune(
   const bases = await life.bases();
   const kept = await life.newestUsable(bases.filter(({ wallMs }) => wallMs <= fromMs));
   const keptAt = bases.findIndex(({ folder }) => folder === kept?.folder);
+  if (kept !== null && keptAt > 0) await life.checkParts(kept, signal);
   for (const [at, base] of bases.entries()) {
     if (signal.aborted) return;
     if (at < keptAt || (base.wallMs < abandonedMs && (await life.isUnfinished(base)))) {

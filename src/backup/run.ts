@@ -15,7 +15,7 @@ import { fetchMark, Source } from './source.ts';
 
 /**
  * Backs a cluster up until the signal aborts. It then stores all writes acknowledged so far, or
- * warns that it could not. Once it has stored anything, it logs failures and retries them.
+ * rejects with NOT_COVERED. Once it has stored anything, it logs failures and retries them.
  * @throws BackupError, BucketError, KvError before that, for wrong settings and missing rights.
  */
 export async function runBackup(options: BackupOptions): Promise<void> {
@@ -39,6 +39,8 @@ export class Backup implements Run {
   failedBases = 0;
   #failures = 0;
   #hasWorked = false;
+  /** The last failure since it last worked. */
+  #trouble: string | null = null;
   /** No member has the entry after this one. */
   #cut: { readonly life: string; readonly index: number } | null = null;
 
@@ -64,7 +66,11 @@ export class Backup implements Run {
         if (await this.#record(archive, signal).catch((error) => this.failed(error, signal)))
           return;
       }
-      this.log.warn('the backup has stopped without the newest writes');
+      const why = this.#trouble ?? 'they were not stored in time';
+      throw new BackupError(
+        'NOT_COVERED',
+        `the backup has stopped without the newest writes: ${why}`,
+      );
     } finally {
       forget();
       timer?.cancel();
@@ -74,11 +80,13 @@ export class Backup implements Run {
   worked(): void {
     if (this.#failures > 0) this.log.info('the backup works again');
     this.#failures = 0;
+    this.#trouble = null;
     this.#hasWorked = true;
   }
 
   async failed(error: unknown, signal: AbortSignal): Promise<void> {
     if (error instanceof InvariantViolation) throw error;
+    if (!signal.aborted || error instanceof BucketError) this.#trouble = asError(error).message;
     if (signal.aborted) return;
     this.#failures++;
     if (!this.#hasWorked && this.#isLasting(error)) throw error;
@@ -111,6 +119,11 @@ export class Backup implements Run {
   async #resumptionOf(life: Life): Promise<Resumption> {
     const base = await life.newestUsable(await life.bases());
     if (base === null) return { base, index: 0, bytes: 0 };
+    const endsSecrecy = base.recipientsHash !== null && life.archive.recipientsHash === null;
+    if (endsSecrecy && this.options.newBase !== true) {
+      const advice = 'name its recipients, or add --new-base to go on without encryption';
+      throw new BackupError('INVALID_ARGUMENT', `the archive is encrypted: ${advice}`);
+    }
     const { index, bytes } = await new Chain(life, base).takeAll();
     if (this.#cut?.life !== life.id || index > this.#cut.index) return { base, index, bytes };
     this.log.warn(

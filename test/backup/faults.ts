@@ -108,8 +108,38 @@ test('a backup stops although its bucket hangs, and says what is missing', async
     if (signal?.aborted === false) await once(signal, 'abort');
     throw signal?.reason;
   };
+  await expect(backup.stop()).rejects.toThrow('without the newest writes');
+});
+
+test.each(['/', '/log/'])('a running backup replaces what was deleted under %s', async (lost) => {
+  const { clerk, endpoints } = await oneMember();
+  const objects = new Map<string, Uint8Array>();
+  const archive = memoryBucket(objects);
+  const backup = await startBackup({ archive, endpoints }, { checkMs: 0, segmentMs: 0 });
+  await clerk.put('a', '');
+  await expect.poll(() => ends(archive)).toEqual([2]);
+  for (const name of objects.keys()) if (name.includes(lost)) objects.delete(name);
+  await clerk.put('b', '');
+  await backup.says('taking a new base');
+  await expect.poll(() => ends(archive)).toEqual([3]);
   await backup.stop();
-  await backup.says('without the newest writes');
+  expect((await restored({ archive })).keys).toEqual(['a', 'b']);
+});
+
+test.each([
+  ['a cut base is replaced at the next start', /base.*\/0/, false],
+  ['a new base gets around a damaged segment', /log/, true],
+])('%s', async (_, damaged, newBase) => {
+  const { clerk, endpoints } = await oneMember();
+  const objects = new Map<string, Uint8Array>();
+  const archive = memoryBucket(objects);
+  const backup = await startBackup({ archive, endpoints });
+  await clerk.put('a', '');
+  await backup.stop();
+  for (const [name, data] of objects) if (damaged.test(name)) objects.set(name, data.subarray(1));
+  await clerk.put('b', '');
+  await (await startBackup({ archive, endpoints, newBase })).stop();
+  expect((await restored({ archive })).keys).toEqual(['a', 'b']);
 });
 
 test('puts that fail before or after their effect lose nothing, and a long log brings bases', async () => {

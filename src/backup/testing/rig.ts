@@ -50,7 +50,7 @@ export async function startBackup(options: BackupOptions, limits: Partial<RunLim
     abort.abort();
     return ended;
   };
-  onTestFinished(stop);
+  onTestFinished(() => (abort.signal.aborted ? undefined : stop()));
   const says = (words: string) =>
     expect.poll(() => lines.join('\n'), { interval: 5 }).toContain(words);
   return { stop, says };

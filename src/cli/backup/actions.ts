@@ -36,6 +36,7 @@ type Format = Pick<ClientFlags, 'writeOut'>;
 
 interface RunFlags extends ClientFlags, BucketFlags {
   readonly keep?: string;
+  readonly newBase?: true;
   readonly recipient?: readonly string[];
   readonly recipientsFile?: readonly string[];
 }
@@ -51,6 +52,7 @@ export async function run(archive: string, flags: RunFlags, host: Host): Promise
     ...(await membersOptions(flags, host)),
     ...archiveOptions(archive, flags, host),
     keepMs,
+    newBase: flags.newBase,
     recipients: keys.length === 0 ? undefined : keys,
     log,
     onProgress: progressLines((line) => log.info(line)),
@@ -79,6 +81,9 @@ export async function status(
   const found = await explained(host, () => backupStatus(archiveOptions(archive, flags, host)));
   const lives = found.map(({ isEncrypted, ...rest }) => ({ ...rest, encrypted: isEncrypted }));
   await print(flags, host, { text: found.map(lifeText).join('\n'), value: { lives } });
+  if (found.every(({ bases }) => bases === 0)) {
+    throw new CliError(EXIT.failed, 'nothing can be restored from this archive');
+  }
 }
 
 function lifeText({ life, periods, bases, bytes, isEncrypted }: LifeStatus): string {
@@ -106,7 +111,9 @@ export async function verify(
   ]);
   await print(flags, host, { text: lines.join(''), value: { lives } });
   const { length } = lives.flatMap(({ problems }) => problems);
-  if (length > 0) throw new CliError(EXIT.failed, `the archive has ${counted(length, 'problem')}`);
+  if (length === 0) return;
+  const advice = 'to protect later writes, restart backup run with --new-base';
+  throw new CliError(EXIT.failed, `the archive has ${counted(length, 'problem')}; ${advice}`);
 }
 
 export async function snapshot(

@@ -35,6 +35,7 @@ export function makeCommand(host: Host): Command {
     .option('--keep <TIME>', 'how far back restores reach, or forever (default: 30d)')
     .option('--recipient <KEY>', 'encrypt to this public key of age; may be repeated', collect)
     .option('--recipients-file <FILE>', 'the same, with one key on each line', collect)
+    .option('--new-base', 'take a snapshot at the start, as after damage to the archive')
     .addHelpText('after', RUN_HELP)
     .action(async (archive, flags) => (await actions()).run(archive, flags, host));
   const status = withBucket(reader('status', 'Lists the lives, periods and gaps of an archive.'))
