@@ -42,6 +42,7 @@ interface Job {
   readonly extent: Extent;
   readonly format: FormatName;
   readonly withTtl: boolean;
+  readonly warn: (said: string) => void;
   readonly target: Pick<Target, 'write' | 'isStandardOutput'>;
 }
 
@@ -75,7 +76,8 @@ async function exportTo(given: string, file: string, flags: ExportFlags, host: H
     const at = past === null ? calls : { ...calls, revision: past };
     const found = await clerk.range({ prefix }, { ...at, countOnly: true });
     const extent = { prefix, revision: past ?? found.revision, count: found.count };
-    const written = await write({ clerk, calls, extent, format, withTtl, target });
+    const warn = (said: string): void => host.err(`note: ${said}`);
+    const written = await write({ clerk, calls, extent, format, withTtl, target, warn });
     await target.finish();
     return { ...extent, ...written };
   }).catch(async (error: unknown) => {
@@ -115,7 +117,7 @@ function standardOutput(host: Host): Omit<Target, 'leftover'> {
 
 async function write(job: Job): Promise<{ keys: number; skipped: number; bytes: number }> {
   const { clerk, calls, extent, target } = job;
-  const writer = FORMATS[job.format].writer(extent);
+  const writer = FORMATS[job.format].writer({ ...extent, warn: job.warn });
   const progress = target.isStandardOutput ? null : showProgress('exporting');
   const ttlOf = leaseTimes(job);
   const done = { keys: 0, skipped: 0, bytes: 0 };

@@ -48,7 +48,11 @@ test('a dry run and a file with a late fault write nothing', async () => {
     expect(err).toMatch(/line 301.*nothing was written/);
   }
   expect((await quorate('import - c --format env', 'a=1')).err).toContain("as in 'c/'");
+  const exported = (await quorate('export c/')).out;
+  expect((await quorate('import - d', exported)).err).toContain('needs a separator');
   expect(member.server.status().revision).toBe(3);
+  await clerk.put('c/A', "it's $5");
+  expect((await quorate('export c/ --format env')).err).toContain('A needs escapes');
 });
 
 test('a second import finishes one that stopped', async () => {

@@ -48,7 +48,7 @@ test('undo refuses a state that it cannot read', async () => {
     ['k', 2, 'needs the earlier state'],
     ['k a --rev 2', 2, 'must come after'],
     ['k --rev 2 --at 1m', 2, 'cannot be used with'],
-    ['k --rev 1', 1, 'compacted'],
+    ['k --rev 1', 1, 'compacted; name a backup with --from'],
     ['k --rev 9', 1, 'future'],
     ['k --at 1d', 1, 'record begins at'],
     ['k --at 2999-01-01T00:00Z', 2, 'in the future'],

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { type KeyRange, prefixRange, singleKey } from '../../api/index.ts';
+import { type KeyRange, KvError, prefixRange, singleKey } from '../../api/index.ts';
 import { compareBytes } from '../../lib/index.ts';
 import {
   carryOutUndo,
@@ -98,10 +98,17 @@ async function undo(target: Target, origin: Origin, flags: UndoFlags, host: Host
     const deleteNew = flags.deleteNew === true;
     const request = { store, old: origin.keysOf(store), range: target.range, deleteNew };
     const preview = new Report(host, flags.writeOut, { listsAll: flags.dryRun === true });
-    const plan = await planUndo(request, (change) => preview.change(change.action, change));
+    const planning = planUndo(request, (change) => preview.change(change.action, change));
+    const plan = await planning.catch((cause: unknown) => {
+      const isCompacted = cause instanceof KvError && cause.code === 'COMPACTED';
+      if (!isCompacted || flags.from !== undefined) throw cause;
+      const said = `revision ${origin.revision} is compacted; name a backup with --from ARCHIVE`;
+      throw new CliError(EXIT.failed, said, { cause });
+    });
     const { counts, transactions } = plan;
     const isOneKey = flags.prefix !== true && target.words.length === 1;
-    const hint = transactions === 0 && isOneKey && 'For all keys that begin so, add --prefix.';
+    const isSame = Object.values(counts).every((count) => count === 0);
+    const hint = isSame && isOneKey && 'For all keys that begin so, add --prefix.';
     await preview.say([...summaryOf(plan, origin), hint], {
       plan: { revision: origin.revision, ...counts, transactions },
     });

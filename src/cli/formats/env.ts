@@ -37,13 +37,17 @@ export const ENV: Format = {
       at = end;
     }
   },
-  writer: ({ prefix }) => ({
+  writer: ({ prefix, warn }) => ({
     begin: '',
     add(item) {
       const { name, text } = settingOf(prefix, item);
       if (!NAME.test(name)) throw unfit(item.key, 'has a name that .env cannot hold');
       if (CONTROL.test(text)) throw unfit(item.key, 'holds a control character');
-      return `${name}=${quoted(text)}\n`;
+      const value = quoted(text);
+      if (value.length > text.length + 2) {
+        warn?.(`${name} needs escapes, which dotenv and node --env-file do not remove`);
+      }
+      return `${name}=${value}\n`;
     },
     end: (keys) => (keys === 0 ? '# no keys\n' : ''),
   }),

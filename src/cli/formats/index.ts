@@ -13,6 +13,7 @@ import { oneLine, usageError } from '../exit.ts';
 import { ENV } from './env.ts';
 import { PLAIN_JSON } from './json.ts';
 import { JSON_LINES } from './jsonl.ts';
+import { endsInName } from './row.ts';
 import { YAML } from './yaml.ts';
 
 export const FORMATS = { jsonl: JSON_LINES, json: PLAIN_JSON, yaml: YAML, env: ENV } as const;
@@ -35,6 +36,6 @@ export function formatOf(path: string, given: FormatName | undefined): FormatNam
 /** The prefix `config` and the name `port` would make `configport`. @throws CliError */
 export function expectFolder(prefix: string | null): void {
   if (prefix === null) throw usageError('name a prefix after the file, such as config/, or ""');
-  if (!/[\p{L}\p{N}]$/u.test(prefix)) return;
+  if (!endsInName(prefix)) return;
   throw usageError(`the prefix needs a separator at its end, as in '${oneLine(prefix)}/'`);
 }

@@ -4,7 +4,7 @@ import { briefKey, counted, safeJson } from '../data/shown.ts';
 import { bytesJson } from '../output.ts';
 import { parseJson } from './json.ts';
 import { linesOf } from './lines.ts';
-import { bytesOfText, Fault, type Format, type Row } from './row.ts';
+import { bytesOfText, endsInName, Fault, type Format, type Row } from './row.ts';
 import { Flattening } from './tree.ts';
 
 /*
@@ -70,6 +70,7 @@ class Reading {
         throw new Fault(line, `quorate_export is not ${VERSION}; a newer command may read it`);
       }
       this.#open = { prefix: bytesOf(fields, 'prefix', line), keys: 0 };
+      this.#expectSeparator(this.#open.prefix, line);
       return null;
     }
     if (!fields.has('exported_keys')) return this.#rowOf(fields, line);
@@ -86,6 +87,16 @@ class Reading {
     if (this.#lastLine === null) throw new Fault(1, 'the file is empty');
     if (this.#open === null) return;
     throw new Fault(this.#lastLine, 'the export is cut off here, before its last line');
+  }
+
+  /** Replacing `prod/` with `staging` would make `stagingport`. */
+  #expectSeparator(old: Uint8Array, line: number): void {
+    if (this.#prefix === null || !/[/:]$/.test(Buffer.from(old).toString())) return;
+    if (!endsInName(Buffer.from(this.#prefix).toString())) return;
+    throw new Fault(
+      line,
+      `the prefix replaces ${briefKey(old)}, so it needs a separator at its end`,
+    );
   }
 
   #fieldsOf(text: string, line: number): Texts {

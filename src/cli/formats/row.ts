@@ -28,7 +28,12 @@ export interface Format {
   readonly fileName: RegExp;
   /** `prefix` is the place for the keys; null if the user named none. @throws Fault */
   read(chunks: Chunks, prefix: Uint8Array | null): AsyncIterable<Row>;
-  writer(source: { readonly prefix: Uint8Array; readonly revision: number }): Writer;
+  writer(source: {
+    readonly prefix: Uint8Array;
+    readonly revision: number;
+    /** Takes a warning about a key that is written anyway. */
+    readonly warn?: (said: string) => void;
+  }): Writer;
 }
 
 /** A mistake in a file, or something with two meanings. It quotes no value, which may be secret. */
@@ -65,6 +70,10 @@ export function settingOf(prefix: Uint8Array, { key, value }: Item): Setting {
   const [name, text] = [textOf(key.subarray(prefix.length)), textOf(value)];
   if (name === null || text === null) throw unfit(key, 'holds bytes that are not UTF-8 text');
   return { name, text };
+}
+
+export function endsInName(prefix: string): boolean {
+  return /[\p{L}\p{N}]$/u.test(prefix);
 }
 
 export function unfit(key: Uint8Array, why: string): CliError {
