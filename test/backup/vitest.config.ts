@@ -1,8 +1,10 @@
 import { defineConfig } from 'vitest/config';
+import { SEEDED } from '../seeded.ts';
 
 /** `npm run test:backup`. It needs `weed` (SeaweedFS) and `rclone` in the PATH. */
 // biome-ignore lint/style/noDefaultExport: vitest reads it
 export default defineConfig({
+  resolve: SEEDED,
   test: {
     globalSetup: ['test/global-setup.ts'],
     include: ['test/backup/{buckets,damage,faults,kills,manual}.ts'],

@@ -1,8 +1,10 @@
 import { defineConfig } from 'vitest/config';
+import { SEEDED } from '../seeded.ts';
 
 /** `npm run test:kubernetes` needs `kube-apiserver` in the PATH, so `npm test` omits it. */
 // biome-ignore lint/style/noDefaultExport: vitest reads it
 export default defineConfig({
+  resolve: SEEDED,
   test: {
     globalSetup: ['test/global-setup.ts'],
     include: ['test/kubernetes/faults.ts'],
