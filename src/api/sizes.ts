@@ -8,7 +8,7 @@ export interface OperationSize {
   compares: number;
   success: number;
   failure: number;
-  /** Of keys and values. */
+  /** The total size of its keys and values. */
   bytes: number;
 }
 

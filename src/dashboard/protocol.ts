@@ -133,7 +133,7 @@ export interface Life {
 }
 
 export interface KeyNow {
-  /** Of the last change; null if the history has none. */
+  /** The revision of the last change; null if the history has none. */
   readonly revision: number | null;
   readonly life: Life | null;
 }

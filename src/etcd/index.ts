@@ -12,6 +12,7 @@
  *   file/                   the state in the form of etcd's file; an entry of its own
  *   hash-kv.ts  database-hash.ts   etcd's hashes of that form
  *   watch-stream.ts         one stream's watchers: cursors of the member's hub (../watch)
+ *   watch-sender.ts         its responses: whole revisions, or unbroken fragments
  *   queue.ts  observer.ts   building blocks of locks and elections
  *   *-service.ts            members, maintenance, health; users and roles
  */

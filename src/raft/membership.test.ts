@@ -57,7 +57,7 @@ describe('a removed member', () => {
     solo.changeConf(simple('remove', 3n));
     solo.receive(accepted({ from: 3n, matchIndex: 2 }));
     expect(solo.raft.commitIndex).toBe(1);
-    // Of two voters, the leader cannot be replaced, so it waits longer.
+    // With only two voters, nobody can replace the leader, so it waits longer.
     tickHeard(solo, 3 * ELECTION_TICKS, [3n]);
     expect(solo.raft.role).toBe('follower');
   });

@@ -5,6 +5,7 @@
  * time it flushes the state and cuts the log. A follower that then lacks entries gets a snapshot.
  *
  *   replica.ts            the turn: commands, reads, Readies, time; apply.ts: one entry
+ *   applier.ts            applies entries in order, a costly one over several turns
  *   options.ts            a replica's dependencies; status.ts: its status
  *   batch.ts  parked.ts  reads.ts  log-time.ts  ticker.ts     pending requests and time
  *   notices.ts            delays messages that only carry the commit index

@@ -68,6 +68,7 @@ export class SessionWorld {
     // A closed member has no rows to show.
     const rows = (): unknown => (this.isClosed ? null : {});
     return new SessionMember(
+      // Sessions use only these parts of a member.
       { ...member, service, feed, rows } as unknown as EtcdMember,
       this.clock,
       limits,
