@@ -18,6 +18,7 @@
  *   faults/    schedules faults, picks their targets and applies them
  *   oracles/   Raft's promises after every event, a model of the committed log (replay*.ts), and
  *              judges of answers, watches, leases and recovery
+ *   app/       the entry `quorate/sim`, which runs users' applications in this world
  *   access/    changes user rights and checks that members enforce them
  */
 export { BUGS, type Bug } from './bugs/all.ts';

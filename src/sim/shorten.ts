@@ -17,11 +17,13 @@ export interface Shortened {
  * by one (Zeller, Hildebrandt: "Simplifying and isolating failure-inducing input", 2002). The
  * remaining faults keep their times, because each has its own random stream.
  * @param isOver checked before each run; true stops the search
+ * @param run runs the seed again
  */
 export async function shorten(
   failed: RunResult,
   options: SimulateOptions = {},
   isOver: () => boolean = () => false,
+  run = simulate,
 ): Promise<Shortened> {
   let shortest: Shortened = { changes: options, result: failed };
   let runs = 0;
@@ -31,7 +33,7 @@ export async function shorten(
     // A failure in the safety phase counts only if it recurs at least as early.
     const isEarly = virtualMs < plan.safetyMs;
     const safetyMs = isEarly ? Math.ceil(virtualMs) + 1 : plan.safetyMs;
-    const result = await simulate(failed.seed, { ...changes, safetyMs });
+    const result = await run(failed.seed, { ...changes, safetyMs });
     if (promiseOf(result.failure) !== promiseOf(failed.failure)) return false;
     if (isEarly && result.virtualMs > safetyMs) return false;
     shortest = { changes, result };

@@ -111,7 +111,7 @@ test('the counter of EMBEDDING.md runs, and a closed replica lets its process en
 
 test('the tests of TESTING.md pass', async () => {
   const programs = blocksOf('docs/manual/TESTING.md', 'js');
-  expect(programs).toHaveLength(2);
+  expect(programs).toHaveLength(3);
   for (const program of programs) {
     const { lines, code } = await install(program)([]);
     expect(await code, lines.join('\n')).toBe(0);

@@ -30,9 +30,9 @@ export class Faults {
   readonly #inject: Inject;
   #stopped = false;
 
-  constructor(stage: Stage) {
+  constructor(stage: Stage, injectorFor = injectorOf) {
     this.#stage = stage;
-    this.#inject = injectorOf(stage, {
+    this.#inject = injectorFor(stage, {
       later: (delayMs, run) =>
         void stage.world.after(delayMs, '', () => {
           if (!this.#stopped) run();

@@ -30,13 +30,17 @@ interface Lane {
  * Draws a run as a self-contained HTML page: faults by class, each member's role per term, and each
  * clerk's calls.
  */
-export function runPage(result: RunResult, recording: Recording): string {
+export function runPage(
+  result: RunResult,
+  recording: Recording,
+  replay = `npm run sim -- --seed ${result.seed} --trace`,
+): string {
   const { seed, plan, virtualMs, failure, traceHash } = result;
   const verdict = failure === null ? 'ok' : 'failed';
   const about = `${plan.members} members, ${(virtualMs / 1000).toFixed(1)} s, trace ${traceHash}`;
   const header = `<h1>seed ${seed}: <b>${verdict}</b></h1>
 <p>${markup(failure?.message ?? 'no promise was broken')}</p>
-<p>${about}; replay: npm run sim -- --seed ${seed} --trace</p>`;
+<p>${about}; replay: ${replay}</p>`;
   const tools = `<span>${zoomButtons('Whole run')}</span><span class="legend">${LEGEND}</span>`;
   const chart = { title: `seed ${seed}: ${verdict}`, verdict, header, tools };
   return chartPage({ ...chart, style: STYLE, script: SCRIPT, data: pageData(result, recording) });

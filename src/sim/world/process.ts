@@ -24,6 +24,8 @@ export class Process {
   readonly random: Stream;
   /** Called after each of its events; not after timers, which only defer work. */
   afterEvent: (() => void) | null = null;
+  /** Runs each of its events, in the async context of an application. */
+  around: ((run: () => void) => void) | null = null;
   readonly #world: World;
   #alive = true;
   #held: Event[] | null = null;

@@ -168,7 +168,8 @@ export class World {
       this.mix(event.atUs);
       this.mix(event.order);
       if (event.label !== '') this.trace(event.process?.name ?? 'world', event.label);
-      this.guard(event.run);
+      if (event.process?.around) event.process.around(event.run);
+      else this.guard(event.run);
       return event;
     }
   }

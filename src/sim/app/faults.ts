@@ -1,0 +1,169 @@
+import { type Harm, type Inject, injectorOf, type Scheduler } from '../faults/inject.ts';
+import type { FaultPlan } from '../plan.ts';
+import type { Stream } from '../world/streams.ts';
+import type { Incarnation } from './incarnation.ts';
+import type { Machine } from './machine.ts';
+import type { Scene } from './scene.ts';
+import { seconds } from './words.ts';
+
+/** Share of the faults that wait for a call. The moments around a call are the dangerous ones. */
+const AIMED = 0.6;
+/** An aimed fault lets fewer than this many calls pass. */
+const PASSING_CALLS = 4;
+/** A process without a lease sleeps for longer than a clerk's default timeout. */
+const TIMEOUT_MS = 5_000;
+/** Time for the cluster to end an expired lease, and for another process to use that. */
+const TAKEOVER_MS = 1_500;
+const WALL_SKEW_MS_MAX = 5_000;
+
+type Strike = (own: Incarnation) => void;
+
+/** Faults that wait for the next calls of any process. */
+export class Traps {
+  readonly #waiting = new Map<string, { passing: number; readonly strike: Strike }>();
+
+  /** False if a fault of this kind waits already. */
+  set(kind: string, passing: number, strike: Strike): boolean {
+    if (this.#waiting.has(kind)) return false;
+    this.#waiting.set(kind, { passing, strike });
+    return true;
+  }
+
+  spring(own: Incarnation): void {
+    for (const [kind, trap] of this.#waiting) {
+      if (trap.passing-- > 0) continue;
+      this.#waiting.delete(kind);
+      trap.strike(own);
+    }
+  }
+
+  clear(): void {
+    this.#waiting.clear();
+  }
+}
+
+/** Strikes the processes of an application, and leaves the members to the store's injector. */
+export class AppInjector {
+  readonly #scene: Scene;
+  readonly #targets: readonly Machine[];
+  readonly #scheduler: Scheduler;
+  readonly #ofCluster: Inject;
+  readonly #cutOff = new Set<Machine>();
+
+  constructor(scene: Scene, targets: readonly Machine[], scheduler: Scheduler) {
+    this.#scene = scene;
+    this.#targets = targets;
+    this.#scheduler = scheduler;
+    this.#ofCluster = injectorOf(scene.stage, scheduler);
+  }
+
+  readonly inject: Inject = (fault, stream) => {
+    const lastsMs = stream.exponential(fault.durationMs);
+    switch (fault.kind) {
+      case 'restartClerk':
+        return this.#aim(fault, stream, (own) => this.#kill(own, stream.between(10, 1_000)));
+      case 'pauseClerk':
+        return this.#aim(fault, stream, (own) => this.#pause(own, lastsMs, stream));
+      case 'oversleep':
+        return this.#aim(fault, stream, (own) => {
+          const longMs = (own.leaseTtlMs ?? TIMEOUT_MS) * stream.between(1, 1.5) + TAKEOVER_MS;
+          return this.#pause(own, longMs, stream);
+        });
+      case 'cutClient':
+        return this.#aim(fault, stream, (own) => this.#cut(own, 2 * lastsMs, stream));
+      case 'wallJump':
+        return this.#aim(fault, stream, (own) => this.#skew(own, stream));
+      case 'breakClients': {
+        const broken = this.#scene.stage.clients.breakLinks(() => stream.chance(0.7));
+        const harm = { what: 'connections to the cluster break', lastsMs: 0 };
+        return this.#noted(fault, 'network', broken === 0 ? null : harm);
+      }
+      default:
+        return this.#noted(fault, 'cluster', this.#ofCluster(fault, stream));
+    }
+  };
+
+  #noted({ kind }: FaultPlan, who: string, harm: Harm | null): Harm | null {
+    if (harm !== null) this.#scene.journal.fault(kind, who, harm);
+    return harm;
+  }
+
+  /** Strikes any process now, or the caller of one of the next calls during that call. */
+  #aim(fault: FaultPlan, stream: Stream, harmOf: (own: Incarnation) => Harm | null): Harm | null {
+    const { traps, stage } = this.#scene;
+    const strike = (own: Incarnation | null): Harm | null => {
+      if (own === null || !own.process.alive) return null;
+      return this.#noted(fault, own.process.name, harmOf(own));
+    };
+    if (!stream.chance(AIMED)) return strike(stream.pick(this.#targets).current);
+    const { latencyMs, jitterMs } = stage.plan.clients;
+    const delayMs = stream.between(0, 2 * (latencyMs + jitterMs));
+    const harm = { what: 'waits for a call', lastsMs: 0 };
+    const spring: Strike = (own) => this.#scheduler.later(delayMs, () => strike(own));
+    return traps.set(fault.kind, stream.below(PASSING_CALLS), spring) ? harm : null;
+  }
+
+  #kill({ machine }: Incarnation, downMs: number): Harm {
+    machine.kill();
+    machine.startAfter(downMs);
+    return { what: `is killed, and restarts after ${seconds(downMs)}`, lastsMs: downMs };
+  }
+
+  #pause({ process, machine }: Incarnation, lastsMs: number, stream: Stream): Harm | null {
+    if (process.paused || this.#isLastActive(machine)) return null;
+    const order = stream.chance(0.5) ? 'ioFirst' : 'timersFirst';
+    process.pause();
+    this.#scheduler.later(lastsMs, () => process.resume(order));
+    return { what: `is paused for ${seconds(lastsMs)}`, lastsMs };
+  }
+
+  #cut({ machine }: Incarnation, lastsMs: number, stream: Stream): Harm | null {
+    if (this.#cutOff.has(machine) || this.#isLastActive(machine)) return null;
+    this.#cutOff.add(machine);
+    setReach(this.#scene, machine, stream.pick(['refused', 'silent'] as const));
+    this.#scheduler.later(lastsMs, () => {
+      this.#cutOff.delete(machine);
+      setReach(this.#scene, machine, 'reachable');
+    });
+    return { what: `is cut off from the network for ${seconds(lastsMs)}`, lastsMs };
+  }
+
+  #skew({ machine, process }: Incarnation, stream: Stream): Harm {
+    const skewMs = Math.round(stream.between(-WALL_SKEW_MS_MAX, WALL_SKEW_MS_MAX));
+    process.jumpWall(skewMs - machine.wallSkewMs);
+    machine.wallSkewMs = skewMs;
+    const how = `${seconds(Math.abs(skewMs))} ${skewMs < 0 ? 'behind' : 'ahead'}`;
+    return { what: `has its clock set ${how}`, lastsMs: 0 };
+  }
+
+  /** An absence does harm only while another process acts, so one of several stays active. */
+  #isLastActive(machine: Machine): boolean {
+    const others = this.#targets.filter((other) => other !== machine && other.result === null);
+    const isAbsent = (other: Machine): boolean =>
+      other.current?.process.paused === true || this.#cutOff.has(other);
+    return others.length > 0 && others.every(isAbsent);
+  }
+}
+
+/** Ends every fault. Clocks stay as they were set. */
+export function heal(scene: Scene): void {
+  const { members, peers, clients } = scene.stage;
+  scene.traps.clear();
+  peers.heal(members.map(({ id }) => id));
+  for (const member of members) member.mend();
+  clients.quality = { ...clients.quality, mute: 0, breakOnReply: 0, breakOnRequest: 0, noReset: 0 };
+  for (const machine of scene.machines) {
+    machine.current?.process.resume('ioFirst');
+    setReach(scene, machine, 'reachable');
+  }
+}
+
+function setReach(
+  scene: Scene,
+  { name }: Machine,
+  reach: 'reachable' | 'refused' | 'silent',
+): void {
+  const { members, clients } = scene.stage;
+  for (const member of members) clients.setReach(name, member.name, reach);
+  scene.sockets.setIsolated(name, reach !== 'reachable');
+}

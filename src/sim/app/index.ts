@@ -1,0 +1,27 @@
+/**
+ * The entry `quorate/sim`: unchanged application code against a virtual cluster. See
+ * docs/manual/TESTING.md.
+ *
+ *   simulate.ts options.ts   many seeds          run.ts plan.ts   one seed, and what it draws
+ *   scene.ts                 the cluster and the machines of one run
+ *   machine.ts               a supervised program      incarnation.ts   one start of it
+ *   faults.ts                kills, pauses and isolates processes, mostly during a call
+ *   journal.ts words.ts story.ts   the story of a failure
+ *   context.ts globals.ts timers.ts   route time, randomness and `Clerk.connect`
+ *   sockets.ts               TCP between processes
+ *
+ * An `AsyncLocalStorage` (context.ts) holds the `Incarnation` to which the running code belongs.
+ * Every event of a process runs in it, and promises carry it on. Code in a process gets its virtual
+ * `Clock`, `Network`, `Disk` and `Random` from `currentIo()`. The disk survives a kill.
+ */
+export { currentIo } from './current.ts';
+export { SimulationError } from './error.ts';
+export { simulate } from './simulate.ts';
+export type {
+  CheckContext,
+  Fault,
+  ProcessContext,
+  SetupContext,
+  SimulateOptions,
+  SimulateResult,
+} from './types.ts';

@@ -1,0 +1,102 @@
+import { type Answer, KvError, type Operation, type Query } from '../../api/index.ts';
+import type { FaultRecord } from '../faults/faults.ts';
+import type { Harm } from '../faults/inject.ts';
+import type { FaultKind } from '../plan.ts';
+import type { Recording } from '../recording.ts';
+import type { World } from '../world/world.ts';
+import { answerText, callerText, requestText } from './words.ts';
+
+/** Something that happened to a process or to the cluster. */
+export interface Note {
+  readonly atMs: number;
+  readonly who: string;
+  readonly what: string;
+  /** Null unless it is a fault. */
+  readonly untilMs: number | null;
+}
+
+/** A read or write of a clerk. */
+export interface CallNote {
+  readonly atMs: number;
+  readonly who: string;
+  readonly what: string;
+  readonly isWrite: boolean;
+  /** The application's file and line; null if the stack does not show them. */
+  readonly caller: string | null;
+  /** Null while it is pending. */
+  end: { readonly atMs: number; readonly what: string; readonly failed: boolean } | null;
+}
+
+/** A call that has just begun. */
+export interface Call {
+  readonly what: string;
+  readonly request: Operation | Query;
+  readonly answer: Promise<Answer | { readonly answer: Answer }>;
+}
+
+/** The facts of a run from which its story is told. */
+export class Journal {
+  readonly notes: Note[] = [];
+  /** Faults as they struck. The plan's records show an aimed fault when it began to wait. */
+  readonly faults: FaultRecord[] = [];
+  /** Empty without a recording. */
+  readonly callNotes: CallNote[] = [];
+  calls = 0;
+  /** Describes the first use of the real world by a process; null if there was none. */
+  realIo: string | null = null;
+  readonly #world: World;
+  readonly #recording: Recording | null;
+
+  constructor(world: World, recording: Recording | null) {
+    this.#world = world;
+    this.#recording = recording;
+  }
+
+  note(who: string, what: string): void {
+    this.notes.push({ atMs: this.#world.nowMs, who, what, untilMs: null });
+  }
+
+  fault(kind: FaultKind, who: string, { what, lastsMs }: Harm): void {
+    const { nowMs: atMs } = this.#world;
+    const untilMs = atMs + lastsMs;
+    this.notes.push({ atMs, who, what, untilMs });
+    const id = `fault ${this.faults.length + 1}`;
+    this.faults.push({ id, kind, atMs, untilMs, what: `${who} ${what}` });
+  }
+
+  usedRealIo(who: string, resource: string): void {
+    if (this.realIo !== null) return;
+    const caller = callerText();
+    this.realIo = `${who} used real I/O (${resource}${caller === null ? '' : ` at ${caller}`})`;
+  }
+
+  call(who: string, { what: method, request, answer }: Call): void {
+    this.calls++;
+    if (this.#recording === null) return;
+    const world = this.#world;
+    const what = requestText(method, request);
+    const isWrite = 'type' in request;
+    const note: CallNote = {
+      atMs: world.nowMs,
+      who,
+      what,
+      isWrite,
+      caller: callerText(),
+      end: null,
+    };
+    this.callNotes.push(note);
+    const ended = this.#recording.call({ clerk: who, what, fromMs: note.atMs });
+    answer.then(
+      (given) => {
+        const what = answerText('answer' in given ? (given.answer as Answer) : given);
+        note.end = { atMs: world.nowMs, what, failed: false };
+        ended('acknowledged', world.nowMs);
+      },
+      (error: unknown) => {
+        const known = error instanceof KvError ? error : null;
+        note.end = { atMs: world.nowMs, what: known?.code ?? 'an error', failed: true };
+        ended(known?.outcome === 'notApplied' ? 'notApplied' : 'unknown', world.nowMs);
+      },
+    );
+  }
+}

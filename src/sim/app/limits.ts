@@ -1,0 +1,27 @@
+/** Bounds and defaults of simulated applications. Times are virtual. */
+export const APP_LIMITS = {
+  seeds: 20,
+  seedsMax: 1_000_000,
+  seedMax: 2 ** 32 - 1,
+  processesMax: 100,
+  /** Default time for which faults go on. It must exceed the default lease by far. */
+  faultsMs: 30_000,
+  /** Default time between the last fault and the abort of `signal`. */
+  calmMs: 5_000,
+  /** Longest `faultsMs` and `calmMs`. */
+  phaseMsMax: 24 * 60 * 60_000,
+  /** Time for `setup`, for `check`, and for the processes to return after the abort. */
+  endsWithinMs: 300_000,
+  /** The supervisor waits so long before it restarts a process that threw a `KvError`. */
+  restartMs: 200,
+  /** The real event loop gets a turn this often, so a test runner's timeout can fire. */
+  sliceMs: 1_000,
+  /** Events that the search for the needed faults may spend. A count keeps it repeatable. */
+  shorteningEventsMax: 400_000,
+  /** Lines of a failure's story. */
+  storyLinesMax: 24,
+  /** Characters of a key or value in a story. */
+  shownCharactersMax: 40,
+  /** Longest step of a test's clock: 100 years. */
+  advanceMsMax: 36_500 * 24 * 60 * 60_000,
+} as const;

@@ -1,0 +1,90 @@
+import { KvError } from '../../api/index.ts';
+import { expected, expectFunction, expectObject, refuseUnknown } from '../../client/internal.ts';
+import type { OptionNames } from '../../io/index.ts';
+import { APP_LIMITS } from './limits.ts';
+import { KINDS_OF } from './plan.ts';
+import type { Fault, ProcessContext, SimulateOptions } from './types.ts';
+
+type Options = Required<SimulateOptions<unknown>>;
+
+/** Checked options, with their defaults. */
+export interface Application extends Pick<Options, 'setup' | 'check' | 'faultsMs' | 'calmMs'> {
+  readonly processes: readonly [string, (context: ProcessContext<unknown>) => unknown][];
+  readonly seeds: readonly number[];
+  readonly faults: readonly Fault[];
+  readonly timelineDir: string | null;
+}
+
+const NAMES: OptionNames<Options> = {
+  processes: true,
+  setup: true,
+  check: true,
+  seeds: true,
+  faults: true,
+  faultsMs: true,
+  calmMs: true,
+  timelineDir: true,
+};
+
+const FAULTS = Object.keys(KINDS_OF) as Fault[];
+
+/** @throws KvError INVALID_ARGUMENT that names the option, in one line. */
+export function applicationOf(options: SimulateOptions<unknown>): Application {
+  expectObject(options, 'simulate: options');
+  refuseUnknown('simulate: ', options, NAMES);
+  const { setup = () => {}, check = () => {}, faults = FAULTS, timelineDir = null } = options;
+  const { faultsMs = APP_LIMITS.faultsMs, calmMs = APP_LIMITS.calmMs } = options;
+  expectFunction(setup, 'simulate: setup');
+  expectFunction(check, 'simulate: check');
+  const wanted = `a list of ${FAULTS.join(', ')}`;
+  if (!Array.isArray(faults)) throw expected('simulate: faults', wanted, faults);
+  for (const fault of faults) {
+    if (!FAULTS.includes(fault)) throw expected('simulate: faults', wanted, fault);
+  }
+  if (timelineDir !== null && (typeof timelineDir !== 'string' || timelineDir === '')) {
+    throw expected('simulate: timelineDir', 'the path of a directory', timelineDir);
+  }
+  return {
+    processes: processesOf(options.processes),
+    seeds: seedsOf(options.seeds ?? APP_LIMITS.seeds),
+    faultsMs: wholeNumber('simulate: faultsMs', faultsMs, 0, APP_LIMITS.phaseMsMax),
+    calmMs: wholeNumber('simulate: calmMs', calmMs, 0, APP_LIMITS.phaseMsMax),
+    setup,
+    check,
+    faults,
+    timelineDir,
+  };
+}
+
+function processesOf(given: Options['processes']): Application['processes'] {
+  if (typeof given !== 'object' || given === null || Array.isArray(given)) {
+    throw expected('simulate: processes', 'functions by name, such as { a: worker }', given);
+  }
+  const processes = Object.entries(given);
+  for (const [name, work] of processes) expectFunction(work, `simulate: processes.${name}`);
+  const { processesMax } = APP_LIMITS;
+  if (processes.length >= 1 && processes.length <= processesMax) return processes;
+  const said = `expected 1 to ${processesMax} processes, got ${processes.length}`;
+  throw new KvError('INVALID_ARGUMENT', `simulate: processes: ${said}`);
+}
+
+/** The variable QUORATE_SEED replaces the given seeds. */
+function seedsOf(given: Options['seeds']): readonly number[] {
+  const { seedMax, seedsMax } = APP_LIMITS;
+  const count = Array.isArray(given) ? given.length : (given as number);
+  wholeNumber(`simulate: seeds${Array.isArray(given) ? '.length' : ''}`, count, 1, seedsMax);
+  const seeds = Array.isArray(given)
+    ? Array.from(given, (seed) => wholeNumber('simulate: seeds', seed, 0, seedMax))
+    : Array.from({ length: count }, (_, i) => i + 1);
+  const text = process.env['QUORATE_SEED'] ?? '';
+  if (text === '') return seeds;
+  return [wholeNumber('QUORATE_SEED', /^\d+$/.test(text) ? Number(text) : text, 0, seedMax)];
+}
+
+/** @throws KvError INVALID_ARGUMENT */
+export function wholeNumber(what: string, value: unknown, min: number, max: number): number {
+  if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) {
+    return value;
+  }
+  throw expected(what, `a whole number from ${min} to ${max.toLocaleString('en-US')}`, value);
+}

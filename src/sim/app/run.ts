@@ -1,0 +1,86 @@
+import { asError } from '../../lib/index.ts';
+import { Faults } from '../faults/faults.ts';
+import type { PlanChanges } from '../plan.ts';
+import type { Recording } from '../recording.ts';
+import type { RunResult } from '../simulate.ts';
+import { AppInjector, heal } from './faults.ts';
+import type { Journal } from './journal.ts';
+import { APP_LIMITS } from './limits.ts';
+import { AppFailure, Machine, type Program } from './machine.ts';
+import type { Application } from './options.ts';
+import { drawAppPlan } from './plan.ts';
+import { Scene } from './scene.ts';
+import { seconds } from './words.ts';
+
+/** Processes start within this time of each other. */
+const STARTS_WITHIN_MS = 50;
+
+/** The result of one seed. */
+export interface AppRun extends RunResult {
+  readonly journal: Journal;
+}
+
+/** Runs one seed: `setup`, the processes under faults, a calm, their end, and `check`. */
+export async function runApp(
+  app: Application,
+  seed: number,
+  { recording = null, ...changes }: PlanChanges & { readonly recording?: Recording | null } = {},
+): Promise<AppRun> {
+  const plan = drawAppPlan(seed, app.faults, { safetyMs: app.faultsMs, ...changes });
+  const scene = new Scene(plan, recording);
+  const { stage, journal } = scene;
+  const { world, clients, counters, matrix } = stage;
+  const machines: Machine[] = [];
+  const faults = new Faults(stage, (_, later) => new AppInjector(scene, machines, later).inject);
+  const haveEnded = (): boolean => machines.every(({ result }) => result !== null);
+  let failure: Error | null = null;
+  try {
+    clients.quality = { ...plan.clients, mute: 0, breakOnReply: 0, breakOnRequest: 0 };
+    await scene.open();
+    const state = await runAlone(scene, 'setup', ({ clerk }) => app.setup({ clerk, seed }));
+    for (const [name, work] of app.processes) {
+      const program: Program = (given) => work({ ...given, name, seed, state });
+      const machine = new Machine(scene, name, program, true);
+      machines.push(machine);
+      machine.startAfter(world.stream(`start ${name}`).between(0, STARTS_WITHIN_MS));
+    }
+    clients.quality = plan.clients;
+    faults.start();
+    await scene.run(plan.safetyMs, haveEnded);
+    faults.stop();
+    heal(scene);
+    await scene.run(app.calmMs, haveEnded);
+    for (const machine of machines) machine.stop();
+    await awaitEnd(scene, machines, 'after its signal was aborted');
+    await runAlone(scene, 'check', ({ clerk }) => app.check({ clerk, seed, state }));
+  } catch (error) {
+    failure = asError(error);
+  }
+  await scene.close();
+  const { nowMs: virtualMs, events, traceHash } = world;
+  const totals = { virtualMs, events, traceHash, calls: journal.calls, counters, matrix };
+  return { seed, plan, ...totals, acknowledged: 0, faults: faults.records, failure, journal };
+}
+
+async function runAlone(scene: Scene, name: string, program: Program): Promise<unknown> {
+  const machine = new Machine(scene, name, program, false);
+  machine.startAfter(0);
+  await awaitEnd(scene, [machine], 'after its start');
+  return machine.result?.value;
+}
+
+/** @throws AppFailure that says what a machine still waits for. */
+async function awaitEnd(scene: Scene, machines: readonly Machine[], since: string): Promise<void> {
+  const { endsWithinMs } = APP_LIMITS;
+  const running = (): Machine | undefined => machines.find(({ result }) => result === null);
+  await scene.run(endsWithinMs, () => running() === undefined);
+  // One more turn, in which Node reports unhandled rejections.
+  await scene.stage.world.run(0);
+  const machine = running();
+  if (machine === undefined) return;
+  const { name, current, lastError } = machine;
+  scene.journal.note(current?.process.name ?? name, 'has not returned');
+  const threw = lastError === null ? '' : `; its last restart was for: ${lastError.message}`;
+  const said = `${name} has not returned ${seconds(endsWithinMs)} ${since}${threw}`;
+  throw new AppFailure('end', said);
+}

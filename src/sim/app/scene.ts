@@ -1,0 +1,62 @@
+import { LifeOracle } from '../oracles/life-oracle.ts';
+import type { Plan } from '../plan.ts';
+import type { Recording } from '../recording.ts';
+import { type Stage, setStage } from '../stage.ts';
+import { Violation } from '../violation.ts';
+import { Traps } from './faults.ts';
+import { Journal } from './journal.ts';
+import { APP_LIMITS } from './limits.ts';
+import type { Machine } from './machine.ts';
+import { Sockets } from './sockets.ts';
+
+const FIRST_PID = 1_000;
+
+/** A virtual cluster and the machines of an application, for one run. */
+export class Scene {
+  readonly stage: Stage;
+  readonly journal: Journal;
+  readonly sockets: Sockets;
+  readonly traps = new Traps();
+  readonly machines: Machine[] = [];
+  nextPid = FIRST_PID;
+  isOver = false;
+
+  /** With a recording, the journal describes every call. That changes no event. */
+  constructor(plan: Plan, recording: Recording | null) {
+    // The full oracles judge the store, and would take most of a run's time.
+    const oracleOf = (...given: ConstructorParameters<typeof LifeOracle>) =>
+      new LifeOracle(...given);
+    this.stage = setStage(plan, { trace: null, planted: {}, recording, oracleOf });
+    this.journal = new Journal(this.stage.world, recording);
+    this.sockets = new Sockets(this.stage);
+  }
+
+  /** Starts the members, and waits for a leader. */
+  async open(): Promise<void> {
+    const { members } = this.stage;
+    for (const member of members) member.start();
+    const leads = (): boolean => members.some(({ isLeader }) => isLeader);
+    if (await this.run(APP_LIMITS.endsWithinMs, leads)) return;
+    throw new Violation('a majority elects a leader', 'none at the start');
+  }
+
+  /**
+   * Lets time pass until `done`, and says whether that came.
+   * @throws the failure that stopped the world.
+   */
+  async run(durationMs: number, done: () => boolean): Promise<boolean> {
+    for (let leftMs = durationMs; leftMs > 0; leftMs -= APP_LIMITS.sliceMs) {
+      if (await this.stage.world.run(Math.min(leftMs, APP_LIMITS.sliceMs), done)) return true;
+    }
+    return done();
+  }
+
+  /** Ends all processes. */
+  async close(): Promise<void> {
+    for (const machine of this.machines) machine.kill();
+    for (const member of this.stage.members) member.process?.kill();
+    // Node reports the last unhandled rejections in this turn.
+    await new Promise((resolve) => setImmediate(resolve));
+    this.isOver = true;
+  }
+}

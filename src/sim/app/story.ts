@@ -1,0 +1,157 @@
+import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { runPage } from '../page/page.ts';
+import { Recording } from '../recording.ts';
+import { shorten } from '../shorten.ts';
+import { SimulationError } from './error.ts';
+import type { CallNote, Journal } from './journal.ts';
+import { APP_LIMITS } from './limits.ts';
+import { AppFailure } from './machine.ts';
+import type { Application } from './options.ts';
+import { type AppRun, runApp } from './run.ts';
+import { errorText } from './words.ts';
+
+/** Calls that a story shows from the end of a run, and after each fault. */
+const LAST_CALLS = 6;
+const CALLS_AFTER_FAULT = 2;
+
+const SHARED_STATE =
+  'Look for variables that outlive a run (make them in setup), real I/O, ' +
+  'and random functions that were copied at load time.';
+
+/** Finds the faults that a failure needs, runs it once more with a recording, and tells of it. */
+export async function explainFailure(app: Application, failed: AppRun): Promise<SimulationError> {
+  const { seed } = failed;
+  let events = 0;
+  const rerun: Parameters<typeof shorten>[3] = async (_, changes) => {
+    const run = await runApp(app, seed, changes);
+    events += run.events;
+    return run;
+  };
+  const isRepeatable = isSame(await runApp(app, seed), failed);
+  const isOver = (): boolean => !isRepeatable || events > APP_LIMITS.shorteningEventsMax;
+  const { changes } = await shorten(failed, {}, isOver, rerun);
+  const recording = new Recording();
+  const recorded = await runApp(app, seed, { ...changes, recording });
+  const isShown = isRepeatable && recorded.failure !== null;
+  const { failure, journal } = isShown ? recorded : failed;
+  const replay = `QUORATE_SEED=${seed}`;
+  const page = isShown ? writePage(app, recorded, { recording, replay }) : null;
+  const isOfApp = failure instanceof AppFailure;
+  const lines = [
+    `seed ${seed} failed: ${isOfApp ? failure.message : errorText(failure)}`,
+    '',
+    isShown ? faultsLine(recorded, failed) : `The seed does not repeat itself. ${causeOf(failed)}`,
+    ...storyOf(journal),
+    '',
+    ...(isOfApp ? [] : ['This is a defect of Quorate, not of your code. Please report it.']),
+    `Replay:   ${replay}`,
+    ...(page === null ? [] : [`Timeline: ${page.line}`]),
+  ];
+  const cause = isOfApp ? failure.cause : failure;
+  const timeline = page?.path ?? null;
+  return new SimulationError(lines.join('\n'), {
+    seed,
+    timeline,
+    ...(cause !== undefined && { cause }),
+  });
+}
+
+export function isSame(one: AppRun, other: AppRun): boolean {
+  return one.traceHash === other.traceHash && (one.failure === null) === (other.failure === null);
+}
+
+/** Tells where two runs of one seed part. */
+export async function explainDifference(app: Application, run: AppRun): Promise<SimulationError> {
+  const { seed } = run;
+  const callsOf = async (): Promise<string[]> =>
+    (await runApp(app, seed, { recording: new Recording() })).journal.callNotes.map(callLine);
+  const [one, other] = [await callsOf(), await callsOf()];
+  const at = [...one, null].findIndex((line, i) => line !== (other[i] ?? null));
+  const calls = [one, other].map((lines) => lines[at] ?? '  no further call');
+  const lines = [
+    `seed ${seed} ran differently the second time, so a failure could not be replayed.`,
+    causeOf(run),
+    ...(at < 0 ? [] : ['Two runs first differ in this call:', ...calls]),
+  ];
+  return new SimulationError(lines.join('\n'), { seed, timeline: null });
+}
+
+function causeOf({ journal: { realIo } }: AppRun): string {
+  return realIo === null ? SHARED_STATE : `Process ${realIo}. Replace that with a fake.`;
+}
+
+function faultsLine({ journal, plan }: AppRun, failed: AppRun): string {
+  const left = journal.faults.length;
+  if (left === 0 && plan.quiet) return 'It fails without any fault:';
+  if (left === 0) return 'It needs only messages that get lost:';
+  const all = Math.max(left, failed.journal.faults.length);
+  return `It needs ${left} of the seed's ${all} faults${plan.quiet ? '' : ', and lost messages'}:`;
+}
+
+/** The faults, the calls that they met, the calls that failed, and the last calls. */
+function storyOf({ notes, callNotes }: Journal): string[] {
+  const told = new Set<CallNote>();
+  for (const { who, atMs, untilMs } of notes) {
+    const own = callNotes.filter((call) => call.who === who);
+    const met = own.filter((call) => call.atMs <= atMs && (call.end?.atMs ?? atMs) >= atMs);
+    const before = met.length > 0 ? met : own.filter((call) => call.atMs <= atMs).slice(-1);
+    const after = own.filter((call) => call.atMs > atMs).slice(0, CALLS_AFTER_FAULT);
+    // The last write of another process shows what the absent one has missed.
+    const missed = callNotes.findLast(
+      (call) => isData(call) && call.who !== who && call.atMs > atMs && call.atMs < (untilMs ?? 0),
+    );
+    for (const call of [...before, ...after, ...(missed ? [missed] : [])]) told.add(call);
+  }
+  for (const call of callNotes) if (call.end?.failed === true) told.add(call);
+  for (const call of callNotes.slice(told.size === 0 ? -LAST_CALLS : -1)) told.add(call);
+  const lines = [
+    ...[...told].map((call) => ({ atMs: call.atMs, text: callLine(call) })),
+    ...notes.map(({ atMs, who, what, untilMs }) => {
+      return { atMs, text: line(atMs, who, untilMs === null ? what : `FAULT: ${what}`) };
+    }),
+  ]
+    .sort((a, b) => a.atMs - b.atMs)
+    .map(({ text }) => text);
+  const half = APP_LIMITS.storyLinesMax / 2;
+  if (lines.length <= 2 * half + 1) return lines;
+  return lines.toSpliced(half, lines.length - 2 * half, `  … ${lines.length - 2 * half} more`);
+}
+
+function isData({ isWrite, what }: CallNote): boolean {
+  return isWrite && !what.startsWith('lease');
+}
+
+function callLine({ atMs, who, what, caller, end }: CallNote): string {
+  const isLate = end !== null && end.atMs - atMs >= 1_000;
+  const ending = end === null ? 'no answer' : end.what + (isLate ? ` at ${time(end.atMs)}` : '');
+  return line(atMs, who, `${what} → ${ending}${caller === null ? '' : `  (${caller})`}`);
+}
+
+function line(atMs: number, who: string, what: string): string {
+  return `${time(atMs).padStart(11)}  ${who.padEnd(8)} ${what}`;
+}
+
+function time(atMs: number): string {
+  return `${(atMs / 1_000).toFixed(3)} s`;
+}
+
+/** A page that cannot be written must not hide the failure. */
+function writePage(
+  { timelineDir }: Application,
+  run: AppRun,
+  { recording, replay }: { readonly recording: Recording; readonly replay: string },
+): { readonly path: string | null; readonly line: string } {
+  const page = runPage({ ...run, faults: run.journal.faults }, recording, replay);
+  try {
+    const directory = timelineDir ?? mkdtempSync(join(tmpdir(), 'quorate-sim-'));
+    mkdirSync(directory, { recursive: true });
+    const path = resolve(directory, `seed-${run.seed}-${run.traceHash}.html`);
+    writeFileSync(path, page);
+    return { path, line: pathToFileURL(path).href };
+  } catch (error) {
+    return { path: null, line: `not written (${errorText(error)})` };
+  }
+}

@@ -1,0 +1,129 @@
+import { AsyncResource, createHook } from 'node:async_hooks';
+import { context } from './context.ts';
+import type { Incarnation } from './incarnation.ts';
+
+/*
+ * Moves the timers of simulated processes into virtual time. Replacing `setTimeout` would not do:
+ * `const { setTimeout } = require('node:timers/promises')` keeps the real function, and so does
+ * every import under Jest. So Node creates its own timer, and an async hook takes the callback.
+ */
+
+type Callback = (...given: unknown[]) => void;
+
+/** Fields of Node's timers. `fakeTimer` checks that they exist. */
+interface Timeout extends NodeJS.Timeout {
+  _idleTimeout: number;
+  _onTimeout: Callback | null;
+  readonly _timerArgs: unknown[] | undefined;
+  readonly _repeat: number | null;
+}
+
+interface Immediate extends Omit<NodeJS.Immediate, '_onImmediate'> {
+  _onImmediate: Callback | null;
+  readonly _argv: unknown[] | undefined;
+}
+
+/** The real timer gets Node's longest delay, so it never fires. */
+const PARKED_MS = 2 ** 31 - 1;
+/** An immediate takes some time, or a loop of them would stop the clock. */
+const IMMEDIATE_MS = 0.1;
+/** Resources whose callbacks come from the real world. */
+const REAL_IO = /^(FS|FILE|TCP|UDP|PIPECONNECT|GETADDR|QUERY|PROCESS|WORKER|ZLIB)|[A-Z\d]REQUEST$/;
+
+const { clearTimeout, clearImmediate } = globalThis;
+
+/** Immediates that were cleared. Node forgets that once their real turn has passed. */
+export const clearedImmediates = new WeakSet<object>();
+
+/** While it is enabled, timers that a simulated process creates are virtual. */
+export const timerHook = createHook({
+  init(_id, type, _trigger, resource) {
+    if (type === 'PROMISE') return;
+    const own = context.getStore();
+    if (own === undefined || own.isOver) return;
+    if (type === 'Timeout') takeTimeout(own, resource as Timeout);
+    else if (type === 'Immediate') takeImmediate(own, resource as Immediate);
+    else if (type === 'TickObject') followTick(own, resource as { callback: Callback });
+    else if (REAL_IO.test(type)) own.usedRealIo(type);
+  },
+});
+
+function takeTimeout(own: Incarnation, timeout: Timeout): void {
+  const delayMs = timeout._idleTimeout;
+  timeout._idleTimeout = PARKED_MS;
+  // The callback keeps the application's own async contexts.
+  const scope = new AsyncResource('QuorateTimer');
+  const clear = (): void => clearTimeout(timeout);
+  const fire = (): void => {
+    const callback = timeout._onTimeout;
+    if (callback !== null && timeout._repeat !== null) timer = arm();
+    else {
+      own.cleanups.delete(clear);
+      clear();
+      // As in Node, `refresh` can start a timer that has fired, but not one that was cleared.
+      timeout._onTimeout = callback;
+    }
+    if (callback !== null) scope.runInAsyncScope(callback, timeout, ...(timeout._timerArgs ?? []));
+  };
+  const arm = () => {
+    own.cleanups.add(clear);
+    return own.clock.setTimer(delayMs, fire);
+  };
+  let timer = arm();
+  timeout.refresh = () => {
+    timer.cancel();
+    timer = arm();
+    return timeout;
+  };
+}
+
+function takeImmediate(own: Incarnation, immediate: Immediate): void {
+  const callback = immediate._onImmediate;
+  const scope = new AsyncResource('QuorateTimer');
+  let hadRealTurn = false;
+  immediate._onImmediate = () => {
+    hadRealTurn = true;
+  };
+  own.after(IMMEDIATE_MS, () => {
+    const isCleared = hadRealTurn ? clearedImmediates.has(immediate) : !immediate._onImmediate;
+    clearImmediate(immediate as NodeJS.Immediate);
+    if (isCleared || callback === null) return;
+    scope.runInAsyncScope(callback, immediate, ...(immediate._argv ?? []));
+  });
+}
+
+/** A tick stays real. The world waits for the promises that it settles, and gets its error. */
+function followTick(own: Incarnation, tick: { callback: Callback }): void {
+  const { callback } = tick;
+  tick.callback = (...given) => own.enter(() => callback(...given));
+}
+
+/** The name of a function that a test runner has replaced with a fake; null if there is none. */
+export function fakeTimer(): string | null {
+  let created: object | null = null;
+  const probe = createHook({
+    init(_id, _type, _trigger, resource) {
+      created = resource;
+    },
+  });
+  const creates = (field: string, run: () => void): boolean => {
+    created = null;
+    run();
+    return created !== null && field in created;
+  };
+  const nothing = (): void => {};
+  const isReal = {
+    setTimeout: () => creates('_onTimeout', () => globalThis.clearTimeout(setTimeout(nothing))),
+    setInterval: () => creates('_repeat', () => clearInterval(setInterval(nothing))),
+    setImmediate: () =>
+      creates('_onImmediate', () => globalThis.clearImmediate(setImmediate(nothing))),
+    'process.nextTick': () => creates('callback', () => process.nextTick(nothing)),
+    Date: () => Function.prototype.toString.call(Date).includes('[native code]'),
+  };
+  probe.enable();
+  try {
+    return Object.entries(isReal).find(([, test]) => !test())?.[0] ?? null;
+  } finally {
+    probe.disable();
+  }
+}

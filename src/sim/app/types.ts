@@ -1,0 +1,58 @@
+import type { Clerk } from '../../client/index.ts';
+
+/** The argument of `setup`. */
+export interface SetupContext {
+  /** A clerk of the virtual cluster. `Clerk.connect` makes more, and ignores its endpoints. */
+  readonly clerk: Clerk;
+  readonly seed: number;
+}
+
+/** The argument of `check`. */
+export interface CheckContext<S = undefined> extends SetupContext {
+  /** The result of this run's `setup`. It is outside all processes, so it survives their deaths. */
+  readonly state: S;
+}
+
+/** The argument of a process. */
+export interface ProcessContext<S = undefined> extends CheckContext<S> {
+  /** Aborted when the run ends. A process that works for ever must then return. */
+  readonly signal: AbortSignal;
+  /** Its key in `processes`. */
+  readonly name: string;
+  /** 1 at the first start, and one more after each restart. */
+  readonly incarnation: number;
+}
+
+/** A class of faults. The first four strike the processes; `cluster` strikes the members. */
+export type Fault = 'kill' | 'pause' | 'network' | 'clock' | 'cluster';
+
+/** Options of `simulate`. All times are virtual. */
+export interface SimulateOptions<S = undefined> {
+  /** The application. A process ends when its function returns, and restarts if it is killed. */
+  readonly processes: Readonly<Record<string, (context: ProcessContext<S>) => unknown>>;
+  /** Runs before the processes, without faults. It returns the run's `state`. */
+  readonly setup?: (context: SetupContext) => S | Promise<S>;
+  /** Runs after all processes have returned, without faults. It throws to fail the run. */
+  readonly check?: (context: CheckContext<S>) => unknown;
+  /** Runs the seeds from 1 to this number, or those of a list. Default: 20. */
+  readonly seeds?: number | readonly number[];
+  /** Default: all. */
+  readonly faults?: readonly Fault[];
+  /** Faults go on for so long, unless all processes return earlier. Default: 30,000. */
+  readonly faultsMs?: number;
+  /** Time without faults before `signal` is aborted. Default: 5,000. */
+  readonly calmMs?: number;
+  /** Directory for the timeline page of a failure. Default: a new temporary directory. */
+  readonly timelineDir?: string;
+}
+
+/** Totals of a simulation in which every seed passed. */
+export interface SimulateResult {
+  readonly seeds: number;
+  readonly faults: number;
+  /** Reads and writes that clerks sent. */
+  readonly calls: number;
+  readonly virtualMs: number;
+  /** Equal for equal simulations, on every machine. */
+  readonly traceHash: string;
+}
