@@ -40,3 +40,24 @@ test('a state that is older than the configuration cuts nobody off who came late
     [[3n], [2n]],
   ]);
 });
+
+test('a successor that the state does not know yet names the voter at its address', () => {
+  const known: Members = { firstVoters: [1n], members: [1n, 2n].map(record), removed: [] };
+  const successor: MemberRecord = { ...record(2n), memberId: 8n, role: 'joining' };
+  const roster = new Roster({
+    clusterId: 7n,
+    memberId: 1n,
+    confState: {
+      voters: [1n],
+      learners: [],
+      outgoingVoters: [],
+      learnersNext: [],
+      autoLeave: false,
+    },
+    known: () => known,
+    first: [...known.members, successor, { ...record(9n), role: 'joining' }],
+    onChange: () => {},
+    onRemoved: () => {},
+  });
+  expect(roster.told.members.map(({ replaces }) => replaces)).toEqual([null, null, 2n, null]);
+});

@@ -23,6 +23,7 @@ export interface RosterParts {
 /** Tracks the members by the replicated records, and updates the links to them. */
 export class Roster {
   readonly #parts: RosterParts;
+  readonly #first: readonly MemberRecord[];
   #seen: Members | null = null;
   /** The cached member list, because every client call reads it. */
   #listed: { readonly known: Members; readonly members: readonly MemberRecord[] } | null = null;
@@ -30,12 +31,13 @@ export class Roster {
 
   constructor(parts: RosterParts) {
     this.#parts = parts;
+    this.#first = parts.first.map((member) => withPredecessor(member, parts.first));
   }
 
   /** Ascending by id. */
   get members(): readonly MemberRecord[] {
     const known = this.#parts.known();
-    if (known === null) return this.#parts.first;
+    if (known === null) return this.#first;
     if (this.#listed?.known !== known) this.#listed = { known, members: this.#withComing(known) };
     return this.#listed.members;
   }
@@ -46,7 +48,7 @@ export class Roster {
    */
   #withComing({ members, removed }: Members): readonly MemberRecord[] {
     const ids = new Set([...members.map(({ memberId }) => memberId), ...removed]);
-    const coming = this.#parts.first.filter(({ memberId }) => !ids.has(memberId));
+    const coming = this.#first.filter(({ memberId }) => !ids.has(memberId));
     if (coming.length === 0) return members;
     return [...members, ...coming].sort((a, b) => (a.memberId < b.memberId ? -1 : 1));
   }
@@ -88,4 +90,14 @@ export class Roster {
     const others = this.members.filter((member) => member.memberId !== memberId);
     this.#transport?.setPeers(others.map(peerOf), removed);
   }
+}
+
+/** The file MEMBERS omits whom a member replaces. Only a successor can share a voter's address. */
+function withPredecessor(member: MemberRecord, members: readonly MemberRecord[]): MemberRecord {
+  if (member.role === 'voter' || member.replaces !== null) return member;
+  const predecessor = members.find(
+    ({ role, peerUrls }) =>
+      role === 'voter' && peerUrls.some((url) => member.peerUrls.includes(url)),
+  );
+  return predecessor === undefined ? member : { ...member, replaces: predecessor.memberId };
 }
