@@ -328,6 +328,11 @@ function drawLog(
   };
 }
 
+/** Whether the log has room for entries with several keys of 64 KiB. */
+export function fitsLongKeys({ segmentBytes, compaction }: Plan): boolean {
+  return segmentBytes >= 1_024 * KIB && compaction.bytesMax === LOG_BYTES_MAX;
+}
+
 function drawClerks(stream: Stream): ClerkPlan[] {
   const works = ['appends', 'appends', 'registers', 'registers', 'pairs'] as const;
   const count = 2 + stream.below(4);

@@ -1,5 +1,6 @@
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { drawPlan, FAULT_KINDS, runCampaign, runHere, simulate } from './index.ts';
+import { Process } from './world/process.ts';
 
 /** `QUORATE_TEST_SCALE=wide`: each class of faults in runs of its own. */
 const FULL = process.env['QUORATE_TEST_SCALE'] !== undefined;
@@ -48,26 +49,20 @@ describe('a class of faults really happens, and nothing breaks', () => {
   });
 });
 
-test('the calendar of a machine has no effect, however it jumps', async () => {
-  const lines = async (only?: readonly string[]): Promise<string[]> => {
+test('the calendar of a member has no effect, however it jumps', async () => {
+  const options = { ...SHORT, members: 3, faults: ['wallJump', 'kill', 'pause'] as const };
+  const lines = async (): Promise<string[]> => {
     const all: string[] = [];
-    const trace = (line: string): void => void all.push(line);
-    const options = { ...SHORT, members: 3, faults: ['wallJump', 'kill', 'pause'] as const };
-    const result = await simulate(8, {
-      ...options,
-      trace,
-      ...(only === undefined ? {} : { only }),
-    });
-    jumps = result.faults.filter(({ kind }) => kind === 'wallJump').length;
-    others = result.faults.filter(({ kind }) => kind !== 'wallJump').map(({ id }) => id);
-    return all.filter((line) => !line.includes('wallJump'));
+    await simulate(8, { ...options, trace: (line) => void all.push(line) });
+    return all;
   };
-  let jumps = 0;
-  let others: string[] = [];
   const jumping = await lines();
-  expect(jumps, 'seed 8').toBeGreaterThan(0);
-  expect(await lines(others)).toEqual(jumping);
-  expect(jumps).toBe(0);
+  expect(jumping.join('\n'), 'seed 8').toMatch(/the wall clock of m\d\S* jumps/);
+  // The fault stays in the plan, because every event shifts the moments at which promises run.
+  const still = vi.spyOn(Process.prototype, 'jumpWall').mockImplementation(() => {});
+  onTestFinished(() => still.mockRestore());
+  expect(await lines()).toEqual(jumping);
+  expect(still).toHaveBeenCalled();
 });
 
 /** Situations that these few runs must reach. */

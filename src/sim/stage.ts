@@ -13,7 +13,7 @@ import { LeaseJudge } from './oracles/lease-judge.ts';
 import { Oracle } from './oracles/oracle.ts';
 import { Replay } from './oracles/replay.ts';
 import { Twins } from './oracles/twins.ts';
-import type { Plan } from './plan.ts';
+import { fitsLongKeys, type Plan } from './plan.ts';
 import type { Planted } from './planted.ts';
 import type { Recording } from './recording.ts';
 import { ClientNetwork } from './world/client-network.ts';
@@ -106,8 +106,8 @@ export function setStage(
   execute(replay, { world, oracle, counters, access });
   const endpoints = hosts.map((name) => `${name}:1`);
   const ofClerks = { ...shared, network: clients, history, replay, endpoints };
-  const usersChange = plan.access !== null;
-  const clerks = plan.clerks.map((clerk) => new ClerkActor(clerk, { ...ofClerks, usersChange }));
+  const traits = { usersChange: plan.access !== null, fitsLongKeys: fitsLongKeys(plan) };
+  const clerks = plan.clerks.map((clerk) => new ClerkActor(clerk, { ...ofClerks, ...traits }));
   const etcdClients = plan.etcdClients.map(
     (client) => new EtcdActor(client, { ...shared, network: clients, history, replay, hosts }),
   );

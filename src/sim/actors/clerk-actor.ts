@@ -53,6 +53,8 @@ export interface ClerkParts extends ApplicationParts {
   readonly oracle: Oracle;
   /** A clerk whose user was deleted gives its session up. */
   readonly usersChange: boolean;
+  /** The log has room for entries with several keys of 64 KiB. */
+  readonly fitsLongKeys: boolean;
 }
 
 /** An application with a production `Clerk` that calls, waits and calls again. */
@@ -76,7 +78,7 @@ export class ClerkActor {
     this.plan = plan;
     this.#parts = parts;
     this.#stream = parts.world.stream(`clerk ${plan.name}`);
-    this.#draws = new StepDraws(this.#stream, parts.replay);
+    this.#draws = new StepDraws(this.#stream, parts.replay, parts.fitsLongKeys);
   }
 
   get process(): Process | null {

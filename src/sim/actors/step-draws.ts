@@ -11,10 +11,8 @@ export const STEP_LEASES = [0x100n, 2n ** 63n + 0x100n];
 /** Few keys, so that clerks contend for them. */
 const FOLDERS = ['a/', 'b/', 'c/', 'd/'].map((name) => STEP_KEYS + name);
 const NAMES = ['1', '2', '22', '3'];
-/** After a folder, this leaves one byte of the longest key: `2` fits, and `22` does not. */
-function paddingAt(level: number): string {
-  return '~'.repeat((level < 3 ? 1_536 : 65_536) - `${STEP_KEYS}a/1`.length);
-}
+/** The longest key below feature level 3, and from that level on. */
+const [SHORT_KEY_BYTES, LONG_KEY_BYTES] = [1_536, 65_536];
 
 const MAX = Number.MAX_SAFE_INTEGER;
 const NUMBERS = ['0', '1', '7', '10', '-3', ' 5\n', '+2', '007', '-0', '0'.repeat(64)];
@@ -32,6 +30,7 @@ type Folders = () => string;
 export class StepDraws {
   readonly #stream: Stream;
   readonly #replay: Replay;
+  readonly #fitsLongKeys: boolean;
   /** The key drawn last. Later reads and nested conditions often look at it. */
   #lastKey = `${STEP_KEYS}a/1`;
 
@@ -52,7 +51,7 @@ export class StepDraws {
     }),
     move: (folders) => {
       const strip = folders();
-      const to = folders() + (this.#stream.chance(0.1) ? paddingAt(this.#replay.level) : '');
+      const to = folders() + (this.#stream.chance(0.1) ? this.#padding() : '');
       const limit = this.#stream.pick([1, 1, 2, 1_000]);
       return { move: this.#span(strip), strip, to, limit, ...this.#lease() };
     },
@@ -76,9 +75,10 @@ export class StepDraws {
     unchangedSince: (key) => ({ key, unchangedSince: this.#revision(key) }),
   };
 
-  constructor(stream: Stream, replay: Replay) {
+  constructor(stream: Stream, replay: Replay, fitsLongKeys = false) {
     this.#stream = stream;
     this.#replay = replay;
+    this.#fitsLongKeys = fitsLongKeys;
   }
 
   /** A few are invalid, because two steps write the same key. The clerk refuses those. */
@@ -137,6 +137,12 @@ export class StepDraws {
       ...(stream.chance(0.3) && { sortBy: stream.pick(SORT_TARGETS) }),
       ...(stream.chance(0.3) && { [stream.pick(BOUNDS)]: this.#revision({ prefix: STEP_KEYS }) }),
     };
+  }
+
+  /** After a folder, this leaves one byte of the longest key: `2` fits, and `22` does not. */
+  #padding(): string {
+    const isLong = this.#fitsLongKeys && this.#replay.level >= 3;
+    return '~'.repeat((isLong ? LONG_KEY_BYTES : SHORT_KEY_BYTES) - `${STEP_KEYS}a/1`.length);
   }
 
   #value(): string {

@@ -1,4 +1,6 @@
-import { HIGHEST_LIMITS } from '../../api/index.ts';
+import { HIGHEST_LIMITS, type KvService } from '../../api/index.ts';
+import type { Pace } from '../../io/index.ts';
+import type { Work } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import {
   type Member,
@@ -19,6 +21,8 @@ import type { MemberParts } from './member-parts.ts';
 import type { MembersNote } from './members-note.ts';
 import type { PeerEndpoint } from './peer-network.ts';
 import type { Host } from './peer-ports.ts';
+import { wakingClock } from './process.ts';
+import type { World } from './world.ts';
 
 /** A process that is about to open its member. */
 interface Starting extends Pick<MemberOptions, 'io' | 'engines'> {
@@ -89,18 +93,26 @@ function stagerOf(
   { host, member, onDefect }: Opened,
   { world, planted }: MemberParts,
 ): ClientDoor['raised'] {
-  const { clock, random } = host.process;
   const stream = world.stream(`limits of ${host.name}`);
   // Some planted bugs decode every command.
   const hasWrapper = planted.service !== undefined || planted.substitute !== undefined;
   if (hasWrapper || !stream.chance(RAISED_MEMBERS)) return (service) => service;
   const level = (): number => member.state.level;
-  const parts = { limits: HIGHEST_LIMITS, clock, random, pacer: member.pacer, level, onDefect };
+  // The stager awaits timers, paced work and answers, so the world must learn of each.
+  const clock = wakingClock(host.process, world);
+  const pacer: Pace = {
+    schedule: (priority, step) => member.pacer.schedule(priority, step),
+    run: (priority, work) => member.pacer.run(priority, waking(work, world)),
+  };
+  const { random } = host.process;
+  const parts = { limits: HIGHEST_LIMITS, clock, random, pacer, level, onDefect };
   return (service) => ({
     execute(command, reply) {
       if (!stream.chance(RAISED_COMMANDS)) return service.execute(command, reply);
       const partBytes = Math.ceil(command.length / (1 + stream.below(PARTS_MAX)));
-      new Stager({ ...parts, partBytes }).around(service).execute(command, reply);
+      const stager = new Stager({ ...parts, partBytes });
+      world.movePromises();
+      stager.around(wakingService(service, world)).execute(command, reply);
     },
     read: (query, reply) => service.read(query, reply),
     status: () => service.status(),
@@ -149,4 +161,24 @@ export function linkPeers(
     },
     onCaller: (caller, isRefused) => member.handlers.onCaller?.(caller, isRefused),
   });
+}
+
+function* waking<Result>(work: Work<Result>, world: World): Work<Result> {
+  try {
+    return yield* work;
+  } finally {
+    world.movePromises();
+  }
+}
+
+function wakingService(service: KvService, world: World): KvService {
+  return {
+    execute: (command, reply) =>
+      service.execute(command, (answer) => {
+        world.movePromises();
+        reply(answer);
+      }),
+    read: (query, reply) => service.read(query, reply),
+    status: () => service.status(),
+  };
 }
