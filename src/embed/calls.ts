@@ -1,4 +1,4 @@
-import { systemClock as clock, onAbort } from '../io/index.ts';
+import { type Clock, onAbort } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
 import { grouped, ReplicaError, type ReplicaErrorCode } from './error.ts';
 import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
@@ -27,11 +27,13 @@ interface Failure {
 export class Calls {
   readonly #pending = new Set<Call>();
   readonly #diagnose: () => string;
+  readonly #clock: Clock;
   #bytes = 0;
   #stop: Failure | null = null;
 
   /** `diagnose` gives the likely cause of a timeout. */
-  constructor(diagnose: () => string) {
+  constructor(clock: Clock, diagnose: () => string) {
+    this.#clock = clock;
     this.#diagnose = diagnose;
   }
 
@@ -55,7 +57,7 @@ export class Calls {
       resolve(new Promise((settle) => settle(result())));
     };
     const call: Call = { method, promise, isSent: false, onEnd: () => {}, end };
-    const timer = clock.setTimer(timeoutMs, () => {
+    const timer = this.#clock.setTimer(timeoutMs, () => {
       const reason = `no answer within ${grouped(timeoutMs)} ms (${this.#diagnose()})`;
       fail(call, { code: 'TIMEOUT', reason });
     });

@@ -1,11 +1,11 @@
-import { randomBytes } from 'node:crypto';
-import { systemClock as clock } from '../io/index.ts';
+import type { Io } from '../io/index.ts';
+import { hex } from '../lib/index.ts';
 import type { Call } from './calls.ts';
 import { EMBED_LIMITS } from './limits.ts';
 import { encodeRequest, type SessionRow } from './sessions.ts';
 import { decodeValue } from './values.ts';
 
-export interface CommandsParts {
+export interface CommandsParts extends Pick<Io, 'clock' | 'random'> {
   readonly member: string;
   /** A request that is not applied within this time is sent again. */
   readonly resendMs: number;
@@ -32,7 +32,7 @@ interface Flight {
  */
 export class Commands {
   readonly #parts: CommandsParts;
-  readonly #session = randomBytes(16).toString('hex');
+  readonly #session: string;
   /** Commands that were never sent, in the order of the calls. */
   readonly #queue = new Map<Call, Uint8Array>();
   #flight: Flight | null = null;
@@ -40,6 +40,7 @@ export class Commands {
 
   constructor(parts: CommandsParts) {
     this.#parts = parts;
+    this.#session = hex(parts.random.bytes(16));
   }
 
   add(call: Call, command: Uint8Array): void {
@@ -61,7 +62,7 @@ export class Commands {
     const term = this.#parts.leaderTerm();
     if (term === null) return;
     const replaces = this.#parts.row()?.session ?? null;
-    const attempt = { term, replaces, sentMs: clock.nowMs() };
+    const attempt = { term, replaces, sentMs: this.#parts.clock.nowMs() };
     const flight = this.#flight;
     if (flight !== null) {
       const isLate = attempt.sentMs - flight.sentMs >= this.#parts.resendMs;

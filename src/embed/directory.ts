@@ -1,5 +1,5 @@
 import { promisify } from 'node:util';
-import { systemClock as clock, DiskError, systemDisk as disk } from '../io/index.ts';
+import { DiskError } from '../io/index.ts';
 import { DecodeError, utf8Bytes } from '../lib/index.ts';
 import {
   type SimpleMachine,
@@ -49,6 +49,7 @@ export interface Directory {
 /** Locks the directory and restores the machine. @throws ConfigError, WalError */
 export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
   const { config, closers } = parts;
+  const { disk } = config.io;
   try {
     await disk.makeDirectory(config.dataDir);
     const lock = await disk.lock(config.dataDir);
@@ -66,6 +67,7 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
 async function openLocked(parts: DirectoryParts): Promise<Directory> {
   const { config, closers, machine, onFailure } = parts;
   const { dataDir, name, members } = config;
+  const { disk, clock } = config.io;
   const files = await disk.list(dataDir);
   if (files.includes('wal') && !files.includes('owner')) {
     throw refusal(`${dataDir} belongs to a key/value member: choose another dataDir`);
@@ -96,6 +98,7 @@ async function openLog(
   { stateMachine, wasUsed }: { stateMachine: StateMachine; wasUsed: boolean },
 ): Promise<Wal> {
   const { dataDir, clusterId, memberId, confState, log } = config;
+  const { disk, clock } = config.io;
   const place = { disk, log, directory: `${dataDir}/log`, identity: { clusterId, memberId } };
   const { index, term } = stateMachine.durable;
   const base = index === 0 ? null : { index, term };

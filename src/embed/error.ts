@@ -1,9 +1,12 @@
 import { inspect } from 'node:util';
+import { isNativeError } from 'node:util/types';
 import { errorFields, recognizeCopies } from '../lib/index.ts';
 
 /** Why a call failed; docs/manual/EMBEDDING.md has the table. */
 export type ReplicaErrorCode =
   | 'INVALID_ARGUMENT'
+  | 'INVALID_COMMAND'
+  | 'APPLY_FAILED'
   | 'INVALID_ANSWER'
   | 'OVERLOADED'
   | 'TIMEOUT'
@@ -48,5 +51,9 @@ export function grouped(count: number): string {
 
 /** The first line of anything that was thrown. */
 export function reasonOf(cause: unknown): string {
-  return (cause instanceof Error ? cause.message : inspect(cause)).split('\n')[0] ?? '';
+  return (
+    (isNativeError(cause) || cause instanceof Error ? String(cause.message) : inspect(cause)).split(
+      '\n',
+    )[0] ?? ''
+  );
 }

@@ -12,10 +12,14 @@
  *   calls.ts       pending calls, with their deadlines and signals
  *   commands.ts    the queue, and the request in flight
  *   sessions.ts    the replicated state around the machine, which discards repeated requests
+ *   guarded-machine.ts   calls the machine; stops at a throw, or undoes it
  *   values.ts      commands, answers and states as bytes
+ *   named-log.ts   puts names in place of ids into log lines
+ *   check-machine.ts     a test for machines; surroundings.ts: their clocks; difference.ts
  */
 export * from '../replica/index.ts';
 export { ConfigError } from '../server/shared.ts';
+export { checkMachine } from './check-machine.ts';
 export { ReplicaError, type ReplicaErrorCode } from './error.ts';
 export { startReplica } from './start.ts';
 export type * from './types.ts';

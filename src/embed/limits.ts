@@ -5,6 +5,8 @@ export const EMBED_LIMITS = {
   membersMax: 9,
   /** One encoded command or answer. */
   valueBytesMax: MIB,
+  /** The reason of a throw in `apply`, which is kept as the command's answer. */
+  reasonCharactersMax: 1_000,
   /** Commands in one request, and their size; one command always fits. */
   requestCommandsMax: 1_000,
   requestBytesMax: MIB,

@@ -1,4 +1,5 @@
-import { systemClock as clock, systemRandom as random, sleep, type Timer } from '../io/index.ts';
+import { isPromise } from 'node:util/types';
+import { type Clock, sleep, type Timer } from '../io/index.ts';
 import { Replica } from '../replica/index.ts';
 import { handOver } from '../server/shared.ts';
 import type { BulkMessage, Transport } from '../transport/index.ts';
@@ -6,12 +7,11 @@ import { type Call, Calls } from './calls.ts';
 import { Commands } from './commands.ts';
 import type { Directory } from './directory.ts';
 import { ReplicaError, reasonOf, shown } from './error.ts';
-import { EMBED_LIMITS } from './limits.ts';
 import type { Config } from './options.ts';
 import { lineageOf } from './peers.ts';
 import type { SessionMachine } from './sessions.ts';
 import type { ReplicaCallOptions, RunningReplicaStatus } from './types.ts';
-import { encodeValue } from './values.ts';
+import { decodeValue, encodeCommand } from './values.ts';
 
 export interface MemberParts<M> {
   readonly config: Config;
@@ -26,7 +26,8 @@ export interface MemberParts<M> {
 export class EmbeddedMember<M> {
   readonly replica: Replica;
   readonly #parts: MemberParts<M>;
-  readonly #calls = new Calls(() => this.#diagnose());
+  readonly #clock: Clock;
+  readonly #calls: Calls;
   readonly #commands: Commands;
   /** Queries of the pending reads. */
   readonly #queries = new Map<Call, () => unknown>();
@@ -41,7 +42,10 @@ export class EmbeddedMember<M> {
     const { config, directory, transport, sessions, onFailure } = parts;
     const { name, memberId: id, log, timing } = config;
     const { wal, stateMachine } = directory;
+    const { clock, random } = config.io;
     this.#parts = parts;
+    this.#clock = clock;
+    this.#calls = new Calls(clock, () => this.#diagnose());
     this.#hasLife = directory.life !== null;
     this.replica = new Replica({
       id,
@@ -58,6 +62,8 @@ export class EmbeddedMember<M> {
       onChange: () => this.#schedule(),
     });
     this.#commands = new Commands({
+      clock,
+      random,
       member: name,
       resendMs: timing.electionTimeoutMs,
       row: () => sessions.rowOf(name),
@@ -73,7 +79,7 @@ export class EmbeddedMember<M> {
   }
 
   async execute(command: unknown, options: ReplicaCallOptions = {}): Promise<unknown> {
-    const bytes = encodeCommand(command);
+    const bytes = checkedCommand(command, this.#parts.config);
     const call = this.#calls.begin('execute', options, bytes.length);
     this.#commands.add(call, bytes);
     this.#schedule();
@@ -120,6 +126,7 @@ export class EmbeddedMember<M> {
   async drain(): Promise<void> {
     const { config, transport } = this.#parts;
     const { memberId, timing } = config;
+    const clock = this.#clock;
     this.#calls.refuseNew();
     const endMs = clock.nowMs() + 4 * timing.electionTimeoutMs;
     while (this.#calls.count > 0 && clock.nowMs() < endMs) {
@@ -180,7 +187,7 @@ export class EmbeddedMember<M> {
   }
 
   #tick(): void {
-    this.#timer = clock.setTimer(this.#parts.config.timing.heartbeatMs, () => this.#tick());
+    this.#timer = this.#clock.setTimer(this.#parts.config.timing.heartbeatMs, () => this.#tick());
     this.#schedule();
   }
 
@@ -188,7 +195,7 @@ export class EmbeddedMember<M> {
   #schedule(): void {
     if (this.#isScheduled) return;
     this.#isScheduled = true;
-    clock.defer(() => {
+    this.#clock.defer(() => {
       this.#isScheduled = false;
       if (this.#isStopped) return;
       this.#commands.maybeSend();
@@ -207,12 +214,25 @@ export class EmbeddedMember<M> {
   }
 }
 
-function encodeCommand(command: unknown): Uint8Array {
+/** @throws ReplicaError */
+function checkedCommand(command: unknown, { validate }: Config): Uint8Array {
+  let bytes: Uint8Array;
   try {
-    if (command === undefined) throw new TypeError('the command is missing: give JSON or bytes');
-    return encodeValue('the command', command, EMBED_LIMITS.valueBytesMax);
+    bytes = encodeCommand(command);
   } catch (cause) {
     throw new ReplicaError('INVALID_ARGUMENT', `execute: ${reasonOf(cause)}`, { cause });
+  }
+  try {
+    // It gets a copy, exactly as `apply` will.
+    const verdict = validate?.(decodeValue(bytes));
+    if (verdict === false) throw new Error('it returned false');
+    if (!isPromise(verdict)) return bytes;
+    // The caller gets the error below, whatever the promise does.
+    Promise.allSettled([verdict]);
+    throw new TypeError('it returned a promise, but must be synchronous');
+  } catch (cause) {
+    const message = `execute: validate refused the command (${reasonOf(cause)})`;
+    throw new ReplicaError('INVALID_COMMAND', message, { cause });
   }
 }
 

@@ -43,6 +43,11 @@ test('wrong calls of startReplica get these messages', async () => {
     { snapshotCount: 0 },
     { tls: { certFile: 'a.crt' } },
     { log: true },
+    { dataDir: { memory: false } },
+    { dataDir: { memory: true, path: 'a' } },
+    { validate: true },
+    { async validate() {} },
+    { onApplyError: 'skip' },
   ];
   const calls = changes.map((change) => ['a', change]);
   const messages = (await messagesOf(startReplica, [[]])) + (await messagesOf(start, calls));

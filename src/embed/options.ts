@@ -4,11 +4,17 @@ import { isAsyncFunction } from 'node:util/types';
 import {
   type Address,
   adaptedLog,
+  type Io,
   type Log,
   type LogFields,
+  memoryDisk,
   type OptionNames,
   realPath,
   silentLog,
+  systemClock,
+  systemDisk,
+  systemNetwork,
+  systemRandom,
   unknownOptions,
 } from '../io/index.ts';
 import type { ConfState, MemberId } from '../raft/index.ts';
@@ -16,14 +22,24 @@ import type { ReplicaTiming } from '../replica/index.ts';
 import { bindAddress, ConfigError, localhostAddress, parseUrl } from '../server/shared.ts';
 import type { Peer } from '../transport/index.ts';
 import { grouped, ReplicaError, reasonOf, shown } from './error.ts';
+import { encodeState } from './guarded-machine.ts';
 import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
-import { encodeState } from './sessions.ts';
-import type { Machine, ReplicaCallOptions, ReplicaTls, StartReplicaOptions } from './types.ts';
+import { Names, namedLog } from './named-log.ts';
+import type {
+  CheckMachineOptions,
+  Machine,
+  OnApplyError,
+  ReplicaCallOptions,
+  ReplicaTls,
+  StartReplicaOptions,
+} from './types.ts';
 
 const OPTIONS: OptionNames<StartReplicaOptions> = {
   dataDir: true,
   members: true,
   machine: true,
+  validate: true,
+  onApplyError: true,
   name: true,
   listen: true,
   tls: true,
@@ -33,7 +49,11 @@ const OPTIONS: OptionNames<StartReplicaOptions> = {
   signal: true,
 };
 const TLS_OPTIONS: OptionNames<ReplicaTls> = { certFile: true, keyFile: true, trustedCaFile: true };
+const MEMORY_OPTIONS: OptionNames<{ memory: true }> = { memory: true };
+const CHECK_OPTIONS: OptionNames<CheckMachineOptions> = { onApplyError: true };
 const CALL_OPTIONS: OptionNames<ReplicaCallOptions> = { timeoutMs: true, signal: true };
+
+const MEMORY_DIRECTORY = '/memory';
 
 export interface NamedPeer extends Peer {
   readonly name: string;
@@ -44,7 +64,7 @@ export interface Config {
   readonly name: string;
   readonly memberId: MemberId;
   readonly clusterId: bigint;
-  /** Absolute, without links. */
+  /** Absolute, without links. In memory, it is a path on the disk of `io`. */
   readonly dataDir: string;
   /** All members, sorted by name. */
   readonly members: readonly NamedPeer[];
@@ -52,13 +72,17 @@ export interface Config {
   readonly listen: Address;
   readonly timing: ReplicaTiming;
   readonly snapshotCount: number;
+  readonly validate: ((command: unknown) => unknown) | null;
+  readonly io: Omit<Io, 'log'>;
+  readonly names: Names;
   readonly log: Log;
 }
 
 /** @throws ConfigError */
 export async function readConfig(options: StartReplicaOptions): Promise<Config> {
   checkOptions(options);
-  const dataDir = await realPath(options.dataDir);
+  const path = typeof options.dataDir === 'string' ? options.dataDir : null;
+  const dataDir = path === null ? MEMORY_DIRECTORY : await realPath(path);
   const localhost = await localhostAddress();
   const members = membersOf(options.members, localhost);
   const names = members.map((member) => member.name);
@@ -69,6 +93,9 @@ export async function readConfig(options: StartReplicaOptions): Promise<Config> 
   }
   const { listen, electionTimeoutMs = EMBED_DEFAULTS.electionTimeoutMs } = options;
   const voters = members.map(({ memberId }) => memberId).sort((a, b) => (a < b ? -1 : 1));
+  const known = new Names();
+  known.learn(members);
+  const disk = path === null ? memoryDisk() : systemDisk;
   return {
     name: own.name,
     memberId: own.memberId,
@@ -84,7 +111,10 @@ export async function readConfig(options: StartReplicaOptions): Promise<Config> 
       requestTimeoutMs: 10 * electionTimeoutMs,
     },
     snapshotCount: options.snapshotCount ?? EMBED_DEFAULTS.snapshotCount,
-    log: adaptedLog(options.log ?? standardErrorLog(own.name)),
+    validate: options.validate ?? null,
+    io: { clock: systemClock, disk, network: systemNetwork, random: systemRandom },
+    names: known,
+    log: namedLog(adaptedLog(options.log ?? standardErrorLog(own.name)), known),
   };
 }
 
@@ -97,6 +127,24 @@ export function checkCallOptions(method: string, options: ReplicaCallOptions): v
   if (problem !== null) throw new ReplicaError('INVALID_ARGUMENT', `${method}: ${problem}`);
 }
 
+/** Null if `checkMachine` can take these arguments. */
+export function checkMachineProblem(
+  make: unknown,
+  commands: Iterable<unknown>,
+  options: CheckMachineOptions,
+): string | null {
+  if (typeof make !== 'function' || /^class\b/.test(String(make))) {
+    const given = typeof make === 'function' ? 'a class' : shown(make);
+    return `make is ${given}: give a function that returns a new machine`;
+  }
+  if (typeof commands !== 'object' || typeof commands?.[Symbol.iterator] !== 'function') {
+    return `commands is ${shown(commands)}: give an array of commands`;
+  }
+  return (
+    objectProblem('options', options, CHECK_OPTIONS) ?? onApplyErrorProblem(options.onApplyError)
+  );
+}
+
 /** The error for a start that cannot work. */
 export function refusal(problem: string, options: { cause?: unknown } = {}): ConfigError {
   return new ConfigError(`startReplica: ${problem}`, options);
@@ -105,7 +153,9 @@ export function refusal(problem: string, options: { cause?: unknown } = {}): Con
 function checkOptions(options: StartReplicaOptions): void {
   const problem =
     objectProblem('options', options, OPTIONS) ??
-    pathProblem('dataDir', options.dataDir) ??
+    dataDirProblem(options.dataDir) ??
+    validateProblem(options.validate) ??
+    onApplyErrorProblem(options.onApplyError) ??
     integerProblem('electionTimeoutMs', options.electionTimeoutMs, { min: 50, max: 50_000 }) ??
     integerProblem('snapshotCount', options.snapshotCount, { min: 1, max: 1_000_000 }) ??
     signalProblem(options.signal) ??
@@ -127,6 +177,23 @@ function isObject(value: unknown): value is object {
 function objectProblem(what: string, value: unknown, known: object): string | null {
   if (isObject(value)) return unknownOptions(value, known)[0] ?? null;
   return `${what} is ${shown(value)}: give { ${Object.keys(known).slice(0, 3).join(', ')} }`;
+}
+
+function dataDirProblem(dataDir: StartReplicaOptions['dataDir']): string | null {
+  if (!isObject(dataDir)) return pathProblem('dataDir', dataDir);
+  if (dataDir.memory === true) return objectProblem('dataDir', dataDir, MEMORY_OPTIONS);
+  return 'dataDir is an object: give a path as a string, or { memory: true }';
+}
+
+function validateProblem(validate: unknown): string | null {
+  if (isAsyncFunction(validate)) return 'validate is async: make it synchronous';
+  if (validate === undefined || typeof validate === 'function') return null;
+  return `validate is ${shown(validate)}: give a function that throws for a wrong command`;
+}
+
+function onApplyErrorProblem(given: OnApplyError | undefined): string | null {
+  if (given === undefined || given === 'stop' || given === 'reject') return null;
+  return `onApplyError is ${shown(given)}: give 'stop' or 'reject'`;
 }
 
 function pathProblem(what: string, path: unknown): string | null {
@@ -165,7 +232,7 @@ function logProblem(log: Log | undefined): string | null {
   return 'log needs the functions debug, info, warn and error, as console has them';
 }
 
-function machineProblem(machine: Machine): string | null {
+export function machineProblem(machine: Machine): string | null {
   if (!isObject(machine)) return `machine is ${shown(machine)}: give { apply, save, restore }`;
   for (const name of ['apply', 'save', 'restore'] as const) {
     const given = machine[name];

@@ -1,12 +1,8 @@
-import { randomBytes } from 'node:crypto';
 import {
   ALL_NAMES,
   absolutePath,
-  systemClock as clock,
   type Network,
   openTlsMaterial,
-  systemRandom as random,
-  systemNetwork,
   TLS_PROTOCOL,
   TlsError,
   tlsNetwork,
@@ -35,10 +31,10 @@ export function lineageOf(id: string | null): Lineage {
 /** @throws ConfigError for certificates that cannot be used. */
 export async function openNetwork(
   tls: ReplicaTls | undefined,
-  { log }: Config,
+  { log, io: { clock, network } }: Config,
   closers: Closers,
 ): Promise<Network> {
-  if (tls === undefined) return systemNetwork;
+  if (tls === undefined) return network;
   const files = {
     certFile: absolutePath(tls.certFile),
     keyFile: absolutePath(tls.keyFile),
@@ -68,7 +64,8 @@ export function openLinks(
   handlers: TransportHandlers,
 ): Promise<Transport> {
   const { name, clusterId, memberId, members: peers, listen, log, timing } = config;
-  const incarnation = randomBytes(8).readBigUInt64BE();
+  const { clock, random } = config.io;
+  const incarnation = Buffer.from(random.bytes(8)).readBigUInt64BE();
   const self = { clusterId, memberId, incarnation, info: { name, clientUrls: [] } };
   const limits = {
     linkTimeoutMs: 2 * timing.electionTimeoutMs,
@@ -96,7 +93,7 @@ export async function askFloorTerm(
       name,
       memberId,
       directory,
-      clock,
+      clock: peers.config.io.clock,
       log,
       signal,
       voters: confState.voters,

@@ -1,9 +1,11 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { systemClock as clock, systemRandom as random } from '../io/index.ts';
 import { hex } from '../lib/index.ts';
 import { Calls } from './calls.ts';
 import { Commands } from './commands.ts';
-import { encodeRequest, encodeState, SessionMachine } from './sessions.ts';
+import { encodeState } from './guarded-machine.ts';
+import { encodeRequest, SessionMachine } from './sessions.ts';
 import { List } from './testing/cluster.ts';
 import { decodeValue, encodeValue } from './values.ts';
 
@@ -22,8 +24,10 @@ test('commands run once and in order, however requests are lost, repeated or del
     const ends: Promise<unknown>[] = [];
     let isLinked = true;
     const boot = () => ({
-      calls: new Calls(() => ''),
+      calls: new Calls(clock, () => ''),
       commands: new Commands({
+        clock,
+        random,
         ...{ member: 'a', resendMs: 0, leaderTerm: () => 1, row: () => local.rowOf('a') },
         send: (request) => isLinked && sent.push(request) > 0,
       }),
@@ -88,7 +92,7 @@ test('requests and states keep their stored format', () => {
 });
 
 test('a call above the limit of pending bytes is refused until another one ends', () => {
-  const calls = new Calls(() => '');
+  const calls = new Calls(clock, () => '');
   const first = calls.begin('execute', {}, 2 ** 28);
   expect(() => calls.begin('execute', {}, 1)).toThrow('268,435,456 bytes may be pending');
   first.end(() => null);

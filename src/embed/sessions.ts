@@ -1,9 +1,8 @@
-import { isPromise } from 'node:util/types';
 import { ByteReader, ByteWriter, DecodeError, EMPTY_BYTES, utf8Bytes } from '../lib/index.ts';
 import type { SimpleMachine } from '../replica/index.ts';
-import { reasonOf } from './error.ts';
+import { GuardedMachine, type GuardOptions } from './guarded-machine.ts';
 import type { AppliedAt, Machine } from './types.ts';
-import { decodeValue, encodeAnswer, encodeExactly, textOf } from './values.ts';
+import { textOf } from './values.ts';
 
 /*
  * Each start of a member is a session with one request in flight (thesis §6.3). So the state needs
@@ -42,14 +41,12 @@ export interface SessionRow {
 export class SessionMachine implements SimpleMachine {
   /** Called after a request was applied or a snapshot restored. */
   onChange: () => void = () => {};
-  readonly #machine: Machine;
+  readonly #machine: GuardedMachine;
   readonly #rows = new Map<string, SessionRow>();
   #life: string | null = null;
-  /** The machine threw. Its state may be half changed, and must never be saved. */
-  #failure: Error | null = null;
 
-  constructor(machine: Machine) {
-    this.#machine = machine;
+  constructor(machine: Machine, options: GuardOptions = {}) {
+    this.#machine = new GuardedMachine(machine, options);
   }
 
   /** The cluster's first session. It tells clusters with the same member names apart. */
@@ -66,10 +63,7 @@ export class SessionMachine implements SimpleMachine {
     const row = this.rowOf(member);
     const isNew = row?.session === session ? seq > row.seq : replaces === (row?.session ?? null);
     if (!isNew) return EMPTY_BYTES;
-    const what = `apply failed at log entry ${at.index}`;
-    const answers = commands.map((command) =>
-      encodeAnswer(this.#guard(what, () => this.#machine.apply(decodeValue(command), at))),
-    );
+    const answers = commands.map((command) => this.#machine.apply(command, { ...at }));
     this.#rows.set(member, { session, seq, answers });
     this.#life ??= session;
     this.onChange();
@@ -87,7 +81,7 @@ export class SessionMachine implements SimpleMachine {
       writer.varint(seq);
       writeList(writer, answers);
     }
-    writer.bytes(this.#guard('save failed', () => encodeState(this.#machine)));
+    writer.bytes(this.#machine.save());
     return writer.view();
   }
 
@@ -101,31 +95,11 @@ export class SessionMachine implements SimpleMachine {
       const answers = readList(reader).map((answer) => new Uint8Array(answer));
       this.#rows.set(member, { session, seq, answers });
     }
-    const state = decodeValue(reader.bytes());
+    const state = reader.bytes();
     reader.end();
-    this.#guard('restore failed', () => this.#machine.restore(state));
+    this.#machine.restore(state);
     this.onChange();
   }
-
-  #guard<T>(what: string, run: () => T): T {
-    if (this.#failure !== null) throw this.#failure;
-    try {
-      const result = run();
-      if (isPromise(result)) throw new TypeError('it returned a promise, but must be synchronous');
-      return result;
-    } catch (cause) {
-      const advice = 'No data is lost: correct the machine and start again';
-      this.#failure = new Error(`machine.${what}: ${reasonOf(cause)}. ${advice}`, { cause });
-      throw this.#failure;
-    }
-  }
-}
-
-/** @throws Error if `save` returns something that `restore` would not get back. */
-export function encodeState(machine: Machine): Uint8Array {
-  const state = machine.save();
-  if (state === undefined) throw new TypeError('it returned undefined: return the whole state');
-  return encodeExactly('the state', state);
 }
 
 export function encodeRequest({ member, session, replaces, seq, commands }: Request): Uint8Array {

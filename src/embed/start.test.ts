@@ -1,4 +1,4 @@
-import { mkdirSync, rmSync, symlinkSync, truncateSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync, symlinkSync, truncateSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { expect, test } from 'vitest';
 import { cluster, itemsOf, List, listWith } from './testing/cluster.ts';
@@ -76,4 +76,15 @@ test('a bad answer or a throwing query fails only its own call', async () => {
   await expect(replica.execute('map')).rejects.toMatchObject(invalid);
   await expect(replica.read(() => JSON.parse(''))).rejects.toThrow(SyntaxError);
   expect(await replica.execute(Uint8Array.of(1))).toEqual(Uint8Array.of(1));
+});
+
+test('members in memory write no file, refill each other, and are logged by name', async () => {
+  const { root, start, lines } = await cluster(['ann', 'bob', 'cy'], { dataDir: { memory: true } });
+  const [ann, , cy] = await Promise.all([start('ann'), start('bob'), start('cy')]);
+  await ann.execute('kept');
+  await cy.close();
+  await expect.poll(() => lines.join('\n')).toMatch(/trying again.* cy\b/);
+  expect(await itemsOf(await start('cy'))).toEqual(['kept']);
+  expect(lines.join('\n')).not.toMatch(/\b[0-9a-f]{14,16}\b/);
+  expect(readdirSync(root)).toEqual([]);
 });

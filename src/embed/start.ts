@@ -1,6 +1,8 @@
+import { RepeatGate } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
 import { Closers } from '../server/shared.ts';
 import { openDirectory } from './directory.ts';
+import { reasonOf } from './error.ts';
 import { EmbeddedMember } from './member.ts';
 import { type Config, readConfig, refusal } from './options.ts';
 import { askFloorTerm, lineageOf, openLinks, openNetwork } from './peers.ts';
@@ -26,7 +28,14 @@ export async function startReplica<M extends Machine>(
   }
   usedMachines.add(machine);
   const closers = new Closers();
-  const sessions = new SessionMachine(machine);
+  const gate = new RepeatGate(config.log, config.io.clock);
+  const sessions = new SessionMachine(machine, {
+    onApplyError: options.onApplyError,
+    onRejected: (cause, { index }) => {
+      const message = `machine.apply threw, so its command was rejected: ${reasonOf(cause)}`;
+      gate.warn('rejected', message, { index, stack: (cause as Error | null)?.stack });
+    },
+  });
   try {
     return await open(options, { config, closers, sessions });
   } catch (error) {

@@ -2,7 +2,8 @@ import type { Log } from '../io/index.ts';
 
 /**
  * An application's state machine. Commands, answers and the saved state are JSON values or a
- * `Uint8Array`. All three functions are synchronous. If one throws, the member stops.
+ * `Uint8Array`. All three functions are synchronous. If one throws, the member stops; but see
+ * the option `onApplyError`.
  */
 export interface Machine<Command = unknown, Answer = unknown, State = unknown> {
   /** Changes the state. It runs on every member and after restarts, so it must be deterministic. */
@@ -28,14 +29,33 @@ export interface ReplicaTls {
   readonly trustedCaFile: string;
 }
 
+/**
+ * The effect of a throw in `apply`. `stop`: the member stops. `reject`: the state returns to what
+ * it was before the command, and `execute` fails with `APPLY_FAILED`.
+ */
+export type OnApplyError = 'stop' | 'reject';
+
+/** How `checkMachine` runs its machines. */
+export interface CheckMachineOptions {
+  /** As for `startReplica`. With the default `stop`, a throw fails the check. */
+  readonly onApplyError?: OnApplyError;
+}
+
 /** How to start one member. */
 export interface StartReplicaOptions<M extends Machine = Machine> {
-  /** This member's own directory; created if it is missing. */
-  readonly dataDir: string;
+  /** This member's own directory; created if it is missing. `memory` keeps nothing on disk. */
+  readonly dataDir: string | { readonly memory: true };
   /** `HOST:PORT` of all members, by name. Addresses may change between starts; names may not. */
   readonly members: Readonly<Record<string, string>>;
   /** A new object in its initial state. */
   readonly machine: M;
+  /**
+   * Checks each command of this member before it enters the log. A throw or `false` refuses the
+   * command with `INVALID_COMMAND`. It must be synchronous.
+   */
+  validate?(command: Parameters<M['apply']>[0]): unknown;
+  /** Default `stop`. Give all members the same value. */
+  readonly onApplyError?: OnApplyError;
   /** This member's name in `members`. A sole member needs none. */
   readonly name?: string;
   /** `HOST:PORT` to listen on. Default: this member's address in `members`. */

@@ -5,6 +5,7 @@ import { applyMarks, marksOf } from './marks.ts';
 
 /*
  *   value := 0 (undefined) | 1 JSON text, marks | 2 bytes | 3 text (why an answer is invalid)
+ *          | 4 text (why `apply` threw)
  *
  * V8's serializer would take more types, but an older Node.js cannot read a newer one's output.
  */
@@ -12,6 +13,7 @@ const NOTHING = 0;
 const JSON_TEXT = 1;
 const BYTES = 2;
 const INVALID_ANSWER = 3;
+const APPLY_FAILED = 4;
 
 const DECODER = new TextDecoder('utf-8', { fatal: true });
 
@@ -43,7 +45,19 @@ export function encodeAnswer(answer: unknown): Uint8Array {
   }
 }
 
-/** Returns a copy. @throws ReplicaError for an answer that could not be encoded. */
+/** @throws Error */
+export function encodeCommand(command: unknown): Uint8Array {
+  if (command === undefined) throw new TypeError('the command is missing: give JSON or bytes');
+  return encodeValue('the command', command, EMBED_LIMITS.valueBytesMax);
+}
+
+/** The answer to a command whose throw was undone. */
+export function encodeRejection(cause: unknown): Uint8Array {
+  const reason = reasonOf(cause).slice(0, EMBED_LIMITS.reasonCharactersMax);
+  return concatBytes([Uint8Array.of(APPLY_FAILED), Buffer.from(reason)]);
+}
+
+/** Returns a copy. @throws ReplicaError for an answer that stands for an error. */
 export function decodeValue(bytes: Uint8Array): unknown {
   const body = bytes.subarray(1);
   switch (bytes[0]) {
@@ -58,6 +72,10 @@ export function decodeValue(bytes: Uint8Array): unknown {
     case INVALID_ANSWER: {
       const message = `execute: the command ran, but ${textOf(body)}`;
       throw new ReplicaError('INVALID_ANSWER', message, { outcome: 'applied' });
+    }
+    case APPLY_FAILED: {
+      const message = `execute: machine.apply threw (${textOf(body)}); the command changed nothing`;
+      throw new ReplicaError('APPLY_FAILED', message);
     }
     default:
       throw new DecodeError(`value of kind ${bytes[0]}`, 0);
