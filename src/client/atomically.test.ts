@@ -149,3 +149,32 @@ test('endless conflicts end with CONFLICT', async () => {
   const error = await world.refusal(clerk.update('k', change, { retryForMs: 200 }));
   expect([error.code, error.outcome]).toEqual(['CONFLICT', 'notApplied']);
 });
+
+test('a step joins the commit without a read, and one of the same name replaces it', async () => {
+  const world = new MachineWorld();
+  world.put('n/todo/1');
+  const clerk = (await world.clerk()).within('n').within('/');
+  const work = (tx: Transaction): Uint8Array => {
+    tx.step({ put: 'note', value: 'first' }, { name: 'note' });
+    tx.step({ put: 'note', value: [2] }, { name: 'note', ...JSONS });
+    tx.step({ move: { prefix: 'todo/' }, to: 'done/' });
+    return tx.prefix;
+  };
+  expect(await world.run(clerk.atomically(work))).toEqual(utf8Bytes('n/'));
+  const { entries } = await world.run(clerk.range({ prefix: '' }));
+  expect(entries).toMatchObject([{ key: 'done/1' }, { key: 'note', value: '[2]' }]);
+});
+
+test('a required condition fails like a conflict, also beside many reads', async () => {
+  const world = new MachineWorld();
+  const clerk = await world.clerk();
+  let attempts = 0;
+  const work = async (tx: Transaction): Promise<void> => {
+    await Promise.all(Array.from({ length: 200 }, (_, at) => tx.get(`read/${at}`)));
+    tx.require({ key: 'gate', version: 1 });
+    tx.step({ txn: { compares: [{ key: 'other', version: 0 }] } });
+    if (++attempts === 2) world.put('gate');
+  };
+  await world.run(clerk.atomically(work));
+  expect(attempts).toBe(2);
+});

@@ -1,7 +1,7 @@
 import { KvError, validateOperation } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
-import { expected, expectFunction } from './arguments.ts';
+import { expected, expectFunction, expectObject } from './arguments.ts';
 import { Attempt } from './attempt.ts';
 import { type Core, refuse } from './core.ts';
 import { CLERK_LIMITS } from './limits.ts';
@@ -9,6 +9,8 @@ import { refuseOf } from './option-names.ts';
 import { CALL_NAMES, type CallOptions } from './options.ts';
 import { pause } from './pause.ts';
 import {
+  type Condition,
+  comparesOf,
   deleteOf,
   EXPIRING_NAMES,
   type Expiring,
@@ -20,6 +22,8 @@ import {
   putOf,
   rangeOf,
   type Span,
+  type Step,
+  stepOf,
 } from './request.ts';
 import { expectType } from './result.ts';
 import {
@@ -80,6 +84,19 @@ export interface Transaction<D extends ValueAs = 'text'> {
   increment(key: Bytes, options?: IncrementFields): void;
   /** As `clerk.append`. It does not read the key, so it causes no conflict. */
   append(key: Bytes, value: Bytes): void;
+  /**
+   * Adds a step of `clerk.txn` to the commit. It reads nothing, so it causes no conflict. Reads of
+   * this transaction do not see its effect, and no other write may touch its keys. A later step
+   * with the same `name` replaces it.
+   */
+  step<A extends ValueAs = D>(
+    step: Step<Input<A>>,
+    options?: Format<A> & { readonly name?: string },
+  ): void;
+  /** Adds a condition of `clerk.txn` to the commit. If it fails, that counts as a conflict. */
+  require(condition: Condition<Input<D>>): void;
+  /** As `clerk.prefix`. */
+  readonly prefix: Uint8Array;
 }
 
 /** See `clerk.atomically`. */
@@ -143,6 +160,21 @@ function transactionOf<D extends ValueAs>(core: Core, open: () => Attempt): Tran
     append(key, value) {
       open().change({ type: 'append', key: bytesOf(key, 'key'), value: bytesOf(value, 'value') });
       checkRoom('tx.append');
+    },
+    step(step, options = {}) {
+      refuseOf('tx.step', options, { as: true, name: true });
+      const { name = null } = options;
+      if (name !== null && typeof name !== 'string') throw expected('name', 'a string', name);
+      expectObject(step, 'tx.step');
+      open().step(stepOf(step, formatOf(core, options)), name);
+      checkRoom('tx.step');
+    },
+    require(condition) {
+      expectObject(condition, 'tx.require');
+      open().require(comparesOf(condition, core.as));
+    },
+    get prefix() {
+      return core.prefix.slice();
     },
   };
 }
@@ -224,7 +256,7 @@ async function tryOnce<T>(
   }
   if (isOutdated()) return null;
   if (attempt.failure !== null) throw attempt.failure.error;
-  if (attempt.writes === 0) return { result, revision: attempt.revision };
+  if (attempt.isSettled) return { result, revision: attempt.revision };
   const { answer } = await core.write(what, attempt.toTxn(), options);
   const { succeeded, revision } = expectType(answer, 'txn', { what, repeatedSeq: null });
   return succeeded ? { result, revision } : null;

@@ -13,6 +13,7 @@ import {
   overlaps,
   type Put,
   type Range,
+  stepsOf,
   type Txn,
   type TxnOperation,
 } from '../api/index.ts';
@@ -50,6 +51,9 @@ export class Attempt {
   /** The same, with single keys apart, so that a call on one key looks at no other key. */
   readonly #deletedKeys = new Map<string, Pick<Row, 'key'>>();
   readonly #deletedSpans: KeyRange[] = [];
+  /** The caller's own steps and conditions. They go into the commit unchanged. */
+  readonly #steps = new Map<string | symbol, TxnOperation>();
+  readonly #required: Compare[] = [];
 
   constructor(core: Core, what: string, options: CallOptions) {
     this.#core = core;
@@ -119,9 +123,23 @@ export class Attempt {
     this.#deleted.push(range);
   }
 
+  /** Adds a step, or replaces the step of that name. Reads do not see its effect. */
+  step(step: TxnOperation, name: string | null): void {
+    this.#steps.set(name ?? Symbol(), step);
+  }
+
+  require(compares: readonly Compare[]): void {
+    for (const compare of compares) this.#required.push(compare);
+  }
+
   /** Number of writes so far. */
   get writes(): number {
-    return this.#puts.size + this.#changes.size + this.#deleted.length;
+    return this.#puts.size + this.#changes.size + this.#deleted.length + this.#steps.size;
+  }
+
+  /** False if only the cluster can tell whether this attempt holds. */
+  get isSettled(): boolean {
+    return this.writes === 0 && this.#required.length === 0;
   }
 
   /** The command that commits this attempt. */
@@ -130,11 +148,13 @@ export class Attempt {
     const deletes = this.#deleted
       .flatMap((range) => without(range, puts))
       .map((range): TxnOperation => ({ type: 'delete', range, prevKv: false }));
-    const compares = this.#revision === null ? [] : fitted(this.#conditions, this.#revision);
+    const steps = [...this.#steps.values()];
+    const room = API_LIMITS.txnOperationsMax - this.#required.length - comparesIn(steps);
+    const read = this.#revision === null ? [] : fitted(this.#conditions, this.#revision, room);
     return {
       type: 'txn',
-      compares,
-      success: [...deletes, ...puts, ...this.#changes.values()],
+      compares: [...this.#required, ...read],
+      success: [...deletes, ...puts, ...this.#changes.values(), ...steps],
       failure: [],
     };
   }
@@ -252,18 +272,30 @@ function without(range: KeyRange, sortedPuts: readonly Put[]): KeyRange[] {
   return parts.filter((part) => isInside(part.from, part) && !isNoKey(part));
 }
 
+function comparesIn(steps: readonly TxnOperation[]): number {
+  return steps.reduce(
+    (sum, step) =>
+      sum + (step.type === 'txn' ? step.compares.length + comparesIn(stepsOf(step)) : 0),
+    0,
+  );
+}
+
 /**
- * Joins neighbouring conditions until they fit into one command. A joined condition also covers the
+ * Joins neighbouring conditions until at most `room` are left. A joined condition also covers the
  * keys in between, so those with the longest common prefix are joined.
  */
-function fitted(conditions: readonly Compare[], revision: number): readonly Compare[] {
+function fitted(
+  conditions: readonly Compare[],
+  revision: number,
+  room: number,
+): readonly Compare[] {
   const longest = conditions.reduce(
     (most, { range }) => Math.max(most, range.from.length, range.to?.length ?? 0),
     1,
   );
   // The ends of the ranges may take a third of the command.
   const byBytes = Math.floor(API_LIMITS.requestBytesMax / 3 / (2 * longest));
-  const countMax = Math.min(API_LIMITS.txnOperationsMax, byBytes);
+  const countMax = Math.max(1, Math.min(room, byBytes));
   if (conditions.length <= countMax) return conditions;
   const ranges = conditions.map(({ range }) => range).sort((a, b) => compareBytes(a.from, b.from));
   const shared = ranges.map(({ from }, at) => {

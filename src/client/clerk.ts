@@ -119,6 +119,11 @@ export class Clerk<D extends ValueAs = 'text'> {
     return this.#core.as as D;
   }
 
+  /** The prefixes of all `within` calls that led to this clerk, joined. */
+  get prefix(): Uint8Array {
+    return this.#core.prefix.slice();
+  }
+
   /**
    * Resolves when the cluster serves this clerk. Call it at the start to fail early.
    * @throws KvError LOGIN_REQUIRED; DEADLINE_NOT_APPLIED, which names the connection's problem.

@@ -12,6 +12,7 @@ import {
   validateQuery,
 } from '../api/index.ts';
 import type { Clock, Random } from '../io/index.ts';
+import { EMPTY_BYTES } from '../lib/index.ts';
 import { expectSignal } from './arguments.ts';
 import { clarify } from './clarify.ts';
 import type { ChannelFactory, PendingStatus } from './connection/channel.ts';
@@ -52,6 +53,8 @@ export type Core = Omit<ClerkCore, 'open'>;
 export class ClerkCore {
   /** The format of calls that name none. */
   readonly as: ValueAs;
+  /** The prefix of a namespace. */
+  readonly prefix: Uint8Array = EMPTY_BYTES;
   readonly events: Listeners<ClerkEvents>;
   readonly #expiries: Expiries;
   readonly suspensions: Suspensions;

@@ -11,6 +11,7 @@ import {
   validateQuery,
   within,
 } from '../api/index.ts';
+import { concatBytes } from '../lib/index.ts';
 import { clarify } from './clarify.ts';
 import { type Core, refuse } from './core.ts';
 import type { ValueAs } from './text.ts';
@@ -21,6 +22,7 @@ export function namespaced(core: Core, prefix: Uint8Array, as: ValueAs): Core {
   const { clock, random, events, suspensions } = core;
   return {
     as,
+    prefix: concatBytes([core.prefix, prefix]),
     clock,
     random,
     events,

@@ -374,7 +374,8 @@ const STEPS: {
   },
 };
 
-function stepOf(step: Step<unknown>, as: ValueAs): TxnOperation {
+/** @throws KvError INVALID_ARGUMENT */
+export function stepOf(step: Step<unknown>, as: ValueAs): TxnOperation {
   const type = STEP_TYPES.find((each) => each in step);
   if (type !== undefined) return STEPS[type](step as never, as);
   const said = `a step is a ${STEP_TYPES.slice(0, -1).join(', ')} or ${STEP_TYPES.at(-1)}`;
@@ -382,7 +383,7 @@ function stepOf(step: Step<unknown>, as: ValueAs): TxnOperation {
 }
 
 /** One compare for each operand, so that none is dropped. */
-function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[] {
+export function comparesOf(condition: Condition<unknown>, as: ValueAs): Compare[] {
   screenOf('txn, condition', condition, CONDITION_NAMES, RISKY.condition);
   const range = keyRangeOf(condition.key);
   const relation = condition.is ?? 'equal';

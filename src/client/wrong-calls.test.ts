@@ -301,5 +301,5 @@ test('each public function answers ten wrong calls with the recorded words', asy
 test('no method of the clerk that takes arguments is left out', () => {
   const methods = Object.getOwnPropertyNames(quorate.Clerk.prototype);
   const left = methods.filter((name) => !(`clerk.${name}` in FUNCTIONS));
-  expect(left.sort()).toEqual(['close', 'constructor', 'format', 'leases', 'session']);
+  expect(left.sort()).toEqual(['close', 'constructor', 'format', 'leases', 'prefix', 'session']);
 });

@@ -8,6 +8,7 @@
  *   whileLeader, withLock      work in one process at a time      exclusive.ts
  *   schedule                   a cron job for the whole cluster   schedule.ts due-times.ts
  *   semaphore                  work in a few processes at a time  semaphore.ts
+ *   queue                      jobs whose writes commit once      queue/
  *   rateLimiter                a store for rate-limiter-flexible  rate-limiter.ts rate-windows.ts
  *   sessionStore               a store for express-session        session-store.ts
  *   fencedFile                 a file that refuses old holders    fenced-file.ts
@@ -24,6 +25,21 @@ export type { HttpHandler } from './http-handler.ts';
 export { onceOf } from './http-once.ts';
 export type { HttpOnceOptions, HttpRequest } from './http-request.ts';
 export { type OnceOptions, once } from './once.ts';
+export {
+  type AddOptions,
+  type AddOutcome,
+  type FailedJob,
+  type FailedOptions,
+  type Job,
+  type JobHandler,
+  type JobRun,
+  type JobStatus,
+  type Queue,
+  type QueueCounts,
+  type QueueOptions,
+  queue,
+  type WorkOptions,
+} from './queue/index.ts';
 export {
   type RateLimiter,
   type RateLimiterOptions,

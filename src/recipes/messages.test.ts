@@ -64,6 +64,13 @@ const WRONG: Record<keyof typeof recipes, unknown[][]> = {
       { onError: 'log' },
     ),
   ],
+  queue: [
+    ['name'],
+    [promise, 'name'],
+    [{ atomically: work }, 'name'],
+    ...after([clerk], undefined, 7, '', 'é'.repeat(513)),
+    ...after([clerk, 'name'], work, { keepMs: 0 }, { concurrency: 2 }),
+  ],
   expressOnce: HTTP,
   fastifyOnce: HTTP,
   onceOf: after([], undefined, null, 'key', 1, true, [], work, promise, clerk, { method: 'GET' }),

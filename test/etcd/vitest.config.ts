@@ -16,7 +16,7 @@ export default defineConfig({
     projects: [
       group('together', 1, [
         'test/etcd/{auth,bbolt,differential,gateway,go,jwt,kube,logins,membership,queues}.ts',
-        'test/etcd/{clerk,clerk-cluster}.ts',
+        'test/etcd/{clerk,clerk-cluster,job-queue}.ts',
       ]),
       // `etcdctl check perf` measures speed.
       group('alone', 2, ['test/etcd/etcdctl.ts']),

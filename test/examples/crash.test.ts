@@ -35,7 +35,7 @@ test(
     // The ten jobs of an account saw the balances 1 to 10.
     const balances = jobs.map((_, at) => `account${at % 6}:1 ${Math.floor(at / 6) + 1}`);
     expect(answers.map((line) => line.replace(/^\d+:/, '')).sort()).toEqual(balances.sort());
-    await until(async () => (await clerk.range({ from: 'taken/' })).count === 0);
+    expect((await clerk.range({ prefix: 'queue/deposits/taken/' })).count).toBe(0);
     const { entries } = await clerk.range({ prefix: 'balances/' });
     expect(entries).toMatchObject(Array(6).fill({ value: '10', version: 10 }));
     for (const worker of workers) expect(await worker.kill()).toBe('SIGKILL');

@@ -11,7 +11,7 @@ import { fetchMembers } from '../../src/client/index.ts';
 import * as recipes from '../../src/recipes/index.ts';
 import { startServer } from '../../src/server/index.ts';
 import { install } from './install.ts';
-import { blocksOf } from './pages.ts';
+import { blocksOf, readmeQueue } from './pages.ts';
 
 /* Runs the programs of the manual, as they stand on its pages. */
 
@@ -37,6 +37,17 @@ test.each([
   expect(program).toMatch(local);
   const { lines, code } = await install(program.replace(local, `'${clientUrls}'`))([]);
   expect([await code, lines]).toEqual([0, [line]]);
+});
+
+test("the README's queue has at most fifteen lines, and books once in two runs", async () => {
+  const member = await memberInMemory();
+  const program = readmeQueue(member.clientUrls.join());
+  expect(program.trimEnd().split('\n').length).toBeLessThanOrEqual(15);
+  for (const _ of [1, 2]) {
+    const { lines, code } = await install(program)([]);
+    expect([await code, lines]).toEqual([0, ['booked 500']]);
+  }
+  expect(await (await member.clerk()).get('balances/ann')).toBe('500');
 });
 
 /** The application of EMBEDDING.md, with three free ports in place of each of its machines. */

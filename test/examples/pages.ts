@@ -25,3 +25,9 @@ export function clerkExamples(): { readonly story: string; readonly login: strin
   const story = [...manual, ...blocksOf('docs/reference/CLERK.md', 'js', 'ts')].join('\n');
   return { story, login };
 }
+
+/** The queue of the README, for a cluster at these endpoints. */
+export function readmeQueue(endpoints: string): string {
+  const program = blocksOf('README.md', 'js').find((block) => block.includes('payments.work'));
+  return (program ?? '').replace(/'127\.0\.0\.1:2379.*?'/, `'${endpoints}'`);
+}

@@ -14,6 +14,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { readmeQueue } from '../examples/pages.ts';
 import { RELEASES } from '../released/releases.ts';
 
 /*
@@ -242,6 +243,8 @@ async function runLocalCluster(place: Place): Promise<string> {
     const at = ['--endpoints', endpoint];
     await run('npx', ['quorate', 'put', 'greeting', 'hello', ...at], place);
     expect(await run('npx', ['quorate', 'get', 'greeting', ...at], place)).toBe('hello\n');
+    writeFileSync(join(place.cwd, 'queue.mjs'), readmeQueue(endpoint));
+    expect(await run('node', ['queue.mjs'], place)).toBe('booked 500\n');
   } finally {
     stop('SIGINT');
     await ended;

@@ -1,0 +1,40 @@
+import type { CallOptions, Clerk, Entry } from '../../client/index.ts';
+import { patiently } from '../holding.ts';
+import { untilChange } from './changes.ts';
+import { type Keys, statusOf } from './stored.ts';
+
+/** See `Queue.result`. */
+export async function awaitResult(
+  clerk: Clerk,
+  keys: Keys,
+  id: string,
+  signal: CallOptions['signal'],
+): Promise<unknown> {
+  const span = keys.id(id);
+  const what = `${keys.what}: job ${JSON.stringify(id)}`;
+  const hasEnded = (entry: Entry): boolean => statusOf(keys, entry).state !== 'pending';
+  for (;;) {
+    const { entries, revision: after } = await clerk.range(span, patiently(signal));
+    let [entry] = entries;
+    if (entry === undefined) {
+      const said = `${what} is unknown: it was never added, or its keepMs has passed`;
+      throw Object.assign(new Error(said), { code: 'JOB_UNKNOWN' });
+    }
+    if (!hasEnded(entry)) {
+      // The result is taken from the event, because the key may expire before another read.
+      await untilChange(clerk, { span, after, signal }, (events) =>
+        events.some((event) => {
+          if (event.type === 'delete') return true;
+          entry = event.entry;
+          return hasEnded(entry);
+        }),
+      );
+    }
+    const status = statusOf(keys, entry);
+    if (status.state === 'done') return status.result;
+    if (status.state === 'failed') {
+      const said = `${what} failed in attempt ${status.attempts}: ${status.error}`;
+      throw Object.assign(new Error(said), { code: 'JOB_FAILED' });
+    }
+  }
+}

@@ -1,0 +1,102 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { onAbort } from '../../io/index.ts';
+import { lostError, patiently } from '../holding.ts';
+import { RECIPE_LIMITS } from '../limits.ts';
+import { leavesKey, untilChange } from './changes.ts';
+import { QUEUE_LIMITS } from './limits.ts';
+import { deathError, failAttempt } from './run.ts';
+import { type Shift, write } from './shift.ts';
+import { jobOf, orderOf } from './stored.ts';
+
+/* Every worker does both chores until its shift ends. Repeating a chore changes nothing. */
+
+/** Makes delayed jobs ready when they are due. */
+export async function promoteDueJobs(shift: Shift): Promise<never> {
+  const { clerk, keys, signal } = shift;
+  const options = { ...patiently(signal), keysOnly: true };
+  for (;;) {
+    const due = { prefix: keys.later, to: keys.dueAt(Date.now() + 1) };
+    // On etcd, the move of a single key takes three conditions.
+    const limit = QUEUE_LIMITS.movedJobsMax / 2;
+    const { entries, revision } = await clerk.range(due, { ...options, limit });
+    if (entries.length > 0) {
+      const success = entries.map(({ key }) => ({ move: key, to: `${keys.ready}${orderOf(key)}` }));
+      await write(shift, { success });
+      continue;
+    }
+    let first: string | null = null;
+    for await (const { key } of clerk.scan({ prefix: keys.later }, { ...options, limit: 1 })) {
+      first = key;
+    }
+    await untilDue(shift, first, revision);
+  }
+}
+
+/** Waits until the first delayed job is due, or an earlier one arrives. */
+async function untilDue(shift: Shift, first: string | null, after: number): Promise<void> {
+  const { clerk, keys } = shift;
+  shift.signal.throwIfAborted();
+  const dueMs = first === null ? null : keys.dueMsOf(first);
+  const ended = new AbortController();
+  const { signal } = ended;
+  const forget = onAbort(shift.signal, () => ended.abort(shift.signal.reason));
+  const span = { prefix: keys.later, ...(first !== null && { to: first }) };
+  const waits = [untilChange(clerk, { span, after, signal }, leavesKey)];
+  if (dueMs !== null) waits.push(untilWallTime(dueMs, signal));
+  try {
+    await Promise.race(waits);
+  } finally {
+    forget();
+    ended.abort();
+  }
+}
+
+async function untilWallTime(wallMs: number, signal: AbortSignal): Promise<void> {
+  for (let restMs = wallMs - Date.now(); restMs > 0; restMs = wallMs - Date.now()) {
+    await sleep(Math.min(restMs, RECIPE_LIMITS.clockCheckMs), null, { signal });
+  }
+}
+
+/** Ends the attempts of workers whose keys are gone. @throws KvError if its own key is gone. */
+export async function recoverJobs(shift: Shift): Promise<never> {
+  const { clerk, keys, signal } = shift;
+  const options = { ...patiently(signal), keysOnly: true };
+  for (;;) {
+    const { entries, revision } = await clerk.range({ prefix: keys.workers }, options);
+    const alive = new Set(entries.map(({ key }) => key.slice(keys.workers.length)));
+    if (!alive.has(shift.worker)) throw lostError(keys.what);
+    for (let from = keys.taken; ; ) {
+      const worker = await firstWorker(shift, from);
+      if (worker === null) break;
+      // A worker that is not in the list may have registered since.
+      if (
+        !alive.has(worker) &&
+        (await clerk.get(keys.workers + worker, patiently(signal))) === null
+      ) {
+        await recoverFrom(shift, worker);
+      }
+      from = `${keys.taken}${worker}0`;
+    }
+    await untilChange(
+      clerk,
+      { span: { prefix: keys.workers }, after: revision, signal },
+      (events) => events.some(({ type }) => type === 'delete'),
+    );
+  }
+}
+
+/** The worker of the first taken job from this key on. */
+async function firstWorker({ clerk, keys, signal }: Shift, from: string): Promise<string | null> {
+  const options = { ...patiently(signal), keysOnly: true, limit: 1 };
+  for await (const { key } of clerk.scan({ prefix: keys.taken, from }, options)) {
+    return key.slice(keys.taken.length).replace(/\/.*/s, '');
+  }
+  return null;
+}
+
+async function recoverFrom(shift: Shift, worker: string): Promise<void> {
+  const { clerk, keys, signal } = shift;
+  for await (const entry of clerk.scan({ prefix: keys.takenBy(worker) }, patiently(signal))) {
+    await failAttempt(shift, { entry, job: jobOf(keys, entry) }, deathError(), false);
+  }
+}
