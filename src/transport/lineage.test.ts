@@ -67,6 +67,27 @@ test('a change during the handshake is told after it', async () => {
   await world.close(one, two);
 });
 
+test.each([0, 1, 2, 3])('a late handshake on connection %i undoes no change', async (late) => {
+  for (let changeMs = 1; changeMs <= 8; changeMs++) {
+    const world = new World();
+    const two = await world.start(2n, [1n], { lineage: lineage(null, 1) });
+    const one = await world.start(1n, [2n], { lineage: lineage(null, 1) });
+    let end: ReturnType<World['ends']>[number] | undefined;
+    for (let ms = 1; ms <= 30; ms++) {
+      world.clock.advance(1);
+      end ??= world.ends(2n, 1n)[late];
+      if (end !== undefined) end.paused = true;
+      if (ms === changeMs) one.transport.setLineage(lineage(null));
+    }
+    if (end === undefined) throw new Error(`there is no connection ${late}`);
+    end.paused = false;
+    end.deliver();
+    world.clock.advance(100);
+    expect(two.transport.lineageOf(1n), `change at ${changeMs} ms`).toEqual(lineage(null));
+    await world.close(one, two);
+  }
+});
+
 test('members whose lives part are cut from each other', async () => {
   const { world, one, two } = await pair(lineage(null), lineage(null));
   expect([isConnected(one), isConnected(two)]).toEqual([true, true]);

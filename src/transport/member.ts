@@ -2,7 +2,7 @@ import type { Address, Connection } from '../io/index.ts';
 import type { MemberId } from '../raft/index.ts';
 import { idText, type TransportContext } from './context.ts';
 import type { CloseReason } from './framed.ts';
-import type { Hello, Lane } from './handshake.ts';
+import type { Hello, Lane, Welcome } from './handshake.ts';
 import type { Inbound } from './inbound.ts';
 import { conflictBetween, type Lineage } from './lineage.ts';
 import { Outbound } from './outbound.ts';
@@ -36,6 +36,8 @@ export class Member {
   info: MemberInfo | null = null;
   /** Its last reported lineage; null before the first contact. */
   #lineage: Lineage | null = null;
+  /** It has reported its lineage since our last control hello, so the welcome may be older. */
+  #hasTold = false;
   /** Messages to it were lost, and `onUnreachable` has not been called since. */
   lossUnreported = false;
   readonly #context: TransportContext;
@@ -122,8 +124,11 @@ export class Member {
       const outbound: Outbound = new Outbound(this.#context, target, {
         mayAnswer: (address, connection) =>
           this.#places.isRecorded(address) || this.isProvedBy(connection),
+        onHello: () => {
+          if (lane === 'control') this.#hasTold = false;
+        },
         onWelcome: (welcome) => {
-          this.#meet(welcome);
+          this.#meet(welcome, lane === 'control' && !this.#hasTold);
           if (lane === 'control') outbound.tellLineage();
           this.#forgetLoss();
         },
@@ -143,7 +148,8 @@ export class Member {
   admit(inbound: Inbound, hello: Hello): void {
     const older = this.#inbound.get(hello.lane);
     this.#inbound.set(hello.lane, inbound);
-    this.#meet(hello);
+    this.#meet(hello, hello.lane === 'control');
+    if (hello.lane === 'control') this.#hasTold = true;
     older?.close({ kind: 'replaced', text: 'the peer opened another' });
     for (const message of this.#outbound.get(hello.lane)?.takeWaiting() ?? []) {
       inbound.push(message);
@@ -174,6 +180,7 @@ export class Member {
 
   /** Its lineage has changed. */
   changeLineage(lineage: Lineage): void {
+    this.#hasTold = true;
     this.#lineage = lineage;
     this.leaveIfUnfit();
   }
@@ -233,10 +240,13 @@ export class Member {
     for (const inbound of this.#inbound.values()) inbound.close(reason);
   }
 
-  /** Handles its handshake. Connections to an earlier process of it are now dead. */
-  #meet({ incarnation, info, lineage }: Pick<Hello, 'incarnation' | 'info' | 'lineage'>): void {
+  /**
+   * Handles its handshake. Connections to an earlier process of it are now dead.
+   * @param isCurrent false if a change of the lineage may have overtaken this handshake
+   */
+  #meet({ incarnation, info, lineage }: Hello | Welcome, isCurrent: boolean): void {
     this.info = info;
-    this.#lineage = lineage;
+    if (isCurrent || incarnation !== this.#incarnation) this.#lineage = lineage;
     if (incarnation === this.#incarnation) return;
     const restarted = this.#incarnation !== null;
     this.#incarnation = incarnation;

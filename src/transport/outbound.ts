@@ -23,6 +23,8 @@ const UNREACHED = 'peer cannot be reached';
 export interface OutboundEvents {
   /** Whether the listener that answers at this address may be the peer. */
   mayAnswer(address: Address, connection: Connection): boolean;
+  /** The hello was sent. */
+  onHello(): void;
   onWelcome(welcome: Welcome): void;
   /** The peer does not fit: it belongs to another life, or to a build that is too old. */
   onUnfit(welcome: Welcome): void;
@@ -126,6 +128,7 @@ export class Outbound {
         const { self } = this.#context;
         this.#told = self.lineage;
         framed.write(writer.handshake(helloOf(self, this.memberId, this.lane)), 1);
+        this.#events.onHello();
       },
       onFrame: (frame) => this.#handleFrame(framed, frame),
       onDrain: () => this.flush(),
