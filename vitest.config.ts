@@ -10,7 +10,7 @@ const LONG = ['src/sim/{,world/,oracles/}*.test.ts', 'test/**/*.test.ts'] as con
  */
 const WIDE = [
   'test/{access,conformance,crash,disk-faults,examples,lab,members,operator,recipes}/*.test.ts',
-  'test/{divergence,expiry,login,quota,raised-limits,replica,tls,tokens}.test.ts',
+  'test/{divergence,expiry,login,quota,raised-limits,replica,replica-members,tls,tokens}.test.ts',
   'test/operating/{access,commands}.test.ts',
   'test/kill/{lossy*,power-cut}.test.ts',
   'test/etcd/etcd3.test.ts',

@@ -5,9 +5,9 @@ import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
 import { checkCallOptions } from './options.ts';
 import type { ReplicaCallOptions } from './types.ts';
 
-/** One `execute` or `read`. */
+/** One `execute`, `read` or `removeMember`. */
 export interface Call {
-  readonly method: 'execute' | 'read';
+  readonly method: 'execute' | 'read' | 'removeMember';
   readonly promise: Promise<unknown>;
   /** A leader may have the command, so a failure leaves its outcome unknown. */
   isSent: boolean;
@@ -106,7 +106,8 @@ function errorOf(
   { code, reason, cause }: Failure,
 ): ReplicaError {
   if (method === 'read') return new ReplicaError(code, `read: ${reason}`, { cause });
-  const fate = isSent ? 'the outcome of the command is unknown' : 'the command did not run';
+  const what = method === 'execute' ? 'the command' : 'the removal';
+  const fate = isSent ? `the outcome of ${what} is unknown` : `${what} did not run`;
   const outcome = isSent ? 'unknown' : 'notApplied';
-  return new ReplicaError(code, `execute: ${reason}; ${fate}`, { outcome, cause });
+  return new ReplicaError(code, `${method}: ${reason}; ${fate}`, { outcome, cause });
 }

@@ -1,17 +1,21 @@
 import { promisify } from 'node:util';
 import { DiskError } from '../io/index.ts';
-import { DecodeError, utf8Bytes } from '../lib/index.ts';
+import { DecodeError } from '../lib/index.ts';
+import type { MemberId } from '../raft/index.ts';
 import {
   type SimpleMachine,
   type StateMachine,
   savedMachine,
   stateFile,
 } from '../replica/index.ts';
-import type { Closers } from '../server/shared.ts';
+import { type Closers, MemberRemovedError } from '../server/shared.ts';
 import { hasWal, openWal, replaceWal, type Wal, WalError } from '../wal/index.ts';
 import { reasonOf } from './error.ts';
-import { type Config, refusal } from './options.ts';
-import { textOf } from './values.ts';
+import { joinCluster } from './join.ts';
+import { type Config, refusal, wrongCount } from './options.ts';
+import { decodeOwner, encodeOwner, type Owner } from './owner.ts';
+import { clusterIdOf, firstConfOf, type MemberList, type Place } from './place.ts';
+import { lookAround, type Seeker, seekAsFounder } from './seek.ts';
 
 /*
  *   LOCK            held from before the first read until after the last write
@@ -20,31 +24,36 @@ import { textOf } from './values.ts';
  *   log/wal/        the log (docs/internals/STORAGE.md)
  */
 
-interface Owner {
-  readonly name: string;
-  readonly members: readonly string[];
-  /** See `SessionMachine.life`. Peers ask for it before the log has been replayed. */
-  readonly life: string | null;
-}
-
-export interface DirectoryParts {
-  readonly config: Config;
+export interface DirectoryParts extends Seeker {
   readonly closers: Closers;
   readonly machine: SimpleMachine;
-  /** Called if there is no log; see peers.ts. */
-  readonly askFloorTerm: () => Promise<number | null>;
   readonly onFailure: (error: Error) => void;
 }
 
+/** How a member begins. */
+interface Beginning {
+  readonly place: Place;
+  /** This start has got a new id from the cluster. */
+  readonly hasJoined: boolean;
+  /** The member that leaves for that new id. */
+  readonly replaces: MemberId | null;
+  /** See `askFloorTerm`. */
+  readonly floorTerm: number | null;
+}
+
 /** An open data directory. */
-export interface Directory {
+export interface Directory extends Beginning {
   readonly wal: Wal;
   readonly stateMachine: StateMachine;
   /** The life that was stored when the directory was opened. */
   readonly life: string | null;
   /** Stores the life in the background. Call it once at most. */
   keepLife(life: string): void;
+  /** Stores the members in the background. */
+  keepMembers(list: MemberList): void;
 }
+
+const PLAIN = { hasJoined: false, replaces: null, floorTerm: null } as const;
 
 /** Locks the directory and restores the machine. @throws ConfigError, WalError */
 export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
@@ -73,70 +82,107 @@ async function openLocked(parts: DirectoryParts): Promise<Directory> {
     throw refusal(`${dataDir} belongs to a key/value member: choose another dataDir`);
   }
   const ownerFile = await stateFile(disk, `${dataDir}/owner`);
-  const writeOwner = (life: string | null): Promise<void> => {
-    const owner: Owner = { name, members: members.map((member) => member.name), life };
-    return promisify(ownerFile.write)(utf8Bytes(JSON.stringify(owner)));
-  };
-  const owner = ownerFile.initial === null ? null : readOwner(config, ownerFile.initial);
+  const stored = ownerFile.initial === null ? null : parseOwner(config, ownerFile.initial);
+  const storedPlace = stored === null ? null : await placeOf(stored, parts);
   const storage = await stateFile(disk, `${dataDir}/machine`);
   const stateMachine = savedMachine(machine, { storage, clock });
-  const wal = await openLog(parts, { stateMachine, wasUsed: owner !== null });
+  const hasLog = await hasWal(logPlaceOf(config, storedPlace ?? config.founding));
+  if (!hasLog && (stored !== null || stateMachine.durable.index > 0)) {
+    throw damaged(config, new Error('the log is missing'));
+  }
+  // A first start may have ended between writing the log and the owner. It has promised nothing.
+  const isEmpty = !hasLog || (stored === null && storage.initial === null);
+  const beginning = isEmpty
+    ? await begin(parts)
+    : { ...PLAIN, place: storedPlace ?? config.founding };
+  const { place } = beginning;
+  config.names.learn(place.members);
+  const wal = await openLog(parts, beginning, stateMachine);
   closers.add(() => wal.close());
-  if (owner === null) await writeOwner(null);
+  let owner: Owner = {
+    ...(stored ?? { name, members: members.map((member) => member.name), life: null }),
+    place: place.isRecorded ? place : null,
+  };
+  const writeOwner = (): Promise<void> => promisify(ownerFile.write)(encodeOwner(owner));
+  if (stored === null || stored.place !== owner.place) await writeOwner();
   // A later start then resets a machine that still holds the commands which the log will replay.
   if (storage.initial === null) await promisify(stateMachine.flush).call(stateMachine);
   let writing = Promise.resolve();
   closers.add(() => writing);
-  const keepLife = (life: string): void => {
-    writing = writeOwner(life).catch(onFailure);
+  const keep = (change: Partial<Owner>): void => {
+    owner = { ...owner, ...change };
+    writing = writing.then(writeOwner).catch(onFailure);
   };
-  return { wal, stateMachine, life: owner?.life ?? null, keepLife };
+  return {
+    ...beginning,
+    wal,
+    stateMachine,
+    life: owner.life,
+    keepLife: (life) => keep({ life }),
+    keepMembers: (list) => keep({ place: { ...list, memberId: place.memberId } }),
+  };
+}
+
+/** The beginning of a member without data. */
+async function begin(seeker: Seeker): Promise<Beginning> {
+  const { mayJoin, members, founding } = seeker.config;
+  const refuseTwo = (): void => {
+    if (members.length === 2) throw wrongCount(2);
+  };
+  const floorTerm = mayJoin ? 'join' : await seekAsFounder(seeker, refuseTwo);
+  if (floorTerm !== 'join') return { ...PLAIN, place: founding, floorTerm };
+  return { ...PLAIN, ...(await joinCluster(seeker)), hasJoined: true };
 }
 
 async function openLog(
-  { config, askFloorTerm, onFailure }: DirectoryParts,
-  { stateMachine, wasUsed }: { stateMachine: StateMachine; wasUsed: boolean },
+  { config, onFailure }: DirectoryParts,
+  { place, hasJoined, floorTerm }: Beginning,
+  { durable: { index, term } }: StateMachine,
 ): Promise<Wal> {
-  const { dataDir, clusterId, memberId, confState, log } = config;
-  const { disk, clock } = config.io;
-  const place = { disk, log, directory: `${dataDir}/log`, identity: { clusterId, memberId } };
-  const { index, term } = stateMachine.durable;
+  const logPlace = logPlaceOf(config, place);
+  const confState = firstConfOf(place);
   const base = index === 0 ? null : { index, term };
-  if (!(await hasWal(place))) {
-    if (wasUsed || base !== null) throw damaged(config, new Error('the log is missing'));
-    const rejoinFloorTerm = await askFloorTerm();
-    if (rejoinFloorTerm !== null) {
-      const hardState = { term: rejoinFloorTerm + 1, vote: null, commitIndex: 0 };
-      await replaceWal(place, { confState, hardState, base, rejoinFloorTerm });
-    }
+  if (floorTerm !== null || (hasJoined && (await hasWal(logPlace)))) {
+    const hardState =
+      floorTerm === null ? null : { term: floorTerm + 1, vote: null, commitIndex: 0 };
+    await replaceWal(logPlace, { confState, hardState, base, rejoinFloorTerm: floorTerm });
   }
-  return await openWal({ ...place, clock, confState, base, onFailure });
+  return await openWal({ ...logPlace, clock: config.io.clock, confState, base, onFailure });
 }
 
-function readOwner(config: Config, bytes: Uint8Array): Owner {
-  const { dataDir, name, members } = config;
-  const owner = parseOwner(config, bytes);
-  const [stored, given] = [owner.members.join(', '), members.map((each) => each.name).join(', ')];
-  if (stored !== given) {
-    throw refusal(
-      `${dataDir} belongs to a cluster of ${stored}, but members has ${given}: ` +
-        'keep the names; only addresses may change',
-    );
-  }
+function logPlaceOf({ io, log, dataDir }: Config, { clusterId, memberId }: Place) {
+  return { disk: io.disk, log, directory: `${dataDir}/log`, identity: { clusterId, memberId } };
+}
+
+/** @throws ConfigError if the options describe another member; MemberRemovedError */
+async function placeOf(owner: Owner, seeker: Seeker): Promise<Place> {
+  const { dataDir, name } = seeker.config;
+  const place = owner.place ?? (await founderPlaceOf(owner, seeker));
   if (owner.name !== name) {
     throw refusal(`${dataDir} belongs to ${owner.name}, not to ${name}: correct name or dataDir`);
   }
-  return owner;
+  if (place.members.some(({ memberId }) => memberId === place.memberId)) return place;
+  throw new MemberRemovedError(name, null);
+}
+
+/** Other names are right if the members changed while this founder was down. */
+async function founderPlaceOf(owner: Owner, seeker: Seeker): Promise<Place> {
+  const { dataDir, members, founding } = seeker.config;
+  const clusterId = clusterIdOf(owner.members);
+  if (clusterId === founding.clusterId) return founding;
+  const contacts = await lookAround(seeker);
+  const found = contacts.find(({ list }) => list.isRecorded && list.clusterId === clusterId);
+  if (found !== undefined) return { ...found.list, memberId: founding.memberId };
+  const [stored, given] = [owner.members.join(', '), members.map((each) => each.name).join(', ')];
+  throw refusal(
+    `${dataDir} belongs to a cluster of ${stored}, but members has ${given}: ` +
+      'keep the names here, and start new members with join: true',
+  );
 }
 
 function parseOwner(config: Config, bytes: Uint8Array): Owner {
   try {
-    const { name, members, life } = JSON.parse(textOf(bytes));
-    const isLife = life === null || /^[0-9a-f]{32}$/.test(life);
-    if (typeof name !== 'string' || !Array.isArray(members) || !isLife) {
-      throw new TypeError('a field is missing or wrong');
-    }
-    return { name, members, life };
+    return decodeOwner(bytes);
   } catch (cause) {
     throw damaged(config, new Error('owner/state is unreadable', { cause }));
   }

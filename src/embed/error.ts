@@ -8,12 +8,13 @@ export type ReplicaErrorCode =
   | 'INVALID_COMMAND'
   | 'APPLY_FAILED'
   | 'INVALID_ANSWER'
+  | 'REFUSED'
   | 'OVERLOADED'
   | 'TIMEOUT'
   | 'CANCELLED'
   | 'STOPPED';
 
-/** A failed `execute` or `read`. */
+/** A failed `execute`, `read` or `removeMember`. */
 export class ReplicaError extends Error {
   readonly code: ReplicaErrorCode;
   /** Whether the command ran. `unknown`: it may have run or may still run, once at most. */

@@ -6,7 +6,12 @@
  *
  *   start.ts       opens everything, and closes it in reverse
  *   options.ts     the options and their checks
- *   directory.ts   the data directory: lock, owner, state and log
+ *   directory.ts   the data directory: lock, state and log; owner.ts: whose it is
+ *   place.ts       ids and records of members
+ *   seek.ts        an empty member looks for its cluster; join.ts: it asks to be added
+ *   questions.ts   the bytes of that conversation
+ *   membership.ts  follows the members, answers newcomers, removes members
+ *   relay.ts       takes changes to the leader; changes.ts: there, the store's code decides them
  *   peers.ts       links to the other members; the question that an empty member asks first
  *   member.ts      the running member: reads, forwarding, status
  *   calls.ts       pending calls, with their deadlines and signals
@@ -18,7 +23,7 @@
  *   check-machine.ts     a test for machines; surroundings.ts: their clocks; difference.ts
  */
 export * from '../replica/index.ts';
-export { ConfigError } from '../server/shared.ts';
+export { ConfigError, MemberRemovedError } from '../server/shared.ts';
 export { checkMachine } from './check-machine.ts';
 export { ReplicaError, type ReplicaErrorCode } from './error.ts';
 export { startReplica } from './start.ts';

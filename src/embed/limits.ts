@@ -3,6 +3,8 @@ const MIB = 1024 * 1024;
 /** Bounds of an embedded member. */
 export const EMBED_LIMITS = {
   membersMax: 9,
+  /** Questions of joining members whose outcomes a member keeps. */
+  questionsMax: 64,
   /** One encoded command or answer. */
   valueBytesMax: MIB,
   /** The reason of a throw in `apply`, which is kept as the command's answer. */

@@ -7,10 +7,11 @@ import { type Call, Calls } from './calls.ts';
 import { Commands } from './commands.ts';
 import type { Directory } from './directory.ts';
 import { ReplicaError, reasonOf, shown } from './error.ts';
+import { Membership } from './membership.ts';
 import type { Config } from './options.ts';
-import { lineageOf } from './peers.ts';
-import type { SessionMachine } from './sessions.ts';
-import type { ReplicaCallOptions, RunningReplicaStatus } from './types.ts';
+import { addressTextOf } from './place.ts';
+import { rowNameOf, type SessionMachine } from './sessions.ts';
+import type { ReplicaCallOptions, ReplicaMember, RunningReplicaStatus } from './types.ts';
 import { decodeValue, encodeCommand } from './values.ts';
 
 export interface MemberParts<M> {
@@ -25,6 +26,7 @@ export interface MemberParts<M> {
 /** A `Replica` that takes commands and reads whether it leads or not. */
 export class EmbeddedMember<M> {
   readonly replica: Replica;
+  readonly membership: Membership;
   readonly #parts: MemberParts<M>;
   readonly #clock: Clock;
   readonly #calls: Calls;
@@ -40,7 +42,8 @@ export class EmbeddedMember<M> {
 
   constructor(parts: MemberParts<M>) {
     const { config, directory, transport, sessions, onFailure } = parts;
-    const { name, memberId: id, log, timing } = config;
+    const { log, timing } = config;
+    const name = rowNameOf(config.name, directory.place);
     const { wal, stateMachine } = directory;
     const { clock, random } = config.io;
     this.#parts = parts;
@@ -48,7 +51,7 @@ export class EmbeddedMember<M> {
     this.#calls = new Calls(clock, () => this.#diagnose());
     this.#hasLife = directory.life !== null;
     this.replica = new Replica({
-      id,
+      id: directory.place.memberId,
       wal,
       stateMachine,
       clock,
@@ -60,7 +63,11 @@ export class EmbeddedMember<M> {
       send: (messages) => transport.send(messages),
       sendBulk: (message) => transport.sendBulk(message),
       onChange: () => this.#schedule(),
+      onConfiguration: () => this.membership.tellPeers(),
     });
+    const { replica } = this;
+    this.membership = new Membership({ ...parts, replica, handOver: () => this.#handOver() });
+    this.membership.tellPeers();
     this.#commands = new Commands({
       clock,
       random,
@@ -98,8 +105,27 @@ export class EmbeddedMember<M> {
     return (await resultOf(call)) as T;
   }
 
+  async removeMember(name: string, options: ReplicaCallOptions = {}): Promise<void> {
+    if (typeof name !== 'string') {
+      const message = `removeMember: name is ${shown(name)}: give the name of a member`;
+      throw new ReplicaError('INVALID_ARGUMENT', message);
+    }
+    const call = this.#calls.begin('removeMember', options, 0);
+    this.membership.remove(name, call);
+    await resultOf(call);
+  }
+
+  members(): ReplicaMember[] {
+    return this.#records().map((record) => ({
+      name: record.name,
+      address: addressTextOf(record),
+      role: record.role === 'voter' ? 'voter' : 'joining',
+    }));
+  }
+
   status(): RunningReplicaStatus {
-    const { name, members } = this.#parts.config;
+    const { name } = this.#parts.config;
+    const members = this.#records();
     const { leader, term, applied } = this.replica.status();
     const ids = this.#parts.transport.connectedPeers();
     const connected = members
@@ -112,6 +138,8 @@ export class EmbeddedMember<M> {
   receive(message: BulkMessage): void {
     if (message.type === 'snapshotChunk' || message.type === 'snapshotChunkReply') {
       this.replica.stepBulk(message);
+    } else if (message.type === 'forwardReply') {
+      this.membership.relay.receive(message);
     } else if (message.type === 'forward') {
       // A refusal needs no reply, because the sender repeats its request.
       for (const request of message.commands) {
@@ -124,18 +152,22 @@ export class EmbeddedMember<M> {
 
   /** Lets pending calls finish and another member lead. Takes six election timeouts at most. */
   async drain(): Promise<void> {
-    const { config, transport } = this.#parts;
-    const { memberId, timing } = config;
+    const { timing } = this.#parts.config;
     const clock = this.#clock;
     this.#calls.refuseNew();
     const endMs = clock.nowMs() + 4 * timing.electionTimeoutMs;
     while (this.#calls.count > 0 && clock.nowMs() < endMs) {
       await sleep(clock, timing.tickMs);
     }
-    await handOver({
-      memberId,
-      clock,
-      timing,
+    await this.#handOver();
+  }
+
+  #handOver(): Promise<void> {
+    const { config, directory, transport } = this.#parts;
+    return handOver({
+      memberId: directory.place.memberId,
+      clock: this.#clock,
+      timing: config.timing,
       successors: () => this.replica.successors,
       isConnected: (id) => transport.connectedPeers().includes(id),
       leader: () => this.replica.status().leader,
@@ -149,11 +181,17 @@ export class EmbeddedMember<M> {
     this.#isStopped = true;
     this.#timer?.cancel();
     this.#calls.stop(cause);
+    this.membership.stop();
+  }
+
+  #records() {
+    const { members } = this.membership.roster;
+    return members.toSorted((a, b) => Number(a.name > b.name) - Number(a.name < b.name));
   }
 
   #sendToLeader(request: Uint8Array): boolean {
-    const { config, transport } = this.#parts;
-    const [from, to] = [config.memberId, this.replica.status().leader];
+    const { directory, transport } = this.#parts;
+    const [from, to] = [directory.place.memberId, this.replica.status().leader];
     if (to === null) return false;
     if (to !== from) {
       return transport.sendBulk({ type: 'forward', from, to, firstId: 0, commands: [request] });
@@ -176,12 +214,13 @@ export class EmbeddedMember<M> {
   }
 
   #stateChanged(): void {
-    const { sessions, directory, transport } = this.#parts;
+    const { sessions, directory } = this.#parts;
     if (!this.#hasLife && sessions.life !== null) {
       this.#hasLife = true;
       directory.keepLife(sessions.life);
-      transport.setLineage(lineageOf(sessions.life));
+      this.membership.tellPeers();
     }
+    this.membership.roster.afterApply();
     this.#commands.maybeAnswer();
     this.#schedule();
   }
@@ -207,7 +246,7 @@ export class EmbeddedMember<M> {
 
   #diagnose(): string {
     const { name, leader, connected } = this.status();
-    const names = this.#parts.config.members.map((each) => each.name);
+    const names = this.#records().map((each) => each.name);
     const missing = names.filter((each) => each !== name && !connected.includes(each));
     const leads = leader === null ? 'no leader' : `the leader is ${leader}`;
     return missing.length === 0 ? leads : `${leads}; no connection to ${missing.join(', ')}`;

@@ -1,4 +1,3 @@
-import { createHash } from 'node:crypto';
 import { inspect } from 'node:util';
 import { isAsyncFunction } from 'node:util/types';
 import {
@@ -17,14 +16,13 @@ import {
   systemRandom,
   unknownOptions,
 } from '../io/index.ts';
-import type { ConfState, MemberId } from '../raft/index.ts';
 import type { ReplicaTiming } from '../replica/index.ts';
 import { bindAddress, ConfigError, localhostAddress, parseUrl } from '../server/shared.ts';
-import type { Peer } from '../transport/index.ts';
 import { grouped, ReplicaError, reasonOf, shown } from './error.ts';
 import { encodeState } from './guarded-machine.ts';
 import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
 import { Names, namedLog } from './named-log.ts';
+import { foundingPlace, type Listed, type Place } from './place.ts';
 import type {
   CheckMachineOptions,
   Machine,
@@ -41,6 +39,8 @@ const OPTIONS: OptionNames<StartReplicaOptions> = {
   validate: true,
   onApplyError: true,
   name: true,
+  join: true,
+  replace: true,
   listen: true,
   tls: true,
   electionTimeoutMs: true,
@@ -53,22 +53,21 @@ const MEMORY_OPTIONS: OptionNames<{ memory: true }> = { memory: true };
 const CHECK_OPTIONS: OptionNames<CheckMachineOptions> = { onApplyError: true };
 const CALL_OPTIONS: OptionNames<ReplicaCallOptions> = { timeoutMs: true, signal: true };
 
+const NAME = /^[\w.:-]{1,128}$/;
 const MEMORY_DIRECTORY = '/memory';
 
-export interface NamedPeer extends Peer {
-  readonly name: string;
-}
-
-/** Checked options. Ids follow from the names alone, so that addresses may change. */
-export interface Config {
-  readonly name: string;
-  readonly memberId: MemberId;
-  readonly clusterId: bigint;
+/** Checked options. */
+export interface Config extends Listed {
+  /** This member's place if the option `members` lists the founders. */
+  readonly founding: Place;
+  /** `join` or `replace` was given. */
+  readonly mayJoin: boolean;
+  readonly replace: string | null;
+  readonly hasTls: boolean;
   /** Absolute, without links. In memory, it is a path on the disk of `io`. */
   readonly dataDir: string;
-  /** All members, sorted by name. */
-  readonly members: readonly NamedPeer[];
-  readonly confState: ConfState;
+  /** The option `members`, sorted by name. */
+  readonly members: readonly Listed[];
   readonly listen: Address;
   readonly timing: ReplicaTiming;
   readonly snapshotCount: number;
@@ -92,17 +91,22 @@ export async function readConfig(options: StartReplicaOptions): Promise<Config> 
     throw refusal(`name is ${shown(name)}: say which member this is, one of ${names.join(', ')}`);
   }
   const { listen, electionTimeoutMs = EMBED_DEFAULTS.electionTimeoutMs } = options;
-  const voters = members.map(({ memberId }) => memberId).sort((a, b) => (a < b ? -1 : 1));
+  const { replace = null, join = replace !== null } = options;
+  if (join && names.length === 1) {
+    throw refusal(`members has only ${own.name}: add a running member, at which it can join`);
+  }
+  const founding = foundingPlace(own.name, members);
   const known = new Names();
-  known.learn(members);
+  known.learn(founding.members);
   const disk = path === null ? memoryDisk() : systemDisk;
   return {
-    name: own.name,
-    memberId: own.memberId,
-    clusterId: idOf(`cluster ${names.join(' ')}`),
+    ...own,
+    founding,
+    mayJoin: join,
+    replace,
+    hasTls: options.tls !== undefined,
     dataDir,
     members,
-    confState: { voters, outgoingVoters: [], learners: [], learnersNext: [], autoLeave: false },
     listen: listen === undefined ? own.address : addressOf('listen', listen, localhost),
     timing: {
       tickMs: electionTimeoutMs / 50,
@@ -154,6 +158,7 @@ function checkOptions(options: StartReplicaOptions): void {
   const problem =
     objectProblem('options', options, OPTIONS) ??
     dataDirProblem(options.dataDir) ??
+    joinProblem(options) ??
     validateProblem(options.validate) ??
     onApplyErrorProblem(options.onApplyError) ??
     integerProblem('electionTimeoutMs', options.electionTimeoutMs, { min: 50, max: 50_000 }) ??
@@ -183,6 +188,17 @@ function dataDirProblem(dataDir: StartReplicaOptions['dataDir']): string | null 
   if (!isObject(dataDir)) return pathProblem('dataDir', dataDir);
   if (dataDir.memory === true) return objectProblem('dataDir', dataDir, MEMORY_OPTIONS);
   return 'dataDir is an object: give a path as a string, or { memory: true }';
+}
+
+function joinProblem({ join, replace }: StartReplicaOptions): string | null {
+  if (join !== undefined && typeof join !== 'boolean') {
+    return `join is ${shown(join)}: give true, and put the addresses into members`;
+  }
+  if (replace === undefined) return null;
+  if (typeof replace !== 'string' || !NAME.test(replace)) {
+    return `replace is ${shown(replace)}: give the name of a member`;
+  }
+  return join === false ? 'replace needs to join, but join is false: leave one out' : null;
 }
 
 function validateProblem(validate: unknown): string | null {
@@ -242,19 +258,20 @@ export function machineProblem(machine: Machine): string | null {
   return null;
 }
 
-function membersOf(given: StartReplicaOptions['members'], localhost: string): NamedPeer[] {
+/** Two founders survive no failure, and one of them cannot safely refill the other. */
+export function wrongCount(count: number): ConfigError {
+  return refusal(`members has ${count} names: give 1, or 3 to ${EMBED_LIMITS.membersMax}`);
+}
+
+function membersOf(given: StartReplicaOptions['members'], localhost: string): Listed[] {
   if (!isObject(given)) {
     throw refusal(`members is ${shown(given)}: give addresses by name, as { a: 'HOST:PORT' }`);
   }
   const names = Object.keys(given).sort();
-  const { membersMax } = EMBED_LIMITS;
-  // Two members survive no failure, and one of them cannot safely refill the other.
-  if (names.length === 0 || names.length === 2 || names.length > membersMax) {
-    throw refusal(`members has ${names.length} names: give 1, or 3 to ${membersMax}`);
-  }
+  if (names.length === 0 || names.length > EMBED_LIMITS.membersMax) throw wrongCount(names.length);
   const owners = new Map<string, string>();
   return names.map((name) => {
-    if (!/^[\w.:-]{1,128}$/.test(name)) {
+    if (!NAME.test(name)) {
       throw refusal(`members has the name ${shown(name)}: use 1 to 128 letters, digits or _.:-`);
     }
     const address = addressOf(`members.${name}`, given[name], localhost);
@@ -266,7 +283,7 @@ function membersOf(given: StartReplicaOptions['members'], localhost: string): Na
       throw refusal(`members ${owners.get(place)} and ${name} share ${place}: give each its own`);
     }
     owners.set(place, name);
-    return { name, memberId: idOf(`member ${name}`), address };
+    return { name, address };
   });
 }
 
@@ -277,11 +294,6 @@ function addressOf(what: string, text: unknown, localhost: string): Address {
   } catch (cause) {
     throw refusal(`${what} is ${shown(text)}: write HOST:PORT, with a port up to 65535`, { cause });
   }
-}
-
-/** Never 0, which Raft does not take. */
-function idOf(text: string): bigint {
-  return createHash('sha256').update(text).digest().readBigUInt64BE() | 1n;
 }
 
 /** A member that waits or stops must say why, also in a program that has no logger. */

@@ -15,17 +15,36 @@ import {
   type TransportHandlers,
 } from '../transport/index.ts';
 import { type Config, refusal } from './options.ts';
+import { type MemberList, type Place, peerOf } from './place.ts';
+import { decodeListAnswer } from './questions.ts';
 import type { ReplicaTls } from './types.ts';
 
-/** The first feature level whose members compare their lives. */
+/** The first feature level whose members compare their lives. Releases know no higher one. */
 const LEVEL = 2;
+/** The level of a cluster whose members have changed. */
+const RECORDED_LEVEL = 3;
 /** A start that waits this long for other members says so. */
-const PATIENCE_MS = 2_000;
+export const PATIENCE_MS = 2_000;
 
-/** The transport refuses a peer with another life. */
-export function lineageOf(id: string | null): Lineage {
+/** The transport refuses a peer with another life, or with a build below the level. */
+export function lineageOf({ isRecorded, members }: MemberList, id: string | null): Lineage {
+  const levelMax = RECORDED_LEVEL;
+  if (id === null && !isRecorded && members.length === 1) {
+    // A sole founder asks nobody. If it has lost its data and the cluster has grown, it must not
+    // pass for the old voter. Members with a life refuse this lineage.
+    return { levelMax, level: 1, life: null, isEmpty: false };
+  }
   const life = id === null ? null : { id, previous: null, isProvisional: false };
-  return { levelMax: LEVEL, level: LEVEL, life, isEmpty: id === null };
+  return { levelMax, level: isRecorded ? RECORDED_LEVEL : LEVEL, life, isEmpty: id === null };
+}
+
+/** Whether the peer is known to run a build that cannot follow a change of members. */
+export function isOlderBuild(lineage: Lineage | null): boolean {
+  return lineage !== null && lineage.levelMax < RECORDED_LEVEL;
+}
+
+export function olderBuildText(name: string): string {
+  return `${name} runs an older build of Quorate: upgrade it first`;
 }
 
 /** @throws ConfigError for certificates that cannot be used. */
@@ -52,7 +71,7 @@ export async function openNetwork(
   }
 }
 
-interface Peers {
+export interface Peers {
   readonly config: Config;
   readonly network: Network;
 }
@@ -60,10 +79,13 @@ interface Peers {
 /** Listens, and connects to the other members. */
 export function openLinks(
   { config, network }: Peers,
-  lineage: Lineage,
+  { place, lineage }: { readonly place: Place; readonly lineage: Lineage },
   handlers: TransportHandlers,
 ): Promise<Transport> {
-  const { name, clusterId, memberId, members: peers, listen, log, timing } = config;
+  const { name, members, listen, log, timing } = config;
+  const { clusterId, memberId } = place;
+  const peersOf = (list: MemberList) =>
+    list.clusterId === clusterId ? list.members.map((each) => peerOf(each, members)) : [];
   const { clock, random } = config.io;
   const incarnation = Buffer.from(random.bytes(8)).readBigUInt64BE();
   const self = { clusterId, memberId, incarnation, info: { name, clientUrls: [] } };
@@ -72,21 +94,30 @@ export function openLinks(
     keepAliveMs: Math.ceil(timing.electionTimeoutMs / 2),
   };
   const io = { network, clock, random, log };
-  return openTransport({ ...io, listen, self, lineage, peers, limits, handlers });
+  // Before the first change, the option `members` alone says where the peers are.
+  const peersIn = (bytes: Uint8Array) => {
+    const { list } = decodeListAnswer(bytes);
+    return list.isRecorded ? peersOf(list) : [];
+  };
+  const peers = peersOf(place);
+  return openTransport({ ...io, listen, self, lineage, peers, peersIn, limits, handlers });
 }
 
 /**
  * A member without a log may have lost votes and entries (docs/internals/decisions/0007). Returns
  * the last term in which it can have promised anything; null if the cluster is new.
+ * @throws OtherVotersError or MemberRemovedError if the members have changed.
  */
 export async function askFloorTerm(
   peers: Peers,
   signal: AbortSignal | undefined,
 ): Promise<number | null> {
-  const { name, memberId, members, confState, dataDir: directory, log, timing } = peers.config;
+  const { name, founding: place, dataDir: directory, log, timing } = peers.config;
+  const { memberId, members } = place;
   const membersMax = members.length;
   if (membersMax === 1) return null;
   const others = members.filter((member) => member.memberId !== memberId);
+  const ignored = { onBulk: () => {}, onUnreachable: () => {} };
   let isReported = false;
   const { floorTerm } = await askTerms(
     {
@@ -96,18 +127,21 @@ export async function askFloorTerm(
       clock: peers.config.io.clock,
       log,
       signal,
-      voters: confState.voters,
+      voters: place.firstVoters,
       others: others.map((member) => member.memberId),
       isNew: true,
-      lineage: lineageOf(null),
-      openLink: (onMessage, lineage) =>
-        openLinks(peers, lineage, { onMessage, onBulk: () => {}, onUnreachable: () => {} }),
+      lineage: lineageOf(place, null),
+      openLink: (onMessage, lineage, onRemoved) =>
+        openLinks(peers, { place, lineage }, { ...ignored, onMessage, onRemoved }),
     },
     (heard, elapsedMs) => {
       const isOld = hasHistory(heard);
       if (!isReported && elapsedMs >= PATIENCE_MS) {
         isReported = true;
-        const silent = others.filter((each) => !heard.has(each.memberId)).map((each) => each.name);
+        const silent = others
+          .filter((each) => !heard.has(each.memberId))
+          .map((each) => each.name)
+          .sort();
         const needed = isOld ? 'all other members, with their data' : 'a majority of the members';
         log.warn(`${directory} is empty, so the start waits for ${needed}`, { silent });
       }

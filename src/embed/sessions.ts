@@ -1,6 +1,16 @@
+import { decodeMemberCommand, isMemberCommand } from '../api/index.ts';
 import { ByteReader, ByteWriter, DecodeError, EMPTY_BYTES, utf8Bytes } from '../lib/index.ts';
-import type { SimpleMachine } from '../replica/index.ts';
+import { membersOf } from '../raft/index.ts';
+import type { CommandBatch, SimpleMachine } from '../replica/index.ts';
+import {
+  encodeMembersRow,
+  type Members,
+  membersAfterChange,
+  membersAfterCommand,
+  readMembersRow,
+} from '../server/shared.ts';
 import { GuardedMachine, type GuardOptions } from './guarded-machine.ts';
+import { founderIdOf, type Place } from './place.ts';
 import type { AppliedAt, Machine } from './types.ts';
 import { textOf } from './values.ts';
 
@@ -9,14 +19,19 @@ import { textOf } from './values.ts';
  * one row per member, and nothing expires.
  *
  *   request := version:u8 (1)  member:text  session:text  replaces:text  seq:varint  commands:list
- *   state   := version:u8 (1)  life:text  count:varint  row…  machine's value:bytes
+ *   state   := version:u8 (1 | 2)  life:text  count:varint  row…  machine's value:bytes  [members]
  *   row     := member:text  session:text  seq:varint  answers:list
  *   list    := count:varint  value:bytes…                             (an empty text is null)
+ *
+ * From the first change of members on, the log also holds the store's member commands, and the
+ * state has version 2, with the store's row of members as bytes. Released builds stop at both.
  */
 const VERSION = 1;
+const WITH_MEMBERS = 2;
 
 /** Commands of one member that run together. */
 export interface Request {
+  /** See `rowNameOf`. */
   readonly member: string;
   /** 32 random hexadecimal digits. */
   readonly session: string;
@@ -39,11 +54,13 @@ export interface SessionRow {
 
 /** The application's machine, with each request applied once at most. */
 export class SessionMachine implements SimpleMachine {
-  /** Called after a request was applied or a snapshot restored. */
+  /** Called after a request or a change of members was applied, or a snapshot restored. */
   onChange: () => void = () => {};
   readonly #machine: GuardedMachine;
   readonly #rows = new Map<string, SessionRow>();
   #life: string | null = null;
+  #members: Members | null = null;
+  #appliedTerm: number | null = null;
 
   constructor(machine: Machine, options: GuardOptions = {}) {
     this.#machine = new GuardedMachine(machine, options);
@@ -54,15 +71,39 @@ export class SessionMachine implements SimpleMachine {
     return this.#life;
   }
 
+  /** Null until the first change of members. Each change creates a new object. */
+  get members(): Members | null {
+    return this.#members;
+  }
+
+  /** The term of the last entry that this process has applied; null if there was none. */
+  get appliedTerm(): number | null {
+    return this.#appliedTerm;
+  }
+
   rowOf(member: string): SessionRow | null {
     return this.#rows.get(member) ?? null;
   }
 
+  beginEntry({ term, confState, context }: CommandBatch): void {
+    this.#appliedTerm = term;
+    if (confState === null || context === undefined) return;
+    this.#members = membersAfterChange(this.#members, { context, memberIds: membersOf(confState) });
+    for (const member of this.#rows.keys()) if (this.#hasLeft(member)) this.#rows.delete(member);
+    this.onChange();
+  }
+
   apply(bytes: Uint8Array, at: AppliedAt): Uint8Array {
+    if (isMemberCommand(bytes)) {
+      this.#members = membersAfterCommand(this.#members, decodeMemberCommand(bytes));
+      this.onChange();
+      return EMPTY_BYTES;
+    }
     const { member, session, replaces, seq, commands } = decodeRequest(bytes);
     const row = this.rowOf(member);
     const isNew = row?.session === session ? seq > row.seq : replaces === (row?.session ?? null);
-    if (!isNew) return EMPTY_BYTES;
+    // A removed member has no row, so its repeated requests would look new.
+    if (!isNew || (row === null && this.#hasLeft(member))) return EMPTY_BYTES;
     const answers = commands.map((command) => this.#machine.apply(command, { ...at }));
     this.#rows.set(member, { session, seq, answers });
     this.#life ??= session;
@@ -72,7 +113,7 @@ export class SessionMachine implements SimpleMachine {
 
   save(): Uint8Array {
     const writer = new ByteWriter();
-    writer.u8(VERSION);
+    writer.u8(this.#members === null ? VERSION : WITH_MEMBERS);
     writeText(writer, this.#life);
     writer.varint(this.#rows.size);
     for (const [member, { session, seq, answers }] of this.#rows) {
@@ -82,11 +123,12 @@ export class SessionMachine implements SimpleMachine {
       writeList(writer, answers);
     }
     writer.bytes(this.#machine.save());
+    if (this.#members !== null) writer.bytes(encodeMembersRow(this.#members));
     return writer.view();
   }
 
   restore(bytes: Uint8Array): void {
-    const reader = readerOf(bytes);
+    const reader = readerOf(bytes, WITH_MEMBERS);
     this.#life = readText(reader) || null;
     this.#rows.clear();
     for (let left = reader.count(1); left > 0; left--) {
@@ -96,10 +138,21 @@ export class SessionMachine implements SimpleMachine {
       this.#rows.set(member, { session, seq, answers });
     }
     const state = reader.bytes();
+    this.#members = bytes[0] === WITH_MEMBERS ? readMembersRow(reader.bytes()) : null;
     reader.end();
     this.#machine.restore(state);
     this.onChange();
   }
+
+  #hasLeft(member: string): boolean {
+    const id = member.startsWith('#') ? BigInt(`0x${member.slice(1)}`) : founderIdOf(member);
+    return this.#members?.removed.includes(id) ?? false;
+  }
+}
+
+/** A founder's row has its name. Later members use their ids, because names may be used again. */
+export function rowNameOf(name: string, { memberId, firstVoters }: Place): string {
+  return firstVoters.includes(memberId) ? name : `#${memberId.toString(16)}`;
 }
 
 export function encodeRequest({ member, session, replaces, seq, commands }: Request): Uint8Array {
@@ -112,7 +165,7 @@ export function encodeRequest({ member, session, replaces, seq, commands }: Requ
 }
 
 function decodeRequest(bytes: Uint8Array): Request {
-  const reader = readerOf(bytes);
+  const reader = readerOf(bytes, VERSION);
   const request = {
     member: readText(reader),
     session: readText(reader),
@@ -124,10 +177,11 @@ function decodeRequest(bytes: Uint8Array): Request {
   return request;
 }
 
-function readerOf(bytes: Uint8Array): ByteReader {
+function readerOf(bytes: Uint8Array, versionMax: number): ByteReader {
   const reader = new ByteReader(bytes);
   const version = reader.u8();
-  if (version !== VERSION) throw new DecodeError(`format ${version} needs a newer Quorate`, 0);
+  if (version < VERSION || version > versionMax)
+    throw new DecodeError(`format ${version} needs a newer Quorate`, 0);
   return reader;
 }
 

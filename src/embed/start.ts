@@ -1,11 +1,11 @@
-import { RepeatGate } from '../io/index.ts';
+import { onAbort, RepeatGate } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
 import { Closers } from '../server/shared.ts';
 import { openDirectory } from './directory.ts';
 import { reasonOf } from './error.ts';
 import { EmbeddedMember } from './member.ts';
 import { type Config, readConfig, refusal } from './options.ts';
-import { askFloorTerm, lineageOf, openLinks, openNetwork } from './peers.ts';
+import { lineageOf, openLinks, openNetwork, PATIENCE_MS } from './peers.ts';
 import { SessionMachine } from './sessions.ts';
 import type { Machine, RunningReplica, StartReplicaOptions } from './types.ts';
 
@@ -15,7 +15,8 @@ const usedMachines = new WeakSet<Machine>();
 /**
  * Starts one member of a cluster that replicates `machine`, and resolves when it listens. A member
  * with an empty directory first waits for the others, so start a new cluster's members together.
- * @throws ConfigError, WalError, the signal's reason, or a system error such as EADDRINUSE.
+ * One that joins also waits for its vote.
+ * @throws ConfigError, MemberRemovedError, WalError, the signal's reason, or a system error.
  */
 export async function startReplica<M extends Machine>(
   options: StartReplicaOptions<M>,
@@ -77,17 +78,24 @@ async function open<M extends Machine>(
   };
   const peers = { config, network: await openNetwork(tls, config, closers) };
   const directory = await openDirectory({
-    config,
+    ...peers,
+    signal,
     closers,
     onFailure,
     machine: sessions,
-    askFloorTerm: () => askFloorTerm(peers, signal),
   });
-  const transport = await openLinks(peers, lineageOf(directory.life), {
-    onMessage: (message) => running?.replica.step(message),
-    onBulk: (message) => running?.receive(message),
-    onUnreachable: (memberId) => running?.replica.reportUnreachable(memberId),
-  });
+  const { place, life } = directory;
+  const transport = await openLinks(
+    peers,
+    { place, lineage: lineageOf(place, life) },
+    {
+      onMessage: (message) => running?.replica.step(message),
+      onBulk: (message) => running?.receive(message),
+      onUnreachable: (memberId) => running?.replica.reportUnreachable(memberId),
+      onRemoved: () => running?.membership.removed(0),
+      members: (question) => running?.membership.answer(question) ?? null,
+    },
+  );
   closers.add(() => transport.close());
   signal?.throwIfAborted();
   if (failure !== null) throw failure;
@@ -96,12 +104,44 @@ async function open<M extends Machine>(
   closers.add(() => member.replica.close());
   closers.add(async () => member.stop(null));
   closers.add(() => member.drain());
+  if (directory.hasJoined) await waitForVote(member, { config, signal, stopped: stopped.promise });
+  return faceOf(member, stopped.promise, close);
+}
+
+/** @throws the signal's reason, or the error that stopped the member. */
+async function waitForVote<M>(
+  member: EmbeddedMember<M>,
+  waiting: { config: Config; signal: AbortSignal | undefined; stopped: Promise<Error | null> },
+): Promise<void> {
+  const { config, signal, stopped } = waiting;
+  const { promise, reject } = deferred<never>();
+  const unwatch = signal && onAbort(signal, () => reject(signal.reason));
+  const timer = config.io.clock.setTimer(5 * PATIENCE_MS, () => {
+    const message = 'the start waits until this member has caught up and gets its vote';
+    config.log.warn(message, { ...member.status() });
+  });
+  try {
+    const failure = await Promise.race([member.membership.joined, stopped, promise]);
+    if (failure) throw failure;
+  } finally {
+    timer.cancel();
+    unwatch?.();
+  }
+}
+
+function faceOf<M extends Machine>(
+  member: EmbeddedMember<M>,
+  stopped: Promise<Error | null>,
+  close: () => Promise<void>,
+): RunningReplica<M> {
   return {
     execute: (command, options) =>
       member.execute(command, options) as Promise<ReturnType<M['apply']>>,
     read: (query, options) => member.read(query, options),
     status: () => member.status(),
-    stopped: stopped.promise,
+    members: () => member.members(),
+    removeMember: (name, options) => member.removeMember(name, options),
+    stopped,
     close,
     [Symbol.asyncDispose]: close,
   };

@@ -45,7 +45,10 @@ export interface CheckMachineOptions {
 export interface StartReplicaOptions<M extends Machine = Machine> {
   /** This member's own directory; created if it is missing. `memory` keeps nothing on disk. */
   readonly dataDir: string | { readonly memory: true };
-  /** `HOST:PORT` of all members, by name. Addresses may change between starts; names may not. */
+  /**
+   * `HOST:PORT` by name: of all founders, or of this member and some running ones if it joins.
+   * After the first change of members, a start with data only takes addresses from it.
+   */
   readonly members: Readonly<Record<string, string>>;
   /** A new object in its initial state. */
   readonly machine: M;
@@ -58,6 +61,10 @@ export interface StartReplicaOptions<M extends Machine = Machine> {
   readonly onApplyError?: OnApplyError;
   /** This member's name in `members`. A sole member needs none. */
   readonly name?: string;
+  /** With an empty directory, ask the running `members` to add this one. Never found a cluster. */
+  readonly join?: boolean;
+  /** Like `join`, and the member of this name leaves when this one gets its vote. */
+  readonly replace?: string | undefined;
   /** `HOST:PORT` to listen on. Default: this member's address in `members`. */
   readonly listen?: string;
   /** Default: none, so any process that reaches the port can take part. */
@@ -91,6 +98,15 @@ export interface RunningReplicaStatus {
   readonly connected: readonly string[];
 }
 
+/** A member of the cluster. */
+export interface ReplicaMember {
+  readonly name: string;
+  /** `HOST:PORT`. */
+  readonly address: string;
+  /** `joining`: it gets its vote when it has caught up. */
+  readonly role: 'voter' | 'joining';
+}
+
 /** A running member. Every member takes commands and reads. */
 export interface RunningReplica<M extends Machine = Machine> {
   /**
@@ -109,6 +125,14 @@ export interface RunningReplica<M extends Machine = Machine> {
    */
   read<T>(query: (machine: M) => T, options?: ReplicaCallOptions): Promise<T>;
   status(): RunningReplicaStatus;
+  /** The members as this one knows them, sorted by name. After a `read`, the list is current. */
+  members(): ReplicaMember[];
+  /**
+   * Removes a member, which may be this one or a dead one. If it runs, it stops with a
+   * `MemberRemovedError`.
+   * @throws ReplicaError; `REFUSED` if there is no such member, or the rest would have no majority.
+   */
+  removeMember(name: string, options?: ReplicaCallOptions): Promise<void>;
   /** Resolves when directory and port are free: with null after `close`, else with the failure. */
   readonly stopped: Promise<Error | null>;
   /** Lets pending calls finish, hands leadership over, and saves the state. Safe to call twice. */

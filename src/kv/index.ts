@@ -41,8 +41,12 @@ export { type ImportTotals, StateImport } from './import.ts';
 export { KV_LIMITS, type KvLimits, type PauseLimits } from './limits.ts';
 export {
   type ConfigurationChange,
+  encodeMembersRow,
   MEMBERS_LEVEL,
   type Members,
+  membersAfterChange,
+  membersAfterCommand,
+  readMembersRow,
 } from './members.ts';
 export {
   configurationRow,

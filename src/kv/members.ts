@@ -48,38 +48,50 @@ export class MemberRows {
   /** False for a malformed command. */
   execute(bytes: Uint8Array): boolean {
     const command = decodedCommand(bytes);
-    if (command === null) return false;
-    const { present } = this;
-    if (command.type === 'found') {
-      const members = [...command.members].sort(byId);
-      const firstVoters = members.map(({ memberId }) => memberId);
-      if (present === null) this.#save({ firstVoters, members, removed: [] });
-      return true;
-    }
-    const { member } = command;
-    const isKnown = present?.members.some(({ memberId }) => memberId === member.memberId) === true;
-    if (present !== null && isKnown) this.#save(withMember(present, member));
-    return true;
+    if (command !== null) this.#save(membersAfterCommand(this.#present, command));
+    return command !== null;
   }
 
-  /** Adds the record of a new member, and permanently removes members that left. */
-  follow({ context, memberIds }: ConfigurationChange): void {
-    if (this.#present === null) return;
-    const command = context.length === 0 ? null : decodedCommand(context);
-    const before = this.#present;
-    const after = command?.type === 'put' ? withMember(before, command.member) : before;
-    const isIn = ({ memberId }: MemberRecord): boolean => memberIds.includes(memberId);
-    const left = after.members.filter((member) => !isIn(member)).map(({ memberId }) => memberId);
-    if (after === before && left.length === 0) return;
-    const removed = [...after.removed, ...left];
-    this.#save({ ...after, members: after.members.filter(isIn), removed });
+  follow(change: ConfigurationChange): void {
+    this.#save(membersAfterChange(this.#present, change));
   }
 
-  #save(members: Members): void {
+  #save(members: Members | null): void {
+    if (members === null || members === this.#present) return;
     this.#present = members;
     const was = this.#tables.get('counters', MEMBERS_KEY);
     this.#tables.put('counters', MEMBERS_KEY, encodeMembersRow(members), was);
   }
+}
+
+/** Returns `present` itself if the command has no effect. */
+export function membersAfterCommand(
+  present: Members | null,
+  command: MemberCommand,
+): Members | null {
+  if (command.type === 'found') {
+    const members = [...command.members].sort(byId);
+    const firstVoters = members.map(({ memberId }) => memberId);
+    return present ?? { firstVoters, members, removed: [] };
+  }
+  const { member } = command;
+  const isKnown = present?.members.some(({ memberId }) => memberId === member.memberId) === true;
+  return present !== null && isKnown ? withMember(present, member) : present;
+}
+
+/** Adds the record of a new member, and permanently removes members that left. */
+export function membersAfterChange(
+  before: Members | null,
+  { context, memberIds }: ConfigurationChange,
+): Members | null {
+  if (before === null) return null;
+  const command = context.length === 0 ? null : decodedCommand(context);
+  const after = command?.type === 'put' ? withMember(before, command.member) : before;
+  const isIn = ({ memberId }: MemberRecord): boolean => memberIds.includes(memberId);
+  const left = after.members.filter((member) => !isIn(member)).map(({ memberId }) => memberId);
+  if (after === before && left.length === 0) return before;
+  const removed = [...after.removed, ...left];
+  return { ...after, members: after.members.filter(isIn), removed };
 }
 
 function withMember(before: Members, member: MemberRecord): Members {
@@ -100,7 +112,7 @@ function decodedCommand(bytes: Uint8Array): MemberCommand | null {
   }
 }
 
-function encodeMembersRow({ firstVoters, members, removed }: Members): Uint8Array {
+export function encodeMembersRow({ firstVoters, members, removed }: Members): Uint8Array {
   const writer = new ByteWriter();
   writer.varint(firstVoters.length);
   for (const id of firstVoters) writer.u64(id);

@@ -29,6 +29,8 @@ export interface SimpleMachine {
   save(): Uint8Array;
   /** Replaces the whole state by one that `save` returned; not called for a fresh start. */
   restore(state: Uint8Array): void;
+  /** Sees every entry before its commands, also those of Raft itself. Deterministic. */
+  beginEntry?(batch: CommandBatch): void;
 }
 
 /** Keeps one byte string: a file, a row of a database. */
@@ -91,8 +93,10 @@ class SavedMachine implements StateMachine {
     return this.#unflushedBytes;
   }
 
-  apply({ index, term, timeMs, commands, confState }: CommandBatch): Uint8Array[] {
+  apply(batch: CommandBatch): Uint8Array[] {
+    const { index, term, timeMs, commands, confState } = batch;
     assert(index === this.#position.index + 1, 'an entry was skipped or applied twice', { index });
+    this.#machine.beginEntry?.(batch);
     const answers = commands.map((command) => {
       this.#unflushedBytes += command.length;
       return this.#machine.apply(command, { index, timeMs });

@@ -3,10 +3,24 @@
  * internal.ts, because that file loads LMDB.
  */
 
+export {
+  encodeMembersRow,
+  MEMBERS_LEVEL,
+  type Members,
+  membersAfterChange,
+  membersAfterCommand,
+  readMembersRow,
+} from '../kv/index.ts';
 export { Closers } from './base/closers.ts';
 export { handOver } from './member/hand-over.ts';
-export { askTerms } from './membership/ask-terms.ts';
+export { addSelf, isAttempt, isNameTaken, type Newcomer } from './membership/add-self.ts';
+export { addressTrial } from './membership/address-trial.ts';
+export { askTerms, OtherVotersError } from './membership/ask-terms.ts';
+export { MemberChanges } from './membership/member-changes.ts';
+export type { Awaited } from './membership/missing-founders.ts';
+export { MemberRemovedError, stayMs } from './membership/removed.ts';
+export { Roster } from './membership/roster.ts';
 export { emptyStartOf, hasHistory } from './recovery/floor.ts';
 export { ConfigError } from './settings/options.ts';
-export { localhostAddress } from './settings/own-address.ts';
-export { bindAddress, parseUrl } from './settings/url.ts';
+export { isAnyHost, localhostAddress } from './settings/own-address.ts';
+export { bindAddress, formatUrl, parseUrl } from './settings/url.ts';

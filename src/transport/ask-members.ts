@@ -10,6 +10,8 @@ export interface AskMembersOptions {
   readonly address: Address;
   /** For connection and answer together. */
   readonly timeoutMs: number;
+  /** Passed to the owner of that member's transport. */
+  readonly question?: Uint8Array;
   /** Hangs up, which rejects. */
   readonly signal?: AbortSignal;
 }
@@ -20,7 +22,7 @@ export interface AskMembersOptions {
  * @throws Error (rejects) with the reason, in a few words.
  */
 export function askMembers(options: AskMembersOptions): Promise<Uint8Array> {
-  const { network, clock, address, timeoutMs, signal } = options;
+  const { network, clock, address, timeoutMs, question, signal } = options;
   const connection = network.connect(address);
   const reader = new FrameReader(WIRE_LIMITS.handshakeBytesMax);
   return new Promise<Uint8Array>((resolve, reject) => {
@@ -31,7 +33,9 @@ export function askMembers(options: AskMembersOptions): Promise<Uint8Array> {
     signal?.addEventListener('abort', () => connection.destroy(), { once: true });
     connection.start({
       onOpen: () => {
-        connection.write(new FrameWriter().handshake({ kind: 'askMembers' }));
+        connection.write(
+          new FrameWriter().handshake({ kind: 'askMembers', ...(question && { question }) }),
+        );
       },
       onData: (bytes) => {
         try {

@@ -97,6 +97,8 @@ export interface LineageChange {
 /** Sent instead of a hello by a joining member, to get the member list. */
 export interface AskMembers {
   readonly kind: 'askMembers';
+  /** Bytes for the transport's owner, up to the end of the frame. Older builds skip them. */
+  readonly question?: Uint8Array;
 }
 
 /** The member list, encoded by the transport's owner. */
@@ -229,7 +231,8 @@ export function encodeHandshake(writer: ByteWriter, frame: HandshakeFrame): void
       begin(writer, LINEAGE_KIND);
       return encodeLineage(writer, frame.lineage);
     case 'askMembers':
-      return begin(writer, ASK_MEMBERS_KIND);
+      begin(writer, ASK_MEMBERS_KIND);
+      return frame.question && writer.raw(frame.question);
     case 'members':
       begin(writer, MEMBERS_KIND);
       return writer.bytes(frame.members);
@@ -256,7 +259,8 @@ export function decodeHandshake(reader: ByteReader): HandshakeFrame {
     case LINEAGE_KIND:
       return { kind: 'lineage', lineage: decodeLineage(reader) };
     case ASK_MEMBERS_KIND:
-      return { kind: 'askMembers' };
+      if (reader.remaining === 0) return { kind: 'askMembers' };
+      return { kind: 'askMembers', question: reader.raw(reader.remaining).slice() };
     case MEMBERS_KIND:
       return { kind: 'members', members: reader.bytes().slice() };
     default:

@@ -20,7 +20,7 @@ export interface InboundEvents {
   /** Decides on the caller. */
   onHello(hello: Hello): Welcome | Reject;
   /** The encoded member list; null if this transport does not provide it. */
-  members(): Uint8Array | null;
+  members(question: Uint8Array | undefined): Uint8Array | null;
   /** The caller was welcomed. */
   onOpen(hello: Hello): void;
   onMessage(hello: Hello, message: PeerMessage): void;
@@ -105,7 +105,9 @@ export class Inbound {
 
   #handleFrame(frame: Frame): void {
     if (this.#state === 'greeting' && frame.kind === 'hello') return this.#handleHello(frame);
-    if (this.#state === 'greeting' && frame.kind === 'askMembers') return this.#tellMembers();
+    if (this.#state === 'greeting' && frame.kind === 'askMembers') {
+      return this.#tellMembers(frame.question);
+    }
     if (this.#state === 'open' && frame.kind === 'message' && this.hello !== null) {
       if (laneOf(frame.message) !== this.hello.lane) {
         return this.#framed.refuse('message on the wrong lane');
@@ -118,8 +120,8 @@ export class Inbound {
     this.#framed.refuse(`${frame.kind} while ${this.#state}`);
   }
 
-  #tellMembers(): void {
-    const members = this.#events.members();
+  #tellMembers(question: Uint8Array | undefined): void {
+    const members = this.#events.members(question);
     this.#state = 'rejected';
     if (members === null) return this.close({ kind: 'rejected', text: 'no member list here' });
     // The caller closes the connection.

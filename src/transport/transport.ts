@@ -214,7 +214,7 @@ class NetworkTransport implements PeerTransport {
     if (this.#closed) return connection.destroy();
     const inbound = new Inbound(this.#context, connection, {
       onHello: (hello) => this.#answer(hello, connection),
-      members: () => this.#handlers.members?.() ?? null,
+      members: (question) => this.#handlers.members?.(question) ?? null,
       onOpen: (hello) => {
         this.#pending.delete(inbound);
         this.#memberOf(hello.from).admit(inbound, hello);

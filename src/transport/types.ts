@@ -203,9 +203,9 @@ export interface TransportHandlers {
   onCaller?(caller: Caller, isRefused: boolean): void;
   /**
    * The member list for a joining member, in the owner's encoding; at most 16 KiB. Default: no list
-   * is given out.
+   * is given out. `question` is that of `askMembers`.
    */
-  members?(): Uint8Array;
+  members?(question?: Uint8Array): Uint8Array | null;
 }
 
 /** Dependencies and settings of a transport. */

@@ -14,6 +14,7 @@ import { sleep, type World } from '../kill/world.ts';
 import { ExpiringLoad } from './expiring-load.ts';
 import { type BuildName, type Builds, MixedBuild } from './mixed-build.ts';
 import { buildReleased, copyPresent } from './released-build.ts';
+import { upgradeReplicas } from './replicas.ts';
 import { StateComparison } from './state-comparison.ts';
 
 /*
@@ -41,6 +42,12 @@ beforeAll(async () => {
 });
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
+
+// The first release had no `startReplica`.
+if (RELEASE.level >= 2) {
+  const title = `replicas change their members only when none runs release ${RELEASE.commit}`;
+  test(title, { timeout: 120_000 }, () => upgradeReplicas(builds.released));
+}
 
 interface Plan {
   /** Builds of m1, m2, m3 at the first start. */

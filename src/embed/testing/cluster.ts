@@ -47,11 +47,13 @@ export async function cluster(names: readonly string[], shared: Changes = {}) {
   };
   const log = { ...silentLog, warn: note, error: note };
   const dirOf = (name: string): string => join(root, name);
-  const start = (name: string, changes: Changes = {}): Promise<RunningReplica<List>> => {
-    const own = { name, dataDir: dirOf(name), machine: new List(), signal: ending.signal };
-    const started = startReplica({ ...own, members, log, ...shared, ...changes });
+  const track = (started: Promise<RunningReplica<List>>): Promise<RunningReplica<List>> => {
     starts.push(started);
     return started;
+  };
+  const start = (name: string, changes: Changes = {}): Promise<RunningReplica<List>> => {
+    const own = { name, dataDir: dirOf(name), machine: new List(), signal: ending.signal };
+    return track(startReplica({ ...own, members, log, ...shared, ...changes }));
   };
   onTestFinished(async () => {
     ending.abort();
@@ -60,5 +62,5 @@ export async function cluster(names: readonly string[], shared: Changes = {}) {
     rmSync(root, { recursive: true });
   });
   const wipe = (name: string): void => rmSync(dirOf(name), { recursive: true });
-  return { root, members, lines, dirOf, start, wipe };
+  return { root, members, lines, dirOf, start, track, wipe };
 }

@@ -17,6 +17,7 @@ import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import { ConfigError, type ServerOptions } from '../settings/options.ts';
 import { dialableUrls, isAnyHost, isLoopback } from '../settings/own-address.ts';
 import { parseUrl } from '../settings/url.ts';
+import { addSelf, isAttempt, isNameTaken } from './add-self.ts';
 import { type Membership, ownPeerUrls } from './membership.ts';
 
 /*
@@ -72,8 +73,16 @@ export async function joinCluster(options: ServerOptions, log: Log): Promise<Mem
   try {
     const known = await fetchMembers(asking);
     const peerUrls = await calledAt(options, known, log);
-    const self = { name, peerUrls, known, replaces: replacedBy(known, options, peerUrls) };
-    const { memberId, role } = await addSelf(asking, self, options);
+    const replaces = replacedBy(known, options, peerUrls);
+    const isLearner = options.joinAsLearner;
+    const self = { name, peerUrls, members: known.members, replaces, isLearner };
+    if (isNameTaken(self)) {
+      throw new ConfigError(
+        `--join: the cluster has a member '${name}' already: give this one another --name, or ` +
+          `${advise('addReplace', { name })} if that one has lost its disk`,
+      );
+    }
+    const { memberId, role } = await addSelf(self, (change) => changeMembers(asking, change));
     const others = known.members.filter((member) => member.memberId !== memberId);
     const members = [...others, { memberId, name, peerUrls, role }];
     const { clusterId, firstVoters } = known;
@@ -111,44 +120,6 @@ async function credentialsOf(
   options: ServerOptions,
 ): Promise<Pick<MembersOptions, 'tls' | 'auth'>> {
   return { tls: await tlsOf(options), auth: options.joinAuth && new Login(options.joinAuth) };
-}
-
-interface Self {
-  readonly name: string;
-  readonly peerUrls: readonly string[];
-  readonly known: ClusterMembers;
-  readonly replaces: MemberRecord | null;
-}
-
-async function addSelf(
-  asking: MembersOptions,
-  { name, peerUrls, known, replaces }: Self,
-  { joinAsLearner }: ServerOptions,
-): Promise<Pick<MemberRecord, 'memberId' | 'role'>> {
-  const attempt = known.members.find((member) => isAttempt(member, name, peerUrls));
-  // The role of the earlier attempt still applies.
-  const isLearner = joinAsLearner ?? attempt?.role === 'learner';
-  const isOther = (member: MemberRecord): boolean => member !== attempt && member !== replaces;
-  if (known.members.some((member) => member.name === name && isOther(member))) {
-    throw new ConfigError(
-      `--join: the cluster has a member '${name}' already: give this one another --name, or ` +
-        `${advise('addReplace', { name })} if that one has lost its disk`,
-    );
-  }
-  // The earlier attempt may have had log entries or even a vote. This directory is empty, so the
-  // member cannot reuse that id.
-  if (attempt !== undefined) {
-    await changeMembers(asking, { type: 'remove', memberId: attempt.memberId });
-  }
-  const leaves = replaces?.memberId ?? attempt?.replaces ?? null;
-  const change = { type: 'add', name, peerUrls, isLearner, replaces: leaves } as const;
-  return { memberId: await changeMembers(asking, change), role: isLearner ? 'learner' : 'joining' };
-}
-
-/** Whether the record is from an earlier start of this member that never became a voter. */
-function isAttempt(member: MemberRecord, name: string, peerUrls: readonly string[]): boolean {
-  const isNamed = member.name === name || member.name === '';
-  return member.role !== 'voter' && isNamed && String(member.peerUrls) === String(peerUrls);
 }
 
 function replacedBy(

@@ -11,7 +11,7 @@ import {
   type MemberRefusal,
   type MemberRequest,
 } from '../../api/index.ts';
-import type { Clock, Log } from '../../io/index.ts';
+import type { Log } from '../../io/index.ts';
 import { type ClusterState, MEMBERS_LEVEL, type Members } from '../../kv/index.ts';
 import { DecodeError, EMPTY_BYTES, nullOn } from '../../lib/index.ts';
 import type { ConfChange, MemberId, MemberProgress, ProposeRefusal } from '../../raft/index.ts';
@@ -22,8 +22,7 @@ import { type AddressTrial, mustTry, unansweredText } from './address-trial.ts';
 import { CatchUp } from './catch-up.ts';
 import { newMemberId } from './ids.ts';
 import { type Refused, refusalOfChange, type Standing } from './member-checks.ts';
-import type { Awaited } from './missing-founders.ts';
-import { MissingFounders } from './missing-founders.ts';
+import { MissingFounders, type MissingFoundersParts } from './missing-founders.ts';
 
 /** Gets the encoded answer; null if nothing happened for lack of a leader. */
 type AttemptDone = (answer: Uint8Array | null) => void;
@@ -37,7 +36,6 @@ type AttemptDone = (answer: Uint8Array | null) => void;
  *   add ─▶ joining ── caught up ─▶ voter; the member it replaces leaves in the same step
  */
 
-/** A peer counts as connected after this long; etcd's rule. */
 const CONNECTED_MS = 5_000;
 /** Time between two checks for work, with and without a change in progress. */
 const LOOK_MS = 50;
@@ -49,27 +47,23 @@ const WAITING_MAX = 64;
 /** The part of the log that a learner must have before somebody promotes it by hand. */
 const NEAR_SHARE = 0.9;
 
-export interface MemberChangesParts {
+export interface MemberChangesParts extends MissingFoundersParts {
   readonly memberId: MemberId;
-  readonly clock: Clock;
   readonly log: Log;
   /** Refuse changes that would leave no quorum of started and connected members. */
   readonly isStrict: boolean;
   readonly requestTimeoutMs: number;
+  /** A peer counts as connected after this long. Default: five seconds, as in etcd. */
+  readonly connectedMs?: number;
   /** This member leads and has applied an entry of its own term, so no older one is pending. */
   readonly mayDecide: () => boolean;
   readonly leads: () => boolean;
   readonly cluster: () => ClusterState;
-  /** The members that delay the level or the life. */
-  readonly awaited: () => readonly Awaited[];
   /** Why the caller may not change the members; null: allowed. */
   readonly refusalOf: (caller: Caller | null | undefined) => KvError | null;
   readonly known: () => Members | null;
-  /** The initial members, according to this member's configuration. */
-  readonly first: () => readonly MemberRecord[];
   /** The member's last report; null if there was none. */
   readonly infoOf: (id: MemberId) => MemberInfo | null;
-  readonly isConnected: (id: MemberId) => boolean;
   readonly trial: AddressTrial;
   readonly progressOf: (id: MemberId) => MemberProgress | null;
   readonly commitIndex: () => number;
@@ -125,6 +119,10 @@ export class MemberChanges {
     const sinceMs = clock.nowMs();
     this.#waiting.push({ request, done, sinceMs, deadlineMs: sinceMs + requestTimeoutMs });
     this.#next();
+  }
+
+  get hasRequests(): boolean {
+    return this.#waiting.length > 0;
   }
 
   /** Missing members for which the level need not wait. Empty unless a request waits for that. */
@@ -427,13 +425,14 @@ export class MemberChanges {
   #standing(known: Members): Standing {
     const { memberId, clock, isStrict, isConnected, progressOf, commitIndex } = this.#parts;
     const nowMs = clock.nowMs();
+    const neededMs = this.#parts.connectedMs ?? CONNECTED_MS;
     return {
       known,
       isStrict,
       // A member may have disconnected since the last check.
       isConnected: (id) => {
         const connectedMs = this.#connectedMs.get(id) ?? nowMs;
-        return id === memberId || (isConnected(id) && nowMs - connectedMs >= CONNECTED_MS);
+        return id === memberId || (isConnected(id) && nowMs - connectedMs >= neededMs);
       },
       isSeen: (id) => id === memberId || isConnected(id),
       isNear: (id) => {

@@ -29,6 +29,8 @@ export interface MissingFoundersParts {
   /** The initial members, according to this member's configuration. */
   readonly first: () => readonly MemberRecord[];
   readonly isConnected: (id: MemberId) => boolean;
+  /** Says why a member blocks a change, and what to do. Default: the store's advice. */
+  readonly clauseOf?: (awaited: Awaited, name: string) => string;
 }
 
 /** Tracks the missing members that an operator wants to remove or replace. */
@@ -69,7 +71,10 @@ export class MissingFounders {
     const excused = leaver === null ? [] : this.named;
     const blocking = this.#parts.awaited().filter(({ memberId }) => !excused.includes(memberId));
     if (blocking.length === 0) return null;
-    const clauses = blocking.map((awaited) => this.#clauseOf(awaited));
+    const clauses = blocking.map(
+      (awaited) =>
+        this.#parts.clauseOf?.(awaited, this.#nameOf(awaited.memberId)) ?? this.#clauseOf(awaited),
+    );
     if (leaver !== null) {
       const name = this.#nameOf(leaver);
       clauses.push(`then repeat this change of ${name} within ${NAMED_MINUTES} minutes`);
