@@ -88,6 +88,7 @@ export class EmbeddedMember<M> {
   async execute(command: unknown, options: ReplicaCallOptions = {}): Promise<unknown> {
     const bytes = checkedCommand(command, this.#parts.config);
     const call = this.#calls.begin('execute', options, bytes.length);
+    this.#watch(call, command);
     this.#commands.add(call, bytes);
     this.#schedule();
     return await resultOf(call);
@@ -99,6 +100,7 @@ export class EmbeddedMember<M> {
       throw new ReplicaError('INVALID_ARGUMENT', message);
     }
     const call = this.#calls.begin('read', options, 0);
+    this.#watch(call, undefined);
     this.#queries.set(call, () => query(this.#parts.machine));
     call.onEnd = () => this.#queries.delete(call);
     this.#confirm(call);
@@ -111,6 +113,7 @@ export class EmbeddedMember<M> {
       throw new ReplicaError('INVALID_ARGUMENT', message);
     }
     const call = this.#calls.begin('removeMember', options, 0);
+    this.#watch(call, name);
     this.membership.remove(name, call);
     await resultOf(call);
   }
@@ -182,6 +185,10 @@ export class EmbeddedMember<M> {
     this.#timer?.cancel();
     this.#calls.stop(cause);
     this.membership.stop();
+  }
+
+  #watch({ method, promise: answer }: Call, argument: unknown): void {
+    this.#parts.config.simulated?.watch({ method, argument, answer });
   }
 
   #records() {

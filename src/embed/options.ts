@@ -1,3 +1,4 @@
+import { posix } from 'node:path';
 import { inspect } from 'node:util';
 import { isAsyncFunction } from 'node:util/types';
 import {
@@ -9,7 +10,9 @@ import {
   memoryDisk,
   type OptionNames,
   realPath,
+  type SimulatedProcess,
   silentLog,
+  simulator,
   systemClock,
   systemDisk,
   systemNetwork,
@@ -63,7 +66,10 @@ export interface Config extends Listed {
   /** `join` or `replace` was given. */
   readonly mayJoin: boolean;
   readonly replace: string | null;
+  /** False under `simulate`, whose sockets have no TLS. */
   readonly hasTls: boolean;
+  /** Null in the real world. */
+  readonly simulated: SimulatedProcess | null;
   /** Absolute, without links. In memory, it is a path on the disk of `io`. */
   readonly dataDir: string;
   /** The option `members`, sorted by name. */
@@ -80,9 +86,9 @@ export interface Config extends Listed {
 /** @throws ConfigError */
 export async function readConfig(options: StartReplicaOptions): Promise<Config> {
   checkOptions(options);
-  const path = typeof options.dataDir === 'string' ? options.dataDir : null;
-  const dataDir = path === null ? MEMORY_DIRECTORY : await realPath(path);
-  const localhost = await localhostAddress();
+  const simulated = simulator.currentProcess();
+  const { dataDir, io } = await storageOf(options.dataDir, simulated);
+  const localhost = simulated === null ? await localhostAddress() : '127.0.0.1';
   const members = membersOf(options.members, localhost);
   const names = members.map((member) => member.name);
   const name = options.name ?? (names.length === 1 ? names[0] : undefined);
@@ -98,13 +104,15 @@ export async function readConfig(options: StartReplicaOptions): Promise<Config> 
   const founding = foundingPlace(own.name, members);
   const known = new Names();
   known.learn(founding.members);
-  const disk = path === null ? memoryDisk() : systemDisk;
+  // Faults make a simulated member warn all the time.
+  const log = options.log ?? (simulated === null ? standardErrorLog(own.name) : silentLog);
   return {
     ...own,
     founding,
     mayJoin: join,
     replace,
-    hasTls: options.tls !== undefined,
+    hasTls: options.tls !== undefined && simulated === null,
+    simulated,
     dataDir,
     members,
     listen: listen === undefined ? own.address : addressOf('listen', listen, localhost),
@@ -116,10 +124,27 @@ export async function readConfig(options: StartReplicaOptions): Promise<Config> 
     },
     snapshotCount: options.snapshotCount ?? EMBED_DEFAULTS.snapshotCount,
     validate: options.validate ?? null,
-    io: { clock: systemClock, disk, network: systemNetwork, random: systemRandom },
+    io,
     names: known,
-    log: namedLog(adaptedLog(options.log ?? standardErrorLog(own.name)), known),
+    log: namedLog(adaptedLog(log), known),
   };
+}
+
+async function storageOf(
+  given: StartReplicaOptions['dataDir'],
+  simulated: SimulatedProcess | null,
+): Promise<Pick<Config, 'dataDir' | 'io'>> {
+  const real = {
+    clock: systemClock,
+    disk: systemDisk,
+    network: systemNetwork,
+    random: systemRandom,
+  };
+  const { clock, disk, network, random } = simulated?.io ?? real;
+  const io = { clock, disk, network, random };
+  if (typeof given !== 'string')
+    return { dataDir: MEMORY_DIRECTORY, io: { ...io, disk: memoryDisk() } };
+  return { dataDir: simulated === null ? await realPath(given) : posix.resolve('/', given), io };
 }
 
 /** @throws ReplicaError */

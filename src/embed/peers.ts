@@ -50,10 +50,10 @@ export function olderBuildText(name: string): string {
 /** @throws ConfigError for certificates that cannot be used. */
 export async function openNetwork(
   tls: ReplicaTls | undefined,
-  { log, io: { clock, network } }: Config,
+  { log, hasTls, io: { clock, network } }: Config,
   closers: Closers,
 ): Promise<Network> {
-  if (tls === undefined) return network;
+  if (tls === undefined || !hasTls) return network;
   const files = {
     certFile: absolutePath(tls.certFile),
     keyFile: absolutePath(tls.keyFile),

@@ -4,10 +4,12 @@ import os from 'node:os';
 import { KvError } from '../../api/index.ts';
 import { Clerk, type ClerkOptions } from '../../client/index.ts';
 import { ClerkCore } from '../../client/internal.ts';
+import { simulator } from '../../io/index.ts';
 import { together } from '../bugs/bug.ts';
 import { context, outside } from './context.ts';
 import type { Incarnation } from './incarnation.ts';
 import type { Call } from './journal.ts';
+import { hostOfReplicas } from './replicas.ts';
 import { clearedImmediates, fakeTimer, timerHook } from './timers.ts';
 
 type Restore = () => void;
@@ -169,5 +171,6 @@ function clerks(): Restore[] {
     route(Clerk, 'connect', (own, [options]: [ClerkOptions]) => own.connect(options)),
     route(ClerkCore.prototype, 'write', observed),
     route(ClerkCore.prototype, 'ask', observed),
+    route(simulator, 'currentProcess', hostOfReplicas),
   ];
 }

@@ -3,7 +3,7 @@ import { type Clock, type Io, silentLog } from '../../io/index.ts';
 import type { Process } from '../world/process.ts';
 import type { Stream } from '../world/streams.ts';
 import { context, outside } from './context.ts';
-import type { Call } from './journal.ts';
+import type { Call, Observed } from './journal.ts';
 import type { Machine } from './machine.ts';
 import type { Scene } from './scene.ts';
 
@@ -99,6 +99,12 @@ export class Incarnation {
     }
     journal.call(this.process.name, call);
     traps.spring(this);
+  }
+
+  /** It has begun a call of another kind. */
+  observe(call: Observed<unknown>): void {
+    this.#scene.journal.observe(this.process.name, call);
+    this.#scene.traps.spring(this);
   }
 
   usedRealIo(resource: string): void {

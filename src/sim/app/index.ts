@@ -8,7 +8,7 @@
  *   faults.ts                kills, pauses and isolates processes, mostly during a call
  *   journal.ts words.ts story.ts   the story of a failure
  *   context.ts globals.ts timers.ts   route time, randomness and `Clerk.connect`
- *   sockets.ts               TCP between processes
+ *   sockets.ts               TCP between processes      replicas.ts   `startReplica` in a process
  *
  * An `AsyncLocalStorage` (context.ts) holds the `Incarnation` to which the running code belongs.
  * Every event of a process runs in it, and promises carry it on. Code in a process gets its virtual

@@ -1,4 +1,4 @@
-import { type Answer, KvError, type Operation, type Query } from '../../api/index.ts';
+import type { Answer, KvError, Operation, Query } from '../../api/index.ts';
 import type { FaultRecord } from '../faults/faults.ts';
 import type { Harm } from '../faults/inject.ts';
 import type { FaultKind } from '../plan.ts';
@@ -32,6 +32,14 @@ export interface Call {
   readonly what: string;
   readonly request: Operation | Query;
   readonly answer: Promise<Answer | { readonly answer: Answer }>;
+}
+
+/** Any call that has just begun. Its texts are only made for a story. */
+export interface Observed<T> {
+  readonly isWrite: boolean;
+  readonly answer: Promise<T>;
+  text(): string;
+  answerText(given: T): string;
 }
 
 /** The facts of a run from which its story is told. */
@@ -71,11 +79,20 @@ export class Journal {
   }
 
   call(who: string, { what: method, request, answer }: Call): void {
+    this.observe(who, {
+      isWrite: 'type' in request,
+      answer,
+      text: () => requestText(method, request),
+      answerText: (given) => answerText('answer' in given ? (given.answer as Answer) : given),
+    });
+  }
+
+  observe<T>(who: string, call: Observed<T>): void {
     this.calls++;
     if (this.#recording === null) return;
     const world = this.#world;
-    const what = requestText(method, request);
-    const isWrite = 'type' in request;
+    const what = call.text();
+    const { isWrite, answer } = call;
     const note: CallNote = {
       atMs: world.nowMs,
       who,
@@ -88,14 +105,14 @@ export class Journal {
     const ended = this.#recording.call({ clerk: who, what, fromMs: note.atMs });
     answer.then(
       (given) => {
-        const what = answerText('answer' in given ? (given.answer as Answer) : given);
+        const what = call.answerText(given);
         note.end = { atMs: world.nowMs, what, failed: false };
         ended('acknowledged', world.nowMs);
       },
       (error: unknown) => {
-        const known = error instanceof KvError ? error : null;
-        note.end = { atMs: world.nowMs, what: known?.code ?? 'an error', failed: true };
-        ended(known?.outcome === 'notApplied' ? 'notApplied' : 'unknown', world.nowMs);
+        const known: Partial<KvError> = Object(error);
+        note.end = { atMs: world.nowMs, what: known.code ?? 'an error', failed: true };
+        ended(known.outcome === 'notApplied' ? 'notApplied' : 'unknown', world.nowMs);
       },
     );
   }

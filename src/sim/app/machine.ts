@@ -7,6 +7,7 @@ import { Device, openDevice } from '../world/sim-disk.ts';
 import { outside } from './context.ts';
 import { Incarnation } from './incarnation.ts';
 import { APP_LIMITS } from './limits.ts';
+import { isPassingReplicaError } from './replicas.ts';
 import type { Scene } from './scene.ts';
 import { errorText } from './words.ts';
 
@@ -35,7 +36,7 @@ export class Machine {
   /** Null until the program has returned. */
   result: { readonly value: unknown } | null = null;
   /** The error of the last incarnation that was restarted. */
-  lastError: KvError | null = null;
+  lastError: Error | null = null;
   readonly #scene: Scene;
   readonly #program: Program;
   readonly #isSupervised: boolean;
@@ -108,7 +109,8 @@ export class Machine {
     if (isAbort(error, own.abort.signal)) return this.#returned(own, undefined);
     this.kill();
     // A wrong argument is wrong after every restart.
-    if (this.#isSupervised && error instanceof KvError && error.code !== 'INVALID_ARGUMENT') {
+    const isOfStore = error instanceof KvError && error.code !== 'INVALID_ARGUMENT';
+    if (this.#isSupervised && (isOfStore || isPassingReplicaError(error))) {
       this.lastError = error;
       journal.note(name, `exits with ${error.code}, and is restarted`);
       return this.startAfter(APP_LIMITS.restartMs);

@@ -10,7 +10,7 @@ const FRAMES_MAX = 40;
 const FRAME = /^ +at (?:async )?(?:.*? \()?(.+):(\d+):\d+\)?$/;
 /** Frames of Node, of packages, and of this package where it is linked or built in place. */
 const FOREIGN =
-  /^node:|[\\/]node_modules[\\/]|[\\/](dist|src)[\\/](sim|client|recipes|io|lib)[\\/]/;
+  /^node:|[\\/]node_modules[\\/]|[\\/](dist|src)[\\/](sim|client|recipes|embed|io|lib)[\\/]/;
 
 export function seconds(ms: number): string {
   return `${(ms / 1_000).toFixed(1)} s`;

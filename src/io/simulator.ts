@@ -1,0 +1,29 @@
+import type { Clock } from './clock.ts';
+import type { Disk } from './disk.ts';
+import type { Network } from './network.ts';
+import type { Random } from './random.ts';
+
+/** A call that a simulator tells in its story, and at which it aims faults. */
+export interface WatchedCall {
+  readonly method: string;
+  /** Undefined for a read. */
+  readonly argument: unknown;
+  readonly answer: Promise<unknown>;
+}
+
+/** One process of a simulated application. */
+export interface SimulatedProcess {
+  readonly io: { clock: Clock; disk: Disk; network: Network; random: Random };
+  watch(call: WatchedCall): void;
+}
+
+/**
+ * Lets a public entry that takes no `Io` run unchanged in `quorate/sim`, without loading it. A
+ * running simulation replaces this function.
+ */
+export const simulator = {
+  /** The process to which the running code belongs; null in the real world. */
+  currentProcess(): SimulatedProcess | null {
+    return null;
+  },
+};
