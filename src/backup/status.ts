@@ -18,6 +18,8 @@ export interface LifeStatus {
   readonly bytes: number;
   /** Whether the newest base is encrypted. */
   readonly isEncrypted: boolean;
+  /** Bases that are not encrypted. Their logs are not either. */
+  readonly plainBases: number;
 }
 
 /**
@@ -34,7 +36,7 @@ export async function backupStatus(options: ArchiveOptions): Promise<LifeStatus[
 
 async function statusOf(life: Life): Promise<LifeStatus> {
   const periods: { from: Moment; to: Moment }[] = [];
-  const totals = { bases: 0, bytes: 0, isEncrypted: false };
+  const totals = { bases: 0, bytes: 0, isEncrypted: false, plainBases: 0 };
   let reached = 0;
   for (const listed of await life.bases()) {
     const base = await life.usable(listed);
@@ -42,6 +44,7 @@ async function statusOf(life: Life): Promise<LifeStatus> {
     totals.bases++;
     totals.bytes += base.storedBytes;
     totals.isEncrypted = base.recipientsHash !== null;
+    if (!totals.isEncrypted) totals.plainBases++;
     if (base.index <= reached) continue;
     const chain = await new Chain(life, base).takeAll();
     periods.push({ from: momentOf(base), to: momentOf(chain.point) });

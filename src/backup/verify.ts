@@ -22,6 +22,10 @@ export interface Verification {
   gaps: number;
   /** One line each. */
   problems: string[];
+  /** No restore from this time on meets a problem. Null if the newest writes do. */
+  intactSince: Date | null;
+  /** The latest time that a replay has reached. Null if no base could be loaded. */
+  until: Date | null;
 }
 
 /**
@@ -39,15 +43,26 @@ export async function verifyBackup(options: VerifyOptions): Promise<Verification
 
 async function verifyLife(life: Life, options: VerifyOptions): Promise<Verification> {
   const problems: string[] = [];
-  const report = { life: life.id, bases: 0, entries: 0, marks: 0, gaps: 0, problems };
+  const counts = { bases: 0, entries: 0, marks: 0, gaps: 0 };
+  const report: Verification = {
+    life: life.id,
+    ...counts,
+    problems,
+    intactSince: null,
+    until: null,
+  };
   const note = (thrown: unknown): null => {
     if (findingOf(thrown).code !== 'DAMAGED') throw thrown;
     problems.push(findingOf(thrown).message);
     return null;
   };
   const bases: WholeBase[] = [];
+  /** Index of the newest base whose manifest is damaged. */
+  let damagedIndex = 0;
   for (const listed of (await life.bases()).reverse()) {
+    const known = problems.length;
     const base = await life.whole(listed).catch(note);
+    if (problems.length > known) damagedIndex = Math.max(damagedIndex, listed.index);
     if (base === null) continue;
     bases.unshift(base);
     if (base.wallMs <= (options.since?.getTime() ?? 0)) break;
@@ -55,12 +70,15 @@ async function verifyLife(life: Life, options: VerifyOptions): Promise<Verificat
   if (bases.length === 0) problems.push(`${life.id}/base/ holds no complete base`);
   let reachedHash: string | null = null;
   for (const [at, base] of bases.entries()) {
+    const known = problems.length;
     const replay = await Replay.open(life.archive, base, options).catch(note);
     if (replay && reachedHash !== null && reachedHash !== replay.state.machine.stateHash()) {
       problems.push(`${base.folder} differs from the replay of the log before it`);
     }
     const stretch = replay && { life, base, replay, next: bases[at + 1] ?? null };
     reachedHash = stretch && (await verifyLog(stretch, report, options).catch(note));
+    if (problems.length > known || base.index < damagedIndex) report.intactSince = null;
+    else report.intactSince ??= new Date(base.wallMs);
   }
   return { ...report, problems: [...new Set(problems)] };
 }
@@ -95,6 +113,7 @@ async function verifyLog(
     report.bases++;
     report.entries += replay.state.appliedIndex - base.index;
     report.marks += player.marks;
+    report.until = new Date(player.point.wallMs);
     await replay.close();
   }
 }

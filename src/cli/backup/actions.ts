@@ -3,6 +3,7 @@ import {
   endBackups,
   type LifeStatus,
   runBackup,
+  type Verification,
   verifyBackup,
 } from '../../backup/index.ts';
 import { membersOptions } from '../admin/member-call.ts';
@@ -31,6 +32,8 @@ import { readKeys } from './key-files.ts';
 const KEEP_MS_MIN = 3_600_000;
 /** Time for the reader of a pipe to appear, or to take the last log lines. */
 const READER_MS = 5_000;
+/** The backup of an idle cluster stores its time more often than this. */
+const STALE_MS = 60_000;
 
 type Format = Pick<ClientFlags, 'writeOut'>;
 
@@ -79,15 +82,21 @@ export async function status(
   host: Host,
 ): Promise<void> {
   const found = await explained(host, () => backupStatus(archiveOptions(archive, flags, host)));
-  const lives = found.map(({ isEncrypted, ...rest }) => ({ ...rest, encrypted: isEncrypted }));
+  const lives = found.map(({ isEncrypted, plainBases, ...rest }) => ({
+    ...rest,
+    encrypted: isEncrypted,
+    plain_bases: plainBases,
+  }));
   await print(flags, host, { text: found.map(lifeText).join('\n'), value: { lives } });
   if (found.every(({ bases }) => bases === 0)) {
     throw new CliError(EXIT.failed, 'nothing can be restored from this archive');
   }
 }
 
-function lifeText({ life, periods, bases, bytes, isEncrypted }: LifeStatus): string {
-  const secrecy = isEncrypted ? 'encrypted' : 'not encrypted';
+function lifeText({ life, periods, bases, bytes, isEncrypted, plainBases }: LifeStatus): string {
+  const rest =
+    plainBases === 0 ? '' : `, except for ${counted(plainBases, 'older base')} and the log there`;
+  const secrecy = isEncrypted ? `encrypted${rest}` : 'not encrypted';
   const lines = periods.map(({ from, to }) => {
     const times = `${from.time.toISOString()} to ${to.time.toISOString()}`;
     return `  ${times}, revisions ${from.revision} to ${to.revision}\n`;
@@ -104,16 +113,35 @@ export async function verify(
 ): Promise<void> {
   const since = dateOf('--since', flags.since);
   const lives = await replaying(archive, flags, host, (how) => verifyBackup({ ...how, since }));
-  const lines = lives.flatMap(({ life, bases, marks, gaps, problems }) => [
+  const lines = lives.flatMap(({ life, bases, marks, gaps, problems, until }) => [
     `life ${life}: ${problems.length === 0 ? 'intact' : 'damaged'}; ${counted(bases, 'base')}, ` +
-      `${counted(marks, 'matching mark')}, ${counted(gaps, 'recorded gap')}\n`,
+      `${counted(marks, 'matching mark')}, ${counted(gaps, 'recorded gap')}` +
+      `${until === null ? '' : `, until ${until.toISOString()}`}\n`,
     ...problems.map((problem) => `  ${problem}\n`),
   ]);
-  await print(flags, host, { text: lines.join(''), value: { lives } });
-  const { length } = lives.flatMap(({ problems }) => problems);
-  if (length === 0) return;
-  const advice = 'to protect later writes, restart backup run with --new-base';
-  throw new CliError(EXIT.failed, `the archive has ${counted(length, 'problem')}; ${advice}`);
+  const shown = lives.map(({ intactSince, ...rest }) => ({ ...rest, intact_since: intactSince }));
+  await print(flags, host, { text: lines.join(''), value: { lives: shown } });
+  const failure = damageOf(lives) ?? stalenessOf(lives, since);
+  if (failure !== null) throw new CliError(EXIT.failed, failure);
+}
+
+function damageOf(lives: readonly Verification[]): string | null {
+  const damaged = lives.filter(({ problems }) => problems.length > 0);
+  if (damaged.length === 0) return null;
+  const { length } = damaged.flatMap(({ problems }) => problems);
+  const sinceMs = Math.max(...damaged.map(({ intactSince }) => intactSince?.getTime() ?? Infinity));
+  const advice = Number.isFinite(sinceMs)
+    ? `later times are intact, and --since ${new Date(sinceMs).toISOString()} verifies only those`
+    : 'to protect later writes, restart backup run with --new-base';
+  return `the archive has ${counted(length, 'problem')}; ${advice}`;
+}
+
+/** A regular check must not pass for ever after the backup has stopped. */
+function stalenessOf(lives: readonly Verification[], since: Date | undefined): string | null {
+  const endMs = Math.max(...lives.map(({ until }) => until?.getTime() ?? 0));
+  if (since === undefined || endMs >= Math.min(since.getTime(), Date.now() - STALE_MS)) return null;
+  const end = new Date(endMs).toISOString();
+  return `the archive ends at ${end}, before --since; check that backup run is running`;
 }
 
 export async function snapshot(

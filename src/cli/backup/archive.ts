@@ -20,8 +20,8 @@ import { readCredentials, readKeys } from './key-files.ts';
 
 /** Without a terminal, long work prints a line at this interval. */
 const PROGRESS_LINE_MS = 10_000;
-/** A state that is this much older than the wanted time is worth a note. */
-const NOTED_MS = 5_000;
+/** A running backup records a time every second. An older state may lack writes. */
+const NOTED_MS = 1_500;
 
 export type StateFlags = ReplayFlags & Pick<PastFlags, 'at' | 'rev' | 'revision'>;
 

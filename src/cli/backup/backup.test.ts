@@ -1,6 +1,8 @@
-import { readdirSync, writeFileSync } from 'node:fs';
-import { expect, test } from 'vitest';
-import { backUp, oneMember, scratch } from '../../backup/testing/rig.ts';
+import { readdirSync, truncateSync, writeFileSync } from 'node:fs';
+import { gzipSync } from 'node:zlib';
+import { generateIdentity, identityToRecipient } from 'age-encryption';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { backUp, oneMember, scratch, startBackup } from '../../backup/testing/rig.ts';
 import { quorateAt } from '../data/testing/cluster.ts';
 import { readCredentials, readKeys } from './key-files.ts';
 
@@ -27,6 +29,76 @@ test('a deleted prefix returns from the archive after compaction; other writes s
     'stays',
     'stays',
   ]);
+});
+
+test("undo takes another cluster's archive only with its life", async () => {
+  const [other, own] = [await oneMember(), await oneMember()];
+  const archive = scratch();
+  const { revision } = await other.clerk.put('k', 'other');
+  await backUp({ archive, endpoints: other.endpoints });
+  await own.clerk.put('k', 'own');
+  const line = `undo k --revision ${revision} --yes --from ${archive}`;
+  const { code, err } = await quorateAt(own.endpoints.join(), line);
+  expect([code, await own.clerk.get('k')]).toEqual([2, 'own']);
+  const { out } = await quorateAt(own.endpoints.join(), `${line} ${/--life \w+/.exec(err)?.[0]}`);
+  expect(out).toMatch(/Back to revision \d+ of the archive \(\d{4}-.*Z\): revert 1 key/);
+  expect(await own.clerk.get('k')).toBe('other');
+});
+
+test("verify's advice leads from a damaged log to a check that passes", async () => {
+  const { clerk, endpoints } = await oneMember();
+  const archive = scratch();
+  const verify = (flags = '') => quorateAt(endpoints.join(), `backup verify ${archive}${flags}`);
+  await backUp({ archive, endpoints });
+  await clerk.put('k', '1');
+  await backUp({ archive, endpoints });
+  const names = readdirSync(archive, { recursive: true, encoding: 'utf8' });
+  truncateSync(
+    `${archive}/${names
+      .filter((name) => name.includes('/log/'))
+      .sort()
+      .at(-1)}`,
+    9,
+  );
+  expect(await verify()).toMatchObject({ code: 1, err: expect.stringContaining('--new-base') });
+  await clerk.put('k', '2');
+  await backUp({ archive, endpoints, newBase: true });
+  const since = / --since \S+/.exec((await verify()).err)?.[0];
+  expect(await verify(since)).toMatchObject({ code: 0, out: expect.stringContaining('intact') });
+});
+
+test('verify --since fails for an archive that has ended before', async () => {
+  const { endpoints } = await oneMember();
+  const archive = scratch();
+  await backUp({ archive, endpoints });
+  const later = vi.spyOn(Date, 'now').mockReturnValue(Date.now() + 3_600_000);
+  onTestFinished(() => later.mockRestore());
+  const verify = (since: string) =>
+    quorateAt(endpoints.join(), `backup verify ${archive} --since ${since}`);
+  expect(await verify('10m')).toMatchObject({ code: 1, err: expect.stringContaining('ends at') });
+  expect(await verify('2h')).toMatchObject({ code: 0 });
+});
+
+test('status names the bases from before the encryption', async () => {
+  const { clerk, endpoints } = await oneMember();
+  const archive = scratch();
+  await backUp({ archive, endpoints });
+  await clerk.put('k', 'v');
+  const recipients = [await identityToRecipient(await generateIdentity())];
+  const backup = await startBackup({ archive, endpoints, recipients }, { segmentMs: 0 });
+  await backup.says('stored a base');
+  await backup.stop();
+  const { out } = await quorateAt(endpoints.join(), `backup status ${archive}`);
+  expect(out).toContain('encrypted, except for 1 older base');
+});
+
+test.each([
+  [() => saved(gzipSync('snapshot')), 'run gunzip'],
+  [scratch, 'quorate backup snapshot'],
+  [() => '-', 'save it to a file'],
+])('a snapshot in another form gets the next step (%#)', async (path, said) => {
+  const { code, err } = await quorateAt('127.0.0.1:1', `snapshot status ${path()}`);
+  expect([code, err]).toEqual([1, expect.stringContaining(said)]);
 });
 
 test('wrong input gets one line, and writes nothing', async () => {

@@ -86,6 +86,9 @@ async function exportTo(given: string, file: string, flags: ExportFlags, host: H
     const code = host.signal.aborted ? EXIT.interrupted : error.exitCode;
     throw new CliError(code, `${error.message} (the export is not complete)`, { cause: error });
   });
+  if (keys + skipped === 0 && isOutput && /\.(jsonl?|ya?ml|env)$/i.test(given)) {
+    host.err('note: the first argument is a prefix; for all keys, use quorate export "" FILE');
+  }
   if (skipped > 0) {
     const why = withTtl
       ? 'whose lease has ended'

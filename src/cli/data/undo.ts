@@ -43,6 +43,8 @@ interface UndoFlags extends PastFlags, ReplayFlags {
 /** The earlier state. */
 interface Origin {
   readonly revision: number;
+  /** Only for a state from an archive. */
+  readonly archived?: { readonly life: string; readonly time: Date };
   readonly keysOf: (store: UndoStore) => OldKeys;
 }
 
@@ -71,7 +73,7 @@ export function makeCommand(host: Host): Command {
       const { from, at, rev } = flags;
       if (from !== undefined && (at ?? rev ?? flags.revision) !== undefined) {
         const state = await (await import('../backup/archive.ts')).openState(from, flags, host);
-        const origin = { revision: state.revision, keysOf: () => state.keys };
+        const origin = { revision: state.revision, archived: state, keysOf: () => state.keys };
         return await undo(target, origin, flags, host).finally(state.close);
       }
       if (from === undefined && flags.life !== undefined) throw usageError('--life: needs --from');
@@ -94,6 +96,9 @@ function targetOf(key: string, rangeEnd: string | null, flags: UndoFlags): Targe
 
 async function undo(target: Target, origin: Origin, flags: UndoFlags, host: Host): Promise<void> {
   await read(flags, host, async (clerk, options) => {
+    if (origin.archived !== undefined && flags.life === undefined) {
+      expectLife(origin.archived.life, (await clerk.status(null, options)).life ?? null);
+    }
     const store = clerkStore(clerk, options);
     const deleteNew = flags.deleteNew === true;
     const request = { store, old: origin.keysOf(store), range: target.range, deleteNew };
@@ -125,12 +130,21 @@ async function undo(target: Target, origin: Origin, flags: UndoFlags, host: Host
   });
 }
 
-function summaryOf({ counts, transactions }: UndoPlan, { revision }: Origin): (string | false)[] {
+/** The archive of a test cluster is easily mistaken for that of production. */
+function expectLife(archived: string, running: string | null): void {
+  if (archived === running) return;
+  const said = 'the archive is of another cluster, or from before a restore (nothing was changed)';
+  throw usageError(`--from: ${said}; to use it anyway, add --life ${archived}`);
+}
+
+function summaryOf({ counts, transactions }: UndoPlan, origin: Origin): (string | false)[] {
+  const { revision, archived } = origin;
+  const time = archived === undefined ? '' : ` of the archive (${archived.time.toISOString()})`;
   const work = (['restore', 'revert', 'delete'] as const)
     .filter((action) => counts[action] > 0)
     .map((action) => `${action} ${counted(counts[action], 'key')}`);
   return [
-    `Back to revision ${revision}: ${work.join(', ') || 'nothing to change'}.`,
+    `Back to revision ${revision}${time}: ${work.join(', ') || 'nothing to change'}.`,
     counts.keep > 0 && `This keeps ${counted(counts.keep, 'newer key')}; see --delete-new.`,
     counts.skip > 0 && `This skips ${counted(counts.skip, 'key')} with a lease or a time to live.`,
     transactions > 1 &&

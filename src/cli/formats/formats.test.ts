@@ -168,6 +168,7 @@ test.each<[FormatName, string, string | Buffer]>([
   ['yaml', 'no-break space', 'a:\n  b:\u00a01'],
   ['yaml', 'no-break space', 'a: 1\nb:\u00a01\nc: 1'],
   ['yaml', 'tag', '\na: !secret b'],
+  ['yaml', 'begins with #', '\ncolour:  #fff'],
   ['yaml', 'anchor without', '\npassword: &x7'],
   ['yaml', 'alias', 'a: &a\n  b: *a'],
   ['yaml', 'begins with {', '\na: {{ name }}'],

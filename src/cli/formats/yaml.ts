@@ -51,7 +51,7 @@ function parseYaml(text: string): Tree | null {
     const options = { schema: 'failsafe', uniqueKeys: false, prettyErrors: false };
     const { contents, errors } = parseDocument(text, options);
     const [first] = errors;
-    if (first === undefined) return contents && new Reading(lineAt).treeOf(contents, 0);
+    if (first === undefined) return contents && new Reading(text, lineAt).treeOf(contents, 0);
     const line = lineAt(first.pos[0]);
     if (first.code === 'RESOURCE_EXHAUSTION') throw tooDeep(line);
     if (first.code === 'MULTIPLE_DOCS') throw new Fault(line, 'begins a second document; keep one');
@@ -66,12 +66,14 @@ function parseYaml(text: string): Tree | null {
 }
 
 class Reading {
+  readonly #text: string;
   readonly #lineAt: (offset: number) => number;
   /** Only finished nodes, so an alias cannot make a cycle. */
   readonly #anchors = new Map<string, Tree>();
   #merged = 0;
 
-  constructor(lineAt: (offset: number) => number) {
+  constructor(text: string, lineAt: (offset: number) => number) {
+    this.#text = text;
     this.#lineAt = lineAt;
   }
 
@@ -99,6 +101,12 @@ class Reading {
       }
       if (isPlain && text === '' && node.anchor !== undefined) {
         throw new Fault(line, 'has an anchor without a value; quote text that begins with &');
+      }
+      if (isPlain && text === '' && /^#[^\s#]/.test(this.#text.slice(node.range[0]))) {
+        throw new Fault(
+          line,
+          'has a comment where its value belongs; quote text that begins with #',
+        );
       }
       tree = { type: isPlain && JSON_LITERAL.test(text) ? 'literal' : 'text', text };
     } else if (isSeq(node)) {

@@ -1,6 +1,6 @@
 import { open } from 'node:fs/promises';
 import { StateCensus } from '../../kv/index.ts';
-import { asError, recognizeCopies } from '../../lib/index.ts';
+import { asError, hex, recognizeCopies } from '../../lib/index.ts';
 import { SnapshotParser } from '../../store/index.ts';
 import { decodeSnapshotMeta, isStateOf, type KvSnapshotMeta } from '../state/snapshot-meta.ts';
 
@@ -8,6 +8,13 @@ import { decodeSnapshotMeta, isStateOf, type KvSnapshotMeta } from '../state/sna
 const SHA256_BYTES = 32;
 /** Bytes of a file that are read at a time. */
 const READ_BYTES = 512 * 1024;
+/** The first bytes of compressed files, and the programs that unpack them. */
+const UNPACKERS = [
+  ['1f8b08', 'gunzip'],
+  ['28b52ffd', 'unzstd'],
+  ['fd377a58', 'unxz'],
+  ['425a68', 'bunzip2'],
+] as const;
 
 /** A snapshot is incomplete, damaged or unreadable. The message is one line. */
 export class SnapshotError extends Error {
@@ -110,7 +117,7 @@ export async function* readChunks(
   path: string,
   { onProgress, signal }: SnapshotFileOptions,
 ): AsyncGenerator<Uint8Array, void, undefined> {
-  const failed = (cause: unknown): SnapshotError => inFileError(path, cause);
+  const failed = (cause: unknown): SnapshotError => explainedError(path, cause);
   const file = await open(path, 'r').catch((cause: unknown) => {
     throw failed(cause);
   });
@@ -123,6 +130,7 @@ export async function* readChunks(
         throw failed(cause);
       });
       if (bytesRead === 0) return;
+      if (bytes === 0) expectUncompressed(path, buffer);
       bytes += bytesRead;
       yield buffer.subarray(0, bytesRead);
       onProgress?.(bytes, size);
@@ -130,6 +138,25 @@ export async function* readChunks(
   } finally {
     await file.close();
   }
+}
+
+function explainedError(path: string, cause: unknown): SnapshotError {
+  const { code } = Object(cause);
+  if (code === 'EISDIR') {
+    const advice = 'for an archive, make a file first: quorate backup snapshot ARCHIVE FILE';
+    return new SnapshotError(`${path}: is a directory; ${advice}`, { cause });
+  }
+  if (code === 'ENOENT' && path === '-') {
+    return new SnapshotError('-: a snapshot is read twice, so save it to a file first', { cause });
+  }
+  return inFileError(path, cause);
+}
+
+function expectUncompressed(path: string, start: Uint8Array): void {
+  const magic = hex(start.subarray(0, 4));
+  const tool = UNPACKERS.find(([prefix]) => magic.startsWith(prefix))?.[1];
+  if (tool !== undefined)
+    throw new SnapshotError(`${path}: is compressed; run ${tool} on it first`);
 }
 
 /** Runs a reader of the file. @throws SnapshotError, whose message begins with the path. */
