@@ -1,7 +1,8 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { findFreePorts } from '../src/cli/cluster/index.ts';
 import { MemberRemovedError, ReplicaError, type RunningReplica } from '../src/embed/index.ts';
 import { cluster, itemsOf, type List } from '../src/embed/testing/cluster.ts';
+import { Authority } from '../src/io/testing/authority.ts';
 
 const PATIENT = { timeout: 60_000 };
 type Replica = RunningReplica<List>;
@@ -111,8 +112,11 @@ test('three members grow to five and replace one under load, and every command r
   }
 });
 
-test('a sole member grows, and members remove others and themselves', async () => {
-  const { start, at, wipe } = await founded(['a']);
+test('over TLS, a sole member grows, and members remove others and themselves', async () => {
+  const authority = new Authority();
+  onTestFinished(() => authority.remove());
+  const tls = { ...authority.issue(), trustedCaFile: authority.caFile };
+  const { start, at } = await founded(['a'], { tls });
   await expect(at('a').removeMember('a')).rejects.toThrow('a stays: it is the last voter');
   await start('b', { join: true });
   await start('c', { join: true });
@@ -125,11 +129,20 @@ test('a sole member grows, and members remove others and themselves', async () =
   await at('b').removeMember('c');
   expect(await at('c').stopped).toBeInstanceOf(MemberRemovedError);
   expect([await votersOf(at('b')), await at('b').execute('next')]).toEqual(['b', 2]);
+});
 
-  // The first founder knows no other member, so it begins anew. That must not harm the cluster.
+test('a sole founder that has lost its directory does not pass for the old voter', async () => {
+  const { start, at, wipe, only, lines } = await founded(['a']);
+  await Promise.all([start('b', { join: true }), start('c', { join: true })]);
+  await at('a').close();
   wipe('a');
   expect(await itemsOf(await start('a'))).toEqual([]);
-  expect(await itemsOf(at('b'))).toEqual(['first', 'next']);
+  await expect.poll(() => lines.join(), PATIENT).toContain('another life of this cluster');
+  expect(await at('b').execute('next')).toBe(2);
+  await at('a').close();
+  wipe('a');
+  const again = await start('a', { members: only('a', 'b'), join: true });
+  expect([await itemsOf(again), await votersOf(again)]).toEqual([['first', 'next'], 'a b c']);
 });
 
 test('a founder that the leader never saw blocks a change until it is replaced', async () => {

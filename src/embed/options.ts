@@ -57,7 +57,7 @@ const CHECK_OPTIONS: OptionNames<CheckMachineOptions> = { onApplyError: true };
 const CALL_OPTIONS: OptionNames<ReplicaCallOptions> = { timeoutMs: true, signal: true };
 
 const NAME = /^[\w.:-]{1,128}$/;
-const MEMORY_DIRECTORY = '/memory';
+export const MEMORY_DIRECTORY = '/memory';
 
 /** Checked options. */
 export interface Config extends Listed {

@@ -14,7 +14,7 @@ import {
   type Transport,
   type TransportHandlers,
 } from '../transport/index.ts';
-import { type Config, refusal } from './options.ts';
+import { type Config, MEMORY_DIRECTORY, refusal } from './options.ts';
 import { type MemberList, type Place, peerOf } from './place.ts';
 import { decodeListAnswer } from './questions.ts';
 import type { ReplicaTls } from './types.ts';
@@ -143,7 +143,8 @@ export async function askFloorTerm(
           .map((each) => each.name)
           .sort();
         const needed = isOld ? 'all other members, with their data' : 'a majority of the members';
-        log.warn(`${directory} is empty, so the start waits for ${needed}`, { silent });
+        const empty = directory === MEMORY_DIRECTORY ? 'this member' : directory;
+        log.warn(`${empty} is empty, so the start waits for ${needed}`, { silent });
       }
       return emptyStartOf(heard, { membersMax, isLate: elapsedMs >= timing.electionTimeoutMs / 2 });
     },
