@@ -106,8 +106,8 @@ test('a member in memory takes its own place after each kill', TIMEOUT, async ()
 });
 
 test('a machine that restores wrongly fails, and the story names the calls', TIMEOUT, async () => {
-  const forgetful = member({}, () => listWith({ restore() {} }));
-  const failed = run({ a: forgetful, b: forgetful, c: forgetful }, 'abc', { seeds: 20 });
+  const forgetful = member({ members: { a: FOUNDERS.a } }, () => listWith({ restore() {} }));
+  const failed = run({ a: forgetful }, 'a', { seeds: 20, faults: ['kill'] });
   await expect(failed).rejects.toThrow(/is killed.*QUORATE_SEED=/s);
-  await expect(failed).rejects.toThrow(/execute '[abc]\.\d+\.\d+'/);
+  await expect(failed).rejects.toThrow(/execute 'a\.\d+\.\d+'/);
 });
