@@ -2,14 +2,14 @@ import { configDefaults, defineConfig } from 'vitest/config';
 import { SEEDED } from './test/seeded.ts';
 
 const DATA = 'src/{kv,kv/access,wal,store,checker}/*.test.ts';
-const LONG = ['src/sim/{,world/,oracles/}*.test.ts', 'test/**/*.test.ts'] as const;
+const LONG = ['src/sim/{,app/,world/,oracles/}*.test.ts', 'test/**/*.test.ts'] as const;
 
 /**
  * Many real processes, or long simulations. `npm test` leaves them out to stay short. They run
  * when their file or folder is named, in CI, and with `npm run test:all`.
  */
 const WIDE = [
-  'test/{access,conformance,crash,disk-faults,examples,lab,members,operator,recipes}/*.test.ts',
+  'test/{access,conformance,crash,disk-faults,examples,lab,members,operator,recipes,sim}/*.test.ts',
   'test/{divergence,expiry,login,quota,raised-limits,replica,replica-members,tls,tokens}.test.ts',
   'test/operating/{access,commands}.test.ts',
   'test/kill/{lossy*,power-cut}.test.ts',

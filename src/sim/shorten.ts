@@ -58,6 +58,6 @@ export async function shorten(
 }
 
 /** Identifies a failure for comparing runs: the broken promise, or else the error text. */
-function promiseOf(failure: Error | null): string | null {
+export function promiseOf(failure: Error | null): string | null {
   return failure instanceof Violation ? failure.promise : (failure?.message ?? null);
 }

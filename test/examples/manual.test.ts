@@ -11,7 +11,7 @@ import { fetchMembers } from '../../src/client/index.ts';
 import * as recipes from '../../src/recipes/index.ts';
 import { startServer } from '../../src/server/index.ts';
 import { install } from './install.ts';
-import { blocksOf, readmeQueue } from './pages.ts';
+import { blocksOf, readmeQueue, readmeSimulation } from './pages.ts';
 
 /* Runs the programs of the manual, as they stand on its pages. */
 
@@ -120,9 +120,10 @@ test('the counter of EMBEDDING.md runs, and a closed replica lets its process en
   expect(await Promise.all(all.map(({ kill }) => kill('SIGINT')))).toEqual([0, 0, 0]);
 });
 
-test('the tests of TESTING.md pass', async () => {
-  const programs = blocksOf('docs/manual/TESTING.md', 'js');
-  expect(programs).toHaveLength(3);
+test('the tests of TESTING.md and of the README pass', async () => {
+  const programs = [...blocksOf('docs/manual/TESTING.md', 'js'), readmeSimulation()];
+  expect(programs).toHaveLength(4);
+  expect(readmeSimulation().trimEnd().split('\n').length).toBeLessThanOrEqual(15);
   for (const program of programs) {
     const { lines, code } = await install(program)([]);
     expect(await code, lines.join('\n')).toBe(0);

@@ -31,3 +31,8 @@ export function readmeQueue(endpoints: string): string {
   const program = blocksOf('README.md', 'js').find((block) => block.includes('payments.work'));
   return (program ?? '').replace(/'127\.0\.0\.1:2379.*?'/, `'${endpoints}'`);
 }
+
+/** The simulated test of the README. */
+export function readmeSimulation(): string {
+  return blocksOf('README.md', 'js').find((block) => block.includes('quorate/sim')) ?? '';
+}

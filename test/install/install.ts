@@ -14,7 +14,7 @@ import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { readmeQueue } from '../examples/pages.ts';
+import { readmeQueue, readmeSimulation } from '../examples/pages.ts';
 import { RELEASES } from '../released/releases.ts';
 
 /*
@@ -88,6 +88,18 @@ describe('the packed package, installed on', () => {
     const place = await placeFor(version, 'packed');
     await install(tarball, place);
     await expectToWork(place);
+  });
+
+  test('Node 20 and 24, simulates alike under node:test and vitest', async () => {
+    const hashes: string[] = [];
+    for (const version of ['20.19', '24']) {
+      const place = await placeFor(version, 'simulated');
+      // The packages of the folder above serve both.
+      if (hashes.length === 0) await install(tarball, { ...place, cwd: dirname(place.cwd) });
+      hashes.push(...(await simulatedHashes(place)));
+    }
+    expect(hashes).toEqual(Array(4).fill(expect.stringMatching(/^[\da-f]{8}$/)));
+    expect(new Set(hashes).size).toBe(1);
   });
 
   describe('any Node,', () => {
@@ -216,6 +228,20 @@ async function expectToWork(place: Place): Promise<void> {
   copyFileSync(PROGRAM, join(place.cwd, 'program.mjs'));
   expect(await run('node', ['program.mjs'], place)).toBe('done\n');
   expect(await runLocalCluster(place)).toContain('stopped; the data stays in');
+}
+
+/** Runs the README's simulated test under both runners, and returns their trace hashes. */
+async function simulatedHashes(place: Place): Promise<string[]> {
+  const printed = "}).then(({ traceHash }) => console.log('trace', traceHash)));";
+  const program = readmeSimulation().replace(/\}\)\);\n$/, printed);
+  writeFileSync(join(place.cwd, 'node.mjs'), program);
+  writeFileSync(join(place.cwd, 'sim.test.mjs'), program.replace("'node:test'", "'vitest'"));
+  const vitest = join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');
+  const outputs = [
+    await run('node', ['--test', 'node.mjs'], place),
+    await run('node', [vitest, 'run', `--testTimeout=${COMMAND_MS_MAX}`, '--silent=false'], place),
+  ];
+  return outputs.map((output) => /trace (\w+)/.exec(output)?.[1] ?? output);
 }
 
 /** Runs `npx quorate local`, uses it as its first lines say, stops it, and returns its output. */

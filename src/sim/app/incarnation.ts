@@ -78,7 +78,7 @@ export class Incarnation {
 
   /** Reports an error that nothing has caught. */
   throw(error: unknown): void {
-    if (this.process.alive) outside(() => this.#onError(error));
+    outside(() => this.#onError(error));
   }
 
   /** Connects to the virtual cluster, which has no TLS and no users. */

@@ -3,6 +3,7 @@
  * docs/manual/TESTING.md.
  *
  *   simulate.ts options.ts   many seeds          run.ts plan.ts   one seed, and what it draws
+ *   calm.ts                  the same world without faults, whose clock a test can move
  *   scene.ts                 the cluster and the machines of one run
  *   machine.ts               a supervised program      incarnation.ts   one start of it
  *   faults.ts                kills, pauses and isolates processes, mostly during a call
@@ -14,6 +15,7 @@
  * Every event of a process runs in it, and promises carry it on. Code in a process gets its virtual
  * `Clock`, `Network`, `Disk` and `Random` from `currentIo()`. The disk survives a kill.
  */
+export { withVirtualCluster } from './calm.ts';
 export { currentIo } from './current.ts';
 export { SimulationError } from './error.ts';
 export { simulate } from './simulate.ts';
@@ -24,4 +26,6 @@ export type {
   SetupContext,
   SimulateOptions,
   SimulateResult,
+  VirtualClock,
+  VirtualCluster,
 } from './types.ts';

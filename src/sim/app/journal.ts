@@ -4,7 +4,7 @@ import type { Harm } from '../faults/inject.ts';
 import type { FaultKind } from '../plan.ts';
 import type { Recording } from '../recording.ts';
 import type { World } from '../world/world.ts';
-import { answerText, callerText, requestText } from './words.ts';
+import { answerText, callerText, plainKeyOf, requestText } from './words.ts';
 
 /** Something that happened to a process or to the cluster. */
 export interface Note {
@@ -21,6 +21,8 @@ export interface CallNote {
   readonly who: string;
   readonly what: string;
   readonly isWrite: boolean;
+  /** The key of a plain `get` or `put`; else null. */
+  readonly key: string | null;
   /** The application's file and line; null if the stack does not show them. */
   readonly caller: string | null;
   /** Null while it is pending. */
@@ -39,6 +41,7 @@ export interface Observed<T> {
   readonly isWrite: boolean;
   readonly answer: Promise<T>;
   text(): string;
+  key?(): string | null;
   answerText(given: T): string;
 }
 
@@ -83,6 +86,7 @@ export class Journal {
       isWrite: 'type' in request,
       answer,
       text: () => requestText(method, request),
+      key: () => plainKeyOf(method, request),
       answerText: (given) => answerText('answer' in given ? (given.answer as Answer) : given),
     });
   }
@@ -98,6 +102,7 @@ export class Journal {
       who,
       what,
       isWrite,
+      key: call.key?.() ?? null,
       caller: callerText(),
       end: null,
     };

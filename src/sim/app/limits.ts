@@ -17,11 +17,16 @@ export const APP_LIMITS = {
   /** The real event loop gets a turn this often, so a test runner's timeout can fire. */
   sliceMs: 1_000,
   /** Events that the search for the needed faults may spend. A count keeps it repeatable. */
-  shorteningEventsMax: 400_000,
+  shorteningEventsMax: 150_000,
   /** Lines of a failure's story. */
   storyLinesMax: 24,
   /** Characters of a key or value in a story. */
   shownCharactersMax: 40,
   /** Longest step of a test's clock: 100 years. */
   advanceMsMax: 36_500 * 24 * 60 * 60_000,
+  /** The member of a test sleeps at most so long at once. */
+  skipMsMax: 30 * 24 * 60 * 60_000,
+  /** Real time that a test may wait with nothing virtual pending, and the same after real I/O. */
+  idleWaitMs: 1_000,
+  realIoWaitMs: 60_000,
 } as const;

@@ -107,10 +107,13 @@ export class Machine {
     const { journal, stage } = this.#scene;
     const { name } = own.process;
     if (isAbort(error, own.abort.signal)) return this.#returned(own, undefined);
-    this.kill();
     // A wrong argument is wrong after every restart.
     const isOfStore = error instanceof KvError && error.code !== 'INVALID_ARGUMENT';
-    if (this.#isSupervised && (isOfStore || isPassingReplicaError(error))) {
+    const mayPass = isOfStore || isPassingReplicaError(error);
+    // Node reports an unhandled rejection late, perhaps after the end of its process.
+    if (own === this.current) this.kill();
+    else if (mayPass) return;
+    if (this.#isSupervised && mayPass) {
       this.lastError = error;
       journal.note(name, `exits with ${error.code}, and is restarted`);
       return this.startAfter(APP_LIMITS.restartMs);

@@ -1,5 +1,6 @@
 import { DRIFT_MIN, drawPlan, type FaultKind, type Plan, type PlanChanges } from '../plan.ts';
 import { Stream } from '../world/streams.ts';
+import { APP_LIMITS } from './limits.ts';
 import type { Fault } from './types.ts';
 
 /** The simulator's faults in each class. Disk losses and member changes concern no application. */
@@ -13,11 +14,22 @@ export const KINDS_OF: Readonly<Record<Fault, readonly FaultKind[]>> = {
 
 /** Few heartbeats and slow links keep a run cheap, because less happens in a virtual second. */
 const TIMING = { tickMs: 125, heartbeatMs: 250, electionTimeoutMs: 1_000, requestTimeoutMs: 5_000 };
+/** Mean gaps of special kinds. Long pauses find the most mistakes; outages only stop all work. */
+const GAPS_MS: Partial<Record<FaultKind, readonly number[]>> = {
+  oversleep: [200, 500, 2_000],
+  noLeader: [30_000],
+  powerCutOfAll: [30_000],
+};
+
+/** Share of the seeds whose cluster has three members. */
+const THREE_MEMBERS = 0.25;
 
 /** Draws the run of an application: the store's own plan, without its actors. */
 export function drawAppPlan(seed: number, faults: readonly Fault[], changes: PlanChanges): Plan {
   const stream = new Stream(seed, 'plan application');
-  const drawn = drawPlan(seed, { members: 3, access: false, ...changes });
+  // To a process, a restart looks much like a failover, and one member costs a third.
+  const members = stream.chance(THREE_MEMBERS) ? 3 : 1;
+  const drawn = drawPlan(seed, { members, access: false, ...changes });
   const calm = drawPlan(seed, { quiet: true });
   const { clients } = faults.includes('network') ? drawn : calm;
   const { peers } = faults.includes('cluster') ? drawn : calm;
@@ -28,23 +40,37 @@ export function drawAppPlan(seed: number, faults: readonly Fault[], changes: Pla
     peers: { ...peers, loss: Math.min(peers.loss, 0.01), late: 0 },
     clients: { ...clients, latencyMs: stream.between(2, 20) },
     streamLimits: null,
-    segmentBytes: 4 * 1024 * 1024,
+    // The largest command must fit.
+    segmentBytes: 1_664 * 1024,
     compaction: { entriesMax: 10_000, bytesMax: 64 * 1024 * 1024 },
     faults: Object.entries(KINDS_OF).flatMap(([fault, kinds]) =>
       kinds.flatMap((kind) => {
         const isOfCluster = fault === 'cluster';
-        const isOn = stream.chance(kind === 'oversleep' ? 0.8 : isOfCluster ? 0.25 : 0.6);
+        const isOn = stream.chance(kind === 'oversleep' ? 0.8 : isOfCluster ? 0.2 : 0.5);
         // Short gaps reach programs that end within a second.
-        const meanMs = stream.pick(isOfCluster ? [8_000, 30_000] : [700, 3_000, 8_000]);
+        const meanMs = stream.pick(
+          GAPS_MS[kind] ?? (isOfCluster ? [10_000, 30_000] : [700, 3_000, 8_000]),
+        );
         const plan = { kind, meanMs, durationMs: stream.pick([500, 2_000, 6_000]) };
-        const isTooOften = kind === 'noLeader' || kind === 'powerCutOfAll';
-        if (!isOn || !faults.includes(fault as Fault)) return [];
-        return isTooOften ? { ...plan, meanMs: 30_000 } : plan;
+        return isOn && faults.includes(fault as Fault) ? plan : [];
       }),
     ),
     clerks: [],
     etcdClients: [],
     watchers: [],
     holders: [],
+  };
+}
+
+/** One fast member. It takes a gap below half its election timeout for time that has passed. */
+export function calmPlan(): Plan {
+  const plan = drawAppPlan(1, [], { members: 1, quiet: true });
+  const tickMs = APP_LIMITS.skipMsMax;
+  return {
+    ...plan,
+    timing: { ...TIMING, tickMs, heartbeatMs: tickMs, electionTimeoutMs: 10 * tickMs },
+    skewMax: 0,
+    clients: { ...plan.clients, latencyMs: 0.1, jitterMs: 0.01 },
+    disk: { baseMs: 0.1, jitterMs: 0.01 },
   };
 }

@@ -11,6 +11,12 @@ import { Sockets } from './sockets.ts';
 
 const FIRST_PID = 1_000;
 
+/** The full oracles judge only the store, and would take most of a run's time. */
+class IdleOracle extends LifeOracle {
+  override readonly observes = false;
+  override observe(): void {}
+}
+
 /** A virtual cluster and the machines of an application, for one run. */
 export class Scene {
   readonly stage: Stage;
@@ -23,9 +29,8 @@ export class Scene {
 
   /** With a recording, the journal describes every call. That changes no event. */
   constructor(plan: Plan, recording: Recording | null) {
-    // The full oracles judge the store, and would take most of a run's time.
-    const oracleOf = (...given: ConstructorParameters<typeof LifeOracle>) =>
-      new LifeOracle(...given);
+    const oracleOf = (...given: ConstructorParameters<typeof IdleOracle>) =>
+      new IdleOracle(...given);
     this.stage = setStage(plan, { trace: null, planted: {}, recording, oracleOf });
     this.journal = new Journal(this.stage.world, recording);
     this.sockets = new Sockets(this.stage);

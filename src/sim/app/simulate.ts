@@ -28,7 +28,7 @@ export async function simulate<S = undefined>(
       totals.seeds++;
       totals.faults += run.journal.faults.length;
       totals.calls += run.calls;
-      totals.virtualMs += run.virtualMs;
+      totals.virtualMs += Math.round(run.virtualMs);
       hash = crc32(run.traceHash, hash);
     }
     return { ...totals, traceHash: hash.toString(16).padStart(8, '0') };

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { runPage } from '../page/page.ts';
 import { Recording } from '../recording.ts';
-import { shorten } from '../shorten.ts';
+import { promiseOf, type Shortened, shorten } from '../shorten.ts';
 import { SimulationError } from './error.ts';
 import type { CallNote, Journal } from './journal.ts';
 import { APP_LIMITS } from './limits.ts';
@@ -25,14 +25,15 @@ const SHARED_STATE =
 export async function explainFailure(app: Application, failed: AppRun): Promise<SimulationError> {
   const { seed } = failed;
   let events = 0;
-  const rerun: Parameters<typeof shorten>[3] = async (_, changes) => {
+  const rerun = async (_: number, changes: Shortened['changes'] = {}): Promise<AppRun> => {
     const run = await runApp(app, seed, changes);
     events += run.events;
     return run;
   };
   const isRepeatable = isSame(await runApp(app, seed), failed);
   const isOver = (): boolean => !isRepeatable || events > APP_LIMITS.shorteningEventsMax;
-  const { changes } = await shorten(failed, {}, isOver, rerun);
+  const simplest = isRepeatable ? await withOneKind(failed, (only) => rerun(seed, only)) : null;
+  const { changes } = await shorten(simplest?.result ?? failed, simplest?.changes, isOver, rerun);
   const recording = new Recording();
   const recorded = await runApp(app, seed, { ...changes, recording });
   const isShown = isRepeatable && recorded.failure !== null;
@@ -57,6 +58,20 @@ export async function explainFailure(app: Application, failed: AppRun): Promise<
     timeline,
     ...(cause !== undefined && { cause }),
   });
+}
+
+/** Most failures need one kind of fault. Dropping the others at once saves many runs. */
+async function withOneKind(
+  failed: AppRun,
+  rerun: (changes: Shortened['changes']) => Promise<AppRun>,
+): Promise<Shortened | null> {
+  for (const kind of new Set(failed.faults.map(({ kind }) => kind))) {
+    const only = failed.faults.filter((fault) => fault.kind === kind).map(({ id }) => id);
+    const changes = { only, quiet: true };
+    const result = await rerun(changes);
+    if (promiseOf(result.failure) === promiseOf(failed.failure)) return { changes, result };
+  }
+  return null;
 }
 
 export function isSame(one: AppRun, other: AppRun): boolean {
@@ -93,7 +108,7 @@ function faultsLine({ journal, plan }: AppRun, failed: AppRun): string {
 
 /** The faults, the calls that they met, the calls that failed, and the last calls. */
 function storyOf({ notes, callNotes }: Journal): string[] {
-  const told = new Set<CallNote>();
+  const told = new Set<CallNote>(overwriteIn(callNotes));
   for (const { who, atMs, untilMs } of notes) {
     const own = callNotes.filter((call) => call.who === who);
     const met = own.filter((call) => call.atMs <= atMs && (call.end?.atMs ?? atMs) >= atMs);
@@ -118,6 +133,22 @@ function storyOf({ notes, callNotes }: Journal): string[] {
   const half = APP_LIMITS.storyLinesMax / 2;
   if (lines.length <= 2 * half + 1) return lines;
   return lines.toSpliced(half, lines.length - 2 * half, `  … ${lines.length - 2 * half} more`);
+}
+
+/** The first plain put that overwrote a change which its process had not read. */
+function overwriteIn(calls: readonly CallNote[]): CallNote[] {
+  const reads = new Map<string, CallNote>();
+  const writes = new Map<string, CallNote>();
+  for (const call of calls) {
+    const { who, key, isWrite, end } = call;
+    if (key === null || end === null || end.failed) continue;
+    const [read, other] = [reads.get(`${who} ${key}`), writes.get(key)];
+    if (!isWrite) reads.set(`${who} ${key}`, call);
+    else if (read && other && other.who !== who && other.atMs > read.atMs)
+      return [read, other, call];
+    else writes.set(key, call);
+  }
+  return [];
 }
 
 function isData({ isWrite, what }: CallNote): boolean {

@@ -13,7 +13,7 @@ type Callback = (...given: unknown[]) => void;
 /** Fields of Node's timers. `fakeTimer` checks that they exist. */
 interface Timeout extends NodeJS.Timeout {
   _idleTimeout: number;
-  _onTimeout: Callback | null;
+  readonly _onTimeout: Callback | null | undefined;
   readonly _timerArgs: unknown[] | undefined;
   readonly _repeat: number | null;
 }
@@ -29,6 +29,7 @@ const PARKED_MS = 2 ** 31 - 1;
 const IMMEDIATE_MS = 0.1;
 /** Resources whose callbacks come from the real world. */
 const REAL_IO = /^(FS|FILE|TCP|UDP|PIPECONNECT|GETADDR|QUERY|PROCESS|WORKER|ZLIB)|[A-Z\d]REQUEST$/;
+const NATIVE = /\[native code\]/;
 
 const { clearTimeout, clearImmediate } = globalThis;
 
@@ -55,15 +56,15 @@ function takeTimeout(own: Incarnation, timeout: Timeout): void {
   const scope = new AsyncResource('QuorateTimer');
   const clear = (): void => clearTimeout(timeout);
   const fire = (): void => {
-    const callback = timeout._onTimeout;
+    const { _onTimeout: callback = null, _timerArgs: given } = timeout;
     if (callback !== null && timeout._repeat !== null) timer = arm();
     else {
       own.cleanups.delete(clear);
       clear();
       // As in Node, `refresh` can start a timer that has fired, but not one that was cleared.
-      timeout._onTimeout = callback;
+      Object.assign(timeout, { _onTimeout: callback, _timerArgs: given });
     }
-    if (callback !== null) scope.runInAsyncScope(callback, timeout, ...(timeout._timerArgs ?? []));
+    if (callback !== null) scope.runInAsyncScope(callback, timeout, ...(given ?? []));
   };
   const arm = () => {
     own.cleanups.add(clear);
@@ -78,7 +79,7 @@ function takeTimeout(own: Incarnation, timeout: Timeout): void {
 }
 
 function takeImmediate(own: Incarnation, immediate: Immediate): void {
-  const callback = immediate._onImmediate;
+  const { _onImmediate: callback, _argv: given } = immediate;
   const scope = new AsyncResource('QuorateTimer');
   let hadRealTurn = false;
   immediate._onImmediate = () => {
@@ -88,7 +89,7 @@ function takeImmediate(own: Incarnation, immediate: Immediate): void {
     const isCleared = hadRealTurn ? clearedImmediates.has(immediate) : !immediate._onImmediate;
     clearImmediate(immediate as NodeJS.Immediate);
     if (isCleared || callback === null) return;
-    scope.runInAsyncScope(callback, immediate, ...(immediate._argv ?? []));
+    scope.runInAsyncScope(callback, immediate, ...(given ?? []));
   });
 }
 
@@ -118,7 +119,8 @@ export function fakeTimer(): string | null {
     setImmediate: () =>
       creates('_onImmediate', () => globalThis.clearImmediate(setImmediate(nothing))),
     'process.nextTick': () => creates('callback', () => process.nextTick(nothing)),
-    Date: () => Function.prototype.toString.call(Date).includes('[native code]'),
+    Date: () =>
+      [Date, Date.now].every((part) => NATIVE.test(Function.prototype.toString.call(part))),
   };
   probe.enable();
   try {

@@ -56,3 +56,18 @@ export interface SimulateResult {
   /** Equal for equal simulations, on every machine. */
   readonly traceHash: string;
 }
+
+/** Moves the time of a test. `Date`, timers, leases and expiring keys all follow it. */
+export interface VirtualClock {
+  /** Lets time pass. Timers fire in order and held leases stay, which costs real time. */
+  advance(ms: number): Promise<void>;
+  /** Skips time as if the test were paused. Overdue timers fire once, and held leases expire. */
+  jump(ms: number): Promise<void>;
+}
+
+/** The argument of a test in `withVirtualCluster`. */
+export interface VirtualCluster {
+  /** `Clerk.connect` makes more clerks, and ignores its endpoints. */
+  readonly clerk: Clerk;
+  readonly clock: VirtualClock;
+}

@@ -1,6 +1,7 @@
 import { isAbsolute, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Answer, Operation, Query, TxnOperation } from '../../api/index.ts';
+import { bytesKey } from '../../lib/index.ts';
 import { APP_LIMITS } from './limits.ts';
 
 /* Short descriptions for the story of a failure. */
@@ -44,6 +45,13 @@ export function requestText(method: string, request: Operation | Query): string 
   const steps = part.success.slice(0, STEPS_SHOWN).map((step) => step.type + argumentsOf(step));
   if (part.success.length > STEPS_SHOWN) steps.push('…');
   return `${method} [${steps.join(', ')}]`;
+}
+
+/** The key of a `get` or a `put`; null for other calls. */
+export function plainKeyOf(method: string, request: Operation | Query): string | null {
+  const part = 'type' in request ? request : request.query;
+  if (part.type === 'put') return bytesKey(part.key);
+  return method === 'get' && part.type === 'range' ? bytesKey(part.range.from) : null;
 }
 
 function argumentsOf(part: Operation | TxnOperation | Query['query']): string {

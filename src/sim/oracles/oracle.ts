@@ -52,6 +52,8 @@ interface Committed {
 export class Oracle {
   /** The configuration before the first entry. The initial members are its voters. */
   readonly first: Configuration;
+  /** False if nothing is checked after each event. */
+  readonly observes: boolean = true;
   readonly #members = new Map<MemberId, Observed>();
   readonly #parts = new ReplayParts(() => {});
   readonly #counters: Counters;

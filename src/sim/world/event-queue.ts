@@ -25,6 +25,16 @@ export class EventQueue {
     return this.#heap[0] ?? null;
   }
 
+  /** The time of the earliest wanted event that can still happen; null if there is none. */
+  earliestUs(isWanted: (event: Event) => boolean): number | null {
+    let earliestUs: number | null = null;
+    for (const event of this.#heap) {
+      if (event.cancelled || event.process?.alive === false || !isWanted(event)) continue;
+      earliestUs = Math.min(earliestUs ?? event.atUs, event.atUs);
+    }
+    return earliestUs;
+  }
+
   push(event: Event): void {
     const heap = this.#heap;
     let at = heap.length;

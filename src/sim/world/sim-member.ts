@@ -423,7 +423,7 @@ export class SimMember {
     const handlers = this.#snapshots.listening(member.handlers);
     const peers = this.#machine.note.peersOf(this.id);
     this.#closePort = linkPeers(opened, { handlers, peers }, this.#parts);
-    process.afterEvent = () => this.observe();
+    if (oracle.observes || this.#parts.recording) process.afterEvent = () => this.observe();
     world.trace(process.name, 'is up');
     world.guard(() => this.observe());
   }

@@ -90,6 +90,22 @@ export class World {
     return this.schedule(null, { kind: 'io', delayUs: delayMs * 1000, label }, run);
   }
 
+  /** Milliseconds until the next wanted event; null if none is scheduled. */
+  untilNextMs(isWanted: (event: Event) => boolean): number | null {
+    const atUs = this.#queue.earliestUs(isWanted);
+    return atUs === null ? null : (atUs - this.#nowUs) / 1000;
+  }
+
+  /** Lets time pass without events. Those that were due meanwhile happen next, in their order. */
+  skip(durationMs: number): void {
+    this.#nowUs += Math.floor(durationMs * 1000);
+    const queue = this.#queue;
+    for (let due = queue.peek(); due !== null && due.atUs < this.#nowUs; due = queue.peek()) {
+      queue.pop();
+      this.requeue(due);
+    }
+  }
+
   /** An event that a paused process slept through happens now. */
   requeue(event: Event): void {
     event.atUs = this.#nowUs;

@@ -1,0 +1,95 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expectFunction } from '../../client/internal.ts';
+import type { Event } from '../world/event-queue.ts';
+import { SimulationError } from './error.ts';
+import { withVirtualGlobals } from './globals.ts';
+import { APP_LIMITS } from './limits.ts';
+import { AppFailure, Machine } from './machine.ts';
+import { wholeNumber } from './options.ts';
+import { calmPlan } from './plan.ts';
+import { Scene } from './scene.ts';
+import type { VirtualClock, VirtualCluster } from './types.ts';
+
+/** The member sleeps through longer gaps. A watch polls more often, so it sees no late expiry. */
+const SKIPPED_MS_MIN = 10_000;
+/** The member wakes up so early, and ends the leases that are due. */
+const WAKING_MS = 1_000;
+/** Interval at which a test is looked at that waits for the real world. */
+const REAL_LOOK_MS = 2;
+
+/**
+ * Runs a test against a virtual cluster without faults, ports or files. Time passes only while the
+ * test waits, and idle time costs nothing.
+ * @returns the result of `test`
+ * @throws the error of `test`; SimulationError if it waits for something that never happens;
+ *   KvError INVALID_ARGUMENT under fake timers.
+ */
+export async function withVirtualCluster<T>(
+  test: (cluster: VirtualCluster) => T | Promise<T>,
+): Promise<T> {
+  expectFunction(test, 'withVirtualCluster: test');
+  return await withVirtualGlobals('withVirtualCluster', async () => {
+    const scene = new Scene(calmPlan(), null);
+    const machine: Machine = new Machine(
+      scene,
+      'test',
+      ({ clerk }) => test({ clerk, clock: clockOf(scene, machine) }),
+      false,
+    );
+    try {
+      await scene.open();
+      machine.startAfter(0);
+      await runToEnd(scene, machine);
+      return machine.result?.value as T;
+    } catch (error) {
+      throw error instanceof AppFailure ? error.cause : error;
+    } finally {
+      await scene.close();
+    }
+  });
+}
+
+function clockOf({ stage: { world } }: Scene, machine: Machine): VirtualClock {
+  const pass = async (what: string, ms: number, isPaused: boolean): Promise<void> => {
+    wholeNumber(`clock.${what}: ms`, ms, 0, APP_LIMITS.advanceMsMax);
+    const own = machine.current;
+    if (own === null) throw new Error(`clock.${what}: the test has ended; await this call in it`);
+    if (isPaused) {
+      own.process.pause();
+      world.after(ms, '', () => own.process.resume('timersFirst'));
+    }
+    await new Promise<void>((resolve) => own.after(ms, resolve));
+  };
+  return { advance: (ms) => pass('advance', ms, false), jump: (ms) => pass('jump', ms, true) };
+}
+
+async function runToEnd(scene: Scene, machine: Machine): Promise<void> {
+  const { world, members } = scene.stage;
+  const member = members[0]?.process ?? null;
+  // The other events are periodic: the member's timers, and the world's own.
+  const isWork = ({ process, kind }: Event): boolean =>
+    process !== null && (process !== member || kind !== 'timer');
+  const hasEnded = (): boolean => machine.result !== null;
+  while (!(await world.run(WAKING_MS, hasEnded))) {
+    let gapMs = world.untilNextMs(isWork);
+    for (let waitedMs = 0; gapMs === null && !hasEnded(); gapMs = world.untilNextMs(isWork)) {
+      await waitForRealWorld(scene, waitedMs);
+      waitedMs += REAL_LOOK_MS;
+    }
+    if (gapMs === null || gapMs < SKIPPED_MS_MIN) continue;
+    world.skip(Math.min(gapMs - WAKING_MS, APP_LIMITS.skipMsMax));
+  }
+  // One more turn, in which Node reports unhandled rejections.
+  await world.run(0);
+}
+
+/** Nothing virtual is pending, so only a promise from outside can continue the test. */
+async function waitForRealWorld({ journal, stage }: Scene, waitedMs: number): Promise<void> {
+  const { idleWaitMs, realIoWaitMs } = APP_LIMITS;
+  if (waitedMs >= (journal.realIo === null ? idleWaitMs : realIoWaitMs)) {
+    const said = 'withVirtualCluster: the test waits, but no timer and no call is pending';
+    throw new SimulationError(said, { seed: stage.plan.seed, timeline: null });
+  }
+  await sleep(REAL_LOOK_MS);
+  await stage.world.run(0);
+}
