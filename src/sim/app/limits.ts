@@ -18,7 +18,7 @@ export const APP_LIMITS = {
   sliceMs: 1_000,
   /** Events that the search for the needed faults may spend. A count keeps it repeatable. */
   shorteningEventsMax: 150_000,
-  /** Lines of a failure's story. */
+  /** Lines of a failure's story. Its faults are always shown. */
   storyLinesMax: 24,
   /** Characters of a key or value in a story. */
   shownCharactersMax: 40,

@@ -130,9 +130,13 @@ function storyOf({ notes, callNotes }: Journal): string[] {
   ]
     .sort((a, b) => a.atMs - b.atMs)
     .map(({ text }) => text);
-  const half = APP_LIMITS.storyLinesMax / 2;
-  if (lines.length <= 2 * half + 1) return lines;
-  return lines.toSpliced(half, lines.length - 2 * half, `  … ${lines.length - 2 * half} more`);
+  // A long story loses its earliest calls first, because any of its faults may be the cause.
+  let excess = lines.length - APP_LIMITS.storyLinesMax;
+  const kept = lines.filter((text) => text.includes(' FAULT: ') || excess-- <= 0);
+  const left = lines.length - kept.length;
+  return left === 0
+    ? kept
+    : [`  … ${left} lines are left out; the timeline has all calls`, ...kept];
 }
 
 /** The first plain put that overwrote a change which its process had not read. */
