@@ -1,6 +1,6 @@
 import { type KeyValue, KvError } from '../api/index.ts';
 import { warnOnce } from '../io/index.ts';
-import { briefCopy, isBytes, jsonLossOf } from '../lib/index.ts';
+import { briefCopy, contentLossOf, isBytes } from '../lib/index.ts';
 import { expected } from './arguments.ts';
 import { keyText } from './clarify.ts';
 
@@ -116,15 +116,9 @@ export function valueBytes(value: unknown, as: ValueAs, what = 'value'): Uint8Ar
   return encoder.encode(json);
 }
 
-/**
- * Sees each value after its `toJSON`. Objects that only lose their class are common, and keep
- * their fields. The warning names no field, because names may be data.
- */
+/** The warning names no field, because names may be data. */
 function warnOfLoss(_name: string, value: unknown): unknown {
-  const losesContent =
-    typeof value === 'number' ||
-    (typeof value === 'object' && Object.prototype.toString.call(value) !== '[object Object]');
-  const lost = losesContent ? jsonLossOf(value) : null;
+  const lost = contentLossOf(value);
   if (lost !== null) {
     const advice = 'convert it to plain objects, arrays, strings or finite numbers';
     warnOnce('QUORATE_LOSSY_JSON', `as: 'json' does not bring back ${lost}: ${advice}`);

@@ -53,16 +53,19 @@ test('onApplyError rescues a cluster that one command has stopped', async () => 
   expect(lines.join()).toContain('so its command was rejected: a bug');
 });
 
-test('validate keeps a command out of the log, by a throw or by false', async () => {
+test('validate keeps a command out of the log, unless it returns true', async () => {
   const cause = new Error('not a word');
-  const validate = (item: unknown): unknown => {
+  const validate = (item: unknown): boolean => {
     if (item === 1) throw cause;
-    return item === 'later' ? Promise.reject(cause) : item !== 'bad';
+    const verdict = item === 'later' ? Promise.reject(cause) : Object(item).verdict;
+    return item === 'good' || verdict;
   };
   const replica = await (await cluster(['a'])).start('a', { machine: fragile(), validate });
   const refused = { code: 'INVALID_COMMAND', outcome: 'notApplied' };
   await expect(replica.execute(1)).rejects.toMatchObject({ ...refused, cause });
-  await expect(replica.execute('bad')).rejects.toMatchObject(refused);
+  for (const verdict of [false, undefined, null, 0, 'wrong', { success: false }]) {
+    await expect(replica.execute({ verdict })).rejects.toMatchObject(refused);
+  }
   await expect(replica.execute('later')).rejects.toThrow('must be synchronous');
   expect(await replica.execute('good')).toBe(1);
 });

@@ -270,9 +270,10 @@ function checkedCommand(command: unknown, { validate }: Config): Uint8Array {
   }
   try {
     // It gets a copy, exactly as `apply` will.
-    const verdict = validate?.(decodeValue(bytes));
-    if (verdict === false) throw new Error('it returned false');
-    if (!isPromise(verdict)) return bytes;
+    const verdict = validate === null || validate(decodeValue(bytes));
+    if (verdict === true) return bytes;
+    // `command.name && …` gives undefined for a missing name, so nothing else may pass.
+    if (!isPromise(verdict)) throw new Error(`it returned ${shown(verdict)}, and not true`);
     // The caller gets the error below, whatever the promise does.
     Promise.allSettled([verdict]);
     throw new TypeError('it returned a promise, but must be synchronous');

@@ -229,7 +229,7 @@ function joinProblem({ join, replace }: StartReplicaOptions): string | null {
 function validateProblem(validate: unknown): string | null {
   if (isAsyncFunction(validate)) return 'validate is async: make it synchronous';
   if (validate === undefined || typeof validate === 'function') return null;
-  return `validate is ${shown(validate)}: give a function that throws for a wrong command`;
+  return `validate is ${shown(validate)}: give a function that returns true for a good command`;
 }
 
 function onApplyErrorProblem(given: OnApplyError | undefined): string | null {

@@ -53,10 +53,10 @@ export interface StartReplicaOptions<M extends Machine = Machine> {
   /** A new object in its initial state. */
   readonly machine: M;
   /**
-   * Checks each command of this member before it enters the log. A throw or `false` refuses the
-   * command with `INVALID_COMMAND`. It must be synchronous.
+   * Checks each command of this member before it enters the log. A throw, or any result but
+   * `true`, refuses the command with `INVALID_COMMAND`. It must be synchronous.
    */
-  validate?(command: Parameters<M['apply']>[0]): unknown;
+  validate?(command: Parameters<M['apply']>[0]): boolean;
   /** Default `stop`. Give all members the same value. */
   readonly onApplyError?: OnApplyError;
   /** This member's name in `members`. A sole member needs none. */

@@ -23,7 +23,7 @@ export { type Deferred, deferred, settled } from './deferred.ts';
 export { DURATION_MAX_MS, parseDurationMs } from './duration.ts';
 export { errorFields } from './error-fields.ts';
 export { IntMap } from './int-map.ts';
-export { jsonLossOf } from './json-loss.ts';
+export { contentLossOf, jsonLossOf } from './json-loss.ts';
 export { oneLine } from './one-line.ts';
 export type {
   KeySpan,

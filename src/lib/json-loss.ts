@@ -10,3 +10,11 @@ export function jsonLossOf(value: unknown): string | null {
   if (prototype === null || Object.getPrototypeOf(prototype) === null) return null;
   return `an instance of ${prototype.constructor?.name}`;
 }
+
+/** The same after `toJSON`, and only if content is lost. Objects may lose their class. */
+export function contentLossOf(value: unknown): string | null {
+  const losesContent =
+    typeof value === 'number' ||
+    (typeof value === 'object' && Object.prototype.toString.call(value) !== '[object Object]');
+  return losesContent ? jsonLossOf(value) : null;
+}

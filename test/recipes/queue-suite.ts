@@ -130,6 +130,35 @@ export function queueSuite(fresh: () => Clerk): void {
     await expect(jobs.result('write')).rejects.toMatchObject({ code: 'JOB_FAILED' });
   });
 
+  test('a result that cannot be stored, or an async retryIf, ends the attempts', async () => {
+    const jobs = queue<string>(fresh(), 'q');
+    const failure = new Error('fetch failed', { cause: new Error('refused') });
+    const handler: JobHandler<string> = ({ id }) =>
+      id === 'result' ? 1n : Promise.reject(failure);
+    start(jobs, handler, { retryIf: async (_, { id }) => id === 'result' });
+    for (const id of ['async', 'result']) await jobs.add(id, { id });
+    await Promise.allSettled([jobs.result('async'), jobs.result('result')]);
+    expect(await jobs.failed()).toMatchObject([
+      { attempts: 1, error: 'fetch failed: refused' },
+      { attempts: 1 },
+    ]);
+  });
+
+  test('a retryIf that throws stops no worker, and the attempts count', async () => {
+    const warned = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() => warned.mockRestore());
+    const jobs = queue<number>(fresh(), 'q');
+    await Promise.all([1, 2].map((n) => jobs.add(n, { id: `${n}`, group: 'g' })));
+    const retryIf = (error: unknown): boolean => Object(error).response.status !== 400;
+    start(jobs, ({ data }) => data === 2 || Promise.reject(new Error('x')), {
+      retryIf,
+      attempts: 2,
+    });
+    await jobs.result('2');
+    expect(await jobs.status('1')).toMatchObject({ state: 'failed', attempts: 2, error: 'x' });
+    expect(String(warned.mock.calls)).toContain('retryIf threw for job "1"');
+  });
+
   test('a delayed job waits, and an earlier one overtakes it', async () => {
     const jobs = queue<string, number>(fresh(), 'q');
     await jobs.add('far', { delayMs: 3_600_000 });

@@ -167,6 +167,7 @@ test.each<[string, unknown[], string]>([
   ['add', [1, { id: 7 }], 'id: expected a string of 1 to 1,024 bytes, got 7'],
   ['add', [1, { tx: {} }], 'tx: expected the tx of a handler'],
   ['add', [1n], 'data is not JSON'],
+  ['add', [{ ids: new Set([1]) }], 'it holds an instance of Set'],
   ['add', [Promise.resolve()], 'got a promise'],
   ['add', ['x'.repeat(2 ** 18)], 'has 262,146 bytes as JSON; at most 262,144 fit'],
   ['work', [], 'handler: expected a function'],

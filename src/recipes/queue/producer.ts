@@ -3,7 +3,7 @@ import type { CallOptions, Clerk, Step, Transaction, ValueAs } from '../../clien
 import { equalBytes, utf8String } from '../../lib/index.ts';
 import { QUEUE_LIMITS } from './limits.ts';
 import { advance, enter, type Placed, type Several } from './steps.ts';
-import { asStored, encode, Keys, type StoredJob } from './stored.ts';
+import { asStored, encode, Keys, refuseLoss, type StoredJob } from './stored.ts';
 
 /** Options of `add`. */
 export interface AddOptions extends CallOptions {
@@ -70,7 +70,7 @@ export class Producer {
       throw new KvError('INVALID_ARGUMENT', `${what}: ${said}`);
     }
     const id = given ?? `${this.#id}-${digits(++this.#ids, 1)}`;
-    const copy = asStored(`${what}: data`, data, QUEUE_LIMITS.valueBytesMax);
+    const copy = asStored(`${what}: data`, data, QUEUE_LIMITS.valueBytesMax, refuseLoss);
     const job = { id, group, attempts: 0, addedMs: Date.now(), keepMs, data: copy };
     const adding =
       tx === undefined ? this.#addNow(job, delayMs, calls) : this.#addIn(tx, job, delayMs, calls);

@@ -42,7 +42,7 @@ export interface Queue<Data = unknown, Result = unknown> {
   add(data: Data, options?: AddOptions): Promise<AddOutcome>;
   /**
    * Runs jobs until `options.signal` is aborted, also through outages.
-   * @throws KvError if the clerk is closed or refused; an error of `onError` or `retryIf`.
+   * @throws KvError if the clerk is closed or refused; an error of `onError`.
    */
   work(handler: JobHandler<Data, Result>, options?: WorkOptions<Data>): Promise<void>;
   /**

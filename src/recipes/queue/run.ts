@@ -23,31 +23,51 @@ interface Taken {
  * @throws if the shift cannot go on.
  */
 export async function runJob(shift: Shift, taken: Taken): Promise<void> {
-  const { clerk, keys, options, signal } = shift;
+  const { clerk, keys, signal } = shift;
   let runs = 0;
-  let hasReturned = false;
+  let stage = 'running' as 'running' | 'returned' | 'committing';
   try {
     await clerk.atomically(async (tx) => {
-      hasReturned = false;
+      stage = 'running';
       // After a conflict, the fence may be the cause.
       if (runs++ > 0 && (await tx.get(taken.entry.key)) === null) throw lostError(keys.what);
-      complete(shift, taken, tx, await callHandler(shift, taken, tx));
-      hasReturned = true;
+      const returned = await callHandler(shift, taken, tx);
+      stage = 'returned';
+      const result = asStored(`${keys.what}: the result`, returned, QUEUE_LIMITS.valueBytesMax);
+      stage = 'committing';
+      complete(shift, taken, tx, result);
     }, patiently(signal));
   } catch (error) {
     signal.throwIfAborted();
-    if (hasReturned && hasCode(error, 'SESSION_EXPIRED', 'SESSION_UNKNOWN')) {
+    if (stage === 'committing' && hasCode(error, 'SESSION_EXPIRED', 'SESSION_UNKNOWN')) {
       return await runJob(shift, taken);
     }
+    // Another run would repeat the handler's effects, and return the same kind of result.
+    const isFinal = stage === 'returned' || !(await mayRetry(shift, taken, error));
     // If the commit is in doubt, the fence lets either it or this failure count.
-    const isFinal = options.retryIf?.(error, shownJob(taken.job)) === false;
     await failAttempt(shift, taken, error, isFinal);
   }
 }
 
-function complete({ keys }: Shift, taken: Taken, tx: Transaction, returned: unknown): void {
+/** A `retryIf` that throws for one job must not stop every worker that takes it. */
+async function mayRetry(
+  { keys, options }: Shift,
+  { job }: Taken,
+  error: unknown,
+): Promise<boolean> {
+  try {
+    return (await options.retryIf?.(error, shownJob(job))) !== false;
+  } catch (thrown) {
+    warn(
+      `${keys.what}: retryIf threw for job ${JSON.stringify(job.id)}, which counts as true`,
+      thrown,
+    );
+    return true;
+  }
+}
+
+function complete({ keys }: Shift, taken: Taken, tx: Transaction, result: unknown): void {
   const { id, group, attempts, keepMs } = taken.job;
-  const result = asStored(`${keys.what}: the result`, returned, QUEUE_LIMITS.valueBytesMax);
   tx.require(fenceOf(taken));
   tx.delete(taken.entry.key);
   tx.put(keys.id(id), encode({ state: 'done', attempts: attempts + 1, result }), { ttlMs: keepMs });
@@ -173,10 +193,18 @@ function shownJob({ id, group, data, attempts, addedMs }: StoredJob): Job {
   return { id, group, data: copy, attempt: attempts + 1, addedAt: new Date(addedMs) };
 }
 
-/** A handler can throw anything, also a value that `String` refuses. */
+/** Includes the cause, without which `fetch` only says "fetch failed". */
 function textOf(error: unknown): string {
+  const { cause } = Object(error);
+  const own = wordsOf(error);
+  const more = cause === undefined ? '' : wordsOf(cause);
+  const text = own.includes(more) ? own : `${own}: ${more}`;
+  return text.slice(0, QUEUE_LIMITS.errorCharactersMax);
+}
+
+/** A handler can throw anything, also a value that `String` refuses. */
+function wordsOf(error: unknown): string {
   const { message } = Object(error);
   const said = typeof message === 'string' && message !== '' ? message : error;
-  const text = typeof said === 'string' ? said : inspect(said);
-  return text.slice(0, QUEUE_LIMITS.errorCharactersMax);
+  return typeof said === 'string' ? said : inspect(said);
 }

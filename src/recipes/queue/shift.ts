@@ -42,7 +42,7 @@ export interface WorkOptions<Data = unknown> {
   /** The doubling ends here. Default: five minutes, or `backoffMs` if that is longer. */
   readonly backoffMsMax?: number;
   /** If it returns false for a handler's error, the job fails without further attempts. */
-  readonly retryIf?: (error: unknown, job: Job<Data>) => boolean;
+  readonly retryIf?: (error: unknown, job: Job<Data>) => boolean | Promise<boolean>;
   /** An attempt fails if its handler takes longer. Default: no limit. */
   readonly timeoutMs?: number;
   /** Gets the error of each failed attempt. Default: a process warning. */

@@ -1,5 +1,6 @@
 import { KvError } from '../../api/index.ts';
 import type { Entry } from '../../client/index.ts';
+import { contentLossOf } from '../../lib/index.ts';
 import { check, grouped, segment } from '../arguments.ts';
 import { messageOf } from '../failures.ts';
 
@@ -166,7 +167,12 @@ function unreadable({ what }: Keys, key: string, said: string, cause?: unknown):
  * A copy of a caller's value, as readers will get it.
  * @throws KvError INVALID_ARGUMENT if JSON cannot hold it; TOO_LARGE.
  */
-export function asStored(what: string, value: unknown, bytesMax: number): unknown {
+export function asStored(
+  what: string,
+  value: unknown,
+  bytesMax: number,
+  replacer?: typeof refuseLoss,
+): unknown {
   if (value === undefined) return undefined;
   // A forgotten await would store "{}".
   const accepts = (given: unknown): boolean =>
@@ -174,7 +180,7 @@ export function asStored(what: string, value: unknown, bytesMax: number): unknow
   check(what, value, { expected: 'a value that JSON can hold', accepts });
   let text: string;
   try {
-    text = JSON.stringify(value) ?? 'null';
+    text = JSON.stringify(value, replacer) ?? 'null';
   } catch (cause) {
     throw new KvError('INVALID_ARGUMENT', `${what} is not JSON: ${messageOf(cause)}`, { cause });
   }
@@ -182,4 +188,11 @@ export function asStored(what: string, value: unknown, bytesMax: number): unknow
   if (bytes <= bytesMax) return JSON.parse(text);
   const said = `${what} has ${grouped(bytes)} bytes as JSON; at most ${grouped(bytesMax)} fit`;
   throw new KvError('TOO_LARGE', `${said}: store it elsewhere, and pass its name`);
+}
+
+/** JSON alone would store a full Map as `{}`. */
+export function refuseLoss(_name: string, value: unknown): unknown {
+  const lost = contentLossOf(value);
+  if (lost === null) return value;
+  throw new TypeError(`it holds ${lost}; use plain objects, arrays, strings or finite numbers`);
 }
