@@ -47,7 +47,7 @@ function unfencedLock(isRight: boolean): Program {
       clerk,
       'tickets',
       async ({ atomically }) => {
-        const draw = async (store: { get(key: string): Promise<string | null> }) => {
+        const draw = async (store: { get(key: string): Promise<unknown> }) => {
           const next = Number(await store.get('next')) + 1;
           await sleep(50);
           return next;

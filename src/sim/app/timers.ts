@@ -11,7 +11,8 @@ import type { Incarnation } from './incarnation.ts';
 type Callback = (...given: unknown[]) => void;
 
 /** Fields of Node's timers. `fakeTimer` checks that they exist. */
-interface Timeout extends NodeJS.Timeout {
+interface Timeout extends Omit<NodeJS.Timeout, '_onTimeout' | 'refresh'> {
+  refresh(): unknown;
   _idleTimeout: number;
   readonly _onTimeout: Callback | null | undefined;
   readonly _timerArgs: unknown[] | undefined;
@@ -54,7 +55,7 @@ function takeTimeout(own: Incarnation, timeout: Timeout): void {
   timeout._idleTimeout = PARKED_MS;
   // The callback keeps the application's own async contexts.
   const scope = new AsyncResource('QuorateTimer');
-  const clear = (): void => clearTimeout(timeout);
+  const clear = (): void => clearTimeout(timeout as unknown as NodeJS.Timeout);
   const fire = (): void => {
     const { _onTimeout: callback = null, _timerArgs: given } = timeout;
     if (callback !== null && timeout._repeat !== null) timer = arm();
