@@ -14,6 +14,7 @@ import { type Filter, Live } from './live.tsx';
 import { Members } from './members.tsx';
 import { Alert, Button, Card, fieldsOf, nameOf, Switches, useAction, Visit } from './parts.tsx';
 import type { Chosen } from './paths.tsx';
+import { Queues } from './queues.tsx';
 import { useStream } from './stream.ts';
 
 const TABS = {
@@ -22,6 +23,7 @@ const TABS = {
   watch: 'Watch',
   leases: 'Leases',
   locks: 'Locks',
+  queues: 'Queues',
   sessions: 'Sessions',
   activity: 'Activity',
 } as const;
@@ -44,7 +46,7 @@ function placeInAddress(): Place {
 
 function viewOf({ tab: type, key, pages, chosen }: Place): View {
   if (type === 'keys' && !chosen.isFolder) return { type: 'key', key: chosen.key };
-  if (type === 'members' || type === 'keys') return { type: 'cluster' };
+  if (type === 'members' || type === 'keys' || type === 'queues') return { type: 'cluster' };
   if (type === 'activity') return { type, afterMs: {} };
   if (type === 'watch') return { type, key, from: null };
   return type === 'locks' ? { type, key } : { type, key, from: pages.at(-1) ?? '0' };
@@ -76,6 +78,7 @@ function App(): VNode {
     if (cluster === undefined) return null;
     if (tab === 'members') return <Members cluster={cluster} known={known} />;
     if (tab === 'keys') return <Keys chosen={place.chosen} now={known.key} />;
+    if (tab === 'queues') return <Queues />;
     if (tab === 'activity') return <Activity cluster={cluster} activity={known.activity} />;
     const onFilter = (filter: Filter): void => setPlace({ ...place, ...filter });
     return <Live key={tab} tab={tab} known={known} filter={place} onFilter={onFilter} />;

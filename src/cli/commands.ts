@@ -29,6 +29,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, Entry>>>> = {
     lease: ['grant, renew and revoke leases', () => import('./commands/lease.ts')],
     lock: ['hold a lock while a command runs', () => import('./commands/lock.ts')],
     elect: ['join or observe an election', () => import('./commands/elect.ts')],
+    queue: ['show job queues; retry failed jobs', () => import('./commands/queue.ts')],
     resolve: ['tell whether a command ran', () => import('./commands/resolve.ts')],
   },
   'Running members': {

@@ -25,8 +25,34 @@ export interface Calls {
   Delete(request: ShownKey): Done;
   PlanUndo(request: UndoWish & { revision: number | null; ageMs: number | null }): UndoPreview;
   Undo(request: UndoWish & { revision: number; plannedRevision: number }): Done;
+  /** `key` is the namespace of the queues. */
+  Queues(request: { key: Base64 }): Queues;
+  FailedJobs(request: { key: Base64; name: string; after: string | null }): {
+    readonly rows: readonly FailedRow[];
+    readonly hasMore: boolean;
+  };
+  RetryJob(request: { key: Base64; name: string; id: string }): Done;
   MoveLeader(request: { member: string; term: number }): Done;
   AddMember(request: NewMember): Done;
+}
+
+export interface Queues {
+  readonly rows: readonly QueueRow[];
+  readonly hasMore: boolean;
+}
+
+export type QueueRow = { readonly name: string } & Readonly<
+  Record<'ready' | 'waiting' | 'delayed' | 'running' | 'failed' | 'workers', number>
+>;
+
+export interface FailedRow {
+  readonly id: string;
+  /** The key that holds the job. */
+  readonly key: Base64;
+  readonly group: string | null;
+  readonly attempts: number;
+  readonly error: string;
+  readonly atMs: number;
 }
 
 export interface ShownKey {

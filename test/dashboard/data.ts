@@ -5,7 +5,8 @@ import { afterAll, afterEach, beforeAll, expect, inject, test } from 'vitest';
 import { API_LIMITS } from '../../src/api/index.ts';
 import { Clerk } from '../../src/client/index.ts';
 import { deferred } from '../../src/lib/index.ts';
-import { semaphore } from '../../src/recipes/index.ts';
+import { queue, semaphore } from '../../src/recipes/index.ts';
+import { failJobs } from '../../src/recipes/testing/failed-jobs.ts';
 import type { Server } from '../../src/server/index.ts';
 import { launch, sees, Visitor } from './visitor.ts';
 
@@ -179,4 +180,21 @@ test('on a phone, the button of a watched change stays in its cell', async () =>
   const button = visitor.button(/Show value/);
   const [inner, outer] = [await button.boundingBox(), await button.locator('..').boundingBox()];
   expect(inner?.width).toBeLessThanOrEqual(outer?.width ?? 0);
+});
+
+test('the queues show their counts, and a failed job is retried', async () => {
+  const payments = queue(clerk, 'payments');
+  await failJobs(payments, ['order-7', 'order-9'], 'card declined <b>');
+  for (const cents of [1, 2, 3]) await payments.add({ cents }, { group: 'ann' });
+  await queue(clerk, 'mail').add({}, { delayMs: 3_600_000 });
+  await visitor.follow('Queues');
+  await sees(visitor.labelled('Queues'), /mail 0 0 1 0 0 0 payments 1 2 0 0 Show 2 0/);
+  await visitor.press('Show failed jobs of payments');
+  await sees(visitor.labelled('Failed jobs'), /order-7 – card declined <b> .* ago 1/);
+  await visitor.page.getByLabel('Enable editing').check();
+  await visitor.inspect('queues', 'light', 'dark', 'narrow');
+  await visitor.press('Retry order-7');
+  await visitor.apply('back in its queue');
+  await sees(visitor.labelled('Queues'), /payments 2 2 0 0 Show 1 0/);
+  expect(await payments.failed()).toMatchObject([{ id: 'order-9' }]);
 });

@@ -1,8 +1,12 @@
+import { keyAfter, prefixRange } from '../../api/index.ts';
 import type { CallOptions, Entry, Span, Step, TxnRequest } from '../../client/index.ts';
+import { utf8Bytes } from '../../lib/index.ts';
 import { enter } from './steps.ts';
-import { encode, failureOf, type Keys, type StoredFailure } from './stored.ts';
+import { encode, failureOf, type Keys, nameOf, QUEUES, type StoredFailure } from './stored.ts';
 
 /* Counts and failed jobs. The recipe, the command and the dashboard share this code. */
+
+const SLASH = 0x2f;
 
 /** The part of a clerk that these functions need. The dashboard has no clerk. */
 export interface QueueStore {
@@ -11,8 +15,8 @@ export interface QueueStore {
     options: CallOptions & { readonly countOnly?: boolean; readonly revision?: number },
   ): Promise<{ revision: number; count: number; entries: readonly Entry[] }>;
   scan(
-    span: Span,
-    options: CallOptions & { readonly limit: number; readonly keysOnly?: boolean },
+    span: { readonly prefix: string; readonly from: string },
+    options: CallOptions & { readonly limit: number },
   ): AsyncIterable<Entry>;
   txn(request: TxnRequest, options: CallOptions): Promise<{ readonly succeeded: boolean }>;
 }
@@ -48,6 +52,23 @@ export interface FailedOptions extends CallOptions {
   readonly limit?: number;
   /** The id of the previous page's last job. */
   readonly after?: string;
+}
+
+/**
+ * The names of all queues that have a key. `firstKey` finds the first key of a prefix from a key
+ * on. Applications may keep other keys below the same prefix.
+ */
+export async function* queueNames(
+  firstKey: (prefix: string, from: Uint8Array) => Promise<Uint8Array | null>,
+): AsyncGenerator<string> {
+  for (let from: Uint8Array | null = utf8Bytes(QUEUES); from !== null; ) {
+    const key: Uint8Array | null = await firstKey(QUEUES, from);
+    if (key === null) return;
+    const name = nameOf(key);
+    if (name !== null) yield name;
+    const end: number = key.indexOf(SLASH, QUEUES.length) + 1;
+    from = end === 0 ? keyAfter(key) : prefixRange(key.subarray(0, end)).to;
+  }
 }
 
 export async function countJobs(

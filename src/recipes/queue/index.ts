@@ -10,8 +10,17 @@
  *   results.ts changes.ts    waiting by watches
  *   admin.ts                 counts and failed jobs, also for the command and the dashboard
  */
-export type { FailedJob, FailedOptions, QueueCounts } from './admin.ts';
+export {
+  countJobs,
+  type FailedJob,
+  type FailedOptions,
+  failedJobs,
+  type QueueCounts,
+  type QueueStore,
+  queueNames,
+  retryJob,
+} from './admin.ts';
 export type { AddOptions, AddOutcome } from './producer.ts';
 export { type Queue, type QueueOptions, queue } from './queue.ts';
 export type { Job, JobHandler, JobRun, WorkOptions } from './shift.ts';
-export type { JobStatus } from './stored.ts';
+export { type JobStatus, Keys } from './stored.ts';

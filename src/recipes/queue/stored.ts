@@ -1,7 +1,7 @@
 import { KvError } from '../../api/index.ts';
 import type { Entry } from '../../client/index.ts';
-import { contentLossOf } from '../../lib/index.ts';
-import { check, grouped, segment } from '../arguments.ts';
+import { contentLossOf, utf8String } from '../../lib/index.ts';
+import { check, grouped, NAME, segment } from '../arguments.ts';
 import { messageOf } from '../failures.ts';
 
 /*
@@ -18,6 +18,7 @@ import { messageOf } from '../failures.ts';
 
 const VERSION = 1;
 const DUE_DIGITS = 15;
+const KEY_OF_QUEUE = /^queue\/([^/]+)\/(?:busy|failed|id|later|line|ready|taken|worker)\//;
 const FOREIGN = 'holds other data; delete it';
 
 /** All queues are below this prefix. */
@@ -105,6 +106,13 @@ export class Keys {
     if (key.startsWith(this.dueAt(dueMs)) && dueMs >= 0) return dueMs;
     throw unreadable(this, key, FOREIGN);
   }
+}
+
+/** The name of the queue that has this key; null if no queue can have it. */
+export function nameOf(key: Uint8Array): string | null {
+  const [, stored] = KEY_OF_QUEUE.exec(utf8String(key) ?? '') ?? [];
+  const name = stored?.replace(/%25|%2F/g, decodeURIComponent) ?? '';
+  return NAME.accepts(name) && segment(name) === stored ? name : null;
 }
 
 /** The last part of a job's key. */

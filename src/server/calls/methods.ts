@@ -325,6 +325,9 @@ export const PAGE_ROWS: readonly Row[] = service('dashboard', OURS, {
   Delete: row(PAGE.Delete, EDITS),
   PlanUndo: row(PAGE.PlanUndo, { need: 'keys', audit: 'all', ...ON_PAGE }),
   Undo: row(PAGE.Undo, EDITS),
+  Queues: row(PAGE.Queues, { ...STATUS, ...ON_PAGE }),
+  FailedJobs: row(PAGE.FailedJobs, { need: 'keys', audit: 'all', ...ON_PAGE }),
+  RetryJob: row(PAGE.RetryJob, EDITS),
   MoveLeader: row(PAGE.MoveLeader, { ...ADMIN, ...ON_PAGE }),
   AddMember: row(PAGE.AddMember, { ...ADMIN, ...ON_PAGE }),
 });

@@ -72,9 +72,15 @@ export function memberChange(change: MemberRequest): string[] {
 }
 
 export function page(request: Request): string[] {
-  const [type, base64, ...more] = ['type', 'key', 'member', 'name', 'peerUrl', 'replaces'].map(
-    (name) => request.textIfAny(name),
-  );
+  const [type, base64, ...more] = [
+    'type',
+    'key',
+    'member',
+    'name',
+    'id',
+    'peerUrl',
+    'replaces',
+  ].map((name) => request.textIfAny(name));
   const parts: (Text | null | undefined)[] = [type, Buffer.from(base64 ?? '', 'base64'), ...more];
   return parts.filter(isFilled).map(textOf);
 }

@@ -3,7 +3,8 @@ import { API_LIMITS } from '../../api/index.ts';
 import { sendReceipt } from '../../client/internal.ts';
 import type { Calls, LockRow, News } from '../../dashboard/index.ts';
 import { processName } from '../../io/index.ts';
-import { semaphore, withLock } from '../../recipes/index.ts';
+import { queue, semaphore, withLock } from '../../recipes/index.ts';
+import { failJobs } from '../../recipes/testing/failed-jobs.ts';
 import { b64, testMember } from '../calls/testing/member.ts';
 import type { ServerOptions } from '../index.ts';
 
@@ -190,4 +191,33 @@ test('a value that needs raised limits returns', async () => {
   await call('Undo', { type: 'key', key, revision: revision - 1, plannedRevision: revision });
   const { versions } = await call('History', { key });
   expect(versions.map(({ bytes }) => bytes)).toEqual([3_000_000, null, 3_000_000]);
+});
+
+test('a user sees and retries the failed jobs of her own queues only', async () => {
+  const { clerk, call, member, headers } = await visit();
+  const jobs = queue(clerk.within('ann/'), 'a/b');
+  const ids = Array.from({ length: 52 }, (_, at) => `job-${10 + at}`);
+  await failJobs(jobs, ids, 'no luck');
+  await failJobs(queue(clerk, 'a/b'), ['job-10'], 'secret');
+  expect((await call('Queues', { key: '' })).rows).toMatchObject([{ name: 'a/b', failed: 1 }]);
+  headers['authorization'] = await member.enableLogins();
+  const own = { key: b64('ann/'), name: 'a/b', id: 'job-10' };
+  expect(await call('Queues', { key: '' })).toEqual({ rows: [], hasMore: false });
+  for (const name of ['FailedJobs', 'RetryJob'] as const) {
+    await expect(call(name, { ...own, key: '' })).rejects.toThrow('403');
+    await expect(call(name, { ...own, name: 'x'.repeat(70_000) })).rejects.toThrow(/^4\d\d/);
+  }
+  expect(await call('FailedJobs', own)).toMatchObject({ rows: { length: 50 }, hasMore: true });
+  expect(await call('FailedJobs', { ...own, after: 'job-60' })).toMatchObject({
+    rows: [{ id: 'job-61', error: 'no luck', key: b64('ann/queue/a%2Fb/failed/job-61') }],
+    hasMore: false,
+  });
+  await call('RetryJob', own);
+  expect(member.audited.at(-1)).toMatchObject({
+    user: 'ann',
+    target: expect.stringMatching(/job-10/),
+  });
+  await expect(call('RetryJob', own)).rejects.toThrow(/409 .*outdated/);
+  expect((await call('Queues', own)).rows).toMatchObject([{ ready: 1, failed: 51 }]);
+  expect(member.errors).toEqual([]);
 });

@@ -53,6 +53,9 @@ export const PAGE = {
   Delete: page('Delete'),
   PlanUndo: page('PlanUndo'),
   Undo: page('Undo'),
+  Queues: page('Queues'),
+  FailedJobs: page('FailedJobs'),
+  RetryJob: page('RetryJob'),
   MoveLeader: page('MoveLeader'),
   AddMember: page('AddMember'),
 };

@@ -43,6 +43,8 @@ export const DASHBOARD_LIMITS = {
   deletionsExaminedMax: 10_000,
   /** Existing keys, and deleted ones, in the folder of an undo. */
   undoneMax: 100_000,
+  /** Folders below `queue/` that a list of queues examines. */
+  queueSeeksMax: 1_000,
   /** Keys of one lock that are put in order. */
   queuedMax: 10_000,
   /** A longer value does not count as the name of a holder. */

@@ -14,6 +14,7 @@ import type { Pages } from './handlers.ts';
 import { historyOf, pieceOf } from './keys.ts';
 import { DASHBOARD_LIMITS } from './limits.ts';
 import type { Sources, Visit } from './open.ts';
+import { listFailedJobs, listQueues, retryFailedJob } from './queues.ts';
 import { Reader } from './reader.ts';
 import { jsonLine, type Request } from './request.ts';
 import { Scans } from './scans.ts';
@@ -38,6 +39,9 @@ const CALLS: { [Name in keyof Calls]: (asked: Asked) => Promise<ReturnType<Calls
   Delete: (asked) => changeKey('delete', asked),
   PlanUndo: previewUndo,
   Undo: undo,
+  Queues: listQueues,
+  FailedJobs: listFailedJobs,
+  RetryJob: retryFailedJob,
   MoveLeader: moveLeader,
   AddMember: addMember,
 };

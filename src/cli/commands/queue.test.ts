@@ -1,0 +1,44 @@
+import { expect, test } from 'vitest';
+import { queue } from '../../recipes/index.ts';
+import { failJobs } from '../../recipes/testing/failed-jobs.ts';
+import { openCluster } from '../data/testing/cluster.ts';
+
+test('list counts each queue, and passes over other keys below queue/', async () => {
+  const { clerk, quorate } = await openCluster();
+  expect((await quorate('queue')).out).toContain('No queues');
+  for (const key of ['queue/0', 'queue/0/1', 'queue/b/other', 'queue/%zz/ready/1']) {
+    await clerk.put(key, '');
+  }
+  await clerk.put(Buffer.from('queue/\xff/ready/1', 'latin1'), '');
+  for (const name of ['a', 'a/b', 'a/b']) await queue(clerk, name).add(1, { group: 'g' });
+  await queue(clerk.within('shop/'), 'mail').add(1, { delayMs: 60_000 });
+  expect((await quorate('queue')).out.split('\n')).toEqual([
+    'queue  ready  waiting  delayed  running  failed  workers',
+    'a/b    1      1        0        0        0       0',
+    'a      1      0        0        0        0       0',
+    '',
+  ]);
+  const { out } = await quorate('queue list mail --namespace shop/ -w json');
+  expect(JSON.parse(out)).toMatchObject({ queues: [{ name: 'mail', ready: 0, delayed: 1 }] });
+});
+
+test('failed jobs are listed, retried and discarded, also more than a page', async () => {
+  const { clerk, quorate } = await openCluster();
+  const jobs = queue(clerk, 'q');
+  const ids = Array.from({ length: 105 }, (_, at) => `job-${100 + at}`);
+  await failJobs(jobs, ids, 'no\x1b[2J luck');
+  const { out } = await quorate('queue failed q --limit 1');
+  expect(out).toMatch(/^id .*\njob-100 .*Z {2}1 +"no\\x1b\[2J luck"\nMore jobs have failed/);
+  const all = JSON.parse((await quorate('queue failed q --limit 105 -w json')).out);
+  expect(all).toMatchObject({ jobs: ids.map((id) => ({ id, data: { of: id } })), more: false });
+  expect(await quorate('queue retry q')).toMatchObject({ code: 2, out: '' });
+  expect(await quorate('queue discard q job-100 --all')).toMatchObject({ code: 2 });
+  expect((await quorate('queue discard q job-100')).out).toBe('1 job discarded\n');
+  expect(await quorate('queue retry q job-100 job-101')).toEqual({
+    code: 1,
+    out: '1 job retried\n',
+    err: expect.stringContaining('not among the failed jobs: job-100;'),
+  });
+  expect((await quorate('queue retry q --all')).out).toBe('103 jobs retried\n');
+  expect(await jobs.counts()).toMatchObject({ ready: 104, failed: 0 });
+});
