@@ -1,5 +1,7 @@
-import { afterAll, beforeAll } from 'vitest';
+import { afterAll, beforeAll, test } from 'vitest';
 import { Clerk } from '../../src/client/index.ts';
+import { installProgram, TEST_MS } from '../examples/application.ts';
+import { faultWorkers, ROUNDS } from '../recipes/queue-faults.ts';
 import { queueSuite } from '../recipes/queue-suite.ts';
 import { RealEtcd } from './real-etcd.ts';
 
@@ -18,3 +20,10 @@ afterAll(async () => {
 });
 
 queueSuite(() => clerk.within(`test-${++count}/`));
+
+test('jobs commit once and in order under kill -9 and SIGSTOP', {
+  timeout: ROUNDS * TEST_MS,
+}, async () => {
+  const { runAt } = await installProgram('test/recipes/queue-worker.js');
+  await faultWorkers(clerk, () => runAt([etcd.address], 'etcd'));
+});

@@ -33,8 +33,8 @@ export class Instance {
   }
 }
 
-/** Starts a cluster, and installs a program beside the package. All of it ends with the test. */
-export async function startApplication(source: string, members = 3) {
+/** Installs a program beside the package. Its files and processes end with the test. */
+export async function installProgram(source: string) {
   const main = inject('quorateMain');
   const directory = await mkdtemp(join(tmpdir(), 'quorate-example-'));
   onTestFinished(() => rm(directory, { recursive: true, force: true }));
@@ -42,16 +42,23 @@ export async function startApplication(source: string, members = 3) {
   await copyFile(new URL(`../../${source}`, import.meta.url), program);
   await mkdir(join(directory, 'node_modules'));
   await symlink(join(main, '../../..'), join(directory, 'node_modules', 'quorate'));
-  const command = [process.execPath, main, 'serve'];
+  const runAt = (endpoints: readonly string[], ...words: string[]): Instance => {
+    const instance = new Instance([program, ...words], endpoints);
+    onTestFinished(async () => void (await instance.kill()));
+    return instance;
+  };
+  return { directory, runAt };
+}
+
+/** Starts a cluster, and installs a program for it. All of it ends with the test. */
+export async function startApplication(source: string, members = 3) {
+  const { directory, runAt } = await installProgram(source);
+  const command = [process.execPath, inject('quorateMain'), 'serve'];
   const cluster = await ProcessCluster.start({ command, directory, members });
   onTestFinished(() => cluster.close());
   const clerk = await Clerk.connect({ endpoints: cluster.endpoints, requestTimeoutMs: WAIT_MS });
   onTestFinished(() => clerk.close());
-  const run = (...words: string[]): Instance => {
-    const instance = new Instance([program, ...words], cluster.endpoints);
-    onTestFinished(async () => void (await instance.kill()));
-    return instance;
-  };
+  const run = (...words: string[]): Instance => runAt(cluster.endpoints, ...words);
   const killLeader = async (): Promise<string> => {
     const leader = await until(() => cluster.leader());
     await cluster.kill(leader);
