@@ -5,7 +5,7 @@ import { keyOf, timeMs } from './harness/loops.js';
 import { count, define, sized } from './harness/options.js';
 
 export const benchmark = define({
-  title: 'workers on one queue, and scans',
+  title: 'rivals that move keys, and scans',
   method: `
 Each worker is a clerk that takes jobs with \`move\`. Workers on one queue are compared with
 workers that have a queue each. Then one clerk scans two spans of different sizes.`,

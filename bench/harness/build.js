@@ -11,6 +11,11 @@ export const { fetchMembers, fetchSnapshot, Login, limitUser } = await load('cli
 /** @type {typeof import('../../src/lib/index.ts')} */
 export const { bool, bytes, int, list, MessageType, message, string } = await load('lib');
 
+/** @returns {Promise<typeof import('../../src/recipes/index.ts')>} */
+export function loadRecipes() {
+  return load('recipes');
+}
+
 /** Loads the parts that write a member's files. Only a few benchmarks need them, and LMDB. */
 export async function loadStorage() {
   return {

@@ -161,11 +161,17 @@ async function createEtcd(directory, size) {
 /**
  * Controls a server that is not ours.
  * @param {string} program
- * @param {{ flags: object, logPath: string, isReady(signal: AbortSignal): Promise<boolean> }} spec
+ * @param {object} spec
+ * @param {object} spec.flags
+ * @param {boolean} [spec.separatesValues] The program takes `--flag value`, not `--flag=value`.
+ * @param {string} spec.logPath
+ * @param {(signal: AbortSignal) => Promise<boolean>} spec.isReady
  * @returns {Member}
  */
-export function foreignServer(program, { flags, logPath, isReady }) {
-  const args = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+export function foreignServer(program, { flags, separatesValues = false, logPath, isReady }) {
+  const args = Object.entries(flags).flatMap(([flag, value]) =>
+    separatesValues ? [`--${flag}`, `${value}`] : `--${flag}=${value}`,
+  );
   // Inherited variables could name a proxy or another cluster.
   const env = { PATH: process.env['PATH'] };
   /** @type {import('node:child_process').ChildProcess | null} */
