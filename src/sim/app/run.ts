@@ -52,7 +52,9 @@ export async function runApp(
     await scene.run(app.calmMs, haveEnded);
     for (const machine of machines) machine.stop();
     await awaitEnd(scene, machines, 'after its signal was aborted');
-    await runAlone(scene, 'check', ({ clerk }) => app.check({ clerk, seed, state }));
+    await runAlone(scene, 'check', async ({ clerk }) => {
+      if ((await app.check({ clerk, seed, state })) === false) throw new Error('it returned false');
+    });
   } catch (error) {
     failure = asError(error);
   }

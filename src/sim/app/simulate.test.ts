@@ -289,3 +289,8 @@ describe('simulate', () => {
     await expect(simulate({ processes, ...options })).rejects.toThrow(said);
   });
 });
+
+test('a check that returns false fails the seed', async () => {
+  const options = { seeds: 1, processes: { a: () => {} }, timelineDir: pageDirectory() };
+  await expect(simulate({ ...options, check: () => false })).rejects.toThrow('it returned false');
+});

@@ -14,7 +14,7 @@ const FOREIGN =
   /^node:|[\\/]node_modules[\\/]|[\\/](dist|src)[\\/](sim|client|recipes|embed|io|lib)[\\/]/;
 
 export function seconds(ms: number): string {
-  return `${(ms / 1_000).toFixed(1)} s`;
+  return ms < 100 ? `${Math.ceil(ms)} ms` : `${(ms / 1_000).toFixed(1)} s`;
 }
 
 /** An error's name and message. It may come from another realm, as under Jest. */
@@ -42,6 +42,8 @@ export function callerText(): string | null {
 export function requestText(method: string, request: Operation | Query): string {
   const part = 'type' in request ? request : request.query;
   if (part.type !== 'txn') return `${method}${argumentsOf(part)}`;
+  const [first, second] = part.success;
+  if (first?.type === method && second === undefined) return `${method}${argumentsOf(first)}`;
   const steps = part.success.slice(0, STEPS_SHOWN).map((step) => step.type + argumentsOf(step));
   if (part.success.length > STEPS_SHOWN) steps.push('…');
   return `${method} [${steps.join(', ')}]`;
