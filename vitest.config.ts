@@ -14,7 +14,6 @@ const WIDE = [
   'test/operating/{access,commands}.test.ts',
   'test/kill/{lossy*,power-cut}.test.ts',
   'test/etcd/etcd3.test.ts',
-  'test/sim/replicas.test.ts',
   'test/virtual/{kv-b,kv-memory,kv-scripted,raft-c-persistence,raft-d-snapshots}.test.ts',
   'src/sim/{campaign,members,planted,rejoin,shorten,simulate,watches,access/access,page/page}.test.ts',
   'src/{checker/oracle,grpc/fuzz,server/snapshots/export,store/packing,wal/compaction}.test.ts',

@@ -273,6 +273,8 @@ describe('simulate', () => {
   test.each(['setTimeout', 'setImmediate', 'Date'] as const)('refuses a fake %s', async (name) => {
     vi.useFakeTimers({ toFake: [name] });
     await expect(simulate({ processes })).rejects.toThrow(`simulate: ${name} is fake`);
+    vi.useRealTimers();
+    expect(await resultsOf(() => nextTurn('later'))).toEqual(['later', 'later']);
   });
 
   test.each<[object, string]>([

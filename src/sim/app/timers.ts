@@ -117,8 +117,8 @@ export function fakeTimer(): string | null {
   const isReal = {
     setTimeout: () => creates('_onTimeout', () => globalThis.clearTimeout(setTimeout(nothing))),
     setInterval: () => creates('_repeat', () => clearInterval(setInterval(nothing))),
-    setImmediate: () =>
-      creates('_onImmediate', () => globalThis.clearImmediate(setImmediate(nothing))),
+    // Clearing a fake one with the real function would corrupt Node's count of immediates.
+    setImmediate: () => creates('_onImmediate', () => setImmediate(nothing)),
     'process.nextTick': () => creates('callback', () => process.nextTick(nothing)),
     Date: () =>
       [Date, Date.now].every((part) => NATIVE.test(Function.prototype.toString.call(part))),
