@@ -31,6 +31,7 @@ export { StateCensus } from './census.ts';
 export {
   type ClusterCommand,
   ClusterLevelError,
+  type ClusterLife,
   type ClusterState,
   clusterOf,
   encodeClusterCommand,

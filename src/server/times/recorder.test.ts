@@ -5,13 +5,19 @@ import { expect, onTestFinished, test } from 'vitest';
 import { revisionAt, timeOfRevision } from '../../api/index.ts';
 import { silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
+import type { ClusterLife } from '../../kv/index.ts';
 import { type SavedMarks, TimesFile } from './file.ts';
 import { TIME_LIMITS } from './limits.ts';
 import { thinned } from './marks.ts';
 import { TimeRecorder } from './recorder.ts';
 
 const LIFE = 'a'.repeat(32);
+const OTHER = 'b'.repeat(32);
 const HOUR_MS = 3_600_000;
+
+function lifeOf(id: string, more: Partial<ClusterLife> = {}): ClusterLife {
+  return { id, previous: null, isProvisional: false, ...more };
+}
 
 /** A member, and the truth about its cluster. */
 class World {
@@ -24,7 +30,7 @@ class World {
   saved: SavedMarks = { life: null, marks: [] };
   #listener: (() => void) | null = null;
   readonly state = {
-    life: { id: LIFE },
+    life: lifeOf(LIFE) as ClusterLife | null,
     feed: {
       revision: 1,
       onApplied: (listener: () => void) => {
@@ -88,8 +94,9 @@ class World {
 }
 
 /** Revision 2 is 20 s old, and revision 3 is 10 s old. */
-function afterTwoWrites(): World {
+function afterTwoWrites(life: ClusterLife | null = lifeOf(LIFE)): World {
   const world = new World();
+  world.state.life = life;
   for (let round = 0; round < 3; round++) {
     if (round > 0) world.write();
     world.clock.advance(10_000);
@@ -132,13 +139,32 @@ test('revisions keep their age when the clock is set back', () => {
 });
 
 test.each<[string, (world: World) => unknown]>([
-  ['another life', ({ state }) => Object.assign(state.life, { id: 'b'.repeat(32) })],
+  ['another life', ({ state }) => Object.assign(state, { life: lifeOf(OTHER) })],
   ['a lower revision', ({ state }) => state.feed.revision--],
   ['an earlier clock', ({ clock }) => Object.assign(clock, { wallLeadMs: 1e12 })],
 ])('a start with %s discards the marks', (_name, change) => {
   const world = afterTwoWrites();
   world.restart(() => change(world));
   expect(world.recorder.read().marks).toHaveLength(1);
+});
+
+test.each([
+  ['the first life keeps', null, lifeOf(LIFE), 2],
+  [
+    'the final life keeps',
+    lifeOf(OTHER, { isProvisional: true }),
+    lifeOf(LIFE, { previous: OTHER }),
+    2,
+  ],
+  ['a recovery discards', null, lifeOf(LIFE, { isProvisional: true }), undefined],
+  ['a finished recovery discards', null, lifeOf(LIFE, { previous: OTHER }), undefined],
+])('%s the earlier marks', (_name, before, after, revision) => {
+  const world = afterTwoWrites(before);
+  world.state.life = after;
+  expect(world.ago(15_000)?.revision).toBe(revision);
+  world.write();
+  world.restart(() => {});
+  expect([world.saved.life, world.ago(15_000)?.revision]).toEqual([LIFE, revision]);
 });
 
 test('no answer is from after the asked time, or much older than it admits', () => {

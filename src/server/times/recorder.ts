@@ -1,5 +1,6 @@
 import type { RevisionTimes, StateFeed, TimeMark } from '../../api/index.ts';
 import type { Clock, Timer } from '../../io/index.ts';
+import type { ClusterLife } from '../../kv/index.ts';
 import type { SavedMarks, TimesFile } from './file.ts';
 import { TIME_LIMITS } from './limits.ts';
 import { shifted, thinned } from './marks.ts';
@@ -9,7 +10,7 @@ export interface Observed {
   readonly leaderChanges: number;
   readonly state: {
     readonly feed: Pick<StateFeed, 'revision' | 'onApplied'>;
-    readonly life: { readonly id: string } | null;
+    readonly life: ClusterLife | null;
     isQuiet(): boolean;
     confirm(done: (isUpToDate: boolean) => void): void;
   };
@@ -64,7 +65,7 @@ export class TimeRecorder {
   /** A copy of the map, for `revisionAt` and `timeOfRevision`. */
   read(): RevisionTimes {
     const nowMs = this.#wallMs();
-    if (!this.#isOwnLife) return { nowMs, marks: [] };
+    if (!this.#followsLife()) return { nowMs, marks: [] };
     if (this.#isCurrent) this.#wasNewest(nowMs);
     return { nowMs, marks: [...this.#marks] };
   }
@@ -83,8 +84,18 @@ export class TimeRecorder {
     return this.#parts.clock.nowMs() < this.#currentUntilMs;
   }
 
-  get #isOwnLife(): boolean {
-    return (this.#parts.member.state.life?.id ?? null) === this.#life;
+  /**
+   * Tells whether the marks belong to the member's life. A leader that gives the cluster its first
+   * or final life only renames the history, so the marks move to that life.
+   */
+  #followsLife(): boolean {
+    const { life } = this.#parts.member.state;
+    if (life !== null && !life.isProvisional && life.previous === this.#life) {
+      this.#life = life.id;
+      this.#marks = [...this.#marks];
+      this.#isSaved = false;
+    }
+    return (life?.id ?? null) === this.#life;
   }
 
   #look(): void {
@@ -113,7 +124,7 @@ export class TimeRecorder {
       this.#currentUntilMs = 0;
       if (!isUpToDate || this.#timer === null) return;
       const { revision } = member.state.feed;
-      if (!this.#isOwnLife || revision < (this.#marks.at(-1)?.revision ?? 0)) this.#beginLife();
+      if (!this.#followsLife() || revision < (this.#marks.at(-1)?.revision ?? 0)) this.#beginLife();
       this.#note();
       this.#wasNewest(this.#wallMs() - Math.ceil(clock.nowMs() - askedMs));
       this.#confirmed = { revision, leaderChanges: member.leaderChanges };
@@ -123,7 +134,7 @@ export class TimeRecorder {
 
   #note(): void {
     const { member, clock } = this.#parts;
-    if (!this.#isOwnLife) {
+    if (!this.#followsLife()) {
       // A state that is being rebuilt has not reached its life yet.
       if (member.state.life === null) return;
       this.#beginLife();
