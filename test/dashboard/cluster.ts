@@ -93,7 +93,7 @@ test('Tab reaches the tree, which opens folders, pages, and searches by prefix',
   for (const key of ['Tab', 'Tab', 'Enter']) await page.keyboard.press(key);
   const tree = visitor.labelled('Keys');
   await sees(tree, /^config\/ 3 jobs\/ 2 users\/ 1,000$/);
-  for (let tabs = 0; tabs < 14; tabs++) await page.keyboard.press('Tab');
+  for (let tabs = 0; tabs < 15; tabs++) await page.keyboard.press('Tab');
   await page.keyboard.press('Space');
   await sees(tree, /1049 More keys$/);
   await visitor.press('More keys');

@@ -45,7 +45,7 @@ test("the README's queue has at most fifteen lines, and books once in two runs",
   expect(program.trimEnd().split('\n').length).toBeLessThanOrEqual(15);
   for (const _ of [1, 2]) {
     const { lines, code } = await install(program)([]);
-    expect([await code, lines]).toEqual([0, ['booked 500']]);
+    expect([await code, lines]).toEqual([0, ['500']]);
   }
   expect(await (await member.clerk()).get('balances/ann')).toBe('500');
 });

@@ -14,6 +14,7 @@ const APPLICATION = `
   declare const shutdown: AbortController;
   declare const id: string, userName: string, sessionSecret: string, file: string, cents: number;
   declare function userIdOf(request: object): string;
+  declare function charge(order: object, options: { idempotencyKey: string, signal: AbortSignal }): Promise<object>;
   declare function buildReport(options: { signal: AbortSignal }): Promise<string>;
   declare function fetchRates(options: { signal: AbortSignal }): Promise<object>;
   declare function encode(file: string, options: { signal: AbortSignal }): Promise<Uint8Array>;`;

@@ -270,7 +270,7 @@ async function runLocalCluster(place: Place): Promise<string> {
     await run('npx', ['quorate', 'put', 'greeting', 'hello', ...at], place);
     expect(await run('npx', ['quorate', 'get', 'greeting', ...at], place)).toBe('hello\n');
     writeFileSync(join(place.cwd, 'queue.mjs'), readmeQueue(endpoint));
-    expect(await run('node', ['queue.mjs'], place)).toBe('booked 500\n');
+    expect(await run('node', ['queue.mjs'], place)).toBe('500\n');
   } finally {
     stop('SIGINT');
     await ended;

@@ -5,14 +5,17 @@ import { messageType } from '../../src/api/testing/schema.ts';
 import { Caller, type Exchange } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import { type Draft, type MessageType, utf8Bytes } from '../../src/lib/index.ts';
+import { encode as encodeJob, Keys } from '../../src/recipes/queue/stored.ts';
 import { membersHashOf } from '../../src/server/dashboard/cluster.ts';
 import type { Member } from '../../src/server/member/member.ts';
 import {
+  FAILED_JOBS,
   type Known,
   type KnownSession,
   PASSWORD,
   PREFIX,
   PREFIX_END,
+  QUEUE,
   SPARE_NAMES,
 } from './known.ts';
 
@@ -137,6 +140,12 @@ export class Keeper {
       const { leader } = await this.#ask(call.CAMPAIGN, campaign);
       if (leader === null) throw new Error('a campaign returned no leader key');
       return leader;
+    });
+    await each(FAILED_JOBS, (id) => {
+      const job = { id, group: id, attempts: 1, addedMs: 0, keepMs: 2_000, data: null };
+      const value = encodeJob({ ...job, order: id, failedMs: 0, error: 'planned' });
+      const key = `${PREFIX}${new Keys(QUEUE).failed}${id}`;
+      return this.#ask(call.PUT, { key: utf8Bytes(key), value: utf8Bytes(value) });
     });
     const names = Array.from({ length: 24 }, (_, at) => `${at < 20 ? PREFIX : 'other/'}${at}`);
     const success = names.map((name) => ({

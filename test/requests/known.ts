@@ -6,6 +6,9 @@ export const PREFIX = 'app/';
 export const PREFIX_END = 'app0';
 export const PASSWORD = 'secret';
 export const HASH: string = bcrypt.hashSync(PASSWORD, `$2a$04$${'.'.repeat(22)}`);
+/** A queue below `PREFIX`, and the ids of its failed jobs. */
+export const QUEUE = 'mail';
+export const FAILED_JOBS: readonly string[] = ['j1', 'j2', 'j3'];
 /** Each is a user and a role that no caller needs. */
 export const SPARE_NAMES: readonly string[] = ['s1', 's2', 's3'];
 

@@ -3,11 +3,13 @@ import type { Dice } from './dice.ts';
 import type { Value } from './encode.ts';
 import {
   type CallerName,
+  FAILED_JOBS,
   HASH,
   type Known,
   PASSWORD,
   PREFIX,
   PREFIX_END,
+  QUEUE,
   SPARE_NAMES,
 } from './known.ts';
 import type { Field, Shape } from './shapes.ts';
@@ -144,6 +146,11 @@ for (const method of ['put', 'append', 'delete', 'value', 'history']) {
 for (const method of ['list', 'folders', 'keys', 'count', 'deletions']) {
   SOURCES.set(`page.${method}.key`, oneOf('', PREFIX));
   SOURCES.set(`page.${method}.from`, key);
+}
+for (const method of ['queues', 'failedjobs', 'retryjob']) {
+  SOURCES.set(`page.${method}.key`, oneOf(PREFIX, PREFIX, ''));
+  SOURCES.set(`page.${method}.name`, oneOf(QUEUE));
+  SOURCES.set(`page.${method}.id`, oneOf(...FAILED_JOBS));
 }
 for (const method of ['planundo', 'undo']) {
   SOURCES.set(`page.${method}.key`, (context) => stored(context).key);
