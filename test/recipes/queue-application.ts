@@ -1,8 +1,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { KvError } from '../../src/api/index.ts';
 import type { Clerk } from '../../src/client/index.ts';
-import { queue } from '../../src/recipes/queue/index.ts';
+import { Keys, queue } from '../../src/recipes/queue/index.ts';
 import type { ProcessContext, SimulateOptions } from '../../src/sim/app/index.ts';
 import { audit, type Tried, type Wish } from './queue-audit.ts';
+
+const KEYS = new Keys('q');
+const HANDLER_MS_MAX = 600;
 
 interface State {
   readonly tried: Tried[];
@@ -29,13 +33,33 @@ async function producer({ clerk, signal, state, name }: ProcessContext<State>): 
   }
 }
 
-/** Ends the leases of workers early. Only the fence then stops a worker that has not heard of it. */
+/**
+ * Ends the lease of a worker that seems stuck, and sometimes of any other. Only the fence then
+ * stops a worker that has not heard of it.
+ */
 async function operator({ clerk, signal }: ProcessContext<State>): Promise<void> {
+  let before: string[] = [];
   while (!signal.aborted) {
-    await sleep(Math.random() * 4_000);
-    const { entries } = await clerk.range({ prefix: 'queue/q/worker/' });
-    const lease = entries[Math.floor(Math.random() * entries.length)]?.lease;
-    if (lease !== undefined) await clerk.leases.revoke(lease);
+    await sleep(HANDLER_MS_MAX + 200);
+    const { entries } = await clerk.range({ prefix: KEYS.root, from: KEYS.taken });
+    const stuck = before.filter((key) => entries.some((entry) => entry.key === key));
+    before = entries.map(({ key }) => key);
+    for (const { key, lease } of entries) {
+      if (lease === undefined) continue;
+      const taken = KEYS.takenBy(key.slice(KEYS.workers.length));
+      const isStuck = stuck.some((each) => each.startsWith(taken));
+      if (isStuck || Math.random() < 0.05) await clerk.leases.revoke(lease);
+    }
+  }
+}
+
+/** Restarts one role after a failed call. A restart of the process would hide its late commits. */
+async function persist(role: typeof producer, context: ProcessContext<State>): Promise<void> {
+  while (!context.signal.aborted) {
+    await role(context).catch(async (error: unknown) => {
+      if (!(error instanceof KvError) || error.code === 'INVALID_ARGUMENT') throw error;
+      await sleep(100);
+    });
   }
 }
 
@@ -50,11 +74,12 @@ function work(
   return jobs.work(
     async ({ id, group, data, attempt }, { tx, progress }) => {
       if (!isFenced) tx.require = () => {};
+      // Most faults strike during a call, so this one draws them into the handler.
+      void progress('running');
       if (data.hasChild) {
-        void progress('adding');
         await jobs.add({}, { tx, id: `${id}.child`, ...(group !== null && { group }) });
       }
-      await sleep(Math.random() * 600);
+      await sleep((0.5 + Math.random() / 2) * HANDLER_MS_MAX);
       tx.append(`log/${group ?? id}`, `${id} `);
       if (data.failsOnce && attempt === 1) throw new Error('planned');
     },
@@ -64,15 +89,16 @@ function work(
 
 /** Producers and workers of one queue. `isFenced: false` plants a bug. */
 export function application(isFenced: boolean): SimulateOptions<State> {
+  // Each process has all roles, so the one that stays awake takes over from a paused one.
+  const service = async (context: ProcessContext<State>): Promise<void> => {
+    const { clerk, signal, seed } = context;
+    // No pause outlasts the long lease, so the worker's clock cannot tell it that the lease is lost.
+    const working = work(clerk, signal, isFenced, seed % 3 === 0 ? 2_000 : 30_000);
+    await Promise.all([working, persist(producer, context), persist(operator, context)]);
+  };
   return {
     setup: () => ({ tried: [], ticks: 0 }),
-    processes: {
-      p: producer,
-      r: producer,
-      operator,
-      a: ({ clerk, signal }) => work(clerk, signal, isFenced),
-      b: ({ clerk, signal }) => work(clerk, signal, isFenced, 15_000),
-    },
+    processes: { a: service, b: service },
     faultsMs: 15_000,
     calmMs: 1_000,
     async check({ clerk, state }) {

@@ -16,10 +16,11 @@ test('each acknowledged job commits once, groups keep their order, and no key le
 test('without its fence, a job commits twice', { timeout: 600_000 }, async () => {
   const { check, ...unfenced } = application(false);
   let verdict: unknown = null;
-  for (let seed = 2; seed < 50 && verdict === null; seed++) {
+  // About one seed in thirteen finds it.
+  for (let first = 1; first < 300 && verdict === null; first += 5) {
     await simulate({
       ...unfenced,
-      seeds: [seed],
+      seeds: Array.from({ length: 5 }, (_, at) => first + at),
       // A failed check would have its faults shortened, which takes a minute.
       async check(context) {
         try {
