@@ -232,8 +232,11 @@ async function expectToWork(place: Place): Promise<void> {
 
 /** Runs the README's simulated test under both runners, and returns their trace hashes. */
 async function simulatedHashes(place: Place): Promise<string[]> {
-  const printed = "}).then(({ traceHash }) => console.log('trace', traceHash)));";
-  const program = readmeSimulation().replace(/\}\)\);\n$/, printed);
+  const printing = `
+    async function traced(options) {
+      console.log('trace', (await simulate(options)).traceHash);
+    }`;
+  const program = readmeSimulation().replace('await simulate(', 'await traced(') + printing;
   writeFileSync(join(place.cwd, 'node.mjs'), program);
   writeFileSync(join(place.cwd, 'sim.test.mjs'), program.replace("'node:test'", "'vitest'"));
   const vitest = join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');
