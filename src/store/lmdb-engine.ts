@@ -294,6 +294,8 @@ class LmdbFile implements RawStore {
   }
 
   async discard(removal: Removal): Promise<void> {
+    // Windows cannot unlink a file that LMDB has open.
+    if (process.platform === 'win32') return await this.close().then(removal.remove);
     this.#closeCursors();
     try {
       await removeGradually(this.path, removal);

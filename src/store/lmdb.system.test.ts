@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { open, stat, truncate } from 'node:fs/promises';
+import { open, readFile, stat, truncate } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { pathToFileURL } from 'node:url';
@@ -148,6 +148,24 @@ test('a gentle flush rests between its slices, and stores every row', () =>
   }));
 
 describe('LMDB files', () => {
+  test.runIf(process.platform === 'linux').each([
+    ['linux', true],
+    ['win32', false],
+  ] as const)('are still mapped when they are unlinked on %s: %s', (platform, isMapped) =>
+    inDirectory(async (path) => {
+      const engine = await lmdbEngines().open(path, { create: true });
+      const spy = vi.spyOn(process, 'platform', 'get').mockReturnValue(platform);
+      onTestFinished(() => spy.mockRestore());
+      const seen: boolean[] = [];
+      const remove = async (): Promise<void> => {
+        seen.push((await readFile('/proc/self/maps', 'utf8')).includes(path));
+        await lmdbEngines().remove(path);
+      };
+      await engine.close({ remove, isGentle: () => true });
+      expect(seen).toEqual([isMapped]);
+    }),
+  );
+
   test('are for their owner alone, and grow by themselves under an open view', () =>
     inDirectory(async (path) => {
       const engine = await lmdbEngines().open(path, { create: true });

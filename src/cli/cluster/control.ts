@@ -15,19 +15,23 @@ export type MemberMessage =
   | { readonly type: 'ready' }
   | { readonly type: 'status'; readonly requestId: number; readonly status: MemberStatus };
 
-/** The parent's request. */
-export interface StatusQuestion {
-  readonly type: 'status';
-  readonly requestId: number;
-}
+/** The parent's requests. */
+export type ParentMessage =
+  | { readonly type: 'status'; readonly requestId: number }
+  /** The member stands still until the file is gone. Windows has no SIGSTOP. */
+  | { readonly type: 'freeze'; readonly file: string };
+
+/** This variable tells a member that its parent understands these messages. It is no setting. */
+export const CONTROLLED = '_QUORATE_CONTROLLED';
 
 export function isMemberMessage(message: unknown): message is MemberMessage {
   const type = typeOf(message);
   return type === 'listening' || type === 'ready' || type === 'status';
 }
 
-export function isStatusQuestion(message: unknown): message is StatusQuestion {
-  return typeOf(message) === 'status';
+export function isParentMessage(message: unknown): message is ParentMessage {
+  const type = typeOf(message);
+  return type === 'status' || type === 'freeze';
 }
 
 function typeOf(message: unknown): unknown {

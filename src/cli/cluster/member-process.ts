@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readSync, rmSync, writeFileSync } from 'node:fs';
 import type { MemberStatus } from '../../api/index.ts';
 import { type Deferred, deferred } from '../../lib/index.ts';
-import { isMemberMessage, type MemberMessage } from './control.ts';
+import { CONTROLLED, isMemberMessage, type MemberMessage, type ParentMessage } from './control.ts';
 
 /** How long a member may take to stop by itself before it is killed, milliseconds. */
 const STOP_MS = 5_000;
@@ -83,16 +83,24 @@ export class MemberProcess {
     await run.exited;
   }
 
-  /** Freezes the process (SIGSTOP). */
+  /** Freezes the process. */
   pause(): void {
-    this.#current().child.kill('SIGSTOP');
+    const { child } = this.#current();
     this.#paused = true;
+    if (hasSignals()) return void child.kill('SIGSTOP');
+    writeFileSync(this.#frozenFile, '');
+    child.send({ type: 'freeze', file: this.#frozenFile } satisfies ParentMessage);
   }
 
-  /** Thaws it (SIGCONT). */
+  /** Thaws it. */
   resume(): void {
-    this.#current().child.kill('SIGCONT');
+    if (hasSignals()) this.#current().child.kill('SIGCONT');
+    else rmSync(this.#frozenFile, { force: true });
     this.#paused = false;
+  }
+
+  get #frozenFile(): string {
+    return `${this.spec.logPath}.frozen`;
   }
 
   /** The member's own view, asked over its control channel, whatever the network does. */
@@ -123,7 +131,8 @@ export class MemberProcess {
     if (run === null) return;
     if (this.#paused) this.resume();
     const timer = setTimeout(() => run.child.kill('SIGKILL'), STOP_MS);
-    run.child.kill('SIGTERM');
+    if (hasSignals()) run.child.kill('SIGTERM');
+    else run.child.send('shutdown');
     await run.exited;
     clearTimeout(timer);
   }
@@ -152,7 +161,8 @@ export class MemberProcess {
     const child = spawn(program, [...args, ...this.spec.flags], {
       stdio: ['ignore', logFd, logFd, 'ipc'],
       serialization: 'advanced',
-      env: { ...this.spec.environment },
+      env: { ...this.spec.environment, [CONTROLLED]: '1' },
+      windowsHide: true,
       detached: true, // only the parent gets Ctrl-C, and it stops the members in order
     });
     closeSync(logFd);
@@ -182,6 +192,11 @@ export class MemberProcess {
     for (const question of run.questions.values()) question.reject(error);
     this.#onExit(exit);
   }
+}
+
+/** On Windows, a signal either kills at once or is unknown. */
+function hasSignals(): boolean {
+  return process.platform !== 'win32';
 }
 
 /** Resolves when the process has exited or failed to spawn. */

@@ -148,14 +148,14 @@ export class Faults {
   async #freezeLeader(): Promise<void> {
     const { cluster, watch } = this.#stage;
     const leader = await this.#leader();
-    this.#say(`freeze ${leader}, the leader (SIGSTOP)`);
+    this.#say(`freeze ${leader}, the leader`);
     watch.set(leader, 'frozen');
     cluster.member(leader).pause();
     this.#freezes++;
     await this.#sleep(FROZEN_MS);
     cluster.member(leader).resume();
     watch.set(leader, 'serving');
-    this.#say(`${leader} goes on (SIGCONT)`);
+    this.#say(`${leader} goes on`);
   }
 
   async #dropReplies(clerk: string, lastsMs: number): Promise<void> {

@@ -4,7 +4,7 @@ import { Prng } from '../../lib/index.ts';
 export type Fault =
   /** SIGKILL to the leader while the replies to one clerk are being lost. */
   | { readonly type: 'killLeader'; readonly clerk: number }
-  /** SIGSTOP to the leader, SIGCONT later. */
+  /** The leader's process stands still for a while. */
   | { readonly type: 'freezeLeader' }
   /** Commands of one clerk arrive and run, and their answers are lost. */
   | { readonly type: 'dropReplies'; readonly clerk: number; readonly lastsMs: number }

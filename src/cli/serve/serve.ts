@@ -1,13 +1,13 @@
 import { type Command, Option } from 'commander';
 import type { Server } from '../../server/internal.ts';
 import { SETTINGS } from '../../server/settings/index.ts';
-import { isStatusQuestion, type MemberMessage } from '../cluster/control.ts';
 import { EXIT, type ExitCode, reasonOf } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { flagOption } from '../serve-flags.ts';
 import { flagOf, namesOf, SETTING_NAMES } from '../setting-names.ts';
 import { readVersion } from '../version.ts';
 import { gatherSettings } from './gather-settings.ts';
+import { reportToParent, stopByParent } from './parent.ts';
 import { ServeArguments } from './serve-arguments.ts';
 import { serverOptions } from './server-options.ts';
 
@@ -70,7 +70,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const { heedSignals } = await import('./signals.ts');
   const { serviceManager } = await import('./service-manager.ts');
   const manager = serviceManager(host.environment, log);
-  const signal = AbortSignal.any([host.signal, parentGone(), heedSignals(log)]);
+  const signal = AbortSignal.any([host.signal, stopByParent(), heedSignals(log)]);
   let server: Server;
   try {
     const audit = auditOptions(settings['audit-log'], log);
@@ -113,34 +113,6 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   else if (typeof reason === 'string') log.error(`shutdown failed: ${reasonOf(failure)}`);
   await log.flush(FLUSH_MS);
   return failure === null || isRemoved ? EXIT.ok : EXIT.failed;
-}
-
-/**
- * Aborts when the process of ours that started this one is gone, also after a SIGKILL: members must
- * not outlive it.
- */
-function parentGone(): AbortSignal {
-  const gone = new AbortController();
-  if (process.send !== undefined) {
-    process.on('disconnect', () => gone.abort('the process that started this one is gone'));
-  }
-  return gone.signal;
-}
-
-/** When another process of ours started this one: tells it when we serve, answers its questions. */
-function reportToParent(server: Server): void {
-  if (process.send === undefined) return;
-  const tell = (message: MemberMessage): void => {
-    // A failure can be ignored, because 'disconnect' follows.
-    if (process.connected) process.send?.(message, undefined, undefined, () => {});
-  };
-  process.on('message', (message) => {
-    if (!isStatusQuestion(message)) return;
-    tell({ type: 'status', requestId: message.requestId, status: server.status() });
-  });
-  const { memberId, clientUrls, peerUrls } = server;
-  tell({ type: 'listening', memberId, clientUrls, peerUrls });
-  void server.ready.then(() => tell({ type: 'ready' }));
 }
 
 function interruption(signal: AbortSignal): Promise<string> {
