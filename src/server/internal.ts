@@ -18,7 +18,7 @@ export { JoinError } from './membership/join.ts';
 export { keepMembership, readNote } from './membership/members-file.ts';
 export type { Membership } from './membership/membership.ts';
 export { type Opening, seek } from './membership/seek.ts';
-export { discardLife } from './recovery/discard.ts';
+export { discardLife, settleDiscard } from './recovery/discard.ts';
 export { LOCAL_FILE, layoutOf, wrongLayout } from './recovery/foreign-data.ts';
 export { openSurvivor, type Survivor } from './recovery/recover.ts';
 export { type OpenMemberOptions, openMember } from './recovery/rejoin.ts';

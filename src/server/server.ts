@@ -39,7 +39,7 @@ import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
 import { watchPeers } from './metrics/peers.ts';
 import { timedDisk } from './metrics/timed-disk.ts';
 import { type ConnectClerk, ownClerks } from './own-clerks.ts';
-import { discardLife } from './recovery/discard.ts';
+import { discardLife, settleDiscard } from './recovery/discard.ts';
 import { askCaller, startEmpty } from './recovery/empty-start.ts';
 import { forceNewCluster } from './recovery/force-new-cluster.ts';
 import { refuseForeignData } from './recovery/foreign-data.ts';
@@ -119,6 +119,7 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
     const choices = { truncateDamagedLog, signal };
     const limits = serviceLimits(options);
     await checkPlaces(config, io);
+    await settleDiscard({ config, io, engines: lmdbEngines() });
     const secured = await openSecured({ tls, io, closers });
     const rootHash = await readRootHash(options.initialRootHashFile);
     const decided = await maybeAlone(options, { config, secured, io });

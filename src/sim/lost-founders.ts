@@ -22,7 +22,7 @@ const CALLED_WITHIN_MS = 1_200;
 const GOES_ON_MS = 8_000;
 /** Longer than a suspension without further calls. */
 const STAYS_SUSPENDED_MS = 40_000;
-const DISCARD_STEPS = 14;
+const DISCARD_STEPS = 22;
 
 /** The size of a cluster, and how many of its founders lose their disks. */
 interface Shape {

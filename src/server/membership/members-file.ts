@@ -17,6 +17,8 @@ import type { ConfiguredMember, Membership, StoredMembership } from './membershi
  */
 
 export const MEMBERS_FILE = 'MEMBERS';
+/** Takes the place of MEMBERS while the data is discarded (recovery/discard.ts). */
+export const DISCARD_FILE = 'DISCARD';
 const NEW_NAME = 'MEMBERS.new';
 const HEAD = 'quorate members 1\n';
 const LENGTH_MAX = 1024 * 1024;
@@ -31,6 +33,7 @@ export async function readMembership(
   directory: string,
 ): Promise<StoredMembership | null> {
   const noted = await readNote(disk, directory);
+  if (noted === null && (await isDiscarded(disk, directory))) return null;
   const owner = await readWalOwner(disk, directory);
   if (owner === null) {
     // The log is lost or damaged. A state beside it shows that the member has data.
@@ -49,10 +52,21 @@ function fromNote(noted: Membership): StoredMembership {
 
 /** Whether a state was ever created in the directory. */
 export async function hasState(disk: Disk, directory: string): Promise<boolean> {
+  return (await namesIn(disk, `${directory}/state`)).includes('CURRENT');
+}
+
+/** Whether the directory counts as empty, whatever is left of its log and its state. */
+export async function isDiscarded(disk: Disk, directory: string): Promise<boolean> {
+  const names = await namesIn(disk, directory);
+  return names.includes(DISCARD_FILE) && !names.includes(MEMBERS_FILE);
+}
+
+/** The entries of a directory; none if it is missing. */
+export async function namesIn(disk: Disk, directory: string): Promise<string[]> {
   try {
-    return (await disk.list(`${directory}/state`)).includes('CURRENT');
+    return await disk.list(directory);
   } catch (error) {
-    if (error instanceof DiskError && error.code === 'ENOENT') return false;
+    if (error instanceof DiskError && error.code === 'ENOENT') return [];
     throw error;
   }
 }
@@ -66,16 +80,26 @@ export async function keepMembership(
   const text = encode(membership);
   const names = await disk.list(directory);
   if (names.includes(MEMBERS_FILE) && (await readText(disk, directory)) === text) return;
+  await writeNote(disk, directory, MEMBERS_FILE, membership);
+}
+
+/** Replaces the file `name` atomically and durably. Without members, the file is empty. */
+export async function writeNote(
+  disk: Disk,
+  directory: string,
+  name: string,
+  membership: Membership | null,
+): Promise<void> {
   const path = `${directory}/${NEW_NAME}`;
-  if (names.includes(NEW_NAME)) await disk.remove(path);
+  if ((await disk.list(directory)).includes(NEW_NAME)) await disk.remove(path);
   const file = await disk.open(path, { create: true });
   try {
-    await file.write(0, [utf8Bytes(text)]);
+    if (membership !== null) await file.write(0, [utf8Bytes(encode(membership))]);
     await file.sync();
   } finally {
     await file.close();
   }
-  await disk.rename(path, `${directory}/${MEMBERS_FILE}`);
+  await disk.rename(path, `${directory}/${name}`);
   await disk.syncDirectory(directory);
 }
 

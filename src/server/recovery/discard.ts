@@ -1,24 +1,72 @@
 import { resetState } from '../../store/index.ts';
 import type { MemberOptions } from '../member/member-options.ts';
-import { keepMembership } from '../membership/members-file.ts';
+import {
+  DISCARD_FILE,
+  isDiscarded,
+  MEMBERS_FILE,
+  namesIn,
+  readNote,
+  writeNote,
+} from '../membership/members-file.ts';
 import type { Membership } from '../membership/membership.ts';
 
-/**
- * Empties the directory of a closed member, and notes the cluster that it belongs to. A crash
- * leaves a log that rebuilds the state, or an empty directory.
+/*
+ * A directory is discarded atomically, so a power cut leaves the old data or none:
+ *
+ *   1. DISCARD is written, with the next content of MEMBERS.
+ *   2. MEMBERS is removed. From now on, the directory counts as empty.
+ *   3. The state and the log are removed.
+ *   4. DISCARD is renamed to MEMBERS.
+ *
+ * DISCARD means nothing beside MEMBERS. So it cannot harm data that an older build stores meanwhile.
  */
-export async function discardLife(
-  { config: { dataDir }, io: { disk }, engines }: Pick<MemberOptions, 'config' | 'io' | 'engines'>,
-  membership: Membership | null,
-): Promise<void> {
+
+interface Place {
+  readonly config: Pick<MemberOptions['config'], 'dataDir'>;
+  readonly io: Pick<MemberOptions['io'], 'disk'>;
+  readonly engines: MemberOptions['engines'];
+}
+
+/** Empties the directory of a closed member, and notes the cluster that it belongs to. */
+export async function discardLife(place: Place, membership: Membership | null): Promise<void> {
+  const { dataDir } = place.config;
+  const { disk } = place.io;
   if (dataDir === null) return;
-  const lock = await disk.lock(dataDir);
+  await locked(place, dataDir, async () => {
+    await writeNote(disk, dataDir, DISCARD_FILE, membership ?? (await readNote(disk, dataDir)));
+    if (!(await isDiscarded(disk, dataDir))) await disk.remove(`${dataDir}/${MEMBERS_FILE}`);
+    await removeData(place, dataDir);
+  });
+}
+
+/** Completes or abandons a discard that a crash has interrupted. Each start calls it first. */
+export async function settleDiscard(place: Place): Promise<void> {
+  const { dataDir } = place.config;
+  const { disk } = place.io;
+  if (dataDir === null || !(await namesIn(disk, dataDir)).includes(DISCARD_FILE)) return;
+  await locked(place, dataDir, async () => {
+    if (await isDiscarded(disk, dataDir)) return await removeData(place, dataDir);
+    await disk.remove(`${dataDir}/${DISCARD_FILE}`);
+    await disk.syncDirectory(dataDir);
+  });
+}
+
+async function removeData({ io: { disk }, engines }: Place, dataDir: string): Promise<void> {
+  // Step 2 must be durable first, also if a killed process has made it.
+  await disk.syncDirectory(dataDir);
+  await resetState({ disk, engines, directory: `${dataDir}/state` });
+  const log = `${dataDir}/wal`;
+  await disk.makeDirectory(log);
+  for (const name of await disk.list(log)) await disk.remove(`${log}/${name}`);
+  await disk.syncDirectory(log);
+  await disk.rename(`${dataDir}/${DISCARD_FILE}`, `${dataDir}/${MEMBERS_FILE}`);
+  await disk.syncDirectory(dataDir);
+}
+
+async function locked({ io }: Place, dataDir: string, work: () => Promise<void>): Promise<void> {
+  const lock = await io.disk.lock(dataDir);
   try {
-    await resetState({ disk, engines, directory: `${dataDir}/state` });
-    const log = `${dataDir}/wal`;
-    for (const name of await disk.list(log)) await disk.remove(`${log}/${name}`);
-    await disk.syncDirectory(log);
-    if (membership !== null) await keepMembership(disk, dataDir, membership);
+    await work();
   } finally {
     await lock.release();
   }

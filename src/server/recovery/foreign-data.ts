@@ -1,5 +1,6 @@
 import { advise } from '../../advice/index.ts';
 import { type Disk, DiskError, type Io } from '../../io/index.ts';
+import { namesIn } from '../membership/members-file.ts';
 import { ConfigError } from '../settings/options.ts';
 import { partOf, RESTORE_MARK } from '../snapshots/restore-folder.ts';
 
@@ -97,13 +98,4 @@ async function nestedMember(disk: Disk, directory: string): Promise<string | nul
     }
   }
   return null;
-}
-
-async function namesIn(disk: Disk, directory: string): Promise<string[]> {
-  try {
-    return await disk.list(directory);
-  } catch (error) {
-    if (error instanceof DiskError && error.code === 'ENOENT') return [];
-    throw error;
-  }
 }

@@ -54,6 +54,11 @@ export class Device {
     return this.#image;
   }
 
+  /** Whether a file's path has this end. */
+  has(end: string): boolean {
+    return this.#image.paths().some((path) => path.endsWith(end));
+  }
+
   get stalled(): boolean {
     return this.#stalledUntilUs > this.#world.nowUs;
   }

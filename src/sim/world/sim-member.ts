@@ -9,6 +9,7 @@ import {
   MemberRemovedError,
   type Opening,
   openMember,
+  settleDiscard,
 } from '../../server/internal.ts';
 import { FLOODING_USER } from '../access/plan.ts';
 import { Lag } from '../faults/lag.ts';
@@ -187,9 +188,11 @@ export class SimMember {
       });
     };
     world.movePromises();
-    const opened = this.#isEmpty
-      ? startEmpty({ host, flags, io, dataDir, isWiped: this.#isWiped, open }, this.#parts)
-      : open();
+    const empty = { host, flags, io, dataDir, isWiped: this.#isWiped, open };
+    const begin = () => (this.#isEmpty ? startEmpty(empty, this.#parts) : open());
+    const opened = this.device.has('/DISCARD')
+      ? settleDiscard({ config: { dataDir }, io, engines }).then(begin)
+      : begin();
     opened.then(
       (member) => this.#opened(host, member),
       (error: unknown) => this.#exit(process, error),
@@ -199,8 +202,8 @@ export class SimMember {
   /** As `readMembership` decides it. A member that was just added already knows its place. */
   get #isEmpty(): boolean {
     const { isAdded, note } = this.#machine;
-    const has = (end: string): boolean => this.device.image.paths().some((at) => at.endsWith(end));
-    if (has('.wal') || (note.noted !== null && has('/CURRENT'))) return false;
+    const { device } = this;
+    if (device.has('.wal') || (note.noted !== null && device.has('/CURRENT'))) return false;
     return !isAdded || this.#isWiped;
   }
 
