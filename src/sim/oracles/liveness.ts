@@ -13,6 +13,8 @@ const LEADER_CHANGES_MAX = 2;
 const DAMAGE_FOUND = 'sometimes: damaged state discarded';
 /** Sequential commits needed to install a snapshot: its pieces, then its metadata. */
 const TRANSFER_COMMITS = 20;
+/** A start makes about twelve calls to the disk for each segment of the log. */
+const DISK_CALLS_PER_FILE = 15;
 /** Extra time after a clerk's timeout for the outcome to become certain. */
 const GRACE_MS = 10_000;
 /** A watch waits 5 s at each of three members that are cut off, and for their refusals. */
@@ -32,7 +34,7 @@ export async function proveLiveness(stage: Stage): Promise<ReadonlyMap<string, s
   // A clock that runs slowly makes a timeout long.
   const electionMs = (2 * plan.timing.electionTimeoutMs) / (1 - plan.skewMax);
   const leads = (): boolean => core.some((member) => member.isLeader);
-  if (!(await world.run(LEADER_WITHIN * electionMs, leads))) {
+  if (!(await world.run(readingMs(core) + LEADER_WITHIN * electionMs, leads))) {
     throw new Violation('a majority elects a leader', `none in ${LEADER_WITHIN} timeouts`);
   }
   const leadersBefore = stage.oracle.leaders.size;
@@ -68,6 +70,13 @@ export async function proveLiveness(stage: Stage): Promise<ReadonlyMap<string, s
   }
   await proveClosing(stage, core);
   return values;
+}
+
+/** A member takes no part in an election before it has read its log, however long that is. */
+function readingMs(core: readonly SimMember[]): number {
+  const devices = core.filter(({ state }) => state !== 'up').map(({ device }) => device);
+  const each = devices.map(({ image, meanLatencyMs }) => image.paths().length * meanLatencyMs);
+  return DISK_CALLS_PER_FILE * Math.max(0, ...each);
 }
 
 /** Picks members and heals all faults among them. */
@@ -266,7 +275,7 @@ async function proveRest(stage: Stage, core: readonly SimMember[]): Promise<void
   await world.run(QUIET_MS);
   const heartbeatsMax = 1_000 / plan.timing.heartbeatMs / (1 - plan.skewMax);
   const perSecondMax = Math.ceil(heartbeatsMax) + BESIDES_PER_SECOND_MAX;
-  for (const { id, name, member } of core) {
+  for (const { id, name } of core) {
     for (const { id: to, name: other } of stage.members) {
       // Each earlier request that a clogged link held back may still get an answer.
       const answers = peers.countsOf(to, id).stragglers;
@@ -275,9 +284,24 @@ async function proveRest(stage: Stage, core: readonly SimMember[]): Promise<void
       const what = `${name} sends ${other} ${perSecond} messages a second, not ${perSecondMax}`;
       throw new Violation('idle members send few messages', what);
     }
-    const parked = member?.parked ?? 0;
-    if (parked === 0) continue;
-    throw new Violation('idle members hold no commands', `${name} holds ${parked} commands`);
+  }
+  await proveNothingHeld(stage, core);
+}
+
+/**
+ * An idle leader still proposes entries of its own, as when staged parts expire. A command
+ * therefore counts as held only if it outlasts the time for a commit.
+ * @throws Violation
+ */
+export async function proveNothingHeld(
+  { world, plan }: Stage,
+  core: readonly SimMember[],
+): Promise<void> {
+  for (const one of core) {
+    const parked = (): number => one.member?.parked ?? 0;
+    // The timeout of requests would end a held command too.
+    if (await world.run(plan.timing.requestTimeoutMs / 2, () => parked() === 0)) continue;
+    throw new Violation('idle members hold no commands', `${one.name} holds ${parked()} commands`);
   }
 }
 
