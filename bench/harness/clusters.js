@@ -150,7 +150,6 @@ async function createEtcd(directory, size) {
         'initial-advertise-peer-urls': peers[at],
         'initial-cluster': peers.map((peer, i) => `m${i + 1}=${peer}`).join(','),
         'quota-backend-bytes': 32 * 1024 ** 3,
-        logger: 'zap', // The default logger of etcd 3.4 ignores the level.
         'log-level': 'error',
       },
     }),

@@ -70,7 +70,7 @@ async function workstation() {
       await expect.poll(problems, PATIENT).toEqual([]);
     } else if (program === 'quorate') {
       expect(await quorate(words), command).toMatchObject({ code: 0, errors: '' });
-    } else expect(command).toBe('npm install --global quorate');
+    } else expect(command).toMatch(/^npm install --global \.\/quorate-[\d.]+tgz$/);
   };
   return { members, mapped, execute };
 }

@@ -10,12 +10,12 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, dirname, join } from 'node:path';
+import { basename, delimiter, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { readmeQueue, readmeSimulation } from '../examples/pages.ts';
-import { RELEASES } from '../released/releases.ts';
+import { blocksOf, readmeQueue, readmeSimulation } from '../examples/pages.ts';
+import { programsOf, RELEASES } from '../released/releases.ts';
 
 /*
  * The package as users get it: installed into an empty folder, where npm resolves every range anew
@@ -23,8 +23,6 @@ import { RELEASES } from '../released/releases.ts';
  */
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** Use every export: test/released. */
-const RELEASED = fileURLToPath(new URL('../released', import.meta.url));
 const PROGRAM = fileURLToPath(new URL('program.mjs', import.meta.url));
 const REQUIRE = fileURLToPath(new URL('require.cjs', import.meta.url));
 
@@ -78,6 +76,9 @@ describe('the packed package, installed on', () => {
   let tarball: string;
 
   beforeAll(async () => {
+    // `npm run release` names the file that it has packed.
+    tarball = process.env['QUORATE_TEST_PACKAGE'] ?? '';
+    if (tarball !== '') return;
     const pack = ['pack', '--pack-destination', directory, '--json'];
     if (process.env['QUORATE_TEST_BUILT'] !== undefined) pack.push('--ignore-scripts');
     const packed = await run('npm', pack, { cwd: ROOT, env: withoutNpm() });
@@ -102,6 +103,16 @@ describe('the packed package, installed on', () => {
     expect(new Set(hashes).size).toBe(1);
   });
 
+  test('a server, has the command and the unit where START.md expects them', async () => {
+    const prefix = join(directory, 'global');
+    const place = { cwd: dirname(tarball), env: { ...withoutNpm(), npm_config_prefix: prefix } };
+    const page = blocksOf('docs/manual/START.md', 'sh').join('');
+    await run('sh', ['-c', /^npm install --global .*/m.exec(page)?.[0] ?? 'false'], place);
+    expect(await run(join(prefix, 'bin', 'quorate'), ['--help'], place)).toContain('snapshot');
+    const unit = /^cp (".*")/m.exec(page)?.[1];
+    expect(await run('sh', ['-c', `cat ${unit}`], place)).toContain('[Service]');
+  });
+
   describe('any Node,', () => {
     let place: Place;
 
@@ -116,9 +127,10 @@ describe('the packed package, installed on', () => {
 
     test('has types that fit programs written for each release', async () => {
       const programs = RELEASES.flatMap(({ commit }) =>
-        readdirSync(join(RELEASED, commit, 'program')).map((name) => {
-          const text = readFileSync(join(RELEASED, commit, 'program', name), 'utf8');
-          return [`${commit}-${name}`, text.replace(/'[./]+src\/(\w+)\/index.ts'/g, entryPoint)];
+        programsOf(commit).map((file) => {
+          const text = readFileSync(file, 'utf8');
+          const name = `${commit}-${basename(file.pathname)}`;
+          return [name, text.replace(/'[./]+src\/(\w+)(?:\/app)?\/index.ts'/g, entryPoint)];
         }),
       );
       expect(await typeErrors(Object.fromEntries(programs), '--module nodenext', place)).toBe('');
@@ -180,9 +192,14 @@ describe('the repository, installed by its git URL on the oldest Node', () => {
     await install(url, { cwd: join(directory, 'cloned'), env });
   });
 
-  test.each(NODE_VERSIONS)('works on Node %s', async (version) => {
-    await expectToWork(await placeFor(version, 'cloned'));
-  });
+  // The same code has already run on each Node, from the packed file.
+  const isFull = process.env['QUORATE_TEST_SCALE'] === 'full';
+  test.each(isFull ? NODE_VERSIONS : NODE_VERSIONS.slice(0, 1))(
+    'works on Node %s',
+    async (version) => {
+      await expectToWork(await placeFor(version, 'cloned'));
+    },
+  );
 });
 
 /** Writes the programs, given by file name, and returns the compiler's complaints. */

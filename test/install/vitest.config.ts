@@ -6,7 +6,8 @@ import { SEEDED } from '../seeded.ts';
 export default defineConfig({
   resolve: SEEDED,
   test: {
-    include: ['test/install/{install,completion}.ts'],
+    include: ['test/install/{install,readme,completion}.ts'],
+    maxWorkers: 2,
     // An installation compiles the package, in one of the cases.
     testTimeout: 500_000,
     hookTimeout: 500_000,
