@@ -1,8 +1,8 @@
-# From the root of a checkout: docker build -f packaging/Dockerfile -t quorate .
+# From the root of a checkout: docker build -f packaging/Dockerfile -t quorate:0.3.0 .
 FROM node:24-slim AS build
 WORKDIR /source
 COPY . .
-RUN npm ci && npm pack && npm install --global --prefix /installed ./quorate-*.tgz
+RUN rm -rf dist quorate-*.tgz && npm ci && npm pack && npm install --global --prefix /installed ./quorate-*.tgz
 
 FROM node:24-slim
 COPY --from=build /installed /usr/local

@@ -19,7 +19,7 @@ spec:
       securityContext: { runAsNonRoot: true, runAsUser: 1000 }
       containers:
         - name: backup
-          image: quorate:latest
+          image: quorate:0.3.0
           # To encrypt, add --recipient=age1...
           args:
             - backup

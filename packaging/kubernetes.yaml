@@ -63,7 +63,7 @@ spec:
                   matchLabels: { app: quorate }
       containers:
         - name: quorate
-          image: quorate:latest
+          image: quorate:0.3.0
           args:
             - serve
             - --name=$(NAME)

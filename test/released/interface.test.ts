@@ -10,7 +10,7 @@ import { TestHost } from '../../src/cli/testing/host.ts';
 import { startServer } from '../../src/server/index.ts';
 import { maybeRecord } from './recording.ts';
 import { RELEASES, readGolden } from './releases.ts';
-import { expectRoutes, type Routes } from './routes.ts';
+import { expectRoutes, presentRoutes, type Routes } from './routes.ts';
 import { ANY } from './stored.ts';
 import { type Surface, surfaceOf } from './surface.ts';
 
@@ -45,6 +45,7 @@ beforeAll(async () => {
   member = await ProcessCluster.start({ command, directory, members: 1 });
   present = await surfaceOf(member.endpoints[0] ?? '');
   maybeRecord('interface.json', present);
+  maybeRecord('routes.json', presentRoutes());
 });
 
 afterAll(async () => {

@@ -1,10 +1,10 @@
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { ENTRIES, type Exports, importedBy, presentExports } from './exports.ts';
 import { maybeRecord } from './recording.ts';
-import { RELEASES, readGolden } from './releases.ts';
+import { programsOf, RELEASES, readGolden } from './releases.ts';
 
 const COMMITS = RELEASES.map(({ commit }) => commit);
 
@@ -33,19 +33,14 @@ describe.each(COMMITS)('release %s:', (commit) => {
     for (const [entry, file] of ENTRIES) {
       const used = programs.flatMap((program) => importedBy(program, file));
       const unused = Object.keys(released[entry] ?? {}).filter((name) => !used.includes(name));
-      expect(unused, entry).toEqual([]);
+      expect(unused, `${entry}: use them in test/released/next/program`).toEqual([]);
     }
   });
 
   test('programs written for it run', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'quorate-program-'));
     onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-    const { runPrograms } = await import(`./${commit}/run.ts`);
-    await runPrograms(directory);
+    const { PROGRAMS } = await import(`./${commit}/run.ts`);
+    for (const program of PROGRAMS) await program(directory);
   });
 });
-
-function programsOf(commit: string): URL[] {
-  const folder = new URL(`${commit}/program/`, import.meta.url);
-  return readdirSync(folder).map((name) => new URL(name, folder));
-}

@@ -1,4 +1,5 @@
 import { expect } from 'vitest';
+import { queue } from '../../src/recipes/index.ts';
 import type { Server } from '../../src/server/index.ts';
 
 /**
@@ -12,7 +13,10 @@ export type Call = <Answer = unknown>(
   token?: string,
 ) => Promise<Answer>;
 
-type Tour = (call: Call, server: Server) => Promise<void>;
+/** Whether the release has this method of the tour's service. */
+type Has = (method: string) => boolean;
+
+type Tour = (call: Call, server: Server, has: Has) => Promise<void>;
 
 /**
  * Calls of every method, by service. They run in this order on one new member. An answer, or the
@@ -97,7 +101,7 @@ async function maintenance(call: Call, { memberId }: Server): Promise<void> {
   await call('Downgrade', { action: 'VALIDATE', version: '3.4' }, refusal('downgrade'));
 }
 
-async function dashboard(call: Call, server: Server): Promise<void> {
+async function dashboard(call: Call, server: Server, has: Has): Promise<void> {
   const key = btoa('page');
   const { revision, term } = server.status();
   const saved = (at: number): object => ({ text: `Saved in revision ${revision + at}.` });
@@ -112,6 +116,39 @@ async function dashboard(call: Call, server: Server): Promise<void> {
   await call('MoveLeader', { member: '1', term }, refusal('only a member with a vote can lead'));
   const added = { name: 'b', peerUrl: ABSENT, membersHash: 'outdated' };
   await call('AddMember', added, refusal('the members have changed'));
+  if (has('Undo')) await foldersAndUndo(call, server);
+  if (has('Queues')) await queues(call, server);
+}
+
+async function foldersAndUndo(call: Call, server: Server): Promise<void> {
+  await using clerk = await server.clerk();
+  await clerk.put('tree/a/b', '');
+  const { revision } = await clerk.put('tree/c', 'kept');
+  const page = { key: btoa('tree/'), from: '', isDeleted: false };
+  await call('Folders', page, { rows: [{ key: btoa('tree/a/') }] });
+  await call('Keys', page, { rows: [{ key: btoa('tree/c') }] });
+  await call('Count', page, { count: 2 });
+  await clerk.delete('tree/c');
+  await call('Deletions', page, { rows: [{ revision: revision + 1 }] });
+  const wish = { type: 'folder', key: page.key, deletesNew: false, revision };
+  await call('PlanUndo', wish, { counts: { restore: 1 }, plannedRevision: revision + 1 });
+  await call('Undo', { ...wish, plannedRevision: revision + 1 }, { text: expect.any(String) });
+  expect(await clerk.get('tree/c')).toBe('kept');
+}
+
+async function queues(call: Call, server: Server): Promise<void> {
+  await using clerk = await server.clerk();
+  const jobs = queue(clerk, 'mail');
+  await jobs.add({}, { id: 'a' });
+  const stop = new AbortController();
+  const options = { attempts: 1, onError() {}, signal: stop.signal };
+  const worker = jobs.work(() => Promise.reject(new Error('no mailbox')), options);
+  await expect(jobs.result('a')).rejects.toThrow('no mailbox');
+  stop.abort();
+  await worker;
+  await call('FailedJobs', { key: '', name: 'mail' }, { rows: [{ id: 'a' }] });
+  await call('RetryJob', { key: '', name: 'mail', id: 'a' }, { text: expect.any(String) });
+  await call('Queues', { key: '' }, { rows: [{ name: 'mail', ready: 1, failed: 0 }] });
 }
 
 async function members(call: Call): Promise<void> {

@@ -1,10 +1,21 @@
 import { expect } from 'vitest';
+import { GATEWAY_PREFIXES } from '../../src/gateway/gateway.ts';
+import { JSON_ROWS, PAGE_ROWS } from '../../src/server/calls/methods.ts';
 import { startServer } from '../../src/server/index.ts';
 import { type Call, TOURS } from './route-tours.ts';
 import { ANY } from './stored.ts';
 
 /** Method by HTTP path, as in a release's golden/routes.json. */
 export type Routes = Readonly<Record<string, string>>;
+
+/** The routes in this build's table of methods. */
+export function presentRoutes(): Routes {
+  const gateway = JSON_ROWS.flatMap(({ routes, path }) =>
+    routes.flatMap((route) => GATEWAY_PREFIXES.map((prefix) => [prefix + route, path])),
+  );
+  const page = PAGE_ROWS.map(({ path }) => [path.replace('/dashboard/', '/dashboard/api/'), path]);
+  return Object.fromEntries([...gateway, ...page]);
+}
 
 /**
  * Calls every path on a running member, and expects the effect of the path's method. A method can
@@ -39,7 +50,7 @@ async function runTours(routes: Routes, uncalled: Set<string>): Promise<void> {
       uncalled.delete(path);
       return answer as never;
     };
-    await tour(call, server);
+    await tour(call, server, (name) => chosen.has(`/${service}/${name}`));
   }
 }
 

@@ -199,3 +199,20 @@ async function hashOf(
   expect(response.status).toBe(200);
   return ((await response.json()) as { hash: number }).hash;
 }
+
+/** The machine of the stored replicas. */
+export class Numbers {
+  seen: number[] = [];
+
+  apply(n: number): number {
+    return this.seen.push(n);
+  }
+
+  save(): number[] {
+    return this.seen;
+  }
+
+  restore(seen: number[]): void {
+    this.seen = seen;
+  }
+}

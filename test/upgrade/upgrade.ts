@@ -14,7 +14,7 @@ import { sleep, type World } from '../kill/world.ts';
 import { ExpiringLoad } from './expiring-load.ts';
 import { type BuildName, type Builds, MixedBuild } from './mixed-build.ts';
 import { buildReleased, copyPresent } from './released-build.ts';
-import { upgradeReplicas } from './replicas.ts';
+import { changeMixedReplicas, upgradeReplicas } from './replicas.ts';
 import { StateComparison } from './state-comparison.ts';
 
 /*
@@ -23,8 +23,9 @@ import { StateComparison } from './state-comparison.ts';
  */
 
 const RELEASE = inject('release');
+const IS_FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 /** How long a mix of builds is under load, seconds. */
-const SECONDS_PER_MIX = Number(process.env['SECONDS_PER_MIX'] ?? 60);
+const SECONDS_PER_MIX = Number(process.env['SECONDS_PER_MIX'] ?? (IS_FULL ? 60 : 4));
 /** Load on the present build alone, after the level rose. */
 const SECONDS_AFTER = Math.ceil(SECONDS_PER_MIX / 6);
 const LEVEL_MS_MAX = 30_000;
@@ -43,10 +44,13 @@ beforeAll(async () => {
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
-// The first release had no `startReplica`.
-if (RELEASE.level >= 2) {
+// The first release had no `startReplica`, and the second could not change its members.
+if (RELEASE.level === 2) {
   const title = `replicas change their members only when none runs release ${RELEASE.commit}`;
   test(title, { timeout: 120_000 }, () => upgradeReplicas(builds.released));
+} else if (RELEASE.level > 2) {
+  const title = `replicas change their members beside those of release ${RELEASE.commit}`;
+  test(title, { timeout: 120_000 }, () => changeMixedReplicas(builds.released));
 }
 
 interface Plan {

@@ -10,7 +10,7 @@ export default defineConfig({
     // Compiles src for the members that run the current build.
     globalSetup: ['test/global-setup.ts'],
     // The releases run side by side, because their clusters often wait for restarts and elections.
-    maxWorkers: 2,
+    maxWorkers: 3,
     projects: RELEASES.map((release) => ({
       resolve: SEEDED,
       test: {

@@ -4,7 +4,9 @@ import { useRecipes } from './program/recipes.ts';
 import { useReplica } from './program/replica.ts';
 import { useServer } from './program/server.ts';
 
-export async function runPrograms(directory: string): Promise<void> {
+export const PROGRAMS = [runPrograms];
+
+async function runPrograms(directory: string): Promise<void> {
   await useServer(directory, async ({ clientUrls }) => {
     await useClient(clientUrls);
     await useRecipes(clientUrls, directory);

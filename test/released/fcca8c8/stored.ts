@@ -12,7 +12,14 @@ import {
 import { startReplica } from '../../../src/embed/index.ts';
 import { fencedFile, once } from '../../../src/recipes/index.ts';
 import { readGolden } from '../releases.ts';
-import { type Caller, type Contents, type Origin, type Stored, unpack } from '../stored.ts';
+import {
+  type Caller,
+  type Contents,
+  Numbers,
+  type Origin,
+  type Stored,
+  unpack,
+} from '../stored.ts';
 import { expectRecipesToContinue } from './recipe-keys.ts';
 
 /*
@@ -100,22 +107,6 @@ async function expectReplica(directory: string): Promise<void> {
     });
     expect(await replica.read(({ seen }) => [...seen])).toEqual([...Array(length).keys()]);
     expect(await replica.execute(length)).toBe(length + 1);
-  }
-}
-
-class Numbers {
-  seen: number[] = [];
-
-  apply(n: number): number {
-    return this.seen.push(n);
-  }
-
-  save(): number[] {
-    return this.seen;
-  }
-
-  restore(seen: number[]): void {
-    this.seen = seen;
   }
 }
 
