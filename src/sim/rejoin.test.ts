@@ -27,9 +27,8 @@ test('two of five at once do so too, while the others are killed', async () => {
 });
 
 test('a member whose disk was set back stops, and its operator gives it an empty one', async () => {
-  // Few seeds reach it, and the first ones are long.
   const options = { ...SHORT, faults: ['rollBackDisk'] } as const;
-  await happens('sometimes: rolled-back member stopped', options, [10, 30]);
+  await happens('sometimes: rolled-back member stopped', options, [1, 12]);
 });
 
 test('a member with a damaged log asks, and comes back', async () => {

@@ -1,4 +1,4 @@
-import type { MemberId } from '../../raft/index.ts';
+import type { MemberId, Message } from '../../raft/index.ts';
 import type { ClerkActor } from '../actors/clerk-actor.ts';
 import { Operator } from '../actors/operator.ts';
 import { isLastingQuorum } from '../oracles/quorums.ts';
@@ -178,7 +178,8 @@ class Injector {
     if (member === null || !this.#mayForget(member)) return null;
     if (kind === 'rollBackDisk') {
       // Data from before the cluster had a life would be mistaken for another cluster's.
-      return member.member?.lineage.life == null ? null : this.#rollBack(member, downMs);
+      if (member.member?.lineage.life == null) return null;
+      return this.#rollBack(member, downMs, { isUnseen: stream.chance(0.5) });
     }
     const damage =
       kind === 'damage'
@@ -231,7 +232,7 @@ class Injector {
    * been replaced. A member cannot know that its disk is old, so any other moment could lose
    * acknowledged commands (docs/manual/GUARANTEES.md).
    */
-  #rollBack(member: SimMember, afterMs: number): Harm {
+  #rollBack(member: SimMember, afterMs: number, { isUnseen }: { isUnseen: boolean }): Harm {
     const { world } = this.#stage;
     const { process } = member;
     const copy = member.copyDisk();
@@ -244,6 +245,7 @@ class Injector {
       }
       member.crash({ type: 'kill' });
       copy.restore();
+      if (isUnseen) this.#hideRestart(member);
       this.#stage.counters.add('fault: disk rolled back');
       world.trace('world', `the disk of ${member.name} is what it was ${ms(afterMs)} ago, or more`);
       member.restartAfter(10);
@@ -251,6 +253,18 @@ class Injector {
     this.#scheduler.later(afterMs, attempt);
     const what = `the disk of ${member.name} is copied, and set back ${ms(afterMs)} later`;
     return { what, lastsMs: afterMs };
+  }
+
+  /** No connection breaks, as with a virtual machine's snapshot. The first news is a heartbeat. */
+  #hideRestart(member: SimMember): void {
+    const { keepers } = this.#stage.peers;
+    const drops = ({ to, type }: Message): boolean => {
+      if (to !== member.id) return false;
+      if (member.state !== 'up' || type === 'appendEntries') return true;
+      keepers.delete(drops);
+      return false;
+    };
+    keepers.add(drops);
   }
 
   /** True if all members share one term and leader, and need nothing that only this one has. */

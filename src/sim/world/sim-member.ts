@@ -190,10 +190,8 @@ export class SimMember {
     world.movePromises();
     const empty = { host, flags, io, dataDir, isWiped: this.#isWiped, open };
     const begin = () => (this.#isEmpty ? startEmpty(empty, this.#parts) : open());
-    const opened = this.device.has('/DISCARD')
-      ? settleDiscard({ config: { dataDir }, io, engines }).then(begin)
-      : begin();
-    opened.then(
+    const settle = () => settleDiscard({ config: { dataDir }, io, engines });
+    (this.device.has('/DISCARD') ? settle().then(begin) : begin()).then(
       (member) => this.#opened(host, member),
       (error: unknown) => this.#exit(process, error),
     );
@@ -202,9 +200,8 @@ export class SimMember {
   /** As `readMembership` decides it. A member that was just added already knows its place. */
   get #isEmpty(): boolean {
     const { isAdded, note } = this.#machine;
-    const { device } = this;
-    if (device.has('.wal') || (note.noted !== null && device.has('/CURRENT'))) return false;
-    return !isAdded || this.#isWiped;
+    const hasState = note.noted !== null && this.device.has('/CURRENT');
+    return !this.device.has('.wal') && !hasState && (!isAdded || this.#isWiped);
   }
 
   /** Ends an unwritten second life as `startServer` does, and starts again. */
