@@ -280,8 +280,7 @@ export class SimMember {
   }
 
   #operate(work: (member: Member) => Promise<void>, done?: (process: Process) => void): void {
-    const process = this.#process;
-    const member = this.member;
+    const { process, member } = this;
     if (process === null || member === null) return;
     this.#operated = process;
     this.#parts.world.movePromises();
