@@ -1,12 +1,17 @@
 # Alerts for Prometheus: name this file in `rule_files`, and scrape `/metrics` of every member under
 # one job for each cluster. `runbook` names a heading of docs/manual/OPERATING.md.
+# etcd and Node applications serve some of the same metrics. So a rule on those asks for
+# `quorate_server_has_leader` at the same instance.
 groups:
   - name: quorate
     rules:
       - alert: QuorateAllMembersDown
+        # After the first day, the alert keeps itself on while the job has targets.
         expr: |
-          max by (job) (max_over_time(quorate_server_has_leader[1d]))
-            unless on (job) quorate_server_has_leader
+          max by (job) (
+            max_over_time(quorate_server_has_leader[1d])
+              or max_over_time(ALERTS{alertname="QuorateAllMembersDown"}[1d]) and on (job) up
+          ) unless on (job) quorate_server_has_leader
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -28,7 +33,10 @@ groups:
           runbook: The majority is lost
 
       - alert: QuorateMemberMissing
-        expr: max by (job, Remote) (etcd_network_active_peers) == 0
+        expr: |
+          max by (job, Remote) (
+            etcd_network_active_peers and on (job, instance) quorate_server_has_leader
+          ) == 0
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -42,6 +50,7 @@ groups:
         expr: |
           etcd_network_active_peers == 0
             and on (job, Remote) max by (job, Remote) (etcd_network_active_peers) == 1
+            and on (job, instance) quorate_server_has_leader
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -52,7 +61,9 @@ groups:
           runbook: One member is lost
 
       - alert: QuorateLeaderChanges
-        expr: increase(etcd_server_leader_changes_seen_total[15m]) > 4
+        expr: |
+          increase(etcd_server_leader_changes_seen_total[15m]) > 4
+            and on (job, instance) quorate_server_has_leader
         labels: { severity: warning }
         annotations:
           summary: '{{ $labels.instance }} saw {{ $value | humanize }} leaders in 15 minutes'
@@ -110,6 +121,7 @@ groups:
         expr: |
           rate(etcd_disk_wal_fsync_duration_seconds_sum[5m])
             / rate(etcd_disk_wal_fsync_duration_seconds_count[5m]) > 0.025
+            and on (job, instance) quorate_server_has_leader
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -133,7 +145,9 @@ groups:
           runbook: A full disk, a full quota
 
       - alert: QuorateQuotaNearlyUsed
-        expr: etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
+        expr: |
+          etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
+            and on (job, instance) quorate_server_has_leader
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -169,7 +183,9 @@ groups:
           runbook: Clocks
 
       - alert: QuorateMemberBusy
-        expr: nodejs_eventloop_lag_p99_seconds > 0.25
+        expr: |
+          nodejs_eventloop_lag_p99_seconds > 0.25
+            and on (job, instance) quorate_server_has_leader
         for: 5m
         labels: { severity: warning }
         annotations:
@@ -180,7 +196,9 @@ groups:
           runbook: Sizing
 
       - alert: QuorateOpenFiles
-        expr: process_open_fds / process_max_fds > 0.8
+        expr: |
+          process_open_fds / process_max_fds > 0.8
+            and on (job, instance) quorate_server_has_leader
         for: 5m
         labels: { severity: warning }
         annotations:

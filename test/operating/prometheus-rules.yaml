@@ -39,6 +39,8 @@ tests:
   - name: a member that no other one reaches, and one that falls behind
     interval: 1m
     input_series:
+      - { series: 'quorate_server_has_leader{job="q",instance="a"}', values: '1x30' }
+      - { series: 'quorate_server_has_leader{job="q",instance="b"}', values: '1x30' }
       - { series: 'etcd_network_active_peers{job="q",instance="a",Local="a",Remote="c"}', values: '0x30' }
       - { series: 'etcd_network_active_peers{job="q",instance="b",Local="b",Remote="c"}', values: '0x30' }
       - { series: 'quorate_raft_commit_index{job="q",instance="a"}', values: '20000x30' }
@@ -55,6 +57,8 @@ tests:
   - name: one broken link, clocks that differ, and a disk that will be full tomorrow
     interval: 1m
     input_series:
+      - { series: 'quorate_server_has_leader{job="q",instance="a"}', values: '1x400' }
+      - { series: 'quorate_server_has_leader{job="q",instance="b"}', values: '1x400' }
       - { series: 'etcd_network_active_peers{job="q",instance="a",Local="a",Remote="c"}', values: '0x400' }
       - { series: 'etcd_network_active_peers{job="q",instance="b",Local="b",Remote="c"}', values: '1x400' }
       - { series: 'quorate_clock_seconds{job="q",instance="a"}', values: '0+60x400' }
@@ -113,3 +117,36 @@ tests:
           - { labels: '{alertname="QuorateBackupStopped", job="q"}', value: 1 }
     alert_rule_test:
       - { eval_time: 15m, alertname: QuorateBackupStopped }
+
+  - name: members stay down for days; one cluster then returns, and another was retired
+    interval: 5m
+    input_series:
+      - { series: 'quorate_server_has_leader{job="q",instance="a"}', values: '1 stale _x620 1x10' }
+      - { series: 'up{job="q",instance="a"}', values: '1 0x620 1x10' }
+      - { series: 'quorate_server_has_leader{job="retired",instance="b"}', values: '1 stale' }
+      - { series: 'up{job="shop",instance="s"}', values: '0x630' }
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 50h
+        exp_samples:
+          - { labels: '{alertname="QuorateAllMembersDown", job="q"}', value: 1 }
+      - { expr: ALERTS, eval_time: 52h, exp_samples: [] }
+
+  - name: other programs raise nothing, even in the same job
+    interval: 1m
+    input_series:
+      - { series: 'quorate_server_has_leader{job="q",instance="a"}', values: '1x30' }
+      - { series: 'quorate_server_has_leader{job="q",instance="b"}', values: '1x30' }
+      - { series: 'etcd_network_active_peers{job="q",instance="e",Remote="x"}', values: '0x30' }
+      - { series: 'etcd_network_active_peers{job="q",instance="e",Remote="y"}', values: '0x30' }
+      - { series: 'etcd_network_active_peers{job="q",instance="f",Remote="y"}', values: '1x30' }
+      - { series: 'etcd_server_leader_changes_seen_total{job="q",instance="e"}', values: '0+1x30' }
+      - { series: 'etcd_disk_wal_fsync_duration_seconds_sum{job="q",instance="e"}', values: '0+1x30' }
+      - { series: 'etcd_disk_wal_fsync_duration_seconds_count{job="q",instance="e"}', values: '0+1x30' }
+      - { series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="q",instance="e"}', values: '9x30' }
+      - { series: 'etcd_server_quota_backend_bytes{job="q",instance="e"}', values: '10x30' }
+      - { series: 'nodejs_eventloop_lag_p99_seconds{job="q",instance="s"}', values: '1x30' }
+      - { series: 'process_open_fds{job="q",instance="s"}', values: '9x30' }
+      - { series: 'process_max_fds{job="q",instance="s"}', values: '10x30' }
+    promql_expr_test:
+      - { expr: ALERTS, eval_time: 20m, exp_samples: [] }

@@ -25,9 +25,9 @@ const RULES = (parse(readFileSync(FILE, 'utf8')) as { groups: { rules: Rule[] }[
   ({ rules }) => rules,
 );
 
-/** Words in expressions that are not metric names. */
+/** Words in expressions that are not metrics of a member. */
 const LANGUAGE =
-  /^(max|min|by|on|and|or|unless|group_right|increase|rate|predict_linear|max_over_time|time(stamp)?)$/;
+  /^(up|max|min|by|on|and|or|unless|group_right|increase|rate|predict_linear|max_over_time|time(stamp)?)$/;
 
 let directory = '';
 const servers: Server[] = [];
@@ -49,6 +49,11 @@ test('each alert has a summary, the next step, and a heading of docs/manual/OPER
     expect(annotations.description.length, alert).toBeGreaterThan(60);
     expect(HEADINGS, alert).toContain(annotations.runbook);
   }
+});
+
+test('each alert needs a metric that only Quorate serves', () => {
+  const isOwn = ({ expr }: Rule): boolean => /\bquorate_/.test(expr);
+  expect(RULES.filter((rule) => !isOwn(rule))).toEqual([]);
 });
 
 test('each metric in the alerts is served by a member', async () => {
