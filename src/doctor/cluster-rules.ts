@@ -28,7 +28,6 @@ export const CLUSTER_RULES: readonly Rule[] = [
   lag,
   states,
   stoppedBackup,
-  versions,
   clocks,
 ];
 
@@ -221,7 +220,7 @@ export function states({ present }: Examination): readonly Problem[] {
 }
 
 /** Different builds, and what the leader waits for before it raises the feature level. */
-function versions({ present }: Examination): readonly Problem[] {
+export function versions({ present }: Examination): readonly Problem[] {
   const names = new Set(present.map(({ status }) => buildOf(status)));
   // Only the leader knows what it waits for.
   const leader = present.find(({ status }) => (status.awaited ?? []).length > 0);

@@ -23,6 +23,8 @@ export interface Present extends Listed {
   /** Null when the member does not serve its clock. */
   readonly clock: ClockReading | null;
   readonly alarms: readonly Alarm[];
+  /** Why it cannot serve clients now. Null if it can, or if it does not tell. */
+  readonly unready: string | null;
 }
 
 /** A member that did not answer. */
@@ -68,7 +70,7 @@ export interface Examination {
   readonly nowMs: number;
 }
 
-/** A problem, described for a person. */
+/** A problem or a notice, described for a person. */
 export interface Problem {
   /** For programs; always the same for the same kind of problem. */
   readonly kind: ProblemKind;
@@ -88,6 +90,8 @@ export type ProblemKind =
   | 'member-unreachable'
   | 'no-leader'
   | 'no-link'
+  | 'not-ready'
+  | 'far-apart'
   | 'address-changed'
   | 'member-behind'
   | 'states-differ'

@@ -6,6 +6,8 @@
  *   cluster-rules.ts   rules about the whole cluster
  *   lives.ts           finds a cluster that has split
  *   addresses.ts       finds members that run at another address than recorded
+ *   readiness.ts       finds voters that answer, but cannot serve
+ *   distance.ts        advises timeouts for members that are far apart
  *   backup.ts          finds a continuous backup that has stopped
  *   locked.ts          advises on members that take no login, because they have no leader
  *   machine-rules.ts   rules about single members
@@ -13,16 +15,18 @@
  *   page.ts            fetches a page of a member; metrics.ts parses `/metrics`
  */
 import { withAddresses } from './addresses.ts';
-import { CLUSTER_RULES } from './cluster-rules.ts';
-import type { Examination, Problem } from './examination.ts';
+import { CLUSTER_RULES, versions } from './cluster-rules.ts';
+import { farApart } from './distance.ts';
+import type { Examination, Problem, Rule } from './examination.ts';
 import { lives } from './lives.ts';
 import { MACHINE_RULES } from './machine-rules.ts';
+import { withUnready } from './readiness.ts';
 
 export { summary } from './cluster-rules.ts';
 export type * from './examination.ts';
 export { isSuspended } from './examination.ts';
 export { Metrics } from './metrics.ts';
-export { fetchPage, type PageOptions } from './page.ts';
+export { fetchPage, PageError, type PageOptions } from './page.ts';
 
 /** All problems, the most serious first. */
 export function problemsOf(examination: Examination): readonly Problem[] {
@@ -30,5 +34,14 @@ export function problemsOf(examination: Examination): readonly Problem[] {
   // The rules about one cluster would blame the network for a split.
   const rules = split.length > 0 ? MACHINE_RULES : [...CLUSTER_RULES, ...MACHINE_RULES];
   const found = rules.flatMap((rule) => rule(examination));
-  return split.length > 0 ? [...split, ...found] : withAddresses(examination, found);
+  if (split.length > 0) return [...split, ...found];
+  return withUnready(examination, withAddresses(examination, found));
+}
+
+const NOTICE_RULES: readonly Rule[] = [versions, farApart];
+
+/** Advice that a healthy cluster can get too. A notice changes no exit code. */
+export function noticesOf(examination: Examination): readonly Problem[] {
+  if (lives(examination).length > 0) return [];
+  return NOTICE_RULES.flatMap((rule) => rule(examination));
 }

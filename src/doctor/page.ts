@@ -14,6 +14,19 @@ export interface PageOptions {
   readonly signal: AbortSignal;
 }
 
+/** A member has answered with another status than 200. */
+export class PageError extends Error {
+  readonly status: number | undefined;
+  readonly body: string;
+
+  constructor(path: string, status: number | undefined, body: string) {
+    super(`${path} answers with ${status}`);
+    this.name = 'PageError';
+    this.status = status;
+    this.body = body;
+  }
+}
+
 /**
  * Asks a member for a page of its client port: by GET, or with `body` by POST.
  * @throws Error with one line that says why there is none.
@@ -51,8 +64,9 @@ export async function fetchPage(
     if (bytes > PAGE_BYTES_MAX) throw new Error(`${path} has more than ${PAGE_BYTES_MAX} bytes`);
     parts.push(part);
   }
-  if (response.statusCode !== 200) throw new Error(`${path} answers with ${response.statusCode}`);
-  return Buffer.concat(parts).toString();
+  const text = Buffer.concat(parts).toString();
+  if (response.statusCode !== 200) throw new PageError(path, response.statusCode, text);
+  return text;
 }
 
 function answerTo(request: ClientRequest): Promise<IncomingMessage> {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import type { MemberStatus } from '../client/index.ts';
 import { summary } from './cluster-rules.ts';
 import type { Examination, Missing, Present, Problem } from './examination.ts';
-import { problemsOf as judge } from './index.ts';
+import { problemsOf as judge, noticesOf } from './index.ts';
 import { Metrics } from './metrics.ts';
 
 const NOW_MS = Date.UTC(2030, 0, 1);
@@ -62,6 +62,7 @@ function present(name: string, changes: Changes = {}): Present {
     status,
     metrics: new Metrics((changes.metrics ?? '') + WELL),
     unread: null,
+    unready: null,
     clock: { offsetMs: changes.offsetMs ?? 0, uncertaintyMs: 5 },
     alarms: changes.alarms ?? [],
   };
@@ -87,6 +88,14 @@ function problem(...members: readonly (Present | Missing)[]): Problem {
   const problems = judge(examination(members));
   expect(problems).toHaveLength(1);
   return problems[0] as Problem;
+}
+
+/** The only notice of members that have no problem. */
+function notice(...members: readonly Present[]): Problem {
+  expect(judge(examination(members))).toEqual([]);
+  const notices = noticesOf(examination(members));
+  expect(notices).toHaveLength(1);
+  return notices[0] as Problem;
 }
 
 const b = present('b');
@@ -288,7 +297,7 @@ describe('members that answer', () => {
     const awaited = ['c: its build knows level 1 only: upgrade it'];
     const a = present('a', { status: { level: 1, awaited } });
     const old = present('c', { status: { version: '0.9.0' } });
-    const { kind, text } = problem(a, b, old);
+    const { kind, text } = notice(a, b, old);
     expect(kind).toBe('versions');
     expect(text).toBe(
       'Members run different versions: 1.0.0 (a and b) and 0.9.0 (c). ' +
@@ -300,7 +309,7 @@ describe('members that answer', () => {
   test('may be of the first release, whose leader does not say that it is old', () => {
     const { level, awaited, life, ...status } = present('a').status;
     const old = { ...present('a'), status };
-    expect(problem(old, b, c).text).toBe(
+    expect(notice(old, b, c).text).toBe(
       'Members run different versions: the first release, 1.0.0 (a) and 1.0.0 (b and c).',
     );
   });
@@ -385,4 +394,29 @@ test('a backup has stopped if the most advanced member knows only an old receipt
   expect(judge(examination([present('a', { metrics })]))).toMatchObject([
     { kind: 'backup-stopped', text: expect.stringContaining('last 10 minutes') },
   ]);
+});
+
+test('a voter that is not ready is a problem, and a learner is never ready', () => {
+  const slow = { ...c, unready: 'no leader confirmed the read' };
+  expect(problem(present('a'), b, slow)).toMatchObject({
+    kind: 'not-ready',
+    text: 'Member c runs, but is not ready for clients: no leader confirmed the read.',
+  });
+  expect(judge(examination([present('a'), b, { ...slow, role: 'learner' }]))).toEqual([]);
+  expect(problem(missing('a'), missing('b'), slow).kind).toBe('majority-lost');
+});
+
+test('voters that are far apart get timeouts, and no more advice once they use them', () => {
+  const a = (timeoutSeconds: number): Present =>
+    present('a', {
+      metrics: `quorate_election_timeout_seconds ${timeoutSeconds}
+quorate_peer_round_trip_recent_seconds{To="b"} 0.001
+quorate_peer_round_trip_recent_seconds{To="c"} 0.29`,
+    });
+  expect(notice(a(0.5), b, c)).toMatchObject({
+    members: ['a', 'c'],
+    next: expect.stringContaining('--election-timeout 3000'),
+  });
+  expect(noticesOf(examination([a(3), b, c]))).toEqual([]);
+  expect(noticesOf(examination([a(0.5), b, { ...c, role: 'learner' }]))).toEqual([]);
 });

@@ -26,3 +26,9 @@ export const ENTRIES_BEHIND_MAX = 10_000;
 
 /** A running backup sends a receipt every 30 seconds, so it has missed several. */
 export const BACKUP_AGE_SECONDS_MAX = 180;
+
+/** An election takes two round trips. With fewer than this per timeout, candidates often clash. */
+export const ELECTION_ROUND_TRIPS_MIN = 5;
+
+/** Twice the minimum, so that the advice still holds on a slower day. */
+export const ELECTION_ROUND_TRIPS_ADVISED = 10;

@@ -56,7 +56,12 @@ export class Commands {
       '--timeout',
       '2s',
     ]);
-    if (output !== '') return JSON.parse(output) as Diagnosis;
+    if (output !== '') {
+      const report = JSON.parse(output) as Diagnosis & { readonly notices: readonly Problem[] };
+      // The operator finishes an upgrade, although the cluster is healthy meanwhile.
+      const upgrade = report.notices.filter(({ kind }) => kind === 'versions');
+      return { ...report, problems: [...report.problems, ...upgrade] };
+    }
     return { problems: [{ kind: 'no-answer', members: [], text: errors, next: '' }], members: [] };
   }
 

@@ -1,5 +1,11 @@
 import type { Command } from 'commander';
-import { type Examination, type Problem, problemsOf, summary } from '../../doctor/index.ts';
+import {
+  type Examination,
+  noticesOf,
+  type Problem,
+  problemsOf,
+  summary,
+} from '../../doctor/index.ts';
 import {
   type ClientFlags,
   callerOptions,
@@ -16,7 +22,8 @@ import { statusJson } from '../output.ts';
 
 const HELP = `
 Asks all members, also those that --endpoints leaves out, and says what is wrong and what to do.
-Changes nothing. Exit code 0: all is well; 1: there is a problem.
+Changes nothing. Exit code 0: all is well; 1: there is a problem. A notice is advice, and
+does not change the exit code.
 
 Example:
   quorate doctor --endpoints 10.0.0.1:2379`;
@@ -49,12 +56,15 @@ async function doctor(flags: ClientFlags, host: Host): Promise<ExitCode> {
 }
 
 function asText(examination: Examination, problems: readonly Problem[]): string {
-  if (problems.length === 0) return `${summary(examination)}\n`;
-  const paragraphs = problems.map(({ text, next }) => `${text}\n  Next: ${next}\n`);
-  return paragraphs.join('\n');
+  const paragraphOf = ({ text, next }: Problem): string => `${text}\n  Next: ${next}\n`;
+  const verdict = problems.length === 0 ? [`${summary(examination)}\n`] : problems.map(paragraphOf);
+  const notices = noticesOf(examination).map((notice) => `Notice: ${paragraphOf(notice)}`);
+  return [...verdict, ...notices].join('\n');
 }
 
-function asJson({ present, missing }: Examination, problems: readonly Problem[]): string {
+function asJson(examination: Examination, problems: readonly Problem[]): string {
+  const { present, missing } = examination;
+  const notices = noticesOf(examination);
   const members = [
     ...present.map(({ id, name, role, endpoint, status }) => ({
       member_id: id,
@@ -70,5 +80,5 @@ function asJson({ present, missing }: Examination, problems: readonly Problem[])
       error: reason,
     })),
   ];
-  return `${JSON.stringify({ healthy: problems.length === 0, problems, members })}\n`;
+  return `${JSON.stringify({ healthy: problems.length === 0, problems, notices, members })}\n`;
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { KvError, type MemberStatus } from '../../client/index.ts';
-import { asTable, type Report } from './status.ts';
+import { asTable, type Report, splitOf } from './status.ts';
 
 function report(name: string, status: Partial<MemberStatus>): Report {
   return {
@@ -50,4 +50,20 @@ test('below the table stands the level alone when nothing holds it back', () => 
   const level = 2;
   expect(asTable([report('a', { role: 'leader', level })])).toMatch(/at feature level 2\.\n$/);
   expect(asTable([report('b', { level })])).toMatch(/leader is not among these endpoints\.\n$/);
+});
+
+const ledBy = (memberId: bigint) => ({ leader: { memberId, clientUrls: [] } });
+
+test.each<[string, boolean, Partial<MemberStatus>]>([
+  ['has another cluster id', true, { clusterId: 9n }],
+  ['leads another life', true, { life: 'bb', ...ledBy(2n) }],
+  ['waits in another life', true, { life: 'bb' }],
+  ['began anew', true, { life: null, ...ledBy(2n) }],
+  ['was just deposed', false, { life: 'aa', role: 'leader', ...ledBy(2n) }],
+  ['lags', false, { life: 'bb', ...ledBy(1n) }],
+  ['is empty', false, { life: null }],
+  ['is of the first release', false, ledBy(2n)],
+])('a member that %s counts as a second cluster: %s', (_, isSplit, status) => {
+  const a = report('a', { role: 'leader', life: 'aa', ...ledBy(1n) });
+  expect(splitOf([a, GONE, report('b', status)]) !== null).toBe(isSplit);
 });

@@ -10,13 +10,14 @@ import {
   tlsOf,
 } from '../client-command.ts';
 import { findMembers, placeOf } from '../doctor/examine.ts';
-import { EXIT, type ExitCode, oneLine } from '../exit.ts';
+import { CliError, EXIT, type ExitCode, oneLine } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { id, statusJson, statusLine } from '../output.ts';
 
 const EXAMPLES = `
 One line for each endpoint. An endpoint that does not answer is listed with the reason, and the
-exit code is 1. On a terminal the lines are a table of all members, as with --cluster.
+exit code is 1. It is also 1 if the endpoints belong to different clusters.
+On a terminal the lines are a table of all members, as with --cluster.
 
 Example:
   quorate status --endpoints 10.0.0.1:2379,10.0.0.2:2379,10.0.0.3:2379`;
@@ -58,10 +59,39 @@ async function status(flags: StatusFlags, host: Host): Promise<ExitCode> {
     const reports = [...named, ...(await Promise.all(others.map(ask)))];
     const asText = host.isTerminal ? asTable : asLines;
     await host.out(flags.writeOut !== 'simple' ? asJson(reports) : asText(reports));
+    const split = splitOf(reports);
+    if (split !== null) throw new CliError(EXIT.failed, split);
     return reports.some((report) => report.status instanceof KvError) ? EXIT.failed : EXIT.ok;
   } finally {
     await clerk.close();
   }
+}
+
+/** Says which endpoints belong together, if they are not all of one cluster. */
+export function splitOf(reports: readonly Report[]): string | null {
+  const groups: { readonly endpoint: string; readonly status: MemberStatus }[][] = [];
+  for (const { endpoint, status } of reports) {
+    if (status instanceof KvError) continue;
+    const own = groups.find((group) => !group.some((other) => areApart(status, other.status)));
+    if (own === undefined) groups.push([{ endpoint, status }]);
+    else own.push({ endpoint, status });
+  }
+  if (groups.length < 2) return null;
+  const lists = groups.map((group) => group.map(({ endpoint }) => endpoint).join(', '));
+  return (
+    `these endpoints belong to ${groups.length} different clusters (${lists.join('; ')}): ` +
+    "run 'quorate doctor' with the same endpoints"
+  );
+}
+
+function areApart(one: MemberStatus, other: MemberStatus): boolean {
+  if (one.clusterId !== other.clusterId) return true;
+  // A member that lags may report an earlier life, but it follows the same leader.
+  if (one.leader !== null && one.leader.memberId === other.leader?.memberId) return false;
+  // The first release reports no life. A member without life and leader belongs to none yet.
+  const tells = ({ life, leader }: MemberStatus): boolean =>
+    life !== undefined && (life !== null || leader !== null);
+  return tells(one) && tells(other) && one.life !== other.life;
 }
 
 /** One URL of each member that the reports leave out. Empty if no member gives its list. */
@@ -106,6 +136,7 @@ function cellsOf({ endpoint, status }: Report): readonly string[] {
 
 /** The level of the cluster, and what holds it back, which only the leader knows. */
 function levelWords(reports: readonly Report[]): readonly string[] {
+  if (splitOf(reports) !== null) return [];
   const statuses = reports.flatMap(({ status }) => (status instanceof KvError ? [] : [status]));
   const leader = statuses.find(({ role }) => role === 'leader');
   if (leader === undefined) return ['The leader is not among these endpoints.'];

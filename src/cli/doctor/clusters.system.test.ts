@@ -41,7 +41,7 @@ async function problems(names: readonly string[], ...flags: string[]): Promise<P
   return report.problems.filter(({ kind }: Problem) => !kind.startsWith('disk-'));
 }
 
-test('doctor names the split if old members return after a recovery', async () => {
+test('doctor and status name the split if old members return after a recovery', async () => {
   for (const name of ['b', 'c', 'a']) await cluster.stop(name);
   await cluster.start('a', { forceNewCluster: true });
   await Promise.all(['b', 'c'].map((name) => cluster.start(name)));
@@ -49,6 +49,9 @@ test('doctor names the split if old members return after a recovery', async () =
   const split = { kind: 'two-lives', text: expect.stringContaining('Two clusters take writes') };
   expect(await problems(['a', 'b', 'c'])).toMatchObject([split]);
   expect(await problems(['b', 'c', 'a'])).toMatchObject([split]);
+  const [host, [a, b, c]] = [new TestHost(), ['a', 'b', 'c'].map(urlOf)];
+  expect(await run(['status', '--endpoints', `${b},${a},${c}`], host)).toBe(1);
+  expect(host.errors.join()).toContain(`2 different clusters (${b}, ${c}; ${a})`);
 });
 
 /** Restores `c` as one of these members, while the others run. */

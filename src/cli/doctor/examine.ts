@@ -14,7 +14,13 @@ import type {
   Present,
   Stray,
 } from '../../doctor/index.ts';
-import { fetchPage, isSuspended, Metrics, type PageOptions } from '../../doctor/index.ts';
+import {
+  fetchPage,
+  isSuspended,
+  Metrics,
+  PageError,
+  type PageOptions,
+} from '../../doctor/index.ts';
 import { oneLine, reasonOf } from '../exit.ts';
 import { id } from '../output.ts';
 import { type ListedMember, listedOf, listMembers } from './member-list.ts';
@@ -176,8 +182,11 @@ async function readPages(
   options: ExamineOptions,
 ): Promise<Present> {
   const place = endpointOf(endpoint, options.tls);
-  const present = { ...member, endpoint, status };
-  const alarms = status.leader === null ? [] : await alarmsAt(place, options);
+  const [alarms, unready] =
+    status.leader === null
+      ? [[], 'it knows no leader']
+      : await Promise.all([alarmsAt(place, options), whyUnready(place, options)]);
+  const present = { ...member, endpoint, status, unready };
   try {
     const startMs = Date.now();
     const metrics = new Metrics(await fetchPage(place, { path: '/metrics' }, options));
@@ -186,6 +195,23 @@ async function readPages(
   } catch (error) {
     options.signal.throwIfAborted();
     return { ...present, metrics: null, unread: reasonOf(error), clock: null, alarms };
+  }
+}
+
+/** Asks as a load balancer does. Null if the member is ready. */
+async function whyUnready(place: Endpoint, options: ExamineOptions): Promise<string | null> {
+  try {
+    await fetchPage(place, { path: '/readyz' }, options);
+    return null;
+  } catch (error) {
+    options.signal.throwIfAborted();
+    if (!(error instanceof PageError)) {
+      const isLate = error instanceof Error && error.name === 'AbortError';
+      return isLate ? `/readyz does not answer within ${options.timeoutMs} ms` : reasonOf(error);
+    }
+    // A member that refuses this caller also refuses `/metrics`, and that is reported.
+    if (error.status !== 503) return null;
+    return oneLine(/ failed: (.+)/.exec(error.body)?.[1] ?? error.message);
   }
 }
 

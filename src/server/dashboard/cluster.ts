@@ -3,6 +3,7 @@ import type { Cluster, MemberRow } from '../../dashboard/index.ts';
 import {
   type Examination,
   type Missing,
+  noticesOf,
   type Present,
   type Problem,
   type ProblemKind,
@@ -49,7 +50,10 @@ export function clusterOf(member: Member, survey: Survey, atMs: number): Cluster
     membersHash: membersHashOf(member),
     members: rowsOf(member, survey, examination),
     health: problems.some(isCritical) ? 'critical' : problems.length > 0 ? 'warning' : 'well',
-    findings: findings.length > 0 ? findings : [{ text: summary(examination), next: null }],
+    findings: [
+      ...(findings.length > 0 ? findings : [{ text: summary(examination), next: null }]),
+      ...noticesOf(examination).map(({ text, next }) => ({ text: `Notice: ${text}`, next })),
+    ],
   };
 }
 

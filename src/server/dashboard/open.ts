@@ -1,5 +1,5 @@
 /*
- * A member's dashboard. Only this file, the recorders (timeline, activity, sampler) and
+ * A member's dashboard. Only this file, the recorders (timeline, activity, sampler, readiness) and
  * peer-calls.ts load at the start. report.ts loads when a peer asks, the rest at the first visit:
  *
  *   visits.ts ──── pipeline ──────▶ tree.ts, keys.ts              one read
@@ -24,6 +24,7 @@ import type { TimesScope } from '../times/open.ts';
 import { Activity } from './activity.ts';
 import type { Pages } from './handlers.ts';
 import { PeerCalls } from './peer-calls.ts';
+import { watchReadiness } from './readiness.ts';
 import type { Timeline } from './timeline.ts';
 
 interface DashboardParts extends TimesScope {
@@ -44,6 +45,8 @@ export interface Sources extends DashboardParts {
   /** Null if the dashboard is off. */
   readonly activity: Activity | null;
   readonly peers: PeerCalls;
+  /** See `watchReadiness`. */
+  readonly unready: () => string | null;
 }
 
 /** A request that waits for the dashboard's code. */
@@ -83,7 +86,8 @@ export function openDashboard(parts: DashboardParts): Dashboard {
       return (await import('./report.ts')).answerPeer(sources, question);
     },
   });
-  const sources: Sources = { ...parts, activity, peers };
+  const unready = watchReadiness(member.service, io.clock);
+  const sources: Sources = { ...parts, activity, peers, unready };
   // With a replaced disk, the data directory is not a path of this machine.
   const directory = options.io?.disk === undefined ? config.dataDir : null;
   if (activity !== null) timeline.begin(config.memberId, directory);

@@ -23,6 +23,8 @@ export interface Report {
   readonly status: Base64;
   /** The lines of `/metrics` that are judged or shown. A whole scrape would delay calls. */
   readonly metrics: string;
+  /** Why its last linearizable read failed; null if it worked. Older builds do not tell. */
+  readonly unready?: string | null;
   /** Null if there is nothing new. */
   readonly events: readonly TimelineEvent[] | null;
   readonly activity: MemberActivity | null;
@@ -45,6 +47,7 @@ export function reportOf(sources: Sources, known: AlreadyKnown): Report {
   return {
     status: Buffer.from(encodeStatus(sources.member.status())).toString('base64'),
     metrics: metricsOf(sources),
+    unready: sources.unready(),
     events: isKnown ? null : events,
     activity: sources.activity?.after(known.pointMs) ?? null,
   };

@@ -17,6 +17,7 @@ export interface Surveyed {
   latest: {
     readonly status: MemberStatus;
     readonly metrics: Metrics;
+    readonly unready: string | null;
     readonly clock: ClockReading | null;
   } | null;
   reason: string;
@@ -91,6 +92,7 @@ export class Survey {
     known.latest = {
       status: decodeStatus(Buffer.from(report.status, 'base64')),
       metrics,
+      unready: report.unready ?? null,
       clock: seconds === null ? null : { offsetMs, uncertaintyMs },
     };
     if (report.activity !== null) {

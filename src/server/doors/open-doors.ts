@@ -214,6 +214,7 @@ function metricSources(
     isLearner: () => member.requests.isLearner,
     keys: () => ({ count: member.state.keyCount(), tally: member.tally }),
     quotaBytes: config.quotaBytes,
+    electionTimeoutMs: config.timing.electionTimeoutMs,
     disagreeingMembers: () => member.disagreeing.length,
     isApart: () => member.isApart,
     isSuspended: () => member.isSuspended,

@@ -33,6 +33,7 @@ export interface MetricSources {
   readonly isLearner: () => boolean;
   /** Bytes that the state may take; 0: no bound. */
   readonly quotaBytes: number;
+  readonly electionTimeoutMs: number;
   readonly quotaTally: () => Member['quotaTally'];
   readonly keys: () => { readonly count: number | null; readonly tally: Member['tally'] };
   readonly watchers: () => WatcherCounts;
@@ -174,6 +175,7 @@ function ownGauges(sources: MetricSources): Readings {
       () => (sources.state.backupAgeMs ?? 0) / 1000,
     ],
     ['quorate_state_scrubs', 'Times that all stored rows were verified since the start.', scrubs],
+    ['quorate_election_timeout_seconds', 'The setting.', () => sources.electionTimeoutMs / 1000],
     ['quorate_clock_seconds', "The machine's clock, since 1970.", () => wallMs() / 1000],
     [
       'quorate_disk_room_bytes',

@@ -20,6 +20,7 @@ export interface PeerSources {
   /** How often messages to a member were lost, by its id. */
   readonly sendFailures: ReadonlyMap<MemberId, number>;
   readonly roundTrips: Histogram;
+  readonly recentTrips: Gauge;
 }
 
 export function registerPeers(
@@ -28,6 +29,7 @@ export function registerPeers(
   {
     sendFailures,
     roundTrips,
+    recentTrips,
     peers,
     connected,
     waiting,
@@ -36,6 +38,7 @@ export function registerPeers(
   }: Omit<PeerSources, 'traffic'>,
 ): void {
   registry.registerMetric(roundTrips);
+  registry.registerMetric(recentTrips);
   new Gauge({
     name: 'etcd_network_active_peers',
     help: '1 while there is a link to the member.',
@@ -97,7 +100,8 @@ function registerMarks(
   });
 }
 
-export interface WatchedPeers extends Pick<PeerSources, 'peers' | 'sendFailures' | 'roundTrips'> {
+export interface WatchedPeers
+  extends Pick<PeerSources, 'peers' | 'sendFailures' | 'roundTrips' | 'recentTrips'> {
   /** The given handlers, wrapped with counters. */
   readonly handlers: TransportHandlers;
   close(): void;
@@ -111,7 +115,7 @@ export function watchPeers(
   const sendFailures = new Map(parts.peers().map((memberId) => [memberId, 0]));
   const roundTrips = new Histogram({
     name: 'etcd_network_peer_round_trip_time_seconds',
-    help: 'How long a message to a member and its answer take; every 30 s.',
+    help: 'How long a message to a member and its answer take; every 3 s.',
     labelNames: ['To'],
     buckets: Array.from({ length: 16 }, (_, i) => 0.0001 * 2 ** i),
     registers: [],
@@ -119,6 +123,19 @@ export function watchPeers(
   const onMeasured = (peer: MemberId, seconds: number): void =>
     roundTrips.observe({ To: peer.toString(16) }, seconds);
   const trips = new RoundTrips({ ...parts, onMeasured });
+  const recentTrips = new Gauge({
+    name: 'quorate_peer_round_trip_recent_seconds',
+    help: 'The fastest of the last three round trips to a member.',
+    labelNames: ['To'],
+    registers: [],
+    collect() {
+      this.reset();
+      for (const peer of parts.peers()) {
+        const seconds = trips.recentSeconds(peer);
+        if (seconds !== null) this.set({ To: peer.toString(16) }, seconds);
+      }
+    },
+  });
   const counted: TransportHandlers = {
     ...handlers,
     onUnreachable(memberId) {
@@ -134,6 +151,7 @@ export function watchPeers(
     handlers: counted,
     sendFailures,
     roundTrips,
+    recentTrips,
     peers: parts.peers,
     close: () => trips.close(),
   };

@@ -20,7 +20,7 @@ test('each member is asked now and then what it refuses at once, and its answer 
   clock.advance(1_000);
   expect(asked).toEqual([]);
   mayAsk = true;
-  clock.advance(30_000);
+  clock.advance(3_000);
   expect(asked.map(({ to }) => to)).toEqual([2n, 3n]);
   expect(asked.every(({ commands }) => commands.every(isClusterCommand))).toBe(true);
 
@@ -35,6 +35,17 @@ test('each member is asked now and then what it refuses at once, and its answer 
   expect(trips.receive(mixed)).toEqual({ ...mixed, answers: others });
   expect(trips.receive(mixed)).toBe(mixed);
   expect(measured).toEqual([[2n, 0.25]]);
+  expect(trips.recentSeconds(2n)).toBe(null);
+
+  clock.advance(2_750);
+  const recent = [900, 500, 700].map((tripMs) => {
+    const id = asked.at(-2)?.firstId ?? 0;
+    clock.advance(tripMs);
+    trips.receive({ ...reply, from: 2n, answers: [{ id, answer: Uint8Array.of(1) }] });
+    clock.advance(3_000 - tripMs);
+    return trips.recentSeconds(2n);
+  });
+  expect(recent).toEqual([0.25, 0.25, 0.5]);
   trips.close();
   expect(clock.timers).toBe(0);
 });

@@ -2,8 +2,9 @@ import type { Clock, Timer } from '../../io/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Forward, ForwardReply } from '../../transport/index.ts';
 
-/** As etcd. */
-const INTERVAL_MS = 30_000;
+const INTERVAL_MS = 3_000;
+/** The fastest of this many probes shows the network, because a busy member delays only some. */
+const RECENT_COUNT = 3;
 /** Delay of the first probe, so that the links are up. */
 const FIRST_MS = 1_000;
 /** Any member refuses a forwarded command with this prefix at once. */
@@ -26,6 +27,8 @@ export class RoundTrips {
   readonly #parts: RoundTripParts;
   /** When the last question to each member left, by its id. */
   readonly #asked = new Map<number, { readonly peer: MemberId; readonly sentMs: number }>();
+  /** The last times of each peer, in seconds. */
+  readonly #times = new Map<MemberId, readonly number[]>();
   #nextId = 1;
   #timer: Timer;
 
@@ -49,8 +52,16 @@ export class RoundTrips {
     if (asked === undefined || asked.peer !== from) return false;
     this.#asked.delete(id);
     const { clock, onMeasured } = this.#parts;
-    onMeasured(from, (clock.nowMs() - asked.sentMs) / 1000);
+    const seconds = (clock.nowMs() - asked.sentMs) / 1000;
+    this.#times.set(from, [...(this.#times.get(from) ?? []), seconds].slice(-RECENT_COUNT));
+    onMeasured(from, seconds);
     return true;
+  }
+
+  /** The fastest recent round trip; null until two were measured. */
+  recentSeconds(peer: MemberId): number | null {
+    const times = this.#times.get(peer) ?? [];
+    return times.length < 2 ? null : Math.min(...times);
   }
 
   close(): void {
