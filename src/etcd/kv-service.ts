@@ -3,6 +3,7 @@ import {
   COMPACTION_REQUEST,
   DELETE_RANGE_REQUEST,
   DELETE_RANGE_RESPONSE,
+  isSerializable,
   PUT_REQUEST,
   PUT_RESPONSE,
   RANGE_REQUEST,
@@ -27,7 +28,6 @@ import { encodePutResponse } from './kv-responses.ts';
 import {
   deleteOf,
   deleteResponse,
-  isSerializable,
   putOf,
   putResponse,
   rangeOf,

@@ -121,15 +121,6 @@ export function txnOf({ compare, success, failure }: TxnRequest): Txn {
   };
 }
 
-/** True if every range is serializable. As in etcd, the member then answers locally. */
-export function isSerializable({ success, failure }: TxnRequest): boolean {
-  return [...success, ...failure].every(
-    (op) =>
-      op.request_range?.serializable === true ||
-      (op.request_txn !== null && isSerializable(op.request_txn)),
-  );
-}
-
 function operationOf(op: RequestOp): TxnOperation {
   if (op.request_range !== null) return rangeOf(op.request_range);
   if (op.request_put !== null) return putOf(op.request_put);

@@ -148,3 +148,18 @@ export const COMPACTION_REQUEST = new MessageType('CompactionRequest', {
   /** Answer only after the compacted data is removed from the store. */
   physical: bool(2),
 });
+
+/**
+ * True if the caller accepts a stale answer: there are steps, and all are serializable ranges. etcd
+ * also answers a transaction without steps locally, although nobody has asked for that.
+ */
+export function isSerializable(txn: TxnRequest): boolean {
+  const steps = innermostSteps(txn);
+  return steps.length > 0 && steps.every((step) => step.request_range?.serializable === true);
+}
+
+function innermostSteps({ success, failure }: TxnRequest): readonly RequestOp[] {
+  return success
+    .concat(failure)
+    .flatMap((step) => (step.request_txn === null ? step : innermostSteps(step.request_txn)));
+}

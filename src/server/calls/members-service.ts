@@ -12,11 +12,12 @@ import {
 } from '../../api/index.ts';
 import { NO_REQUEST, unaryHandler } from '../../grpc/index.ts';
 import { type Clock, sleep } from '../../io/index.ts';
+import { CONFIRMATION } from '../access/barrier.ts';
 import type { MemberAdministration, MemberRequests } from '../member/faces.ts';
 import type { Member } from '../member/member.ts';
 
 export interface MembersScope {
-  readonly cluster: Pick<Member, 'members' | 'handOver' | 'status'>;
+  readonly cluster: Pick<Member, 'members' | 'handOver' | 'status' | 'service'>;
   /** As the caller sees it. */
   readonly member: Pick<MemberRequests, 'service'> &
     Pick<MemberAdministration, 'transferLeadership'>;
@@ -28,12 +29,15 @@ type Cluster = MembersScope['cluster'];
 /** Leadership moves within an election timeout, or not at all. */
 const MOVES_WITHIN_MS = 5_000;
 const LOOK_MS = 10;
+/** Below the time that callers wait for a list of members. */
+const CONFIRMS_WITHIN_MS = 750;
 
 /** The methods of `quorate.v1.Maintenance` that are about the members. */
 export const MEMBERS = {
-  Members: unaryHandler(NO_REQUEST, async ({ cluster }: MembersScope) =>
-    encodeMembers(cluster.members),
-  ),
+  Members: unaryHandler(NO_REQUEST, async (scope: MembersScope) => {
+    await tryCatchingUp(scope);
+    return encodeMembers(scope.cluster.members);
+  }),
   ChangeMembers: unaryHandler({ decode: decodeChangeMembers }, async (scope: MembersScope, asked) =>
     encodeChangeMembersResult(await change(scope, asked)),
   ),
@@ -41,6 +45,17 @@ export const MEMBERS = {
     encodeMoveLeaderResult(await moveLeader(scope, to)),
   ),
 };
+
+/** Resolves without a leader's confirmation too, because a repair needs the list of members. */
+function tryCatchingUp({ cluster, clock }: MembersScope): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = clock.setTimer(CONFIRMS_WITHIN_MS, resolve);
+    cluster.service.read(CONFIRMATION, () => {
+      timer.cancel();
+      resolve();
+    });
+  });
+}
 
 async function change(
   { member }: MembersScope,

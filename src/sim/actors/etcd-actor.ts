@@ -1,3 +1,4 @@
+import { isSerializable } from '../../api/etcd/kv.ts';
 import {
   type Answer,
   decodeAnswer,
@@ -41,6 +42,8 @@ interface Asked {
   readonly body: Operation | Query['query'];
   /** The request does not show its effect, so only the twins judge its answer. */
   readonly keeps?: true;
+  /** How etcd's door would pass this query on. Default: false. */
+  readonly serializable?: boolean;
   /** `answer` is null unless the call succeeded. */
   readonly end: (ending: Ending, answer: Answer | null) => void;
 }
@@ -54,6 +57,8 @@ export class EtcdActor {
   readonly #parts: EtcdParts;
   readonly #stream: Stream;
   readonly #process: Process;
+  /** The last put of this client that was acknowledged. */
+  #written: { readonly name: string; readonly text: string } | null = null;
   #pending = 0;
   #stopped = false;
 
@@ -145,9 +150,11 @@ export class EtcdActor {
     const { history } = this.#parts;
     const name = history.registerKey(this.#stream.below(3));
     const text = history.token(lane);
-    const type = this.#stream.pick(['get', 'get', 'put', 'txn', 'delete'] as const);
+    const type = this.#stream.pick(['get', 'check', 'put', 'txn', 'delete'] as const);
+    if (type === 'check') return this.#check(lane, this.#written ?? { name, text });
     const end = history.beginCall(lane, name, operationOf(type, text));
     const ended = (ending: Ending, answer: Answer | null): void => {
+      if (answer?.type === 'put' || answer?.type === 'txn') this.#written = { name, text };
       const deleted = answer?.type === 'delete' ? answer.deleted > 0 : null;
       end({ ending, output: valueIn(answer), deleted });
     };
@@ -165,7 +172,25 @@ export class EtcdActor {
     }
   }
 
-  #call(lane: string, { body, keeps, end }: Asked): void {
+  /** Asks whether a key has this value, by a transaction without steps. */
+  #check(lane: string, { name, text }: { readonly name: string; readonly text: string }): Asked {
+    // Setting a key to the value that it has is the same as only comparing it.
+    const same = { type: 'compareAndSet', expected: text, value: text, succeeded: null } as const;
+    const end = this.#parts.history.beginCall(lane, name, same);
+    const operand = { target: 'value', value: utf8Bytes(text) } as const;
+    const compare = { range: singleKey(utf8Bytes(name)), relation: 'equal', operand } as const;
+    return {
+      body: { type: 'txn', compares: [compare], success: [], failure: [] },
+      serializable: isSerializable({ compare: [], success: [], failure: [] }),
+      end(ending, answer) {
+        const told = { output: null, deleted: null };
+        if (answer?.type === 'txn') end({ ...told, ending, succeeded: answer.succeeded });
+        else end({ ...told, ending: 'notApplied' });
+      },
+    };
+  }
+
+  #call(lane: string, { body, keeps, serializable = false, end }: Asked): void {
     const { network, hosts } = this.#parts;
     const { plan } = this;
     this.#pending++;
@@ -188,7 +213,7 @@ export class EtcdActor {
       network,
       from,
       (service, reply) => {
-        if (isQuery(body)) service.read({ serializable: false, query: body }, reply);
+        if (isQuery(body)) service.read({ serializable, query: body }, reply);
         else
           service.execute(
             encodeCommand({ type: 'operation', session: null, operation: body }),
@@ -216,7 +241,7 @@ function endingOf({ type }: SingleEnd, answer: Answer | null): Ending {
 }
 
 function isQuery(body: Asked['body']): body is Query['query'] {
-  return body.type === 'range';
+  return body.type === 'range' || (body.type === 'txn' && body.success.length === 0);
 }
 
 function rangeOf(key: string): Query['query'] {

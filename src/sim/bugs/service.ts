@@ -31,6 +31,11 @@ export const SERVICE_BUGS: readonly Bug[] = [
     planted: { service: readingLocally },
   },
   {
+    name: 'a condition without steps is judged by the local state',
+    patches: [{ file: 'api/etcd/kv.js', find: 'steps.length > 0 && ', put: '' }],
+    run: { members: 3, faults: ['isolate', 'oneWay', 'stallDisk', 'partial'] },
+  },
+  {
     name: 'a session is resumed one command too early',
     planted: { service: resumingEarly },
     run: { members: 3, faults: ['restartClerk', 'zombieClerk', 'kill'] },

@@ -217,14 +217,18 @@ export interface CallEnd {
   readonly output: string | null;
   /** Whether a delete found its key. Null for other calls. */
   readonly deleted: boolean | null;
+  /** Whether a condition held. Absent for other calls. */
+  readonly succeeded?: boolean;
 }
 
-function toldBy({ output, deleted }: CallEnd, operation: KvOperation): KvOperation {
+function toldBy({ output, deleted, succeeded }: CallEnd, operation: KvOperation): KvOperation {
   switch (operation.type) {
     case 'get':
       return { type: 'get', output };
     case 'delete':
       return { type: 'delete', deleted };
+    case 'compareAndSet':
+      return { ...operation, succeeded: succeeded ?? null };
     default:
       return operation;
   }
