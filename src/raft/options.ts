@@ -29,6 +29,8 @@ export interface RaftOptions {
   readonly electionTimeoutTicks: number;
   /** Ticks between a leader's heartbeats; < electionTimeoutTicks. */
   readonly heartbeatTicks: number;
+  /** Ticks that a follower waits for a read index. Default: electionTimeoutTicks. */
+  readonly readTimeoutTicks?: number;
   readonly limits: RaftLimits;
 }
 

@@ -6,7 +6,7 @@ import { proposeConfChange } from './membership.ts';
 import type { Message } from './message.ts';
 import type { RaftOptions } from './options.ts';
 import { Outbox } from './outbox.ts';
-import { askRead, expireReads, startReadRound, wantsReadRound } from './read-index.ts';
+import { askRead, startReadRound, tickForwardedReads, wantsReadRound } from './read-index.ts';
 import { ReadQueue } from './read-queue.ts';
 import type { Ready, SoftState } from './ready.ts';
 import { type ProposeResult, proposeCommand, sendAppends, wantsAppends } from './replication.ts';
@@ -38,14 +38,21 @@ export class Raft {
   /** @throws InvariantViolation if the recovered state is inconsistent. */
   constructor(options: RaftOptions) {
     const { id, random, electionTimeoutTicks, heartbeatTicks, limits, hardState } = options;
-    const { rejoinFloorTerm = null } = options;
+    const { rejoinFloorTerm = null, readTimeoutTicks = electionTimeoutTicks } = options;
     assert(id > 0n, 'a member id is positive', { id });
     const oftenEnough = heartbeatTicks >= 1 && heartbeatTicks < electionTimeoutTicks;
     assert(oftenEnough, 'heartbeats are too rare', { heartbeatTicks, electionTimeoutTicks });
     this.id = id;
     this.#state = {
       id,
-      settings: { random, electionTimeoutTicks, heartbeatTicks, limits, rejoinFloorTerm },
+      settings: {
+        random,
+        electionTimeoutTicks,
+        heartbeatTicks,
+        readTimeoutTicks,
+        limits,
+        rejoinFloorTerm,
+      },
       log: openLog(options),
       outbox: new Outbox(),
       term: hardState?.term ?? 0,
@@ -115,7 +122,7 @@ export class Raft {
     const state = this.#state;
     state.tick++;
     if (state.role.name === 'leader') return tickLeader(state, state.role);
-    if (state.role.name === 'follower') expireReads(state, state.role.reads);
+    if (state.role.name === 'follower') tickForwardedReads(state, state.role);
     tickElection(state);
   }
 

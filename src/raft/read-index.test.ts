@@ -102,6 +102,21 @@ describe('on a follower', () => {
     ]);
   });
 
+  test('a read waits for its own timeout, and is repeated after each election timeout', () => {
+    const solo = new Solo({ readTimeoutTicks: 3 * ELECTION_TICKS });
+    const wait = (ticks: number): Message[] =>
+      Array.from({ length: ticks }).flatMap(() => [...solo.receive(heartbeat()), ...solo.tick()]);
+    wait(1);
+    const asked = only([...askAll(solo, [1]), ...askAll(solo, [2])], 'readIndex');
+    expect(only(wait(3 * ELECTION_TICKS - 1), 'readIndex')).toEqual([...asked, ...asked]);
+    const { requestId } = asked[0] as { requestId: number };
+    const reply = { type: 'readIndexReply', from: 2n, to: 1n, term: 1, requestId } as const;
+    for (let i = 0; i < 2; i++) solo.receive({ ...reply, readIndex: 0 });
+    expect(answers(solo)).toEqual([[1, 0]]);
+    wait(1);
+    expect(answers(solo).slice(1)).toEqual([[2, null]]);
+  });
+
   test('an answer to an earlier life of this member is no answer to this one', () => {
     const draws = [0, 7, 0, 9].values();
     const random = { uint32: () => draws.next().value ?? 0 };

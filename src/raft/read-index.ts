@@ -21,7 +21,7 @@ import {
  * confirmed, which also confirms earlier rounds. Followers forward a round as a whole.
  *
  * Every request is answered exactly once, with the index or with null. Null means that leadership
- * ended, changed or was not confirmed within an election timeout, or that too many reads wait.
+ * ended, changed or was not confirmed in time, or that too many reads wait.
  */
 
 /** Asks on behalf of this member's own clients. */
@@ -125,7 +125,22 @@ export function handleReadIndexReply(
   for (const request of round.requests) answerRead(state, request, readIndex);
 }
 
-/** Fails reads after an election timeout, because the request or its reply may be lost. */
+/**
+ * A follower's read takes two round trips, which may exceed an election timeout. The request or its
+ * reply may also be lost, so a round is repeated under its id. Any reply to it is recent enough.
+ */
+export function tickForwardedReads(state: State, { reads, leader }: FollowerRole): void {
+  if (reads.size === 0 || leader === null) return;
+  const { readTimeoutTicks, electionTimeoutTicks } = state.settings;
+  failReads(state, reads.takeOlderThan(state.tick - readTimeoutTicks));
+  for (const { id: requestId, requests } of reads.rounds) {
+    const ageTicks = state.tick - (requests[0] as ReadRequest).askedTick;
+    if (ageTicks % electionTimeoutTicks !== 0) continue;
+    state.outbox.send({ type: 'readIndex', ...envelope(state, leader), requestId });
+  }
+}
+
+/** Fails a leader's reads that no quorum has confirmed within an election timeout. */
 export function expireReads(state: State, reads: ReadQueue): void {
   if (reads.size === 0) return;
   failReads(state, reads.takeOlderThan(state.tick - state.settings.electionTimeoutTicks));

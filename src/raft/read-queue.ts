@@ -39,6 +39,11 @@ export class ReadQueue {
     return this.#rounds[this.#rounds.length - 1]?.id ?? null;
   }
 
+  /** The rounds that wait for their confirmation, the oldest first. */
+  get rounds(): readonly ReadRound[] {
+    return this.#rounds;
+  }
+
   add(request: ReadRequest): void {
     this.#waiting.push(request);
     this.#size++;

@@ -62,7 +62,7 @@ export type RoleState = FollowerRole | PreCandidateRole | CandidateRole | Leader
 export type Settings = Pick<
   RaftOptions,
   'random' | 'electionTimeoutTicks' | 'heartbeatTicks' | 'limits'
-> & { readonly rejoinFloorTerm: number | null };
+> & { readonly rejoinFloorTerm: number | null; readonly readTimeoutTicks: number };
 
 /**
  * One member's state. Each field has one writer, which declares `Writable<State>`: roles.ts for

@@ -32,7 +32,7 @@ export class PendingReads {
   /** Since the last `startRound`. */
   #cheap: ReadDone[] = [];
   #costly: ReadDone[] = [];
-  /** Rounds in flight, by request id. Raft answers each within an election timeout. */
+  /** Rounds in flight, by request id. Raft answers each in bounded time. */
   readonly #rounds = new IntMap<Round>();
   /** Confirmed, waiting for the state machine; in the order of confirmation. */
   #confirmed: ConfirmedRound[] = [];

@@ -11,12 +11,14 @@ export function electionTicksOf({ electionTimeoutMs, tickMs }: ReplicaTiming): n
 
 export function openRaft(options: ReplicaOptions): Raft {
   const { id, timing, wal, stateMachine, random } = options;
+  const requestTicks = Math.ceil(timing.requestTimeoutMs / timing.tickMs);
   return new Raft({
     id,
     ...raftStart(stateMachine.durable, wal.recovery),
     random,
     electionTimeoutTicks: electionTicksOf(timing),
     heartbeatTicks: Math.max(1, Math.round(timing.heartbeatMs / timing.tickMs)),
+    readTimeoutTicks: Math.max(requestTicks, electionTicksOf(timing)),
     limits: { ...RAFT_LIMITS, ...options.raftLimits },
   });
 }

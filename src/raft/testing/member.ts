@@ -42,6 +42,7 @@ export interface MemberOptions {
   readonly random: { uint32(): number };
   readonly electionTimeoutTicks: number;
   readonly heartbeatTicks: number;
+  readonly readTimeoutTicks?: number | undefined;
   readonly limits: RaftLimits;
   /** See RaftOptions. */
   readonly rejoinFloorTerm?: number | null;
@@ -219,6 +220,7 @@ export class Member {
       rejoinFloorTerm: this.#floorTerm,
       electionTimeoutTicks,
       heartbeatTicks,
+      readTimeoutTicks: this.#options.readTimeoutTicks ?? electionTimeoutTicks,
       limits,
     };
   }

@@ -45,6 +45,7 @@ export interface SoloOptions {
   /** Default 0: the shortest election timeout. */
   readonly random?: { uint32(): number };
   readonly heartbeatTicks?: number;
+  readonly readTimeoutTicks?: number;
   readonly rejoinFloorTerm?: number | null;
 }
 
@@ -69,6 +70,7 @@ export class Solo {
       rejoinFloorTerm: options.rejoinFloorTerm ?? null,
       electionTimeoutTicks: ELECTION_TICKS,
       heartbeatTicks: options.heartbeatTicks ?? 1,
+      readTimeoutTicks: options.readTimeoutTicks,
       limits: { ...RAFT_LIMITS, ...options.limits },
       observe: (_member, observation) => {
         if (observation.type === 'sent') this.#sent.push(observation.message);
