@@ -7,8 +7,9 @@ import {
   type StateMachine,
   savedMachine,
   stateFile,
+  type WholeStateMachine,
 } from '../replica/index.ts';
-import { type Closers, MemberRemovedError } from '../server/shared.ts';
+import { type Closers, findRescued, MemberRemovedError } from '../server/shared.ts';
 import { hasWal, openWal, replaceWal, type Wal, WalError } from '../wal/index.ts';
 import { reasonOf } from './error.ts';
 import { joinCluster } from './join.ts';
@@ -44,7 +45,9 @@ interface Beginning {
 /** An open data directory. */
 export interface Directory extends Beginning {
   readonly wal: Wal;
-  readonly stateMachine: StateMachine;
+  readonly stateMachine: WholeStateMachine;
+  /** The newest owner, even if it is not stored yet. */
+  owner(): Owner;
   /** The life that was stored when the directory was opened. */
   readonly life: string | null;
   /** Stores the life in the background. Call it once at most. */
@@ -60,6 +63,7 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
   const { config, closers } = parts;
   const { disk } = config.io;
   try {
+    await refuseAfterRescue(config);
     await disk.makeDirectory(config.dataDir);
     const lock = await disk.lock(config.dataDir);
     closers.add(() => lock.release());
@@ -71,6 +75,19 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
     const advice = cause.code === 'ELOCKED' ? ': give each member its own directory' : '';
     throw refusal(`dataDir: ${cause.message}${advice}`, { cause });
   }
+}
+
+/** A supervisor restarts the program, which must not begin with an empty machine. */
+async function refuseAfterRescue({ io, dataDir }: Config): Promise<void> {
+  const path = await findRescued(io.disk, dataDir);
+  if (path === null) return;
+  // This creates no directory, because `mv` would then move the saved one into it.
+  const [log] = await Promise.allSettled([io.disk.list(`${dataDir}/log/wal`)]);
+  if (log.status === 'fulfilled' && log.value.length > 0) return;
+  throw refusal(
+    `${dataDir} has no log, and its member has saved its state in ${path}: ` +
+      'put that directory in its place, or move it away to start without its data',
+  );
 }
 
 async function openLocked(parts: DirectoryParts): Promise<Directory> {
@@ -117,6 +134,7 @@ async function openLocked(parts: DirectoryParts): Promise<Directory> {
     ...beginning,
     wal,
     stateMachine,
+    owner: () => owner,
     life: owner.life,
     keepLife: (life) => keep({ life }),
     keepMembers: (list) => keep({ place: { ...list, memberId: place.memberId } }),
@@ -150,7 +168,7 @@ async function openLog(
   return await openWal({ ...logPlace, clock: config.io.clock, confState, base, onFailure });
 }
 
-function logPlaceOf({ io, log, dataDir }: Config, { clusterId, memberId }: Place) {
+export function logPlaceOf({ io, log, dataDir }: Config, { clusterId, memberId }: Place) {
   return { disk: io.disk, log, directory: `${dataDir}/log`, identity: { clusterId, memberId } };
 }
 

@@ -6,6 +6,7 @@ import { reasonOf } from './error.ts';
 import { EmbeddedMember } from './member.ts';
 import { type Config, readConfig, refusal } from './options.ts';
 import { lineageOf, openLinks, openNetwork, PATIENCE_MS } from './peers.ts';
+import { watchFiles } from './rescue.ts';
 import { SessionMachine } from './sessions.ts';
 import type { Machine, RunningReplica, StartReplicaOptions } from './types.ts';
 
@@ -104,6 +105,13 @@ async function open<M extends Machine>(
   closers.add(() => member.replica.close());
   closers.add(async () => member.stop(null));
   closers.add(() => member.drain());
+  const watch = watchFiles({ config, directory, replica: member.replica }, (loss) => {
+    // The loss explains an earlier failure, and says where the state is.
+    failure = loss;
+    onFailure(loss);
+  });
+  closers.add(async () => await (await watch).close({ hasFailed: failure !== null }));
+  await watch;
   if (directory.hasJoined) await waitForVote(member, { config, signal, stopped: stopped.promise });
   return faceOf(member, stopped.promise, close);
 }

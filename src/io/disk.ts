@@ -29,6 +29,18 @@ export interface Disk {
   syncDirectory(path: string): Promise<void>;
   /** Takes the directory for this process alone until `release`, or rejects with code ELOCKED. */
   lock(directory: string): Promise<DiskLock>;
+  /**
+   * A text that differs between any two files that are open at the same time. Absent if no other
+   * program can change this disk.
+   */
+  readonly identify?: ((path: string) => Promise<string>) | undefined;
+}
+
+/** A file or directory that the next start needs. */
+export interface NeededFile {
+  readonly path: string;
+  /** This process holds it open, so another file at its path would miss later writes. */
+  readonly isOpen: boolean;
 }
 
 /** An open file. Offsets and lengths are bytes. */

@@ -58,6 +58,11 @@ export const systemDisk: Disk = {
       : unlink(path),
   syncDirectory,
   lock,
+
+  async identify(path) {
+    const stats = await call<fs.BigIntStats>(path, (done) => fs.stat(path, { bigint: true }, done));
+    return `${stats.dev}:${stats.ino}`;
+  },
 };
 
 class SystemFile implements DiskFile {

@@ -1,5 +1,5 @@
 import type { Clock, Pace, Timer } from '../io/index.ts';
-import { assert, type Work } from '../lib/index.ts';
+import { assert, atOnce, type Work } from '../lib/index.ts';
 import type { Entry } from '../raft/index.ts';
 
 type Answers = readonly Uint8Array[];
@@ -63,6 +63,11 @@ export class Applier {
     assert(this.#onIdle === null, 'two wait for the applier');
     if (this.#first === null) run();
     else this.#onIdle = run;
+  }
+
+  /** Completes a paused entry at once, without reporting it. Only `stop` may follow. */
+  finishEntry(): void {
+    if (!this.#isStopped && this.#first !== null && this.isInsideEntry) atOnce(this.#first.work);
   }
 
   /** Gives up the waiting entries. The log still has them. */

@@ -43,6 +43,7 @@ export {
   type SimpleMachine,
   type StateStorage,
   savedMachine,
+  type WholeStateMachine,
 } from './saved-machine.ts';
 export { stateFile } from './state-file.ts';
 export type {

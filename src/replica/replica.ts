@@ -282,6 +282,13 @@ export class Replica {
     return started;
   }
 
+  /** Stops at once, and leaves a state of whole entries. `close` then does not flush it. */
+  halt(): void {
+    this.#guard(() => this.#applier.finishEntry());
+    this.#failed = true;
+    this.#stop();
+  }
+
   /**
    * Answers everything that waits, flushes the state, then closes the log. Safe to call twice.
    * Rejects when the flush fails: the log has everything, the next start applies it again.

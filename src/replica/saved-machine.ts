@@ -1,5 +1,5 @@
 import { crc32 } from 'node:zlib';
-import type { Clock } from '../io/index.ts';
+import type { Clock, ScratchFile } from '../io/index.ts';
 import { assert, ByteReader, ByteWriter, concatBytes, DecodeError } from '../lib/index.ts';
 import { decodeConfState, encodeConfState } from '../raft/index.ts';
 import type {
@@ -39,6 +39,8 @@ export interface StateStorage {
   readonly initial: Uint8Array | null;
   /** Replaces the content, atomically and durably. One call at a time. */
   write(bytes: Uint8Array, done: Done): void;
+  /** See `StateMachine.openScratch`. Without it, a slow snapshot may be followed by another. */
+  openScratch?(): Promise<ScratchFile>;
 }
 
 /** How a machine is saved. */
@@ -49,19 +51,29 @@ export interface SavedMachineOptions {
   readonly chunkBytesMax?: number;
 }
 
+/** A state machine that is saved as a whole. */
+export interface WholeStateMachine extends StateMachine {
+  /** The bytes that a flush would store now. @throws the error of the machine's `save`. */
+  saveNow(): { readonly position: StatePosition; readonly bytes: Uint8Array };
+}
+
 /**
  * Makes a `StateMachine` of three functions: the whole state is saved whenever the log has grown
  * enough, and sent as a whole to a member that is far behind.
  * @throws DecodeError when what is stored is damaged.
  */
-export function savedMachine(machine: SimpleMachine, options: SavedMachineOptions): StateMachine {
+export function savedMachine(
+  machine: SimpleMachine,
+  options: SavedMachineOptions,
+): WholeStateMachine {
   const adapter = new SavedMachine(machine, options);
   const { initial } = options.storage;
   if (initial !== null) adapter.restore(initial);
   return adapter;
 }
 
-class SavedMachine implements StateMachine {
+class SavedMachine implements WholeStateMachine {
+  readonly openScratch?: () => Promise<ScratchFile>;
   readonly #machine: SimpleMachine;
   readonly #storage: StateStorage;
   readonly #clock: Pick<Clock, 'defer'>;
@@ -79,6 +91,8 @@ class SavedMachine implements StateMachine {
     this.#storage = options.storage;
     this.#clock = options.clock;
     this.#chunkBytesMax = options.chunkBytesMax ?? CHUNK_BYTES_MAX;
+    const openScratch = options.storage.openScratch?.bind(options.storage);
+    if (openScratch !== undefined) this.openScratch = openScratch;
   }
 
   get durable(): StatePosition {
@@ -106,11 +120,16 @@ class SavedMachine implements StateMachine {
     return answers;
   }
 
+  saveNow(): ReturnType<WholeStateMachine['saveNow']> {
+    const [position, state] = [this.#position, this.#machine.save()];
+    return { position, bytes: encodeSaved({ position, logTimeMs: this.#logTimeMs, state }) };
+  }
+
   flush(done: Done): void {
     const position = this.#position;
     let bytes: Uint8Array;
     try {
-      bytes = encodeSaved({ position, logTimeMs: this.#logTimeMs, state: this.#machine.save() });
+      bytes = this.saveNow().bytes;
     } catch (cause) {
       // Closing the replica waits for `done`.
       return this.#clock.defer(() => done(asError(cause)));

@@ -1,4 +1,4 @@
-import { type Disk, DiskError } from '../io/index.ts';
+import { type Disk, DiskError, openScratchFile } from '../io/index.ts';
 import type { StateStorage } from './saved-machine.ts';
 
 const FILE = 'state';
@@ -16,6 +16,7 @@ export async function stateFile(disk: Disk, directory: string): Promise<StateSto
   const path = `${directory}/${FILE}`;
   return {
     initial: names.includes(FILE) ? await readAll(disk, path) : null,
+    openScratch: () => openScratchFile(disk, `${directory}/SPOOL`),
     write: (bytes, done) => {
       replace(disk, directory, bytes).then(
         () => done(null),

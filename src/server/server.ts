@@ -31,6 +31,7 @@ import { hastenFirstElection } from './member/first-election.ts';
 import type { Member } from './member/member.ts';
 import { EmptyLifeError } from './member/older-life.ts';
 import { askLinks, type OnCaller, openPeerTransport } from './member/peer-links.ts';
+import { refuseAfterRescue, watchFiles } from './member/rescue.ts';
 import { reportWaiting } from './member/waiting.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
@@ -156,6 +157,7 @@ interface Parts {
 /** Reports problems now, before the member waits for a majority. */
 async function checkPlaces(config: ServerConfig, io: Io): Promise<void> {
   if (config.dataDir !== null) await refuseForeignData(io, config.dataDir);
+  if (config.dataDir !== null && config.isEmpty) await refuseAfterRescue(io.disk, config.dataDir);
   await checkPorts([...config.listenClients, ...config.listenMore, ...config.listenMetrics]);
   if (config.isEmpty) await checkPorts(config.listenPeers);
 }
@@ -235,11 +237,11 @@ async function openServer(parts: Parts): Promise<Server> {
   // Closed first, so that pending requests are answered while the doors are still open.
   closers.add(() => member.close());
   closers.add(closeTimes);
-  closers.add(() => member.administration.sayFarewell(links()?.connectedPeers() ?? []));
-  // The member may have become leader again while calls were draining.
-  closers.add(() => member.handOver());
-  closers.add(() => doors.drain());
-  closers.add(() => member.handOver());
+  addFarewell(closers, { member, transport, drain: () => doors.drain() });
+  const { dataDir } = config;
+  const watch = dataDir === null ? null : watchFiles({ io, dataDir, member }, fail);
+  closers.add(async () => await (await watch)?.close({ hasFailed: failure !== null }));
+  await watch;
 
   const close = (): Promise<void> => closers.close().then(() => stopped.resolve(null));
   return {
@@ -254,6 +256,19 @@ async function openServer(parts: Parts): Promise<Server> {
     close,
     [Symbol.asyncDispose]: close,
   };
+}
+
+/** The first steps of closing, which keep clients and peers working. They run in reverse. */
+function addFarewell(
+  closers: Closers,
+  parts: { member: Member; transport: PeerTransport; drain: () => Promise<void> },
+): void {
+  const { member, transport, drain } = parts;
+  closers.add(() => member.administration.sayFarewell(transport.connectedPeers()));
+  // The member may have become leader again while calls were draining.
+  closers.add(() => member.handOver());
+  closers.add(drain);
+  closers.add(() => member.handOver());
 }
 
 function memberOptions(parts: Parts) {

@@ -20,12 +20,16 @@ interface Place {
   readonly directory: string;
 }
 
+export function currentPath(directory: string): string {
+  return `${directory}/${NAME}`;
+}
+
 /**
  * The current generation's number; null if CURRENT does not exist.
  * @throws StoreError (rejects) `CORRUPT`, `IO`.
  */
 export async function readCurrent({ disk, directory }: Place): Promise<number | null> {
-  const path = `${directory}/${NAME}`;
+  const path = currentPath(directory);
   try {
     const file = await disk.open(path, { create: false });
     const bytes = await file.read({ offset: 0, length: LENGTH_MAX });
@@ -53,7 +57,7 @@ export async function writeCurrent({ disk, directory }: Place, generation: numbe
     await file.write(0, [utf8Bytes(encode(generation))]);
     await file.sync();
     await file.close();
-    await disk.rename(path, `${directory}/${NAME}`);
+    await disk.rename(path, currentPath(directory));
     await disk.syncDirectory(directory);
   } catch (cause) {
     throw storeError(cause, path);

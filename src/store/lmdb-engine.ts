@@ -1,4 +1,4 @@
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { readdir, rm, statfs } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { getSystemErrorName } from 'node:util';
@@ -185,6 +185,7 @@ async function openChecked(path: string): Promise<LmdbFile> {
 class LmdbFile implements RawStore {
   readonly path: string;
   readonly #lmdb: Lmdb;
+  readonly #identity: string | null;
   /** Open cursors, which must be closed before the file. */
   readonly #cursors = new Set<Iterator<StoreEntry>>();
   /**
@@ -202,6 +203,7 @@ class LmdbFile implements RawStore {
     this.path = path;
     this.#lastKey = isNew ? EMPTY_BYTES : null;
     this.#lmdb = open(path, { ...OPEN_OPTIONS, ...CODECS }) as unknown as Lmdb;
+    this.#identity = identityOf(path);
   }
 
   view(): RawView {
@@ -232,10 +234,14 @@ class LmdbFile implements RawStore {
     // Packing makes fewer rows, so the estimate decides only if it is far above the limit.
     const rowsMax =
       (options.rows ?? 0) > 4 * COMMIT_ROWS_MAX ? COMMIT_PORTION_ROWS : COMMIT_ROWS_MAX;
-    const first = await rows.take(hasCommitThread() ? rowsMax : Number.POSITIVE_INFINITY);
+    // The thread opens the file by its path. A member whose file is gone still flushes, to save it.
+    const isInPlace = identityOf(this.path) === this.#identity;
+    const first = await rows.take(
+      isInPlace && hasCommitThread() ? rowsMax : Number.POSITIVE_INFINITY,
+    );
     if (first.length === 0) return;
     if (this.#failed !== null) throw this.#failed.reason;
-    await this.#expectRoom(rows.bytes);
+    if (isInPlace) await this.#expectRoom(rows.bytes);
     const file = { path: this.path, options: OPEN_OPTIONS };
     try {
       await (rows.isAll ? this.#write(first) : commitInThread(file, this.#portions(first, rows)));
@@ -416,8 +422,20 @@ function isDiskFull(reason: unknown): boolean {
 
 /** Free bytes on the file's file system; null if unknown. */
 async function freeBytesAt(path: string): Promise<number | null> {
-  const { blocks, bavail, bsize } = await statfs(dirname(path));
-  return blocks === 0 ? null : bavail * bsize;
+  try {
+    const { blocks, bavail, bsize } = await statfs(dirname(path));
+    return blocks === 0 ? null : bavail * bsize;
+  } catch (error) {
+    // The member reports a missing directory itself.
+    if (existsSync(dirname(path))) throw error;
+    return null;
+  }
+}
+
+/** Null if the path leads to no file. */
+function identityOf(path: string): string | null {
+  const stats = existsSync(path) && statSync(path, { bigint: true, throwIfNoEntry: false });
+  return stats ? `${stats.dev}:${stats.ino}` : null;
 }
 
 function pages(counts: PageCounts): number {

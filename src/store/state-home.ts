@@ -1,6 +1,6 @@
-import type { Disk, DiskLock, Log, Pace } from '../io/index.ts';
+import type { Disk, DiskLock, Log, NeededFile, Pace } from '../io/index.ts';
 import { assert, deferred } from '../lib/index.ts';
-import { readCurrent, removeCurrent, writeCurrent } from './current-file.ts';
+import { currentPath, readCurrent, removeCurrent, writeCurrent } from './current-file.ts';
 import { refuseDamaged, removeDamage, writeDamage } from './damage-file.ts';
 import { durableStore } from './durable-store.ts';
 import { corruptState, StoreError, storeError } from './error.ts';
@@ -27,6 +27,8 @@ export interface StateHomeOptions {
 export interface StateHome {
   /** The current state. `FreshState.adopt` replaces it. */
   readonly current: DurableStore;
+  /** The files that hold the current state. */
+  files(): readonly NeededFile[];
   /** Creates an empty next state. Removes an earlier one that was not adopted. */
   create(): Promise<FreshState>;
   /**
@@ -263,6 +265,13 @@ class GenerationHome implements StateHome {
 
   get current(): DurableStore {
     return this.#current;
+  }
+
+  files(): readonly NeededFile[] {
+    return [
+      { path: this.#generation.path, isOpen: true },
+      { path: currentPath(this.#options.directory), isOpen: false },
+    ];
   }
 
   async create(): Promise<FreshState> {

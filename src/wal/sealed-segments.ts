@@ -51,6 +51,13 @@ export class SealedSegments {
     return this.#firstIndex;
   }
 
+  /** The numbers of the segments that are not about to be removed. */
+  get needed(): readonly number[] {
+    const index = this.#compactIndex;
+    const kept = this.#sealed.filter(({ lastIndex }) => index === null || lastIndex > index);
+    return kept.map(({ segment }) => segment);
+  }
+
   get usedBytes(): number {
     return this.#sealed.reduce((sum, { usedBytes }) => sum + usedBytes, 0);
   }

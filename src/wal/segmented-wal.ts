@@ -1,8 +1,16 @@
-import { awakeClock, type Clock, type Disk, DiskError, type Log, type Timer } from '../io/index.ts';
+import {
+  awakeClock,
+  type Clock,
+  type Disk,
+  DiskError,
+  type Log,
+  type NeededFile,
+  type Timer,
+} from '../io/index.ts';
 import { assert, type Deferred, deferred } from '../lib/index.ts';
 import { type Entry, entryBytes, type HardState } from '../raft/index.ts';
 import { ioError } from './error.ts';
-import { type BatchKind, BLOCK_BYTES, batchBytes, sealBatch } from './format.ts';
+import { type BatchKind, BLOCK_BYTES, batchBytes, sealBatch, segmentName } from './format.ts';
 import { Group, WriterPool } from './group.ts';
 import { payloadBytesMax, type WalLimits } from './limits.ts';
 import { Pace } from './pace.ts';
@@ -146,6 +154,16 @@ export class SegmentedWal implements Wal {
 
   get lacksRoom(): boolean {
     return this.#lacksRoom;
+  }
+
+  files(): readonly NeededFile[] {
+    const { directory } = this.#parts;
+    const pathOf = (segment: number): string => `${directory}/${segmentName(segment)}`;
+    return [
+      { path: directory, isOpen: true },
+      { path: pathOf(this.#active.segment), isOpen: true },
+      ...this.#sealed.needed.map((segment) => ({ path: pathOf(segment), isOpen: false })),
+    ];
   }
 
   append(batch: WalBatch, done: () => void): void {

@@ -1,4 +1,4 @@
-import type { Disk, Log } from '../io/index.ts';
+import type { Disk, Log, NeededFile } from '../io/index.ts';
 import type { ConfState, Entry, HardState } from '../raft/index.ts';
 
 /** The log's owner. Written into every segment and checked at every start. */
@@ -103,6 +103,8 @@ export interface Wal {
    * segment fills. They resume when there is room, for example after `compact`. Absent means false.
    */
   readonly lacksRoom?: boolean;
+  /** The files that hold the log now. Absent: it has none. */
+  files?(): readonly NeededFile[];
   /**
    * Calls `done` when the batch and all before it are durable. After the first disk error the log
    * is poisoned: `onFailure` was called once with it, nothing is written any more, no `done` is

@@ -6,6 +6,7 @@ import type {
   StateFeed,
 } from '../../api/index.ts';
 import type { DatabaseFile } from '../../etcd/file/index.ts';
+import type { NeededFile } from '../../io/index.ts';
 import { type KvStateMachine, StateView } from '../../kv/index.ts';
 import type { EngineImage, EngineUsage } from '../../store/index.ts';
 import type { MemberInfo, Transport } from '../../transport/index.ts';
@@ -78,6 +79,10 @@ export interface MemberAdministration {
   openDatabase(options: { readonly signal: AbortSignal }): Promise<DatabaseFile>;
   /** Reads applied entries for a backup. Null begins at the first mark. */
   followLog(fromIndex: number | null): EntryCursor;
+  /** The files that hold its log and state now. */
+  files(): readonly NeededFile[];
+  /** Stops acknowledging, for good. The state stays open. */
+  halt(): void;
 }
 
 export interface FaceParts {

@@ -302,6 +302,8 @@ export class Member {
       sayFarewell: (peers) => this.#forwarder.sayFarewell(peers),
       openDatabase: (asked) => this.#snapshots.openDatabase(asked),
       followLog: (fromIndex) => this.#snapshots.followLog(fromIndex),
+      files: () => [...(this.#wal.files?.() ?? []), ...this.#state.files()],
+      halt: () => this.#replica.halt(),
     };
   }
 

@@ -17,6 +17,7 @@ export function timedDisk(disk: Disk, onDurable: OnDurable): Disk {
     remove: (path, options) => disk.remove(path, options),
     syncDirectory: (path) => disk.syncDirectory(path),
     lock: (directory) => disk.lock(directory),
+    identify: disk.identify?.bind(disk),
   };
 }
 

@@ -1,6 +1,7 @@
 import {
   type Disk,
   type Log,
+  type NeededFile,
   openScratchFile,
   type Pacer,
   type ScratchFile,
@@ -248,6 +249,10 @@ export class MemberState implements StateMachine {
     const reader = this.#readCheapest(options);
     if (reader === null || pacer === undefined) return reader;
     return pacedReader(reader, { pacer, wake: options.wake });
+  }
+
+  files(): readonly NeededFile[] {
+    return this.#home.files();
   }
 
   openScratch(): Promise<ScratchFile> {

@@ -1,0 +1,34 @@
+import { renameSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { cluster, itemsOf } from './testing/cluster.ts';
+
+// With the small count, a save of the state fails before the timer notices the loss.
+test.each([10_000, 8])('a sole replica saves all that it acknowledged (%i)', async (count) => {
+  const { start, dirOf, lines } = await cluster(['a'], { snapshotCount: count });
+  const replica = await start('a');
+  const acknowledged: number[] = [];
+  const write = async (): Promise<void> => {
+    for (let item = 0; item < 1_000_000; item++) {
+      await replica.execute(item);
+      if (acknowledged.push(item) === 5) renameSync(dirOf('a'), dirOf('moved'));
+    }
+  };
+  await expect(write()).rejects.toMatchObject({ code: 'STOPPED' });
+  const [, path = ''] = /saved in '(.*?)'/.exec(String(await replica.stopped)) ?? [];
+  expect(lines.join()).toContain(`saved in '${path}'`);
+  await expect(start('a')).rejects.toThrow(path);
+  renameSync(path, dirOf('a'));
+  const again = await start('a');
+  await again.execute('later');
+  expect((await itemsOf(again)).slice(0, acknowledged.length)).toEqual(acknowledged);
+});
+
+test('one replica of three stops when its directory is deleted, and returns empty', async () => {
+  const { start, wipe } = await cluster(['a', 'b', 'c']);
+  const [a, b] = await Promise.all([start('a'), start('b'), start('c')]);
+  await a.execute(1);
+  wipe('a');
+  expect(String(await a.stopped)).toContain('the files of this member are gone');
+  await b.execute(2);
+  expect(await itemsOf(await start('a'))).toEqual([1, 2]);
+});

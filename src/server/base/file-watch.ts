@@ -1,0 +1,107 @@
+import { DiskError, type Io, type NeededFile, RepeatGate, type Timer } from '../../io/index.ts';
+import { asError } from '../../lib/index.ts';
+
+/*
+ * Writes to a deleted, renamed or hidden file succeed, but the next start does not find them. So a
+ * timer checks that each path still leads to its file. A write does not wait for that.
+ */
+
+const LOOK_EVERY_MS = 400;
+/** A member that has failed does not wait longer for a dead disk. */
+const LAST_LOOK_MS = 1_000;
+/** A directory that was mounted over ours may be closed to this user. */
+const GONE_CODES: readonly string[] = ['ENOENT', 'ENOTDIR', 'ESTALE', 'EACCES'];
+
+export interface FileWatchParts extends Pick<Io, 'clock' | 'log'> {
+  readonly disk: Pick<Io['disk'], 'identify'>;
+  /** A file must leave this list before its owner removes it. */
+  readonly files: () => readonly NeededFile[];
+  /** Stops acknowledging at once, and saves the state. Resolves with advice for the operator. */
+  readonly rescue: () => Promise<string>;
+  /** Called after `rescue`. The member must close. */
+  readonly onFailure: (error: Error) => void;
+}
+
+/** Ends a member whose files were deleted, renamed, replaced or mounted over. */
+export class FileWatch {
+  readonly #parts: FileWatchParts;
+  readonly #gate: RepeatGate;
+  /** The open files at the last look, by path. */
+  #identities = new Map<string, string>();
+  #timer: Timer | null = null;
+  #rescue: Promise<void> | null = null;
+  #isClosed = false;
+
+  private constructor(parts: FileWatchParts) {
+    this.#parts = parts;
+    this.#gate = new RepeatGate(parts.log, parts.clock);
+  }
+
+  /** Resolves when it knows the files. */
+  static async open(parts: FileWatchParts): Promise<FileWatch> {
+    const watch = new FileWatch(parts);
+    if (parts.disk.identify !== undefined) await watch.#run();
+    return watch;
+  }
+
+  /** Waits for a rescue. After a failure it looks once more, because a loss may be the cause. */
+  async close({ hasFailed }: { readonly hasFailed: boolean }): Promise<void> {
+    const { clock, disk } = this.#parts;
+    if (hasFailed && this.#rescue === null && disk.identify !== undefined) {
+      await new Promise<void>((resolve) => {
+        const timer = clock.setTimer(LAST_LOOK_MS, resolve);
+        void this.#look().then(() => resolve(timer.cancel()));
+      });
+    }
+    this.#isClosed = true;
+    this.#timer?.cancel();
+    await this.#rescue;
+  }
+
+  async #run(): Promise<void> {
+    await this.#look();
+    if (this.#isClosed || this.#rescue !== null) return;
+    this.#timer = this.#parts.clock.setTimer(LOOK_EVERY_MS, () => void this.#run());
+  }
+
+  async #look(): Promise<void> {
+    const { files } = this.#parts;
+    const identities = new Map<string, string>();
+    const findings = await Promise.all(
+      files().map(async (file) => ({ ...file, loss: await this.#lossOf(file, identities) })),
+    );
+    this.#identities = identities;
+    const isNeeded = (path: string): boolean => files().some((file) => file.path === path);
+    const lost = findings.find(({ path, loss }) => loss !== null && isNeeded(path));
+    if (lost === undefined || this.#isClosed) return;
+    this.#rescue ??= this.#end(`the files of this member are gone: '${lost.path}' ${lost.loss}`);
+  }
+
+  /** Null if the file is in its place, or if the disk does not tell. */
+  async #lossOf({ path, isOpen }: NeededFile, seen: Map<string, string>): Promise<string | null> {
+    const known = this.#identities.get(path);
+    if (known !== undefined) seen.set(path, known);
+    try {
+      const identity = await this.#parts.disk.identify?.(path);
+      if (!isOpen || identity === undefined) return null;
+      seen.set(path, known ?? identity);
+      return identity === (known ?? identity) ? null : 'was replaced or mounted over';
+    } catch (error) {
+      if (error instanceof DiskError && GONE_CODES.includes(error.code)) {
+        return `was deleted, moved or hidden (${error.code})`;
+      }
+      this.#gate.warn('look', 'a file of this member cannot be checked', { path, error });
+      return null;
+    }
+  }
+
+  async #end(finding: string): Promise<void> {
+    const { log, rescue, onFailure } = this.#parts;
+    log.error(`${finding}; it takes no more requests`);
+    const advice = await rescue().catch(
+      (error: unknown) => `Its state could not be saved: ${asError(error).message}`,
+    );
+    log.error(advice);
+    onFailure(new Error(`${finding}. ${advice}`));
+  }
+}

@@ -1,0 +1,88 @@
+import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { type Disk, DiskError, systemDisk } from '../../io/index.ts';
+import { restoreMember } from '../internal.ts';
+import { checkSnapshotFile } from '../snapshots/file.ts';
+import { Members } from '../testing/members.ts';
+
+const remove = (path: string): void => rmSync(path, { recursive: true, force: true });
+
+function removeIn(directory: string, suffix: string): void {
+  for (const name of readdirSync(directory))
+    if (name.endsWith(suffix)) remove(join(directory, name));
+}
+
+const LOSSES: Readonly<Record<string, (directory: string) => void>> = {
+  'directory is deleted': remove,
+  'directory is renamed': (directory) => renameSync(directory, `${directory}.old`),
+  'directory is replaced by a copy': (directory) => {
+    renameSync(directory, `${directory}.old`);
+    cpSync(`${directory}.old`, directory, { recursive: true });
+  },
+  'log is deleted': (directory) => removeIn(`${directory}/wal`, '.wal'),
+  'state is deleted': (directory) => removeIn(`${directory}/state`, '.lmdb'),
+};
+
+async function open(...args: Parameters<typeof Members.start>): Promise<Members> {
+  const members = await Members.start(...args);
+  onTestFinished(() => members.close());
+  await members.append('x');
+  return members;
+}
+
+/** Waits until the member has ended, and returns the file that it has named. */
+async function savedBy(members: Members, name: string): Promise<string> {
+  await members.server(name).stopped;
+  await members.stop(name);
+  const line = members.lines.find((each) => each.startsWith(`${name}: Its state`)) ?? '';
+  expect(line).toContain('is saved in');
+  return line.split("'")[1] ?? '';
+}
+
+test.each(Object.entries(LOSSES))('a sole member whose %s saves every write', async (_, lose) => {
+  const members = await open(1, { snapshotCount: 40 });
+  const dataDir = members.directory('m1');
+  const put = async (value: number): Promise<boolean> => {
+    const body = JSON.stringify({ key: btoa('k'), value: btoa(`${value}`) });
+    const sent = fetch(`${members.clientUrl('m1')}/v3/kv/put`, { method: 'POST', body });
+    return (await sent.catch(() => null))?.ok === true;
+  };
+  let acknowledged = 0;
+  while (await put(acknowledged + 1)) if (++acknowledged === 5) lose(dataDir);
+  const file = await savedBy(members, 'm1');
+  remove(dataDir);
+  await expect(members.start('m1')).rejects.toThrow(`quorate snapshot restore ${file}`);
+  await restoreMember({ file, member: { name: 'm1', dataDir, initialCluster: members.founders } });
+  await members.start('m1');
+  expect(Number(await members.read())).toBeGreaterThanOrEqual(acknowledged);
+});
+
+test('a member of three ends, leaves a spare copy, and returns empty', async () => {
+  const members = await open(3);
+  await members.agreed();
+  remove(members.directory('m1'));
+  expect(await checkSnapshotFile(await savedBy(members, 'm1'))).toMatchObject({ keys: 1 });
+  await members.append('y');
+  await members.start('m1');
+  await members.agreed();
+  expect(await members.read()).toBe('xy');
+});
+
+test('a service that may not write beside its directory saves into its cache', async () => {
+  const disk: Disk = {
+    ...systemDisk,
+    async open(path, options) {
+      if (/(?<!cache)\/m1\.rescued/.test(path)) throw new DiskError('EACCES', path);
+      return await systemDisk.open(path, options);
+    },
+  };
+  const members = await open(1, { io: { disk } });
+  const cache = members.directory('cache');
+  await disk.makeDirectory(cache);
+  vi.stubEnv('CACHE_DIRECTORY', cache);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  remove(members.directory('m1'));
+  expect(dirname(await savedBy(members, 'm1'))).toBe(cache);
+  await expect(members.start('m1')).rejects.toThrow(cache);
+});
