@@ -1,6 +1,6 @@
 import { onAbort, RepeatGate } from '../io/index.ts';
 import { deferred } from '../lib/index.ts';
-import { Closers } from '../server/shared.ts';
+import { Closers, sharesAddress } from '../server/shared.ts';
 import { openDirectory } from './directory.ts';
 import { reasonOf } from './error.ts';
 import { EmbeddedMember } from './member.ts';
@@ -94,6 +94,7 @@ async function open<M extends Machine>(
       onBulk: (message) => running?.receive(message),
       onUnreachable: (memberId) => running?.replica.reportUnreachable(memberId),
       onRemoved: () => running?.membership.removed(0),
+      isReplaced: (id) => sharesAddress((running?.membership.roster ?? place).members, id),
       members: (question) => running?.membership.answer(question) ?? null,
     },
   );
@@ -103,14 +104,14 @@ async function open<M extends Machine>(
   const member = new EmbeddedMember({ config, directory, transport, machine, sessions, onFailure });
   running = member;
   closers.add(() => member.replica.close());
-  closers.add(async () => member.stop(null));
-  closers.add(() => member.drain());
   const watch = watchFiles({ config, directory, replica: member.replica }, (loss) => {
     // The loss explains an earlier failure, and says where the state is.
     failure = loss;
     onFailure(loss);
   });
   closers.add(async () => await (await watch).close({ hasFailed: failure !== null }));
+  closers.add(async () => member.stop(null));
+  closers.add(() => member.drain());
   await watch;
   if (directory.hasJoined) await waitForVote(member, { config, signal, stopped: stopped.promise });
   return faceOf(member, stopped.promise, close);

@@ -36,6 +36,7 @@ import { reportWaiting } from './member/waiting.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
 import { findsItself } from './membership/membership.ts';
+import { sharesAddress } from './membership/roster.ts';
 import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
 import { watchPeers } from './metrics/peers.ts';
 import { timedDisk } from './metrics/timed-disk.ts';
@@ -229,8 +230,7 @@ async function openServer(parts: Parts): Promise<Server> {
   const doors = await openDoors({ ...parts, ...served, defects });
   toldUrls = await dialableUrls(config.advertiseClientUrls ?? doors.urls);
   const reach = { config, secured, io, clientUrls: clientUrls(), lineage: member.lineage };
-  const members = (): Uint8Array => encodeMembers(member.members);
-  transport = await openPeerTransport(reach, { ...watched.handlers, members });
+  transport = await openPeerTransport(reach, { ...watched.handlers, ...listHandlers(member) });
   member.connect(transport);
   awaitPeers(member, transport, parts);
   closers.add(() => (transport as PeerTransport).close());
@@ -269,6 +269,14 @@ function addFarewell(
   closers.add(() => member.handOver());
   closers.add(drain);
   closers.add(() => member.handOver());
+}
+
+/** The transport's questions about the list of members. */
+function listHandlers(member: Member) {
+  return {
+    members: (): Uint8Array => encodeMembers(member.members),
+    isReplaced: (id: MemberId) => sharesAddress(member.members.members, id),
+  };
 }
 
 function memberOptions(parts: Parts) {

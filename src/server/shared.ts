@@ -21,7 +21,7 @@ export { askTerms, OtherVotersError } from './membership/ask-terms.ts';
 export { MemberChanges } from './membership/member-changes.ts';
 export type { Awaited } from './membership/missing-founders.ts';
 export { MemberRemovedError, stayMs } from './membership/removed.ts';
-export { Roster } from './membership/roster.ts';
+export { Roster, sharesAddress } from './membership/roster.ts';
 export { emptyStartOf, hasHistory } from './recovery/floor.ts';
 export { ConfigError } from './settings/options.ts';
 export { isAnyHost, localhostAddress } from './settings/own-address.ts';

@@ -18,9 +18,16 @@ export class TransportContext {
   readonly writer = new FrameWriter();
   readonly log: RepeatGate;
   readonly connections = new OpenConnections();
+  /** Whether this member has left or is being replaced. Another may answer at its address. */
+  readonly isLeaving: (memberId: MemberId) => boolean;
   #self: Speaker;
 
-  constructor(options: TransportOptions, limits: TransportLimits) {
+  constructor(
+    options: TransportOptions,
+    limits: TransportLimits,
+    isRemoved: (memberId: MemberId) => boolean,
+  ) {
+    this.isLeaving = (id) => isRemoved(id) || options.handlers.isReplaced?.(id) === true;
     this.network = options.network;
     this.clock = options.clock;
     this.random = options.random;

@@ -178,9 +178,7 @@ export function checkWelcome(welcome: Welcome, self: Speaker, wanted: MemberId):
 export const REJECT_ADVICE: Readonly<Record<RejectCode, string>> = {
   version: 'the builds of the two members do not fit together: upgrade the older one',
   wrongCluster: 'the cluster ids differ: a peer address points into another cluster',
-  wrongMember:
-    'a peer address leads to another member: compare addresses and member ids, unless a member ' +
-    'is being replaced at that address',
+  wrongMember: 'a peer address leads to another member: compare addresses and member ids',
   removedMember: 'the caller was removed from the cluster: stop it for good',
   unknownMember: 'the caller is not a member as far as this member knows: compare member ids',
   wrongCertificate:

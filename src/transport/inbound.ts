@@ -160,6 +160,9 @@ export class Inbound {
         ownLife: lifeText(this.#context.self.lineage),
       });
     }
+    if (reject.code === 'wrongMember' && this.#context.isLeaving(hello.to)) {
+      return this.#context.log.debug('a peer called the former member at this address', { caller });
+    }
     const key = `reject ${caller} ${reject.code}`;
     this.#context.log.error(key, `handshake of a caller rejected: ${reject.code}`, {
       remote: this.#framed.remote,

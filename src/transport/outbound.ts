@@ -239,7 +239,9 @@ export class Outbound {
     if (code === 'wrongLife') this.#context.reportOtherLife(fields);
     // The removed member logs this itself, once, and stops.
     else if (code === 'removedMember') log.debug('peer says that this member was removed', fields);
-    else {
+    else if (code === 'wrongMember' && this.#context.isLeaving(this.memberId)) {
+      log.debug('a new member has the address of this peer', fields);
+    } else {
       const advice = REJECT_ADVICE[code];
       log.error(key, `peer rejected the handshake: ${code}`, { ...fields, advice });
     }

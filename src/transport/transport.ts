@@ -69,7 +69,8 @@ class NetworkTransport implements PeerTransport {
     const limits = withLimits(options.limits ?? {});
     assert(options.self.memberId !== 0n, 'member id is 0');
     checkInfo(options.self.info);
-    this.#context = new TransportContext(options, limits);
+    const isRemoved = (id: MemberId): boolean => this.#leaving.has(id) || this.#removed.has(id);
+    this.#context = new TransportContext(options, limits, isRemoved);
     this.#handlers = options.handlers;
     const { peersIn } = options;
     this.#lookup = peersIn ? new AddressLookup(this.#context, () => this.#members, peersIn) : null;

@@ -197,6 +197,8 @@ export interface TransportHandlers {
   onUnreachable(memberId: MemberId): void;
   /** A peer says that this member was removed from the cluster. Default: it is only logged. */
   onRemoved?(): void;
+  /** Whether a new member takes this one's place, and may answer at its address. Default: no. */
+  isReplaced?(memberId: MemberId): boolean;
   /** A peer has refused a call, because it holds another life. Default: it is only logged. */
   onOtherLife?(memberId: MemberId): void;
   /** A member has opened a control connection. `isRefused`: it does not belong to this cluster. */

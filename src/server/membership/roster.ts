@@ -2,6 +2,7 @@ import type { KnownMembers, MemberRecord } from '../../api/index.ts';
 import type { Members } from '../../kv/index.ts';
 import type { ConfState, MemberId } from '../../raft/index.ts';
 import type { Peer, Transport } from '../../transport/index.ts';
+import { isSameUrl } from '../settings/url.ts';
 
 export interface RosterParts {
   readonly clusterId: bigint;
@@ -100,4 +101,11 @@ function withPredecessor(member: MemberRecord, members: readonly MemberRecord[])
       role === 'voter' && peerUrls.some((url) => member.peerUrls.includes(url)),
   );
   return predecessor === undefined ? member : { ...member, replaces: predecessor.memberId };
+}
+
+/** True during a replacement at one address, until the former member has left the list. */
+export function sharesAddress(members: readonly MemberRecord[], memberId: MemberId): boolean {
+  const urls = members.find((member) => member.memberId === memberId)?.peerUrls ?? [];
+  const isShared = (url: string): boolean => urls.some((own) => isSameUrl(own, url));
+  return members.some((other) => other.memberId !== memberId && other.peerUrls.some(isShared));
 }
