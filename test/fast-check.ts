@@ -1,10 +1,11 @@
 import fc from '../node_modules/fast-check/lib/fast-check.js';
+import { SEED } from '../src/io/testing/variables.ts';
 
 /*
  * Tests import this file as `fast-check` (seeded.ts). It fixes the seed, so every run uses
- * the same inputs. `FC_SEED=n` picks another seed.
+ * the same inputs. `SEED=n` picks another seed.
  */
-fc.configureGlobal({ seed: Number(process.env['FC_SEED'] ?? 1) });
+fc.configureGlobal({ seed: SEED });
 
 // biome-ignore lint/style/noDefaultExport: as the library has it
 export default fc;

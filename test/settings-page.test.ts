@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import { UPDATE_GOLDEN } from '../src/io/testing/variables.ts';
 import { expect, test } from 'vitest';
 import { ETCD_FLAGS } from '../src/cli/serve/etcd-flags.ts';
 import { defaultOf, type Setting } from '../src/server/settings/kinds.ts';
@@ -23,6 +24,6 @@ test('the reference page shows the settings table', () => {
   const table = head + shown.map(([flag, setting]) => rowOf(flag, setting)).join('');
   const page = (): string => readFileSync(PAGE, 'utf8');
   const fresh = page().replace(TABLE, () => table);
-  if (process.env['UPDATE_GOLDEN'] === '1') writeFileSync(PAGE, fresh);
+  if (UPDATE_GOLDEN) writeFileSync(PAGE, fresh);
   expect(TABLE.exec(page())?.[0], REMEDY).toBe(table);
 });

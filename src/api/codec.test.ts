@@ -46,7 +46,7 @@ import {
 } from './testing/schema.ts';
 
 /** The seed is fixed, so runs are reproducible. Raise `numRuns` to search wider. */
-const CHECK = { seed: 20_260_101, numRuns: 300 };
+const CHECK = { numRuns: 300 };
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 

@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { SEED } from '../io/testing/variables.ts';
 import { describe, expect, test } from 'vitest';
 import { DecodeError, hex, Prng } from '../lib/index.ts';
 import {
@@ -43,7 +44,6 @@ import {
   arbMemberRequest,
 } from './testing/member-arbitraries.ts';
 
-const SEED = 20_260_104;
 const MUTATIONS_PER_SAMPLE = 20;
 const INPUT_BYTES_MAX = 4096;
 

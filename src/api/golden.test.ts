@@ -1,4 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
+import { UPDATE_GOLDEN } from '../io/testing/variables.ts';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { hex } from '../lib/index.ts';
@@ -284,7 +285,7 @@ function golden(): Map<string, string> {
 describe('golden bytes', () => {
   test('every message has the bytes it always had', () => {
     const now = lines();
-    if (process.env['UPDATE_GOLDEN'] === '1') {
+    if (UPDATE_GOLDEN) {
       const kept = [...now].map(([name, bytes]) => `${name} ${bytes}\n`);
       writeFileSync(GOLDEN, kept.join(''));
     }

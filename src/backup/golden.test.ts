@@ -1,4 +1,5 @@
 import { readdirSync, writeFileSync } from 'node:fs';
+import { UPDATE_GOLDEN } from '../io/testing/variables.ts';
 import { expect, test } from 'vitest';
 import { findFreePorts } from '../cli/cluster/index.ts';
 import { changeAccess, changeMembers } from '../client/index.ts';
@@ -14,7 +15,7 @@ import {
 } from './testing/rig.ts';
 
 test('the archive of each release restores to the hashes of its cluster', async () => {
-  if (process.env['UPDATE_GOLDEN'] !== undefined) await record();
+  if (UPDATE_GOLDEN) await record();
   expect(readdirSync(GOLDEN)).toContain('unreleased.json');
   for (const file of readdirSync(GOLDEN)) {
     const { objects, marks } = keptArchive(file);

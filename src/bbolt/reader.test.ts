@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { FULL, SEED } from '../io/testing/variables.ts';
 import { gunzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, test } from 'vitest';
 import { Prng } from '../lib/index.ts';
@@ -7,8 +8,7 @@ import { viewOf, writeMeta } from './format.ts';
 import { BoltReader, type ByteSource, looksLikeBolt } from './index.ts';
 import { bytesSource, databaseOf, randomRows, tablesIn } from './testing/tables.ts';
 
-const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
-const FUZZ = process.env['QUORATE_TEST_SCALE'] === 'full' ? 30_000 : 2_000;
+const FUZZ = FULL ? 30_000 : 2_000;
 
 let file: Uint8Array;
 /** A page of the database's first bucket, and of the leaves below it. */
@@ -172,7 +172,7 @@ test(`${FUZZ} damaged files are each read to an end or refused in one line`, () 
     try {
       if (problemOf(damaged) !== null) refused++;
     } catch (error) {
-      throw new Error(`file ${n}: QUORATE_TEST_SEED=${SEED}`, { cause: error });
+      throw new Error(`file ${n}: SEED=${SEED}`, { cause: error });
     }
   }
   expect(refused).toBeGreaterThan(FUZZ / 4);

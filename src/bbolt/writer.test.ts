@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { SEED } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import { BoltReader, type BoltRow } from './index.ts';
 import {
@@ -10,7 +11,6 @@ import {
   tablesOf,
 } from './testing/tables.ts';
 
-const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
 
 /** Rows whose keys are numbers of this many bytes. */
 function numbered(rows: number, keyBytes: number, valueBytes = 0): BoltRow[] {
@@ -29,7 +29,7 @@ describe('a database that was written', () => {
       const buckets = { a: randomRows(prng, sizes), empty: [], b: randomRows(prng, sizes) };
       const file = await databaseOf(buckets, 1 + prng.below(100));
       const tables = tablesIn(new BoltReader(bytesSource(file)));
-      expect(tables, `seed ${seed}: QUORATE_TEST_SEED=${seed}`).toEqual(tablesOf(buckets));
+      expect(tables, `seed ${seed}: SEED=${seed}`).toEqual(tablesOf(buckets));
     }
   });
 

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { FULL } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import { checkTimedAppends, type TimedAppend, type TimedRead } from './appends.ts';
 import type { Operation, RecordedCall } from './history.ts';
@@ -7,7 +8,7 @@ import { checkRevisions } from './revisions.ts';
 import { goodHistory, MUTATIONS, type Recipe } from './testing/histories.ts';
 import { isLinearizableByBruteForce } from './testing/oracle.ts';
 
-const SEEDS = process.env['QUORATE_TEST_SCALE'] === 'full' ? 10_000 : 500;
+const SEEDS = FULL ? 10_000 : 500;
 const MIXED: readonly Operation['type'][] = ['get', 'get', 'put', 'append', 'delete'];
 
 describe('against a checker that tries every order', () => {

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { seedsOr } from '../io/testing/variables.ts';
 import type { ErrorCode, KvError } from '../api/index.ts';
 import { Prng } from '../lib/index.ts';
 import type { Clerk } from './clerk.ts';
@@ -72,7 +73,7 @@ async function work(world: World, clerk: Clerk, prng: Prng): Promise<Ending[]> {
 
 it(`commands run once and in order, outcomes are told truly (${SEEDS} seeds)`, async () => {
   const seen = new Map<string, number>();
-  for (let seed = 1; seed <= SEEDS; seed++) {
+  for (const seed of seedsOr(SEEDS)) {
     const prng = new Prng(seed);
     const world = new World({ seed });
     world.cluster.fate = lossy(world, prng);
@@ -85,7 +86,7 @@ it(`commands run once and in order, outcomes are told truly (${SEEDS} seeds)`, a
     await world.clock.advanceAsync(10_000);
     await world.run(clerk.close());
 
-    const replay = `seed ${seed} failed: SEED in clerk-property.test.ts`;
+    const replay = `SEED=${seed} npx vitest run src/client/clerk-property`;
     const tokens = (world.cluster.store.text('k') ?? '').split(',').filter(Boolean).map(Number);
     expect(tokens, `${replay}: twice or out of order`).toEqual(
       [...new Set(tokens)].sort((a, b) => a - b),
@@ -109,7 +110,7 @@ it(`commands run once and in order, outcomes are told truly (${SEEDS} seeds)`, a
 
 it('what resolve says of an unknown outcome is what happened', async () => {
   const seen = new Map<string, number>();
-  for (let seed = 1; seed <= 100; seed++) {
+  for (const seed of seedsOr(100)) {
     const prng = new Prng(seed);
     const world = new World({ seed });
     const clerk = await world.clerk({ requestTimeoutMs: 600_000 });

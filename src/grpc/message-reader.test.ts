@@ -74,7 +74,7 @@ describe('MessageReader', () => {
       expect(received).toEqual(sent);
       expect(held.bytes).toBe(0);
     });
-    fc.assert(check, { seed: 20_260_110, numRuns: 500 });
+    fc.assert(check, { numRuns: 500 });
   });
 
   test('a message at the limit passes, one byte more is RESOURCE_EXHAUSTED at its prefix', () => {

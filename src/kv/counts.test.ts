@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { FULL } from '../io/testing/variables.ts';
 import { expect, test, vi } from 'vitest';
 import type { Answer, KeyRange } from '../api/index.ts';
 import { Prng } from '../lib/index.ts';
@@ -141,8 +142,8 @@ test('counts equal a model across rollbacks, flushes, compactions and snapshots'
         await world[pick(prng, ['compact', 'flush', 'installSnapshot'] as const)]();
     }
   });
-  const numRuns = process.env['QUORATE_TEST_SCALE'] === 'full' ? 60 : 4;
-  await fc.assert(property, { seed: 1, numRuns });
+  const numRuns = FULL ? 60 : 4;
+  await fc.assert(property, { numRuns });
 }, 120_000);
 
 test('polling the head of a queue counts its keys once', () => {

@@ -165,7 +165,7 @@ describe('garbage', () => {
         expect(one.stateHash()).toBe(one.recomputeStateHash());
         expect(other.stateHash()).toBe(one.stateHash());
       }),
-      { seed: 42, numRuns: 300 },
+      { numRuns: 300 },
     );
   });
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { seedsOr, sized } from '../io/testing/variables.ts';
 import {
   commandOf,
   decodeAnswer,
@@ -33,11 +34,7 @@ import { HostileInputs } from './testing/hostile-inputs.ts';
  */
 
 const INPUTS_PER_SEED = 5_000;
-const SEEDS = process.env['QUORATE_TEST_SCALE'] === 'full' ? 240 : 6;
-/** `QUORATE_SEED=7` runs one seed, and `QUORATE_SEED=7-20` several. */
-const [FIRST_SEED = 1, LAST_SEED = FIRST_SEED] = (process.env['QUORATE_SEED'] ?? `1-${SEEDS}`)
-  .split('-')
-  .map(Number);
+const SEEDS = seedsOr(sized({ quick: 6, wide: 6, full: 240 }));
 
 /** Low enough that the inputs reach them. */
 const LOW_LIMITS: KvLimits = {
@@ -155,15 +152,13 @@ async function fuzz(seed: number, saved: Saved): Promise<void> {
   expect(steady.revision).toBeGreaterThan(100);
 }
 
-const seeds = Array.from({ length: LAST_SEED - FIRST_SEED + 1 }, (_, i) => FIRST_SEED + i);
-
-test.each(seeds)('no input makes the machine throw, or two differ (seed %i)', async (seed) => {
+test.each(SEEDS)('no input makes the machine throw, or two differ (seed %i)', async (seed) => {
   const { path, remove } = await tempDirectory();
   const saved = new Saved(path);
   try {
     await fuzz(seed, saved);
   } catch (cause) {
-    const replay = `QUORATE_SEED=${seed} npx vitest run src/kv/fuzz.test.ts`;
+    const replay = `SEED=${seed} npx vitest run src/kv/fuzz.test.ts`;
     throw new Error(`seed ${seed} failed: ${replay}`, { cause });
   } finally {
     await saved.close();

@@ -117,7 +117,7 @@ test('random batches: answers, reads of every revision and hashes are those of t
       expect(rowsOf(kv.store)).toEqual(model.rowsKept());
       expect(machine.stateHash()).toBe(machine.recomputeStateHash());
     }),
-    { numRuns: 220, seed: 42 },
+    { numRuns: 220 },
   );
   for (const name of REACHED) expect([name, (reached.get(name) ?? 0) > 10]).toEqual([name, true]);
 });

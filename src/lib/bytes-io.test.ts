@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { ByteReader, ByteWriter, briefCopy, copyBytes, DecodeError } from './index.ts';
 
-const CHECK = { seed: 20_261_123, numRuns: 500 };
+const CHECK = { numRuns: 500 };
 const U32_MAX = 2 ** 32 - 1;
 
 describe('ByteReader and ByteWriter', () => {

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DecodeError, hex, InvariantViolation, Prng, ProtoReader, ProtoWriter } from './index.ts';
 
-const CHECK = { seed: 20_260_102, numRuns: 500 };
+const CHECK = { numRuns: 500 };
 
 function written(write: (writer: ProtoWriter) => void): Uint8Array {
   const writer = new ProtoWriter();

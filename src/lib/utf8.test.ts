@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { utf8Bytes, utf8String } from './index.ts';
 
-const CHECK = { seed: 20_260_103, numRuns: 2000 };
+const CHECK = { numRuns: 2000 };
 
 describe('UTF-8', () => {
   test('bytes are those of TextEncoder, also for lone surrogates', () => {

@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest';
+import { FULL, seedsOr } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import type { ProposeOutcome } from './index.ts';
 import { converge, LIVE_BYTES_MAX, TIGHT } from './testing/catch-up.ts';
 import { Group, type Pending, type TestMember } from './testing/group.ts';
 
-const SEEDS = process.env['QUORATE_TEST_SCALE'] === 'full' ? 1_000 : 40;
+const SEEDS = seedsOr(FULL ? 1_000 : 40, 0);
 const STEPS = 150;
 
 /** Faults and load at random; then everything is mended, and the members must agree. */
@@ -103,7 +104,7 @@ class Storm {
 describe('storms: power cuts, cut links, stalled disks, lost messages', () => {
   const reached = { installed: 0, reset: 0, lostPower: 0 };
 
-  test.each(Array.from({ length: SEEDS }, (_, seed) => seed))(
+  test.each(SEEDS)(
     'seed %i: acknowledged writes stay, everybody ends in the same state',
     (seed) => {
       const storm = new Storm(seed);
@@ -120,8 +121,8 @@ describe('storms: power cuts, cut links, stalled disks, lost messages', () => {
   );
 
   test('they come into the corners that matter', () => {
-    expect(reached.installed).toBeGreaterThan(SEEDS / 2);
+    expect(reached.installed).toBeGreaterThan(SEEDS.length / 2);
     expect(reached.reset).toBeGreaterThan(0);
-    expect(reached.lostPower).toBeGreaterThan(SEEDS / 2);
+    expect(reached.lostPower).toBeGreaterThan(SEEDS.length / 2);
   });
 });

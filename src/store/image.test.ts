@@ -1,4 +1,5 @@
 import { open, readdir, readlink, stat } from 'node:fs/promises';
+import { SEED } from '../io/testing/variables.ts';
 import { describe, expect, test, vi } from 'vitest';
 import { memoryDisk, silentLog } from '../io/index.ts';
 import { concatBytes, Prng } from '../lib/index.ts';
@@ -18,7 +19,6 @@ import type { Change } from './types.ts';
 
 const META = Uint8Array.of(1, 2, 3);
 const CHUNK_BYTES = 10_000;
-const SEED = 7;
 
 interface Scene {
   readonly engine: Engine;

@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { seedsOr } from '../io/testing/variables.ts';
 import { dirname } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, inject, test } from 'vitest';
@@ -80,7 +81,7 @@ const SCRIPT = `
   await engine.close();
   console.log(JSON.stringify(counts));`;
 
-const SEEDS = process.env['SEED']?.split(',') ?? ['1', '2', '3'];
+const SEEDS = seedsOr(3).map(String);
 
 test.skipIf(!canMount()).each(SEEDS)(
   'a write that fails on a full volume changes nothing, and later commits work (SEED=%s)',

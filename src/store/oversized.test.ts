@@ -1,4 +1,5 @@
 import { readFile, writeFile } from 'node:fs/promises';
+import { FULL } from '../io/testing/variables.ts';
 import { crc32, gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { assert, concatBytes, EMPTY_BYTES, Prng, settled } from '../lib/index.ts';
@@ -129,7 +130,7 @@ describe('long keys', () => {
       .sort((a, b) => (reverse === true ? -1 : 1) * Buffer.compare(a.key, b.key));
   }
 
-  const seeds = process.env['QUORATE_TEST_SCALE'] === 'full' ? 120 : 6;
+  const seeds = FULL ? 120 : 6;
 
   test.each([...Array(seeds).keys()])('behave as in a sorted map (seed %i)', async (seed) => {
     const prng = new Prng(seed);

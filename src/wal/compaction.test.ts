@@ -359,6 +359,6 @@ test('random lives with cuts, bases and restarts give back what they must', asyn
         expect(opened.wal.recovery.reset).toBe(false);
       }
     }),
-    { numRuns: 150, seed: 1 },
+    { numRuns: 150 },
   );
 });

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { FULL, SEED } from '../io/testing/variables.ts';
 import { type MemoryDisk, memoryDisk } from '../io/memory-disk.ts';
 import { Prng } from '../lib/index.ts';
 import type { LogPosition, WalBatch } from './index.ts';
@@ -23,12 +24,9 @@ import { BATCHES, batchesIn, LIMITS, live, type Progress } from './testing/workl
 
 /** Every unsynced sector and name alone, all but one of them, and 32 random subsets. */
 const CUTS: CutLimits = { singlesMax: Number.POSITIVE_INFINITY, randomSubsets: 32 };
-/** `QUORATE_TEST_SCALE=full` crashes recovery just as thoroughly. The default is a quick sample. */
-const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const RECOVERY_CUTS: CutLimits = FULL ? CUTS : { singlesMax: 2, randomSubsets: 1 };
 /** Share of the states after one and two crashes in which a further one is tried. */
 const SAMPLED = FULL ? [1, 1] : [1, 0.3];
-const SEED = 1;
 const FULL_TIMEOUT_MS = 30 * 60_000;
 
 /** The disk of a process that died at call `at`, and the acknowledgements it had received. */

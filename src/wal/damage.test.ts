@@ -1,4 +1,5 @@
 import { beforeAll, describe, expect, test } from 'vitest';
+import { FULL } from '../io/testing/variables.ts';
 import {
   BLOCK_BYTES,
   decodeSegmentHeader,
@@ -31,8 +32,6 @@ const BATCHES: readonly WalBatch[] = [
   ...moved(manyBatches(), { index: 10, term: 0 }),
 ];
 const EXPECTED = fingerprint(contents(BATCHES).at(-1) ?? { hardState: null, entries: [] });
-/** `QUORATE_TEST_SCALE=full` tries every bit and length. The default is a quick sample. */
-const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const FULL_TIMEOUT_MS = 20 * 60_000;
 // Hundreds of thousands of errors are made here; nobody looks at their stacks.
 Error.stackTraceLimit = 0;

@@ -1,4 +1,5 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { UPDATE_GOLDEN } from '../io/testing/variables.ts';
 import { expect, test } from 'vitest';
 import { type MemoryDisk, memoryDisk } from '../io/memory-disk.ts';
 import { Prng } from '../lib/index.ts';
@@ -23,9 +24,6 @@ import {
 const SEGMENT_BYTES = 32 * 1024;
 const BASE = { index: 40, term: 9 };
 
-/** `GOLDEN=write npx vitest run src/wal/golden` makes the files of a new version. */
-const rewrite = process.env['GOLDEN'] === 'write';
-
 function golden(name: string): URL {
   return new URL(`golden/${name}.bin`, import.meta.url);
 }
@@ -38,11 +36,12 @@ function goldenLog(prefix: string, segments: readonly number[]): MemoryDisk {
   return disk;
 }
 
+/** `UPDATE_GOLDEN=1 npx vitest run src/wal/golden` makes the files of a new version. */
 function expectGolden(disk: MemoryDisk, prefix: string, segments: readonly number[]): void {
   for (const segment of segments) {
     const bytes = disk.peek(`${DATA}/wal/${segmentName(segment)}`);
     const url = golden(`${prefix}-${segment}`);
-    if (rewrite) writeFileSync(url, bytes);
+    if (UPDATE_GOLDEN && !existsSync(url)) writeFileSync(url, bytes);
     const same = Buffer.compare(bytes, readFileSync(url)) === 0;
     expect(same, `segment ${segment} differs from ${url.pathname}`).toBe(true);
   }

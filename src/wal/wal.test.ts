@@ -141,7 +141,7 @@ describe('a log', () => {
         const last = await open(opened.disk.afterPowerCut(() => false));
         expect(fingerprint(last.wal.recovery)).toBe(fingerprint(content));
       }),
-      { numRuns: 80, seed: 1 },
+      { numRuns: 80 },
     );
   });
 });

@@ -22,5 +22,5 @@ test('the index finds exactly the ranges that contain a key', () => {
       expect(places(found)).toEqual(places(expected));
     }
   });
-  fc.assert(property, { seed: 1, numRuns: 50 });
+  fc.assert(property, { numRuns: 50 });
 });

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { Caller, type Exchange } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import type { Draft } from '../../src/lib/index.ts';
@@ -12,16 +13,14 @@ import { KEYS, Model, type Right, type Span } from './model.ts';
  * Random users send random requests to one member, over three doors, and are refused exactly if the
  * model says so. Between the batches, users and roles change.
  *
- *   QUORATE_TEST_SEED=7 npx vitest run test/access/random.test.ts       the same again
+ *   SEED=7 npx vitest run test/access/random.test.ts       the same again
  *   QUORATE_TEST_SCALE=full npx vitest run test/access/random.test.ts   a million requests
  */
 
-const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
-const IS_FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
-const REQUESTS = IS_FULL ? 1_000_000 : 6_000;
-const BATCH = IS_FULL ? 5_000 : 300;
+const REQUESTS = FULL ? 1_000_000 : 6_000;
+const BATCH = FULL ? 5_000 : 300;
 /** Shares of each batch for gRPC, JSON and the clerk's stream, which is ten times as fast. */
-const SHARES = IS_FULL ? [0.04, 0.02, 0.94] : [0.2, 0.1, 0.7];
+const SHARES = FULL ? [0.04, 0.02, 0.94] : [0.2, 0.1, 0.7];
 
 const USERS = ['root', 'u1', 'u2', 'u3', 'u4', 'u5', 'u6'];
 const ROLES = ['r1', 'r2', 'r3', 'r4', 'r5'];

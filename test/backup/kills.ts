@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { SEED } from '../../src/io/testing/variables.ts';
 import { expect, onTestFinished, test } from 'vitest';
 import { backupStatus, verifyBackup } from '../../src/backup/index.ts';
 import { marksOf, restored, scratch } from '../../src/backup/testing/rig.ts';
@@ -7,7 +8,6 @@ import { Clerk, changeAccess, changeMembers } from '../../src/client/index.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { Processes } from '../members/processes.ts';
 
-const SEED = Number(process.env['SEED'] ?? 1);
 const FOUNDERS = ['a', 'b', 'c'];
 
 test(`twenty marks restore to their hash after kills of leaders and backups (SEED=${SEED})`, async () => {

@@ -1,8 +1,8 @@
 import type { Prng } from '../../src/lib/index.ts';
+import { SEED } from '../../src/io/testing/variables.ts';
 import type { CutLimits } from '../../src/wal/testing/crash-states.ts';
 import type { Life } from './life.ts';
 import { digest, type Left } from './machine.ts';
-import { SEED } from './scale.ts';
 
 /** The system to crash. `K` is what it had promised at the crash. */
 export interface Subject<K> {

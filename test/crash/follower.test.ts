@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { StateCensus } from '../../src/kv/index.ts';
 import { Prng } from '../../src/lib/index.ts';
 import type { SnapshotChunk } from '../../src/transport/index.ts';
@@ -14,7 +15,7 @@ import {
 } from './leader.ts';
 import { Life } from './life.ts';
 import { type Left, NOTHING } from './machine.ts';
-import { FULL, FULL_TIMEOUT_MS, SEED } from './scale.ts';
+import { FULL_TIMEOUT_MS } from './scale.ts';
 
 /** A follower's promises to its leaders. */
 interface Promised {

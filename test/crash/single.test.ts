@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { type Command, decodeAnswer, encodeCommand, type Query } from '../../src/api/index.ts';
 import {
   append,
@@ -15,7 +16,7 @@ import { Prng } from '../../src/lib/index.ts';
 import { campaign, type Subject } from './campaign.ts';
 import { Life, SELF } from './life.ts';
 import { type Left, NOTHING } from './machine.ts';
-import { FULL, FULL_TIMEOUT_MS, SEED } from './scale.ts';
+import { FULL_TIMEOUT_MS } from './scale.ts';
 
 const FILLER = 'x'.repeat(3_000);
 const EVERYTHING: Query = { serializable: false, query: rangeOf(span('\x01', null)) };

@@ -1,10 +1,11 @@
 import { mkdtempSync, rmSync } from 'node:fs';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { Prng } from '../../src/lib/index.ts';
 import { compileLossy, runsLossy } from '../kill/lossy.ts';
-import { cyclesOf, FULL, SEED, teller } from '../kill/scale.ts';
+import { cyclesOf, teller } from '../kill/scale.ts';
 import { type Fault, type FaultyRun, faultyRun } from './faulty-run.ts';
 
 /**

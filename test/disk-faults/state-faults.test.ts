@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -9,7 +10,6 @@ import { Prng } from '../../src/lib/index.ts';
 import { lmdbEngines, openStateHome } from '../../src/store/index.ts';
 import { compileLossy, lossyEnvironment, runsLossy } from '../kill/lossy.ts';
 import { cutPower } from '../kill/power-cut.ts';
-import { FULL, SEED } from '../kill/scale.ts';
 import { readUndoLogs } from '../kill/undo-log.ts';
 
 /** Calls per fault in a short run. A full run tries every call. */

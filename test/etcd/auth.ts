@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { SEED } from '../../src/io/testing/variables.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import { utf8Bytes } from '../../src/lib/index.ts';
@@ -14,7 +15,6 @@ import { type Ask, isRefusal, Talk, type Tokens, unary } from './talk.ts';
  * key.
  */
 
-const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
 const STEPS = 1_500;
 
 /** One pair of servers without login, and one that requires it. */

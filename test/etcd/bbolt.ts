@@ -1,4 +1,5 @@
 import { mkdtemp, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
+import { SEED } from '../../src/io/testing/variables.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
@@ -18,7 +19,6 @@ import { RealEtcd } from './real-etcd.ts';
  * a client sees the same keys at every revision, and the same events, leases and hashes.
  */
 
-const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
 const STEPS = 600;
 
 let directory: string;

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import { SEED } from '../../src/io/testing/variables.ts';
 import type { EventMessage } from '../../src/api/etcd/common.ts';
 import type { WatchCreateRequest } from '../../src/api/etcd/watch.ts';
 import type { Caller, Exchange, Outcome } from '../../src/etcd/testing/caller.ts';
@@ -16,7 +17,6 @@ import { withoutNewFields } from './since-3-5.ts';
  * Deliberate differences (docs/reference/ETCD.md) are not tested here.
  */
 
-const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
 const STEPS = Number(process.env['QUORATE_TEST_STEPS'] ?? 20_000);
 
 let sides: Sides;

@@ -1,7 +1,8 @@
 import { expect, inject, test } from 'vitest';
+import { SEED } from '../../src/io/testing/variables.ts';
 import { runCampaign } from './campaign.ts';
 import { evidenceLine } from './evidence.ts';
-import { cyclesOf, SEED, teller } from './scale.ts';
+import { cyclesOf, teller } from './scale.ts';
 import { sleep, type World } from './world.ts';
 
 const CYCLES = cyclesOf({ full: 200, short: 1 });

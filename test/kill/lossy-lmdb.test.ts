@@ -1,4 +1,5 @@
 import { spawnSync } from 'node:child_process';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,7 +8,6 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { Prng } from '../../src/lib/index.ts';
 import { compileLossy, lossyEnvironment, runsLossy } from './lossy.ts';
 import { cutPower } from './power-cut.ts';
-import { FULL, SEED } from './scale.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const RUNS = FULL ? 60 : 4;

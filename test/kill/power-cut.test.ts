@@ -1,4 +1,5 @@
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
+import { SEED } from '../../src/io/testing/variables.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
@@ -7,7 +8,7 @@ import { type CampaignReport, runCampaign } from './campaign.ts';
 import { evidenceLine } from './evidence.ts';
 import { compileLossy, lossyEnvironment, runsLossy } from './lossy.ts';
 import { cutPower } from './power-cut.ts';
-import { cyclesOf, SEED, teller } from './scale.ts';
+import { cyclesOf, teller } from './scale.ts';
 import { sleep, type World } from './world.ts';
 
 const CYCLES = cyclesOf({ full: 100, short: 1 });

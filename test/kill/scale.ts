@@ -1,8 +1,5 @@
-/** `QUORATE_TEST_SCALE=full` runs the campaigns at their documented length. */
-export const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
+import { FULL } from '../../src/io/testing/variables.ts';
 
-/** `SEED=n` repeats a campaign's choices; the processes' own timing differs from run to run. */
-export const SEED = Number(process.env['SEED'] ?? 1);
 
 /** `CYCLES=n` overrides how many cycles a campaign has. */
 export function cyclesOf(scale: { readonly full: number; readonly short: number }): number {

@@ -1,4 +1,5 @@
 import { afterAll, describe, test } from 'vitest';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { LabKeeper, type Scenario } from './workload.ts';
 
 /**
@@ -6,9 +7,7 @@ import { LabKeeper, type Scenario } from './workload.ts';
  * TCP proxy on every link for partitions and unreliability. Replays differ in timing; the seed
  * fixes what is asked and what is broken. (On virtual time, all of them: test/virtual/kv-a.test.ts.)
  */
-const SEED = Number(process.env['SEED'] ?? 1);
 
-const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const ALL_FAULTS = { crash: true, partitions: true, unreliable: true };
 
 /** Every run has the hardest scenario of each kind. Full scale has all of the lab's. */

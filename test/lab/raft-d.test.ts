@@ -1,4 +1,5 @@
 import { readdirSync } from 'node:fs';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { Lab } from './lab.ts';
@@ -8,9 +9,7 @@ import { Lab } from './lab.ts';
  * until it needs a snapshot to catch up. Every third victim is the leader. (On virtual time:
  * test/virtual/raft-d-snapshots.test.ts.)
  */
-const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const ROUNDS = FULL ? 30 : 2;
-const SEED = Number(process.env['SEED'] ?? 1);
 const MEBIBYTE = 1024 * 1024;
 /** The smallest value that a server accepts. */
 const LOG_BYTES_MAX = 8 * MEBIBYTE;

@@ -1,4 +1,5 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { FULL } from '../../src/io/testing/variables.ts';
 import { decodeAnswer, encodeCommand } from '../../src/api/index.ts';
 import { checkAppends, type TokenAppend } from '../../src/checker/index.ts';
 import {
@@ -43,7 +44,7 @@ async function appendTokens(
 }
 
 /** Full scale uses the lab's 1,000. */
-const APPENDS = process.env['QUORATE_TEST_SCALE'] === 'full' ? 1_000 : 200;
+const APPENDS = FULL ? 1_000 : 200;
 
 describe('lab 3A, scripted', () => {
   test('Speed: sequential appends to one key, in order, take well below 33.3 ms each', {

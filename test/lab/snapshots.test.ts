@@ -1,4 +1,5 @@
 import { readdirSync } from 'node:fs';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { Clerk } from '../../src/client/index.ts';
@@ -9,14 +10,12 @@ import { LabKeeper, type Scenario } from './workload.ts';
  * The lab's part B, snapshots, on real processes with LMDB. Logs are so short that a brief outage
  * needs a snapshot. (On virtual time: test/virtual/kv-b.test.ts.)
  */
-const SEED = Number(process.env['SEED'] ?? 1);
 const MEBIBYTE = 1024 * 1024;
 /** The smallest value that a server accepts. */
 const LOG_BYTES_MAX = 8 * MEBIBYTE;
 const SEGMENT_BYTES = 16 * MEBIBYTE;
 const SHORT_LOG = ['--snapshot-count', '10', '--max-log-bytes', String(LOG_BYTES_MAX)];
 
-const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const ALL_FAULTS = { crash: true, partitions: true, unreliable: true };
 
 /** Every run has the hardest scenario. Full scale has all of the lab's. */

@@ -1,4 +1,5 @@
 import { expect } from 'vitest';
+import { FULL } from '../../src/io/testing/variables.ts';
 import {
   type Call,
   checkAppends,
@@ -9,8 +10,6 @@ import {
 import type { Clerk } from '../../src/client/index.ts';
 import { Lab, sleep } from './lab.ts';
 
-/** `QUORATE_TEST_SCALE=full`: the lab's own durations, three iterations; else a short one. */
-const FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
 const ITERATIONS = FULL ? 3 : 1;
 const LOAD_MS = FULL ? 5_000 : 1_500;
 const QUIET_BEFORE_PARTITIONS_MS = FULL ? 1_000 : 300;

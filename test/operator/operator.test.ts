@@ -1,4 +1,5 @@
 import { mkdtempSync, rmSync } from 'node:fs';
+import { seedsOr } from '../../src/io/testing/variables.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, inject, test, vi } from 'vitest';
@@ -20,7 +21,7 @@ import { playYear, STEPS } from './year.ts';
  *   site.ts, machine.ts, disk.ts, volumes.ts  the machines
  */
 
-const SEEDS = seedsOf(process.env['SEEDS'] ?? '1-3');
+const SEEDS = seedsOr(3);
 /** From this many seeds on, every piece of advice must have been carried out. */
 const CAMPAIGN_SEEDS = 100;
 const RELEASE = 'fcca8c8';
@@ -34,16 +35,6 @@ const tally = new Tally({ steps: Object.keys(STEPS), advice: ADVICE_IDS });
 let released: Promise<string> | null = null;
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
-
-/** `7`, `1-100` or `3,8,20-25`. */
-function seedsOf(text: string): number[] {
-  return text.split(',').flatMap((part) => {
-    const [, first, last = first] = /^(\d+)(?:-(\d+))?$/.exec(part) ?? [];
-    const length = Number(last) - Number(first) + 1;
-    if (!(length > 0)) throw new Error(`SEEDS: '${part}' is no seed, and no range such as 1-100`);
-    return Array.from({ length }, (_, at) => Number(first) + at);
-  });
-}
 
 async function mainOf(build: Build): Promise<string> {
   if (build === 'present') return present;

@@ -80,7 +80,7 @@ export async function playYear({ seed, mainOf, tally }: YearOptions): Promise<st
     tally.count('steps', 'an interruption by kill -9', site.interruptions);
     return site.story;
   } catch (cause) {
-    const replay = `SEEDS=${seed} npx vitest run test/operator`;
+    const replay = `SEED=${seed} npx vitest run test/operator`;
     const parts = [`seed ${seed} failed: ${replay}`, String(cause), site.story, site.logs];
     throw new Error(parts.join('\n\n'), { cause });
   } finally {

@@ -1,15 +1,14 @@
 import { expect, test } from 'vitest';
+import { seedsOr } from '../../src/io/testing/variables.ts';
 import { simulate } from '../../src/sim/app/index.ts';
 import { application } from './queue-application.ts';
 
-/** SEEDS=1000 makes a campaign, and FIRST_SEED moves it. */
-const SEEDS = Number(process.env['SEEDS'] ?? 2);
-const FIRST_SEED = Number(process.env['FIRST_SEED'] ?? 1);
+/** `SEED=1-1000` makes a campaign. */
+const seeds = seedsOr(2);
 
 test('each acknowledged job commits once, groups keep their order, and no key leaks', {
-  timeout: 60_000 * SEEDS,
+  timeout: 60_000 * seeds.length,
 }, async () => {
-  const seeds = Array.from({ length: SEEDS }, (_, at) => FIRST_SEED + at);
   expect((await simulate({ ...application(true), seeds })).faults).toBeGreaterThan(0);
 });
 

@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { Campaign, NEVER_SUCCEED } from './campaign.ts';
 import { allMethods } from './shapes.ts';
 
@@ -16,11 +17,10 @@ import { allMethods } from './shapes.ts';
 const numberIn = (name: string): number | null =>
   process.env[name] === undefined ? null : Number(process.env[name]);
 
-const SEED = numberIn('SEED') ?? 1;
 const ROUND = numberIn('ROUND');
 const SECONDS = numberIn('SECONDS_OF_REQUESTS');
 const REQUESTS =
-  numberIn('REQUESTS') ?? (process.env['QUORATE_TEST_SCALE'] === 'full' ? 1_000_000 : 2_000);
+  numberIn('REQUESTS') ?? (FULL ? 1_000_000 : 2_000);
 
 test('generated requests stop no member, meet no exception and leave nothing behind', {
   timeout: 300_000 + (SECONDS === null ? 5 * REQUESTS : 1_000 * SECONDS),

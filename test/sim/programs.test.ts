@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { seedsOr } from '../../src/io/testing/variables.ts';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { describe, expect, inject, onTestFinished, test, vi } from 'vitest';
@@ -8,9 +9,9 @@ import { type Patch, patchedCopy } from '../../src/sim/bugs/patch.ts';
 import { BOOKING, MISTAKES, MOVING, type Program } from './programs.ts';
 import { RECIPES } from './recipe-programs.ts';
 
-/** The long campaign is `SEEDS=1000 npx vitest run test/sim`. */
-const SEEDS = Number(process.env['SEEDS'] ?? 4);
-vi.setConfig({ testTimeout: 120_000 + SEEDS * 2_000 });
+/** The long campaign is `SEED=1-1000 npx vitest run test/sim`. */
+const SEEDS = seedsOr(4);
+vi.setConfig({ testTimeout: 120_000 + SEEDS.length * 2_000 });
 
 async function failureOf(program: Program, run = simulate): Promise<SimulationError> {
   const options = { ...program, seeds: 20, timelineDir: pageDirectory() };

@@ -1,4 +1,5 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
+import { seedsOr } from '../../src/io/testing/variables.ts';
 import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
@@ -12,10 +13,10 @@ import {
 import { List, listWith } from '../../src/embed/testing/cluster.ts';
 import { type ProcessContext, simulate } from '../../src/sim/app/index.ts';
 
-/** A longer campaign: REPLICA_SEEDS=200 npx vitest run test/sim/replicas */
-const SEEDS = Number(process.env['REPLICA_SEEDS'] ?? 1);
+/** A longer campaign: SEED=1-200 npx vitest run test/sim/replicas */
+const SEEDS = seedsOr(1);
 const RUN = { seeds: SEEDS, faults: ['kill', 'pause', 'network'], faultsMs: 8_000 } as const;
-const TIMEOUT = { timeout: 120_000 * SEEDS };
+const TIMEOUT = { timeout: 120_000 * SEEDS.length };
 const FOUNDERS = { a: 'a:7000', b: 'b:7000', c: 'c:7000' };
 
 /** What the processes of one run have seen. */

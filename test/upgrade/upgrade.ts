@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { SEED } from '../../src/io/testing/variables.ts';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +10,6 @@ import { LEVEL_MAX } from '../../src/kv/index.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { VERSION } from '../../src/server/base/version.ts';
 import { runCampaign } from '../kill/campaign.ts';
-import { SEED } from '../kill/scale.ts';
 import { sleep, type World } from '../kill/world.ts';
 import { ExpiringLoad } from './expiring-load.ts';
 import { type BuildName, type Builds, MixedBuild } from './mixed-build.ts';

@@ -1,27 +1,26 @@
 import { relative } from 'node:path';
+import { seedsOr, sized } from '../../src/io/testing/variables.ts';
 import { expect, test } from 'vitest';
 
-const { QUORATE_TEST_SCALE: SCALE } = process.env;
-
 /** `QUORATE_TEST_SCALE=full`, or `wide`: all scenarios, and those of the lab's full length. */
-export const FULL = SCALE === 'full' || SCALE === 'wide';
+export const FULL = sized({ quick: false, wide: true });
 
 /** Runs one seed in this many, and at least one. */
-const SEEDS_SHARE = { full: 1, wide: 5 }[SCALE ?? ''] ?? 20;
+const SEEDS_SHARE = sized({ quick: 20, wide: 5, full: 1 });
 
 /** Real time a test may take for each of its seeds. CI runs it at a low priority. */
 const LIMIT_MS_PER_SEED = 600_000;
 
 /**
  * Runs a test on seeds 1 … `count`, or on the first share of them, and prints how to replay a
- * failure. `SEED=n` runs only seed n. `SEEDS=n` runs seeds 1 … n.
+ * failure. The variable `SEED` names other seeds.
  */
 export function onSeeds(
   title: string,
   count: number,
   run: (seed: number) => void | Promise<void>,
 ): void {
-  const seeds = chosenSeeds(count);
+  const seeds = seedsOr(Math.ceil(count / SEEDS_SHARE));
   test(title, { timeout: seeds.length * LIMIT_MS_PER_SEED }, async () => {
     for (const seed of seeds) {
       try {
@@ -31,20 +30,6 @@ export function onSeeds(
       }
     }
   });
-}
-
-function chosenSeeds(count: number): number[] {
-  const { SEED: only, SEEDS: first } = process.env;
-  if (only !== undefined) return [positive('SEED', only)];
-  const share = Math.ceil(count / SEEDS_SHARE);
-  const last = first === undefined ? share : positive('SEEDS', first);
-  return Array.from({ length: last }, (_, i) => i + 1);
-}
-
-function positive(name: string, text: string): number {
-  const value = Number(text);
-  if (Number.isSafeInteger(value) && value >= 1) return value;
-  throw new Error(`${name}: expected a positive whole number, got '${text}'`);
 }
 
 function replay(title: string, seed: number): string {

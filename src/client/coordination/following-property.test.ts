@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { seedsOr } from '../../io/testing/variables.ts';
 import type { ErrorCode } from '../../api/index.ts';
 import { Prng } from '../../lib/index.ts';
 import type { Clerk } from '../clerk.ts';
@@ -49,8 +50,8 @@ async function collect(
 }
 
 it(`a watch loses nothing and tells nothing twice (${SEEDS} seeds)`, async () => {
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    const replay = `seed ${seed} failed: SEEDS in following-property.test.ts`;
+  for (const seed of seedsOr(SEEDS)) {
+    const replay = `SEED=${seed} npx vitest run src/client/coordination/following-property`;
     const prng = new Prng(seed);
     const world = new MachineWorld(seed);
     const clerk = await world.clerk({ requestTimeoutMs: 600_000 });
@@ -114,8 +115,8 @@ async function contend(clerk: Clerk, done: Guarded[], lost: { count: number }): 
 
 it(`what is guarded by a lock is done by one at a time (${SEEDS / 2} seeds)`, async () => {
   const lost = { count: 0 };
-  for (let seed = 1; seed <= SEEDS / 2; seed++) {
-    const replay = `seed ${seed} failed: SEEDS in following-property.test.ts`;
+  for (const seed of seedsOr(SEEDS / 2)) {
+    const replay = `SEED=${seed} npx vitest run src/client/coordination/following-property`;
     const prng = new Prng(seed);
     const world = new MachineWorld(seed);
     const patience = { requestTimeoutMs: 600_000 };

@@ -13,7 +13,6 @@ import {
 import { HeaderTable } from './table.ts';
 
 const LIMITS = { tableBytesMax: 4096, listBytesMax: 65_536, pairsMax: 1000 };
-const SEED = 20_260_201;
 
 function pairsOf(fields: readonly HeaderField[] | null): [string, string][] | null {
   return fields?.map(({ name, value }) => [name, value]) ?? null;
@@ -56,7 +55,7 @@ describe('the Huffman code', () => {
       const bytes = huffman(text);
       expect(huffmanDecode(bytes, 0, bytes.length)).toBe(text);
     });
-    fc.assert(check, { seed: SEED, numRuns: 100 });
+    fc.assert(check, { numRuns: 100 });
   });
 
   test('refuses EOS, padding of eight bits or more, and padding that is not of ones', () => {
@@ -126,7 +125,7 @@ describe('the table', () => {
         expect(table.at(0)).toBeNull();
       }
     });
-    fc.assert(check, { seed: SEED, numRuns: 200 });
+    fc.assert(check, { numRuns: 200 });
   });
 });
 
@@ -218,7 +217,7 @@ describe('encoder and decoder', () => {
         expect(pairsOf(decoder.decode(encoder.encode(sent).slice()))).toEqual(pairsOf(sent.fields));
       }
     });
-    fc.assert(check, { seed: SEED, numRuns: 300 });
+    fc.assert(check, { numRuns: 300 });
   });
 
   test('a reused list shrinks to one byte a field, and others do not push it out', () => {

@@ -6,7 +6,6 @@ import { ByteQueue } from './byte-queue.ts';
 import { Outbox } from './outbox.ts';
 import { FRAME, FRAME_BYTES_MAX } from './protocol.ts';
 
-const SEED = 20_260_202;
 const SIZES = fc.oneof(fc.nat(40), fc.integer({ min: 2000, max: 2100 }), fc.nat(50_000));
 
 describe('ByteQueue', () => {
@@ -36,7 +35,7 @@ describe('ByteQueue', () => {
       expect(Buffer.from(concatBytes(taken)).equals(all)).toBe(true);
       expect(queue.length).toBe(0);
     });
-    fc.assert(check, { seed: SEED, numRuns: 150 });
+    fc.assert(check, { numRuns: 150 });
   });
 
   test('copies short pieces: whoever pushed them may use their array again', () => {
@@ -74,7 +73,7 @@ describe('Outbox', () => {
       }
       for (const { payload } of frames) expect(payload.length).toBeLessThanOrEqual(FRAME_BYTES_MAX);
     });
-    fc.assert(check, { seed: SEED, numRuns: 100 });
+    fc.assert(check, { numRuns: 100 });
   });
 
   test('cuts a header block that is too long into CONTINUATION, flags where they belong', () => {

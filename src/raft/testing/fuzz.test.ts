@@ -1,9 +1,8 @@
 import { expect, test } from 'vitest';
+import { GIVEN_SEEDS } from '../../io/testing/variables.ts';
 import { CORNERS, type Corner, Schedule } from './schedule.ts';
 
-/** `SEED=42` replays one seed; `SEEDS=10000` looks further. */
-const SEED = process.env['SEED'];
-const SEEDS = Number(process.env['SEEDS'] ?? 100);
+const SEEDS = 100;
 const STEPS = 2000;
 const SEEDS_PER_TEST = 50;
 /** The default seeds must reach every corner case this often, or the schedule is biased. */
@@ -22,9 +21,9 @@ function run(seed: number): Schedule {
   return schedule;
 }
 
-if (SEED !== undefined) {
-  test(`seed ${SEED}`, () => {
-    expect(run(Number(SEED)).cluster.oracle.commitIndex).toBeGreaterThan(0);
+if (GIVEN_SEEDS !== null) {
+  test.each(GIVEN_SEEDS)('seed %i', (seed) => {
+    expect(run(seed).cluster.oracle.commitIndex).toBeGreaterThan(0);
   });
 } else {
   const corners = new Map<Corner, number>(CORNERS.map((corner) => [corner, 0]));

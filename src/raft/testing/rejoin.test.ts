@@ -1,13 +1,11 @@
 import { expect, test } from 'vitest';
+import { seedsOr } from '../../io/testing/variables.ts';
 import { Prng } from '../../lib/index.ts';
 import type { Answer } from '../../server/membership/ask-terms.ts';
 import { floorOf } from '../../server/recovery/floor.ts';
 import type { MemberId } from '../index.ts';
 import { Cluster } from './cluster.ts';
 
-/** `SEED=42` replays one seed; `SEEDS=10000` looks further. */
-const SEED = process.env['SEED'];
-const SEEDS = Number(process.env['SEEDS'] ?? 60);
 const STEPS = 1500;
 
 /** A member that lost its disk, with the answers that it has received since. */
@@ -182,7 +180,7 @@ function run(seed: number, rule: Rule): Storm {
   return storm;
 }
 
-const seeds = SEED === undefined ? Array.from({ length: SEEDS }, (_, i) => i) : [Number(SEED)];
+const seeds = seedsOr(60, 0);
 
 test('members that lose their disks and rejoin by the rule never cost a committed entry', () => {
   let committed = 0;

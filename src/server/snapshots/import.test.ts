@@ -1,4 +1,5 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { SEED } from '../../io/testing/variables.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
@@ -15,7 +16,6 @@ import { checkDatabaseFile, isDatabaseFile } from './database.ts';
 import { SnapshotError } from './file.ts';
 import { importDatabase, verifyForImport } from './import.ts';
 
-const SEED = Number(process.env['QUORATE_TEST_SEED'] ?? 1);
 
 let directory: string;
 let files = 0;
@@ -131,7 +131,7 @@ describe('a state that goes through a file of etcd', () => {
       if (prng.below(2) === 0) world.compactToTheEnd();
       else world.apply({ type: 'compact', revision: world.machine.revision - 20 });
       const again = await imported(fileOf(await world.database()));
-      const at = `QUORATE_TEST_SEED=${seed}`;
+      const at = `SEED=${seed}`;
       expect(again.content(), at).toBe(world.content());
       for (let i = 0; i < 200; i++) {
         const operation = randomOperation(prng, world, true);
@@ -266,7 +266,7 @@ describe('a file is refused', () => {
       });
       rmSync(path);
       if (made === null) refused++;
-      else expectSound(made, `file ${n}: QUORATE_TEST_SEED=${SEED}`);
+      else expectSound(made, `file ${n}: SEED=${SEED}`);
     }
     expect(refused).toBeGreaterThan(10);
     expect(refused).toBeLessThan(140);
