@@ -1,3 +1,4 @@
+import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { DiskError } from './disk.ts';
 import { type MemoryDisk, memoryDisk } from './memory-disk.ts';
@@ -26,6 +27,40 @@ describe('a disk in memory', () => {
     await file.truncate(4);
     await file.truncate(6);
     expect(disk.peek('/a/b/f')).toEqual(Uint8Array.of(0, 0, 0, 1, 0, 0));
+  });
+
+  test('zeros, other bytes and truncations give what they give in a plain array', async () => {
+    const step = fc.tuple(fc.nat(40), fc.nat(20), fc.constantFrom(0, 1, 2, 'truncate'));
+    const property = fc.asyncProperty(fc.array(step), async (steps) => {
+      const { disk, file } = await withFile();
+      const model = new Uint8Array(60);
+      let size = 0;
+      for (const [offset, length, value] of steps) {
+        const [copy, before] = [disk.afterKill(), model.slice(0, size)];
+        if (typeof value === 'string') {
+          await file.truncate(offset);
+          model.fill(0, offset);
+          size = offset;
+        } else {
+          await file.write(offset, [bytes(length, value)]);
+          model.fill(value, offset, offset + length);
+          size = Math.max(size, offset + length);
+        }
+        expect(await file.read({ offset: 5, length: 99 })).toEqual(model.slice(5, size));
+        expect(disk.afterPowerCut(() => true).peek('/a/b/f')).toEqual(model.slice(0, size));
+        expect(copy.peek('/a/b/f')).toEqual(before);
+      }
+    });
+    await fc.assert(property);
+  });
+
+  test('a file of zeros takes no memory', async () => {
+    const { file } = await withFile();
+    const zeros = bytes(2 ** 20, 0);
+    const before = process.memoryUsage().arrayBuffers;
+    for (let at = 0; at < 64; at++) await file.write(at * zeros.length, [zeros]);
+    await file.sync();
+    expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(8 * zeros.length);
   });
 
   test('refuses to create what exists, and to use what does not', async () => {

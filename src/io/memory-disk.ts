@@ -1,5 +1,6 @@
 import { assert } from '../lib/index.ts';
 import { type Disk, DiskError, type DiskFile, type DiskLock } from './disk.ts';
+import { Bytes, retained } from './file-bytes.ts';
 
 const SECTOR_BYTES = 512;
 
@@ -90,7 +91,7 @@ class Inode {
   write(offset: number, bytes: Uint8Array): void {
     const end = offset + bytes.length;
     if (end > this.cache.length) this.pending.push({ kind: 'size', length: end });
-    const change: FileChange = { kind: 'write', offset, bytes: bytes.slice() };
+    const change: FileChange = { kind: 'write', offset, bytes: retained(bytes) };
     this.pending.push(change);
     applyChange(this.cache, change);
   }
@@ -122,51 +123,6 @@ class Inode {
 
   copy(): Inode {
     return new Inode(this.cache.copy(), this.durable.copy(), [...this.pending]);
-  }
-}
-
-/**
- * A byte array that grows; beyond what was written it holds zeros. Copies share until one changes.
- */
-class Bytes {
-  #bytes = new Uint8Array(0);
-  #isShared = false;
-  length = 0;
-
-  resize(length: number): void {
-    this.#own(length);
-    if (length < this.length) this.#bytes.fill(0, length, this.length);
-    this.length = length;
-  }
-
-  set(offset: number, bytes: Uint8Array): void {
-    const end = Math.max(this.length, offset + bytes.length);
-    this.#own(end);
-    this.length = end;
-    this.#bytes.set(bytes, offset);
-  }
-
-  view(): Uint8Array {
-    return this.#bytes.subarray(0, this.length);
-  }
-
-  copy(): Bytes {
-    const copy = new Bytes();
-    copy.#bytes = this.#bytes;
-    copy.length = this.length;
-    copy.#isShared = true;
-    this.#isShared = true;
-    return copy;
-  }
-
-  /** Ensures an unshared array with room for `length` bytes. */
-  #own(length: number): void {
-    const hasRoom = length <= this.#bytes.length;
-    if (hasRoom && !this.#isShared) return;
-    const own = new Uint8Array(hasRoom ? this.#bytes.length : Math.max(length, 2 * this.length));
-    own.set(this.view());
-    this.#bytes = own;
-    this.#isShared = false;
   }
 }
 
@@ -302,7 +258,7 @@ class World implements MemoryDisk {
     const { directory, name } = this.#locate(path);
     const inode = directory.cache.get(name);
     if (inode === undefined) throw new DiskError('ENOENT', path);
-    return inode.cache.view().slice();
+    return inode.cache.slice();
   }
 
   poke(path: string, bytes: Uint8Array | null): void {
@@ -410,7 +366,7 @@ class MemoryFile implements DiskFile {
 
   read(range: { offset: number; length: number }): Promise<Uint8Array> {
     return this.#world.run('read', this.#path, () =>
-      this.#inode.cache.view().slice(range.offset, range.offset + range.length),
+      this.#inode.cache.slice(range.offset, range.offset + range.length),
     );
   }
 
