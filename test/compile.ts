@@ -1,14 +1,19 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
-import ts from 'typescript';
+import type TypeScript from 'typescript';
 
+const require = createRequire(import.meta.url);
+
+const CONFIGS = ['tsconfig.json', 'tsconfig.build.json'];
 /** The bundle depends on these files, beside the sources. */
 const BUNDLE_INPUTS = ['package-lock.json', 'scripts/bundle.js', 'scripts/licenses.js'];
 
 /** Hash of each compiled file's source, by its path below `src`; `bundle` covers all inputs. */
 type Hashes = Readonly<Record<string, string>>;
+type Transpile = (source: string, fileName: string) => string;
 
 /**
  * Compiles `src` file by file into `outDir`, without checking types, and bundles the command. Files
@@ -21,8 +26,9 @@ export function compile({
   readonly root: string;
   readonly outDir: string;
 }): void {
-  const compilerOptions = optionsOf(join(root, 'tsconfig.build.json'));
-  const salt = JSON.stringify([ts.version, compilerOptions]);
+  const configs = CONFIGS.map((name) => readFileSync(join(root, name), 'utf8'));
+  const salt = JSON.stringify([require('typescript/package.json').version, configs]);
+  let transpile: Transpile | null = null;
   const listing = join(outDir, 'hashes.json');
   const before = readHashes(listing);
   // An interrupted call leaves no listing, so the next one compiles everything.
@@ -33,7 +39,11 @@ export function compile({
     const hash = createHash('sha256').update(salt).update(source).digest('hex');
     after[name] = hash;
     if (before[name] === hash) continue;
-    const { outputText } = ts.transpileModule(source, { compilerOptions, fileName: name });
+    let outputText = builtAtInstall(root, name);
+    if (outputText === null) {
+      transpile ??= loadCompiler(join(root, 'tsconfig.build.json'));
+      outputText = transpile(source, name);
+    }
     mkdirSync(dirname(join(outDir, name)), { recursive: true });
     writeFileSync(outputOf(outDir, name), outputText);
   }
@@ -52,6 +62,21 @@ export function compile({
   writeFileSync(listing, JSON.stringify(after));
 }
 
+/**
+ * The output that `npm ci` left in `dist`, or null. It is current if its inputs last changed before
+ * the installation, and it was written afterwards. So a fresh clone is compiled only once.
+ */
+function builtAtInstall(root: string, name: string): string | null {
+  const stat = (path: string) => statSync(join(root, path), { throwIfNoEntry: false });
+  const installed = stat('node_modules/.package-lock.json');
+  const output = outputOf('dist', name);
+  const built = stat(output);
+  if (installed === undefined || built === undefined) return null;
+  const changes = [join('src', name), ...CONFIGS].map((path) => statSync(join(root, path)).ctimeMs);
+  const isCurrent = Math.max(...changes) < installed.mtimeMs && installed.mtimeMs < built.mtimeMs;
+  return isCurrent ? readFileSync(join(root, output), 'utf8') : null;
+}
+
 function outputOf(outDir: string, name: string): string {
   return join(outDir, name.replace(/ts$/, 'js'));
 }
@@ -63,7 +88,9 @@ function sourcesOf(folder: string): string[] {
   return names.filter((name) => /\.c?ts$/.test(name) && isShipped(name));
 }
 
-function optionsOf(file: string): ts.CompilerOptions {
+/** Loading takes a second, which most calls do not need. */
+function loadCompiler(file: string): Transpile {
+  const ts: typeof TypeScript = require('typescript');
   const { config, error } = ts.readConfigFile(file, ts.sys.readFile);
   if (error !== undefined) throw new Error(`${file}: ${JSON.stringify(error.messageText)}`);
   const { options } = ts.parseJsonConfigFileContent(config, ts.sys, dirname(file));
@@ -72,7 +99,8 @@ function optionsOf(file: string): ts.CompilerOptions {
     module: ts.ModuleKind.ESNext,
     moduleResolution: ts.ModuleResolutionKind.Bundler,
   };
-  return { ...options, ...module, declaration: false, sourceMap: false };
+  const compilerOptions = { ...options, ...module, declaration: false, sourceMap: false };
+  return (source, fileName) => ts.transpileModule(source, { compilerOptions, fileName }).outputText;
 }
 
 function readHashes(file: string): Hashes {

@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { UPDATE_GOLDEN } from '../src/io/testing/variables.ts';
 import { expect, test } from 'vitest';
 import { ETCD_FLAGS } from '../src/cli/serve/etcd-flags.ts';
+import { UPDATE_GOLDEN } from '../src/io/testing/variables.ts';
 import { defaultOf, type Setting } from '../src/server/settings/kinds.ts';
 import { SETTINGS } from '../src/server/settings/table.ts';
 

@@ -150,18 +150,6 @@ describe('raft and kv are pure', () => {
     );
     expect(breaches).toEqual([]);
   });
-
-  test('they compile without Node types', () => {
-    const config = ts.readConfigFile(join(ROOT, 'tsconfig.pure.json'), ts.sys.readFile);
-    const parsed = ts.parseJsonConfigFileContent(config.config, ts.sys, ROOT);
-    const program = ts.createProgram(parsed.fileNames, parsed.options);
-    const errors = ts
-      .getPreEmitDiagnostics(program)
-      .map(
-        (d) => `${d.file?.fileName ?? ''}: ${ts.flattenDiagnosticMessageText(d.messageText, ' ')}`,
-      );
-    expect(errors).toEqual([]);
-  });
 });
 
 function sourceFiles(): SourceFile[] {

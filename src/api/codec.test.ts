@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import type { Type } from 'protobufjs';
 import { describe, expect, test } from 'vitest';
+import { sized } from '../io/testing/variables.ts';
 import { DecodeError } from '../lib/index.ts';
 import {
   API_LIMITS,
@@ -46,7 +47,7 @@ import {
 } from './testing/schema.ts';
 
 /** The seed is fixed, so runs are reproducible. Raise `numRuns` to search wider. */
-const CHECK = { numRuns: 300 };
+const CHECK = { numRuns: sized({ quick: 50, wide: 300 }) };
 
 const bytesOf = (text: string): Uint8Array => new TextEncoder().encode(text);
 

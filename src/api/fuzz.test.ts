@@ -1,6 +1,6 @@
 import fc from 'fast-check';
-import { SEED } from '../io/testing/variables.ts';
 import { describe, expect, test } from 'vitest';
+import { SEED } from '../io/testing/variables.ts';
 import { DecodeError, hex, Prng } from '../lib/index.ts';
 import {
   decodeAnswer,

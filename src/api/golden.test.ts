@@ -1,7 +1,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { UPDATE_GOLDEN } from '../io/testing/variables.ts';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
+import { UPDATE_GOLDEN } from '../io/testing/variables.ts';
 import { hex } from '../lib/index.ts';
 import {
   type Answer,

@@ -1,14 +1,14 @@
 import { readFileSync } from 'node:fs';
-import { FULL, SEED } from '../io/testing/variables.ts';
 import { gunzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { SEED, sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import { BoltError } from './error.ts';
 import { viewOf, writeMeta } from './format.ts';
 import { BoltReader, type ByteSource, looksLikeBolt } from './index.ts';
 import { bytesSource, databaseOf, randomRows, tablesIn } from './testing/tables.ts';
 
-const FUZZ = FULL ? 30_000 : 2_000;
+const FUZZ = sized({ quick: 300, wide: 2_000, full: 30_000 });
 
 let file: Uint8Array;
 /** A page of the database's first bucket, and of the leaves below it. */

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { SEED } from '../io/testing/variables.ts';
+import { seedsOr } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import { BoltReader, type BoltRow } from './index.ts';
 import {
@@ -10,7 +10,6 @@ import {
   tablesIn,
   tablesOf,
 } from './testing/tables.ts';
-
 
 /** Rows whose keys are numbers of this many bytes. */
 function numbered(rows: number, keyBytes: number, valueBytes = 0): BoltRow[] {
@@ -23,7 +22,7 @@ function numbered(rows: number, keyBytes: number, valueBytes = 0): BoltRow[] {
 
 describe('a database that was written', () => {
   test('is read as it was, whatever its rows are', async () => {
-    for (let seed = SEED; seed < SEED + 12; seed++) {
+    for (const seed of seedsOr(12)) {
       const prng = new Prng(seed);
       const sizes = { rows: prng.below(700), keyBytes: 3_000, valueBytes: 20_000 };
       const buckets = { a: randomRows(prng, sizes), empty: [], b: randomRows(prng, sizes) };

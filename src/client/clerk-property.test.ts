@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { seedsOr } from '../io/testing/variables.ts';
 import type { ErrorCode, KvError } from '../api/index.ts';
+import { seedsOr, sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import type { Clerk } from './clerk.ts';
 import type { Arrival, Fate } from './testing/fake-cluster.ts';
 import { World } from './testing/world.ts';
 
-const SEEDS = 120;
+const SEEDS = sized({ quick: 30, wide: 120 });
 const COMMANDS = 60;
 /** Injected rarely, so that most runs succeed. Each code occurs in some run. */
 const CODES: readonly ErrorCode[] = [
@@ -104,7 +104,7 @@ it(`commands run once and in order, outcomes are told truly (${SEEDS} seeds)`, a
   }
   // The runs must cover every outcome.
   for (const outcome of ['applied', 'notApplied', 'unknown']) {
-    expect(seen.get(outcome) ?? 0, outcome).toBeGreaterThan(50);
+    expect(seen.get(outcome) ?? 0, outcome).toBeGreaterThan(sized({ quick: 10, wide: 50 }));
   }
 });
 

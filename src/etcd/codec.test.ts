@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { EVENT, KEY_VALUE } from '../api/etcd/common.ts';
 import { COMPARE, RANGE_REQUEST, REQUEST_OP, RESPONSE_OP, TXN_REQUEST } from '../api/etcd/kv.ts';
 import { WATCH_CREATE_REQUEST } from '../api/etcd/watch.ts';
+import { sized } from '../io/testing/variables.ts';
 import {
   bool,
   DecodeError,
@@ -139,7 +140,7 @@ describe.each(TYPES.map((type) => [type.name, type] as const))('%s', (_name, typ
           normal(type, value),
         );
       }),
-      { numRuns: 60 },
+      { numRuns: sized({ quick: 15, wide: 60 }) },
     );
   });
 });

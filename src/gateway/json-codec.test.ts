@@ -2,6 +2,7 @@ import { fileURLToPath } from 'node:url';
 import fc from 'fast-check';
 import protobuf from 'protobufjs';
 import { describe, expect, test } from 'vitest';
+import { sized } from '../io/testing/variables.ts';
 import type { MessageType } from '../lib/index.ts';
 import { JSON_ROWS } from '../server/calls/methods.ts';
 import { fromJson, JsonError, toJson } from './json-codec.ts';
@@ -93,7 +94,7 @@ describe.each([...TYPES])('%s', (_name, type) => {
         expect(json).toEqual(proto.toObject(proto.decode(bytes), options));
         expect(type.encode(fromJson(type, JSON.stringify(json)) as never)).toEqual(bytes);
       }),
-      { numRuns: 50 },
+      { numRuns: sized({ quick: 10, wide: 50 }) },
     );
   });
 });

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { sized } from '../io/testing/variables.ts';
 import { concatBytes, utf8Bytes, utf8String } from '../lib/index.ts';
 import { type Server, startServer } from '../server/index.ts';
 import { SocketClient } from './testing/socket-client.ts';
@@ -38,7 +39,7 @@ describe('frames', () => {
         }
         expect(messages.map((parts) => utf8String(concatBytes(parts)))).toEqual([...sent, '']);
       }),
-      { numRuns: 30 },
+      { numRuns: sized({ quick: 10, wide: 30 }) },
     );
   });
 

@@ -1,7 +1,7 @@
 import { setFlagsFromString } from 'node:v8';
-import { FULL, seedsOr } from '../io/testing/variables.ts';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, test } from 'vitest';
+import { FULL, seedsOr } from '../io/testing/variables.ts';
 import { assert, Prng } from '../lib/index.ts';
 import { HpackDecoder, HpackEncoder, HpackError, headerList } from './hpack/index.ts';
 import { GrpcError } from './index.ts';

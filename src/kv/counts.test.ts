@@ -1,7 +1,7 @@
 import fc from 'fast-check';
-import { FULL } from '../io/testing/variables.ts';
 import { expect, test, vi } from 'vitest';
 import type { Answer, KeyRange } from '../api/index.ts';
+import { sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import {
   type DurableStore,
@@ -142,7 +142,7 @@ test('counts equal a model across rollbacks, flushes, compactions and snapshots'
         await world[pick(prng, ['compact', 'flush', 'installSnapshot'] as const)]();
     }
   });
-  const numRuns = FULL ? 60 : 4;
+  const numRuns = sized({ quick: 1, wide: 4, full: 60 });
   await fc.assert(property, { numRuns });
 }, 120_000);
 

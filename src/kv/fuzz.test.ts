@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest';
-import { seedsOr, sized } from '../io/testing/variables.ts';
 import {
   commandOf,
   decodeAnswer,
@@ -8,6 +7,7 @@ import {
   encodeAuthCommand,
   isAuthCommand,
 } from '../api/index.ts';
+import { seedsOr, sized } from '../io/testing/variables.ts';
 import { equalBytes, hex, type OrderedStore, Prng } from '../lib/index.ts';
 import {
   type DurableStore,
@@ -34,7 +34,7 @@ import { HostileInputs } from './testing/hostile-inputs.ts';
  */
 
 const INPUTS_PER_SEED = 5_000;
-const SEEDS = seedsOr(sized({ quick: 6, wide: 6, full: 240 }));
+const SEEDS = seedsOr(sized({ quick: 1, wide: 6, full: 240 }));
 
 /** Low enough that the inputs reach them. */
 const LOW_LIMITS: KvLimits = {

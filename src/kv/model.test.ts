@@ -10,6 +10,7 @@ import {
   type Operation,
   type TxnOperation,
 } from '../api/index.ts';
+import { sized } from '../io/testing/variables.ts';
 import { compareBytes } from '../lib/index.ts';
 import type { OrderedStore } from '../store/index.ts';
 import { encodeClusterCommand, KV_LIMITS, KvStateMachine } from './index.ts';
@@ -117,9 +118,10 @@ test('random batches: answers, reads of every revision and hashes are those of t
       expect(rowsOf(kv.store)).toEqual(model.rowsKept());
       expect(machine.stateHash()).toBe(machine.recomputeStateHash());
     }),
-    { numRuns: 220 },
+    { numRuns: sized({ quick: 30, wide: 220 }) },
   );
-  for (const name of REACHED) expect([name, (reached.get(name) ?? 0) > 10]).toEqual([name, true]);
+  const timesMin = sized({ quick: 1, wide: 11 });
+  expect(REACHED.filter((name) => (reached.get(name) ?? 0) < timesMin)).toEqual([]);
 });
 
 function count(reached: Map<string, number>, name: string): void {

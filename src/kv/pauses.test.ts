@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { decodeAnswer, encodeCommand, type Operation, type Query } from '../api/index.ts';
+import { seedsOr, sized } from '../io/testing/variables.ts';
 import { hex, Prng } from '../lib/index.ts';
 import { durableStore, memoryEngines, memoryStore, StoreError } from '../store/index.ts';
 import { type CommandBatch, KV_LIMITS, KvStateMachine, PACKED_TABLES } from './index.ts';
@@ -104,20 +105,23 @@ test('a sorted range of many keys keeps ties in key order', async () => {
   expect(answer).toMatchObject({ kvs, more: true, count: 1_000 });
 });
 
-test.each([1, 2, 3])('pauses and failed flushes change no result: seed %i', async (seed) => {
-  const pair = await twins(SMALL_LIMITS, { rowsAtOnce: seed - 1, rowsPerStep: 1 });
-  const [workload, prng] = [new Workload(seed), new Prng(seed)];
-  pair.disk.intercept = () => (prng.chance(0.3) ? new StoreError('FULL', 'no space') : null);
-  let pauses = 0;
-  for (let round = 0; round < 400; round++) {
-    if (round % 10 === 0) workload.opened({ sessionId: 1 + round / 10, incarnation: 1 });
-    if (prng.chance(0.2)) pair.startFlush();
-    pauses += pair.apply(workload.next(), () => {
-      for (const read of READS) pair.pausing.query(read);
-      if (prng.chance(0.2)) pair.endFlush();
-    });
-    pair.expectSameReads();
-  }
-  expect(pauses).toBeGreaterThan(100);
-  expect(pair.pausing.recomputeStateHash()).toBe(pair.plain.stateHash());
-});
+test.each(seedsOr(sized({ quick: 1, wide: 3 })))(
+  'pauses and failed flushes change no result: seed %i',
+  async (seed) => {
+    const pair = await twins(SMALL_LIMITS, { rowsAtOnce: seed - 1, rowsPerStep: 1 });
+    const [workload, prng] = [new Workload(seed), new Prng(seed)];
+    pair.disk.intercept = () => (prng.chance(0.3) ? new StoreError('FULL', 'no space') : null);
+    let pauses = 0;
+    for (let round = 0; round < 400; round++) {
+      if (round % 10 === 0) workload.opened({ sessionId: 1 + round / 10, incarnation: 1 });
+      if (prng.chance(0.2)) pair.startFlush();
+      pauses += pair.apply(workload.next(), () => {
+        for (const read of READS) pair.pausing.query(read);
+        if (prng.chance(0.2)) pair.endFlush();
+      });
+      pair.expectSameReads();
+    }
+    expect(pauses).toBeGreaterThan(100);
+    expect(pair.pausing.recomputeStateHash()).toBe(pair.plain.stateHash());
+  },
+);

@@ -6,6 +6,7 @@ import {
   type KeyRange,
   type Range,
 } from '../api/index.ts';
+import { seedsOr, sized } from '../io/testing/variables.ts';
 import { type OrderedStore, Prng } from '../lib/index.ts';
 import { memoryStore } from '../store/index.ts';
 import { fragileStore } from '../store/testing/index.ts';
@@ -170,44 +171,50 @@ function changeSome(kv: Harness, prng: Prng): void {
   kv.run(txn([], [doomed, ...puts, sorted, ...refused]));
 }
 
-test.each([1, 2, 3])('a cached order answers as a member without it (seed %i)', (seed) => {
-  const prng = new Prng(seed);
-  const kv = new Harness();
-  fill(kv, 200);
-  const some = () => (prng.chance(0.3) ? 1 + prng.below(kv.machine.revision) : null);
-  for (let step = 0; step < 150; step++) {
-    changeSome(kv, prng);
-    const asked = {
-      limit: prng.chance(0.2) ? null : 1 + prng.below(8),
-      order: prng.chance(0.5) ? OLDEST : NEWEST,
-      bounds: {
-        minModRevision: some(),
-        maxModRevision: some(),
-        minCreateRevision: some(),
-        maxCreateRevision: some(),
-      },
-    };
-    expect(kv.read(QUEUE, asked)).toEqual(new Harness({}, kv.store).read(QUEUE, asked));
-  }
-});
+test.each(seedsOr(sized({ quick: 1, wide: 3 })))(
+  'a cached order answers as a member without it (seed %i)',
+  (seed) => {
+    const prng = new Prng(seed);
+    const kv = new Harness();
+    fill(kv, 200);
+    const some = () => (prng.chance(0.3) ? 1 + prng.below(kv.machine.revision) : null);
+    for (let step = 0; step < 150; step++) {
+      changeSome(kv, prng);
+      const asked = {
+        limit: prng.chance(0.2) ? null : 1 + prng.below(8),
+        order: prng.chance(0.5) ? OLDEST : NEWEST,
+        bounds: {
+          minModRevision: some(),
+          maxModRevision: some(),
+          minCreateRevision: some(),
+          maxCreateRevision: some(),
+        },
+      };
+      expect(kv.read(QUEUE, asked)).toEqual(new Harness({}, kv.store).read(QUEUE, asked));
+    }
+  },
+);
 
-test.each([1, 2, 3])('past keys and conditions agree with a model (seed %i)', (seed) => {
-  const prng = new Prng(seed);
-  const kv = newest(fragileStore(memoryStore()));
-  fill(kv, 200);
-  kv.run(del(span(keyOf(10), keyOf(190))));
-  const past = new Map<number, string[]>();
-  for (let step = 0; step < 150; step++) {
-    past.set(kv.machine.revision, keysOf(kv.read(QUEUE)));
-    changeSome(kv, prng);
-    const [revision, keys] = [...past].at(-1 - prng.below(Math.min(past.size, 6))) ?? [0, []];
-    expect(page(kv, { revision })).toEqual(keys);
-    expect(page(kv, { revision, order: DESCENDING })).toEqual(keys.toReversed());
-    const first = prng.below(200);
-    const range = span(keyOf(first), keyOf(first + 40));
-    const all = { prevKv: false, changesMax: 1_000, bytesMax: 1_000_000 };
-    const { events } = kv.machine.changes({ from: revision + 1, range, ...all });
-    const answer = kv.run(txn([unchanged(range, revision)], []));
-    expect(answer).toMatchObject({ succeeded: events.length === 0 });
-  }
-});
+test.each(seedsOr(sized({ quick: 1, wide: 3 })))(
+  'past keys and conditions agree with a model (seed %i)',
+  (seed) => {
+    const prng = new Prng(seed);
+    const kv = newest(fragileStore(memoryStore()));
+    fill(kv, 200);
+    kv.run(del(span(keyOf(10), keyOf(190))));
+    const past = new Map<number, string[]>();
+    for (let step = 0; step < 150; step++) {
+      past.set(kv.machine.revision, keysOf(kv.read(QUEUE)));
+      changeSome(kv, prng);
+      const [revision, keys] = [...past].at(-1 - prng.below(Math.min(past.size, 6))) ?? [0, []];
+      expect(page(kv, { revision })).toEqual(keys);
+      expect(page(kv, { revision, order: DESCENDING })).toEqual(keys.toReversed());
+      const first = prng.below(200);
+      const range = span(keyOf(first), keyOf(first + 40));
+      const all = { prevKv: false, changesMax: 1_000, bytesMax: 1_000_000 };
+      const { events } = kv.machine.changes({ from: revision + 1, range, ...all });
+      const answer = kv.run(txn([unchanged(range, revision)], []));
+      expect(answer).toMatchObject({ succeeded: events.length === 0 });
+    }
+  },
+);

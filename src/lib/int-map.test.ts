@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { sized } from '../io/testing/variables.ts';
 import { IntMap, InvariantViolation, Prng } from './index.ts';
 
 describe('IntMap', () => {
@@ -12,7 +13,7 @@ describe('IntMap', () => {
       const prng = new Prng(20_261_123);
       const map = new IntMap<number>();
       const model = new Map<number, number>();
-      for (let step = 0; step < 20_000; step++) {
+      for (let step = 0; step < sized({ quick: 2_500, wide: 20_000 }); step++) {
         // Keys come from a sliding window, like stream ids. The window is sometimes wide.
         const key = keyOf(Math.floor(step / 50) + prng.below(step % 2000 < 300 ? 200 : 20));
         if (prng.chance(0.5)) {

@@ -1,4 +1,5 @@
 import { expect, test, vi } from 'vitest';
+import { seedsOr, sized } from '../io/testing/variables.ts';
 import { hex, type OrderedStore, Prng, type RangeSpan, type StoreDraft } from '../lib/index.ts';
 import { durableStore, memoryEngines, memoryStore } from './index.ts';
 
@@ -18,39 +19,42 @@ function contents(store: OrderedStore, span: RangeSpan): string {
   return `${store.count('t', span)}: ${rows}`;
 }
 
-test.each([1, 2, 3])('drafts act like copies: seed %i', async (seed) => {
-  const prng = new Prng(seed);
-  const { store, flush, draft } = await filled();
-  const copyOf = (source: OrderedStore): OrderedStore => {
-    const copy = memoryStore();
-    for (const row of source.range('t', { from: keyOf(0), to: null }))
-      copy.put('t', row.key, row.value);
-    return copy;
-  };
-  let model = copyOf(store);
-  for (let round = 0; round < 10; round++) {
-    const flushed = prng.chance(0.3) ? flush() : null;
-    const [mine, copy] = [draft(), copyOf(model)];
-    for (let change = 0; change < 4; change++) {
-      const [from, length, key] = [prng.below(KEYS), prng.below(300), keyOf(prng.below(KEYS))];
-      for (const each of [mine, copy]) {
-        for (let n = from; n < from + length; n++) each.remove('t', keyOf(n));
-        each.put('t', key, keyOf(round));
+test.each(seedsOr(sized({ quick: 1, wide: 3 })))(
+  'drafts act like copies: seed %i',
+  async (seed) => {
+    const prng = new Prng(seed);
+    const { store, flush, draft } = await filled();
+    const copyOf = (source: OrderedStore): OrderedStore => {
+      const copy = memoryStore();
+      for (const row of source.range('t', { from: keyOf(0), to: null }))
+        copy.put('t', row.key, row.value);
+      return copy;
+    };
+    let model = copyOf(store);
+    for (let round = 0; round < 10; round++) {
+      const flushed = prng.chance(0.3) ? flush() : null;
+      const [mine, copy] = [draft(), copyOf(model)];
+      for (let change = 0; change < 4; change++) {
+        const [from, length, key] = [prng.below(KEYS), prng.below(300), keyOf(prng.below(KEYS))];
+        for (const each of [mine, copy]) {
+          for (let n = from; n < from + length; n++) each.remove('t', keyOf(n));
+          each.put('t', key, keyOf(round));
+        }
+        mine.noteRemovals('t', { from: keyOf(from), to: keyOf(from + length + prng.below(2)) });
       }
-      mine.noteRemovals('t', { from: keyOf(from), to: keyOf(from + length + prng.below(2)) });
+      const to = prng.chance(0.5) ? null : keyOf(prng.below(KEYS));
+      const span = { from: keyOf(prng.below(KEYS / 2)), to, reverse: prng.chance(0.5) };
+      expect(contents(mine, span)).toBe(contents(copy, span));
+      if (prng.chance(0.7)) {
+        mine.adopt();
+        model = copy;
+      }
+      mine.close();
+      expect(contents(store, span)).toBe(contents(model, span));
+      expect(await flushed).toBeNull();
     }
-    const to = prng.chance(0.5) ? null : keyOf(prng.below(KEYS));
-    const span = { from: keyOf(prng.below(KEYS / 2)), to, reverse: prng.chance(0.5) };
-    expect(contents(mine, span)).toBe(contents(copy, span));
-    if (prng.chance(0.7)) {
-      mine.adopt();
-      model = copy;
-    }
-    mine.close();
-    expect(contents(store, span)).toBe(contents(model, span));
-    expect(await flushed).toBeNull();
-  }
-});
+  },
+);
 
 test('reads do not visit the rows that a draft has removed, also during their flush', async () => {
   const { engine, store, flush, draft } = await filled();

@@ -1,7 +1,7 @@
 import { open, readdir, readlink, stat } from 'node:fs/promises';
-import { SEED } from '../io/testing/variables.ts';
 import { describe, expect, test, vi } from 'vitest';
 import { memoryDisk, silentLog } from '../io/index.ts';
+import { SEED } from '../io/testing/variables.ts';
 import { concatBytes, Prng } from '../lib/index.ts';
 import {
   type Engine,

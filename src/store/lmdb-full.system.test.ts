@@ -1,8 +1,8 @@
 import { spawnSync } from 'node:child_process';
-import { seedsOr } from '../io/testing/variables.ts';
 import { dirname } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, inject, test } from 'vitest';
+import { seedsOr } from '../io/testing/variables.ts';
 import { canMount, OWN_MOUNTS, tempDirectory } from './testing/index.ts';
 
 /*

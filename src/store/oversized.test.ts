@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
-import { FULL } from '../io/testing/variables.ts';
 import { crc32, gunzipSync } from 'node:zlib';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { FULL } from '../io/testing/variables.ts';
 import { assert, concatBytes, EMPTY_BYTES, Prng, settled } from '../lib/index.ts';
 import { openEngine } from './engine.ts';
 import {

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { API_LIMITS, KvError, prefixRange } from '../api/index.ts';
+import { sized } from '../io/testing/variables.ts';
 import { testMember } from '../server/calls/testing/member.ts';
 import { carryOutUndo, clerkStore, keysAt, planUndo, type UndoStore } from './index.ts';
 
@@ -38,7 +39,7 @@ test('an undo brings back any earlier state, and can itself be undone', async ()
     await carryOutUndo(await plan(revisionBefore ?? later, true));
     expect(await state()).toEqual(now);
   });
-  await fc.assert(property, { numRuns: 25 });
+  await fc.assert(property, { numRuns: sized({ quick: 5, wide: 25 }) });
 });
 
 test('keys that change after the plan stay, and the others return in one revision', async () => {

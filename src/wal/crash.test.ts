@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { FULL, SEED } from '../io/testing/variables.ts';
 import { type MemoryDisk, memoryDisk } from '../io/memory-disk.ts';
+import { FULL, SEED, sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import type { LogPosition, WalBatch } from './index.ts';
 import {
@@ -23,10 +23,13 @@ import {
 import { BATCHES, batchesIn, LIMITS, live, type Progress } from './testing/workload.ts';
 
 /** Every unsynced sector and name alone, all but one of them, and 32 random subsets. */
-const CUTS: CutLimits = { singlesMax: Number.POSITIVE_INFINITY, randomSubsets: 32 };
+const CUTS: CutLimits = sized({
+  quick: { singlesMax: 2, randomSubsets: 2 },
+  wide: { singlesMax: Number.POSITIVE_INFINITY, randomSubsets: 32 },
+});
 const RECOVERY_CUTS: CutLimits = FULL ? CUTS : { singlesMax: 2, randomSubsets: 1 };
 /** Share of the states after one and two crashes in which a further one is tried. */
-const SAMPLED = FULL ? [1, 1] : [1, 0.3];
+const SAMPLED = sized({ quick: [0.3, 0.3], wide: [1, 0.3], full: [1, 1] });
 const FULL_TIMEOUT_MS = 30 * 60_000;
 
 /** The disk of a process that died at call `at`, and the acknowledgements it had received. */
@@ -148,7 +151,7 @@ describe('a crash at every disk operation', () => {
         }
       }
       for (const count of Object.values(kinds)) expect(count).toBeGreaterThan(20);
-      expect(seen.size).toBeGreaterThan(400);
+      expect(seen.size).toBeGreaterThan(sized({ quick: 100, wide: 400 }));
     },
     FULL_TIMEOUT_MS,
   );
@@ -207,7 +210,7 @@ describe('a crash at every disk operation', () => {
           }
         }
       }
-      expect(seen.size).toBeGreaterThan(before + 60);
+      expect(seen.size).toBeGreaterThan(before + sized({ quick: 10, wide: 60 }));
     },
     FULL_TIMEOUT_MS,
   );

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { DiskError } from '../io/index.ts';
 import { type MemoryDisk, memoryDisk } from '../io/memory-disk.ts';
+import { sized } from '../io/testing/variables.ts';
 import { type LogPosition, WalError } from './index.ts';
 import { append, command, filler, open, quiescence } from './testing/fixture.ts';
 import { batchesIn, LIMITS, live, type Progress } from './testing/workload.ts';
@@ -51,7 +52,7 @@ test.each(['EIO', 'ENOSPC'])(
     const { calls } = await run(0, code);
     expect(calls.length).toBeGreaterThan(150);
     expect(calls.filter((call) => call.startsWith('remove')).length).toBeGreaterThan(4);
-    for (let failAt = 1; failAt <= calls.length; failAt++) {
+    for (let failAt = 1; failAt <= calls.length; failAt += sized({ quick: 5, wide: 1 })) {
       const what = `${code} at call ${failAt}, ${calls[failAt - 1]}`;
       const { disk, acked, state, ackedAtFailure, failures } = await run(failAt, code);
       // On a full disk, the log keeps working until it needs the next segment.

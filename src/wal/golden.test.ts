@@ -1,7 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
-import { UPDATE_GOLDEN } from '../io/testing/variables.ts';
 import { expect, test } from 'vitest';
 import { type MemoryDisk, memoryDisk } from '../io/memory-disk.ts';
+import { UPDATE_GOLDEN } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import { FORMAT_VERSION, segmentName } from './format.ts';
 import { replaceWal } from './index.ts';

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import type { MemoryDisk } from '../io/memory-disk.ts';
+import { sized } from '../io/testing/variables.ts';
 import type { Entry } from '../raft/index.ts';
 import { FORMAT_VERSION, segmentName } from './format.ts';
 import { payloadBytesMax, type Wal, type WalBatch, WalError } from './index.ts';
@@ -141,7 +142,7 @@ describe('a log', () => {
         const last = await open(opened.disk.afterPowerCut(() => false));
         expect(fingerprint(last.wal.recovery)).toBe(fingerprint(content));
       }),
-      { numRuns: 80 },
+      { numRuns: sized({ quick: 20, wide: 80 }) },
     );
   });
 });

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { Caller, type Exchange } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import type { Draft } from '../../src/lib/index.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { type Server, startServer } from '../../src/server/index.ts';

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SEED } from '../../src/io/testing/variables.ts';
 import { expect, onTestFinished, test } from 'vitest';
 import { backupStatus, verifyBackup } from '../../src/backup/index.ts';
 import { marksOf, restored, scratch } from '../../src/backup/testing/rig.ts';
 import { eventually, Running } from '../../src/cli/testing/process.ts';
 import { Clerk, changeAccess, changeMembers } from '../../src/client/index.ts';
+import { SEED } from '../../src/io/testing/variables.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { Processes } from '../members/processes.ts';
 

@@ -1,5 +1,5 @@
-import type { Prng } from '../../src/lib/index.ts';
 import { SEED } from '../../src/io/testing/variables.ts';
+import type { Prng } from '../../src/lib/index.ts';
 import type { CutLimits } from '../../src/wal/testing/crash-states.ts';
 import type { Life } from './life.ts';
 import { digest, type Left } from './machine.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { type Command, decodeAnswer, encodeCommand, type Query } from '../../src/api/index.ts';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import {
   append,
   closeSession,

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { compileLossy, runsLossy } from '../kill/lossy.ts';
 import { cyclesOf, teller } from '../kill/scale.ts';

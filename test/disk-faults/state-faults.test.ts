@@ -1,11 +1,11 @@
 import { spawnSync } from 'node:child_process';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { afterAll, beforeAll, beforeEach, describe, expect, inject, test } from 'vitest';
 import { silentLog, systemDisk } from '../../src/io/index.ts';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { lmdbEngines, openStateHome } from '../../src/store/index.ts';
 import { compileLossy, lossyEnvironment, runsLossy } from '../kill/lossy.ts';

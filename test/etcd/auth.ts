@@ -1,7 +1,7 @@
 import fc from 'fast-check';
-import { SEED } from '../../src/io/testing/variables.ts';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import * as call from '../../src/etcd/testing/exchanges.ts';
+import { SEED } from '../../src/io/testing/variables.ts';
 import { utf8Bytes } from '../../src/lib/index.ts';
 import { casesOf, LEASES, STORED } from './auth-cases.ts';
 import { compare, unmet, type Who } from './auth-differences.ts';

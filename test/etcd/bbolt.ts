@@ -1,5 +1,4 @@
 import { mkdtemp, readFile, rm, stat, truncate, writeFile } from 'node:fs/promises';
-import { SEED } from '../../src/io/testing/variables.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
@@ -8,6 +7,7 @@ import { run } from '../../src/cli/program.ts';
 import { TestHost } from '../../src/cli/testing/host.ts';
 import { Caller } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
+import { SEED } from '../../src/io/testing/variables.ts';
 import { Prng, utf8Bytes } from '../../src/lib/index.ts';
 import { checkDatabaseFile, type Server, startServer } from '../../src/server/index.ts';
 import { MachineWorld, randomOperation } from '../../src/server/testing/database.ts';

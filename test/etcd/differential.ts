@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { SEED } from '../../src/io/testing/variables.ts';
 import type { EventMessage } from '../../src/api/etcd/common.ts';
 import type { WatchCreateRequest } from '../../src/api/etcd/watch.ts';
 import type { Caller, Exchange, Outcome } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
+import { SEED } from '../../src/io/testing/variables.ts';
 import type { Draft } from '../../src/lib/index.ts';
 import { utf8Bytes } from '../../src/lib/index.ts';
 import { comparable, shown } from './comparable.ts';

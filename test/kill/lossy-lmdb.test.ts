@@ -1,10 +1,10 @@
 import { spawnSync } from 'node:child_process';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { mkdirSync, mkdtempSync, realpathSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { compileLossy, lossyEnvironment, runsLossy } from './lossy.ts';
 import { cutPower } from './power-cut.ts';

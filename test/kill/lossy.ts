@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
-import { FULL } from '../../src/io/testing/variables.ts';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { FULL } from '../../src/io/testing/variables.ts';
 
 const SOURCE = fileURLToPath(new URL('./lossy.c', import.meta.url));
 

@@ -1,8 +1,8 @@
 import { mkdtempSync, realpathSync, rmSync } from 'node:fs';
-import { SEED } from '../../src/io/testing/variables.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
+import { SEED } from '../../src/io/testing/variables.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { type CampaignReport, runCampaign } from './campaign.ts';
 import { evidenceLine } from './evidence.ts';

@@ -1,6 +1,5 @@
 import { FULL } from '../../src/io/testing/variables.ts';
 
-
 /** `CYCLES=n` overrides how many cycles a campaign has. */
 export function cyclesOf(scale: { readonly full: number; readonly short: number }): number {
   const given = process.env['CYCLES'];

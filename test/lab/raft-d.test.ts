@@ -1,7 +1,7 @@
 import { readdirSync } from 'node:fs';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { Lab } from './lab.ts';
 
 /*

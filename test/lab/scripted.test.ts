@@ -1,5 +1,4 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
-import { FULL } from '../../src/io/testing/variables.ts';
 import { decodeAnswer, encodeCommand } from '../../src/api/index.ts';
 import { checkAppends, type TokenAppend } from '../../src/checker/index.ts';
 import {
@@ -9,6 +8,7 @@ import {
   parseEndpoint,
 } from '../../src/client/index.ts';
 import { systemClock } from '../../src/io/index.ts';
+import { FULL } from '../../src/io/testing/variables.ts';
 import { Lab, Stopwatch, sleep } from './lab.ts';
 
 /** Shared by all tests. Each uses its own keys. */

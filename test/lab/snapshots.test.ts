@@ -1,8 +1,8 @@
 import { readdirSync } from 'node:fs';
-import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import type { Clerk } from '../../src/client/index.ts';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { Lab, Stopwatch, sleep } from './lab.ts';
 import { LabKeeper, type Scenario } from './workload.ts';
 

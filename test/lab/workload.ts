@@ -1,5 +1,4 @@
 import { expect } from 'vitest';
-import { FULL } from '../../src/io/testing/variables.ts';
 import {
   type Call,
   checkAppends,
@@ -8,6 +7,7 @@ import {
   type TokenAppend,
 } from '../../src/checker/index.ts';
 import type { Clerk } from '../../src/client/index.ts';
+import { FULL } from '../../src/io/testing/variables.ts';
 import { Lab, sleep } from './lab.ts';
 
 const ITERATIONS = FULL ? 3 : 1;

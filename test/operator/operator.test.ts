@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from 'node:fs';
-import { seedsOr } from '../../src/io/testing/variables.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, inject, test, vi } from 'vitest';
+import { seedsOr } from '../../src/io/testing/variables.ts';
 import { buildReleased, copyPresent } from '../upgrade/released-build.ts';
 import { ADVICE_IDS } from './heard.ts';
 import type { Build } from './machine.ts';

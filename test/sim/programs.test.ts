@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
-import { seedsOr } from '../../src/io/testing/variables.ts';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { describe, expect, inject, onTestFinished, test, vi } from 'vitest';
+import { seedsOr } from '../../src/io/testing/variables.ts';
 import { SimulationError, simulate } from '../../src/sim/app/index.ts';
 import { pageDirectory } from '../../src/sim/app/testing/directory.ts';
 import { type Patch, patchedCopy } from '../../src/sim/bugs/patch.ts';

@@ -1,5 +1,4 @@
 import { deepEqual, equal, ok } from 'node:assert/strict';
-import { seedsOr } from '../../src/io/testing/variables.ts';
 import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { expect, test } from 'vitest';
@@ -11,6 +10,7 @@ import {
   startReplica,
 } from '../../src/embed/index.ts';
 import { List, listWith } from '../../src/embed/testing/cluster.ts';
+import { seedsOr } from '../../src/io/testing/variables.ts';
 import { type ProcessContext, simulate } from '../../src/sim/app/index.ts';
 
 /** A longer campaign: SEED=1-200 npx vitest run test/sim/replicas */

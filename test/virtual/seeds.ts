@@ -1,6 +1,6 @@
 import { relative } from 'node:path';
-import { seedsOr, sized } from '../../src/io/testing/variables.ts';
 import { expect, test } from 'vitest';
+import { seedsOr, sized } from '../../src/io/testing/variables.ts';
 
 /** `QUORATE_TEST_SCALE=full`, or `wide`: all scenarios, and those of the lab's full length. */
 export const FULL = sized({ quick: false, wide: true });

@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
+import { sized } from '../../io/testing/variables.ts';
 import { checkRows } from './check.ts';
 import { FORMATS, type FormatName, formatOf } from './index.ts';
 import { Fault, type Item } from './row.ts';
@@ -101,7 +102,7 @@ describe.each(NAMES)('%s', (format) => {
         expect(String(bytes).split(/[\r\n]/)[error.line - 1]).toBeDefined();
       });
     });
-    await fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: sized({ quick: 100, wide: 500 }) });
   });
 });
 

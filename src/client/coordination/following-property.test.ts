@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { seedsOr } from '../../io/testing/variables.ts';
 import type { ErrorCode } from '../../api/index.ts';
+import { seedsOr, sized } from '../../io/testing/variables.ts';
 import { Prng } from '../../lib/index.ts';
 import type { Clerk } from '../clerk.ts';
 import type { Fate } from '../testing/fake-cluster.ts';
@@ -10,7 +10,7 @@ import type { Watch } from './watch.ts';
 
 /* Tests watches and locks with faults injected into a tenth of all requests. */
 
-const SEEDS = 60;
+const SEEDS = sized({ quick: 12, wide: 60 });
 const CHANGES = 40;
 const CODES: readonly ErrorCode[] = ['OVERLOADED', 'READ_UNCONFIRMED', 'STOPPING'];
 
@@ -136,5 +136,5 @@ it(`what is guarded by a lock is done by one at a time (${SEEDS / 2} seeds)`, as
     for (const clerk of clerks) await world.run(clerk.close());
   }
   // Leases are lost too, or the runs prove little.
-  expect(lost.count).toBeGreaterThan(10);
+  expect(lost.count).toBeGreaterThan(SEEDS / 6);
 });

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { Operation } from '../../api/index.ts';
+import { seedsOr, sized } from '../../io/testing/variables.ts';
 import { type OrderedStore, Prng } from '../../lib/index.ts';
 import { memoryStore } from '../../store/index.ts';
 import { del, put, rangeOf, txn } from '../testing/harness.ts';
@@ -111,36 +112,39 @@ test('the roles of a user are read again only after a change that concerns the u
   expect(codeOf(kv.ask('ann', rangeOf('new/a')))).toBe(DENIED);
 });
 
-test.each([1, 2, 3])('checks of leases agree with a look at every key (seed %i)', (seed) => {
-  const prng = new Prng(seed);
-  const { kv } = counted();
-  kv.grant('ann', 'more/');
-  const leases = [1n, 2n, 2n ** 64n - 1n];
-  const anyLease = () => leases[prng.below(leases.length)] as bigint;
-  const isAnns = (lease: bigint): boolean => {
-    const times = kv.ask('root', { type: 'leaseTimeToLive', lease, keys: true });
-    return times.type !== 'leaseTimeToLive' || times.keys.every((key) => key[0] !== 0x62);
-  };
-  const change = (): Operation => {
-    const foreign = `b${prng.below(2)}`;
-    const own = `${prng.chance(0.5) ? 'ann' : 'more'}/${prng.below(150)}`;
-    const attach = { ...put(prng.chance(0.1) ? foreign : own, ''), lease: anyLease() };
-    const kind = prng.below(20);
-    if (kind === 0) return grant(anyLease(), 60_000);
-    if (kind < 3) return del(foreign);
-    // The missing lease rolls the first step back.
-    const failing = { ...put('x', ''), lease: 9n };
-    return kind < 6 ? txn([], [kind === 3 ? del(foreign) : attach, failing]) : attach;
-  };
-  for (let step = 0; step < 1_000; step++) {
-    kv.timeMs += prng.chance(0.005) ? 40_000 : 0;
-    kv.runAs('root', change());
-    const lease = anyLease();
-    const times = kv.ask('ann', { type: 'leaseTimeToLive', lease, keys: true });
-    expect(codeOf(times) !== DENIED, `step ${step}`).toBe(isAnns(lease));
-    expect(codeOf(kv.ask('ann', LIST)) !== DENIED, `step ${step}`).toBe(leases.every(isAnns));
-  }
-});
+test.each(seedsOr(sized({ quick: 1, wide: 3 })))(
+  'checks of leases agree with a look at every key (seed %i)',
+  (seed) => {
+    const prng = new Prng(seed);
+    const { kv } = counted();
+    kv.grant('ann', 'more/');
+    const leases = [1n, 2n, 2n ** 64n - 1n];
+    const anyLease = () => leases[prng.below(leases.length)] as bigint;
+    const isAnns = (lease: bigint): boolean => {
+      const times = kv.ask('root', { type: 'leaseTimeToLive', lease, keys: true });
+      return times.type !== 'leaseTimeToLive' || times.keys.every((key) => key[0] !== 0x62);
+    };
+    const change = (): Operation => {
+      const foreign = `b${prng.below(2)}`;
+      const own = `${prng.chance(0.5) ? 'ann' : 'more'}/${prng.below(150)}`;
+      const attach = { ...put(prng.chance(0.1) ? foreign : own, ''), lease: anyLease() };
+      const kind = prng.below(20);
+      if (kind === 0) return grant(anyLease(), 60_000);
+      if (kind < 3) return del(foreign);
+      // The missing lease rolls the first step back.
+      const failing = { ...put('x', ''), lease: 9n };
+      return kind < 6 ? txn([], [kind === 3 ? del(foreign) : attach, failing]) : attach;
+    };
+    for (let step = 0; step < 1_000; step++) {
+      kv.timeMs += prng.chance(0.005) ? 40_000 : 0;
+      kv.runAs('root', change());
+      const lease = anyLease();
+      const times = kv.ask('ann', { type: 'leaseTimeToLive', lease, keys: true });
+      expect(codeOf(times) !== DENIED, `step ${step}`).toBe(isAnns(lease));
+      expect(codeOf(kv.ask('ann', LIST)) !== DENIED, `step ${step}`).toBe(leases.every(isAnns));
+    }
+  },
+);
 
 test('a change also reaches a caller whose name equals that of the user only as UTF-8', () => {
   const { kv } = counted();

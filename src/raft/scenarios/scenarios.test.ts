@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { UPDATE_GOLDEN } from '../../io/testing/variables.ts';
 import { expect, test } from 'vitest';
+import { UPDATE_GOLDEN } from '../../io/testing/variables.ts';
 import { runScenario } from '../testing/index.ts';
 
 const FOLDER = new URL('.', import.meta.url);

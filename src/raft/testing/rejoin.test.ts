@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { seedsOr } from '../../io/testing/variables.ts';
+import { seedsOr, sized } from '../../io/testing/variables.ts';
 import { Prng } from '../../lib/index.ts';
 import type { Answer } from '../../server/membership/ask-terms.ts';
 import { floorOf } from '../../server/recovery/floor.ts';
@@ -180,7 +180,7 @@ function run(seed: number, rule: Rule): Storm {
   return storm;
 }
 
-const seeds = seedsOr(60, 0);
+const seeds = seedsOr(sized({ quick: 15, wide: 60 }), 0);
 
 test('members that lose their disks and rejoin by the rule never cost a committed entry', () => {
   let committed = 0;

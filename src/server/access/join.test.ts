@@ -16,6 +16,9 @@ async function start(options: ServerOptions): Promise<Server> {
   const server = await startServer({
     dataDir: { memory: true },
     listenClientUrls: ['http://127.0.0.1:0'],
+    bcryptCost: 4,
+    heartbeatIntervalMs: 20,
+    electionTimeoutMs: 200,
     ...options,
   });
   servers.push(server);

@@ -5,6 +5,7 @@ import type { AccessView } from '../../api/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import { silentLog, systemRandom } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
+import { sized } from '../../io/testing/variables.ts';
 import type { JwtSettings } from '../config/token-settings.ts';
 import { type Claims, SIGN_METHODS, signJwt } from '../jwt/jwt.ts';
 import { Login, type LoginParts } from './login.ts';
@@ -173,7 +174,7 @@ describe('a signed token', () => {
         expect(refusal).toBeInstanceOf(GrpcError);
         expect(refusal).toMatchObject({ message: INVALID });
       });
-      await fc.assert(property, { numRuns: 200 });
+      await fc.assert(property, { numRuns: sized({ quick: 30, wide: 200 }) });
     }
     expect(log.error).not.toHaveBeenCalled();
   });

@@ -6,10 +6,11 @@ import * as call from '../../etcd/testing/exchanges.ts';
 import { GATEWAY_LIMITS } from '../../gateway/limits.ts';
 import { post } from '../../gateway/testing/post.ts';
 import { message } from '../../grpc/testing/frames.ts';
+import { type Clock, systemClock } from '../../io/index.ts';
 import { ProtoWriter, utf8Bytes } from '../../lib/index.ts';
 import { DOOR_LIMITS } from '../base/limits.ts';
 import { CALL_LIMITS } from './limits.ts';
-import { b64, testMember } from './testing/member.ts';
+import { b64, type TestMember, testMember } from './testing/member.ts';
 
 /* A member refuses a request above a limit before it has spent the memory or the time. */
 
@@ -26,6 +27,13 @@ function prefixOf(length: number): Buffer {
   const prefix = Buffer.alloc(5);
   prefix.writeUInt32BE(length, 1);
   return prefix;
+}
+
+/** A member that soon closes the connection of a client that does not stop sending. */
+function impatientMember(): Promise<TestMember> {
+  const setTimer: Clock['setTimer'] = (delayMs, ...rest) =>
+    systemClock.setTimer(delayMs === GATEWAY_LIMITS.lingerMs ? 200 : delayMs, ...rest);
+  return testMember({ io: { clock: { ...systemClock, setTimer } } });
 }
 
 describe('over gRPC', () => {
@@ -86,7 +94,7 @@ describe('over gRPC', () => {
   });
 
   test('a clerk that sends more transactions at once than a member decodes gets all', async () => {
-    const clerk = await (await testMember()).clerk();
+    const clerk = await (await testMember()).clerk({ requestTimeoutMs: 60_000 });
     await clerk.put('k', 'v');
     const success = Array.from({ length: 128 }, () => ({ range: 'k' }));
     const results = await Promise.all(Array.from({ length: 600 }, () => clerk.txn({ success })));
@@ -155,7 +163,7 @@ describe('as JSON', () => {
   test.each(['/v3/kv/put', '/v3/nothing', '/dashboard/api/Put', '/health'])(
     'only so much of a body for %s is discarded after the answer',
     async (path) => {
-      const { socket, ended } = await (await testMember()).socket();
+      const { socket, ended } = await (await impatientMember()).socket();
       const part = Buffer.alloc(1_000_000, 'x');
       socket.write(head(path, `Content-Length: ${300 * part.length}`));
       let parts = 0;

@@ -69,7 +69,8 @@ test('PS accepts the longest salt, which some versions of etcd use', async () =>
   const keys = { method: 'PS256', ...keyPair('PS256') } as const;
   const token = theirToken(keys, constants.RSA_PSS_SALTLEN_MAX_SIGN);
   expect(await verifyJwt(keys, token)).toEqual(CLAIMS);
-  expect(await verifyJwt({ ...keys, ...keyPair('PS256') }, token)).toBeNull();
+  const others = generateKeyPairSync('rsa', { modulusLength: 2_048 });
+  expect(await verifyJwt({ ...keys, ...others }, token)).toBeNull();
 });
 
 test('the key of one method does not verify the tokens of another', async () => {

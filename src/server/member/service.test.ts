@@ -10,6 +10,7 @@ import {
 } from '../../api/index.ts';
 import { Pacer } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
+import { sized } from '../../io/testing/variables.ts';
 import { encodeClusterCommand, KvStateMachine } from '../../kv/index.ts';
 import { inSession, put } from '../../kv/testing/harness.ts';
 import { HostileInputs } from '../../kv/testing/hostile-inputs.ts';
@@ -161,11 +162,11 @@ test.each([true, false])('a skip uses up the seq of such a command (leader: %s)'
 test('no bytes make a door throw, or change the level, the life or the members', () => {
   const { proposed, service, forwarder, machine } = doors();
   const inputs = new HostileInputs(new Prng(1), 3);
-  for (let i = 0; i < 5_000; i++) {
+  for (let i = 0; i < sized({ quick: 1_000, wide: 5_000 }); i++) {
     (i % 2 === 0 ? service : forwarder).execute(inputs.bytes(), () => {});
     service.read(inputs.query(), decodeAnswer);
   }
   machine.apply({ index: 1, term: 1, timeMs: 0, commands: proposed, conf: null });
-  expect(proposed.length).toBeGreaterThan(3_000);
+  expect(proposed.length).toBeGreaterThan(sized({ quick: 600, wide: 3_000 }));
   expect([machine.life, machine.members]).toEqual([null, null]);
 });

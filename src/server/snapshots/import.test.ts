@@ -1,5 +1,4 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { SEED } from '../../io/testing/variables.ts';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
@@ -9,13 +8,13 @@ import { databaseOf } from '../../bbolt/testing/tables.ts';
 import { hashKeys } from '../../etcd/hash-kv.ts';
 import { ETCD_LIMITS, type EtcdMember } from '../../etcd/index.ts';
 import { Pacer, systemClock } from '../../io/index.ts';
+import { SEED } from '../../io/testing/variables.ts';
 import { StateView } from '../../kv/index.ts';
 import { Prng } from '../../lib/index.ts';
 import { MachineWorld, randomOperation } from '../testing/database.ts';
 import { checkDatabaseFile, isDatabaseFile } from './database.ts';
 import { SnapshotError } from './file.ts';
 import { importDatabase, verifyForImport } from './import.ts';
-
 
 let directory: string;
 let files = 0;
