@@ -1,0 +1,92 @@
+# How .ci/run runs, counts and reports its steps.
+
+report=$(mktemp -d)
+trap 'rm -rf "$report"' EXIT
+touch "$report/failures"
+
+step() { printf '\n=== %s (%ss)\n' "$*" "$SECONDS"; }
+
+# Said again at the end, where it is found.
+failure() { printf '\nFAILED: %s\n' "$*" | tee -a "$report/failures"; }
+
+# record NAME START 'PASSED FAILED': notes a step's result. All lanes append to one file.
+record() { echo "$3 $2 $((SECONDS - $2)) ${lane:+meanwhile: }$1" >>"$report/steps"; }
+
+# count FILE: prints the passed and failed tests of a vitest JSON report; no report is a failure.
+count() {
+  node -e '
+    const { appendFileSync, readFileSync } = require("node:fs");
+    const r = JSON.parse(readFileSync(process.argv[1], "utf8"));
+    console.log([r.numPassedTests, r.numTotalTests - r.numPassedTests + (r.success || r.numFailedTests > 0 ? 0 : 1)].join(" "));
+    for (const file of r.testResults.filter(({ status }) => status !== "passed")) {
+      const failed = file.assertionResults.filter(({ status }) => status !== "passed");
+      const texts = failed.map((test) => `${test.fullName} (${test.status})\n${test.failureMessages.join("\n")}`);
+      appendFileSync(process.argv[2], `\n${file.name}\n${file.message}\n${texts.join("\n")}\n`);
+    }
+  ' "$1" "$report/failures" || echo '0 1'
+}
+
+# vitest NAME COMMAND…: counts the tests of one run of vitest.
+vitest() {
+  local name=$1 start=$SECONDS json="$report/run-$lane.json" code=0 numbers
+  shift
+  step "$name"
+  "$@" --reporter=default --reporter=json --outputFile.json="$json" || { code=$?; failure "$name"; }
+  numbers=$(count "$json")
+  # An unhandled error fails the run, although every test has passed.
+  if [ "$code" -ne 0 ] && [ "${numbers#* }" = 0 ]; then numbers="${numbers% *} 1"; fi
+  record "$name" "$start" "$numbers"
+  rm -f "$json"
+}
+
+# check NAME COMMAND…: one more check that passes or fails as a whole.
+check() {
+  local name=$1 start=$SECONDS numbers='1 0'
+  shift
+  step "$name"
+  "$@" || { numbers='0 1'; failure "$name"; }
+  record "$name" "$start" "$numbers"
+}
+
+# meanwhile FUNCTION: runs its steps in a lane that gets little more than the idle CPU time.
+lane=
+declare -A lanes=()
+meanwhile() {
+  (
+    lane=$1
+    renice -n 19 -p "$BASHPID" >/dev/null
+    "$1"
+  ) >"$report/$1.log" 2>&1 &
+  lanes[$1]=$!
+}
+
+# Waits for all lanes, and prints their output.
+collect() {
+  local name
+  for name in "${!lanes[@]}"; do
+    check "waiting for $name" wait "${lanes[$name]}"
+    cat "$report/$name.log"
+  done
+  lanes=()
+}
+
+# on_node VERSION COMMAND…: runs the command with that Node first in the PATH.
+on_node() {
+  local node
+  node=$(cd "$report" && npx --yes -p "node@$1" node -p process.execPath) || return
+  PATH="$(dirname "$node"):$PATH" "${@:2}"
+}
+
+finish() {
+  step 'done'
+  echo ' start seconds'
+  local passed=0 failed=0 good bad start seconds name
+  while read -r good bad start seconds name; do
+    printf '%6d %7d  %s\n' "$start" "$seconds" "$name"
+    passed=$((passed + good))
+    failed=$((failed + bad))
+  done < <(sort -s -n -k 3,3 "$report/steps")
+  cut -c 1-2000 "$report/failures"
+  echo "$passed passed, $failed failed"
+  exit $((failed > 0))
+}
