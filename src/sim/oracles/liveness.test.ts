@@ -42,7 +42,7 @@ async function atExpiry() {
   const { stage, member } = soleMember();
   for (const holder of stage.holders) holder.start();
   expect(await stage.world.run(60_000, () => stage.replay.leases > 0)).toBe(true);
-  for (const holder of stage.holders) holder.process?.kill();
+  for (const holder of stage.holders) holder.stop();
   for (const clerk of stage.clerks) clerk.process?.kill();
   await stage.world.run(500);
   expect(member.member?.parked).toBe(0);
