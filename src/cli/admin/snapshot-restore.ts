@@ -5,13 +5,21 @@ import { CliError, EXIT, type ExitCode, oneLine, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { id } from '../output.ts';
 import { withMeantDataDir } from '../serve/data-dir.ts';
+import { configFileOf } from '../serve/gather-settings.ts';
 import { startFailure } from '../serve/start-failure.ts';
 import { flagOption } from '../serve-flags.ts';
-import { resolveSettings } from '../serve-settings.ts';
+import {
+  type ResolvedSettings,
+  readSettings,
+  refuseProblems,
+  resolveSettings,
+  type Texts,
+} from '../serve-settings.ts';
 import { showProgress } from './snapshot-progress.ts';
 
 /** The flags of `serve` that say who a member is; its directory is made for that member alone. */
 const FLAGS = [
+  'config-file',
   'name',
   'data-dir',
   'initial-cluster',
@@ -35,7 +43,8 @@ which get their whole time to live. If clients had to log in there, they have to
 The directory must be new or empty. The file is verified from end to end before anything is
 written, and the directory gets its name when all is on the disk.
 
-Example, on 10.0.0.1:
+Examples, with the member's configuration file or with its flags:
+  quorate snapshot restore backup.snap --config-file /etc/quorate/quorate.yaml
   quorate snapshot restore backup.snap --name m1 --data-dir /var/lib/quorate \\
     --initial-cluster-token second-life --initial-advertise-peer-urls http://10.0.0.1:2380 \\
     --initial-cluster m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380,m3=http://10.0.0.3:2380`;
@@ -64,7 +73,7 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
     if (typeof value === 'string') given[name] = value;
   }
   const bumpRevision = revisionBump(command);
-  const written = resolveSettings(given, host.environment);
+  const written = await settingsOf(given, host);
   const resolved = await withMeantDataDir(written).catch((error: unknown) => {
     throw startFailure(error, written);
   });
@@ -99,6 +108,17 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
   }
   await host.out(line(restored));
   return EXIT.ok;
+}
+
+/** Unlike in `serve`, flags override the file, so a restore can choose a token or directory. */
+async function settingsOf(flags: Texts, { environment }: Host): Promise<ResolvedSettings> {
+  // A variable names no file here, because that would change what existing scripts restore.
+  const file = await configFileOf(flags, {});
+  if (file === null) return resolveSettings(flags, environment);
+  const values = new Map([...file.values].filter(([name]) => flags[name] === undefined));
+  const read = readSettings({ flags: {}, environment, file: { ...file, values } });
+  refuseProblems([...read.problems, ...read.foundingProblems]);
+  return { ...read, settings: { ...read.settings, ...resolveSettings(flags, {}).settings } };
 }
 
 /** As with etcdutl, neither flag goes without the other. */

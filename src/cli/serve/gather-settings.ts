@@ -65,7 +65,8 @@ export async function gatherSettings(
   return { ...read, warnings: [...read.warnings, warning] };
 }
 
-async function configFileOf(flags: Texts, environment: Texts): Promise<ConfigFile | null> {
+/** The file that a flag or a variable names; null if none does. */
+export async function configFileOf(flags: Texts, environment: Texts): Promise<ConfigFile | null> {
   const variable = CONFIG_VARIABLES.find((name) => (environment[name] ?? '') !== '');
   const path = flags['config-file'] ?? environment[variable ?? ''] ?? '';
   if (path === '') return null;
