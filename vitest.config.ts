@@ -18,9 +18,9 @@ const WIDE_APP = ['{src/sim/app/simulate,test/sim/*,test/recipes/queue-sim}.test
 
 /** Long simulations and searches. */
 const WIDE_COMPUTED = [
-  'test/crash/*.test.ts',
+  'test/{crash,founding}/*.test.ts',
   'test/virtual/{kv-b,kv-memory,kv-scripted,raft-c-persistence,raft-d-snapshots}.test.ts',
-  'src/sim/{campaign,lost-founders,members,planted,rejoin,shorten,simulate,watches}.test.ts',
+  'src/sim/{campaign,lost-*,members,planted,rejoin,shorten,simulate,watches}.test.ts',
   'src/sim/{access/access,page/page}.test.ts',
   'src/{api/fuzz,checker/oracle,grpc/fuzz,kv/access/quotas,kv/reopened,raft/testing/fuzz}.test.ts',
   'src/store/{durable-store,first-state,image,movable-store,oversized,packing,snapshot}.test.ts',

@@ -9,7 +9,7 @@ COPY --from=build /installed /usr/local
 # Any user id works, even without a name. That user or its group must own the volume.
 RUN install -d -m 0770 -o node -g 0 /var/lib/quorate
 USER node
-ENV QUORATE_DATA_DIR=/var/lib/quorate
+ENV QUORATE_DATA_DIR=/var/lib/quorate QUORATE_FOUNDING=all
 # These keep a busy member small.
 ENV NODE_OPTIONS=--max-semi-space-size=8 MALLOC_ARENA_MAX=2 MALLOC_TRIM_THRESHOLD_=1048576
 VOLUME /var/lib/quorate

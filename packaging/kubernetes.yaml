@@ -73,6 +73,7 @@ spec:
             - --listen-peer-urls=http://0.0.0.0:2380
             - --initial-advertise-peer-urls=http://$(NAME).quorate-members:2380
             - --initial-cluster=quorate-0=http://quorate-0.quorate-members:2380,quorate-1=http://quorate-1.quorate-members:2380,quorate-2=http://quorate-2.quorate-members:2380
+            - --founding=all
             # A pod with an empty volume first looks for the running cluster, and joins it.
             - --join=http://quorate:2379
             - --listen-metrics-urls=http://0.0.0.0:2381

@@ -131,12 +131,35 @@ test('over TLS, a sole member grows, and members remove others and themselves', 
   expect([await votersOf(at('b')), await at('b').execute('next')]).toEqual(['b', 2]);
 });
 
-test('a sole founder that has lost its directory does not pass for the old voter', async () => {
-  const { start, at, wipe, only, lines } = await founded(['a']);
+test('with founding all, two empty members of three wait for the third', async () => {
+  const { start, at, lines } = await founded(['a', 'b', 'c'], { founding: 'all' });
+  await Promise.all([...'abc'].map((name) => at(name).close()));
+  const waiting = new AbortController();
+  const empty = { dataDir: { memory: true }, signal: waiting.signal } as const;
+  const starts = Promise.allSettled([start('a', empty), start('b', empty)]);
+  await expect.poll(() => lines.join(), PATIENT).toContain('the start waits for all members c');
+  waiting.abort();
+  expect((await starts).map(({ status }) => status)).toEqual(['rejected', 'rejected']);
+  await Promise.all([start('a'), start('b')]);
+  expect(await itemsOf(at('a'))).toEqual(['first']);
+});
+
+test('a sole founder that has lost its directory returns, because the others call it', async () => {
+  const { start, at, wipe } = await founded(['a']);
   await Promise.all([start('b', { join: true }), start('c', { join: true })]);
   await at('a').close();
   wipe('a');
+  expect(await itemsOf(await start('a'))).toEqual(['first']);
+});
+
+test('a sole founder that began again unheard does not pass for the old voter', async () => {
+  const { start, at, wipe, only, lines } = await founded(['a']);
+  await Promise.all([start('b', { join: true }), start('c', { join: true })]);
+  await Promise.all([...'bc'].map((name) => itemsOf(at(name))));
+  await Promise.all([...'abc'].map((name) => at(name).close()));
+  wipe('a');
   expect(await itemsOf(await start('a'))).toEqual([]);
+  await Promise.all([start('b'), start('c')]);
   await expect.poll(() => lines.join(), PATIENT).toContain('another life of this cluster');
   expect(await at('b').execute('next')).toBe(2);
   await at('a').close();

@@ -85,4 +85,6 @@ export interface MemberStatus {
   readonly life?: string | null | undefined;
   /** The members that block a level upgrade, each with the reason. Known to the leader. */
   readonly awaited?: readonly string[];
+  /** Its `--founding`, and the founders that its settings name. Older members do not send it. */
+  readonly founding?: { readonly rule: string; readonly founders: readonly string[] };
 }

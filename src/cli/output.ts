@@ -235,6 +235,7 @@ export function statusJson(status: MemberStatus): object {
     ...(status.level === undefined
       ? {}
       : { level: status.level, life: status.life ?? null, awaited: status.awaited ?? [] }),
+    ...(status.founding && { founding: status.founding }),
   };
 }
 

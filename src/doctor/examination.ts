@@ -96,6 +96,7 @@ export type ProblemKind =
   | 'member-behind'
   | 'states-differ'
   | 'versions'
+  | 'may-found'
   | 'backup-stopped'
   | 'clock-drift'
   | 'disk-slow'

@@ -8,6 +8,7 @@
  *   addresses.ts       finds members that run at another address than recorded
  *   readiness.ts       finds voters that answer, but cannot serve
  *   distance.ts        advises timeouts for members that are far apart
+ *   founding.ts        finds settings that could found a second cluster
  *   backup.ts          finds a continuous backup that has stopped
  *   locked.ts          advises on members that take no login, because they have no leader
  *   machine-rules.ts   rules about single members
@@ -18,6 +19,7 @@ import { withAddresses } from './addresses.ts';
 import { CLUSTER_RULES, versions } from './cluster-rules.ts';
 import { farApart } from './distance.ts';
 import type { Examination, Problem, Rule } from './examination.ts';
+import { secondCluster } from './founding.ts';
 import { lives } from './lives.ts';
 import { MACHINE_RULES } from './machine-rules.ts';
 import { withUnready } from './readiness.ts';
@@ -38,7 +40,7 @@ export function problemsOf(examination: Examination): readonly Problem[] {
   return withUnready(examination, withAddresses(examination, found));
 }
 
-const NOTICE_RULES: readonly Rule[] = [versions, farApart];
+const NOTICE_RULES: readonly Rule[] = [versions, farApart, secondCluster];
 
 /** Advice that a healthy cluster can get too. A notice changes no exit code. */
 export function noticesOf(examination: Examination): readonly Problem[] {

@@ -1,7 +1,6 @@
 import { promisify } from 'node:util';
 import { DiskError } from '../io/index.ts';
 import { DecodeError } from '../lib/index.ts';
-import type { MemberId } from '../raft/index.ts';
 import {
   type SimpleMachine,
   type StateMachine,
@@ -12,11 +11,11 @@ import {
 import { type Closers, findRescued, MemberRemovedError } from '../server/shared.ts';
 import { hasWal, openWal, replaceWal, type Wal, WalError } from '../wal/index.ts';
 import { reasonOf } from './error.ts';
-import { joinCluster } from './join.ts';
-import { type Config, refusal, wrongCount } from './options.ts';
+import { type Beginning, begin, PLAIN } from './join.ts';
+import { type Config, refusal } from './options.ts';
 import { decodeOwner, encodeOwner, type Owner } from './owner.ts';
 import { clusterIdOf, firstConfOf, type MemberList, type Place } from './place.ts';
-import { lookAround, type Seeker, seekAsFounder } from './seek.ts';
+import { lookAround, type Seeker } from './seek.ts';
 
 /*
  *   LOCK            held from before the first read until after the last write
@@ -29,17 +28,6 @@ export interface DirectoryParts extends Seeker {
   readonly closers: Closers;
   readonly machine: SimpleMachine;
   readonly onFailure: (error: Error) => void;
-}
-
-/** How a member begins. */
-interface Beginning {
-  readonly place: Place;
-  /** This start has got a new id from the cluster. */
-  readonly hasJoined: boolean;
-  /** The member that leaves for that new id. */
-  readonly replaces: MemberId | null;
-  /** See `askFloorTerm`. */
-  readonly floorTerm: number | null;
 }
 
 /** An open data directory. */
@@ -55,8 +43,6 @@ export interface Directory extends Beginning {
   /** Stores the members in the background. */
   keepMembers(list: MemberList): void;
 }
-
-const PLAIN = { hasJoined: false, replaces: null, floorTerm: null } as const;
 
 /** Locks the directory and restores the machine. @throws ConfigError, WalError */
 export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
@@ -139,17 +125,6 @@ async function openLocked(parts: DirectoryParts): Promise<Directory> {
     keepLife: (life) => keep({ life }),
     keepMembers: (list) => keep({ place: { ...list, memberId: place.memberId } }),
   };
-}
-
-/** The beginning of a member without data. */
-async function begin(seeker: Seeker): Promise<Beginning> {
-  const { mayJoin, members, founding } = seeker.config;
-  const refuseTwo = (): void => {
-    if (members.length === 2) throw wrongCount(2);
-  };
-  const floorTerm = mayJoin ? 'join' : await seekAsFounder(seeker, refuseTwo);
-  if (floorTerm !== 'join') return { ...PLAIN, place: founding, floorTerm };
-  return { ...PLAIN, ...(await joinCluster(seeker)), hasJoined: true };
 }
 
 async function openLog(

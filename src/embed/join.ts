@@ -1,12 +1,21 @@
 import type { MemberRecord, MemberRefusal, MemberRequest } from '../api/index.ts';
 import { type Address, RepeatGate, sleep } from '../io/index.ts';
 import type { MemberId } from '../raft/index.ts';
-import { addSelf, isAttempt, isNameTaken, type Newcomer } from '../server/shared.ts';
-import { type Config, refusal } from './options.ts';
-import { PATIENCE_MS } from './peers.ts';
-import { addressTextOf, namesOf, type Place, recordOf, urlOf } from './place.ts';
+import {
+  addSelf,
+  isAttempt,
+  isNameTaken,
+  isPeerUrl,
+  type Newcomer,
+  parseUrl,
+  seek,
+} from '../server/shared.ts';
+import { overhear } from '../transport/index.ts';
+import { type Config, refusal, wrongCount } from './options.ts';
+import { askFloorTerm, PATIENCE_MS } from './peers.ts';
+import { addressTextOf, namesOf, type Place, urlOf } from './place.ts';
 import { type Answer, encodeQuestion } from './questions.ts';
-import { ask, lookAround, type Seeker } from './seek.ts';
+import { ask, type Contact, lookAround, type Seeker } from './seek.ts';
 
 /** Between two questions about pending work. */
 const POLL_MS = 25;
@@ -16,12 +25,18 @@ const PASSING: readonly MemberRefusal[] = ['changing', 'unhealthy', 'levelTooLow
 const OUTDATED: readonly MemberRefusal[] = ['notFound', 'idTaken', 'urlTaken', 'nameTaken'];
 const OUTDATED_MAX = 3;
 
-/** The place that a cluster has given to a newcomer. */
-export interface Joined {
+/** How a member begins. */
+export interface Beginning {
   readonly place: Place;
-  /** The member that leaves when the newcomer votes. */
+  /** This start has got a new id from the cluster. */
+  readonly hasJoined: boolean;
+  /** The member that leaves for that new id. */
   readonly replaces: MemberId | null;
+  /** See `askFloorTerm`. */
+  readonly floorTerm: number | null;
 }
+
+export const PLAIN = { hasJoined: false, replaces: null, floorTerm: null } as const;
 
 /** An attempt that may succeed later. */
 class Setback extends Error {
@@ -34,47 +49,85 @@ class Setback extends Error {
 }
 
 /**
- * Asks the running members to add this one under a new id. It waits until they can.
+ * Finds the place of a member without data, through the store's search.
  * @throws ConfigError, the signal's reason, or a system error such as EADDRINUSE.
  */
-export async function joinCluster(seeker: Seeker): Promise<Joined> {
-  const { config, network, signal } = seeker;
+export async function begin(given: Seeker): Promise<Beginning> {
+  const { config, network } = given;
+  const { name, rule, members, listen, log, founding: place } = config;
+  const ended = new AbortController();
+  const signal = AbortSignal.any([ended.signal, given.signal ?? ended.signal]);
+  const seeker = { ...given, signal };
+  const founding = config.mayJoin ? null : { ...place, token: null };
+  const own = { name, peerUrls: [urlOf(config.address)], founding, rule, noted: null };
+  const tryJoin = joiner(seeker);
+  // Only a sole founder has no address to ask, and depends on its callers.
+  const listens = members.length === 1 && listen.port > 0;
+  let contacts: Contact[] = [];
+  let joined: Beginning | null = null;
+  return await seek({
+    seeker: { ...own, mayJoin: true, isPatient: false, isReplica: true },
+    clock: config.io.clock,
+    log,
+    signal,
+    lookEveryMs: 2 * config.timing.heartbeatMs,
+    overhear: listens ? overhear.bind(null, network, [listen]) : null,
+    askJoin: async () => {
+      contacts = await lookAround(seeker);
+      const isChanged = ({ list }: Contact) =>
+        list.isRecorded || list.clusterId !== place.clusterId;
+      return (contacts.find(isChanged) ?? contacts[0])?.list ?? null;
+    },
+    askCaller: async ({ clusterId, info: { peerUrls: [url = ''] = [] } }) => {
+      if (clusterId !== place.clusterId || !isPeerUrl(url)) return null;
+      const address = parseUrl('members', url);
+      const answer = await ask(seeker, address);
+      if (answer !== null) contacts.push({ address, list: answer.list });
+      return answer?.list ?? null;
+    },
+    join: async () => {
+      joined = await tryJoin(contacts);
+      return joined && { ...joined.place, token: null };
+    },
+    open: async (opening) => {
+      if (joined === null && members.length === 2) throw wrongCount(2);
+      return joined ?? { ...PLAIN, place, floorTerm: await askFloorTerm(seeker, opening) };
+    },
+  }).finally(() => ended.abort());
+}
+
+/** Returns a function that asks the next contact for a new id. It gives null after a setback. */
+function joiner(seeker: Seeker): (contacts: readonly Contact[]) => Promise<Beginning | null> {
+  const { config, network } = seeker;
   const { clock } = config.io;
   const gate = new RepeatGate(config.log, clock);
   const startMs = clock.nowMs();
-  // This shows that the member can listen, and that no member still runs at its address.
-  const listener = await network.listen(config.listen, (connection) => connection.destroy());
-  try {
-    for (let round = 0, outdated = 0; ; round++) {
-      signal?.throwIfAborted();
-      try {
-        return await attempt(seeker, round);
-      } catch (error) {
-        if (!(error instanceof Setback)) throw error;
-        if (error.isOutdated && ++outdated === OUTDATED_MAX) throw notAdded(config, error.message);
-        if (clock.nowMs() - startMs >= PATIENCE_MS) {
-          gate.warn(error.message, `the start waits to join the cluster: ${error.message}`, {});
-        }
+  let [round, outdated] = [0, 0];
+  return async (contacts) => {
+    // This shows that the member can listen, and that no member still runs at its address.
+    const listener = await network.listen(config.listen, (connection) => connection.destroy());
+    try {
+      return await attempt(seeker, contacts[round++ % contacts.length]);
+    } catch (error) {
+      if (!(error instanceof Setback)) throw error;
+      if (error.isOutdated && ++outdated === OUTDATED_MAX) throw notAdded(config, error.message);
+      if (clock.nowMs() - startMs >= PATIENCE_MS) {
+        gate.warn(error.message, `the start waits to join the cluster: ${error.message}`, {});
       }
-      await sleep(clock, config.timing.heartbeatMs, signal);
+      return null;
+    } finally {
+      await listener.close();
     }
-  } finally {
-    await listener.close();
-  }
+  };
 }
 
-async function attempt(seeker: Seeker, round: number): Promise<Joined> {
+async function attempt(seeker: Seeker, contact: Contact | undefined): Promise<Beginning> {
   const { config } = seeker;
-  const contacts = await lookAround(seeker);
-  const contact = contacts[round % contacts.length];
   if (contact === undefined) {
     throw new Setback('no address in members answers, or the members run an older build');
   }
   const { list } = await askUntilDone(seeker, contact.address, null);
-  const newcomer = newcomerOf(config, list.members);
-  let replaces: MemberId | null = null;
-  const added = await addSelf(newcomer, async (request) => {
-    if (request.type === 'add') replaces = request.replaces;
+  const added = await addSelf(newcomerOf(config, list.members), async (request) => {
     const { reply } = await askUntilDone(seeker, contact.address, request);
     if (reply === null) throw new Setback('the cluster gave no reply');
     if (reply.type === 'changed') return reply.memberId;
@@ -82,10 +135,9 @@ async function attempt(seeker: Seeker, round: number): Promise<Joined> {
     if (isOutdated || PASSING.includes(reply.reason)) throw new Setback(reply.text, isOutdated);
     throw notAdded(config, reply.text);
   });
-  const others = list.members.filter((each) => !isAttempt(each, config.name, newcomer.peerUrls));
-  const members = [...others, recordOf(config, added)];
   config.log.info('joining: added to the cluster; its state comes next');
-  return { place: { ...list, members, memberId: added.memberId, isRecorded: true }, replaces };
+  const replaces = added.members.at(-1)?.replaces ?? null;
+  return { ...PLAIN, place: { ...list, ...added, isRecorded: true }, replaces, hasJoined: true };
 }
 
 async function askUntilDone(

@@ -20,7 +20,14 @@ import {
   unknownOptions,
 } from '../io/index.ts';
 import type { ReplicaTiming } from '../replica/index.ts';
-import { bindAddress, ConfigError, localhostAddress, parseUrl } from '../server/shared.ts';
+import {
+  bindAddress,
+  ConfigError,
+  FOUNDING_RULES,
+  type FoundingRule,
+  localhostAddress,
+  parseUrl,
+} from '../server/shared.ts';
 import { grouped, ReplicaError, reasonOf, shown } from './error.ts';
 import { encodeState } from './guarded-machine.ts';
 import { EMBED_DEFAULTS, EMBED_LIMITS } from './limits.ts';
@@ -42,6 +49,7 @@ const OPTIONS: OptionNames<StartReplicaOptions> = {
   validate: true,
   onApplyError: true,
   name: true,
+  founding: true,
   join: true,
   replace: true,
   listen: true,
@@ -63,6 +71,8 @@ export const MEMORY_DIRECTORY = '/memory';
 export interface Config extends Listed {
   /** This member's place if the option `members` lists the founders. */
   readonly founding: Place;
+  /** The option `founding`. */
+  readonly rule: FoundingRule;
   /** `join` or `replace` was given. */
   readonly mayJoin: boolean;
   readonly replace: string | null;
@@ -109,6 +119,7 @@ export async function readConfig(options: StartReplicaOptions): Promise<Config> 
   return {
     ...own,
     founding,
+    rule: options.founding ?? 'majority',
     mayJoin: join,
     replace,
     hasTls: options.tls !== undefined && simulated === null,
@@ -215,7 +226,10 @@ function dataDirProblem(dataDir: StartReplicaOptions['dataDir']): string | null 
   return 'dataDir is an object: give a path as a string, or { memory: true }';
 }
 
-function joinProblem({ join, replace }: StartReplicaOptions): string | null {
+function joinProblem({ founding, join, replace }: StartReplicaOptions): string | null {
+  if (founding !== undefined && !FOUNDING_RULES.includes(founding)) {
+    return `founding is ${shown(founding)}: give 'all', 'majority' or 'never'`;
+  }
   if (join !== undefined && typeof join !== 'boolean') {
     return `join is ${shown(join)}: give true, and put the addresses into members`;
   }

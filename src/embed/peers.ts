@@ -7,7 +7,13 @@ import {
   TlsError,
   tlsNetwork,
 } from '../io/index.ts';
-import { askTerms, type Closers, emptyStartOf, hasHistory } from '../server/shared.ts';
+import {
+  askTerms,
+  type Closers,
+  emptyStartOf,
+  hasHistory,
+  type Opening,
+} from '../server/shared.ts';
 import {
   type Lineage,
   openTransport,
@@ -15,7 +21,7 @@ import {
   type TransportHandlers,
 } from '../transport/index.ts';
 import { type Config, MEMORY_DIRECTORY, refusal } from './options.ts';
-import { type MemberList, type Place, peerOf } from './place.ts';
+import { type MemberList, type Place, peerOf, urlOf } from './place.ts';
 import { decodeListAnswer } from './questions.ts';
 import type { ReplicaTls } from './types.ts';
 
@@ -88,7 +94,8 @@ export function openLinks(
     list.clusterId === clusterId ? list.members.map((each) => peerOf(each, members)) : [];
   const { clock, random } = config.io;
   const incarnation = Buffer.from(random.bytes(8)).readBigUInt64BE();
-  const self = { clusterId, memberId, incarnation, info: { name, clientUrls: [] } };
+  const info = { name, clientUrls: [], peerUrls: [urlOf(config.address)] };
+  const self = { clusterId, memberId, incarnation, info };
   const limits = {
     linkTimeoutMs: 2 * timing.electionTimeoutMs,
     keepAliveMs: Math.ceil(timing.electionTimeoutMs / 2),
@@ -110,9 +117,9 @@ export function openLinks(
  */
 export async function askFloorTerm(
   peers: Peers,
-  signal: AbortSignal | undefined,
+  { signal, onCaller }: Opening,
 ): Promise<number | null> {
-  const { name, founding: place, dataDir: directory, log, timing } = peers.config;
+  const { name, founding: place, dataDir: directory, log, timing, rule } = peers.config;
   const { memberId, members } = place;
   const membersMax = members.length;
   if (membersMax === 1) return null;
@@ -132,7 +139,7 @@ export async function askFloorTerm(
       isNew: true,
       lineage: lineageOf(place, null),
       openLink: (onMessage, lineage, onRemoved) =>
-        openLinks(peers, { place, lineage }, { ...ignored, onMessage, onRemoved }),
+        openLinks(peers, { place, lineage }, { ...ignored, onMessage, onRemoved, onCaller }),
     },
     (heard, elapsedMs) => {
       const isOld = hasHistory(heard);
@@ -142,11 +149,13 @@ export async function askFloorTerm(
           .filter((each) => !heard.has(each.memberId))
           .map((each) => each.name)
           .sort();
-        const needed = isOld ? 'all other members, with their data' : 'a majority of the members';
+        const founders = rule === 'majority' ? 'a majority of the members' : 'all members';
+        const needed = isOld ? 'all other members, with their data' : founders;
         const empty = directory === MEMORY_DIRECTORY ? 'this member' : directory;
         log.warn(`${empty} is empty, so the start waits for ${needed}`, { silent });
       }
-      return emptyStartOf(heard, { membersMax, isLate: elapsedMs >= timing.electionTimeoutMs / 2 });
+      const isLate = elapsedMs >= timing.electionTimeoutMs / 2;
+      return emptyStartOf(heard, { membersMax, rule, isLate });
     },
   );
   return floorTerm;

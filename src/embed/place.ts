@@ -36,7 +36,7 @@ export function foundingPlace(name: string, listed: readonly Listed[]): Place {
   };
 }
 
-export function recordOf(
+function recordOf(
   { name, address }: Listed,
   { memberId, role }: Pick<MemberRecord, 'memberId' | 'role'>,
 ): MemberRecord {

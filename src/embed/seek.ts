@@ -1,8 +1,6 @@
-import { type Address, onAbort, sleep } from '../io/index.ts';
-import { MemberRemovedError, OtherVotersError } from '../server/shared.ts';
+import { type Address, onAbort } from '../io/index.ts';
 import { askMembers } from '../transport/index.ts';
-import type { Config } from './options.ts';
-import { askFloorTerm, type Peers } from './peers.ts';
+import type { Peers } from './peers.ts';
 import type { MemberList } from './place.ts';
 import { type Answer, decodeListAnswer } from './questions.ts';
 
@@ -50,44 +48,4 @@ export async function lookAround(seeker: Seeker): Promise<Contact[]> {
     const list = answers[i]?.list;
     return list?.members.some((member) => member.name === name) ? [{ address, list }] : [];
   });
-}
-
-/**
- * Finds out whether an empty member may start as the founder that its options describe. Returns its
- * floor term (see `askFloorTerm`), or `join` if the cluster has other members than those.
- */
-export async function seekAsFounder(
-  seeker: Seeker,
-  beforeFounding: () => void,
-): Promise<number | null | 'join'> {
-  const { config, signal } = seeker;
-  const differs = async (stop: AbortSignal | undefined): Promise<boolean> =>
-    (await lookAround({ ...seeker, signal: stop })).some(({ list }) => isChanged(list, config));
-  if (await differs(signal)) return 'join';
-  beforeFounding();
-  // A cluster with other founders refuses the links of `askFloorTerm`, so the looking goes on.
-  const ending = new AbortController();
-  const unwatch = signal && onAbort(signal, () => ending.abort(signal.reason));
-  if (signal?.aborted === true) ending.abort(signal.reason);
-  const looking = (async () => {
-    while (!ending.signal.aborted) {
-      await sleep(config.io.clock, config.timing.electionTimeoutMs, ending.signal);
-      if (ending.signal.aborted || !(await differs(ending.signal))) continue;
-      ending.abort(new OtherVotersError(null));
-    }
-  })();
-  try {
-    return await askFloorTerm(seeker, ending.signal);
-  } catch (error) {
-    if (error instanceof OtherVotersError || error instanceof MemberRemovedError) return 'join';
-    throw error;
-  } finally {
-    unwatch?.();
-    ending.abort();
-    await looking;
-  }
-}
-
-function isChanged({ isRecorded, clusterId }: MemberList, { founding }: Config): boolean {
-  return isRecorded || clusterId !== founding.clusterId;
 }

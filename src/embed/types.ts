@@ -61,6 +61,11 @@ export interface StartReplicaOptions<M extends Machine = Machine> {
   readonly onApplyError?: OnApplyError;
   /** This member's name in `members`. A sole member needs none. */
   readonly name?: string;
+  /**
+   * How many of `members` must be empty to begin a cluster. Choose `all`: with the default
+   * `majority`, members that start without their data begin a second one while the rest is down.
+   */
+  readonly founding?: 'majority' | 'all' | 'never';
   /** With an empty directory, ask the running `members` to add this one. Never found a cluster. */
   readonly join?: boolean;
   /** Like `join`, and the member of this name leaves when this one gets its vote. */

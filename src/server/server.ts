@@ -83,7 +83,7 @@ export interface Server {
 
 /**
  * Starts a member, and resolves when it listens. In a cluster of three or more, the first start
- * waits for a majority, so start the members together. A member with a damaged directory waits too.
+ * waits for the others, so start the members together. A member with a damaged directory waits too.
  * @throws ConfigError, WalError, StoreError, the signal's reason, or an Error whose `code` is
  *   EADDRINUSE etc., each with one clear line.
  */
@@ -145,7 +145,7 @@ interface Parts {
   readonly io: Io;
   readonly closers: Closers;
   /** For this start alone. */
-  readonly choices: Pick<OpenMemberOptions, 'truncateDamagedLog' | 'signal'> & {
+  readonly choices: Pick<OpenMemberOptions, 'truncateDamagedLog' | 'signal' | 'beforeReturn'> & {
     readonly onCaller?: OnCaller;
   };
   readonly limits: ServiceLimits;

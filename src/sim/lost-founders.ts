@@ -1,20 +1,24 @@
-import type { MemberReply } from '../api/index.ts';
 import { asError } from '../lib/index.ts';
 import { type Probed, Probes } from './actors/probes.ts';
-import { changeOnce } from './actors/single-calls.ts';
 import { readEverything } from './oracles/liveness.ts';
 import type { FounderLoss, Plan } from './plan.ts';
 import { type Replaced, type SequelOptions, setSequel } from './replacement.ts';
+import {
+  addMember,
+  awaitStep,
+  hasLife,
+  kill,
+  lifeOf,
+  recordAt,
+  STEP_WITHIN_MS,
+} from './sequel-steps.ts';
 import type { Stage } from './stage.ts';
 import { Violation } from './violation.ts';
 import { linksOf } from './world/links.ts';
-import { peerUrlOf } from './world/members-note.ts';
 import type { SimMember } from './world/sim-member.ts';
 import { Stream } from './world/streams.ts';
 import type { World } from './world/world.ts';
 
-/** Timeout of each step in a healthy cluster. */
-const STEP_WITHIN_MS = 60_000;
 /** The founders are alone for this long, which is enough to begin a life. */
 const ALONE_MS = 8_000;
 /** Running members call once a second. The rest is for latencies. */
@@ -32,6 +36,7 @@ interface Shape {
 }
 
 const SOLE: Shape = { members: 3, founders: 1, victims: 1 };
+const THREE: Shape = { members: 4, founders: 3, victims: 1 };
 const SHAPES: readonly Shape[] = [
   ...[SOLE, SOLE, SOLE],
   { members: 3, founders: 2, victims: 1 },
@@ -45,9 +50,11 @@ export async function loseFounders(
   kind: FounderLoss,
   options: SequelOptions,
 ): Promise<Replaced> {
-  const isSole = kind === 'staleCaller' || kind === 'movedOn';
-  const shape = isSole ? SOLE : new Stream(plan.seed, 'plan lost founders').pick(SHAPES);
-  const stage = setSequel({ ...plan, members: shape.members, founders: shape.founders }, options);
+  const shapes = kind === 'movedOn' ? [SOLE] : kind === 'staleCaller' ? [SOLE, THREE] : SHAPES;
+  const shape = new Stream(plan.seed, 'plan lost founders').pick(shapes);
+  const founding = new Stream(plan.seed, 'plan founding').pick(['majority', 'all'] as const);
+  const { members, founders } = shape;
+  const stage = setSequel({ ...plan, members, founders, founding }, options);
   const probes = new Probes(stage);
   let failure: Error | null = null;
   try {
@@ -87,11 +94,13 @@ class Loss {
     this.#world.trace('world', `founders lose disks (${kind}): ${JSON.stringify(this.#shape)}`);
     for (const member of this.#stage.members) member.start();
     await this.#await('a new cluster gets its life', () => this.#stage.members.every(hasLife));
+    if (this.#shape === THREE) return await this.#loseAtPromotion();
     const straggler = kind === 'staleCaller' ? await this.#add('straggler', false) : null;
     await this.#grow();
     if (kind === 'movedOn') return await this.#moveOn();
     if (kind === 'othersDown' || kind === 'othersCutOff') {
-      this.#checkSilence(await this.#loseUnseen(kind));
+      const calledFromMs = await this.#loseUnseen(kind);
+      this.#checkSilence(this.#mayFound ? calledFromMs : null);
     } else {
       await this.#loseSeen(kind, straggler);
       this.#checkSilence(null);
@@ -119,23 +128,11 @@ class Loss {
 
   /** Adds a member to the life of m1. Without links, it keeps the member list of this moment. */
   async #add(name: string, isLinked: boolean): Promise<SimMember> {
-    const { clients, fleet, peers } = this.#stage;
+    const { peers } = this.#stage;
     const founder = this.#machineOf('m1');
-    const client = this.#world.process('operator', { offsetMs: 0, rate: 1 });
-    const peerUrls = [peerUrlOf(name)];
-    const request = { type: 'add', name, peerUrls, isLearner: false, replaces: null } as const;
-    const again = (reply: MemberReply | null): void => {
-      if (reply?.type === 'changed') return;
-      changeOnce(clients, { client, place: 'operator', host: 'm1' }, request, again);
-    };
-    again(null);
-    const recordOf = () => founder.member?.members.members.find((one) => one.name === name);
-    await this.#await('a cluster grows', () => recordOf() !== undefined);
-    client.kill();
-    const [id, known] = [recordOf()?.memberId, founder.member?.members];
-    if (id === undefined || known === undefined) throw new Error(`${name} was not added`);
-    const member = fleet.join({ id, name, known });
-    if (isLinked) await this.#await('a cluster grows', () => recordOf()?.role === 'voter');
+    const member = await addMember(this.#stage, founder, name);
+    if (isLinked)
+      await this.#await('a cluster grows', () => recordAt(founder, name)?.role === 'voter');
     else for (const [from, to] of linksOf(this.#stage, member, 'all')) peers.cut(from.id, to.id);
     return member;
   }
@@ -203,9 +200,32 @@ class Loss {
     for (const keeper of this.#keepers) keeper.start();
     await world.run(GOES_ON_MS);
     const isWritten = this.#victims.some((victim) => this.#isSecondWritten(victim));
-    if (victims * 2 <= founders || (founders === 1 && !isWritten)) await this.#awaitReturn();
+    if (!this.#mayFound || (founders === 1 && !isWritten)) await this.#awaitReturn();
     else if (this.#stream.chance(0.2)) await world.run(STAYS_SUSPENDED_MS);
     return calledFromMs;
+  }
+
+  /** The other founders list three voters, but one of them has a fourth in its log. */
+  async #loseAtPromotion(): Promise<void> {
+    const [stage, world] = [this.#stage, this.#world];
+    await this.#await('a majority elects a leader', () =>
+      stage.members.some((one) => one.isLeader),
+    );
+    const byRole = stage.members.toSorted((a, b) => Number(b.isLeader) - Number(a.isLeader));
+    const [victim, witness, absent] = byRole as [SimMember, SimMember, SimMember];
+    kill([absent]);
+    const added = await addMember(stage, victim, 'm4');
+    await this.#await('a cluster grows', () => witness.member?.lineage.voters?.length === 4);
+    kill([victim, added]);
+    victim.wipe();
+    for (const member of [absent, victim]) member.restartAfter(CALLED_WITHIN_MS);
+    if (await world.run(ALONE_MS, () => victim.state === 'up')) {
+      const what = `${victim.name} is back, and may have voted for ${added.name}`;
+      throw new Violation('a member without data hears every voter', what);
+    }
+    added.start();
+    const isBack = (): boolean => hasLife(this.#machineOf(victim.name));
+    await this.#await('a founder without data returns', isBack);
   }
 
   /** The second life gets a member of its own, so leftovers of the first must not stop it. */
@@ -231,6 +251,12 @@ class Loss {
   }
 
   // ── what must be true ────────────────────────────────────────────────────────────────────────
+
+  /** Whether the victims are enough to begin a second life. */
+  get #mayFound(): boolean {
+    const { founders, victims } = this.#shape;
+    return this.#stage.plan.founding === 'all' ? victims === founders : victims * 2 > founders;
+  }
 
   get #ofSecondLife(): Probed[] {
     return this.#probes.answered.filter(({ isOfFirstLife }) => !isOfFirstLife);
@@ -282,10 +308,8 @@ class Loss {
     }
   }
 
-  async #await(promise: string, isDone: () => boolean): Promise<void> {
-    if (await this.#world.run(STEP_WITHIN_MS, isDone)) return;
-    const states = this.#stage.members.map(({ label, state }) => `${label} is ${state}`);
-    throw new Violation(promise, `not in ${STEP_WITHIN_MS} ms: ${states.join(', ')}`);
+  #await(promise: string, isDone: () => boolean): Promise<void> {
+    return awaitStep(this.#stage, promise, isDone);
   }
 
   /** The member that runs on a machine, under its newest id. */
@@ -294,18 +318,6 @@ class Loss {
     if (member === undefined) throw new Error(`no machine ${host}`);
     return member;
   }
-}
-
-function kill(members: readonly SimMember[]): void {
-  for (const member of members) member.crash({ type: 'kill' });
-}
-
-function lifeOf({ member }: SimMember): string | null {
-  return member?.lineage.life?.id ?? null;
-}
-
-function hasLife(member: SimMember): boolean {
-  return lifeOf(member) !== null;
 }
 
 function votersOf({ member }: SimMember): number {

@@ -57,7 +57,7 @@ export const FOUNDER_LOSSES = [
   'othersRun',
   /** They stop as soon as the founders have found them. */
   'othersStop',
-  /** Only a member runs whose list is from before the cluster grew. */
+  /** Only members run whose lists are from before the cluster grew. */
   'staleCaller',
   'othersDown',
   'othersCutOff',
@@ -66,6 +66,11 @@ export const FOUNDER_LOSSES = [
 ] as const;
 
 export type FounderLoss = (typeof FOUNDER_LOSSES)[number];
+
+/** Ways to make a cluster out of one survivor. */
+export const RECOVERIES = ['recover', 'forceNewCluster'] as const;
+
+export type Recovery = (typeof RECOVERIES)[number];
 
 /** One class of faults in a run. */
 export interface FaultPlan {
@@ -150,6 +155,10 @@ export interface Plan {
   readonly replacement: Replacement | null;
   /** How another cluster loses its founders' disks after this run; null: there is none. */
   readonly founderLoss: FounderLoss | null;
+  /** How another cluster is recovered after this run; null: there is none. */
+  readonly recovery: Recovery | null;
+  /** The members' `--founding`. Default: a majority. */
+  readonly founding?: 'majority' | 'all';
 }
 
 /** A caller's overrides of a plan. */
@@ -178,6 +187,8 @@ export interface PlanChanges {
   readonly replacement?: Replacement | null;
   /** How another cluster loses its founders' disks after the run; null: not at all. */
   readonly founderLoss?: FounderLoss | null;
+  /** How another cluster is recovered after the run; null: not at all. */
+  readonly recovery?: Recovery | null;
 }
 
 /** The workload of a watching application. */
@@ -249,6 +260,10 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
     founderLoss: drawSequel(new Stream(seed, 'plan founder loss'), FOUNDER_LOSSES, {
       changes,
       wanted: changes.founderLoss,
+    }),
+    recovery: drawSequel(new Stream(seed, 'plan recovery'), RECOVERIES, {
+      changes,
+      wanted: changes.recovery,
     }),
   };
 }

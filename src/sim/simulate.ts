@@ -4,6 +4,7 @@ import { asError } from '../lib/index.ts';
 import type { Counters } from './counters.ts';
 import { type FaultRecord, Faults } from './faults/faults.ts';
 import { loseFounders } from './lost-founders.ts';
+import { loseMajority } from './lost-majority.ts';
 import type { Matrix } from './matrix.ts';
 import type { History } from './oracles/history.ts';
 import { proveLiveness } from './oracles/liveness.ts';
@@ -111,6 +112,9 @@ async function withSequels(first: RunResult, options: SequelOptions): Promise<Ru
   }
   if (result.failure === null && plan.founderLoss !== null) {
     result = joined(result, await loseFounders(plan, plan.founderLoss, options));
+  }
+  if (result.failure === null && plan.recovery !== null) {
+    result = joined(result, await loseMajority(plan, plan.recovery, options));
   }
   return result;
 }

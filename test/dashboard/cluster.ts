@@ -30,7 +30,7 @@ let firstRevision: number;
 
 beforeAll(async () => {
   // The long timeout keeps a busy machine from causing elections.
-  const flags = ['--cors', '*', '--election-timeout', '2000'];
+  const flags = ['--cors', '*', '--election-timeout', '2000', '--founding', 'all'];
   [cluster, browser] = await Promise.all([
     ProcessCluster.start({ command, directory, flags }),
     launch(),

@@ -20,15 +20,19 @@ const STATUS = new MessageType('StatusResult', {
   level: uint(14),
   life: string(15),
   awaited: list(string(16)),
+  foundingRule: string(17),
+  founders: list(string(18)),
 });
 
 export function encodeStatus(status: MemberStatus): Uint8Array {
-  return STATUS.encode({ ...status, life: status.life ?? '' });
+  const { rule: foundingRule = '', founders = [] } = status.founding ?? {};
+  return STATUS.encode({ ...status, life: status.life ?? '', foundingRule, founders });
 }
 
 /** @throws DecodeError on bytes that are not a StatusResult. */
 export function decodeStatus(input: Uint8Array): MemberStatus {
-  const { level, life, awaited, ...status } = STATUS.decode(input);
+  const { level, life, awaited, foundingRule: rule, founders, ...rest } = STATUS.decode(input);
+  const status = rule === '' ? rest : { ...rest, founding: { rule, founders } };
   // The first release sends none of these three.
   const isSilent = level === 0 && life === '' && awaited.length === 0;
   return isSilent ? status : { ...status, level, life: life || null, awaited };

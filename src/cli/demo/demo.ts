@@ -89,6 +89,7 @@ async function perform(
     directory: run.directory,
     members: run.members,
     proxied: true,
+    flags: ['--founding', 'all'],
   });
   const page = new DemoPage(cluster);
   try {

@@ -85,6 +85,7 @@ function firstStart(cluster: ClusterPlan, rootHashFile: string): string {
   const named = members.map(({ name, hosts }) => `${name}=${urlOf(hosts[0], peerPort)}`);
   return `join: ${quoted(join.join(','))}
 initial-cluster: ${quoted(named.join(','))}
+founding: all
 initial-cluster-token: ${quoted(token)}
 initial-root-hash-file: ${rootHashFile}`;
 }

@@ -13,7 +13,7 @@ import {
   settleMembership,
 } from '../membership/membership.ts';
 import { type FilledOptions, SERVER_DEFAULTS, withDefaults } from '../settings/derived.ts';
-import { ConfigError, type ServerOptions } from '../settings/options.ts';
+import { ConfigError, type FoundingRule, type ServerOptions } from '../settings/options.ts';
 import { IPV4_LOOPBACK, isAnyHost, localhostAddress } from '../settings/own-address.ts';
 import { bindAddress, type Place, parseUrl } from '../settings/url.ts';
 import type { AutoCompactionPolicy } from '../upkeep/auto-compaction.ts';
@@ -31,6 +31,12 @@ export interface ServerConfig {
   /** The members come from the records of a cluster that has run, and not from flags. */
   readonly isRecorded: boolean;
   readonly mayCreateLog: boolean;
+  /** What these settings would do with an empty directory. */
+  readonly founding: {
+    readonly rule: FoundingRule;
+    /** The names of the members that they list as founders. */
+    readonly founders: readonly string[];
+  };
   readonly listenClients: readonly Place[];
   /** More client addresses, which are not advertised. */
   readonly listenMore: readonly Place[];
@@ -109,6 +115,7 @@ export function resolveConfig(
     isEmpty: stored === null && joined === null,
     isRecorded: membership.firstVoters !== undefined,
     mayCreateLog: joined !== null || filled.initialClusterState === 'new',
+    founding: foundingOf(filled, name),
     listenClients: listenPlaces('--listen-client-urls', filled.listenClientUrls, localhost),
     listenMore: places('--listen-client-http-urls', filled.listenClientHttpUrls, localhost),
     listenMetrics: places('--listen-metrics-urls', filled.listenMetricsUrls, localhost),
@@ -171,6 +178,14 @@ export async function readConfig(
     `--name: '${config.name}' begins without data in '${named}', and this member has data in ` +
     `'${former}': stop it and add --data-dir ${former} to use that data`;
   return { ...config, warnings: [...config.warnings, warning] };
+}
+
+function foundingOf(options: FilledOptions, name: string): ServerConfig['founding'] {
+  const listed = options.initialCluster?.map((member) => member.name);
+  return {
+    rule: options.initialClusterState === 'existing' ? 'never' : options.founding,
+    founders: listed ?? (options.join === undefined ? [name] : []),
+  };
 }
 
 function timingOf(options: FilledOptions): ReplicaTiming {

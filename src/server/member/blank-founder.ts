@@ -1,8 +1,12 @@
 import type { Message } from '../../raft/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import type { Transport } from '../../transport/index.ts';
+import { blankVerdict } from '../membership/two-founders.ts';
 import type { MemberOptions } from './member-options.ts';
 import { EmptyLifeError } from './older-life.ts';
+
+/** A disk that is lost in the middle of a change leaves the peer without a quorum. */
+const IF_REPEATED = ". If this repeats while all others run, the cluster needs 'quorate recover'";
 
 export interface BlankFounderParts {
   readonly config: Pick<MemberOptions['config'], 'memberId' | 'confState'>;
@@ -26,11 +30,13 @@ export function guardBlankFounder(parts: BlankFounderParts): (message: Message) 
     if (isStopped) return;
     isBlank &&= replica.status().term === 0;
     if (!isBlank) return replica.step(message);
-    const voters = transport()?.lineageOf(message.from)?.voters ?? first;
-    const isChanged = voters.length !== 2 || voters.some((id) => !first.includes(id));
-    if (!isChanged || !voters.includes(config.memberId)) return replica.step(message);
+    const { from } = message;
+    const voters = transport()?.lineageOf(from)?.voters ?? first;
+    const verdict = blankVerdict({ ...config, firstVoters: first }, { from, voters });
+    if (verdict === 'take') replica.step(message);
+    if (verdict !== 'stop') return;
     isStopped = true;
     const name = transport()?.peerInfo(message.from)?.name ?? message.from.toString(16);
-    onEmpty(new EmptyLifeError(name, null));
+    onEmpty(new EmptyLifeError(name, null, IF_REPEATED));
   };
 }

@@ -1,11 +1,12 @@
 import type { Reply } from '../../api/index.ts';
 import type { Pace } from '../../io/index.ts';
-import { type MemberId, membersOf, votersOf } from '../../raft/index.ts';
+import { type MemberId, membersOf } from '../../raft/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import type { StoreError } from '../../store/index.ts';
 import type { Transport } from '../../transport/index.ts';
 import type { WalRecovery } from '../../wal/index.ts';
 import type { Roster } from '../membership/roster.ts';
+import { reportedVoters } from '../membership/two-founders.ts';
 import type { MemberState } from '../state/state.ts';
 import { Divergence } from '../upkeep/divergence.ts';
 import { Housekeeping } from '../upkeep/housekeeping.ts';
@@ -121,7 +122,7 @@ function openFounding(parts: DutyParts): Founding {
   return new Founding({
     ...commonOf(parts),
     others: () => membersOf(replica.confState).filter((id) => id !== memberId),
-    voters: () => votersOf(replica.confState),
+    voters: () => reportedVoters(replica.confState, memberId),
     isEmpty: mayJoinAnyLife(recovery, { memberId, durableIndex: state.durable.index }),
     givenUp,
     tell: (lineage) => transport()?.setLineage(lineage),

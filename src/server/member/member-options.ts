@@ -36,6 +36,7 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses'> {
         | 'listenPeers'
         | 'isStrictReconfig'
         | 'isRecorded'
+        | 'founding'
         | 'scrubIntervalMs'
         | 'access'
       >

@@ -8,7 +8,7 @@ import { knownLife } from './founding.ts';
 import type { MemberOptions } from './member-options.ts';
 
 export interface MemberStatusParts {
-  readonly config: Pick<MemberOptions['config'], 'clusterId' | 'memberId' | 'name'>;
+  readonly config: Pick<MemberOptions['config'], 'clusterId' | 'memberId' | 'name' | 'founding'>;
   readonly replica: Pick<Replica, 'status'>;
   readonly state: MemberState;
   readonly logBytes: number;
@@ -46,5 +46,6 @@ export function memberStatus(parts: MemberStatusParts): MemberStatus {
     level: machine.level,
     life: knownLife(machine, { role, term, appliedTerm }),
     awaited: awaited.map((each) => `${nameOf(each.memberId)}: ${each.reason}`),
+    ...(config.founding && { founding: config.founding }),
   };
 }

@@ -31,10 +31,10 @@ export class EmptyLifeError extends Error {
   /** Its place in the older cluster; null if the caller did not tell. */
   readonly membership: Membership | null;
 
-  constructor(caller: string, membership: Membership | null) {
+  constructor(caller: string, membership: Membership | null, more = '') {
     super(
       `'${caller}' of an older cluster lists this member, so its disk was lost. No client has ` +
-        `written since, and the empty data is discarded: ${advise('startAgain', {})}`,
+        `written since, and the empty data is discarded: ${advise('startAgain', {})}${more}`,
     );
     this.name = 'EmptyLifeError';
     this.membership = membership;

@@ -29,11 +29,20 @@ export function isNameTaken(newcomer: Newcomer): boolean {
   return members.some((each) => each.name === name && each !== attempt && each !== replaces);
 }
 
+/** The voter that leaves when the member with this record joins again. */
+export function leaverFor(
+  self: MemberRecord | null,
+  members: readonly MemberRecord[],
+): MemberRecord | null {
+  const id = self?.role === 'voter' ? self.memberId : self?.replaces;
+  return members.find(({ memberId }) => memberId === id) ?? null;
+}
+
 /** Gets a new id for the newcomer. `change` carries out a request, and returns the member's id. */
 export async function addSelf(
   newcomer: Newcomer,
   change: (request: MemberRequest) => Promise<MemberId>,
-): Promise<Pick<MemberRecord, 'memberId' | 'role'>> {
+): Promise<{ readonly memberId: MemberId; readonly members: readonly MemberRecord[] }> {
   const { name, peerUrls, replaces } = newcomer;
   const attempt = attemptOf(newcomer);
   const isLearner = newcomer.isLearner ?? attempt?.role === 'learner';
@@ -42,7 +51,9 @@ export async function addSelf(
   if (attempt !== undefined) await change({ type: 'remove', memberId: attempt.memberId });
   const leaves = replaces?.memberId ?? attempt?.replaces ?? null;
   const memberId = await change({ type: 'add', name, peerUrls, isLearner, replaces: leaves });
-  return { memberId, role: isLearner ? 'learner' : 'joining' };
+  const role = isLearner ? 'learner' : 'joining';
+  const own = { memberId, name, peerUrls, clientUrls: [], role, replaces: leaves } as const;
+  return { memberId, members: [...newcomer.members.filter((each) => each !== attempt), own] };
 }
 
 function attemptOf({ name, peerUrls, members }: Newcomer): MemberRecord | undefined {

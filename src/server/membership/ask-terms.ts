@@ -242,8 +242,7 @@ class Asking<T> {
   #knowsOtherVoters(id: MemberId): boolean {
     const theirs = this.#link?.lineageOf?.(id)?.voters;
     if (theirs === undefined) return false;
-    const { voters } = this.#options;
-    return theirs.length !== voters.length || !theirs.every((each) => voters.includes(each));
+    return !isSameVoters(theirs, this.#options.voters);
   }
 
   #report(): void {
@@ -263,6 +262,11 @@ class Asking<T> {
     };
     log.warn('still waiting for the terms of the other members', { ...found, ...adviceOf(found) });
   }
+}
+
+/** An answer counts only if its sender reports the voters that the asker knows. */
+export function isSameVoters(theirs: readonly MemberId[], own: readonly MemberId[]): boolean {
+  return theirs.length === own.length && theirs.every((each) => own.includes(each));
 }
 
 function adviceOf(found: Readonly<Record<'running' | 'silent', readonly string[]>>): LogFields {

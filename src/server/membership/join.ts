@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import { advise } from '../../advice/index.ts';
-import type { MemberRecord } from '../../api/index.ts';
+import type { KnownMembers, MemberRecord } from '../../api/index.ts';
 import {
   type ClerkTls,
   type ClusterMembers,
@@ -17,7 +17,7 @@ import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import { ConfigError, type ServerOptions } from '../settings/options.ts';
 import { dialableUrls, isAnyHost, isLoopback } from '../settings/own-address.ts';
 import { parseUrl } from '../settings/url.ts';
-import { addSelf, isAttempt, isNameTaken } from './add-self.ts';
+import { addSelf, isAttempt, isNameTaken, leaverFor, type Newcomer } from './add-self.ts';
 import { type Membership, ownPeerUrls } from './membership.ts';
 
 /*
@@ -64,32 +64,38 @@ const ADVICE: Partial<Record<ErrorCode, string>> = {
   BAD_PEER: 'name the client URL of a member, not its peer URL',
 };
 
-/** @throws ConfigError, JoinError with one line: why it was not added. */
-export async function joinCluster(options: ServerOptions, log: Log): Promise<Membership> {
+/**
+ * `found`: the members, and this member's record among them, as far as the search knows them.
+ * @throws ConfigError, JoinError with one line: why it was not added.
+ */
+export async function joinCluster(
+  options: ServerOptions,
+  found: { readonly known: KnownMembers | null; readonly self: MemberRecord | null },
+  log: Log,
+): Promise<Membership> {
   const name = options.name ?? SERVER_DEFAULTS.name;
-  const endpoints = options.join ?? [];
+  // The URLs in the flags may be those of members that have left.
+  const others = (found.known?.members ?? []).filter((member) => member !== found.self);
+  const listed = others.flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  const endpoints = [...new Set([...(options.join ?? []), ...listed])];
   const asking = { ...(await credentialsOf(options)), endpoints, timeoutMs: ANSWERS_WITHIN_MS };
   log.info(`joining: asking ${endpoints.join(', ')} for the members of the cluster`);
   try {
     const known = await fetchMembers(asking);
     const peerUrls = await calledAt(options, known, log);
-    const replaces = replacedBy(known, options, peerUrls);
-    const isLearner = options.joinAsLearner;
-    const self = { name, peerUrls, members: known.members, replaces, isLearner };
+    const self = newcomerOf({ name, peerUrls, members: known.members }, options, found.self);
     if (isNameTaken(self)) {
       throw new ConfigError(
         `--join: the cluster has a member '${name}' already: give this one another --name, or ` +
           `${advise('addReplace', { name })} if that one has lost its disk`,
       );
     }
-    const { memberId, role } = await addSelf(self, (change) => changeMembers(asking, change));
-    const others = known.members.filter((member) => member.memberId !== memberId);
-    const members = [...others, { memberId, name, peerUrls, role }];
+    const { memberId, members } = await addSelf(self, (change) => changeMembers(asking, change));
     const { clusterId, firstVoters } = known;
     log.info('joining: added to the cluster; its state comes next', {
       clusterId: clusterId.toString(16),
       memberId: memberId.toString(16),
-      members: others.map((member) => member.name || member.memberId.toString(16)),
+      members: known.members.map((member) => member.name || member.memberId.toString(16)),
     });
     return { clusterId, memberId, token: null, members, firstVoters };
   } catch (cause) {
@@ -122,25 +128,36 @@ async function credentialsOf(
   return { tls: await tlsOf(options), auth: options.joinAuth && new Login(options.joinAuth) };
 }
 
-function replacedBy(
-  { members }: ClusterMembers,
-  { name = SERVER_DEFAULTS.name, replace: wanted }: ServerOptions,
-  peerUrls: readonly string[],
-): MemberRecord | null {
-  if (wanted === undefined) return null;
-  const others = members.filter((member) => !isAttempt(member, name, peerUrls));
-  const found = others.find(
+function newcomerOf(
+  own: Omit<Newcomer, 'replaces'>,
+  { replace: wanted, joinAsLearner: isLearner }: ServerOptions,
+  self: MemberRecord | null,
+): Newcomer {
+  // The record decides for a listed member, because the flags are those of its first join.
+  const replaces = leaverFor(self, own.members);
+  if (replaces !== null || self?.clientUrls.length) return { ...own, replaces };
+  if (wanted === undefined) return { ...own, replaces, isLearner };
+  const others = own.members.filter((member) => !isAttempt(member, own.name, own.peerUrls));
+  const named = others.find(
     (member) => member.name === wanted || member.memberId.toString(16) === wanted.toLowerCase(),
   );
-  if (found !== undefined) return found;
-  // The earlier attempt did the replacement. Only this member's own data is missing.
-  const attempt = members.find((member) => isAttempt(member, name, peerUrls));
-  if (attempt !== undefined && attempt.clientUrls.length === 0) return null;
+  if (named !== undefined) return { ...own, replaces: named, isLearner };
+  // An earlier attempt did the replacement. Only this member's own data is missing.
+  if (self !== null || others.length < own.members.length) return { ...own, replaces };
   const names = others.map((member) => member.name || member.memberId.toString(16)).join(', ');
   throw new ConfigError(
     `--replace: there is no member '${wanted}', only ${names}. If it has left already, ` +
       advise('leaveOutFlag', { flag: '--replace' }),
   );
+}
+
+/** A member that listens on all addresses is reached at its URL in `--initial-cluster`. */
+export function advertisedUrls(options: ServerOptions): readonly string[] {
+  const { name = SERVER_DEFAULTS.name, initialCluster, initialAdvertisePeerUrls } = options;
+  const own = ownPeerUrls(options);
+  const listed = initialCluster?.find((member) => member.name === name)?.peerUrls;
+  if (initialAdvertisePeerUrls !== undefined || listed === undefined) return own;
+  return own.some((url) => isAnyHost(parseUrl('--listen-peer-urls', url).host)) ? listed : own;
 }
 
 /**
@@ -152,7 +169,7 @@ async function calledAt(
   { members }: ClusterMembers,
   log: Log,
 ): Promise<readonly string[]> {
-  const given = ownPeerUrls(options);
+  const given = advertisedUrls(options);
   const option =
     options.initialAdvertisePeerUrls === undefined
       ? '--listen-peer-urls'

@@ -23,6 +23,7 @@ import { CatchUp } from './catch-up.ts';
 import { newMemberId } from './ids.ts';
 import { type Refused, refusalOfChange, type Standing } from './member-checks.ts';
 import { MissingFounders, type MissingFoundersParts } from './missing-founders.ts';
+import { withBothFounders } from './two-founders.ts';
 
 /** Gets the encoded answer; null if nothing happened for lack of a leader. */
 type AttemptDone = (answer: Uint8Array | null) => void;
@@ -319,11 +320,23 @@ export class MemberChanges {
     return this.#change({ type: 'enterJoint', changes, autoLeave: true, context }, done);
   }
 
-  #change(change: ConfChange, done: ProposeDone): ProposeRefusal | null {
+  #change(wanted: ConfChange, done: ProposeDone): ProposeRefusal | null {
+    const known = this.#parts.known();
+    const change = known === null ? wanted : withBothFounders(wanted, known);
     this.#isBusy = true;
-    const problem = this.#parts.change(change, done);
+    const problem = this.#parts.change(change, change === wanted ? done : this.#afterJoint(done));
     if (problem !== null) this.#free();
     return problem;
+  }
+
+  /** Delays the outcome by one entry without effect, which follows the end of the joint phase. */
+  #afterJoint(done: ProposeDone): ProposeDone {
+    const { known, memberId, propose } = this.#parts;
+    return (outcome) => {
+      const member = known()?.members.find((each) => each.memberId === memberId);
+      if (outcome.type !== 'applied' || member === undefined) return done(outcome);
+      propose(encodeMemberCommand({ type: 'put', member }), () => done(outcome));
+    };
   }
 
   /** This member is being removed. It hands over first, so that no outcome is left unknown. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { MemberRecord, MemberRole } from '../../api/index.ts';
-import { mayFound, membershipIn, planIn, type Seeker } from './place.ts';
+import { decide, membershipIn, type Seeker } from './place.ts';
 
 function record(memberId: bigint, role: MemberRole): MemberRecord {
   const name = `m${memberId}`;
@@ -14,6 +14,8 @@ const SOLE: Seeker = {
   founding: { clusterId: 7n, memberId: 1n, token: null, members: [FOUNDER] },
   noted: null,
   mayJoin: false,
+  rule: 'majority',
+  isPatient: true,
 };
 
 test.each(['joining', 'learner'] as const)(
@@ -21,7 +23,7 @@ test.each(['joining', 'learner'] as const)(
   (role) => {
     const known = { clusterId: 7n, members: [FOUNDER, record(2n, role)], firstVoters: [1n] };
     const noted = membershipIn(known, 1n);
-    expect(planIn(known, SOLE, true)).toMatchObject({ type: 'wait', membership: noted });
-    expect(mayFound({ ...SOLE, noted })).toBe(false);
+    expect(decide(SOLE, { known })).toMatchObject({ type: 'wait', membership: noted });
+    expect(decide({ ...SOLE, noted }, { known: null }).type).toBe('wait');
   },
 );

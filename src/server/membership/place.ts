@@ -1,13 +1,11 @@
 import { advise } from '../../advice/index.ts';
 import type { KnownMembers, MemberRecord } from '../../api/index.ts';
 import type { MemberId } from '../../raft/index.ts';
+import type { FoundingRule } from '../settings/options.ts';
 import { isSameUrl } from '../settings/url.ts';
 import type { Membership } from './membership.ts';
 
-/*
- * Decides how a member with an empty directory starts; docs/internals/decisions/0015 has the
- * reasons.
- */
+/* Decides how a member with an empty directory starts (decision 0015). */
 
 /** The smallest cluster in which the others can replace one member's lost data. */
 export const REJOIN_MEMBERS_MIN = 3;
@@ -23,6 +21,23 @@ export interface Seeker {
   readonly noted: Membership | null;
   /** It was given `--join`. */
   readonly mayJoin: boolean;
+  readonly rule: FoundingRule;
+  /** Whether it waits if it finds no cluster and may found none. Otherwise it tries to join. */
+  readonly isPatient: boolean;
+  /** It is a replica, which keeps its id only until the members first change (decision 0022). */
+  readonly isReplica?: true;
+}
+
+/** All that a member has learned since its start. */
+export interface Heard {
+  /** The members of its cluster; null if none of them answers now. Replicas add `isRecorded`. */
+  readonly known: (KnownMembers & { readonly isRecorded?: boolean }) | null;
+  /** A cluster at the URLs of `--join` wants a login. */
+  readonly isLocked?: boolean;
+  /** Its cluster exists, although none of its members may answer now. */
+  readonly isExpected?: boolean;
+  /** The cluster gave it no new id. */
+  readonly isDenied?: boolean;
 }
 
 export type Plan =
@@ -34,8 +49,40 @@ export type Plan =
   | { readonly type: 'return'; readonly membership: Membership }
   /** `membership`: the cluster that this directory belongs to from now on, if that is certain. */
   | { readonly type: 'wait'; readonly line: string; readonly membership: Membership | null }
-  /** The cluster has no place for this member, and it may not ask for one. */
-  | { readonly type: 'unlisted' };
+  /** The cluster has no place for this member, and it may not ask for one at `joinUrl`. */
+  | { readonly type: 'refuse'; readonly joinUrl: string };
+
+const SILENT =
+  'this member belongs to a cluster that does not answer. If that cluster runs, ' +
+  `${advise('addJoin', { url: 'URL' })}. To begin a new one, stop its members and empty ` +
+  'this directory';
+
+/** The next step of a member with an empty directory. */
+export function decide(seeker: Seeker, heard: Heard): Plan {
+  const { noted, mayJoin, isPatient, isReplica } = seeker;
+  const { known, isLocked, isExpected } = heard;
+  if (known !== null && !isReplica) return planIn(known, seeker, heard);
+  if (known === null) {
+    if (mayFound(seeker) && !isExpected && !isLocked) return { type: 'found' };
+  } else if (!known.isRecorded && !isExpected && isOwnCluster(seeker, known.clusterId)) {
+    return { type: 'found' };
+  }
+  const isMember = isExpected || noted !== null;
+  const asks = isReplica || isLocked || (mayJoin && !isMember && !isPatient);
+  if (asks) return { type: 'join', self: null };
+  const where = mayJoin ? ' at the URLs of --join' : '';
+  const line = isMember ? SILENT : `no member answers${where}, and these flags found no cluster`;
+  return { type: 'wait', line, membership: null };
+}
+
+/**
+ * Whether a member that could now take its old id should first ask for a new one. Its cluster had
+ * not answered, or had no leader. A volume that is mounted later would set the old id's log back.
+ */
+export function prefersNewId({ mayJoin, rule }: Seeker, heard: Heard): boolean {
+  const isUntried = heard.known === null || heard.isDenied === true;
+  return mayJoin && rule !== 'majority' && !heard.isLocked && isUntried;
+}
 
 /** The member's own record. During a replacement at one address, that of the successor. */
 export function recordOf(
@@ -56,40 +103,38 @@ export function recordOf(
   );
 }
 
-/** Whether the flags or the directory name this cluster by its id. */
-export function isOwnCluster({ founding, noted }: Seeker, clusterId: bigint): boolean {
+/** Picks this member's cluster. An address in the flags may belong to an unrelated one by now. */
+export function ownList(seeker: Seeker, lists: readonly KnownMembers[]): KnownMembers | null {
+  const isRelated = (known: KnownMembers) =>
+    isOwnCluster(seeker, known.clusterId) ||
+    seeker.founding?.members.some((each) => recordOf({ ...each, founding: null }, known) !== null);
+  return lists.find((known) => recordOf(seeker, known) !== null) ?? lists.find(isRelated) ?? null;
+}
+
+function isOwnCluster({ founding, noted }: Seeker, clusterId: bigint): boolean {
   return clusterId === founding?.clusterId || clusterId === noted?.clusterId;
 }
 
-/** Whether a member of `--initial-cluster` is in this cluster, whatever its id is. */
-export function hasFounder({ founding }: Seeker, known: KnownMembers): boolean {
-  const isListed = (founder: Pick<Seeker, 'name' | 'peerUrls'>): boolean =>
-    recordOf({ ...founder, founding: null }, known) !== null;
-  return founding?.members.some(isListed) ?? false;
-}
-
-/** Whether the directory allows a new cluster: it has never belonged to another one. */
-export function mayFound({ founding, noted }: Seeker): boolean {
-  if (founding === null) return false;
+/** Whether the flags allow a new cluster, and the directory has never belonged to another one. */
+function mayFound({ founding, noted, rule }: Seeker): boolean {
+  if (founding === null || rule === 'never') return false;
   return noted === null || (noted.memberId === founding.memberId && isUnchanged(founding, noted));
 }
 
-/**
- * The plan for a cluster that runs.
- * @param mayReplace false after the cluster has refused to replace this member
- */
-export function planIn(known: KnownMembers, seeker: Seeker, mayReplace: boolean): Plan {
+function planIn(known: KnownMembers, seeker: Seeker, { isDenied }: Heard): Plan {
   const { founding, mayJoin } = seeker;
   const self = recordOf(seeker, known);
   if (!mayJoin && !isOwnCluster(seeker, known.clusterId)) {
     return { type: 'wait', line: otherClusterLine(known, self), membership: null };
   }
-  if (self?.role !== 'voter') return mayJoin ? { type: 'join', self } : { type: 'unlisted' };
+  if (self?.role !== 'voter') {
+    return mayJoin ? { type: 'join', self } : { type: 'refuse', joinUrl: joinUrlIn(known, null) };
+  }
   const isFounder = founding?.memberId === self.memberId && isUnchanged(founding, known);
   const isLarge = votersOf(known).length >= REJOIN_MEMBERS_MIN;
   const hasRun = self.clientUrls.length > 0;
   // A new id is safer than the old one, because the old directory may still turn up.
-  if (mayJoin && mayReplace && isLarge && (hasRun || !isFounder)) return { type: 'join', self };
+  if (mayJoin && !isDenied && isLarge && (hasRun || !isFounder)) return { type: 'join', self };
   if (isFounder) return { type: 'found' };
   const membership = membershipIn(known, self.memberId);
   if (isLarge) return { type: 'return', membership };
@@ -103,7 +148,7 @@ export function membershipIn(known: KnownMembers, memberId: MemberId): Membershi
 }
 
 /** A client URL of another member, for advice. */
-export function joinUrlIn({ members }: KnownMembers, self: MemberId | null): string {
+function joinUrlIn({ members }: KnownMembers, self: MemberId | null): string {
   const others = members.filter(({ memberId }) => memberId !== self);
   return others.flatMap(({ clientUrls }) => clientUrls.slice(0, 1)).join(',') || 'URL';
 }

@@ -1,4 +1,3 @@
-import { advise } from '../../advice/index.ts';
 import type { KnownMembers, MemberRecord } from '../../api/index.ts';
 import { type Clock, type Log, sleep, type Timer } from '../../io/index.ts';
 import { CALLED_WITHIN_MS, type Caller } from '../../transport/index.ts';
@@ -6,23 +5,13 @@ import { ConfigError } from '../settings/options.ts';
 import { OtherVotersError } from './ask-terms.ts';
 import { type JoinAnswer, JoinError } from './join.ts';
 import type { Membership } from './membership.ts';
-import {
-  hasFounder,
-  isOwnCluster,
-  joinUrlIn,
-  mayFound,
-  type Plan,
-  planIn,
-  REJOIN_MEMBERS_MIN,
-  recordOf,
-  type Seeker,
-} from './place.ts';
+import { decide, type Heard, ownList, type Plan, prefersNewId, type Seeker } from './place.ts';
 import { MemberRemovedError } from './removed.ts';
 
 /*
  * A member with an empty directory looks for its cluster before it founds one.
  *
- *   look ──► plan ──► found | join | return ──► open
+ *   look ─► decide ─► found | join | return ──► open
  *     ▲       │ wait                             │ the cluster has changed meanwhile
  *     └───────┴──────────────────────────────────┘
  */
@@ -33,14 +22,17 @@ const LOOK_EVERY_MS = 1_000;
 const REPORT_EVERY_MS = 30_000;
 /** Attempts to join that a leader change may end. */
 const JOINS_MAX = 10;
+/** Requests for a new id that must fail beside a running majority, before the old id is taken. */
+const RENEWALS_MAX = 3;
 /** Callers that are remembered. A cluster has fewer members. */
 const CALLERS_MAX = 16;
 
-/** How a member is opened. The signal and the handler apply while it asks for terms. */
+/** How a member is opened. The signal and the handlers apply while it asks for terms. */
 export interface Opening {
   readonly membership: Membership;
   readonly signal: AbortSignal;
   readonly onCaller: (caller: Caller, isRefused: boolean) => void;
+  readonly beforeReturn: () => void;
 }
 
 export interface SeekParts<T> {
@@ -48,20 +40,19 @@ export interface SeekParts<T> {
   readonly clock: Clock;
   readonly log: Log;
   readonly signal: AbortSignal | undefined;
-  /** Whether it waits if it finds no cluster and may found none. Otherwise its join fails. */
-  readonly isPatient: boolean;
+  readonly lookEveryMs?: number;
   /** Asks the `--join` URLs for the members. */
   readonly askJoin: () => Promise<JoinAnswer>;
-  /** Asks a peer port for the members; null if it does not tell. */
-  readonly askPeer: (peerUrl: string) => Promise<KnownMembers | null>;
+  /** Asks a peer port for the members; null if it does not tell. Absent if `askJoin` does that. */
+  readonly askPeer?: (peerUrl: string) => Promise<KnownMembers | null>;
   /** Asks a caller for the members; null if it does not tell. */
   readonly askCaller: (caller: Caller) => Promise<KnownMembers | null>;
   /** Listens at the peer port until the result is called. Null if no cluster can know that port. */
   readonly overhear: ((onCaller: (caller: Caller) => void) => Promise<() => Promise<void>>) | null;
-  /** Gets this member added. @throws JoinError, ConfigError */
-  readonly join: (known: KnownMembers | null, self: MemberRecord | null) => Promise<Membership>;
+  /** Gets this member added; null: not yet. @throws JoinError, ConfigError */
+  join(known: KnownMembers | null, self: MemberRecord | null): Promise<Membership | null>;
   /** Notes the cluster in the directory, so that a later start founds no other. */
-  readonly note: (membership: Membership) => Promise<void>;
+  readonly note?: (membership: Membership) => Promise<void>;
   readonly open: (opening: Opening) => Promise<T>;
 }
 
@@ -80,11 +71,9 @@ class Search<T> {
   readonly #parts: SeekParts<T>;
   readonly #callers = new Map<string, Caller>();
   #seeker: Seeker;
-  /** A cluster with this member's ids exists, although none of its members may answer now. */
-  #isExpected = false;
-  #isLocked = false;
-  #mayReplace = true;
+  #heard: Heard = { known: null };
   #joins = 0;
+  #renewals = 0;
   #reported: { readonly line: string; readonly atMs: number } | null = null;
 
   constructor(parts: SeekParts<T>) {
@@ -94,24 +83,26 @@ class Search<T> {
 
   async run(): Promise<T> {
     for (let round = 0; ; round++) {
-      if (round > 1) await this.#pause(LOOK_EVERY_MS);
-      const known = await this.#find(round === 0);
-      const plan = known === null ? this.#planAlone() : this.#planIn(known);
-      const membership = await this.#prepare(plan, known);
+      if (round > 1) await this.#pause(this.#parts.lookEveryMs ?? LOOK_EVERY_MS);
+      this.#learn({ known: await this.#find(round === 0) });
+      const plan = decide(this.#seeker, this.#heard);
+      const membership = await this.#prepare(plan);
       const opened = membership === null ? null : await this.#open(membership, plan);
       if (opened !== null) return opened.result;
     }
   }
 
+  #learn(news: Partial<Heard>): void {
+    this.#heard = { ...this.#heard, ...news };
+  }
+
   async #find(isFirst: boolean): Promise<KnownMembers | null> {
-    const { founding } = this.#seeker;
-    // Such a founder hears its callers while it asks for terms.
-    const asks =
-      isFirst && mayFound(this.#seeker) && (founding?.members.length ?? 0) >= REJOIN_MEMBERS_MIN;
     const known = await this.#look();
     const { overhear } = this.#parts;
-    // A cluster that wants a login is not founded, so only its callers can tell who it lists.
-    if (known !== null || (asks && !this.#isLocked) || overhear === null) return known;
+    // One of three or more founders hears its callers while it asks for terms.
+    const founds = isFirst && decide(this.#seeker, this.#heard).type === 'found';
+    const asks = founds && (this.#seeker.founding?.members.length ?? 0) > 2;
+    if (known !== null || asks || overhear === null) return known;
     const stop = await overhear((caller) => this.#hear(caller));
     try {
       await this.#pause(CALLED_WITHIN_MS);
@@ -126,12 +117,13 @@ class Search<T> {
     const { founding } = this.#seeker;
     if (this.#callers.size < CALLERS_MAX) this.#callers.set(`${clusterId} ${from}`, caller);
     const isFounder = founding?.members.some(({ memberId }) => memberId === from) === true;
-    if (clusterId === founding?.clusterId && !isFounder) this.#isExpected = true;
+    const isOwn = founding === null || clusterId === founding.clusterId;
+    if (isOwn && !isFounder) this.#learn({ isExpected: true });
   }
 
   /** The members of this member's cluster; null if none of them answers. */
   async #look(): Promise<KnownMembers | null> {
-    const { askJoin, askPeer, askCaller, signal } = this.#parts;
+    const { askJoin, askPeer = async () => null, askCaller, signal } = this.#parts;
     const seeker = this.#seeker;
     const peerUrls = [seeker.noted, seeker.founding].flatMap((listed) =>
       (listed?.members ?? []).flatMap((each) => (each.name === seeker.name ? [] : each.peerUrls)),
@@ -141,46 +133,20 @@ class Search<T> {
       ...[...new Set(peerUrls)].map(askPeer),
     ];
     const joined = seeker.mayJoin ? await askJoin() : null;
-    this.#isLocked = joined === 'locked';
+    this.#learn({ isLocked: joined === 'locked' });
     if (joined !== null && joined !== 'locked') return joined;
     const lists = (await Promise.all(asked)).filter((known) => known !== null);
     signal?.throwIfAborted();
-    // An address in the flags may belong to an unrelated cluster by now.
-    return (
-      lists.find((known) => recordOf(seeker, known) !== null) ??
-      lists.find((known) => isOwnCluster(seeker, known.clusterId) || hasFounder(seeker, known)) ??
-      null
-    );
-  }
-
-  #planIn(known: KnownMembers): Plan {
-    return planIn(known, this.#seeker, this.#mayReplace);
-  }
-
-  /** The plan if no cluster was found. */
-  #planAlone(): Plan {
-    const { founding, noted, mayJoin } = this.#seeker;
-    if (this.#isLocked) return { type: 'join', self: null };
-    if (mayFound(this.#seeker) && !this.#isExpected) return { type: 'found' };
-    const isCalled = founding === null && this.#callers.size > 0;
-    const isMember = this.#isExpected || isCalled || noted !== null;
-    if (mayJoin && !isMember && !this.#parts.isPatient) return { type: 'join', self: null };
-    const line = isMember
-      ? 'this member belongs to a cluster that does not answer. If that cluster runs, ' +
-        `${advise('addJoin', { url: 'URL' })}. To begin a new one, stop its members and empty ` +
-        'this directory'
-      : 'no member answers at the URLs of --join, and these flags found no cluster';
-    return { type: 'wait', line, membership: null };
+    return ownList(seeker, lists);
   }
 
   /** The membership to open the member with; null: look again. */
-  async #prepare(plan: Plan, known: KnownMembers | null): Promise<Membership | null> {
-    const { name, founding } = this.#seeker;
+  async #prepare(plan: Plan): Promise<Membership | null> {
     switch (plan.type) {
       case 'found':
-        return founding;
-      case 'unlisted':
-        throw MemberRemovedError.ofEmpty(name, known === null ? 'URL' : joinUrlIn(known, null));
+        return this.#seeker.founding;
+      case 'refuse':
+        throw MemberRemovedError.ofEmpty(this.#seeker.name, plan.joinUrl);
       case 'wait':
         this.#report(plan.line);
         if (plan.membership !== null) await this.#note(plan.membership);
@@ -190,15 +156,17 @@ class Search<T> {
         this.#report('this directory is empty, and a cluster lists this member');
         return await this.#note(plan.membership);
       case 'join':
-        return await this.#join(known, plan.self);
+        return await this.#join(this.#heard.known, plan.self);
     }
   }
 
   async #join(known: KnownMembers | null, self: MemberRecord | null): Promise<Membership | null> {
     const { join, log } = this.#parts;
     if (known !== null && self !== null) await this.#refuseTwin({ ...known, ...self });
+    if (known !== null) this.#learn({ isExpected: true });
     try {
-      return await this.#note(await join(known, self));
+      const joined = await join(known, self);
+      return joined && (await this.#note(joined));
     } catch (error) {
       if (!(error instanceof JoinError)) throw error;
       if (self?.role !== 'voter') {
@@ -206,14 +174,13 @@ class Search<T> {
         const mayPass = error.isPassing || this.#joins > 0;
         if (known === null || !mayPass || ++this.#joins >= JOINS_MAX) throw error;
         log.warn('joining: trying again', { reason: error.message });
-        this.#isExpected = true;
         return null;
       }
       // The old id needs neither a login nor a leader.
       log.info('joining: no new id was given, so this member keeps its old one', {
         reason: error.message,
       });
-      this.#mayReplace = false;
+      this.#learn({ isDenied: true });
       return null;
     }
   }
@@ -222,7 +189,7 @@ class Search<T> {
   async #refuseTwin(own: Pick<Membership, 'clusterId' | 'memberId' | 'members'>): Promise<void> {
     const self = own.members.find(({ memberId }) => memberId === own.memberId);
     for (const url of self?.peerUrls ?? []) {
-      if ((await this.#parts.askPeer(url))?.clusterId !== own.clusterId) continue;
+      if ((await this.#parts.askPeer?.(url))?.clusterId !== own.clusterId) continue;
       throw new ConfigError(
         `--name: member '${this.#seeker.name}' runs already, at ${url}: give this one another ` +
           '--name and peer URL',
@@ -231,7 +198,7 @@ class Search<T> {
   }
 
   async #note(membership: Membership): Promise<Membership> {
-    await this.#parts.note(membership);
+    await this.#parts.note?.(membership);
     this.#seeker = { ...this.#seeker, noted: membership };
     return membership;
   }
@@ -249,12 +216,17 @@ class Search<T> {
           this.#hear(caller);
           if (isRefused) watch.look();
         },
+        beforeReturn: () => {
+          if (!prefersNewId(this.#seeker, this.#heard) || ++this.#renewals > RENEWALS_MAX) return;
+          this.#learn({ isDenied: false });
+          throw new OutdatedPlan();
+        },
       });
       return { result };
     } catch (error) {
       if (error instanceof OutdatedPlan) return null;
       if (!(error instanceof OtherVotersError || error instanceof MemberRemovedError)) throw error;
-      this.#isExpected = true;
+      this.#learn({ isExpected: true });
       return null;
     } finally {
       watch.stop();
@@ -263,13 +235,13 @@ class Search<T> {
 
   /** Keeps looking while the member asks for terms, and aborts if another plan is better. */
   #watch(plan: Plan, outdated: AbortController): { look(): void; stop(): void } {
-    const { clock } = this.#parts;
+    const { clock, lookEveryMs = LOOK_EVERY_MS } = this.#parts;
     let isLooking = false;
     let timer: Timer | null = null;
     const judge = (known: KnownMembers | null): void => {
       isLooking = false;
-      if (known === null || keyOf(this.#planIn(known)) === keyOf(plan)) return;
-      outdated.abort(new OutdatedPlan());
+      const next = known === null ? plan : decide(this.#seeker, { ...this.#heard, known });
+      if (keyOf(next) !== keyOf(plan)) outdated.abort(new OutdatedPlan());
     };
     const look = (): void => {
       // A member that was just added asks for no terms.
@@ -278,7 +250,7 @@ class Search<T> {
       this.#look().then(judge, (error: unknown) => outdated.abort(error));
     };
     const again = (): void => {
-      timer = clock.setTimer(LOOK_EVERY_MS, () => {
+      timer = clock.setTimer(lookEveryMs, () => {
         look();
         again();
       });
@@ -308,8 +280,5 @@ class Search<T> {
 function keyOf(plan: Plan): string {
   if (plan.type !== 'return') return plan.type;
   const { memberId, members } = plan.membership;
-  return String([
-    memberId,
-    ...members.flatMap((each) => (each.role === 'voter' ? each.memberId : [])),
-  ]);
+  return `${memberId} ${members.flatMap((each) => (each.role === 'voter' ? each.memberId : []))}`;
 }

@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import type { Answer } from '../membership/ask-terms.ts';
+import { FOUNDING_RULES } from '../settings/options.ts';
 import { floorOf, hasHistory, isNewCluster } from './floor.ts';
 
 const NEW: Answer = { type: 'asks', isNew: true, hearsUs: true };
@@ -25,7 +26,10 @@ describe('a cluster is new (of three members, this one included)', () => {
     [false, true, 'one has run for longer: the silent one may have led without it', [runs(0)]],
     [false, true, 'nobody answers', []],
   ])('%s (late: %s): %s', (expected, isLate, _, answers) => {
-    expect(isNewCluster(answersOf(...answers), { membersMax: 3, isLate })).toBe(expected);
+    const verdicts = FOUNDING_RULES.map((rule) =>
+      isNewCluster(answersOf(...answers), { membersMax: 3, rule, isLate }),
+    );
+    expect(verdicts).toEqual([expected, answers.length === 2, false]);
   });
 });
 

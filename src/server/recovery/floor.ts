@@ -1,4 +1,5 @@
 import type { Answers } from '../membership/ask-terms.ts';
+import type { FoundingRule } from '../settings/options.ts';
 
 /* Interprets the answers to `askTerms`. The proof is in docs/internals/decisions/0007. */
 
@@ -9,17 +10,23 @@ export function hasHistory(answers: Answers): boolean {
   );
 }
 
+/** A founder that asks with an empty directory. */
+interface Founder {
+  readonly membersMax: number;
+  readonly rule: FoundingRule;
+  /** The others have had time to object. */
+  readonly isLate: boolean;
+}
+
 /**
- * Whether the cluster is new: no answering member knows of a term. That is certain if all have
- * answered. After the others had time to object, a majority that starts together with empty
- * directories is enough. A member that was already running does not count, because it may have been
- * cut off from an election.
+ * Whether a cluster may begin, given that no answering member knows of a term. The rule `majority`
+ * guesses that silent founders have no data, if a majority starts together. A member that was
+ * already running does not count for that, because it may have been cut off from an election.
  */
-export function isNewCluster(
-  answers: Answers,
-  { membersMax, isLate }: { membersMax: number; isLate: boolean },
-): boolean {
+export function isNewCluster(answers: Answers, { membersMax, rule, isLate }: Founder): boolean {
+  if (rule === 'never') return false;
   if (answers.size + 1 === membersMax) return true;
+  if (rule === 'all') return false;
   const together = [...answers.values()].filter((answer) =>
     answer.type === 'runs' ? answer.wasNew : answer.isNew && answer.hearsUs,
   );
@@ -60,14 +67,9 @@ export interface EmptyStart {
 }
 
 /** The verdict for an empty directory, which may have lost a vote. Null while too few answer. */
-export function emptyStartOf(
-  answers: Answers,
-  { membersMax, isLate }: { membersMax: number; isLate: boolean },
-): EmptyStart | null {
-  if (!hasHistory(answers)) {
-    return isNewCluster(answers, { membersMax, isLate }) ? { floorTerm: null } : null;
-  }
-  const floorTerm = floorOf(answers, { membersMax, needsAll: true });
+export function emptyStartOf(answers: Answers, founder: Founder): EmptyStart | null {
+  if (!hasHistory(answers)) return isNewCluster(answers, founder) ? { floorTerm: null } : null;
+  const floorTerm = floorOf(answers, { membersMax: founder.membersMax, needsAll: true });
   return floorTerm === null ? null : { floorTerm };
 }
 

@@ -19,8 +19,10 @@ const FLAG = '--force-new-cluster';
 const LEAVE_OUT = advise('leaveOutFlag', { flag: FLAG });
 
 export interface ForceParts {
-  readonly config: ServerConfig;
-  readonly io: Io;
+  readonly config: Pick<ServerConfig, 'dataDir' | 'memberId' | 'name' | 'timing' | 'voters'>;
+  readonly io: Pick<Io, 'clock' | 'disk' | 'log'>;
+  /** Default: with the system's clock and LMDB. */
+  readonly openSurvivor?: typeof openOwnSurvivor;
   readonly openLink: OpenAskLink;
   /** Ends the wait for other members. */
   readonly signal: AbortSignal | undefined;
@@ -51,7 +53,7 @@ export async function forceNewCluster(parts: ForceParts): Promise<boolean> {
 
 async function force(parts: ForceParts, dataDir: string): Promise<boolean> {
   const { disk, log } = parts.io;
-  const opened = await openOwnSurvivor({ dataDir, disk, log });
+  const opened = await (parts.openSurvivor ?? openOwnSurvivor)({ dataDir, disk, log });
   try {
     const { others, revision, keys, lastTerm, lastIndex, written, doubts } = opened.survivor;
     if (others.length === 0) {

@@ -1,9 +1,8 @@
-import { randomBytes } from 'node:crypto';
 import { readdir, stat } from 'node:fs/promises';
 import { encodeMemberCommand, type MemberRecord } from '../../api/index.ts';
-import { type Disk, type Log, realPath, systemClock } from '../../io/index.ts';
+import { type Disk, type Log, realPath, systemClock, systemRandom } from '../../io/index.ts';
 import { encodeClusterCommand, LEVEL_MAX, provisionalLifeRows } from '../../kv/index.ts';
-import { settled } from '../../lib/index.ts';
+import { hex, settled } from '../../lib/index.ts';
 import { type ConfState, confAfter, type MemberId, membersOf } from '../../raft/index.ts';
 import { decodeBatch } from '../../replica/index.ts';
 import { lmdbEngines } from '../../store/index.ts';
@@ -12,8 +11,9 @@ import { openWal, type Wal } from '../../wal/index.ts';
 import { TIMELINE_FILE, TIMES_FILE } from '../base/file-names.ts';
 import { returnToOwner } from '../config/data-owner.ts';
 import { lineageOf } from '../member/founding.ts';
+import type { MemberOptions } from '../member/member-options.ts';
 import { keepMembership, readMembership } from '../membership/members-file.ts';
-import type { Membership } from '../membership/membership.ts';
+import type { Membership, StoredMembership } from '../membership/membership.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import { ConfigError } from '../settings/options.ts';
 import { MemberState } from '../state/state.ts';
@@ -94,23 +94,38 @@ export async function openOwnSurvivor(options: SurvivorOptions): Promise<OpenedS
     await refuseForeignData({ disk, log }, dataDir);
     throw new ConfigError(`--data-dir: '${dataDir}' holds no data of a member`);
   }
+  const io = { disk, log, clock: systemClock, random: systemRandom };
+  const written = await lastWrite(dataDir);
+  return await openStoredSurvivor({ dataDir, stored, written, io, engines: lmdbEngines() });
+}
+
+interface StoredSurvivor extends Pick<MemberOptions, 'io' | 'engines' | 'walLimits'> {
+  readonly dataDir: string;
+  readonly stored: StoredMembership;
+  readonly written: Date;
+}
+
+/** Like `openOwnSurvivor`, on the given I/O alone. */
+export async function openStoredSurvivor(options: StoredSurvivor): Promise<OpenedSurvivor> {
+  const { dataDir, stored, written, engines, walLimits: limits = {} } = options;
+  const { disk, log, clock, random } = options.io;
   const { clusterId, memberId } = stored;
   const place = { disk, log, directory: dataDir };
-  const written = await lastWrite(dataDir);
-  const state = await MemberState.open({ ...place, engines: lmdbEngines(), clusterId });
+  const state = await MemberState.open({ ...place, engines, clusterId });
   try {
     const { index, term } = state.durable;
     let onFailure = (_error: Error): void => {};
     const wal = await openWal({
       ...place,
-      clock: systemClock,
+      clock,
+      limits,
       identity: { clusterId, memberId },
       confState: ALONE(memberId),
       base: index === 0 ? null : { index, term },
       onFailure: (error) => onFailure(error),
     });
     const { noted } = stored;
-    const parts = { dataDir, disk, state, wal, memberId, clusterId, noted, written };
+    const parts = { dataDir, disk, random, state, wal, memberId, clusterId, noted, written };
     const close = async (): Promise<void> => {
       await wal.close();
       await state.close();
@@ -149,6 +164,7 @@ async function lastWrite(dataDir: string): Promise<Date> {
 interface Parts {
   readonly dataDir: string;
   readonly disk: Disk;
+  readonly random: MemberOptions['io']['random'];
   readonly state: MemberState;
   readonly wal: Wal;
   readonly memberId: MemberId;
@@ -254,7 +270,7 @@ async function begin(parts: Parts, { index, nextTerm: term, conf }: Replayed): P
   const base = { index: index + 2, term };
   state.apply({ ...base, timeMs, commands: [], confState: ALONE(memberId), context });
   const { store } = state;
-  const life = randomBytes(16).toString('hex');
+  const life = hex(parts.random.bytes(16));
   const rows = provisionalLifeRows((table, key) => store.get(table, key), life, {
     keepsMembers: true,
   });

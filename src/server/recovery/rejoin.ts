@@ -37,6 +37,8 @@ export interface OpenMemberOptions extends MemberOptions {
   readonly truncateDamagedLog?: boolean | undefined;
   /** Ends the wait for other members. */
   readonly signal?: AbortSignal | undefined;
+  /** Called before an empty member takes its old id again. It throws to prevent that. */
+  readonly beforeReturn?: (() => void) | undefined;
 }
 
 /**
@@ -49,6 +51,7 @@ export async function openMember(
   options: OpenMemberOptions,
   onFailure: (error: Error) => void,
 ): Promise<Member> {
+  await refuseLoneRestore(options);
   await beginLog(options);
   try {
     return await Member.open(options, onFailure);
@@ -57,6 +60,19 @@ export async function openMember(
     await heal(options, error);
   }
   return await Member.open(options, onFailure);
+}
+
+/** Each member that was restored without the list of members would serve as its own cluster. */
+async function refuseLoneRestore(options: OpenMemberOptions): Promise<void> {
+  const { name, isRecorded, founding } = options.config;
+  const listed = founding?.founders ?? [];
+  if (isRecorded === true || membersMaxOf(options) > 1 || listed.length < 2) return;
+  if ((await keptState(options))?.cluster.life?.isProvisional !== true) return;
+  throw new ConfigError(
+    `--initial-cluster: lists ${listed.join(', ')}, but '${directoryOf(options)}' was restored ` +
+      `for ${name} alone: move it away, and restore again with this --initial-cluster or with ` +
+      `--config-file. For a cluster of one, list only ${name}`,
+  );
 }
 
 type Damage = WalError | StoreError;
@@ -85,6 +101,7 @@ async function beginLog(options: OpenMemberOptions): Promise<void> {
   }
   const floorTerm = await (config.isRecorded === true ? floorOfListed : floorOfFounder)(options);
   if (floorTerm === null) return;
+  options.beforeReturn?.();
   await replaceLog(options, freshLog(options, { floorTerm, state: null }));
   io.log.warn('coming back with an empty directory; no vote until caught up in a later term', {
     floorTerm,
@@ -115,16 +132,29 @@ async function floorOfFounder(options: OpenMemberOptions): Promise<number | null
   const { config } = options;
   const membersMax = membersMaxOf(options);
   const isAdded = !config.confState.voters.includes(config.memberId);
+  // One of two founders relies on its peer instead: see two-founders.ts.
   if (isAdded || membersMax < REJOIN_MEMBERS_MIN) return null;
   // Members that were added later are not in the flags, and need this time to call.
   const graceMs = Math.max(CALLED_WITHIN_MS, config.timing.electionTimeoutMs / 2);
+  const rule = config.founding?.rule ?? 'majority';
   let isReported = false;
+  let isWaitReported = rule !== 'all';
   const { floorTerm } = await ask(options, { isNew: true, state: null }, (answers, elapsedMs) => {
     if (!isReported && hasHistory(answers)) {
       isReported = true;
       reportHistory(options, answers);
     }
-    return emptyStartOf(answers, { membersMax, isLate: elapsedMs >= graceMs });
+    const isLate = elapsedMs >= graceMs;
+    const verdict = emptyStartOf(answers, { membersMax, rule, isLate });
+    if (verdict === null && isLate && !isReported && !isWaitReported) {
+      isWaitReported = true;
+      options.io.log.info(
+        `waiting: this directory is empty, and --founding all needs all ${membersMax} founders. ` +
+          'Start the others. If this member had data, stop it and check its volume',
+        { directory: config.dataDir },
+      );
+    }
+    return verdict;
   });
   return floorTerm;
 }

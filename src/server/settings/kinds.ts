@@ -2,6 +2,7 @@ import { parseAuthToken } from './auth-token.ts';
 import type { Bounds } from './bounds.ts';
 import { parseGates } from './feature-gates.ts';
 import type { InitialMember, ServerOptions } from './options.ts';
+import { FOUNDING_RULES } from './options.ts';
 import * as parse from './parse.ts';
 
 /** How values of one kind are written. */
@@ -95,6 +96,7 @@ export const gates = kind('GATE=BOOL,...', parseGates);
 export const logLevel = kind('LEVEL', parse.logLevel);
 export const logFormat = kind('FORMAT', parse.logFormat);
 export const clusterState = kind('STATE', parse.oneOf('new', 'existing'));
+export const foundingRule = kind('RULE', parse.oneOf(...FOUNDING_RULES));
 export const compactionMode = kind('MODE', parse.oneOf('periodic', 'revision'));
 export const auditLevel = kind('LEVEL', parse.oneOf('admin', 'write', 'all'));
 export const tlsVersion = kind('VERSION', parse.oneOf('TLS1.2', 'TLS1.3'));

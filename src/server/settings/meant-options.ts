@@ -1,7 +1,7 @@
 import { adaptedLog, screenOptions } from '../../io/index.ts';
 import { OPTION_ROWS } from './derived.ts';
 import type { Section, Setting } from './kinds.ts';
-import { ConfigError, type InitialMember, type ServerOptions } from './options.ts';
+import { ConfigError, FOUNDING_RULES, type InitialMember, type ServerOptions } from './options.ts';
 import { OPTIONS_WITHOUT_ROW } from './table.ts';
 
 const MEANINGS = new Map([
@@ -12,7 +12,7 @@ const MEANINGS = new Map([
 
 /** Without these, a member would form a cluster of its own, store elsewhere, or be unprotected. */
 const RISKY_IN_SERVER = new RegExp(
-  '^(members|peers|nodes|cluster|initial cluster|join|auth|data ?dir\\w*)$|' +
+  '^(members|peers|nodes|cluster|initial cluster|join|founding|auth|data ?dir\\w*)$|' +
     '\\b(tls|ssl|cert|quota|root|whitelist)\\b',
 );
 const RISKY_IN_TLS = /\b(ca|crl|allowed|request cert|reject|ciphers?|version)\b/;
@@ -33,6 +33,9 @@ export function meantOptions(given: ServerOptions): ServerOptions {
   const { dataDir, initialCluster, log } = options;
   if (dataDir != null && typeof dataDir !== 'string' && dataDir.memory !== true) {
     throw wrongShape('startServer: dataDir', 'a path as a string, or { memory: true }');
+  }
+  if (options.founding != null && !FOUNDING_RULES.includes(options.founding)) {
+    throw wrongShape('startServer: founding', "'all', 'majority' or 'never'");
   }
   const isMember = (member: InitialMember): boolean => Array.isArray(member?.peerUrls);
   if (

@@ -121,6 +121,8 @@ export interface ServerOptions {
   readonly initialCluster?: readonly InitialMember[];
   /** Whether the cluster is being formed now [--initial-cluster-state, "new"]. */
   readonly initialClusterState?: 'new' | 'existing';
+  /** How many founders must be empty to begin a cluster [--founding, "majority"]. */
+  readonly founding?: FoundingRule;
   /**
    * Client URLs of a cluster to join if this member's directory is empty. A member that has lost
    * its disk takes its old place. With `initialCluster`, a member that finds no cluster there
@@ -256,3 +258,8 @@ export class ConfigError extends Error {
   }
 }
 recognizeCopies(ConfigError, 'ConfigError');
+
+export const FOUNDING_RULES = ['majority', 'all', 'never'] as const;
+
+/** The founders that must report an empty directory before a cluster begins. */
+export type FoundingRule = (typeof FOUNDING_RULES)[number];

@@ -77,6 +77,10 @@ export const SETTINGS = {
     help: 'new, or existing: then an empty data directory is an error',
     default: 'new',
   }),
+  founding: kind.foundingRule('founding', {
+    help: 'how many first members must be empty to begin a cluster: all, majority, or never',
+    default: 'majority',
+  }),
   'initial-cluster-token': kind.text('initialClusterToken', {
     argument: 'TOKEN',
     help: 'tells clusters with equal members apart',

@@ -3,6 +3,8 @@ import type { Bug } from './bug.ts';
 
 const SEEK = 'server/membership/seek.js';
 const PLACE = 'server/membership/place.js';
+const RECOVER = 'server/recovery/recover.js';
+const FORCE = 'server/recovery/force-new-cluster.js';
 const OLDER_LIFE = 'server/member/older-life.js';
 
 /** A run that is over at once, so that the time goes into the scenario after it. */
@@ -70,6 +72,11 @@ export const FOUNDER_BUGS: readonly Bug[] = [
     run: after('othersDown'),
   },
   {
+    name: 'a majority of empty founders is enough in spite of --founding all',
+    patches: [{ file: 'server/recovery/floor.js', find: "if (rule === 'all')", put: 'if (false)' }],
+    run: after('othersDown'),
+  },
+  {
     name: 'a second life is not suspended',
     patches: [{ file: OLDER_LIFE, find: 'return this.#claim !== null;', put: 'return false;' }],
     run: after('othersDown'),
@@ -100,5 +107,31 @@ export const FOUNDER_BUGS: readonly Bug[] = [
       },
     ],
     run: { ...BRIEF, replacement: 'restored' },
+  },
+  {
+    name: 'recovery drops the entries that the survivor does not know to be committed',
+    patches: [
+      {
+        file: RECOVER,
+        find: 'commands: batch?.commands ?? []',
+        put: 'commands: index > hardState.commitIndex ? [] : batch?.commands ?? []',
+      },
+    ],
+    run: { ...BRIEF, recovery: 'recover' },
+  },
+  {
+    name: 'recovery keeps the old life',
+    patches: [{ file: RECOVER, find: 'store.put(table, key, value);', put: ';' }],
+    run: { ...BRIEF, recovery: 'recover' },
+  },
+  {
+    name: 'recovery by flag ignores a running majority',
+    patches: [{ file: FORCE, find: 'await majorityAnswers(parts, opened)', put: 'false' }],
+    run: { ...BRIEF, recovery: 'forceNewCluster' },
+  },
+  {
+    name: 'recovery by flag acts at every start',
+    patches: [{ file: FORCE, find: 'await recordFlag(disk, dataDir);', put: '' }],
+    run: { ...BRIEF, recovery: 'forceNewCluster' },
   },
 ];

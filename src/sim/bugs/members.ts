@@ -105,6 +105,6 @@ export const MEMBER_BUGS: readonly Bug[] = [
         put: 'if (true)',
       },
     ],
-    run: { members: 3, faults: ['changeMembers', 'wipeDisk'] },
+    run: { members: 1, safetyMs: 1_000, faults: [], founderLoss: 'staleCaller' },
   },
 ];

@@ -2,8 +2,10 @@ import type { KnownMembers, MemberRecord, MemberRequest } from '../../api/index.
 import type { Io } from '../../io/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import {
+  addSelf,
   JoinError,
   keepMembership,
+  leaverFor,
   type Member,
   MemberRemovedError,
   type Membership,
@@ -78,11 +80,10 @@ class Seeking {
     const noted = await readNote(io.disk, dataDir);
     this.#isAware = noted !== null;
     return await seek({
-      seeker: { ...flags, name: host.name, peerUrls: host.place.urls, noted },
+      seeker: { ...flags, name: host.name, peerUrls: host.place.urls, noted, isPatient: true },
       clock: io.clock,
       log: io.log,
       signal: undefined,
-      isPatient: true,
       askJoin: async () => {
         const known = await this.#askJoin();
         return known === null || flags.hasLogin ? known : 'locked';
@@ -147,21 +148,18 @@ class Seeking {
     return member;
   }
 
-  /** The requests of `joinCluster`. A machine that the cluster does not list is not added. */
+  /** A machine that the cluster does not list is not added. */
   async #join(known: KnownMembers | null, self: MemberRecord | null): Promise<Membership> {
     const { host, flags } = this.#start;
     if (known === null || self === null || !flags.hasLogin) throw new JoinError('not allowed');
-    const isVoter = self.role === 'voter';
-    if (!isVoter) await this.#change(known, { type: 'remove', memberId: self.memberId });
-    const members = known.members.filter((member) => isVoter || member !== self);
-    const leaves = isVoter ? self : members.find(({ memberId }) => memberId === self.replaces);
-    const own = { name: host.name, peerUrls: host.place.urls.slice(-1) };
-    const isLearner = self.role === 'learner';
-    const replaces = leaves?.memberId ?? null;
-    const memberId = await this.#change(known, { type: 'add', ...own, isLearner, replaces });
-    this.#newId = memberId;
-    const record = { ...own, memberId, role: isLearner ? 'learner' : 'joining' } as const;
-    return { ...known, memberId, token: null, members: [...members, record] };
+    const peerUrls = host.place.urls.slice(-1);
+    // A machine that moves has two addresses here, and its earlier attempt may have the old one.
+    const isAttempt = (each: MemberRecord): boolean => each === self && each.role !== 'voter';
+    const members = known.members.map((each) => (isAttempt(each) ? { ...each, peerUrls } : each));
+    const newcomer = { name: host.name, peerUrls, members, replaces: leaverFor(self, members) };
+    const added = await addSelf(newcomer, (request) => this.#change(known, request));
+    this.#newId = added.memberId;
+    return { ...known, ...added, token: null };
   }
 
   /** Sends the request to a member that this machine can reach. @throws JoinError */

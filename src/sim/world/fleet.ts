@@ -3,10 +3,12 @@ import { assert } from '../../lib/index.ts';
 import type { Entry, MemberId } from '../../raft/index.ts';
 import type { Membership } from '../../server/internal.ts';
 import { membersIn } from '../oracles/configuration.ts';
+import type { Recovery } from '../plan.ts';
 import type { ClientDoor } from './client-network.ts';
 import type { Flags, Machine, MemberParts } from './member-parts.ts';
 import { type Known, MembersNote, peerUrlOf } from './members-note.ts';
 import { PeerPlace } from './peer-place.ts';
+import { type RecoveryEnd, runRecovery } from './recovery.ts';
 import { SimMember } from './sim-member.ts';
 
 /** A newly added member and its machine's settings. */
@@ -24,7 +26,7 @@ export class Fleet {
   readonly members: SimMember[] = [];
   /** Removed members. */
   readonly former: SimMember[] = [];
-  readonly #parts: FleetParts;
+  readonly #parts: MemberParts;
   readonly #machines = new Map<MemberId, Machine>();
   readonly #names: Map<MemberId, string>;
   /** Maps each replacement member to the member whose vote it takes over. */
@@ -38,7 +40,11 @@ export class Fleet {
   /** `names` holds the initial members. Later members are added to it. */
   constructor(names: Map<MemberId, string>, parts: FleetParts) {
     this.#names = names;
-    this.#parts = parts;
+    this.#parts = {
+      ...parts,
+      onGivenUp: (gone) => this.onGivenUp(gone),
+      onNewId: (gone, membership) => this.#renew(gone, membership),
+    };
     this.#first = parts.hosts;
     const { clusterId } = parts.config;
     const members = [...names].map(([memberId, name]) => {
@@ -60,10 +66,18 @@ export class Fleet {
     return member;
   }
 
+  /** Makes a member that is down a cluster of its own. The world runs meanwhile. */
+  recover(member: SimMember, kind: Recovery): Promise<RecoveryEnd> {
+    const machine = this.#machines.get(member.id);
+    assert(machine !== undefined, 'recovery of an unknown machine');
+    return runRecovery({ member, machine, kind }, this.#parts);
+  }
+
   #drawFlags(name: string, founding: Membership | null): Flags {
     const stream = this.#parts.world.stream(`flags ${name}`);
     const mayJoin = founding === null || stream.chance(0.5);
-    return { founding, mayJoin, hasLogin: stream.chance(0.5) };
+    const rule = this.#parts.config.founding?.rule ?? 'majority';
+    return { founding, mayJoin, rule, hasLogin: stream.chance(0.5) };
   }
 
   #renew(id: MemberId, known: Membership): void {
@@ -96,11 +110,7 @@ export class Fleet {
     const isAdded = known.firstVoters !== undefined;
     const machine = { id, name, label, flags, place, note: new MembersNote(known), isAdded };
     this.#machines.set(id, machine);
-    const member = new SimMember(machine, {
-      ...this.#parts,
-      onGivenUp: (gone) => this.onGivenUp(gone),
-      onNewId: (gone, membership) => this.#renew(gone, membership),
-    });
+    const member = new SimMember(machine, this.#parts);
     this.members.push(member);
     return member;
   }

@@ -38,11 +38,12 @@ interface Starting extends Pick<MemberOptions, 'io' | 'engines'> {
 export function optionsOf(starting: Starting, parts: MemberParts): OpenMemberOptions {
   const { host, holdings, note, dataDir, io, engines, opening } = starting;
   const { process, name, id: memberId } = host;
-  const { signal, onCaller = () => {} } = opening ?? {};
+  const { signal, beforeReturn, onCaller = () => {} } = opening ?? {};
   return {
     io,
     engines,
     signal,
+    beforeReturn,
     config: { ...parts.config, ...note.config, name, memberId, dataDir },
     clientUrls: () => [`http://${name}:1`],
     // Every second member pauses inside small commands too. All must get the same results.

@@ -1,5 +1,5 @@
 import type { MemberId } from '../../raft/index.ts';
-import type { MemberOptions, Membership } from '../../server/internal.ts';
+import type { FoundingRule, MemberOptions, Membership } from '../../server/internal.ts';
 import type { Counters } from '../counters.ts';
 import type { SnapshotPhase } from '../faults/snapshot-watch.ts';
 import type { Oracle } from '../oracles/oracle.ts';
@@ -50,6 +50,7 @@ export interface Flags {
   /** The cluster that they found; null for a machine that was added later. */
   readonly founding: Membership | null;
   readonly mayJoin: boolean;
+  readonly rule: FoundingRule;
   /** The cluster accepts its request to be added. */
   readonly hasLogin: boolean;
 }

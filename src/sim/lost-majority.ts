@@ -1,0 +1,122 @@
+import { asError } from '../lib/index.ts';
+import { Probes } from './actors/probes.ts';
+import { readEverything } from './oracles/liveness.ts';
+import type { Plan, Recovery } from './plan.ts';
+import { type Replaced, type SequelOptions, setSequel } from './replacement.ts';
+import {
+  addMember,
+  awaitStep,
+  hasLife,
+  kill,
+  lifeOf,
+  recordAt,
+  STEP_WITHIN_MS,
+} from './sequel-steps.ts';
+import type { Stage } from './stage.ts';
+import { Violation } from './violation.ts';
+import type { SimMember } from './world/sim-member.ts';
+
+/** About the disk steps of one recovery. */
+const RECOVERY_STEPS = 24;
+/** After this time, the messages of dead members have arrived or are lost. */
+const DOWN_MS = 1_000;
+const GOES_ON_MS = 3_000;
+
+interface Scene {
+  readonly stage: Stage;
+  readonly probes: Probes;
+  readonly kind: Recovery;
+}
+
+/** Two members of three are lost, and the operator recovers the third while the power fails. */
+export async function loseMajority(
+  plan: Plan,
+  kind: Recovery,
+  options: SequelOptions,
+): Promise<Replaced> {
+  const stage = setSequel({ ...plan, members: 3, founders: 3 }, options);
+  const probes = new Probes(stage);
+  let failure: Error | null = null;
+  try {
+    await play({ stage, probes, kind });
+    stage.counters.add(`sometimes: survivor recovered (${kind})`);
+  } catch (error) {
+    failure = asError(error);
+    stage.world.trace('world', failure.message);
+  }
+  for (const member of stage.members) member.process?.kill();
+  probes.stop();
+  return { stage, failure };
+}
+
+async function play(scene: Scene): Promise<void> {
+  const { stage, probes, kind } = scene;
+  const { world, members, fleet } = stage;
+  const stream = world.stream('lost majority');
+  const [survivor, early, late] = stream.shuffled(members) as [SimMember, SimMember, SimMember];
+  for (const member of members) member.start();
+  await awaitStep(stage, 'a new cluster gets its life', () => members.every(hasLife));
+  const firstLife = lifeOf(survivor);
+  for (const { name } of members) probes.start(name);
+  await world.run(stream.between(0, GOES_ON_MS));
+  kill([early]);
+  if (kind === 'forceNewCluster' && (await fleet.recover(early, kind)) !== 'refused') {
+    throw new Violation('the flag splits no running cluster', `${early.name} was not refused`);
+  }
+  // This write needs the survivor, whose log then holds every acknowledged one.
+  await awaitWrite(scene);
+  for (const member of [survivor, late]) member.crash({ type: 'powerCut', keep: 0 });
+  await world.run(DOWN_MS);
+  for (let cuts = stream.below(3); cuts >= 0; cuts--) {
+    if (cuts > 0) survivor.device.failAfter('crash', stream.below(RECOVERY_STEPS));
+    if ((await fleet.recover(survivor, kind)) !== 'powerCut') break;
+    stage.counters.add('sometimes: power cut during a recovery');
+  }
+  survivor.start();
+  await awaitWrite(scene);
+  if (lifeOf(survivor) === firstLife) {
+    throw new Violation('a recovered cluster has a new life', `${survivor.name} has the old one`);
+  }
+  await meetOldMembers(scene, survivor, [early, late]);
+  await growAgain(scene, survivor);
+  const values = await readEverything(stage, STEP_WITHIN_MS);
+  const lost = probes.answered.find(({ written }) => written !== null && !values.has(written));
+  if (lost === undefined) return;
+  throw new Violation("recovery keeps the survivor's writes", `${lost.written} is gone`);
+}
+
+function awaitWrite({ stage, probes }: Scene): Promise<void> {
+  const fromMs = stage.world.nowMs;
+  return awaitStep(stage, 'a majority takes writes', () =>
+    probes.answered.some(({ sentMs, written }) => written !== null && sentMs > fromMs),
+  );
+}
+
+/** The lost members come back with their data, and must not stop the survivor. */
+async function meetOldMembers(
+  scene: Scene,
+  survivor: SimMember,
+  old: readonly SimMember[],
+): Promise<void> {
+  scene.probes.mayWrite = (host) => host === survivor.name;
+  for (const member of old) {
+    member.leave();
+    member.start();
+  }
+  await scene.stage.world.run(GOES_ON_MS);
+  await awaitWrite(scene);
+  kill(old);
+  scene.probes.stop();
+}
+
+/** The flag stays in the unit file, where it must not split the grown cluster. */
+async function growAgain({ stage, kind }: Scene, survivor: SimMember): Promise<void> {
+  const added = await addMember(stage, survivor, 'm4');
+  await awaitStep(stage, 'a cluster grows', () => recordAt(survivor, 'm4')?.role === 'voter');
+  kill([survivor, added]);
+  await stage.world.run(DOWN_MS);
+  if (kind === 'forceNewCluster' && (await stage.fleet.recover(survivor, kind)) !== 'unchanged') {
+    throw new Violation('the flag acts only once', `${survivor.name} has left its cluster`);
+  }
+  for (const member of [survivor, added]) member.start();
+}
