@@ -4,6 +4,7 @@ import {
   mkdirSync,
   readdirSync,
   readFileSync,
+  renameSync,
   rmSync,
   statSync,
   writeFileSync,
@@ -42,6 +43,18 @@ export class Disk {
   empty(): void {
     rmSync(this.#data, { recursive: true, force: true });
     mkdirSync(this.#data, { mode: 0o700 });
+  }
+
+  /** Shows an empty directory, as before a volume is mounted. */
+  unmount(): void {
+    renameSync(this.#data, `${this.#data}.volume`);
+    this.empty();
+  }
+
+  /** Puts the data back, over whatever was written meanwhile. */
+  mount(): void {
+    rmSync(this.#data, { recursive: true });
+    renameSync(`${this.#data}.volume`, this.#data);
   }
 
   damage(what: Damage): void {

@@ -62,6 +62,28 @@ export const LOSSES = {
     },
   },
 
+  'volumes are mounted late after a power failure': {
+    weight: (site) => (site.members.length >= 3 && witnessesOf(site).length > 0 ? 10 : 0),
+    async play(site) {
+      const witness = site.dice.pick(witnessesOf(site));
+      const late = site.members.filter((machine) => machine !== witness);
+      for (const machine of site.members) await kill(site, machine);
+      for (const machine of late) {
+        machine.disk.unmount();
+        page.start(site, machine);
+      }
+      const waits = (machine: Machine): boolean =>
+        machine.lines().some((line) => line.includes('waiting'));
+      await site.until('the empty members wait', () => late.every(waits));
+      for (const machine of late) {
+        if (machine.serves) throw new Error(`${machine.name} serves without its volume`);
+        await kill(site, machine);
+        machine.disk.mount();
+      }
+      for (const machine of site.members) page.start(site, machine);
+    },
+  },
+
   'damage a disk': {
     weight: ({ members }) => (members.length === 1 ? 8 : 4),
     async play(site) {
@@ -94,6 +116,13 @@ export const LOSSES = {
     },
   },
 } satisfies Record<string, Step>;
+
+/** The members without which no unit founds a cluster, if all units list three or more. */
+function witnessesOf({ members }: Site): Machine[] {
+  const needs = ({ unit: { founding, cluster = {} } }: Machine, name: string): boolean =>
+    founding === 'all' && Object.keys(cluster).length >= 3 && name in cluster;
+  return members.filter(({ name }) => members.every((machine) => needs(machine, name)));
+}
 
 export async function kill(site: Site, machine: Machine): Promise<void> {
   site.tell(`    kill -9 ${machine.name}`);

@@ -13,7 +13,7 @@ const TAIL_LINES = 25;
 
 /** How the cluster of a year is set up. */
 export interface Habits {
-  /** Every unit has `--initial-cluster` and `--join`. Otherwise each has only one of them. */
+  /** Every unit has the manual's settings. Otherwise each has `--initial-cluster` or `--join`. */
   readonly hasOneConfiguration: boolean;
   readonly hasAccessControl: boolean;
   /** `--strict-reconfig-check` */
@@ -117,7 +117,7 @@ export class Site {
     const join = named.map(({ address }) => address.clientUrl);
     if (!hasOneConfiguration)
       return { join, hasLogin: this.commands.logsIn && this.build === 'released' };
-    return { cluster: this.cluster, join, hasLogin: hasAccessControl };
+    return { cluster: this.cluster, join, founding: 'all', hasLogin: hasAccessControl };
   }
 
   /** Adds a line to the story of the year. */

@@ -3,6 +3,7 @@ export interface Unit {
   /** `--initial-cluster`: peer URLs by name. The member's own entry follows its address. */
   readonly cluster?: Readonly<Record<string, string>>;
   readonly join?: readonly string[];
+  readonly founding?: 'all';
   readonly replace?: string;
   /** `--join-user` and `--join-password-file`, which go with `--join`. */
   readonly hasLogin?: boolean;
@@ -17,12 +18,13 @@ interface Own {
 }
 
 export function flagsOf(unit: Unit, { name, peerUrl, passwordFile }: Own): string[] {
-  const { cluster, join, replace, hasLogin, isForced } = unit;
+  const { cluster, join, founding, replace, hasLogin, isForced } = unit;
   const login = ['--join-user', 'root', '--join-password-file', passwordFile];
   return [
     ...(cluster ? ['--initial-cluster', clusterText({ ...cluster, [name]: peerUrl })] : []),
     ...(join ? ['--join', join.join(',')] : []),
     ...(join && hasLogin ? login : []),
+    ...(founding ? ['--founding', founding] : []),
     ...(replace ? ['--replace', replace] : []),
     ...(isForced ? ['--force-new-cluster'] : []),
   ];

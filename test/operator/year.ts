@@ -23,7 +23,7 @@ function beginningOf(seed: number) {
   const dice = new Dice(seed);
   const build: Build = dice.chance(0.2) ? 'released' : 'present';
   const size = dice.pick([1, 1, 2, 3, 3, 5]);
-  return {
+  const beginning = {
     build,
     size,
     hasOneConfiguration: dice.chance(0.45) && build === 'present',
@@ -34,6 +34,8 @@ function beginningOf(seed: number) {
     // With a short log, members get the state as a stream.
     hasShortLog: dice.chance(0.5),
   };
+  // With `--founding all`, there is no cluster until every founder has started.
+  return { ...beginning, lacksFounder: beginning.lacksFounder && !beginning.hasOneConfiguration };
 }
 
 type Beginning = ReturnType<typeof beginningOf>;
