@@ -2,7 +2,7 @@ import { expect } from 'vitest';
 import { shown } from './comparable.ts';
 
 /*
- * The calls of auth.ts that etcd 3.4.23 answers differently when login is required, with reasons.
+ * The calls of auth.ts that etcd 3.5.30 answers differently when login is required, with reasons.
  * The newest etcd answers as we do, except where the reason begins with "On purpose".
  * docs/reference/ETCD.md lists those.
  */
@@ -15,10 +15,11 @@ interface Difference {
   readonly cases: Readonly<Record<string, string>>;
   /**
    * - `open`: what root gets; we refuse
+   * - `refused`: a refusal; we answer as to root
    * - `worded`: the refusal that we give, with the status UNKNOWN and `auth: ` before the text
    * - otherwise the answer itself
    */
-  readonly etcd: 'open' | 'worded' | object | string;
+  readonly etcd: 'open' | 'refused' | 'worded' | object | string;
   readonly why: string;
 }
 
@@ -32,47 +33,9 @@ const DIFFERENCES: readonly Difference[] = [
     why: 'On purpose: a caller without a login learns nothing, not even the revision.',
   },
   {
-    cases: { 'Txn: put w1, prev_kv': 'ann', 'Txn: put b1, lease of x2': 'ann' },
-    etcd: 'open',
-    why: 'Since 3.4.44 a put in a transaction needs what it needs alone.',
-  },
-  {
-    cases: {
-      'Txn in a Txn: put b1': 'eve nobody',
-      'Txn in a Txn: put x1': 'eve ann nobody',
-      'Txn in a Txn: range x1': 'eve ann nobody',
-      'Txn in a Txn: delete x9': 'eve ann nobody',
-    },
-    etcd: 'open',
-    why: 'Since 3.4.42 inner transactions are checked (CVE-2026-33343).',
-  },
-  {
-    cases: {
-      LeaseGrant: 'nobody',
-      'LeaseRevoke of no keys': 'nobody',
-      'LeaseKeepAlive of no keys': 'nobody stranger',
-      'LeaseKeepAlive of b2': 'eve nobody stranger',
-      'LeaseKeepAlive of x2': EVERYBODY,
-      'LeaseTimeToLive of x2': 'nobody stranger',
-      LeaseLeases: EVERYBODY,
-      MemberList: 'nobody stranger',
-      'Alarm: list': 'nobody',
-      'Alarm: raise': 'eve ann nobody',
-      'Alarm: disarm': 'eve ann nobody',
-      Status: 'nobody stranger',
-      MoveLeader: EVERYBODY,
-      Compact: 'eve ann nobody',
-    },
-    etcd: 'open',
-    why: 'Since 3.4.42 these calls are checked (CVE-2026-33413).',
-  },
-  {
-    cases: {
-      'LeaseTimeToLive of x2, keys': EVERYBODY,
-      'LeaseTimeToLive of b2, keys': 'eve nobody stranger',
-    },
-    etcd: 'open',
-    why: 'Since 3.4.26 the keys of a lease are shown only to users who may read them.',
+    cases: { Status: 'eve ann' },
+    etcd: 'refused',
+    why: 'Since 3.6.12 a login is enough.',
   },
   {
     cases: { 'Watch from r1': 'ann' },
@@ -81,9 +44,6 @@ const DIFFERENCES: readonly Difference[] = [
   },
   {
     cases: {
-      'Alarm: list': 'stranger',
-      'Alarm: raise': 'stranger',
-      'Alarm: disarm': 'stranger',
       Defragment: EVERYBODY,
       Hash: EVERYBODY,
       HashKV: EVERYBODY,
@@ -96,16 +56,6 @@ const DIFFERENCES: readonly Difference[] = [
     cases: { 'Observe b': 'eve nobody stranger', 'Observe x': EVERYBODY },
     etcd: 'ended',
     why: 'On purpose: etcd ends the stream with OK. Here the client hears the reason.',
-  },
-  {
-    cases: { 'a token after authentication was switched off': 'root' },
-    etcd: INVALID_TOKEN,
-    why: 'Since 3.4.28 tokens are ignored then.',
-  },
-  {
-    cases: { 'a login beside a token that ended': 'root' },
-    etcd: INVALID_TOKEN,
-    why: 'Since 3.5 a login needs no valid token.',
   },
   {
     cases: { 'a token behind "Bearer "': 'root' },
@@ -145,12 +95,16 @@ export function unmet(): string[] {
 export async function compare({ title, who, etcd, ours, oursToRoot }: Answers): Promise<void> {
   const at = `${title}, asked by ${who}`;
   const listed = DIFFERENCES.find(({ cases }) => cases[title]?.split(' ').includes(who));
-  if (listed === undefined) return void expect(ours, at).toEqual(etcd);
+  if (listed === undefined) return void expect.soft(ours, at).toEqual(etcd);
   met.add(`${title}: ${who}`);
-  expect(ours, `${at}: no difference any more: ${listed.why}`).not.toEqual(etcd);
+  expect.soft(ours, `${at}: no difference any more: ${listed.why}`).not.toEqual(etcd);
   const refusal = REFUSALS[who];
+  if (listed.etcd === 'refused') {
+    return void expect([etcd, ours], at).toEqual([refusal, await oursToRoot()]);
+  }
   if (refusal !== undefined) expect(shown(ours), at).toContain(refusal.text);
   if (listed.etcd === 'open') expect(await oursToRoot(), `${at}: as root`).toEqual(etcd);
-  else if (listed.etcd !== 'worded') expect(etcd, at).toEqual(listed.etcd);
-  else expect(etcd, at).toEqual({ code: 2, text: refusal?.text.replace('etcdserver:', 'auth:') });
+  else if (listed.etcd !== 'worded') expect.soft(etcd, at).toEqual(listed.etcd);
+  else
+    expect.soft(etcd, at).toEqual({ code: 2, text: refusal?.text.replace('etcdserver:', 'auth:') });
 }

@@ -10,7 +10,7 @@ import { type Ask, isRefusal, Talk, type Tokens, unary } from './talk.ts';
 
 /*
  * A real etcd and our member must give each user the same answers, codes and texts.
- * auth-differences.ts lists where 3.4.23 differs when login is required. The tests without login
+ * auth-differences.ts lists where 3.5.30 differs when login is required. The tests without login
  * avoid two etcd bugs: a permission that is missing or holds no key, and two permissions with one
  * key.
  */

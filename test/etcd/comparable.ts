@@ -42,3 +42,19 @@ function ordered(items: unknown[]): unknown[] {
   }
   return runs.flatMap((run) => run.sort((a, b) => (a.key < b.key ? -1 : 1)));
 }
+
+/** Fields that we send as etcd 3.6 does, by the path of the method. */
+const NEW_FIELDS: Readonly<Record<string, readonly string[]>> = {
+  '/etcdserverpb.Maintenance/HashKV': ['hash_revision'],
+};
+
+/** A response without the fields that etcd 3.5 lacks. */
+export function withoutNewFields(path: string, response: object): object {
+  const added = NEW_FIELDS[path] ?? [];
+  return Object.fromEntries(Object.entries(response).filter(([name]) => !added.includes(name)));
+}
+
+/** We report a fixed patch of 3.5, while Debian's rises. */
+export function withoutPatch(version: string): string {
+  return version.replace(/\.\d+$/, '');
+}

@@ -3,13 +3,12 @@ import type { EventMessage } from '../../src/api/etcd/common.ts';
 import type { WatchCreateRequest } from '../../src/api/etcd/watch.ts';
 import type { Caller, Exchange, Outcome } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
-import { SEED } from '../../src/io/testing/variables.ts';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import type { Draft } from '../../src/lib/index.ts';
 import { utf8Bytes } from '../../src/lib/index.ts';
-import { comparable, shown } from './comparable.ts';
+import { comparable, shown, withoutNewFields } from './comparable.ts';
 import { Requests, type Step } from './requests.ts';
 import { Sides } from './sides.ts';
-import { withoutNewFields } from './since-3-5.ts';
 
 /*
  * Sends the same requests to a real etcd and to our member. Answers, error codes and texts must be
@@ -17,7 +16,7 @@ import { withoutNewFields } from './since-3-5.ts';
  * Deliberate differences (docs/reference/ETCD.md) are not tested here.
  */
 
-const STEPS = Number(process.env['QUORATE_TEST_STEPS'] ?? 20_000);
+const STEPS = Number(process.env['QUORATE_TEST_STEPS'] ?? (FULL ? 20_000 : 4_000));
 
 let sides: Sides;
 
@@ -38,14 +37,19 @@ test(
     }
     await compareAnswers({ exchange: call.COMPACT, value: { revision: 2 } }, 'preparation');
     requests.compacted = 2;
+    const compactions = new Set<unknown>([2]);
     for (let step = 0; step < STEPS; step++) {
       const request = requests.next();
+      const { value, exchange } = request;
+      // etcd remembers the hashes of its last compactions.
+      const isRemembered = 'revision' in value && compactions.has(value.revision);
+      if (exchange === call.HASH_KV && isRemembered) continue;
       const outcome = await compareAnswers(request, `step ${step} of seed ${SEED}`);
       if (!outcome.ok) continue;
       requests.revision = revisionOf(outcome.response) ?? requests.revision;
-      const { value, exchange } = request;
       if (exchange === call.COMPACT && 'revision' in value) {
         requests.compacted = value.revision as number;
+        compactions.add(value.revision);
       }
     }
     await compareWatches(requests);
@@ -107,9 +111,10 @@ test('watchers are created, refused and cancelled with the same answers', async 
     { create_request: { key, watch_id: 7 } },
     { create_request: { key, range_end: utf8Bytes('a') } },
     { create_request: { key: new Uint8Array(0), range_end: new Uint8Array(1) } },
+    // etcd ignores this request once the stream has a compacted watcher.
+    { progress_request: {} },
     { create_request: { key, start_revision: 1 } },
     { cancel_request: { watch_id: 7 } },
-    { progress_request: {} },
   ];
   const answers = conversation.length + 1;
   const [expected, actual] = await sides.both(async (side) => {
@@ -118,7 +123,7 @@ test('watchers are created, refused and cancelled with the same answers', async 
     for (const [i, request] of conversation.entries()) {
       stream.send(request);
       received.push(comparable(await stream.next()));
-      if (i === 5) received.push(comparable(await stream.next()));
+      if (i === 6) received.push(comparable(await stream.next()));
     }
     stream.cancel();
     return received;
@@ -133,10 +138,23 @@ async function compareAnswers(step: Step, at: string): Promise<Outcome<object>> 
   const [expected, actual] = await sides.both((side) => side.call(exchange, value));
   const context = `${at}: ${exchange.path} ${shown(step.value)}`;
   const isTxn = step.exchange === call.TXN;
+  const aside = (await hashesDiffer(step, actual)) ? { hash: 0 } : {};
   const said = (outcome: Outcome<object>): unknown =>
-    comparable(withoutNewFields(exchange.path, summary(outcome, isTxn)));
+    comparable({ ...withoutNewFields(exchange.path, summary(outcome, isTxn)), ...aside });
   expect(said(actual), context).toEqual(said(expected));
   return expected;
+}
+
+/**
+ * Our hashes stay those of etcd 3.4, because all our builds must agree. `Hash` covers the file's
+ * version. `HashKV` differs only if the compact revision itself has a deletion.
+ */
+async function hashesDiffer({ exchange }: Step, ours: Outcome<object>): Promise<boolean> {
+  if (!ours.ok || !('compact_revision' in ours.response)) return exchange.path.endsWith('/Hash');
+  const compacted = ours.response.compact_revision as number;
+  const request = { ...ALL, start_revision: compacted };
+  const [events] = await sides.both((side) => history(side, request, compacted));
+  return events.some(({ kv }) => kv?.mod_revision === compacted && kv.version === 0);
 }
 
 /** The part that must match. A transaction with several faults may report any of them. */
@@ -171,11 +189,10 @@ async function compareWatches({ compacted }: Requests): Promise<void> {
   }
   const [putB = 0, , deleteA = 0] = revisions;
   for (const [watch, last] of WATCHES) {
-    // etcd 3.4.23 drops deletions at the compact revision itself. We keep them.
-    const request = { ...watch, start_revision: compacted + 1 };
+    const request = { ...watch, start_revision: compacted };
     const end = last === 'put b' ? putB : deleteA;
     const [expected, actual] = await sides.both((side) => history(side, request, end));
-    expect(actual, `watch ${shown(watch)}`).toEqual(expected);
+    expect(actual.map(comparable), `watch ${shown(watch)}`).toEqual(expected.map(comparable));
   }
 }
 
@@ -184,7 +201,7 @@ async function history(
   side: Caller,
   request: Draft<WatchCreateRequest>,
   endRevision: number,
-): Promise<unknown[]> {
+): Promise<EventMessage[]> {
   const stream = side.stream(call.WATCH);
   stream.send({ create_request: request });
   const events: EventMessage[] = [];
@@ -194,7 +211,7 @@ async function history(
     events.push(...response.events);
   }
   stream.cancel();
-  return events.map(comparable);
+  return events;
 }
 
 function revisionOf(response: object): number | null {

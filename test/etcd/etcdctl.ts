@@ -3,12 +3,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { type Cluster, ourCluster, realCluster } from './clusters.ts';
+import { withoutPatch } from './comparable.ts';
 import { Etcdctl, plain } from './etcdctl-process.ts';
 import { RealEtcd } from './real-etcd.ts';
-import { versionSince35 } from './since-3-5.ts';
 
 /*
- * Runs every etcdctl 3.4 command for keys, members and maintenance. The output must be the same for
+ * Runs every etcdctl command for keys, members and maintenance. The output must be the same for
  * a real etcd and for one or three of our members, with or without TLS.
  */
 
@@ -183,7 +183,7 @@ test('endpoint, member list, alarm, defrag', async () => {
     const isLeader = fields.map(([, , , , leader]) => leader);
     expect(isLeader.filter((leader) => leader === 'true')).toHaveLength(1);
     for (const [, , version = '', , , learner] of fields)
-      ctl.said.push(`${versionSince35(version)} ${learner}`);
+      ctl.said.push(`${withoutPatch(version)} ${learner}`);
     ctl.said.splice(-fields.length, fields.length - 1);
     const members = await ctl.run(['member', 'list']);
     ctl.said.push(once(members.stdout.replaceAll(/, (m\d|default),/g, ', <name>,')));

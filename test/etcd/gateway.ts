@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { type Posted, PostStream, post } from '../../src/gateway/testing/post.ts';
 import { type Server, startServer } from '../../src/server/index.ts';
+import { withoutPatch } from './comparable.ts';
 import { RealEtcd } from './real-etcd.ts';
-import { httpStatusSince35, NEW_METRICS, versionSince35 } from './since-3-5.ts';
 
 /*
  * Sends the same JSON requests to etcd's gateway and ours. Status and body must be equal. The
@@ -34,9 +34,8 @@ afterAll(async () => {
 const b64 = (text: string): string => Buffer.from(text).toString('base64');
 const [a, b, none] = [b64('a'), b64('b'), ''];
 const UNREADABLE = 'cannot be read';
-const HEADER_SINCE_3_5 = 'has a header since 3.5';
 
-type Note = typeof UNREADABLE | typeof HEADER_SINCE_3_5;
+type Note = typeof UNREADABLE;
 type Step = readonly [path: string, body: unknown, note?: Note];
 
 async function both(path: string, body: unknown): Promise<readonly [Posted, Posted]> {
@@ -45,11 +44,12 @@ async function both(path: string, body: unknown): Promise<readonly [Posted, Post
 }
 
 /** Removes cluster-specific details. */
-function comparable(value: unknown, note?: Note): unknown {
+function comparable(value: unknown): unknown {
   if (Array.isArray(value)) return value.map((each) => comparable(each));
   if (typeof value !== 'object' || value === null) return value;
-  const isAside = (name: string): boolean =>
-    ASIDE.has(name) || (name === 'header' && note === HEADER_SINCE_3_5);
+  // We repeat `message` as `error`, for older clients. Debian's build of etcd does not.
+  const { error, message } = value as { error?: unknown; message?: unknown };
+  const isAside = (name: string) => ASIDE.has(name) || (name === 'error' && error === message);
   const entries = Object.entries(value).filter(([name]) => !isAside(name));
   return Object.fromEntries(entries.map(([name, inner]) => [name, comparable(inner)]));
 }
@@ -61,11 +61,11 @@ async function compare(steps: readonly Step[]): Promise<void> {
     const [theirs, ours] = await both(`/v3/${path}`, body);
     const what = `${path} ${JSON.stringify(body)}`;
     const parts = ({ status, headers, body: said }: Posted): unknown => [
-      httpStatusSince35(status),
+      status,
       headers['content-type'],
-      note === UNREADABLE ? (said as { code: number }).code : comparable(said, note),
+      note === UNREADABLE ? (said as { code: number }).code : comparable(said),
     ];
-    expect(parts(ours), what).toEqual(parts(theirs));
+    expect.soft(parts(ours), what).toEqual(parts(theirs));
   }
 }
 
@@ -128,7 +128,6 @@ test('refusals', () =>
     ['kv/range', '[]', UNREADABLE],
     ['kv/range', { key: '!!' }, UNREADABLE],
     ['kv/range', { key: a, limit: 'ten' }, UNREADABLE],
-    ['kv/range', { key: a, sort_order: 'NOPE' }, UNREADABLE],
     ['kv/range', { key: a, serializable: 'yes' }, UNREADABLE],
     ['kv/txn', { compare: 5 }, UNREADABLE],
     ['maintenance/transfer-leadership', { targetID: '1' }],
@@ -168,15 +167,11 @@ test('members', () =>
 
 test('the member', () =>
   compare([
-    ['maintenance/alarm', {}, HEADER_SINCE_3_5],
-    ['maintenance/alarm', { action: 'ACTIVATE', memberID: 5, alarm: 'NOSPACE' }, HEADER_SINCE_3_5],
-    ['maintenance/alarm', { action: 'GET', alarm: 'NOSPACE' }, HEADER_SINCE_3_5],
+    ['maintenance/alarm', {}],
+    ['maintenance/alarm', { action: 'ACTIVATE', memberID: 5, alarm: 'NOSPACE' }],
+    ['maintenance/alarm', { action: 'GET', alarm: 'NOSPACE' }],
     ['kv/put', { key: a }],
-    [
-      'maintenance/alarm',
-      { action: 'DEACTIVATE', memberID: '5', alarm: 'NOSPACE' },
-      HEADER_SINCE_3_5,
-    ],
+    ['maintenance/alarm', { action: 'DEACTIVATE', memberID: '5', alarm: 'NOSPACE' }],
     ['auth/disable', {}],
     ['maintenance/defragment', {}],
   ]));
@@ -189,7 +184,9 @@ test('bodies that are not requests', async () => {
   const answers = await Promise.all(
     sides.map((side) => post(`${side}/v3/kv/range`, '', { method: 'GET' })),
   );
-  expect(answers.map(({ status }) => status)).toEqual([405, 405]);
+  expect(answers.map(({ status }) => status)).toEqual([501, 405]);
+  const unknown = await both('/v3/kv/range', { key: a, sort_order: 'NOPE' });
+  expect(unknown.map(({ status }) => status)).toEqual([200, 400]);
 });
 
 test('a watch tells the same, message by message', async () => {
@@ -222,7 +219,10 @@ test('a deadline ends what waits, in the same words', async () => {
   const [theirs, ours] = await Promise.all(
     sides.map((side) => post(`${side}/v3/lock/lock`, lock, { headers })),
   );
-  expect([ours?.status, ours?.body]).toEqual([theirs?.status, theirs?.body]);
+  expect([ours?.status, comparable(ours?.body)]).toEqual([
+    theirs?.status,
+    comparable(theirs?.body),
+  ]);
   expect(ours?.status).toBe(504);
 });
 
@@ -236,15 +236,21 @@ test('the pages that tools look at', async () => {
   );
   const [theirs, ours] = pages;
   expect(ours?.health).toMatchObject(theirs?.health as object);
-  expect(theirs?.version).toEqual({ etcdserver: '3.4.23', etcdcluster: '3.4.0' });
-  const version = Object.values(theirs?.version as object).map(versionSince35);
-  expect(Object.values(ours?.version as object)).toEqual(expect.arrayContaining(version));
+  const [expected, actual] = pages.map(({ version }) => {
+    const { etcdserver = '', etcdcluster } = version as Record<string, string>;
+    return [withoutPatch(etcdserver), etcdcluster];
+  });
+  expect(actual).toEqual(expected);
   const etcdNames = [...(ours?.metrics ?? [])].filter(
-    (name) => name.startsWith('etcd_') && !NEW_METRICS.test(name),
+    (name) => name.startsWith('etcd_') && !OTHER_METRICS.test(name),
   );
   expect(etcdNames.filter((name) => theirs?.metrics.has(name) !== true)).toEqual([]);
   expect(ours?.metrics.has('process_resident_memory_bytes')).toBe(true);
 });
+
+/** Metrics of etcd 3.4 and 3.6, and those that 3.5 shows only after their first use. */
+const OTHER_METRICS =
+  /_(healthcheck|(request|range)_duration|feature_enabled|server_alarms|debugging_mvcc_db_total)/;
 
 /** Names of the metrics of a page. */
 function namesOf(text: string): ReadonlySet<string> {

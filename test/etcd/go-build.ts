@@ -2,10 +2,13 @@ import { execFile } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 
 /** Where Debian puts the sources of its Go packages. */
 const DEBIAN_GOPATH = '/usr/share/gocode';
+/** Compiling etcd's client takes a minute, so all programs share the result. */
+const CACHE = fileURLToPath(new URL('../../node_modules/.cache/go', import.meta.url));
 
 /** A compiled program, in a directory of its own. */
 export interface GoProgram {
@@ -35,7 +38,7 @@ export async function buildGo(
       GO111MODULE: 'off',
       GOFLAGS: '',
       GOPATH: `${directory}:${DEBIAN_GOPATH}`,
-      GOCACHE: join(directory, 'cache'),
+      GOCACHE: CACHE,
     };
     const go = (...args: string[]) => promisify(execFile)('go', args, { env, cwd: directory });
     await go('vet', ...new Set(Object.keys(sources).map(dirname)));

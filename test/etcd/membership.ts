@@ -182,7 +182,6 @@ test('members are added, changed, promoted and removed with the same answers', a
   await done(promote('d', 'b'));
   await promote('d');
   await list('d');
-  // etcd 3.4.23 needs all voters connected. Since 3.5.30 a quorum is enough.
   await becomeHealthy();
   await done(add('e', false, 'b'));
   await update('e', 'a');

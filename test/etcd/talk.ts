@@ -2,9 +2,8 @@ import { expect } from 'vitest';
 import type { Caller, Exchange, Outcome } from '../../src/etcd/testing/caller.ts';
 import * as call from '../../src/etcd/testing/exchanges.ts';
 import type { Draft } from '../../src/lib/index.ts';
-import { comparable } from './comparable.ts';
+import { comparable, withoutNewFields } from './comparable.ts';
 import { Sides } from './sides.ts';
-import { withoutNewFields } from './since-3-5.ts';
 
 /** Makes a call and returns its answer, or the first answer of a stream. */
 export type Ask = (side: Caller, metadata: Readonly<Record<string, string>>) => Promise<unknown>;

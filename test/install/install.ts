@@ -14,6 +14,7 @@ import { basename, delimiter, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { FULL } from '../../src/io/testing/variables.ts';
 import { blocksOf, readmeQueue, readmeSimulation } from '../examples/pages.ts';
 import { programsOf, RELEASES } from '../released/releases.ts';
 
@@ -193,8 +194,7 @@ describe('the repository, installed by its git URL on the oldest Node', () => {
   });
 
   // The same code has already run on each Node, from the packed file.
-  const isFull = process.env['QUORATE_TEST_SCALE'] === 'full';
-  test.each(isFull ? NODE_VERSIONS : NODE_VERSIONS.slice(0, 1))(
+  test.each(FULL ? NODE_VERSIONS : NODE_VERSIONS.slice(0, 1))(
     'works on Node %s',
     async (version) => {
       await expectToWork(await placeFor(version, 'cloned'));

@@ -6,6 +6,7 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
+import { FULL } from '../../src/io/testing/variables.ts';
 
 /*
  * The README's first screen, word for word, in a fresh clone of the last commit. Its ports are fixed,
@@ -41,7 +42,7 @@ test("the README's first screen works in a fresh clone and an empty shell", asyn
     expect(await type(command)).toBe('hello, world\n');
   });
   expect(output).toContain('stopped; the data stays in');
-  if (process.env['QUORATE_TEST_SCALE'] !== 'full') {
+  if (!FULL) {
     // CI has just run all tests, so those of one folder are enough here.
     execFileSync('git', ['rm', '--quiet', '*.test.ts', ':!src/lib'], { cwd });
   }

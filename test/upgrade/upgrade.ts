@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, inject, test } from 'vitest';
 import { ProcessCluster } from '../../src/cli/cluster/index.ts';
-import { SEED } from '../../src/io/testing/variables.ts';
+import { FULL, SEED } from '../../src/io/testing/variables.ts';
 import { LEVEL_MAX } from '../../src/kv/index.ts';
 import { Prng } from '../../src/lib/index.ts';
 import { VERSION } from '../../src/server/base/version.ts';
@@ -23,9 +23,9 @@ import { StateComparison } from './state-comparison.ts';
  */
 
 const RELEASE = inject('release');
-const IS_FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
+
 /** How long a mix of builds is under load, seconds. */
-const SECONDS_PER_MIX = Number(process.env['SECONDS_PER_MIX'] ?? (IS_FULL ? 60 : 4));
+const SECONDS_PER_MIX = Number(process.env['SECONDS_PER_MIX'] ?? (FULL ? 60 : 4));
 /** Load on the present build alone, after the level rose. */
 const SECONDS_AFTER = Math.ceil(SECONDS_PER_MIX / 6);
 const LEVEL_MS_MAX = 30_000;
