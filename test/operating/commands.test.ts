@@ -4,54 +4,58 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { eventually } from '../../src/cli/testing/process.ts';
 import { Machines, type Result } from './machines.ts';
-import { blocksOf, SECTIONS, WITH_BUCKET } from './page.ts';
+import { AS_ROOT, blocksOf, SECTIONS, WITH_BUCKET } from './page.ts';
 
 /*
  * Every command of OPERATING.md and BACKUP.md runs, from the pages' own code blocks. machines.ts
  * says how.
  */
 
-const INTRODUCTION = 'Operating a cluster';
 const START = 'Start a cluster';
+const GROW = 'Grow from three members to five';
+const STANDBY = 'A standby in a second region';
 const [B, C] = ['10.0.0.2', '10.0.0.3'];
 
 interface Chapter {
   readonly heading: string;
+  /** The number of its only block. Default: all blocks of the section. */
+  readonly block?: number;
   /** Sets up the situation that the heading describes. Default: nothing. */
   readonly before?: () => Promise<void>;
-  /** The expected members afterwards. Default: a, b and c. */
-  readonly members?: readonly string[];
+  /** The last digits of the members' names afterwards. Default: 123. */
+  readonly members?: string;
 }
 
-/** Each list is the life of one cluster, which begins with "Start a cluster". */
+/** Each list is the life of one cluster from `quorate init`. */
 const LIVES: readonly (readonly Chapter[])[] = [
   [
-    { heading: INTRODUCTION },
+    { heading: 'Operating a cluster' },
     { heading: 'Upgrade' },
     { heading: 'One member is lost', before: () => machines.lose(C, { withData: false }) },
-    { heading: 'One member is lost', before: () => machines.lose(C, { withData: true }) },
+    { heading: 'One member is lost', before: () => loseDisks(C) },
     { heading: 'Monitoring' },
+    { heading: 'Replace a member', before: () => loseDisks(C), members: '124' },
+    { heading: STANDBY, block: 0, members: '1245' },
     {
-      heading: 'Replace a member',
-      before: () => machines.lose(C, { withData: true }),
-      members: ['a', 'b', 'd'],
+      heading: STANDBY,
+      block: 1,
+      before: () => loseDisks('10.0.0.1', B, '10.0.0.4'),
+      members: '5',
     },
   ],
   [
     { heading: 'Take a backup' },
     { heading: 'Restore a backup' },
-    { heading: 'Grow from three members to five' },
+    { heading: GROW, block: 0, members: '1234' },
+    { heading: GROW, block: 1 },
   ],
   [{ heading: 'Move a member' }],
-  [
-    {
-      heading: 'The majority is lost',
-      before: async () => {
-        for (const host of [B, C]) await machines.lose(host, { withData: true });
-      },
-    },
-  ],
+  [{ heading: 'The majority is lost', before: () => loseDisks(B, C) }],
 ];
+
+async function loseDisks(...hosts: string[]): Promise<void> {
+  for (const host of hosts) await machines.lose(host, { withData: true });
+}
 
 let root: string;
 let machines: Machines;
@@ -88,7 +92,7 @@ interface Report {
 async function healthyMembers(): Promise<readonly string[]> {
   let last = '';
   const find = async (): Promise<readonly string[] | null> => {
-    const [result] = await machines.run('quorate doctor -w json');
+    const [, result] = await machines.run(`${AS_ROOT}quorate doctor -w json`);
     last = result?.output ?? '';
     const { problems, members } = JSON.parse(last) as Report;
     const isWell = problems.every(({ kind }) => kind.startsWith('disk-'));
@@ -105,18 +109,26 @@ test('each section with commands has its place in a life', () => {
   expect([...run, ...Object.values(WITH_BUCKET)].sort()).toEqual(headings.toSorted());
 });
 
-test.each(LIVES.map((life) => [life.map(({ heading }) => heading).join(', '), life] as const))(
+// Only Linux answers at all addresses of 127.0.0.0/8.
+const onLinux = test.runIf(process.platform === 'linux');
+
+onLinux('a cluster starts by hand', async () => {
+  const results = await machines.run(blocksOf(START).join(''));
+  for (const result of results) expectSuccess(result);
+  expect(results.at(-1)?.output).toContain('name=a');
+});
+
+onLinux.each(LIVES.map((life) => [life.map(({ heading }) => heading).join(', '), life] as const))(
   'the commands work: %s',
   async (_, life) => {
-    // The first line says where the cluster is.
-    await machines.run(blocksOf(INTRODUCTION)[0]?.split('\n')[0] ?? '');
-    await runAll(blocksOf(START));
-    await runAll(['quorate put kept forever']);
-    for (const { heading, before, members = ['a', 'b', 'c'] } of life) {
+    for (const result of await machines.deploy()) expectSuccess(result);
+    await runAll([`${AS_ROOT}quorate put kept forever`]);
+    for (const { heading, block, before, members = '123' } of life) {
       await before?.();
-      await runAll(blocksOf(heading));
-      expect(await healthyMembers(), heading).toEqual(members);
-      const [kept] = await machines.run('quorate get kept');
+      await runAll(blocksOf(heading).filter((_, at) => at === (block ?? at)));
+      const names = [...members].map((digit) => `127.0.0.${digit}`);
+      expect(await healthyMembers(), heading).toEqual(names);
+      const [, kept] = await machines.run(`${AS_ROOT}quorate get kept`);
       expect(kept?.output, heading).toBe('forever\n');
     }
   },

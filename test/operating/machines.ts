@@ -1,31 +1,40 @@
-import { spawn } from 'node:child_process';
-import { mkdirSync, rmSync } from 'node:fs';
+import { spawnSync } from 'node:child_process';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { findFreePorts, MemberProcess } from '../../src/cli/cluster/index.ts';
 import { run } from '../../src/cli/program.ts';
 import { TestHost } from '../../src/cli/testing/host.ts';
 import { eventually, quorateCommand } from '../../src/cli/testing/process.ts';
+import { parseEndpoint } from '../../src/client/index.ts';
+import { fetchPage } from '../../src/doctor/index.ts';
+import { DEPLOYMENT, SERVICE_SETUP } from './page.ts';
 
 /*
- * Runs the commands of docs/manual/OPERATING.md on made-up machines:
+ * Runs the commands of the manual on made-up machines. Each block gets a new shell on each machine.
  *
  *   on the page                      here
- *   10.0.0.N:2379 and :2380          127.0.0.1 and two ports that the system picked
- *   /var/lib/quorate                 a directory of the machine
+ *   10.0.0.N:2379 and :2380          127.0.0.N, which needs Linux, and two free ports
+ *   /var/lib/quorate, /etc/quorate   directories of the machine
+ *   ./cluster                        a directory of the workstation
  *   /var/backups                     one directory that all machines see
  *   # on 10.0.0.N                    the commands that follow run on that machine
- *   # on any machine                 … on the first one
+ *   # on your workstation            … there; a block begins there too
  *   # on each machine in turn        … on the first three, one after the other
  *   # on all machines at the same time   … on these, without waiting for each other
+ *   systemctl start|stop quorate     a member with only the variables of /etc/default/quorate
  *   quorate serve …                  goes on while other commands run; they wait until it is ready
- *   systemctl stop|start quorate     ends that process, and runs its last `quorate serve` again
  *   quorate recover …                with --yes: there is no terminal to ask
  *   quorate member …                 again, while members are connected only for a few seconds
  *   any other command of quorate     in this process, which is faster
+ *   scp; the user quorate            cp; the user of this test
  *   anything else                    bash, as it stands
  */
 
 const HOSTS = [1, 2, 3, 4, 5].map((number) => `10.0.0.${number}`);
+export const FOUNDERS = HOSTS.slice(0, 3);
+const WORKSTATION = 'your workstation';
+const PUT_PASSWORD = '# put the password of root into /etc/quorate/password';
+const DEFAULTS = '/etc/default/quorate';
 const READY_MS = 30_000;
 
 /** A command of the page and where it runs. */
@@ -36,13 +45,14 @@ interface Step {
   readonly command: string;
 }
 
-interface Machine {
-  readonly directory: string;
-  readonly client: number;
-  readonly peer: number;
-  member: MemberProcess | null;
-  /** The last `quorate serve`. */
-  serve: string | null;
+/** The exported variables of a shell. */
+type Shell = Record<string, string>;
+
+interface Started {
+  readonly member: MemberProcess;
+  readonly clientUrl: string;
+  /** The page that says whether it is ready. */
+  readonly path: string;
   isReady: boolean;
 }
 
@@ -53,158 +63,200 @@ export interface Result {
   readonly errors: string;
 }
 
-/** Five empty machines. */
+/** Five empty machines and a workstation. */
 export class Machines {
   readonly #root: string;
-  readonly #machines: ReadonlyMap<string, Machine>;
-  /** Variables set by `export`. */
-  readonly environment: Record<string, string> = {};
-  #isFounded = false;
+  /** The client port and the peer port. */
+  readonly #ports: readonly number[];
+  readonly #started = new Map<string, Started>();
+  #password = '';
+  /** The shells of the last block, by host. */
+  readonly #shells = new Map<string, Shell>();
 
-  private constructor(root: string, machines: ReadonlyMap<string, Machine>) {
+  private constructor(root: string, ports: readonly number[]) {
     this.#root = root;
-    this.#machines = machines;
+    this.#ports = ports;
+    for (const host of [...HOSTS, WORKSTATION]) mkdirSync(this.#directoryOf(host));
+    for (const host of HOSTS) bash(this.#mapped(`${SERVICE_SETUP}`, host), {});
     mkdirSync(join(root, 'backups'));
   }
 
   static async create(root: string): Promise<Machines> {
-    const ports = await findFreePorts(2 * HOSTS.length);
-    const machines = HOSTS.map((host, at): [string, Machine] => {
-      const directory = join(root, host);
-      mkdirSync(directory);
-      const [client = 0, peer = 0] = ports.slice(2 * at);
-      return [host, { directory, client, peer, member: null, serve: null, isReady: false }];
-    });
-    return new Machines(root, new Map(machines));
+    return new Machines(root, await findFreePorts(2));
   }
 
-  /** Runs all commands of a block, one after the other. */
+  /** The variables that the last block has exported on the workstation. */
+  get environment(): Readonly<Shell> {
+    return this.#shells.get(WORKSTATION) ?? {};
+  }
+
+  /** The password of root, as `quorate init` has printed it. */
+  get password(): string {
+    return this.#password;
+  }
+
+  /** Starts the cluster of START.md. */
+  deploy(): Promise<Result[]> {
+    return this.run(`${DEPLOYMENT}# on all machines at the same time\nsystemctl start quorate`);
+  }
+
+  /** Runs all commands of a block, one after the other. It ends at the first that fails. */
   async run(block: string): Promise<Result[]> {
+    this.#shells.clear();
     const results: Result[] = [];
     for (const step of stepsOf(block)) {
       const result = await this.#step(step);
-      if (result !== null) results.push(result);
+      if (result !== null) results.push({ ...result, command: step.command });
+      if (result !== null && result.code !== 0 && result.errors !== '') return results;
     }
-    await this.ready();
+    await this.#ready();
     return results;
   }
 
-  /** Resolves when all members that were started serve, and have a vote. */
-  async ready(): Promise<void> {
-    for (const [host, machine] of this.#machines) {
-      const { member } = machine;
-      if (machine.isReady || member?.running !== true) continue;
-      // It may have taken over the address of another machine.
-      const url = / --listen-client-urls (\S+)/.exec(machine.serve ?? '')?.[1];
-      await eventually(`${host} is ready`, READY_MS, async () => {
-        if (!member.running) throw new Error(`${host} has ended: ${member.lastLine()}`);
-        const answer = await fetch(`${url}/readyz`).catch(() => null);
-        return answer?.status === 200 ? true : null;
-      });
-      machine.isReady = true;
-      this.#isFounded = true;
-    }
-  }
-
-  /** Ends the member without warning; `withData`: its disk is lost too. */
+  /** Ends the member without warning; `withData`: its disk is empty afterwards. */
   async lose(host: string, { withData }: { readonly withData: boolean }): Promise<void> {
-    await this.#machine(host).member?.kill();
-    if (withData) rmSync(join(this.#machine(host).directory, 'data'), { recursive: true });
+    await this.#stop(host, 'SIGKILL');
+    if (!withData) return;
+    const directory = join(this.#directoryOf(host), 'data');
+    rmSync(directory, { recursive: true });
+    mkdirSync(directory);
   }
 
   async close(): Promise<void> {
-    for (const machine of this.#machines.values()) await machine.member?.close();
+    for (const host of [...this.#started.keys()]) await this.#stop(host, 'SIGKILL');
   }
 
-  async #step({ host, isJoint, command }: Step): Promise<Result | null> {
-    const machine = this.#machine(host);
-    const mapped = this.#mapped(command, machine);
-    const [, verb] = /^systemctl (stop|start) quorate$/.exec(command) ?? [];
-    if (verb === 'stop') {
-      await machine.member?.kill('SIGTERM');
-      return null;
+  /** Resolves when all members that were started serve. All but learners must have a vote. */
+  async #ready(): Promise<void> {
+    const { signal } = new AbortController();
+    const options = { tls: { insecureSkipVerify: true }, timeoutMs: READY_MS, signal };
+    for (const [host, started] of this.#started) {
+      const { member, clientUrl, path, isReady } = started;
+      if (isReady) continue;
+      await eventually(`${host} is ready`, READY_MS, async () => {
+        if (!member.running) throw new Error('it has ended');
+        return await fetchPage(parseEndpoint(clientUrl), { path }, options).catch(() => null);
+      }).catch((cause: unknown) => {
+        throw new Error(`${host} is not ready: ${member.lastLine()}`, { cause });
+      });
+      started.isReady = true;
     }
-    if (verb === 'start' || command.startsWith('quorate serve ')) {
-      if (verb === undefined) machine.serve = mapped;
-      this.#start(machine);
-      // Members of a new cluster need each other.
-      if (!isJoint && this.#isFounded) await this.ready();
-      return null;
-    }
-    const [, variable, value = ''] = /^export (\w+)=(.*)$/.exec(mapped) ?? [];
-    if (variable !== undefined) {
-      this.environment[variable] = value;
-      return null;
-    }
-    await this.ready();
-    if (!command.startsWith('quorate ')) return await this.#bash(command, mapped);
-    return await eventually(command, READY_MS, async () => {
-      const result = await this.#quorate(command, mapped);
-      return result.errors.includes('or connected only seconds ago') ? null : result;
-    });
   }
 
-  #start(machine: Machine): void {
-    if (machine.serve === null) throw new Error('no `quorate serve` ran on this machine before');
-    const line = `exec ${quorateCommand().join(' ')} ${machine.serve.slice('quorate '.length)}`;
+  async #step({ host, isJoint, command }: Step): Promise<Omit<Result, 'command'> | null> {
+    const shell = this.#shells.get(host) ?? {};
+    this.#shells.set(host, shell);
+    const mapped = this.#mapped(command, host);
+    const [program, ...words] = mapped.split(/\s+/);
+    if (command === 'systemctl stop quorate') await this.#stop(host, 'SIGTERM');
+    else if (command === PUT_PASSWORD) writeFileSync(words.at(-1) ?? '', this.#password);
+    else if (command === 'systemctl start quorate') {
+      this.#startService(host);
+      if (!isJoint) await this.#ready();
+    } else if (program !== 'quorate') return bash(mapped, shell);
+    else if (words[0] === 'serve') this.#start(host, { words, shell, settings: mapped });
+    else {
+      await this.#ready();
+      return await eventually(command, READY_MS, async () => {
+        const result = await this.#quorate(words, shell);
+        return result.errors.includes('or connected only seconds ago') ? null : result;
+      });
+    }
+    return null;
+  }
+
+  #startService(host: string): void {
+    const file = this.#mapped('/etc/quorate/quorate.yaml', host);
+    const settings = this.#mapped(readFileSync(file, 'utf8'), host);
+    writeFileSync(file, settings);
+    const shell = variablesIn(readFileSync(this.#mapped(DEFAULTS, host), 'utf8'));
+    this.#start(host, { words: ['serve'], shell, settings });
+  }
+
+  #start(host: string, how: { words: readonly string[]; shell: Shell; settings: string }): void {
+    if (this.#started.has(host)) throw new Error(`a member runs on ${host} already`);
     const spec = {
-      name: machine.directory,
-      command: ['bash', '--norc', '-c', line],
+      name: host,
+      command: [...quorateCommand(), ...how.words],
       flags: [],
-      environment: { ...this.environment, PATH: process.env['PATH'] },
-      logPath: join(machine.directory, 'log'),
+      environment: { ...how.shell, PATH: process.env['PATH'] },
+      logPath: join(this.#directoryOf(host), 'log'),
     };
-    machine.member = new MemberProcess(spec, () => {});
-    machine.isReady = false;
-    // A founder may listen only after the others have started. A failed start fails the run.
-    void machine.member.start();
+    const member = new MemberProcess(spec, () => {});
+    const [, clientUrl = ''] = /listen-client-urls:? "?([^\s"]+)/.exec(how.settings) ?? [];
+    const path = 'QUORATE_LEARNER' in how.shell ? '/readyz?exclude=non_learner' : '/readyz';
+    this.#started.set(host, { member, clientUrl, path, isReady: false });
+    // A founder may listen only after the others have started. `#ready` reports a failed start.
+    void Promise.allSettled([member.start()]);
   }
 
-  async #quorate(command: string, mapped: string): Promise<Result> {
-    const [, ...words] = mapped.split(/\s+/);
-    const host = new TestHost({ environment: this.environment });
-    const code = await run(words[0] === 'recover' ? [...words, '--yes'] : words, host);
-    return { command, code, output: host.output, errors: host.errors.join('\n') };
+  async #stop(host: string, signal: 'SIGTERM' | 'SIGKILL'): Promise<void> {
+    const member = this.#started.get(host)?.member;
+    this.#started.delete(host);
+    await member?.kill(signal);
+    await member?.close();
   }
 
-  async #bash(command: string, mapped: string): Promise<Result> {
-    const child = spawn('bash', ['--norc', '-c', mapped], { stdio: ['ignore', 'ignore', 'pipe'] });
-    let errors = '';
-    child.stderr.on('data', (part) => {
-      errors += String(part);
-    });
-    const code = await new Promise<number | null>((resolve) => child.on('close', resolve));
-    return { command, code, output: '', errors };
+  async #quorate(words: readonly string[], environment: Shell): Promise<Omit<Result, 'command'>> {
+    const [client, peer] = this.#ports;
+    const more: Record<string, readonly string[]> = {
+      recover: ['--yes'],
+      init: ['--client-port', `${client}`, '--peer-port', `${peer}`],
+    };
+    const host = new TestHost({ environment });
+    const code = await run([...words, ...(more[words[0] ?? ''] ?? [])], host);
+    this.#password ||= /shown only now: +(\S+)/.exec(host.output)?.[1] ?? '';
+    return { code, output: host.output, errors: host.errors.join('\n') };
   }
 
-  #mapped(command: string, { directory }: Machine): string {
-    const addressed = command.replace(/(10\.0\.0\.\d):(2379|2380)/g, (_, host, port) => {
-      const { client, peer } = this.#machine(host);
-      return `127.0.0.1:${port === '2379' ? client : peer}`;
-    });
-    return addressed
+  #mapped(text: string, host: string): string {
+    const directory = this.#directoryOf(host);
+    return text
+      .replace(/^sudo -u quorate /, '')
+      .replace(/^chown -R quorate/, 'chown -R $UID')
+      .replace(/^scp (.*) root@(\S+):(\S+)$/, (_, from, to, path) => {
+        return `cp ${from} ${this.#mapped(path, to)}`;
+      })
+      .replaceAll('10.0.0.', '127.0.0.')
+      .replace(/:(2379|2380)\b/g, (_, port) => `:${this.#ports[port - 2379]}`)
+      .replaceAll('./cluster', join(directory, 'cluster'))
+      .replaceAll(DEFAULTS, join(directory, 'defaults'))
+      .replaceAll('/etc/quorate', join(directory, 'settings'))
       .replaceAll('/var/lib/quorate', join(directory, 'data'))
       .replaceAll('/var/backups', join(this.#root, 'backups'));
   }
 
-  #machine(host: string): Machine {
-    const machine = this.#machines.get(host);
-    if (machine === undefined) throw new Error(`the page names an unknown machine: ${host}`);
-    return machine;
+  #directoryOf(host: string): string {
+    if (host === WORKSTATION) return join(this.#root, 'workstation');
+    if (!HOSTS.includes(host)) throw new Error(`the page names an unknown machine: ${host}`);
+    return join(this.#root, `machine-${host.at(-1)}`);
   }
 }
 
-const PLACE = /^# on (any machine|each machine in turn|all machines at the same time|10[.\d]+)$/;
+function variablesIn(text: string): Shell {
+  return Object.fromEntries([...text.matchAll(/^(\w+)=(.*)$/gm)].map((found) => found.slice(1)));
+}
+
+/** Runs a line, and keeps the variables that it exports. */
+function bash(line: string, shell: Shell): Omit<Result, 'command'> {
+  const { status, stdout, stderr } = spawnSync('bash', ['--norc', '-ec', `${line}\nenv`], {
+    env: { ...shell, PATH: process.env['PATH'] },
+    encoding: 'utf8',
+  });
+  Object.assign(shell, variablesIn(stdout));
+  return { code: status, output: '', errors: stderr };
+}
+
+const PLACE = /^# on (your workstation|each machine in turn|all machines at the same time|10\..+)$/;
 
 /** The commands of a block, in the order in which they run. */
 function stepsOf(block: string): Step[] {
   const steps: Step[] = [];
-  let place = 'any machine';
+  let place = WORKSTATION;
   let commands: string[] = [];
   const flush = (): void => {
     const isJoint = place.startsWith('all');
-    const count = isJoint || place.startsWith('each') ? 3 : 1;
-    const hosts = place.startsWith('10.') ? [place] : HOSTS.slice(0, count);
+    const hosts = isJoint || place.startsWith('each') ? FOUNDERS : place.split(' and ');
     for (const host of hosts)
       steps.push(...commands.map((command) => ({ host, isJoint, command })));
     commands = [];
@@ -215,7 +267,7 @@ function stepsOf(block: string): Step[] {
       flush();
       place = next;
     } else {
-      const command = line.replace(/(^|\s+)# .*$/, '');
+      const command = line === PUT_PASSWORD ? line : line.replace(/(^|\s+)# .*$/, '');
       if (command !== '') commands.push(command);
     }
   }

@@ -36,3 +36,12 @@ export function blocksOf(heading: string): readonly string[] {
 export const HEADINGS: readonly string[] = [...PAGE.matchAll(/^#+ (.+)$/gm)].map(
   ([, heading = '']) => heading,
 );
+
+/** The commands of START.md that make the members' files, and copy them to their machines. */
+export const DEPLOYMENT = /^quorate init .*\n(scp .*\n)+/m.exec(readPage('manual/START.md'))?.[0];
+
+/** Its command that tells the service about the configuration file. */
+export const SERVICE_SETUP = /^echo QUORATE_.*/m.exec(readPage('manual/START.md'))?.[0];
+
+/** Gives a new shell the endpoints and the login of root. */
+export const AS_ROOT = '. ./cluster/root.env\n';

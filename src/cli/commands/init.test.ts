@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
 import {
   mkdirSync,
@@ -53,7 +54,11 @@ test('everything is for the owner alone, and the configuration starts a member',
   const { code, errors } = await init(directory);
   expect([code, errors]).toEqual([EXIT.ok, '']);
   const paths = readdirSync(directory, { recursive: true, encoding: 'utf8' });
-  expect(paths.length).toBe(15);
+  expect(paths.length).toBe(16);
+  const shown = execFileSync('sh', ['-c', '. ./root.env; printenv QUORATE_KEY'], {
+    cwd: directory,
+  });
+  expect(String(shown)).toBe(`${join(directory, 'root.key')}\n`);
   for (const path of ['.', ...paths]) {
     const stat = statSync(join(directory, path));
     expect((stat.mode & 0o777).toString(8), path).toBe(stat.isDirectory() ? '700' : '600');

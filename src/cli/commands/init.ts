@@ -67,7 +67,7 @@ async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCo
   const { planMembers } = await import('../init/member-plan.ts');
   const { CLUSTER_FILES, makeFiles } = await import('../init/make-files.ts');
   const { lookInto, writeFiles } = await import('../init/directory.ts');
-  const { report } = await import('../init/report.ts');
+  const { report, rootEnvText } = await import('../init/report.ts');
   const { addUsers, checkUserNames } = await import('../init/certificates.ts');
   const members = planMembers(flags.host);
   const { directoryOf, dataDir } = placesOf(directory, members, flags);
@@ -84,7 +84,8 @@ async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCo
   }
   if (flags.renew === true) throw usageError(`--renew: ${quoted(directory)} holds no certificates`);
   const made = await makeFiles(cluster, directoryOf);
-  await writeFiles(directory, made.texts, CLUSTER_FILES.clientCa);
+  const texts = new Map(made.texts).set(CLUSTER_FILES.rootEnv, rootEnvText(directory, cluster));
+  await writeFiles(directory, texts, CLUSTER_FILES.clientCa);
   await addUsers(directory, flags.user);
   await host.out(report({ directory, cluster, directoryOf, made }));
   return EXIT.ok;

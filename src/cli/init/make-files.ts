@@ -20,6 +20,7 @@ export const CLUSTER_FILES = {
   peerCaKey: 'peer-ca.key',
   rootCert: 'root.crt',
   rootKey: 'root.key',
+  rootEnv: 'root.env',
 } as const;
 
 export interface MadeFiles {

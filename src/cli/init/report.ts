@@ -12,13 +12,30 @@ export interface ReportParts {
   readonly made: MadeFiles;
 }
 
+/** A file for `.` of a shell. Later commands then reach the cluster, and log in as root. */
+export function rootEnvText(directory: string, cluster: ReportParts['cluster']): string {
+  const variables = {
+    ENDPOINTS: endpointsOf(cluster),
+    CACERT: join(directory, CLUSTER_FILES.clientCa),
+    CERT: join(directory, CLUSTER_FILES.rootCert),
+    KEY: join(directory, CLUSTER_FILES.rootKey),
+  };
+  return Object.entries(variables)
+    .map(([name, value]) => `export QUORATE_${name}=${quoted(value)}\n`)
+    .join('');
+}
+
+function endpointsOf({ members, clientPort }: ReportParts['cluster']): string {
+  return members.map(({ hosts }) => urlOf(hosts[0], clientPort)).join(',');
+}
+
 /** The secrets to keep, and the next commands, ready to be copied. */
 export function report({ directory, cluster, directoryOf, made }: ReportParts): string {
   const { members } = cluster;
   const file = (name: keyof typeof CLUSTER_FILES): string =>
     quoted(join(directory, CLUSTER_FILES[name]));
   const moved = members.filter((member) => directoryOf(member) !== join(directory, member.name));
-  const endpoints = members.map(({ hosts }) => urlOf(hosts[0], cluster.clientPort)).join(',');
+  const endpoints = endpointsOf(cluster);
   const call = `quorate put greeting hello --endpoints ${endpoints} --cacert ${file('clientCa')}`;
   const starts = members.map((member) => {
     const config = quoted(join(directoryOf(member), MEMBER_FILES.config));
@@ -43,6 +60,8 @@ export function report({ directory, cluster, directoryOf, made }: ReportParts): 
     '',
     `  ${call} --cert ${file('rootCert')} --key ${file('rootKey')}`,
     `  ${call} --user root`,
+    '',
+    `To leave out these flags, run this in each new shell:  . ${file('rootEnv')}`,
     '',
   ].join('\n');
 }
