@@ -65,11 +65,8 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
 
 /** A supervisor restarts the program, which must not begin with an empty machine. */
 async function refuseAfterRescue({ io, dataDir }: Config): Promise<void> {
-  const path = await findRescued(io.disk, dataDir);
+  const path = await findRescued(io.disk, { dataDir, logFolder: `${dataDir}/log/wal` });
   if (path === null) return;
-  // This creates no directory, because `mv` would then move the saved one into it.
-  const [log] = await Promise.allSettled([io.disk.list(`${dataDir}/log/wal`)]);
-  if (log.status === 'fulfilled' && log.value.length > 0) return;
   throw refusal(
     `${dataDir} has no log, and its member has saved its state in ${path}: ` +
       'put that directory in its place, or move it away to start without its data',

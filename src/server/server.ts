@@ -158,7 +158,7 @@ interface Parts {
 /** Reports problems now, before the member waits for a majority. */
 async function checkPlaces(config: ServerConfig, io: Io): Promise<void> {
   if (config.dataDir !== null) await refuseForeignData(io, config.dataDir);
-  if (config.dataDir !== null && config.isEmpty) await refuseAfterRescue(io.disk, config.dataDir);
+  if (config.dataDir !== null) await refuseAfterRescue(io.disk, config.dataDir);
   await checkPorts([...config.listenClients, ...config.listenMore, ...config.listenMetrics]);
   if (config.isEmpty) await checkPorts(config.listenPeers);
 }

@@ -40,18 +40,36 @@ export async function saveSomewhere(
   throw new Error([...reasons].join('; '));
 }
 
-/** The newest state that a sole voter of this directory has saved; null if there is none. */
-export async function findRescued(disk: Disk, dataDir: string): Promise<string | null> {
+/** Whether `saveSomewhere` has given this name. */
+export function isSavedState(name: string): boolean {
+  return /\.(rescued|spare)-\d+T\d+Z$/.test(name);
+}
+
+/**
+ * The newest state that a sole voter of this directory has saved. Null if there is none, or if
+ * `logFolder` holds a log again. Creates nothing, so that the operator can move a directory here.
+ */
+export async function findRescued(
+  disk: Disk,
+  { dataDir, logFolder }: { readonly dataDir: string; readonly logFolder: string },
+): Promise<string | null> {
   if (disk.identify === undefined) return null;
+  if ((await namesIn(disk, logFolder)).some((name) => name.endsWith('.wal'))) return null;
   const prefix = `${basename(dataDir)}.rescued-`;
   for (const place of placesOf(dataDir)) {
-    const names = await disk.list(place).catch((error: unknown) => {
-      if (error instanceof DiskError && ['ENOENT', 'EACCES', 'EPERM'].includes(error.code))
-        return [];
-      throw error;
-    });
-    const name = names.findLast((each) => each.startsWith(prefix) && each.endsWith('Z'));
+    const names = await namesIn(disk, place);
+    const name = names.findLast((each) => each.startsWith(prefix) && isSavedState(each));
     if (name !== undefined) return join(place, name);
   }
   return null;
+}
+
+/** The start itself reports a data directory that cannot be read. */
+async function namesIn(disk: Disk, directory: string): Promise<readonly string[]> {
+  try {
+    return await disk.list(directory);
+  } catch (error) {
+    if (error instanceof DiskError) return [];
+    throw error;
+  }
 }

@@ -1,5 +1,5 @@
 import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type Disk, DiskError, systemDisk } from '../../io/index.ts';
 import { restoreMember } from '../internal.ts';
@@ -85,4 +85,24 @@ test('a service that may not write beside its directory saves into its cache', a
   remove(members.directory('m1'));
   expect(dirname(await savedBy(members, 'm1'))).toBe(cache);
   await expect(members.start('m1')).rejects.toThrow(cache);
+});
+
+test('an emptied volume takes the restore of a state that is saved in it', async () => {
+  const members = await open(1);
+  const dataDir = members.directory('m1');
+  removeIn(dataDir, '');
+  const saved = await savedBy(members, 'm1');
+  const file = join(dataDir, basename(saved));
+  renameSync(saved, file);
+  await expect(members.start('m1')).rejects.toThrow(file);
+  await restoreMember({ file, member: { name: 'm1', dataDir, initialCluster: members.founders } });
+  await members.start('m1');
+  expect(await members.read()).toBe('x');
+});
+
+test('a sole member does not start empty if only its list of members is left', async () => {
+  const members = await open(1);
+  for (const name of ['wal', 'state']) remove(join(members.directory('m1'), name));
+  const file = await savedBy(members, 'm1');
+  await expect(members.start('m1')).rejects.toThrow(file);
 });

@@ -21,10 +21,10 @@ export function watchFiles(
 
 /** A supervisor restarts the member, which must not serve an empty store. @throws ConfigError */
 export async function refuseAfterRescue(disk: Disk, dataDir: string): Promise<void> {
-  const path = await findRescued(disk, dataDir);
+  const path = await findRescued(disk, { dataDir, logFolder: `${dataDir}/wal` });
   if (path === null) return;
   throw new ConfigError(
-    `--data-dir: '${dataDir}' is empty, and its member has saved its state in '${path}': ` +
+    `--data-dir: '${dataDir}' has no log, and its member has saved its state in '${path}': ` +
       `${restoring(path, dataDir)}. To start without that data, move the file away`,
   );
 }

@@ -2,6 +2,8 @@ import { mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { DiskError, type DiskLock, systemDisk } from '../../io/index.ts';
 import { asError, codeOf } from '../../lib/index.ts';
+import { TIMELINE_FILE, TIMES_FILE } from '../base/file-names.ts';
+import { isSavedState } from '../base/rescue-place.ts';
 import { MEMBERS_FILE } from '../membership/members-file.ts';
 import { ConfigError } from '../settings/options.ts';
 
@@ -22,6 +24,9 @@ const FILE_SYSTEM_OWN = 'lost+found';
 
 /** An unfinished directory is removed only if it has no names but these. */
 const KNOWN_NAMES: readonly string[] = ['LOCK', MEMBERS_FILE, 'state', 'wal', RESTORE_MARK];
+
+/** A running member writes these again after its directory was emptied. They hold no data. */
+const NOTES: readonly string[] = [TIMES_FILE, TIMELINE_FILE];
 
 /** A data directory that is being built. */
 export interface UnfinishedFolder {
@@ -74,7 +79,7 @@ async function beginInside(directory: string): Promise<UnfinishedFolder> {
   const lock = await lockLeftover(directory);
   const clear = async (): Promise<void> => {
     for (const name of (await namesIn(directory)) ?? []) {
-      if (name === RESTORE_MARK || !KNOWN_NAMES.includes(name)) continue;
+      if (name === RESTORE_MARK || ![...KNOWN_NAMES, ...NOTES].includes(name)) continue;
       await rm(`${directory}/${name}`, { recursive: true });
     }
     await rm(path, { recursive: true, force: true });
@@ -107,7 +112,9 @@ async function beginInside(directory: string): Promise<UnfinishedFolder> {
  */
 export async function checkFolder(directory: string): Promise<void> {
   const present = await namesIn(directory);
-  const names = (present ?? []).filter((name) => name !== FILE_SYSTEM_OWN);
+  const names = (present ?? []).filter(
+    (name) => name !== FILE_SYSTEM_OWN && !NOTES.includes(name) && !isSavedState(name),
+  );
   const isLeftover =
     names.includes(RESTORE_MARK) && names.every((name) => KNOWN_NAMES.includes(name));
   if (names.length > 0 && !isLeftover) {
