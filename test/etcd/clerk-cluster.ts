@@ -15,7 +15,7 @@ import {
 } from '../conformance/world.ts';
 import { RealEtcd } from './real-etcd.ts';
 
-test("appends run once and in order through kill -9 of etcd's leader", async () => {
+async function startThree(): Promise<RealEtcd[]> {
   const peers = (await findFreePorts(3)).map((port) => `http://127.0.0.1:${port}`);
   const cluster = peers.map((peer, at) => `m${at}=${peer}`).join();
   const start = (peer: string, at: number) =>
@@ -28,6 +28,27 @@ test("appends run once and in order through kill -9 of etcd's leader", async () 
     });
   const members = await Promise.all(peers.map(start));
   onTestFinished(async () => void (await Promise.all(members.map((member) => member.stop()))));
+  return members;
+}
+
+test("a condition without steps sees each acknowledged write at etcd's followers", async () => {
+  const clerks = await Promise.all(
+    (await startThree()).map(({ urls }) =>
+      connect({ url: urls.client, store: 'etcd' }, { discover: false }),
+    ),
+  );
+  for (const round of upTo(60)) {
+    const key = `lock/${round}`;
+    await clerks[round % 3]?.put(key, 'held');
+    const checks = await Promise.all(
+      clerks.map((clerk) => clerk.txn({ compares: [{ key, version: 0 }] })),
+    );
+    expect(checks.map(({ succeeded }) => succeeded)).toEqual([false, false, false]);
+  }
+});
+
+test("appends run once and in order through kill -9 of etcd's leader", async () => {
+  const members = await startThree();
   // Each clerk knows one member, so one of them has to discover the others.
   const clerks = await Promise.all(
     members.map(({ urls }) => connect({ url: urls.client, store: 'etcd' }, { discover: true })),
