@@ -17,7 +17,7 @@ declare -A conda=(
 )
 
 declare -A nodes=([install]='20.19 22 24 26' [nodes]='24 26' [computed]=24 [sim]=24)
-declare -A real_etcd=([etcd]=yes [demo]=yes)
+declare -A real_etcd=([etcd]=yes)
 
 mkdir "$report/bin"
 export PATH="$report/bin:$PATH"
