@@ -23,7 +23,7 @@ const WIDE_COMPUTED = [
   'src/sim/{campaign,lost-*,members,planted,rejoin,shorten,simulate,watches}.test.ts',
   'src/sim/{access/access,page/page}.test.ts',
   'src/{api/fuzz,checker/oracle,grpc/fuzz,kv/access/quotas,kv/reopened,raft/testing/fuzz}.test.ts',
-  'src/store/{durable-store,first-state,image,movable-store,oversized,packing,snapshot}.test.ts',
+  'src/store/{durable-store,first-state,movable-store,oversized,packing,snapshot}.test.ts',
   'src/wal/{compaction,damage}.test.ts',
 ];
 
@@ -37,7 +37,7 @@ const WIDE = [
   'src/server/snapshots/{export,import}.test.ts',
   'src/server/calls/{backup-service,bounds,newer-clients}.test.ts',
   'src/server/{access/limits,dashboard/browsing,upkeep/small-quota}.test.ts',
-  'src/{embed/start,etcd/reads,etcd3/exactly-once}.test.ts',
+  'src/{embed/start,etcd/reads,etcd3/exactly-once,store/image}.test.ts',
   'src/cli/{backup/backup,data/transfer,serve/kubeadm,serve/log-sink}.test.ts',
   'src/cli/{serve/heap-growth,commands/init,commands/sim}.test.ts',
   '{src,test}/**/*.system.test.ts',
@@ -58,7 +58,7 @@ const isWide = Boolean(process.env['QUORATE_TEST_SCALE']) || isNamed;
 const PROJECTS = [
   { name: 'wide-campaigns', include: WIDE_CAMPAIGNS, isolate: true },
   { name: 'wide-app', include: WIDE_APP, isolate: true },
-  { name: 'wide', include: WIDE, isolate: true },
+  { name: 'wide', include: WIDE },
   { name: 'wide-computed', include: WIDE_COMPUTED },
   { name: 'app', include: APP },
   { name: 'computed', include: COMPUTED },

@@ -54,7 +54,7 @@ declare -A lanes=()
 meanwhile() {
   (
     lane=$1
-    renice -n 19 -p "$BASHPID" >/dev/null
+    renice -n 15 -p "$BASHPID" >/dev/null
     "$1"
   ) >"$report/$1.log" 2>&1 &
   lanes[$1]=$!

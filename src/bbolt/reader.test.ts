@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
+import { SEED, sized } from '../io/testing/variables.ts';
 import { gunzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, test } from 'vitest';
-import { SEED, sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import { BoltError } from './error.ts';
 import { viewOf, writeMeta } from './format.ts';
@@ -176,7 +176,7 @@ test(`${FUZZ} damaged files are each read to an end or refused in one line`, () 
     }
   }
   expect(refused).toBeGreaterThan(FUZZ / 4);
-}, 180_000);
+});
 
 /** Damages the start of a page, which holds its header and row positions. */
 function damage(prng: Prng, view: DataView): void {

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
+import { sized } from '../io/testing/variables.ts';
 import { expect, test, vi } from 'vitest';
 import type { Answer, KeyRange } from '../api/index.ts';
-import { sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import {
   type DurableStore,
@@ -144,7 +144,7 @@ test('counts equal a model across rollbacks, flushes, compactions and snapshots'
   });
   const numRuns = sized({ quick: 1, wide: 4, full: 60 });
   await fc.assert(property, { numRuns });
-}, 120_000);
+});
 
 test('polling the head of a queue counts its keys once', () => {
   const harness = new Harness({}, memoryStore());
