@@ -49,6 +49,9 @@ const WIDE_CAMPAIGNS = [
   'test/{kill/lossy*,kill/power-cut,access/random,members/move,requests/fuzz}.test.ts',
 ];
 
+/** These inspect the handles or children of their process, so they cannot share it. */
+const WIDE_ISOLATED = ['{src/transport/transport.system,test/access/canary}.test.ts'];
+
 const isNamed = process.argv
   .slice(2)
   .some((word) => /^(\.\/|--project=)?(src|test|wide)\b/.test(word));
@@ -58,6 +61,7 @@ const isWide = Boolean(process.env['QUORATE_TEST_SCALE']) || isNamed;
 const PROJECTS = [
   { name: 'wide-campaigns', include: WIDE_CAMPAIGNS, isolate: true },
   { name: 'wide-app', include: WIDE_APP, isolate: true },
+  { name: 'wide-isolated', include: WIDE_ISOLATED, isolate: true },
   { name: 'wide', include: WIDE },
   { name: 'wide-computed', include: WIDE_COMPUTED },
   { name: 'app', include: APP },

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
-import { SEED, sized } from '../io/testing/variables.ts';
 import { gunzipSync } from 'node:zlib';
 import { beforeAll, describe, expect, test } from 'vitest';
+import { SEED, sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import { BoltError } from './error.ts';
 import { viewOf, writeMeta } from './format.ts';

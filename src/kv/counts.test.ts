@@ -1,7 +1,7 @@
 import fc from 'fast-check';
-import { sized } from '../io/testing/variables.ts';
 import { expect, test, vi } from 'vitest';
 import type { Answer, KeyRange } from '../api/index.ts';
+import { sized } from '../io/testing/variables.ts';
 import { Prng } from '../lib/index.ts';
 import {
   type DurableStore,
