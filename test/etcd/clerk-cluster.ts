@@ -161,13 +161,15 @@ test("a clerk logs in over TLS, stays within the user's rights, and renews its t
     () => watch.next(),
     () => app.append('app/k', 'b'),
     () => app.leases.grant(LONG_TTL),
-    () => app.status(),
+    // Only root may read etcd's status. Without a new login, the error would be about the token.
+    () => expect(app.status()).rejects.toThrow('this user may not read the status'),
   ];
   for (const call of calls) {
     password += '!';
     await changeAccess(root, { type: 'changePassword', name: 'app', password });
     await call();
   }
+  expect(await (await as('root', 'secret')).status()).toMatchObject({ role: 'leader' });
 
   const reader = await as('reader', 'secret');
   expect(await reader.get('app/k')).toBe('ab');
