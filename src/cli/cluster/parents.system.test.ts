@@ -34,12 +34,13 @@ test('a forked member ignores foreign messages, and stops at "shutdown"', async 
   expect(await exited).toEqual([0, null]);
 });
 
-test('a forked member serves after its parent has disconnected', async () => {
-  const { child, client } = await forked();
-  child.disconnect();
-  await once(child, 'disconnect');
-  await using clerk = await Clerk.connect({ endpoints: client });
+test('a forked member serves until its parent disconnects', async () => {
+  const { child, client, exited } = await forked();
+  const clerk = await Clerk.connect({ endpoints: client });
   expect((await clerk.increment('n')).value).toBe(1);
+  await clerk.close();
+  child.disconnect();
+  expect(await exited).toEqual([0, null]);
 });
 
 test('a member is frozen, thawed and stopped without signals, as on Windows', async () => {

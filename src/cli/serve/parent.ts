@@ -13,13 +13,13 @@ function isControlled(): boolean {
   return process.send !== undefined && process.env[CONTROLLED] !== undefined;
 }
 
-/** Aborts when the parent asks for that. A controlled member also never outlives its parent. */
+/** Aborts when the parent asks for that, or when its channel closes, also after a SIGKILL. */
 export function stopByParent(): AbortSignal {
   const stop = new AbortController();
   process.on('message', (message) => {
     if (message === 'shutdown') stop.abort('the process that started this one asked for it');
   });
-  if (isControlled()) {
+  if (process.send !== undefined) {
     const onGone = (): void => stop.abort('the process that started this one is gone');
     if (process.connected) process.on('disconnect', onGone);
     else onGone();
