@@ -144,6 +144,15 @@ test('with founding all, two empty members of three wait for the third', async (
   expect(await itemsOf(at('a'))).toEqual(['first']);
 });
 
+test('with founding all, a directory that comes back late has lost its vote', async () => {
+  const { start, at, dirOf } = await founded(['a', 'b', 'c'], { founding: 'all' });
+  await at('a').close();
+  expect(await itemsOf(await start('a', { dataDir: dirOf('unmounted') }))).toEqual(['first']);
+  await expect.poll(() => votersOf(at('b')), PATIENT).toBe('a b c');
+  await at('a').close();
+  expect(await (await start('a')).stopped).toBeInstanceOf(MemberRemovedError);
+});
+
 test('a sole founder that has lost its directory returns, because the others call it', async () => {
   const { start, at, wipe } = await founded(['a']);
   await Promise.all([start('b', { join: true }), start('c', { join: true })]);

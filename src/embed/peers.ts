@@ -13,6 +13,7 @@ import {
   emptyStartOf,
   hasHistory,
   type Opening,
+  OtherVotersError,
 } from '../server/shared.ts';
 import {
   type Lineage,
@@ -158,5 +159,8 @@ export async function askFloorTerm(
       return emptyStartOf(heard, { membersMax, rule, isLate });
     },
   );
+  // The old directory may turn up again, so the member joins as it does after a change.
+  const needsNewId = rule !== 'majority' && directory !== MEMORY_DIRECTORY;
+  if (floorTerm !== null && needsNewId) throw new OtherVotersError(directory);
   return floorTerm;
 }

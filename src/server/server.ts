@@ -36,6 +36,7 @@ import { reportWaiting } from './member/waiting.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
 import { findsItself } from './membership/membership.ts';
+import { renewalDesk } from './membership/renewal.ts';
 import { sharesAddress } from './membership/roster.ts';
 import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
 import { watchPeers } from './metrics/peers.ts';
@@ -273,8 +274,10 @@ function addFarewell(
 
 /** The transport's questions about the list of members. */
 function listHandlers(member: Member) {
+  const renewals = renewalDesk(member);
   return {
-    members: (): Uint8Array => encodeMembers(member.members),
+    members: (question?: Uint8Array) =>
+      (question && renewals(question)) ?? encodeMembers(member.members),
     isReplaced: (id: MemberId) => sharesAddress(member.members.members, id),
   };
 }

@@ -17,7 +17,7 @@ export { findRescued, saveSomewhere } from './base/rescue-place.ts';
 export { handOver } from './member/hand-over.ts';
 export { addSelf, isAttempt, isNameTaken, type Newcomer } from './membership/add-self.ts';
 export { addressTrial } from './membership/address-trial.ts';
-export { askTerms } from './membership/ask-terms.ts';
+export { askTerms, OtherVotersError } from './membership/ask-terms.ts';
 export { MemberChanges } from './membership/member-changes.ts';
 export type { Awaited } from './membership/missing-founders.ts';
 export { MemberRemovedError, stayMs } from './membership/removed.ts';

@@ -96,6 +96,8 @@ class Loss {
     await this.#await('a new cluster gets its life', () => this.#stage.members.every(hasLife));
     if (this.#shape === THREE) return await this.#loseAtPromotion();
     const straggler = kind === 'staleCaller' ? await this.#add('straggler', false) : null;
+    // A slow commit can delay its start for seconds, and it calls nobody until then.
+    if (straggler !== null) await this.#await('members start', () => straggler.state === 'up');
     await this.#grow();
     if (kind === 'movedOn') return await this.#moveOn();
     if (kind === 'othersDown' || kind === 'othersCutOff') {

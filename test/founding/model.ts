@@ -18,7 +18,7 @@ export interface Setup {
   /** Machines beyond the voters are learners. */
   readonly machines: number;
   readonly rule: FoundingRule;
-  /** The machines have `--join`, and a login if it needs one. */
+  /** The machines have `--join`. */
   readonly mayJoin: boolean;
   readonly rules: Rules;
 }

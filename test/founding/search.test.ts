@@ -36,7 +36,7 @@ test.for(SHAPES)(
 );
 
 const THREE = { founders: 3, voters: 3, machines: 3, rule: 'all', mayJoin: false } as const;
-const TWO = { founders: 2, voters: 2 };
+const TWO = { founders: 2, voters: 2, rule: 'majority' } as const;
 
 function without(rules: Partial<Rules>, setup: Partial<Setup>): readonly string[] | null {
   return search({ ...THREE, ...setup, rules: { ...RULES, ...rules } }, 5).violation;
@@ -71,7 +71,12 @@ test('by the rules of 0.2.0, two empty founders of three serve an empty store', 
 });
 
 test.each<[string, string, Partial<Rules>, Partial<Setup>]>([
-  ['a change back to the two founders is joint', LOST_WRITE, simpleFor('remove'), { founders: 2 }],
+  [
+    'a change back to the two founders is joint',
+    LOST_WRITE,
+    simpleFor('remove'),
+    { ...TWO, voters: 3 },
+  ],
   ['the removal of one of two founders is joint', LOST_WRITE, simpleFor('remove'), TWO],
   ['a founder that leaves a pair says so', LOST_WRITE, { reportedVoters: votersOf }, TWO],
   ['a blank founder checks the voters', LOST_WRITE, { blankVerdict: () => 'take' }, TWO],

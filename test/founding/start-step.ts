@@ -90,7 +90,7 @@ function open({ memberId: id, members }: Membership, isNew: boolean, scene: Scen
   const blank = { id, term: 0, last, applied: last, floorTerm: null };
   const voters = members.filter(({ role }) => role === 'voter').map(({ memberId }) => memberId);
   const membersMax = voters.length;
-  if (isNew && membersMax < 3) return blank;
+  if (isNew && membersMax < (rule === 'majority' ? 3 : 2)) return blank;
   const answers = answersTo(id, voters, scene);
   if (answers === null) return null;
   const start = isNew ? rules.emptyStartOf(answers, { membersMax, rule, isLate: true }) : null;

@@ -112,7 +112,11 @@ export async function restore(site: Site, backup: Backup, victim?: Machine): Pro
   };
   await Promise.all(site.members.map(restoreOne));
   site.voters = [...site.members];
-  for (const machine of site.members) start(site, machine);
+  for (const machine of site.members) {
+    // A member that was restored alone refuses a list of several.
+    const isListStale = site.members.length === 1 && machine.unit.cluster !== undefined;
+    start(site, machine, isListStale ? { ...machine.unit, cluster: site.cluster } : machine.unit);
+  }
 }
 
 /** The member whose log reaches furthest. */

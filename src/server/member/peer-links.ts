@@ -39,13 +39,20 @@ export function askLinks(parts: PeerParts, onCaller: OnCaller = () => {}): OpenA
   };
 }
 
-/** The encoded member list from a peer port. */
+/** The encoded member list from a peer port, or its answer to the question. */
 export function askPeerForMembers(
   { secured, io }: PeerParts,
   address: Address,
+  question?: Uint8Array,
 ): Promise<Uint8Array> {
   const network = networkOf(secured, io);
-  return askMembers({ network, clock: io.clock, address, timeoutMs: ASKED_WITHIN_MS });
+  return askMembers({
+    network,
+    clock: io.clock,
+    address,
+    timeoutMs: ASKED_WITHIN_MS,
+    ...(question && { question }),
+  });
 }
 
 interface PeerParts {

@@ -42,10 +42,10 @@ export class JoinError extends Error {
   /** A leader change or a lost connection ended the attempt, so another may succeed. */
   readonly isPassing: boolean;
 
-  constructor(message: string, cause?: KvError) {
+  constructor(message: string, cause?: KvError, isPassing = false) {
     super(message, { cause });
     this.name = 'JoinError';
-    this.isPassing = cause !== undefined && PASSING.includes(cause.code);
+    this.isPassing = isPassing || (cause !== undefined && PASSING.includes(cause.code));
   }
 }
 recognizeCopies(JoinError, 'JoinError');

@@ -76,12 +76,12 @@ export function decide(seeker: Seeker, heard: Heard): Plan {
 }
 
 /**
- * Whether a member that could now take its old id should first ask for a new one. Its cluster had
+ * Whether a member that could now take its old id must ask for a new one instead. Its cluster had
  * not answered, or had no leader. A volume that is mounted later would set the old id's log back.
  */
 export function prefersNewId({ mayJoin, rule }: Seeker, heard: Heard): boolean {
   const isUntried = heard.known === null || heard.isDenied === true;
-  return mayJoin && rule !== 'majority' && !heard.isLocked && isUntried;
+  return mayJoin && rule !== 'majority' && isUntried;
 }
 
 /** The member's own record. During a replacement at one address, that of the successor. */
@@ -135,7 +135,8 @@ function planIn(known: KnownMembers, seeker: Seeker, { isDenied }: Heard): Plan 
   const hasRun = self.clientUrls.length > 0;
   // A new id is safer than the old one, because the old directory may still turn up.
   if (mayJoin && !isDenied && isLarge && (hasRun || !isFounder)) return { type: 'join', self };
-  if (isFounder) return { type: 'found' };
+  // One of two can get no new id, and only the released rule lets it take the old one.
+  if (isFounder && (isLarge || !hasRun || seeker.rule === 'majority')) return { type: 'found' };
   const membership = membershipIn(known, self.memberId);
   if (isLarge) return { type: 'return', membership };
   return { type: 'wait', line: noMajorityLine(known, self), membership };

@@ -22,8 +22,9 @@ const LOOK_EVERY_MS = 1_000;
 const REPORT_EVERY_MS = 30_000;
 /** Attempts to join that a leader change may end. */
 const JOINS_MAX = 10;
-/** Requests for a new id that must fail beside a running majority, before the old id is taken. */
-const RENEWALS_MAX = 3;
+const NEEDS_NEW_ID =
+  'this member needs a new id from the leader. If its old directory is gone for good, ' +
+  '--founding majority lets it take the old id';
 /** Callers that are remembered. A cluster has fewer members. */
 const CALLERS_MAX = 16;
 
@@ -73,7 +74,7 @@ class Search<T> {
   #seeker: Seeker;
   #heard: Heard = { known: null };
   #joins = 0;
-  #renewals = 0;
+  #returns = 0;
   #reported: { readonly line: string; readonly atMs: number } | null = null;
 
   constructor(parts: SeekParts<T>) {
@@ -177,7 +178,7 @@ class Search<T> {
         return null;
       }
       // The old id needs neither a login nor a leader.
-      log.info('joining: no new id was given, so this member keeps its old one', {
+      log.info('joining: no new id was given, so this member asks for the terms', {
         reason: error.message,
       });
       this.#learn({ isDenied: true });
@@ -217,7 +218,8 @@ class Search<T> {
           if (isRefused) watch.look();
         },
         beforeReturn: () => {
-          if (!prefersNewId(this.#seeker, this.#heard) || ++this.#renewals > RENEWALS_MAX) return;
+          if (!prefersNewId(this.#seeker, this.#heard)) return;
+          if (this.#returns++ > 1) this.#report(NEEDS_NEW_ID);
           this.#learn({ isDenied: false });
           throw new OutdatedPlan();
         },

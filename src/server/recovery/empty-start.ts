@@ -1,14 +1,17 @@
-import { decodeMembers, type KnownMembers } from '../../api/index.ts';
+import { decodeMembers, type KnownMembers, type MemberRecord } from '../../api/index.ts';
 import type { Io } from '../../io/index.ts';
+import { DecodeError, nullOn } from '../../lib/index.ts';
 import { type Caller, overhear } from '../../transport/index.ts';
 import type { ServerConfig } from '../config/config.ts';
 import type { SecuredPorts } from '../config/secured-ports.ts';
 import { askPeerForMembers, networkOf } from '../member/peer-links.ts';
-import { advertisedUrls, askClientPorts, joinCluster } from '../membership/join.ts';
+import { advertisedUrls, askClientPorts, JoinError, joinCluster } from '../membership/join.ts';
 import { findInCluster } from '../membership/join-existing.ts';
 import { keepMembership, readNote } from '../membership/members-file.ts';
 import { findsItself, isUndecided, type Membership } from '../membership/membership.ts';
+import { isRenewable, renew } from '../membership/renewal.ts';
 import { type Opening, seek } from '../membership/seek.ts';
+import { withDefaults } from '../settings/derived.ts';
 import type { ServerOptions } from '../settings/options.ts';
 import { dialableUrls, localhostAddress } from '../settings/own-address.ts';
 import { bindAddress, parseUrl } from '../settings/url.ts';
@@ -49,7 +52,7 @@ export async function startEmpty<T>(
     founding: isUndecided(listed) ? null : listed,
     noted: dataDir === null ? null : await readNote(io.disk, dataDir),
     mayJoin: options.join !== undefined,
-    rule: config.founding.rule,
+    rule: withDefaults(options).founding,
     isPatient: options.initialCluster !== undefined,
   };
   // The default port is for development, where the first start should not wait.
@@ -66,8 +69,27 @@ export async function startEmpty<T>(
     askPeer: (url) => askPeer(parts, url),
     askCaller: (caller) => askCaller(parts, caller),
     overhear: isCallable ? overhear.bind(null, networkOf(secured, io), listenPeers) : null,
-    join: (known, self) => joinCluster(options, { known, self }, io.log),
+    join: join.bind(null, parts),
   });
+}
+
+/** Asks at the client ports. A voter that must not keep its id also tries the peer ports. */
+async function join(parts: StartParts, known: KnownMembers | null, self: MemberRecord | null) {
+  const { options, io } = parts;
+  try {
+    return await joinCluster(options, { known, self }, io.log);
+  } catch (error) {
+    if (!(error instanceof JoinError) || withDefaults(options).founding === 'majority') throw error;
+    if (known === null || self === null || !isRenewable(self, known.members)) throw error;
+    io.log.info('joining: asking the peer ports for a new id', { reason: error.message });
+    return await renew({
+      ...io,
+      known,
+      self,
+      signal: options.signal,
+      ask: askAt.bind(null, parts),
+    });
+  }
 }
 
 /** The members that a caller knows; null if it does not tell. */
@@ -84,9 +106,14 @@ export async function askCaller(parts: StartParts, { info }: Caller): Promise<Kn
 }
 
 async function askPeer(parts: StartParts, url: string): Promise<KnownMembers | null> {
+  const bytes = await askAt(parts, url);
+  return bytes && nullOn(DecodeError, () => decodeMembers(bytes));
+}
+
+async function askAt(parts: StartParts, url: string, question?: Uint8Array) {
   try {
     const address = bindAddress(parseUrl('peer URL', url), await localhostAddress());
-    return decodeMembers(await askPeerForMembers(parts, address));
+    return await askPeerForMembers(parts, address, question);
   } catch (error) {
     parts.io.log.debug('no list of members', { url, reason: String(error) });
     return null;

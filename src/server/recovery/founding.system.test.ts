@@ -3,7 +3,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { run } from '../../cli/program.ts';
 import { TestHost } from '../../cli/testing/host.ts';
 import { changeMembers, fetchMembers } from '../../client/index.ts';
-import { type ServerOptions, startServer } from '../index.ts';
+import { MemberRemovedError, newRootPassword, type ServerOptions, startServer } from '../index.ts';
 import { Members } from '../testing/members.ts';
 
 const ALL = ['a', 'b', 'c'];
@@ -51,6 +51,32 @@ test('founders without their volumes wait, and one that stays empty gets a new i
   await start(['b', 'c'], manual());
   expect((await late).memberId).not.toBe(before);
   expect(await valueAt('a')).toBe('precious');
+});
+
+test('a member without a login gets a new id too, so its late volume has no vote', async () => {
+  const locked = { ...manual(), initialRootHashFile: dirOf('root.hash') };
+  await writeFile(locked.initialRootHashFile, (await newRootPassword()).hash);
+  await start(ALL, locked);
+  const asking = { endpoints: machines.urls('b') };
+  await expect.poll(() => fetchMembers(asking).catch(({ code }) => code)).toBe('LOGIN_REQUIRED');
+  await expect.poll(() => ALL.every((name) => statusOf(name)?.life)).toBe(true);
+  const before = idOf('a');
+  await machines.stop('a');
+  await rename(dirOf('a'), dirOf('volume'));
+  expect((await machines.start('a', locked)).memberId).not.toBe(before);
+  await machines.says('a', /has its vote/);
+  await machines.loseDisk('a');
+  await rename(dirOf('volume'), dirOf('a'));
+  expect(await (await machines.start('a', locked)).stopped).toBeInstanceOf(MemberRemovedError);
+});
+
+test('with founding all, one of two founders waits for its volume or a recovery', async () => {
+  const two = { ...manual(), initialCluster: machines.listed('a', 'b') };
+  await start(['a', 'b'], two);
+  await machines.haveVoters('a', 'b');
+  await machines.loseDisk('a');
+  void machines.start('a', two);
+  await machines.says('a', /quorate recover/);
 });
 
 test('doctor advises never to a sole founder, which then waits for its cluster', async () => {

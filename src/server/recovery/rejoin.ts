@@ -132,11 +132,11 @@ async function floorOfFounder(options: OpenMemberOptions): Promise<number | null
   const { config } = options;
   const membersMax = membersMaxOf(options);
   const isAdded = !config.confState.voters.includes(config.memberId);
-  // One of two founders relies on its peer instead: see two-founders.ts.
-  if (isAdded || membersMax < REJOIN_MEMBERS_MIN) return null;
+  const rule = config.founding?.rule ?? 'majority';
+  // By the released rule, one of two founders relies on its peer instead: see two-founders.ts.
+  if (isAdded || membersMax < (rule === 'majority' ? REJOIN_MEMBERS_MIN : 2)) return null;
   // Members that were added later are not in the flags, and need this time to call.
   const graceMs = Math.max(CALLED_WITHIN_MS, config.timing.electionTimeoutMs / 2);
-  const rule = config.founding?.rule ?? 'majority';
   let isReported = false;
   let isWaitReported = rule !== 'all';
   const { floorTerm } = await ask(options, { isNew: true, state: null }, (answers, elapsedMs) => {
@@ -148,9 +148,12 @@ async function floorOfFounder(options: OpenMemberOptions): Promise<number | null
     const verdict = emptyStartOf(answers, { membersMax, rule, isLate });
     if (verdict === null && isLate && !isReported && !isWaitReported) {
       isWaitReported = true;
+      const silent = (config.members ?? []).flatMap(({ memberId: id, name }) =>
+        id === config.memberId || answers.has(id) ? [] : name,
+      );
       options.io.log.info(
         `waiting: this directory is empty, and --founding all needs all ${membersMax} founders. ` +
-          'Start the others. If this member had data, stop it and check its volume',
+          `Start ${silent.join(', ')}. If this member had data, stop it and check its volume`,
         { directory: config.dataDir },
       );
     }

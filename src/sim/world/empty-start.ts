@@ -151,7 +151,9 @@ class Seeking {
   /** A machine that the cluster does not list is not added. */
   async #join(known: KnownMembers | null, self: MemberRecord | null): Promise<Membership> {
     const { host, flags } = this.#start;
-    if (known === null || self === null || !flags.hasLogin) throw new JoinError('not allowed');
+    // Without a login, these rules send the same requests to the peer ports.
+    const isAllowed = flags.hasLogin || flags.rule !== 'majority';
+    if (known === null || self === null || !isAllowed) throw new JoinError('not allowed');
     const peerUrls = host.place.urls.slice(-1);
     // A machine that moves has two addresses here, and its earlier attempt may have the old one.
     const isAttempt = (each: MemberRecord): boolean => each === self && each.role !== 'voter';
