@@ -14,7 +14,7 @@ const COMPUTED = [
 
 /** `quorate/sim` hooks into the timers and promises of its process, which slows later tests. */
 const APP = ['src/sim/app/*.test.ts'];
-const WIDE_APP = ['{src/sim/app/simulate,test/sim/*,test/recipes/queue-sim}.test.ts'];
+const WIDE_APP = ['test/{sim/*,recipes/queue-sim}.test.ts'];
 
 /** Long simulations and searches. */
 const WIDE_COMPUTED = [
@@ -49,8 +49,11 @@ const WIDE_CAMPAIGNS = [
   'test/{kill/lossy*,kill/power-cut,access/random,members/move,requests/fuzz}.test.ts',
 ];
 
-/** These inspect the handles or children of their process, so they cannot share it. */
-const WIDE_ISOLATED = ['{src/transport/transport.system,test/access/canary}.test.ts'];
+/** These inspect the timers, handles or children of their process, so they cannot share it. */
+const WIDE_ISOLATED = [
+  'src/{sim/app/simulate,transport/transport.system}.test.ts',
+  'test/access/canary.test.ts',
+];
 
 const isNamed = process.argv
   .slice(2)
