@@ -118,7 +118,13 @@ async function settingsOf(flags: Texts, { environment }: Host): Promise<Resolved
   const values = new Map([...file.values].filter(([name]) => flags[name] === undefined));
   const read = readSettings({ flags: {}, environment, file: { ...file, values } });
   refuseProblems([...read.problems, ...read.foundingProblems]);
-  return { ...read, settings: { ...read.settings, ...resolveSettings(flags, {}).settings } };
+  const settings = { ...read.settings, ...resolveSettings(flags, {}).settings };
+  if (settings.name === undefined && settings['data-dir'] === undefined) {
+    throw usageError(`--config-file: ${file.path} has no name and no data-dir: add one of them`);
+  }
+  // As in `serve`, a sole member is known by the URLs at which it listens.
+  const own = settings['initial-cluster'] === undefined ? settings['listen-peer-urls'] : undefined;
+  return { ...read, settings: { ...(own && { 'initial-advertise-peer-urls': own }), ...settings } };
 }
 
 /** As with etcdutl, neither flag goes without the other. */
