@@ -48,7 +48,7 @@ function cureOf({ reason, needsLogin }: Omit<Stray, 'endpoint'>): string {
   if (needsLogin === true) return 'The member runs. Log in with --user NAME and its password.';
   return reason.startsWith('TLS: ')
     ? 'Name the authority of its certificate with --cacert, or renew that certificate.'
-    : 'Check --endpoints, and whether the member runs there; its log says why it stopped.';
+    : 'Check --endpoints, and whether the member runs there; its log says why it stopped or waits.';
 }
 
 const WAITS = 'it waits for the others, with an empty or damaged directory';

@@ -27,3 +27,10 @@ test.each(['joining', 'learner'] as const)(
     expect(decide({ ...SOLE, noted }, { known: null }).type).toBe('wait');
   },
 );
+
+test('with founding all, a founder that has run returns and never begins anew', () => {
+  const members = [1n, 2n, 3n].map((id) => ({ ...record(id, 'voter'), clientUrls: ['http://m'] }));
+  const known = { clusterId: 7n, members, firstVoters: [1n, 2n, 3n] };
+  const seeker: Seeker = { ...SOLE, founding: membershipIn(known, 1n), rule: 'all', mayJoin: true };
+  expect(decide(seeker, { known, isDenied: true }).type).toBe('return');
+});

@@ -135,8 +135,8 @@ function planIn(known: KnownMembers, seeker: Seeker, { isDenied }: Heard): Plan 
   const hasRun = self.clientUrls.length > 0;
   // A new id is safer than the old one, because the old directory may still turn up.
   if (mayJoin && !isDenied && isLarge && (hasRun || !isFounder)) return { type: 'join', self };
-  // One of two can get no new id, and only the released rule lets it take the old one.
-  if (isFounder && (isLarge || !hasRun || seeker.rule === 'majority')) return { type: 'found' };
+  // Otherwise a member that has run could begin anew, beside a learner with all data.
+  if (isFounder && (!hasRun || seeker.rule === 'majority')) return { type: 'found' };
   const membership = membershipIn(known, self.memberId);
   if (isLarge) return { type: 'return', membership };
   return { type: 'wait', line: noMajorityLine(known, self), membership };

@@ -100,9 +100,10 @@ class Search<T> {
   async #find(isFirst: boolean): Promise<KnownMembers | null> {
     const known = await this.#look();
     const { overhear } = this.#parts;
-    // One of three or more founders hears its callers while it asks for terms.
-    const founds = isFirst && decide(this.#seeker, this.#heard).type === 'found';
-    const asks = founds && (this.#seeker.founding?.members.length ?? 0) > 2;
+    const { founding, mayJoin, rule } = this.#seeker;
+    // Three founders that all answer each other begin at once, except with the manual's settings.
+    const isHasty = (founding?.members.length ?? 0) > 2 && (rule === 'majority' || !mayJoin);
+    const asks = isHasty && isFirst && decide(this.#seeker, this.#heard).type === 'found';
     if (known !== null || asks || overhear === null) return known;
     const stop = await overhear((caller) => this.#hear(caller));
     try {

@@ -1,5 +1,6 @@
 import { rename, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { EXIT } from '../../cli/exit.ts';
 import { run } from '../../cli/program.ts';
 import { TestHost } from '../../cli/testing/host.ts';
 import { changeMembers, fetchMembers } from '../../client/index.ts';
@@ -11,7 +12,7 @@ const ALL = ['a', 'b', 'c'];
 let machines: Members;
 beforeEach(async () => {
   const options = { heartbeatIntervalMs: 30, electionTimeoutMs: 300, strictReconfigCheck: false };
-  machines = await Members.open({ names: ALL, founders: [], options });
+  machines = await Members.open({ names: [...ALL, 'd'], founders: [], options });
 });
 afterEach(() => machines.close());
 
@@ -148,6 +149,29 @@ test('a member that was restored alone is refused, and its file restores it well
   await machines.haveVoters(...ALL);
   expect(await valueAt('c')).toBe('precious');
   expect(await doctor()).toContain('Set --founding all for the next start of');
+});
+
+test('a restore takes the peer URL of a sole member from its file, and no empty file', async () => {
+  const [snapshot, file] = [dirOf('snapshot'), dirOf('quorate.yaml')];
+  const { memberId } = await machines.start('a');
+  await quorate('snapshot', 'save', snapshot, '--endpoints', machines.clientUrl('a'));
+  const restore = ['snapshot', 'restore', snapshot, '--config-file', file];
+  await writeFile(file, `data-dir: ${dirOf('b')}\nlisten-peer-urls: ${machines.peerUrl('a')}`);
+  expect(await quorate(...restore)).toContain(memberId.toString(16));
+  await writeFile(file, '');
+  expect(await run(restore, new TestHost())).toBe(EXIT.usage);
+});
+
+test('founders that are all empty begin nothing beside a learner with the data', async () => {
+  await start(ALL, manual());
+  await machines.start('d', { join: machines.urls(...ALL), joinAsLearner: true });
+  await put('a');
+  await expect.poll(() => statusOf('d')?.revision).toBe(2);
+  await machines.loseDisk(...ALL);
+  for (const name of ALL) void machines.start(name, manual());
+  for (const name of ALL) await machines.says(name, /joining: asking/);
+  const advice = await quorate('doctor', '--endpoints', machines.clientUrl('d'));
+  expect(advice).toContain("stop d, run 'quorate recover");
 });
 
 test('a misspelled rule is refused, because it would mean a majority', async () => {
