@@ -64,7 +64,7 @@ async function restoreC(initialCluster: Members['founders']): Promise<void> {
   await rm(cluster.directory('c'), { recursive: true });
   const member = { name: 'c', dataDir: cluster.directory('c'), initialCluster };
   await restoreMember({ file, member });
-  await cluster.start('c');
+  await cluster.start('c', { initialCluster });
 }
 
 test('doctor names the split if a restore has changed the id of the cluster', async () => {
