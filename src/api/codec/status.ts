@@ -32,7 +32,8 @@ export function encodeStatus(status: MemberStatus): Uint8Array {
 /** @throws DecodeError on bytes that are not a StatusResult. */
 export function decodeStatus(input: Uint8Array): MemberStatus {
   const { level, life, awaited, foundingRule: rule, founders, ...rest } = STATUS.decode(input);
-  const status = rule === '' ? rest : { ...rest, founding: { rule, founders } };
+  const isOlder = rule === '' && founders.length === 0;
+  const status = isOlder ? rest : { ...rest, founding: { rule, founders } };
   // The first release sends none of these three.
   const isSilent = level === 0 && life === '' && awaited.length === 0;
   return isSilent ? status : { ...status, level, life: life || null, awaited };
