@@ -40,7 +40,9 @@ function wrongEndpoints({ strays, present, missing }: Examination): readonly Pro
     text: isKnown
       ? `The endpoint ${endpoint} leads to no member of this cluster: ${ended(reason)}`
       : `The endpoint ${endpoint} ${needsLogin ? 'refuses' : 'does not answer'}: ${ended(reason)}`,
-    next: isKnown ? 'Take it out of --endpoints, or correct it.' : cureOf({ reason, needsLogin }),
+    next: isKnown
+      ? 'If a member should run there, read its log. Otherwise correct --endpoints.'
+      : cureOf({ reason, needsLogin }),
   }));
 }
 

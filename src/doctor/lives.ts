@@ -45,15 +45,22 @@ function choicesOf(groups: readonly Group[], leading: readonly Group[]): string 
   const kept = [leading, older, groups].find((choices) => choices.length > 0) ?? [];
   const choices = kept.map((group) => {
     const others = groups.filter((each) => each !== group).flat();
-    return `To keep the life of ${namesOf(group)}, ${dropping(others, joinUrlOf(group))}.`;
+    const drop = dropping(others, joinUrlOf(group));
+    return `To keep the life of ${namesOf(group)}, ${drop}.${reviving(group)}`;
   });
-  return choices.join(' ');
+  const caution = 'First run doctor with all machines in --endpoints, so that it misses no member.';
+  return [caution, ...choices].join(' ');
 }
 
 /** For suspended members whose older cluster is not among those examined. */
 function suspended(present: readonly Present[]): readonly Problem[] {
   const members = present.filter(isSuspended);
   if (members.length === 0) return called(present);
+  // Only the new cluster may be dropped. Another member may hold the last copy of the older one.
+  const isNew = ({ status }: Present): boolean =>
+    members.some((member) => member.status.life === status.life);
+  const older = present.filter((member) => !isNew(member));
+  const drop = dropping(present.filter(isNew), joinUrlOf(older));
   return [
     {
       kind: 'two-lives',
@@ -61,7 +68,7 @@ function suspended(present: readonly Present[]): readonly Problem[] {
       text:
         `${namesOf(members)} began a new cluster, but members of an older one run. ` +
         'The new one serves no client meanwhile.',
-      next: `To keep the older cluster, ${dropping(present, 'URL')}. Otherwise stop its members.`,
+      next: `To keep the older cluster, ${drop}.${reviving(older)} Otherwise stop its members.`,
     },
   ];
 }
@@ -78,6 +85,17 @@ function called(present: readonly Present[]): readonly Problem[] {
       next: 'The log names them ("another life of this cluster"). Add them to --endpoints.',
     },
   ];
+}
+
+/** Nobody can join a life of which only learners are left. */
+function reviving(group: Group): string {
+  const [first] = group;
+  const isStranded = group.every(
+    ({ role, status }) => role === 'learner' && status.leader === null,
+  );
+  if (first === undefined || !isStranded) return '';
+  const recover = advise('recover', { name: first.name, directory: 'DIR' });
+  return ` If none of its voters has data, first ${recover}.`;
 }
 
 function dropping(members: Group, url: string): string {

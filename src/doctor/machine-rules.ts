@@ -174,7 +174,8 @@ function unread({ present, unlisted }: Examination): readonly Problem[] {
   );
   if (unlisted === null) return pages;
   const text = `The list of members could not be read: ${ended(unlisted)}`;
-  return [{ kind: 'not-examined', members: [], text, next }, ...pages];
+  const cure = unlisted.endsWith(' 503') ? 'The member serves no client now. Read its log.' : next;
+  return [{ kind: 'not-examined', members: [], text, next: cure }, ...pages];
 }
 
 function quotaOf({ metrics }: Present): {

@@ -420,3 +420,10 @@ quorate_peer_round_trip_recent_seconds{To="c"} 0.29`,
   expect(noticesOf(examination([a(3), b, c]))).toEqual([]);
   expect(noticesOf(examination([a(0.5), b, { ...c, role: 'learner' }]))).toEqual([]);
 });
+
+test('a learner with the last copy of the older cluster is recovered, and never dropped', () => {
+  const metrics = 'quorate_life_suspended 1\n';
+  const anew = present('a', { metrics, status: { life: null, leader: null } });
+  const learner = { ...present('d', { status: { leader: null } }), role: 'learner' } as const;
+  expect(problem(anew, learner).next).toMatch(/stop a, move .* stop d, run 'quorate recover/);
+});
