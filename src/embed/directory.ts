@@ -8,7 +8,13 @@ import {
   stateFile,
   type WholeStateMachine,
 } from '../replica/index.ts';
-import { type Closers, findRescued, MemberRemovedError } from '../server/shared.ts';
+import {
+  type Closers,
+  findSaved,
+  isOlderThan,
+  MemberRemovedError,
+  type SavedState,
+} from '../server/shared.ts';
 import { hasWal, openWal, replaceWal, type Wal, WalError } from '../wal/index.ts';
 import { reasonOf } from './error.ts';
 import { type Beginning, begin, PLAIN } from './join.ts';
@@ -49,11 +55,17 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
   const { config, closers } = parts;
   const { disk } = config.io;
   try {
-    await refuseAfterRescue(config);
+    const saved = await findSaved(disk, { ...config, logFolder: `${config.dataDir}/log/wal` });
+    if (saved?.hasLog === false) throw behindSaved(config, saved);
     await disk.makeDirectory(config.dataDir);
     const lock = await disk.lock(config.dataDir);
     closers.add(() => lock.release());
-    return await openLocked(parts);
+    const directory = await openLocked(parts);
+    const { wal, stateMachine } = directory;
+    if (saved !== null && isOlderThan(saved, wal.recovery, stateMachine.durable.index)) {
+      throw behindSaved(config, saved);
+    }
+    return directory;
   } catch (cause) {
     const isCorrupt = cause instanceof WalError && cause.code === 'CORRUPT';
     if (isCorrupt || cause instanceof DecodeError) throw damaged(config, cause);
@@ -63,13 +75,11 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
   }
 }
 
-/** A supervisor restarts the program, which must not begin with an empty machine. */
-async function refuseAfterRescue({ io, dataDir }: Config): Promise<void> {
-  const path = await findRescued(io.disk, { dataDir, logFolder: `${dataDir}/log/wal` });
-  if (path === null) return;
-  throw refusal(
-    `${dataDir} has no log, and its member has saved its state in ${path}: ` +
-      'put that directory in its place, or move it away to start without its data',
+/** A supervisor restarts the program, which must not begin with less than it has saved. */
+function behindSaved({ dataDir }: Config, { path, hasLog }: SavedState): Error {
+  return refusal(
+    `${dataDir} has ${hasLog ? 'an older' : 'no'} log, and its member has saved its state in ` +
+      `${path}: put that directory in its place, or move it away to start without its data`,
   );
 }
 

@@ -1,4 +1,4 @@
-import { renameSync } from 'node:fs';
+import { cpSync, renameSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { cluster, itemsOf } from './testing/cluster.ts';
 
@@ -31,4 +31,16 @@ test('one replica of three stops when its directory is deleted, and returns empt
   expect(String(await a.stopped)).toContain('the files of this member are gone');
   await b.execute(2);
   expect(await itemsOf(await start('a'))).toEqual([1, 2]);
+});
+
+test('a sole replica refuses an older copy of its directory', async () => {
+  const { start, dirOf, wipe } = await cluster(['a']);
+  await (await start('a')).close();
+  cpSync(dirOf('a'), dirOf('copy'), { recursive: true });
+  const replica = await start('a');
+  await replica.execute(1);
+  wipe('a');
+  await replica.stopped;
+  renameSync(dirOf('copy'), dirOf('a'));
+  await expect(start('a')).rejects.toThrow('has an older log');
 });

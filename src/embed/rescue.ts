@@ -38,7 +38,8 @@ async function rescue(parts: RescueParts): Promise<string> {
     return 'Start it with an empty directory while the other members run';
   }
   const { dataDir, io } = config;
-  const path = await saveSomewhere(io, { dataDir, kind: 'rescued' }, (to) => save(parts, to));
+  const naming = { dataDir, kind: 'rescued', index: replica.status().applied } as const;
+  const path = await saveSomewhere(io, naming, (to) => save(parts, to));
   return `Its state is saved in '${path}': replace '${dataDir}' by that directory, and start again`;
 }
 

@@ -31,7 +31,7 @@ import { hastenFirstElection } from './member/first-election.ts';
 import type { Member } from './member/member.ts';
 import { EmptyLifeError } from './member/older-life.ts';
 import { askLinks, type OnCaller, openPeerTransport } from './member/peer-links.ts';
-import { refuseAfterRescue, watchFiles } from './member/rescue.ts';
+import { checkSaved, refusingOlder, watchFiles } from './member/rescue.ts';
 import { reportWaiting } from './member/waiting.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
@@ -89,7 +89,7 @@ export interface Server {
  *   EADDRINUSE etc., each with one clear line.
  */
 export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
-  const options = meantOptions(wanted);
+  let options = meantOptions(wanted);
   const [outOfBounds] = boundErrors(options);
   if (outOfBounds !== undefined) throw outOfBounds;
   const given: Io = {
@@ -101,7 +101,12 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
     ...options.io,
   };
   await refuseOthersFiles(options);
-  const config = await readConfig(options, given.disk);
+  let config = await readConfig(options, given.disk);
+  const saved = await checkSaved(given, config.dataDir);
+  if (saved?.hasLog === false) {
+    options = { ...options, founding: 'never' };
+    config = await readConfig(options, given.disk);
+  }
   const tls = resolveTls(options, config);
   // A system that cannot run LMDB must be refused before this member writes or joins.
   if (config.dataDir !== null) await loadLmdb();
@@ -119,7 +124,7 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
   const closers = new Closers();
   try {
     const { truncateDamagedLog, auditLogLevel, signal } = withDefaults(options);
-    const choices = { truncateDamagedLog, signal };
+    const choices = { truncateDamagedLog, signal, checkLog: refusingOlder(saved, config.dataDir) };
     const limits = serviceLimits(options);
     await checkPlaces(config, io);
     await settleDiscard({ config, io, engines: lmdbEngines() });
@@ -146,7 +151,10 @@ interface Parts {
   readonly io: Io;
   readonly closers: Closers;
   /** For this start alone. */
-  readonly choices: Pick<OpenMemberOptions, 'truncateDamagedLog' | 'signal' | 'beforeReturn'> & {
+  readonly choices: Pick<
+    OpenMemberOptions,
+    'truncateDamagedLog' | 'signal' | 'beforeReturn' | 'checkLog'
+  > & {
     readonly onCaller?: OnCaller;
   };
   readonly limits: ServiceLimits;
@@ -159,7 +167,6 @@ interface Parts {
 /** Reports problems now, before the member waits for a majority. */
 async function checkPlaces(config: ServerConfig, io: Io): Promise<void> {
   if (config.dataDir !== null) await refuseForeignData(io, config.dataDir);
-  if (config.dataDir !== null) await refuseAfterRescue(io.disk, config.dataDir);
   await checkPorts([...config.listenClients, ...config.listenMore, ...config.listenMetrics]);
   if (config.isEmpty) await checkPorts(config.listenPeers);
 }

@@ -13,7 +13,7 @@ export {
 } from '../kv/index.ts';
 export { Closers } from './base/closers.ts';
 export { FileWatch } from './base/file-watch.ts';
-export { findRescued, saveSomewhere } from './base/rescue-place.ts';
+export { findSaved, isOlderThan, type SavedState, saveSomewhere } from './base/rescue-place.ts';
 export { handOver } from './member/hand-over.ts';
 export { addSelf, isAttempt, isNameTaken, type Newcomer } from './membership/add-self.ts';
 export { addressTrial } from './membership/address-trial.ts';

@@ -2,8 +2,10 @@ import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { type Disk, DiskError, type Io } from '../../io/index.ts';
 import { asError } from '../../lib/index.ts';
+import type { WalRecovery } from '../../wal/index.ts';
 
-/* Where a member whose files are gone saves its state: `DIR.rescued-TIME` or `DIR.spare-TIME`. */
+/** A member whose files are gone saves its state as `DIR.KIND-TIME-INDEX`. */
+const NAME = /^(.*)\.(rescued|spare)-(\d+T\d+Z)-(\d+)$/;
 
 /** `rescued` is a sole voter's state, and so the only copy. Other members also hold a `spare`. */
 export type RescueKind = 'rescued' | 'spare';
@@ -21,13 +23,13 @@ function placesOf(dataDir: string): readonly string[] {
  */
 export async function saveSomewhere(
   { disk, clock }: Pick<Io, 'disk' | 'clock'>,
-  { dataDir, kind }: { readonly dataDir: string; readonly kind: RescueKind },
+  { dataDir, kind, index }: Pick<SavedState, 'kind' | 'index'> & { readonly dataDir: string },
   write: (path: string) => Promise<void>,
 ): Promise<string> {
   const time = new Date(clock.wallMs()).toISOString().replace(/[-:.]/g, '');
   const reasons = new Set<string>();
   for (const place of new Set([...placesOf(dataDir), tmpdir()])) {
-    const path = join(place, `${basename(dataDir)}.${kind}-${time}`);
+    const path = join(place, `${basename(dataDir)}.${kind}-${time}-${index}`);
     try {
       await write(`${path}.part`);
       await disk.rename(`${path}.part`, path);
@@ -42,26 +44,44 @@ export async function saveSomewhere(
 
 /** Whether `saveSomewhere` has given this name. */
 export function isSavedState(name: string): boolean {
-  return /\.(rescued|spare)-\d+T\d+Z$/.test(name);
+  return NAME.test(name);
 }
 
-/**
- * The newest state that a sole voter of this directory has saved. Null if there is none, or if
- * `logFolder` holds a log again. Creates nothing, so that the operator can move a directory here.
- */
-export async function findRescued(
+/** A state that an earlier run of a member has saved. */
+export interface SavedState {
+  readonly path: string;
+  readonly kind: RescueKind;
+  /** The member had applied the log up to here. */
+  readonly index: number;
+  /** Whether the data directory holds a log now. */
+  readonly hasLog: boolean;
+}
+
+/** The newest one; null if there is none. Creates nothing, so a directory can be moved here. */
+export async function findSaved(
   disk: Disk,
   { dataDir, logFolder }: { readonly dataDir: string; readonly logFolder: string },
-): Promise<string | null> {
+): Promise<SavedState | null> {
   if (disk.identify === undefined) return null;
-  if ((await namesIn(disk, logFolder)).some((name) => name.endsWith('.wal'))) return null;
-  const prefix = `${basename(dataDir)}.rescued-`;
+  const hasLog = (await namesIn(disk, logFolder)).some((name) => name.endsWith('.wal'));
+  let newest: (SavedState & { readonly time: string }) | null = null;
   for (const place of placesOf(dataDir)) {
-    const names = await namesIn(disk, place);
-    const name = names.findLast((each) => each.startsWith(prefix) && isSavedState(each));
-    if (name !== undefined) return join(place, name);
+    for (const name of await namesIn(disk, place)) {
+      const [, owner, kind, time = '', index] = NAME.exec(name) ?? [];
+      if (owner !== basename(dataDir) || (newest !== null && time < newest.time)) continue;
+      const path = join(place, name);
+      newest = { path, kind: kind as RescueKind, index: Number(index), hasLog, time };
+    }
   }
-  return null;
+  return newest;
+}
+
+/** True if the log is an older copy. A log that is still being fetched from the others is none. */
+export function isOlderThan(saved: SavedState, recovery: WalRecovery, stateIndex: number): boolean {
+  const lastIndex = recovery.entries.at(-1)?.index ?? stateIndex;
+  const isFetching =
+    recovery.rejoinFloorTerm !== null || (saved.kind === 'spare' && lastIndex === 0);
+  return saved.hasLog && !isFetching && lastIndex < saved.index;
 }
 
 /** The start itself reports a data directory that cannot be read. */

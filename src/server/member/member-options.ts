@@ -10,7 +10,7 @@ import type { Members } from '../../kv/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Engines } from '../../store/index.ts';
 import type { Caller } from '../../transport/index.ts';
-import { openWal, type Wal, type WalLimits } from '../../wal/index.ts';
+import { openWal, type Wal, type WalLimits, type WalRecovery } from '../../wal/index.ts';
 import type { ServerConfig } from '../config/config.ts';
 import { SERVER_DEFAULTS } from '../settings/derived.ts';
 import type { MemberState, MemberStateOptions, StateTimers } from '../state/state.ts';
@@ -50,6 +50,8 @@ export interface MemberOptions extends Pick<MemberStateOptions, 'pauses'> {
   readonly onMembers?: (members: Members) => void;
   /** The members that a caller of another cluster knows; null if it does not tell. */
   readonly askCaller?: (caller: Caller) => Promise<KnownMembers | null>;
+  /** Sees the log before the member uses it. An exception ends the start. */
+  readonly checkLog?: (recovery: WalRecovery, stateIndex: number) => void;
   /** Default WAL_LIMITS. */
   readonly walLimits?: Partial<WalLimits>;
   /** Default: nothing of the state is timed. */
@@ -84,7 +86,7 @@ export async function openLog(
   const { config, io, walLimits = {} } = options;
   const directory = directoryOf(options);
   const { index, term } = state.durable;
-  return await openWal({
+  const wal = await openWal({
     disk: io.disk,
     clock: io.clock,
     log: io.log,
@@ -95,6 +97,13 @@ export async function openLog(
     limits: walLimits,
     onFailure,
   });
+  try {
+    options.checkLog?.(wal.recovery, index);
+    return wal;
+  } catch (error) {
+    await wal.close();
+    throw error;
+  }
 }
 
 /** The members according to the configuration, for a state that has no records yet. */

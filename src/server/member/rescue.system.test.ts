@@ -106,3 +106,44 @@ test('a sole member does not start empty if only its list of members is left', a
   const file = await savedBy(members, 'm1');
   await expect(members.start('m1')).rejects.toThrow(file);
 });
+
+test.each([1, 3])(
+  'one of %i refuses an older copy, and takes its own directory back',
+  async (size) => {
+    const members = await open(size);
+    const dataDir = members.directory('m1');
+    await members.agreed();
+    await members.stop('m1');
+    cpSync(dataDir, `${dataDir}.copy`, { recursive: true });
+    await members.start('m1');
+    await members.append('y');
+    await members.agreed();
+    renameSync(dataDir, `${dataDir}.own`);
+    renameSync(`${dataDir}.copy`, dataDir);
+    await savedBy(members, 'm1');
+    await expect(members.start('m1')).rejects.toThrow('holds an older copy');
+    remove(dataDir);
+    renameSync(`${dataDir}.own`, dataDir);
+    await members.start('m1');
+    expect(await members.read()).toBe('xy');
+  },
+);
+
+test('members that have all lost their files found no empty cluster', async () => {
+  const members = await open(3);
+  const names = ['m1', 'm2', 'm3'];
+  await members.agreed();
+  for (const name of names) remove(members.directory(name));
+  const [file = ''] = await Promise.all(names.map((name) => savedBy(members, name)));
+  members.lines.length = 0;
+  const starts = Promise.allSettled(names.map((name) => members.start(name)));
+  for (const name of names) await members.says(name, /founds no new cluster.*waiting: /s);
+  await members.loseDisk(...names);
+  expect((await starts).map(({ status }) => status)).not.toContain('fulfilled');
+  for (const name of names) {
+    const member = { name, dataDir: members.directory(name), initialCluster: members.founders };
+    await restoreMember({ file, member });
+  }
+  await members.startAll();
+  expect(await members.read()).toBe('x');
+});

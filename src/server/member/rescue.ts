@@ -1,8 +1,12 @@
 import type { Disk, Io } from '../../io/index.ts';
+import type { WalRecovery } from '../../wal/index.ts';
 import { FileWatch } from '../base/file-watch.ts';
-import { findRescued, saveSomewhere } from '../base/rescue-place.ts';
+import { findSaved, isOlderThan, type SavedState, saveSomewhere } from '../base/rescue-place.ts';
 import { ConfigError } from '../settings/options.ts';
 import type { Member } from './member.ts';
+
+const ALL_LOST =
+  'if all members have lost their files, restore them from the file with the highest last number';
 
 interface RescueParts {
   readonly io: Io;
@@ -19,13 +23,38 @@ export function watchFiles(
   return FileWatch.open({ ...parts.io, files, rescue: () => rescue(parts), onFailure });
 }
 
-/** A supervisor restarts the member, which must not serve an empty store. @throws ConfigError */
-export async function refuseAfterRescue(disk: Disk, dataDir: string): Promise<void> {
-  const path = await findRescued(disk, { dataDir, logFolder: `${dataDir}/wal` });
-  if (path === null) return;
-  throw new ConfigError(
-    `--data-dir: '${dataDir}' has no log, and its member has saved its state in '${path}': ` +
-      `${restoring(path, dataDir)}. To start without that data, move the file away`,
+/**
+ * The state that this member saved when it lost its files; null if there is none. A supervisor
+ * restarts the member, which must not serve an empty store then.
+ * @throws ConfigError for a sole voter without a log.
+ */
+export async function checkSaved(
+  { disk, log }: Io,
+  dataDir: string | null,
+): Promise<SavedState | null> {
+  if (dataDir === null) return null;
+  const saved = await findSaved(disk, { dataDir, logFolder: `${dataDir}/wal` });
+  if (saved === null || saved.hasLog) return saved;
+  if (saved.kind === 'rescued') throw refusal(saved, dataDir, 'has no log');
+  log.warn(
+    `this member has saved its state in '${saved.path}', so it founds no new cluster: ` +
+      `${ALL_LOST}. To begin anew, move the file away`,
+  );
+  return saved;
+}
+
+/** A value for `MemberOptions.checkLog`, which refuses a copy that is older than `saved`. */
+export function refusingOlder(saved: SavedState | null, dataDir: string | null) {
+  return (recovery: WalRecovery, stateIndex: number): void => {
+    if (saved === null || dataDir === null || !isOlderThan(saved, recovery, stateIndex)) return;
+    throw refusal(saved, dataDir, 'holds an older copy');
+  };
+}
+
+function refusal(saved: SavedState, dataDir: string, finding: string): ConfigError {
+  return new ConfigError(
+    `--data-dir: '${dataDir}' ${finding}, and its member has saved its state in ` +
+      `'${saved.path}': ${adviceOf(saved, dataDir)}. To give that data up, move the file away`,
   );
 }
 
@@ -36,14 +65,15 @@ async function rescue({ io, dataDir, member }: RescueParts): Promise<string> {
     ({ memberId, role }) => role !== 'voter' || memberId === member.requests.memberId,
   );
   const kind = isSole ? 'rescued' : 'spare';
-  const path = await saveSomewhere(io, { dataDir, kind }, (to) => save(member, io.disk, to));
-  const next = isSole
-    ? restoring(path, dataDir)
-    : 'if the other members run, start this one with an empty directory, and delete that file';
-  return `Its state is saved in '${path}': ${next}`;
+  const index = member.status().appliedIndex;
+  const path = await saveSomewhere(io, { dataDir, kind, index }, (to) => save(member, io.disk, to));
+  return `Its state is saved in '${path}': ${adviceOf({ path, kind }, dataDir)}`;
 }
 
-function restoring(path: string, dataDir: string): string {
+function adviceOf({ path, kind }: Pick<SavedState, 'path' | 'kind'>, dataDir: string): string {
+  if (kind === 'spare') {
+    return `start it with an empty directory, and keep that file until it is ready; ${ALL_LOST}`;
+  }
   return (
     'if the directory was only moved or hidden, bring it back; otherwise run ' +
     `'quorate snapshot restore ${path} --data-dir ${dataDir}' with this member's settings`
