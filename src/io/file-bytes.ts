@@ -44,9 +44,7 @@ export class Bytes {
   #own(length: number): Uint8Array {
     const room = this.#bytes.length;
     if (length <= room && !this.#isShared) return this.#bytes;
-    // Inside a preallocated file, the array never outgrows the file.
-    const doubled = length <= this.length ? Math.min(2 * room, this.length) : 2 * room;
-    const own = new Uint8Array(length <= room ? room : Math.max(length, doubled));
+    const own = new Uint8Array(length <= room ? room : Math.max(length, 2 * room));
     own.set(this.#bytes);
     this.#bytes = own;
     this.#isShared = false;
