@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type Disk, DiskError, systemDisk } from '../../io/index.ts';
@@ -94,6 +94,8 @@ test('an emptied volume takes the restore of a state that is saved in it', async
   const saved = await savedBy(members, 'm1');
   const file = join(dataDir, basename(saved));
   renameSync(saved, file);
+  // The member may have noted its members once more, just after the deletion.
+  writeFileSync(join(dataDir, 'MEMBERS'), '');
   await expect(members.start('m1')).rejects.toThrow(file);
   await restoreMember({ file, member: { name: 'm1', dataDir, initialCluster: members.founders } });
   await members.start('m1');

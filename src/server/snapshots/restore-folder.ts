@@ -26,7 +26,10 @@ const FILE_SYSTEM_OWN = 'lost+found';
 const KNOWN_NAMES: readonly string[] = ['LOCK', MEMBERS_FILE, 'state', 'wal', RESTORE_MARK];
 
 /** A running member writes these again after its directory was emptied. They hold no data. */
-const NOTES: readonly string[] = [TIMES_FILE, TIMELINE_FILE];
+const NOTES: readonly string[] = [TIMES_FILE, TIMELINE_FILE, MEMBERS_FILE].flatMap((name) => [
+  name,
+  `${name}.new`,
+]);
 
 /** A data directory that is being built. */
 export interface UnfinishedFolder {
