@@ -1,6 +1,6 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { encodeAnswer } from '../api/index.ts';
 import type { GrpcCall, GrpcReply } from '../grpc/index.ts';
 import type { Log } from '../io/index.ts';
@@ -121,14 +121,14 @@ test('a password is in no answer, error, log line, metric or file', async () => 
   );
   expect(shown).not.toContain(CANARY.slice(0, 6));
   expect(logged.length).toBeGreaterThan(0);
-  const files = await contents(directory.path);
+  const files = await vi.waitFor(() => contents(directory.path), 10_000);
   expect(files.some((bytes) => bytes.includes('canary'))).toBe(true);
   for (const secret of [CANARY, hashedPassword]) {
     expect(files.some((bytes) => bytes.includes(secret))).toBe(false);
   }
 });
 
-/** The contents of every file in a folder. */
+/** The contents of every file in a folder. Rejects if the member renames one meanwhile. */
 async function contents(path: string): Promise<Buffer[]> {
   const names = await readdir(path, { recursive: true });
   const paths = names.map((name) => join(path, name));
