@@ -13,7 +13,7 @@ const COMPUTED = [
 ];
 
 /** `quorate/sim` hooks into the timers and promises of its process, which slows later tests. */
-const APP = ['src/sim/app/*.test.ts'];
+const APP = ['src/sim/app/*.test.ts', 'test/released/program.test.ts'];
 const WIDE_APP = ['test/{sim/*,recipes/queue-sim}.test.ts'];
 
 /** Long simulations and searches. */
@@ -24,6 +24,7 @@ const WIDE_COMPUTED = [
   'src/sim/{access/access,page/page}.test.ts',
   'src/{api/fuzz,checker/oracle,grpc/fuzz,kv/access/quotas,kv/reopened,raft/testing/fuzz}.test.ts',
   'src/store/{durable-store,first-state,movable-store,oversized,packing,snapshot}.test.ts',
+  'src/cli/commands/sim.test.ts',
   'src/wal/{compaction,damage}.test.ts',
 ];
 
@@ -39,7 +40,7 @@ const WIDE = [
   'src/server/{access/limits,dashboard/browsing,upkeep/small-quota}.test.ts',
   'src/{embed/start,etcd/reads,etcd3/exactly-once,store/image}.test.ts',
   'src/cli/{backup/backup,data/transfer,serve/kubeadm,serve/log-sink}.test.ts',
-  'src/cli/{serve/heap-growth,commands/init,commands/sim}.test.ts',
+  'src/cli/{serve/heap-growth,commands/init}.test.ts',
   '{src,test}/**/*.system.test.ts',
 ];
 

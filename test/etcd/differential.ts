@@ -16,7 +16,7 @@ import { Sides } from './sides.ts';
  * Deliberate differences (docs/reference/ETCD.md) are not tested here.
  */
 
-const STEPS = Number(process.env['QUORATE_TEST_STEPS'] ?? (FULL ? 20_000 : 4_000));
+const STEPS = Number(process.env['QUORATE_TEST_STEPS'] ?? (FULL ? 20_000 : 2_000));
 
 let sides: Sides;
 

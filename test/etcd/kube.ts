@@ -6,13 +6,14 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, inject, test } from 'vitest';
 import { ProcessCluster } from '../../src/cli/cluster/index.ts';
+import { FULL } from '../../src/io/testing/variables.ts';
 import { Members } from '../../src/server/testing/members.ts';
 import { buildGo, type GoProgram } from './go-build.ts';
 
 /* Imitates a Kubernetes API server with etcd's own client. See kube-client/main.go. */
 
 const SOURCES = new URL('kube-client/', import.meta.url);
-const OBJECTS = 10_000;
+const OBJECTS = FULL ? 10_000 : 2_000;
 /** As kubeadm sets it (5 s there): a quiet watch must not fall behind the next compaction. */
 const PROGRESS_MS = 1_000;
 
@@ -64,7 +65,10 @@ const CASES = [
   { title: 'one member with TLS', start: () => withTls(1), leaseSeconds: 5, loadMs: 12_000 },
 ] as const;
 
-test.each(CASES)(
+/** These two have a killed leader, TLS and expiring leases between them. */
+const SHORT_CASES = [{ ...CASES[0], leaseSeconds: 5, loadMs: 12_000 }, CASES[3]];
+
+test.each(FULL ? [...CASES] : SHORT_CASES)(
   'Kubernetes on $title: lists, watches and updates are right over restarts',
   {
     timeout: 300_000,

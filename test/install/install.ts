@@ -86,7 +86,7 @@ describe('the packed package, installed on', () => {
     tarball = join(directory, String(/"filename": "([^"]+)"/.exec(packed)?.[1]));
   });
 
-  test.each(NODE_VERSIONS)('Node %s, works there', async (version) => {
+  test.concurrent.each(NODE_VERSIONS)('Node %s, works there', async (version) => {
     const place = await placeFor(version, 'packed');
     await install(tarball, place);
     await expectToWork(place);

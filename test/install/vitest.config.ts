@@ -8,6 +8,7 @@ export default defineConfig({
   test: {
     include: ['test/install/{install,readme,completion}.ts'],
     maxWorkers: 2,
+    maxConcurrency: 2,
     // An installation compiles the package, in one of the cases.
     testTimeout: 500_000,
     hookTimeout: 500_000,
