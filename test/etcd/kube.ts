@@ -68,7 +68,7 @@ const CASES = [
 /** These two have a killed leader, TLS and expiring leases between them. */
 const SHORT_CASES = [{ ...CASES[0], leaseSeconds: 5, loadMs: 12_000 }, CASES[3]];
 
-test.each(FULL ? [...CASES] : SHORT_CASES)(
+test.each([...(FULL ? CASES : SHORT_CASES)])(
   'Kubernetes on $title: lists, watches and updates are right over restarts',
   {
     timeout: 300_000,
