@@ -31,7 +31,7 @@ export interface ServerConfig {
   /** The members come from the records of a cluster that has run, and not from flags. */
   readonly isRecorded: boolean;
   readonly mayCreateLog: boolean;
-  /** What these settings would do with an empty directory. */
+  /** The effect of these settings on an empty directory. */
   readonly founding: {
     readonly rule: FoundingRule;
     /** The names of the members that they list as founders. */

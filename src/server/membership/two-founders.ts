@@ -31,7 +31,7 @@ export function reportedVoters(conf: ConfState, self: MemberId): readonly Member
   return all.length === 2 && !conf.voters.includes(self) ? conf.voters : all;
 }
 
-/** What one of two founders does with a peer's message, while it knows of no term. */
+/** Judges a message for one of two founders, while it knows of no term. */
 export function blankVerdict(
   { memberId, firstVoters }: { memberId: MemberId; firstVoters: readonly MemberId[] },
   { from, voters }: { from: MemberId; voters: readonly MemberId[] },
