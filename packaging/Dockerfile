@@ -3,6 +3,8 @@ FROM node:24-slim AS build
 WORKDIR /source
 COPY . .
 RUN rm -rf dist quorate-*.tgz && npm ci && npm pack && npm install --global --prefix /installed ./quorate-*.tgz
+# A backup needs this optional package for a pod's role.
+RUN npm install --global --prefix /installed @aws-sdk/credential-providers@3
 
 FROM node:24-slim
 COPY --from=build /installed /usr/local

@@ -111,7 +111,7 @@ groups:
         for: 1m
         labels: { severity: warning }
         annotations:
-          summary: 'The backup of {{ $labels.job }} lacks the last {{ $value | humanizeDuration }}'
+          summary: 'The backup of {{ $labels.job }} {{ if gt $value 1e9 }}has stored nothing{{ else }}lacks the last {{ $value | humanizeDuration }}{{ end }}'
           description: >-
             Start `quorate backup run` again; if it runs, its log says what fails. If you ended it on
             purpose, run `quorate backup end`.

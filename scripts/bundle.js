@@ -120,13 +120,17 @@ function narrowed(code) {
   return code.replace(/[\u0080-\uffff]/g, escaped);
 }
 
-const { dependencies } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+const { dependencies, peerDependencies } = JSON.parse(
+  readFileSync(join(root, 'package.json'), 'utf8'),
+);
 const { output } = await build({
   cwd: root,
   input: join(sources, 'cli', 'main.ts'),
   platform: 'node',
   transform: { target: 'node20.19' },
-  external: Object.keys(dependencies).filter((name) => !INLINED.includes(name)),
+  external: Object.keys({ ...dependencies, ...peerDependencies }).filter(
+    (name) => !INLINED.includes(name),
+  ),
   resolve: { mainFields: ['module', 'main'], conditionNames: ['esnext', 'node', 'default'] },
   // Our modules do nothing on import, so an `index.ts` brings only the names that are used.
   treeshake: { moduleSideEffects: (id, isExternal) => !isExternal && !id.startsWith(sources) },

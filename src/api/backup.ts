@@ -49,6 +49,9 @@ export const RECEIPT_REQUEST = new MessageType('BackupReceiptRequest', { wallMs:
 /** No protobuf message begins with this byte: a field has a number above 0. */
 const RECEIPT_COMMAND = 7;
 
+/** The time in the receipt of a backup that has stored nothing. Every real receipt is later. */
+export const NOTHING_ARCHIVED_MS = 1;
+
 /** First feature level that keeps receipts. */
 export const RECEIPTS_LEVEL = 3;
 

@@ -1,22 +1,18 @@
 import { createHash } from 'node:crypto';
-import { promisify } from 'node:util';
-import { gunzip, gzip } from 'node:zlib';
 import {
   type Bucket,
   BucketError,
   directoryBucket,
+  findS3Options,
   type ListCall,
   s3Bucket,
-  s3OptionsOf,
+  withRepeatablePuts,
 } from '../io/bucket/index.ts';
 import { oneLine, withoutLogin } from '../lib/index.ts';
 import { decrypterOf, encrypterOf, isEncrypted, type Transform } from './cipher.ts';
 import { BackupError } from './error.ts';
-import { PLAIN_BYTES_MAX } from './limits.ts';
+import { type BackupIo, systemBackupIo } from './io.ts';
 import type { ArchiveOptions, BackupOptions, ReplayOptions } from './options.ts';
-
-/** The smallest level keeps up with a busy cluster. Large chunks need fewer turns. */
-const ZLIB = { level: 1, chunkSize: 256 * 1024, maxOutputLength: PLAIN_BYTES_MAX };
 
 export interface StoredObject {
   readonly name: string;
@@ -32,20 +28,24 @@ export class Archive {
   readonly signal: AbortSignal | undefined;
   /** Changes with the set of recipients; null without encryption. */
   readonly recipientsHash: string | null;
+  readonly io: BackupIo;
+  /** The number of successful puts. */
+  puts = 0;
   readonly #bucket: Bucket;
   #encrypt: Transform | null = null;
   #decrypt: Transform | null = null;
 
-  private constructor(options: Options) {
+  private constructor(options: Options, bucket: Bucket, io: BackupIo) {
     const { signal, recipients } = options;
     this.signal = signal;
     this.recipientsHash = recipients ? checksumOf(recipients.toSorted().join()) : null;
-    this.#bucket = bucketOf(options);
+    this.#bucket = bucket;
+    this.io = io;
   }
 
   /** Sends no request. @throws BackupError INVALID_ARGUMENT */
-  static async open(options: Options): Promise<Archive> {
-    const archive = new Archive(options);
+  static async open(options: Options, io = systemBackupIo): Promise<Archive> {
+    const archive = new Archive(options, await bucketOf(options), io);
     if (options.recipients) archive.#encrypt = await encrypterOf(options.recipients);
     if (options.identities) archive.#decrypt = await decrypterOf(options.identities);
     return archive;
@@ -63,6 +63,7 @@ export class Archive {
   async put(stem: string, data: Uint8Array): Promise<StoredObject> {
     const name = `${stem}-${checksumOf(data)}`;
     await this.#bucket.put(name, data, { signal: this.signal });
+    this.puts++;
     return { name, bytes: data.length };
   }
 
@@ -77,7 +78,7 @@ export class Archive {
 
   /** Like `put`, but compresses and encrypts. */
   async pack(stem: string, pieces: readonly Uint8Array[]): Promise<StoredObject> {
-    const packed = await promisify(gzip)(Buffer.concat(pieces), ZLIB);
+    const packed = await this.io.gzip(Buffer.concat(pieces));
     return await this.put(stem, (await this.#encrypt?.(packed)) ?? packed);
   }
 
@@ -85,7 +86,7 @@ export class Archive {
   async unpack(name: string): Promise<Uint8Array> {
     const stored = await this.get(name);
     const packed = isEncrypted(stored) ? await this.#decrypted(name, stored) : stored;
-    const plain = await promisify(gunzip)(packed, ZLIB).catch((cause: Error) => {
+    const plain = await this.io.gunzip(packed).catch((cause: Error) => {
       throw new BackupError('DAMAGED', `${name} is damaged: ${cause.message}`, { cause });
     });
     // Decoders copy with `slice`, which copies nothing in a Buffer.
@@ -108,8 +109,8 @@ function checksumOf(data: Uint8Array | string): string {
   return createHash('sha256').update(data).digest('hex').slice(0, 32);
 }
 
-function bucketOf({ archive, s3 = s3OptionsOf(process.env) }: ArchiveOptions): Bucket {
-  if (typeof archive !== 'string') return archive;
+async function bucketOf({ archive, s3 }: ArchiveOptions): Promise<Bucket> {
+  if (typeof archive !== 'string') return withRepeatablePuts(archive);
   // A mistyped URL must not become a directory on this machine.
   if (!/^\s*(s3\/\/|[a-z][\w+.-]+:)/i.test(archive)) return directoryBucket(archive);
   if (!/^s3:\/\//i.test(archive)) {
@@ -117,7 +118,7 @@ function bucketOf({ archive, s3 = s3OptionsOf(process.env) }: ArchiveOptions): B
     throw new BackupError('INVALID_ARGUMENT', said);
   }
   try {
-    return s3Bucket(archive, s3);
+    return withRepeatablePuts(s3Bucket(archive, s3 ?? (await findS3Options(archive, process.env))));
   } catch (cause) {
     if (!(cause instanceof BucketError)) throw cause;
     throw new BackupError('INVALID_ARGUMENT', cause.message, { cause });

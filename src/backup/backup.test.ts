@@ -83,7 +83,7 @@ test('retention deletes only before a complete base, and may stop at any object'
       expect(await verifyBackup({ archive })).toMatchObject([{ problems: [] }]);
     };
     const life = await lifeOf({ ...archive, delete: remove });
-    await prune(life, { fromMs, abandonedMs: 0 }, new AbortController().signal);
+    await prune(life, { nowMs: fromMs, fromMs, abandonedMs: 0 }, new AbortController().signal);
     return size - from.size;
   };
   expect(await pruned(objects, (kept?.wallMs ?? 0) - 1)).toBe(0);

@@ -1,9 +1,12 @@
 import { KvError } from '../api/index.ts';
-import { fetchSnapshot, type MembersOptions } from '../client/index.ts';
+import type { MembersOptions } from '../client/index.ts';
+import { BucketError } from '../io/bucket/index.ts';
+import { sleep } from '../io/index.ts';
 import { assert } from '../lib/index.ts';
 import { SnapshotCheck } from '../server/internal.ts';
 import type { StoredObject } from './archive.ts';
 import type { Base, Life, WholeBase } from './life.ts';
+import { LISTING_PAUSES_MS } from './limits.ts';
 import type { OnProgress } from './options.ts';
 import { fetchMark } from './source.ts';
 
@@ -37,7 +40,7 @@ export async function writeBase(given: BaseParts): Promise<WholeBase> {
     ended = Promise.allSettled([upload]);
   };
   try {
-    for await (const { data, estimatedBytes } of fetchSnapshot(call)) {
+    for await (const { data, estimatedBytes } of life.archive.io.fetchSnapshot(call)) {
       check.push(data);
       base ??= await begin(check, given);
       if (base !== null && bytes - cutBytes >= partBytes) await cut(base);
@@ -61,7 +64,17 @@ export async function writeBase(given: BaseParts): Promise<WholeBase> {
     recipientsHash: life.archive.recipientsHash,
   };
   await life.putManifest(base, manifest);
-  return { ...base, ...manifest };
+  return await findAgain(life, base);
+}
+
+/** Looks for a new base as a restore would, which proves that the store lists and returns it. */
+async function findAgain(life: Life, base: Base): Promise<WholeBase> {
+  for (const pauseMs of LISTING_PAUSES_MS) {
+    await sleep(life.archive.io.clock, pauseMs, life.archive.signal);
+    const found = await life.usable(base);
+    if (found !== null) return found;
+  }
+  throw new BucketError(`the store took ${base.folder}, but does not list or return all of it`);
 }
 
 /** The index comes from the snapshot's own header, and the time from a later mark. */
@@ -70,7 +83,7 @@ async function begin(
   { life, call, onBegin }: BaseParts,
 ): Promise<Base | null> {
   if (header === null) return null;
-  const mark = await fetchMark(call);
+  const mark = await fetchMark(life.archive.io, call);
   if (mark.life !== life.id) throw new KvError('CLUSTER_REPLACED', 'the cluster has a new life');
   const { index, revision } = header.position;
   const base = life.newBase({ index, revision, wallMs: mark.wallMs });

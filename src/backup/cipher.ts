@@ -8,10 +8,24 @@ export function isEncrypted(data: Uint8Array): boolean {
   return equalBytes(data.subarray(0, magic.length), magic);
 }
 
-/** @throws BackupError INVALID_ARGUMENT */
+/** True for a key whose identity only a plugin of `age` can use. Its type ends at its last 1. */
+export function isInHardware(recipient: string): boolean {
+  return /^age1(?!pq1)[a-z][a-z\d-]{0,20}1[^1]{50,}$/.test(recipient.trim());
+}
+
+/** @throws BackupError INVALID_ARGUMENT, also if no restore could read the result. */
 export async function encrypterOf(recipients: readonly string[]): Promise<Transform> {
+  if (recipients.every(isInHardware)) {
+    const said = 'a restore cannot use a key in hardware or in a plugin';
+    throw new BackupError('INVALID_ARGUMENT', `${said}: name a recipient from age-keygen`);
+  }
   const encrypter = new (await import('age-encryption')).Encrypter();
   addKeys(recipients, (key) => encrypter.addRecipient(key), ['recipient', 'public key (age1…)']);
+  // A well-formed key may still be no point of its curve.
+  await encrypter.encrypt('').catch((cause: unknown) => {
+    const said = 'a recipient is not a usable key: copy it again from age-keygen';
+    throw new BackupError('INVALID_ARGUMENT', said, { cause });
+  });
   return (data) => encrypter.encrypt(data);
 }
 

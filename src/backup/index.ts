@@ -4,6 +4,7 @@
  *
  *   archive.ts    a bucket's objects: compressed, encrypted (cipher.ts), named by their checksum
  *   life.ts       the bases and segments of one life; chain.ts: the segments that follow a base
+ *   io.ts         clock, members and scratch space, which a simulation replaces
  *   segment.ts    the bytes of a segment
  *   run.ts        the running backup, as a series of recordings (recording.ts)
  *   source.ts     its members; log-writer.ts, base-writer.ts, retention.ts: its three jobs

@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import type { EntriesChunk } from '../api/index.ts';
 import { nullOn, oneLine, utf8Bytes } from '../lib/index.ts';
 import type { Archive, StoredObject } from './archive.ts';
@@ -92,7 +91,8 @@ export class Life {
 
   newBase(point: Point): Base {
     const { index, revision, wallMs } = point;
-    const name = [padded(index), revision, wallMs, randomBytes(4).toString('hex')].join('-');
+    const random = Buffer.from(this.archive.io.random.bytes(4)).toString('hex');
+    const name = [padded(index), revision, wallMs, random].join('-');
     return { ...point, folder: `${this.id}/base/${name}/` };
   }
 

@@ -13,6 +13,8 @@ export const REPLAY_FLUSH_BYTES = 8 * MIB;
 export const LOAD_CHUNK_BYTES = 256 * 1024;
 export const KEYS_PER_PAGE = 256;
 export const KEEP_MS_DEFAULT = 30 * 24 * HOUR_MS;
+/** Pauses before each look for a new base, because some stores list new objects late. */
+export const LISTING_PAUSES_MS = [0, 500, 2_000, 8_000];
 
 /** Bounds of a running backup. */
 export const RUN_LIMITS = {
@@ -39,6 +41,8 @@ export const RUN_LIMITS = {
   /** Each failed base costs a member work, and leaves parts behind. */
   baseRetryMs: 1_000,
   baseRetryMsMax: HOUR_MS / 6,
+  /** A backup that stores nothing tells the cluster after this time, or after its timeout. */
+  alertMs: 15_000,
   /** Time for storing the last entries at the end. */
   stopMs: 10_000,
 };

@@ -1,12 +1,12 @@
 import type { MembersOptions } from '../client/index.ts';
 import type { Bucket, S3Options } from '../io/bucket/index.ts';
-import { type Log, unknownOptions } from '../io/index.ts';
+import { type Log, type OptionNames, unknownOptions } from '../io/index.ts';
 import { BackupError } from './error.ts';
 
 export interface ArchiveOptions {
   /** A directory, `s3://BUCKET/FOLDER`, or a bucket of your own. */
   readonly archive: string | Bucket;
-  /** Default: from the `AWS_…` variables. */
+  /** Default: from AWS's variables and profile, and the variables for proxies. */
   readonly s3?: S3Options | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -59,7 +59,15 @@ const KEYS: Kind = [
 const FUNCTION: Kind = ['a function', (value) => typeof value === 'function'];
 const DATE: Kind = ['a Date', (value) => value instanceof Date && !Number.isNaN(value.getTime())];
 const CHECKED_BY_CLIENT: Kind = ['', () => true];
-const S3_NAMES = { endpoint: true, region: true, credentials: true };
+const S3_NAMES: OptionNames<S3Options> = {
+  endpoint: true,
+  region: true,
+  credentials: true,
+  addressing: true,
+  headers: true,
+  caFile: true,
+  proxy: true,
+};
 
 export const ARCHIVE_KINDS: Record<keyof ArchiveOptions, Kind> = {
   archive: [
@@ -67,7 +75,7 @@ export const ARCHIVE_KINDS: Record<keyof ArchiveOptions, Kind> = {
     (value) => isText(value) || hasMethods(value, ['put', 'get', 'list', 'delete']),
   ],
   s3: [
-    'an object of endpoint, region and credentials',
+    'an object of endpoint, region, credentials, addressing, headers, caFile and proxy',
     (value) => Object(value) === value && unknownOptions(value, S3_NAMES).length === 0,
   ],
   signal: ['an AbortSignal', (value) => hasMethods(value, ['throwIfAborted'])],

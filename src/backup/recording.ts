@@ -1,8 +1,9 @@
-import { fetchEntries, sendReceipt } from '../client/internal.ts';
-import { type Log, onAbort, sleep, systemClock } from '../io/index.ts';
+import { type Log, onAbort, sleep } from '../io/index.ts';
 import { asError, deferred } from '../lib/index.ts';
 import { writeBase } from './base-writer.ts';
 import { Chain } from './chain.ts';
+import { BackupError } from './error.ts';
+import type { BackupIo } from './io.ts';
 import { type Base, Life, type Point, type WholeBase } from './life.ts';
 import { KEEP_MS_DEFAULT, type RunLimits } from './limits.ts';
 import { LogWriter, type StreamEnd } from './log-writer.ts';
@@ -12,11 +13,13 @@ import type { Source } from './source.ts';
 import { momentOf } from './status.ts';
 
 const CHECK = 'check of the archive';
+const LOST = 'objects of the archive are missing or damaged';
 
 /** The things that outlast a recording. */
 export interface Run {
   readonly options: BackupOptions;
   readonly limits: RunLimits;
+  readonly io: BackupIo;
   readonly source: Source;
   readonly log: Pick<Log, 'info' | 'warn'>;
   /** Aborts `stopMs` after the caller's signal. */
@@ -64,12 +67,12 @@ export class Recording {
     this.#life = life;
     this.#base = base;
     this.#distrusted = run.options.newBase === true ? base : null;
-    this.#dueMs.set(CHECK, systemClock.nowMs() + run.limits.checkMs);
+    this.#dueMs.set(CHECK, this.#run.io.clock.nowMs() + run.limits.checkMs);
     this.#logBytes = bytes;
     this.#writer = new LogWriter(index, {
       life,
       limits: run.limits,
-      clock: systemClock,
+      clock: this.#run.io.clock,
       onStored: (more, end) => {
         this.#logBytes += more;
         this.#point = end ?? this.#point;
@@ -87,7 +90,7 @@ export class Recording {
 
   /** @throws if the first base fails, or the last entries cannot be stored. */
   async record(): Promise<StreamEnd> {
-    const { options, deadline } = this.#run;
+    const { options } = this.#run;
     options.signal?.throwIfAborted();
     const forget = onAbort(options.signal, () => this.#over.abort());
     const begun = deferred<void>();
@@ -101,13 +104,22 @@ export class Recording {
       this.#over.abort();
       const failure = await first;
       if (failure !== null) throw failure;
-      return end ?? (await this.#copy(deadline, { once: true }));
+      return end ?? (await this.#finish());
     } finally {
       forget();
       this.#over.abort();
       this.#endLog();
       await Promise.all([first, ...this.#jobs.values()]);
     }
+  }
+
+  /** Stores the last entries, and checks that no object before them was lost meanwhile. */
+  async #finish(): Promise<StreamEnd> {
+    const end = await this.#copy(this.#run.deadline, { once: true });
+    if (end !== 'done') return end;
+    const life = new Life(this.#life.archive, this.#life.id);
+    if (await reaches(life, await life.newestUsable(await life.bases()), this.index)) return end;
+    throw new BackupError('DAMAGED', LOST);
   }
 
   /** Null if the recording was stopped. A cut counts only when all members were tried. */
@@ -129,7 +141,8 @@ export class Recording {
   }
 
   #copy(signal: AbortSignal, how: { readonly once: boolean }): Promise<StreamEnd> {
-    return this.#writer.copy((from) => fetchEntries(this.#run.source.call(signal), from), how);
+    const { io, source } = this.#run;
+    return this.#writer.copy((from) => io.fetchEntries(source.call(signal), from), how);
   }
 
   #endLog(): void {
@@ -169,7 +182,7 @@ export class Recording {
     const { source, limits, options, log, failedBases } = this.#run;
     const { signal } = this.#over;
     const pauseMs = Math.min(limits.baseRetryMs * (2 ** failedBases - 1), limits.baseRetryMsMax);
-    await sleep(systemClock, pauseMs, signal);
+    await sleep(this.#run.io.clock, pauseMs, signal);
     const earlierBytes = this.#logBytes;
     this.#run.failedBases++;
     this.#base = await writeBase({
@@ -190,7 +203,7 @@ export class Recording {
   #afterStore(): void {
     const [base, point] = [this.#base, this.#point];
     if (base === null || point === null) return;
-    const { options, limits, source } = this.#run;
+    const { options, limits, source, io } = this.#run;
     const { keepMs = KEEP_MS_DEFAULT } = options;
     const { signal } = this.#over;
     this.#run.worked();
@@ -198,7 +211,9 @@ export class Recording {
     if (base === this.#distrusted) return this.#start('base', 0, () => this.#storeNextBase());
     this.#start(CHECK, limits.checkMs, () => this.#check(base, this.index));
     options.onStored?.(momentOf(point));
-    this.#start('receipt', limits.receiptMs, () => sendReceipt(source.call(signal), point.wallMs));
+    this.#start('receipt', limits.receiptMs, () =>
+      io.sendReceipt(source.call(signal), point.wallMs),
+    );
     const needsBase =
       point.wallMs - base.wallMs >= limits.baseMs ||
       this.#logBytes > Math.max(base.storedBytes, limits.logBytesMin) ||
@@ -206,18 +221,17 @@ export class Recording {
     if (needsBase) this.#start('base', 0, () => this.#storeNextBase());
     if (keepMs === 'forever') return;
     // One clock that is far ahead must not delete the history.
-    const nowMs = Math.min(point.wallMs, systemClock.wallMs());
-    const times = { fromMs: nowMs - keepMs, abandonedMs: nowMs - limits.abandonedMs };
+    const nowMs = Math.min(point.wallMs, io.clock.wallMs());
+    const times = { nowMs, fromMs: nowMs - keepMs, abandonedMs: nowMs - limits.abandonedMs };
     this.#start('deletion of old objects', limits.pruneMs, () => prune(this.#life, times, signal));
   }
 
   /** Notices objects that somebody has deleted. It reads only names and the manifest. */
   async #check(base: WholeBase, index: number): Promise<void> {
     const life = new Life(this.#life.archive, this.#life.id);
-    const hasBase = (await life.usable(base)) !== null;
-    if (hasBase && (await new Chain(life, base).takeAll()).index >= index) return;
+    if (await reaches(life, await life.usable(base), index)) return;
     if (base !== this.#base) return;
-    this.#run.log.warn('objects of the archive are missing or damaged: taking a new base');
+    this.#run.log.warn(`${LOST}: taking a new base`);
     this.#distrusted = base;
     this.#afterStore();
   }
@@ -225,7 +239,7 @@ export class Recording {
   /** Starts a job, unless it runs or was started less than `everyMs` ago. */
   #start(name: string, everyMs: number, job: () => Promise<void>): void {
     const { signal } = this.#over;
-    const nowMs = systemClock.nowMs();
+    const nowMs = this.#run.io.clock.nowMs();
     if (signal.aborted || this.#jobs.has(name) || nowMs < (this.#dueMs.get(name) ?? 0)) return;
     this.#dueMs.set(name, nowMs + everyMs);
     const warn = (error: unknown): void => {
@@ -238,4 +252,9 @@ export class Recording {
         .finally(() => this.#jobs.delete(name)),
     );
   }
+}
+
+/** True if the stored log leads from the base to that entry. */
+async function reaches(life: Life, base: WholeBase | null, index: number): Promise<boolean> {
+  return base !== null && (await new Chain(life, base).takeAll()).index >= index;
 }

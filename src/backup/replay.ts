@@ -1,15 +1,13 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { silentLog, systemDisk } from '../io/index.ts';
+import { silentLog } from '../io/index.ts';
 import { ClusterLevelError, PACKED_TABLES } from '../kv/index.ts';
-import { assert, oneLine, settled } from '../lib/index.ts';
+import { assert, settled } from '../lib/index.ts';
 import { type ConfState, confAfter, type Entry, entryBytes } from '../raft/index.ts';
 import { applyEntry, decodeBatch, encodeBatch, LogTime } from '../replica/index.ts';
 import { decodeSnapshotMeta, MemberState } from '../server/internal.ts';
-import { lmdbEngines, openStateHome, restoreSnapshot, StoreError } from '../store/index.ts';
+import { openStateHome, restoreSnapshot, StoreError } from '../store/index.ts';
 import type { Archive } from './archive.ts';
 import { BackupError } from './error.ts';
+import type { Scratch } from './io.ts';
 import type { WholeBase } from './life.ts';
 import { LOAD_CHUNK_BYTES, REPLAY_FLUSH_BYTES } from './limits.ts';
 import type { ReplayOptions } from './options.ts';
@@ -22,13 +20,15 @@ type StateOptions = Parameters<typeof MemberState.open>[0];
  */
 export class Replay {
   readonly #options: StateOptions;
+  readonly #remove: Scratch['remove'];
   #state: MemberState;
   #confState: ConfState | null;
   /** The entries since the last flush. Reopening the state takes them back. */
   #unflushed: Entry[] = [];
   #unflushedBytes = 0;
 
-  private constructor(options: StateOptions, state: MemberState) {
+  private constructor(options: StateOptions, state: MemberState, remove: Scratch['remove']) {
+    this.#remove = remove;
     this.#options = options;
     this.#state = state;
     this.#confState = state.durable.confState;
@@ -36,16 +36,13 @@ export class Replay {
 
   /** @throws BackupError; StoreError if the directory has no room. */
   static async open(archive: Archive, base: WholeBase, options: ReplayOptions): Promise<Replay> {
-    const stem = join(options.workDir ?? tmpdir(), 'quorate-replay-');
-    const directory = await mkdtemp(stem).catch((cause: Error) => {
-      throw new BackupError('INVALID_ARGUMENT', `--work-dir: ${oneLine(cause.message)}`, { cause });
-    });
+    const { remove, ...scratch } = await archive.io.openScratch(options.workDir);
     try {
-      const place = { disk: systemDisk, engines: lmdbEngines(), log: silentLog, directory };
+      const place = { ...scratch, log: silentLog };
       const stateOptions = { ...place, clusterId: await load(archive, base, place, options) };
-      return new Replay(stateOptions, await MemberState.open(stateOptions));
+      return new Replay(stateOptions, await MemberState.open(stateOptions), remove);
     } catch (cause) {
-      await rm(directory, { recursive: true, force: true });
+      await remove();
       throw named(base.folder, cause);
     }
   }
@@ -102,8 +99,7 @@ export class Replay {
 
   /** Removes the directory. Safe to call twice. */
   async close(): Promise<void> {
-    const { directory } = this.#options;
-    await this.#state.close().finally(() => rm(directory, { recursive: true, force: true }));
+    await this.#state.close().finally(this.#remove);
   }
 
   /** Returns to the last flush, and applies these entries. */

@@ -4,6 +4,7 @@ import { assert } from '../lib/index.ts';
 import { Archive } from './archive.ts';
 import { Chain, laterOf } from './chain.ts';
 import { BackupError, findingOf, timeText } from './error.ts';
+import { type BackupIo, systemBackupIo } from './io.ts';
 import { type Base, Life, type Point } from './life.ts';
 import { KEYS_PER_PAGE } from './limits.ts';
 import { checkOptions, RESTORE_KINDS, type RestoreOptions } from './options.ts';
@@ -32,12 +33,17 @@ export interface BackupState {
  * Rebuilds the state of a time or revision. If a base is damaged, it begins with an older one.
  * @throws BackupError, BucketError; the signal's reason.
  */
-export async function openBackup(options: RestoreOptions): Promise<BackupState> {
+export function openBackup(options: RestoreOptions): Promise<BackupState> {
+  return openBackupOn(systemBackupIo, options);
+}
+
+/** `openBackup` in a real or simulated world. */
+export async function openBackupOn(io: BackupIo, options: RestoreOptions): Promise<BackupState> {
   checkOptions(options, RESTORE_KINDS);
   if (options.at !== undefined && options.revision !== undefined) {
     throw new BackupError('INVALID_ARGUMENT', 'give either a time or a revision');
   }
-  const life = await onlyLife(options);
+  const life = await onlyLife(await Archive.open(options, io), options);
   const bases = await life.bases();
   const passed: string[] = [];
   for (const base of bases.filter((each) => isEarlyEnough(each, options)).reverse()) {
@@ -68,8 +74,8 @@ export async function openBackup(options: RestoreOptions): Promise<BackupState> 
 }
 
 /** The newest life may be an empty cluster that was started by mistake, so none is the default. */
-async function onlyLife(options: RestoreOptions): Promise<Life> {
-  const lives = await Life.all(await Archive.open(options), options.life);
+async function onlyLife(archive: Archive, options: RestoreOptions): Promise<Life> {
+  const lives = await Life.all(archive, options.life);
   if (lives.length === 1) return lives[0];
   const said = `the archive holds ${lives.length} lives: choose one with --life`;
   throw new BackupError('INVALID_ARGUMENT', `${said}; quorate backup status lists them`);

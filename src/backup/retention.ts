@@ -6,11 +6,14 @@ import type { Life } from './life.ts';
  */
 export async function prune(
   life: Life,
-  { fromMs, abandonedMs }: { readonly fromMs: number; readonly abandonedMs: number },
+  { nowMs, fromMs, abandonedMs }: Readonly<Record<'nowMs' | 'fromMs' | 'abandonedMs', number>>,
   signal: AbortSignal,
 ): Promise<void> {
   const bases = await life.bases();
-  const kept = await life.newestUsable(bases.filter(({ wallMs }) => wallMs <= fromMs));
+  // A base after a recent one is recent too, even if a member with a wrong clock dated it.
+  const recentAt = bases.findIndex(({ wallMs }) => wallMs > fromMs && wallMs <= nowMs);
+  const older = recentAt === -1 ? bases : bases.slice(0, recentAt);
+  const kept = await life.newestUsable(older.filter(({ wallMs }) => wallMs <= fromMs));
   const keptAt = bases.findIndex(({ folder }) => folder === kept?.folder);
   if (kept !== null && keptAt > 0) await life.checkParts(kept, signal);
   for (const [at, base] of bases.entries()) {

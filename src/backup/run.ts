@@ -1,12 +1,14 @@
-import { KvError } from '../api/index.ts';
+import { KvError, NOTHING_ARCHIVED_MS } from '../api/index.ts';
 import type { MembersOptions } from '../client/index.ts';
 import { sendReceipt } from '../client/internal.ts';
 import { BucketError } from '../io/bucket/index.ts';
-import { onAbort, sleep, systemClock, type Timer } from '../io/index.ts';
+import { onAbort, sleep, type Timer } from '../io/index.ts';
 import { asError, InvariantViolation } from '../lib/index.ts';
 import { Archive } from './archive.ts';
 import { Chain } from './chain.ts';
+import { isInHardware } from './cipher.ts';
 import { BackupError } from './error.ts';
+import { type BackupIo, systemBackupIo } from './io.ts';
 import { Life } from './life.ts';
 import { RUN_LIMITS, type RunLimits } from './limits.ts';
 import { BACKUP_KINDS, type BackupOptions, checkOptions } from './options.ts';
@@ -17,6 +19,7 @@ import { fetchMark, Source } from './source.ts';
  * Backs a cluster up until the signal aborts. It then stores all writes acknowledged so far, or
  * rejects with NOT_COVERED. Once it has stored anything, it logs failures and retries them.
  * @throws BackupError, BucketError, KvError before that, for wrong settings and missing rights.
+ *   The first backup to an archive also fails if it reaches no member.
  */
 export async function runBackup(options: BackupOptions): Promise<void> {
   checkOptions(options, BACKUP_KINDS);
@@ -32,6 +35,7 @@ export async function endBackups(options: MembersOptions): Promise<void> {
 export class Backup implements Run {
   readonly options: BackupOptions;
   readonly limits: RunLimits;
+  readonly io: BackupIo;
   readonly source: Source;
   readonly log: Run['log'];
   readonly #expired = new AbortController();
@@ -39,15 +43,18 @@ export class Backup implements Run {
   failedBases = 0;
   #failures = 0;
   #hasWorked = false;
+  /** No alert would report this backup, so its next failure ends it. */
+  #isUnnoticed = false;
   /** The last failure since it last worked. */
   #trouble: string | null = null;
   /** No member has the entry after this one. */
   #cut: { readonly life: string; readonly index: number } | null = null;
 
-  constructor(options: BackupOptions, limits: RunLimits) {
+  constructor(options: BackupOptions, limits: RunLimits, io = systemBackupIo) {
+    this.io = io;
     this.options = options;
     this.limits = limits;
-    this.source = new Source(options);
+    this.source = new Source(options, io.clock);
     this.log = options.log ?? {
       info() {},
       warn: (said) => console.warn(`quorate backup: ${said}`),
@@ -56,10 +63,16 @@ export class Backup implements Run {
 
   async run(): Promise<void> {
     const { signal = this.deadline } = this.options;
-    const archive = await Archive.open({ ...this.options, signal: this.deadline });
+    const archive = await Archive.open({ ...this.options, signal: this.deadline }, this.io);
+    if (this.options.recipients?.some(isInHardware)) {
+      this.log.warn(
+        'a recipient is a key in hardware: a restore needs the identity of another one',
+      );
+    }
+    const watching = this.#watch(archive);
     let timer: Timer | undefined;
     const forget = onAbort(signal, () => {
-      timer = systemClock.setTimer(this.limits.stopMs, () => this.#expired.abort());
+      timer = this.io.clock.setTimer(this.limits.stopMs, () => this.#expired.abort());
     });
     try {
       while (!signal.aborted) {
@@ -74,6 +87,34 @@ export class Backup implements Run {
     } finally {
       forget();
       timer?.cancel();
+      this.#expired.abort();
+      await watching;
+    }
+  }
+
+  /**
+   * A cluster expects a backup only after a receipt. So a backup that fails or hangs sends one for
+   * nothing, which replaces no real receipt.
+   */
+  async #watch(archive: Archive): Promise<void> {
+    const { io, source, deadline, limits, options } = this;
+    for (;;) {
+      const { puts } = archive;
+      await sleep(io.clock, Math.max(limits.alertMs, options.timeoutMs ?? 0), deadline);
+      if (deadline.aborted) return;
+      const hangs = !this.#hasWorked && archive.puts === puts;
+      if (!hangs && this.#trouble === null && this.failedBases <= 1) continue;
+      const [receipt] = await Promise.allSettled([
+        io.sendReceipt(source.callAny(deadline), NOTHING_ARCHIVED_MS),
+      ]);
+      if (this.#hasWorked || deadline.aborted) continue;
+      if (receipt.status === 'fulfilled') {
+        this.log.warn('nothing is stored yet: doctor and the alerts will report this backup');
+      } else {
+        // After an earlier backup, the cluster has a receipt, and may only be down.
+        const [lives] = await Promise.allSettled([Life.all(archive)]);
+        this.#isUnnoticed = lives.status === 'rejected';
+      }
     }
   }
 
@@ -86,15 +127,16 @@ export class Backup implements Run {
 
   async failed(error: unknown, signal: AbortSignal): Promise<void> {
     if (error instanceof InvariantViolation) throw error;
-    if (!signal.aborted || error instanceof BucketError) this.#trouble = asError(error).message;
+    const isOfArchive = error instanceof BucketError || error instanceof BackupError;
+    if (!signal.aborted || isOfArchive) this.#trouble = asError(error).message;
     if (signal.aborted) return;
     this.#failures++;
-    if (!this.#hasWorked && this.#isLasting(error)) throw error;
+    if (!this.#hasWorked && (this.#isUnnoticed || this.#isLasting(error))) throw error;
     this.log.warn(`${asError(error).message}; trying again`);
     this.source.rotate();
     const { retryMs, retryMsMax } = this.limits;
     const rounds = Math.floor(this.#failures / this.source.count);
-    await sleep(systemClock, Math.min(retryMs * 2 ** rounds, retryMsMax), signal);
+    await sleep(this.io.clock, Math.min(retryMs * 2 ** rounds, retryMsMax), signal);
   }
 
   #isLasting(error: unknown): boolean {
@@ -107,7 +149,7 @@ export class Backup implements Run {
 
   /** True if it was stopped, and has stored everything. */
   async #record(archive: Archive, signal: AbortSignal): Promise<boolean> {
-    const life = new Life(archive, (await fetchMark(this.source.call(signal))).life);
+    const life = new Life(archive, (await fetchMark(this.io, this.source.call(signal))).life);
     const recording = new Recording(this, life, await this.#resumptionOf(life));
     this.log.info('backing up', { life: life.id, from: this.source.endpoint });
     const end = await recording.record();

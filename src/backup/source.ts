@@ -1,7 +1,8 @@
 import { KvError, type Mark } from '../api/index.ts';
 import { endpointText, Login, type MembersOptions } from '../client/index.ts';
-import { fetchEntries, reachOf } from '../client/internal.ts';
-import { systemClock } from '../io/index.ts';
+import { reachOf } from '../client/internal.ts';
+import type { Clock } from '../io/index.ts';
+import type { BackupIo } from './io.ts';
 
 /** The members that a backup reads from, one at a time. */
 export class Source {
@@ -9,8 +10,8 @@ export class Source {
   readonly #endpoints: string[];
 
   /** @throws KvError INVALID_ARGUMENT */
-  constructor(options: Omit<MembersOptions, 'signal'>) {
-    const { endpoints, timeoutMs, io } = reachOf(options, systemClock);
+  constructor(options: Omit<MembersOptions, 'signal'>, clock: Clock) {
+    const { endpoints, timeoutMs, io } = reachOf(options, clock);
     // All calls share one token.
     const auth = io.login instanceof Login ? io.login : undefined;
     this.#endpoints = endpoints.map(endpointText);
@@ -30,6 +31,11 @@ export class Source {
     return { ...this.#options, endpoints: [this.endpoint], signal };
   }
 
+  /** The options of a call to the first member that answers. */
+  callAny(signal: AbortSignal): MembersOptions {
+    return { ...this.#options, endpoints: [...this.#endpoints], signal };
+  }
+
   /** Goes on to the next member. */
   rotate(): void {
     this.#endpoints.push(this.#endpoints.shift() as string);
@@ -37,8 +43,11 @@ export class Source {
 }
 
 /** The cluster's life and present state. @throws KvError */
-export async function fetchMark(call: MembersOptions): Promise<Mark & { readonly life: string }> {
-  for await (const { life, mark } of fetchEntries(call, null)) {
+export async function fetchMark(
+  io: BackupIo,
+  call: MembersOptions,
+): Promise<Mark & { readonly life: string }> {
+  for await (const { life, mark } of io.fetchEntries(call, null)) {
     if (mark !== null) return { ...mark, life };
   }
   throw new KvError('BAD_PEER', `${call.endpoints}: the stream ended without a mark`);

@@ -1,5 +1,6 @@
 import { Archive } from './archive.ts';
 import { findingOf } from './error.ts';
+import { type BackupIo, systemBackupIo } from './io.ts';
 import { Life, type WholeBase } from './life.ts';
 import { checkOptions, type ReplayOptions, VERIFY_KINDS } from './options.ts';
 import { type Goal, Player } from './player.ts';
@@ -32,10 +33,18 @@ export interface Verification {
  * Loads each base and replays the log up to the next one, for each life.
  * @throws BackupError if it cannot begin or lacks an identity; BucketError; the signal's reason.
  */
-export async function verifyBackup(options: VerifyOptions): Promise<Verification[]> {
+export function verifyBackup(options: VerifyOptions): Promise<Verification[]> {
+  return verifyBackupOn(systemBackupIo, options);
+}
+
+/** `verifyBackup` in a real or simulated world. */
+export async function verifyBackupOn(
+  io: BackupIo,
+  options: VerifyOptions,
+): Promise<Verification[]> {
   checkOptions(options, VERIFY_KINDS);
   const reports: Verification[] = [];
-  for (const life of await Life.all(await Archive.open(options), options.life)) {
+  for (const life of await Life.all(await Archive.open(options, io), options.life)) {
     reports.push(await verifyLife(life, options));
   }
   return reports;

@@ -1,4 +1,4 @@
-import { readFile } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { Command, Option } from 'commander';
 import { KvError } from '../api/index.ts';
 import { Clerk, type ClerkTls, type Login } from '../client/index.ts';
@@ -170,21 +170,22 @@ export function endpointsOf(flags: ClientFlags, host: Host): string[] {
 
 /** TLS settings from flags or variables; undefined if none are set. */
 export async function tlsOf(flags: ClientFlags, host: Host): Promise<ClerkTls | undefined> {
-  const file = async (flag: 'cacert' | 'cert' | 'key'): Promise<Uint8Array | null> => {
+  const file = async (flag: 'cacert' | 'cert' | 'key'): Promise<ClerkTls | null> => {
     const { text, source } = settingOf(flags[flag], flag, host);
     if (text === null) return null;
-    return await orExit(EXIT.usage, `${source}: `, () => readFile(text));
+    const part = flag === 'cacert' ? 'ca' : flag;
+    return await orExit(EXIT.usage, `${source}: `, async () => {
+      const content = await readFile(text);
+      // A command may outlive its certificates. A pipe or a descriptor can be read only once.
+      const isRenewable = !/^\/dev\/(fd\/|stdin)/.test(text) && (await stat(text)).isFile();
+      return isRenewable ? { [`${part}File`]: text } : { [part]: content };
+    });
   };
   const [ca, cert, key] = [await file('cacert'), await file('cert'), await file('key')];
   const believe = settingOf(undefined, 'insecure-skip-tls-verify', host).text;
   const insecureSkipVerify = flags.insecureSkipTlsVerify ?? (believe !== null && isTrue(believe));
   if (ca === null && cert === null && key === null && !insecureSkipVerify) return undefined;
-  return {
-    ...(ca === null ? {} : { ca }),
-    ...(cert === null ? {} : { cert }),
-    ...(key === null ? {} : { key }),
-    insecureSkipVerify,
-  };
+  return { ...ca, ...cert, ...key, insecureSkipVerify };
 }
 
 /** The value of a flag or variable. */

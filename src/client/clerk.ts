@@ -10,7 +10,8 @@ import {
   type Updater,
   update,
 } from './atomically.ts';
-import { dialer, TLS_NAMES } from './connection/dial.ts';
+import { TLS_NAMES } from './connection/client-tls.ts';
+import { dialer } from './connection/dial.ts';
 import { grpcChannels } from './connection/grpc-channel.ts';
 import { loginOf } from './connection/login.ts';
 import type { Candidate } from './coordination/candidacy.ts';

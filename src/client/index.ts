@@ -66,8 +66,8 @@ export type {
   ClerkChannel,
   PendingStatus,
 } from './connection/channel.ts';
+export type { ClerkTls } from './connection/client-tls.ts';
 export type { ClerkAuth, Secret } from './connection/credentials.ts';
-export type { ClerkTls } from './connection/dial.ts';
 export { type Endpoint, endpointText, parseEndpoint } from './connection/endpoint.ts';
 export { grpcChannels } from './connection/grpc-channel.ts';
 export { Login } from './connection/login.ts';

@@ -1,6 +1,7 @@
-/** The parts that only `backup`, `sim` and the dashboard use. `quorate` does not export them. */
+/** The parts that only `backup`, `sim`, `doctor` and the dashboard use. They are not public. */
 export { fetchEntries, sendReceipt } from './admin/backup.ts';
 export { expected, expectFunction, expectObject } from './arguments.ts';
+export { loadTls } from './connection/client-tls.ts';
 export { reachOf } from './connection/unary.ts';
 export { ClerkCore } from './core.ts';
 export { refuseUnknown } from './option-names.ts';

@@ -1,8 +1,8 @@
 import { API_LIMITS, KvError } from '../api/index.ts';
 import type { OptionNames } from '../io/index.ts';
 import { expected, expectSignal, shown } from './arguments.ts';
+import type { ClerkTls } from './connection/client-tls.ts';
 import type { ClerkAuth } from './connection/credentials.ts';
-import type { ClerkTls } from './connection/dial.ts';
 import { type Endpoint, endpointText, parseEndpoint, refuseLogin } from './connection/endpoint.ts';
 import type { Login } from './connection/login.ts';
 import { CLERK_LIMITS } from './limits.ts';

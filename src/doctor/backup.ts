@@ -1,6 +1,9 @@
 import type { Examination, Problem } from './examination.ts';
 import { BACKUP_AGE_SECONDS_MAX } from './thresholds.ts';
 
+/** A backup that has stored nothing dates its receipt to 1970. */
+const NEVER_SECONDS = 1e9;
+
 /** The member that has applied the most decides, because the others may know an older receipt. */
 export function stoppedBackup({ present }: Examination): readonly Problem[] {
   const [best] = present
@@ -14,7 +17,10 @@ export function stoppedBackup({ present }: Examination): readonly Problem[] {
     {
       kind: 'backup-stopped',
       members: [],
-      text: `The continuous backup has stopped: it lacks the writes of the last ${time}.`,
+      text:
+        seconds > NEVER_SECONDS
+          ? 'A continuous backup was started, but has stored nothing.'
+          : `The continuous backup has stopped: it lacks the writes of the last ${time}.`,
       next:
         'Start `quorate backup run` again; if it runs, its log says what fails. If you ended it ' +
         'on purpose, run `quorate backup end`.',

@@ -1,6 +1,7 @@
 import { type ClientRequest, type IncomingMessage, request as requestPlain } from 'node:http';
 import { request as requestTls } from 'node:https';
 import type { ClerkTls, Endpoint, Login } from '../client/index.ts';
+import { loadTls } from '../client/internal.ts';
 
 /** A metrics page has about 200 KB. A page above this limit is not from a member. */
 const PAGE_BYTES_MAX = 16 * 1024 * 1024;
@@ -48,9 +49,7 @@ export async function fetchPage(
     ? requestTls({
         ...common,
         rejectUnauthorized: tls?.insecureSkipVerify !== true,
-        ...(tls?.ca === undefined ? {} : { ca: Buffer.from(tls.ca) }),
-        ...(tls?.cert === undefined ? {} : { cert: Buffer.from(tls.cert) }),
-        ...(tls?.key === undefined ? {} : { key: Buffer.from(tls.key) }),
+        ...(tls && loadTls(tls).pems),
       })
     : requestPlain(common);
   if (body !== undefined) request.setHeader('content-type', 'application/json');

@@ -12,6 +12,7 @@ import type { Random } from './random.ts';
 export { awakeClock } from './awake-clock.ts';
 export { checksumOf } from './checksum.ts';
 export { type Clock, sleep, systemClock, type Timer } from './clock.ts';
+export { decodeText, encodingOf } from './decode-text.ts';
 export { type Disk, DiskError, type DiskFile, type DiskLock, type NeededFile } from './disk.ts';
 export { absolutePath, realPath } from './disk-path.ts';
 export { encryptedNetwork } from './encrypted-network.ts';

@@ -22,8 +22,8 @@ export interface Demands {
 
 /** Finds the demands of a cluster that has just accepted a change from this caller. */
 export async function demandsOf(options: MembersOptions): Promise<Demands> {
-  const { cert, key: _key, ...tls } = options.tls ?? {};
-  const hasCertificate = cert !== undefined;
+  const { cert, certFile, key: _key, keyFile: _keyFile, ...tls } = options.tls ?? {};
+  const hasCertificate = (cert ?? certFile) !== undefined;
   // A failed question counts as a demand, so that the new member is not more open than the others.
   const needsLogin =
     (hasCertificate || options.auth !== undefined) &&

@@ -53,7 +53,7 @@ export async function run(archive: string, flags: RunFlags, host: Host): Promise
   const log = await processLog({ outputs: [{ fd: process.stderr.fd, format }], level: 'info' });
   const options = {
     ...(await membersOptions(flags, host)),
-    ...archiveOptions(archive, flags, host),
+    ...(await archiveOptions(archive, flags, host)),
     keepMs,
     newBase: flags.newBase,
     recipients: keys.length === 0 ? undefined : keys,
@@ -81,7 +81,8 @@ export async function status(
   flags: BucketFlags & Format,
   host: Host,
 ): Promise<void> {
-  const found = await explained(host, () => backupStatus(archiveOptions(archive, flags, host)));
+  const options = await archiveOptions(archive, flags, host);
+  const found = await explained(host, () => backupStatus(options));
   const lives = found.map(({ isEncrypted, plainBases, ...rest }) => ({
     ...rest,
     encrypted: isEncrypted,

@@ -1,9 +1,11 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 
 export interface BucketFlags {
   readonly s3Endpoint?: string;
   readonly s3Region?: string;
   readonly s3Credentials?: string;
+  readonly s3Addressing?: 'path' | 'virtual';
+  readonly s3Header?: readonly string[];
 }
 
 export interface ReplayFlags extends BucketFlags {
@@ -18,10 +20,16 @@ export function collect(value: string, earlier: readonly string[] = []): string[
 }
 
 export function withBucket(command: Command): Command {
+  const addressing = new Option(
+    '--s3-addressing <STYLE>',
+    'virtual: the bucket is in the host name',
+  );
   return command
     .option('--s3-endpoint <URL>', "a store other than Amazon's (or AWS_ENDPOINT_URL)")
     .option('--s3-region <NAME>', "the bucket's region (or AWS_REGION)")
-    .option('--s3-credentials <FILE>', 'instead of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY');
+    .option('--s3-credentials <FILE>', 'instead of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY')
+    .addOption(addressing.choices(['path', 'virtual']))
+    .option('--s3-header <NAME:VALUE>', 'such as x-amz-server-side-encryption:AES256', collect);
 }
 
 export function withReplay(command: Command): Command {

@@ -4,19 +4,20 @@ import {
   BackupError,
   type BackupState,
   BucketError,
+  backupStatus,
   openBackup,
   type ReplayOptions,
 } from '../../backup/index.ts';
-import { s3OptionsOf } from '../../io/bucket/index.ts';
+import { findS3Options } from '../../io/bucket/index.ts';
 import { type Progress, showProgress } from '../admin/snapshot-progress.ts';
 import { byteSizeText } from '../byte-size.ts';
-import { failureOf, positiveFlag } from '../client-command.ts';
+import { type ClientFlags, failureOf, positiveFlag, read } from '../client-command.ts';
 import { parseMoment } from '../data/moment.ts';
 import type { PastFlags } from '../data/past.ts';
-import { CliError, EXIT, oneLine } from '../exit.ts';
+import { CliError, EXIT, oneLine, orExit, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import type { BucketFlags, ReplayFlags } from './archive-flags.ts';
-import { readCredentials, readKeys } from './key-files.ts';
+import { readKeys } from './key-files.ts';
 
 /** Without a terminal, long work prints a line at this interval. */
 const PROGRESS_LINE_MS = 10_000;
@@ -25,21 +26,27 @@ const NOTED_MS = 1_500;
 
 export type StateFlags = ReplayFlags & Pick<PastFlags, 'at' | 'rev' | 'revision'>;
 
-export function archiveOptions(archive: string, flags: BucketFlags, host: Host): ArchiveOptions {
-  const { environment, signal } = host;
-  const { endpoint, region, credentials } = s3OptionsOf(environment);
-  const file =
-    flags.s3Credentials ?? (credentials ? '' : environment['AWS_SHARED_CREDENTIALS_FILE']);
-  const read = (path: string) =>
-    readCredentials(path, environment['AWS_PROFILE'] || 'default').catch((cause: Error) => {
-      throw new BackupError('INVALID_ARGUMENT', cause.message, { cause });
-    });
-  const s3 = {
-    endpoint: flags.s3Endpoint ?? endpoint,
-    region: flags.s3Region ?? region,
-    credentials: file ? () => read(file) : credentials,
+/** @throws CliError for wrong settings of the store. */
+export async function archiveOptions(
+  archive: string,
+  flags: BucketFlags,
+  { environment, signal }: Host,
+): Promise<ArchiveOptions> {
+  if (!/^s3:\/\//i.test(archive)) return { archive, signal };
+  const given = {
+    endpoint: flags.s3Endpoint,
+    region: flags.s3Region,
+    credentialsFile: flags.s3Credentials,
+    addressing: flags.s3Addressing,
+    headers: Object.fromEntries((flags.s3Header ?? []).map(headerOf)),
   };
+  const s3 = await orExit(EXIT.usage, '', () => findS3Options(archive, environment, given));
   return { archive, s3, signal };
+}
+
+function headerOf(text: string): [name: string, value: string] {
+  const [name = '', value = ''] = text.split(/[:=](.*)/s);
+  return [name.trim(), value.trim()];
 }
 
 /** Runs a replay with the options of the flags, and shows its progress. */
@@ -53,7 +60,7 @@ export async function replaying<T>(
   const identities = flags.identity && (await readKeys(flags.identity, 'identity'));
   const { onProgress, stop } = progressOf(host);
   const options = {
-    ...archiveOptions(archive, flags, host),
+    ...(await archiveOptions(archive, flags, host)),
     life,
     workDir,
     identities,
@@ -81,6 +88,34 @@ export async function openState(
   return state;
 }
 
+/**
+ * Like `openState`, but without --life it takes only the running cluster's life. The archive of a
+ * test cluster is easily mistaken for that of production.
+ */
+export async function openOwnState(
+  archive: string,
+  flags: StateFlags & ClientFlags,
+  host: Host,
+): Promise<BackupState> {
+  if (flags.life !== undefined) return await openState(archive, flags, host);
+  const status = await read(flags, host, (clerk, options) => clerk.status(null, options));
+  const life = status.life ?? 'none';
+  return await openState(archive, { ...flags, life }, host).catch(async (error: unknown) => {
+    const cause = error instanceof CliError ? error.cause : null;
+    if (!(cause instanceof BackupError) || cause.code !== 'NOT_COVERED') throw error;
+    const options = await archiveOptions(archive, flags, host);
+    const lives = (await explained(host, () => backupStatus(options))).map((each) => each.life);
+    const other = lives.findLast((each) => each !== life);
+    if (other === undefined) throw error;
+    if (lives.includes(life)) {
+      throw new CliError(EXIT.failed, `${cause.message}; for an earlier life, add --life ${other}`);
+    }
+    const said =
+      'the archive is of another cluster, or from before a restore (nothing was changed)';
+    throw usageError(`--from: ${said}; to use it anyway, add --life ${other}`);
+  });
+}
+
 export function dateOf(flag: string, text: string | undefined): Date | undefined {
   if (text === undefined) return undefined;
   const moment = parseMoment(flag, text);
@@ -92,7 +127,9 @@ export async function explained<T>(host: Host, run: () => Promise<T>): Promise<T
   try {
     return await run();
   } catch (cause) {
-    if (host.signal.aborted) throw new CliError(EXIT.interrupted, 'interrupted');
+    // A backup that was stopped says whether it lacks writes.
+    const isVerdict = cause instanceof BackupError && cause.code === 'NOT_COVERED';
+    if (host.signal.aborted && !isVerdict) throw new CliError(EXIT.interrupted, 'interrupted');
     if (cause instanceof KvError) throw failureOf(cause, '');
     if (cause instanceof Error && /^(Store|Disk)Error$/.test(cause.name)) {
       throw new CliError(EXIT.failed, `--work-dir: ${oneLine(cause.message)}`, { cause });

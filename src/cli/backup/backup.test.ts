@@ -4,7 +4,7 @@ import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { backUp, oneMember, scratch, startBackup } from '../../backup/testing/rig.ts';
 import { quorateAt } from '../data/testing/cluster.ts';
-import { readCredentials, readKeys } from './key-files.ts';
+import { readKeys } from './key-files.ts';
 
 test('a deleted prefix returns from the archive after compaction; other writes stay', async () => {
   const { clerk, endpoints } = await oneMember();
@@ -31,7 +31,7 @@ test('a deleted prefix returns from the archive after compaction; other writes s
   ]);
 });
 
-test("undo takes another cluster's archive only with its life", async () => {
+test("undo takes the running cluster's life, and another only by name", async () => {
   const [other, own] = [await oneMember(), await oneMember()];
   const archive = scratch();
   const { revision } = await other.clerk.put('k', 'other');
@@ -43,6 +43,12 @@ test("undo takes another cluster's archive only with its life", async () => {
   const { out } = await quorateAt(own.endpoints.join(), `${line} ${/--life \w+/.exec(err)?.[0]}`);
   expect(out).toMatch(/Back to revision \d+ of the archive \(\d{4}-.*Z\): revert 1 key/);
   expect(await own.clerk.get('k')).toBe('other');
+  const mine = await own.clerk.put('k', 'mine');
+  await backUp({ archive, endpoints: own.endpoints });
+  await own.clerk.delete('k');
+  expect((await quorateAt(own.endpoints.join(), line)).err).toContain('for an earlier life');
+  await quorateAt(own.endpoints.join(), `undo k --rev ${mine.revision} --yes --from ${archive}`);
+  expect(await own.clerk.get('k')).toBe('mine');
 });
 
 test("verify's advice leads from a damaged log to a check that passes", async () => {
@@ -130,19 +136,8 @@ test.each<[string, (text: string) => string | Uint8Array]>([
   ['plain', (text) => text],
   ['by Notepad', (text) => `\ufeff${text.replaceAll('\n', ' \r\n\r\n')}`],
   ['by PowerShell', (text) => Buffer.from(`\ufeff${text}`, 'utf16le')],
-])('keys and credentials are read when saved %s', async (_, save) => {
+])('keys are read when saved %s', async (_, save) => {
   const keys = saved(save('# ours\nPublic key: age1a\n"age1b" # Bob\n'));
   expect(await readKeys([keys], 'recipient')).toEqual(['age1a', 'age1b']);
   await expect(readKeys([keys], 'identity')).rejects.toThrow(/line \d: is not a secret key/);
-  for (const text of [
-    '[default]\naws_access_key_id = x\n[p]\naws_access_key_id = i\naws_secret_access_key = s/#=\n',
-    'export AWS_ACCESS_KEY_ID="i" # ours\nAWS_SECRET_ACCESS_KEY=\'s/#=\'',
-  ]) {
-    expect(await readCredentials(saved(save(text)), 'p')).toEqual({
-      accessKeyId: 'i',
-      secretAccessKey: 's/#=',
-    });
-  }
-  const twice = saved(save('aws_access_key_id = a\naws_access_key_id = b'));
-  await expect(readCredentials(twice, 'p')).rejects.toThrow('sets aws_access_key_id again');
 });

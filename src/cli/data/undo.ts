@@ -72,7 +72,7 @@ export function makeCommand(host: Host): Command {
       const target = targetOf(key, rangeEnd ?? null, flags);
       const { from, at, rev } = flags;
       if (from !== undefined && (at ?? rev ?? flags.revision) !== undefined) {
-        const state = await (await import('../backup/archive.ts')).openState(from, flags, host);
+        const state = await (await import('../backup/archive.ts')).openOwnState(from, flags, host);
         const origin = { revision: state.revision, archived: state, keysOf: () => state.keys };
         return await undo(target, origin, flags, host).finally(state.close);
       }
@@ -96,9 +96,6 @@ function targetOf(key: string, rangeEnd: string | null, flags: UndoFlags): Targe
 
 async function undo(target: Target, origin: Origin, flags: UndoFlags, host: Host): Promise<void> {
   await read(flags, host, async (clerk, options) => {
-    if (origin.archived !== undefined && flags.life === undefined) {
-      expectLife(origin.archived.life, (await clerk.status(null, options)).life ?? null);
-    }
     const store = clerkStore(clerk, options);
     const deleteNew = flags.deleteNew === true;
     const request = { store, old: origin.keysOf(store), range: target.range, deleteNew };
@@ -128,13 +125,6 @@ async function undo(target: Target, origin: Origin, flags: UndoFlags, host: Host
       failure: failureOf(outcome, origin),
     });
   });
-}
-
-/** The archive of a test cluster is easily mistaken for that of production. */
-function expectLife(archived: string, running: string | null): void {
-  if (archived === running) return;
-  const said = 'the archive is of another cluster, or from before a restore (nothing was changed)';
-  throw usageError(`--from: ${said}; to use it anyway, add --life ${archived}`);
 }
 
 function summaryOf({ counts, transactions }: UndoPlan, origin: Origin): (string | false)[] {

@@ -1,5 +1,5 @@
 import { TextDecoder } from 'node:util';
-import { encodingOf } from '../text-encoding.ts';
+import { encodingOf } from '../../io/index.ts';
 import { FORMAT_LIMITS } from './limits.ts';
 import { type Chunks, Fault } from './row.ts';
 

@@ -10,10 +10,10 @@ import {
   type Scalar,
   type YAMLMap,
 } from 'yaml';
+import { decodeText } from '../../io/index.ts';
 import { suggest } from '../../lib/index.ts';
 import { CliError, EXIT, oneLine, reasonOf } from '../exit.ts';
 import { flagOf } from '../setting-names.ts';
-import { encodingOf } from '../text-encoding.ts';
 import { KEYS, SECTION } from './config-file-keys.ts';
 import { ETCD_FLAGS } from './etcd-flags.ts';
 
@@ -95,19 +95,6 @@ function syntaxProblem(path: string, text: string, message: string): string {
   }
   // The first line says what and where; the next ones repeat the file, passwords included.
   return `${path}: ${oneLine(message.split('\n')[0] ?? '').replace(/:$/, '')}`;
-}
-
-/**
- * Decodes by the byte order mark that Windows editors write, or else as UTF-8. Normalizes line ends
- * and spaces, because text copied from web pages has unusual ones.
- */
-export function decodeText(bytes: Uint8Array): string {
-  try {
-    const text = new TextDecoder(encodingOf(bytes), { fatal: true }).decode(bytes);
-    return text.replace(/\r\n?/g, '\n').replaceAll('\u00a0', ' ');
-  } catch (cause) {
-    throw new Error('is not UTF-8 text: save it as UTF-8', { cause });
-  }
 }
 
 class Reading implements ConfigFile {

@@ -1,32 +1,7 @@
 import { connect as connectPlain, isIP, type Socket } from 'node:net';
-import {
-  connect as connectTls,
-  createSecureContext,
-  type SecureContext,
-  type TLSSocket,
-} from 'node:tls';
-import { KvError } from '../../api/index.ts';
-import { type OptionNames, TLS_PROTOCOL } from '../../io/index.ts';
-import { asError } from '../../lib/index.ts';
+import { connect as connectTls, type TLSSocket } from 'node:tls';
+import { type ClerkTls, isRenewable, loadTls } from './client-tls.ts';
 import type { Endpoint } from './endpoint.ts';
-
-/** Trust and client identity for `https` endpoints. All values are PEM. */
-export interface ClerkTls {
-  /** Trusted certificate authorities. Default: Node's built-in ones. */
-  readonly ca?: string | Uint8Array;
-  /** The client certificate with its intermediates, sent if a member asks for one. */
-  readonly cert?: string | Uint8Array;
-  readonly key?: string | Uint8Array;
-  /** Skip certificate verification. For tests only. Default: false. */
-  readonly insecureSkipVerify?: boolean;
-}
-
-export const TLS_NAMES: OptionNames<ClerkTls> = {
-  ca: true,
-  cert: true,
-  key: true,
-  insecureSkipVerify: true,
-};
 
 /** A socket that is connecting. */
 export interface Dialled {
@@ -40,9 +15,10 @@ export type Dial = (endpoint: Endpoint) => Dialled;
 
 /** @throws KvError INVALID_ARGUMENT for keys and certificates that cannot be used. */
 export function dialer(tls: ClerkTls | undefined): Dial {
-  const context = tls === undefined ? undefined : contextOf(tls);
+  const first = tls === undefined ? undefined : loadTls(tls);
   return ({ host, port, tls: secure }) => {
     if (!secure) return plain(connectPlain({ host, port, noDelay: true }));
+    const loaded = tls !== undefined && isRenewable(tls) ? loadTls(tls) : first;
     const socket = connectTls({
       host,
       port,
@@ -50,9 +26,16 @@ export function dialer(tls: ClerkTls | undefined): Dial {
       servername: isIP(host) === 0 ? host : '',
       ALPNProtocols: ['h2'],
       rejectUnauthorized: tls?.insecureSkipVerify !== true,
-      secureContext: context,
+      secureContext: loaded?.context,
     });
-    return secured(socket.setNoDelay(true));
+    const { problem } = secured(socket.setNoDelay(true));
+    return {
+      socket,
+      problem(error) {
+        const said = problem(error);
+        return said && loaded?.problem ? `${said}; ${loaded.problem}` : said;
+      },
+    };
   };
 }
 
@@ -104,20 +87,3 @@ interface Facts {
 const NO_TLS: ReadonlySet<unknown> = new Set(['wrong version number', 'packet length too long']);
 /** The operating system's names: ECONNREFUSED, ETIMEDOUT, EAI_AGAIN, … */
 const SYSTEM_CODE = /^E(AI_)?[A-Z]+$/;
-
-function contextOf({ ca, cert, key }: ClerkTls): SecureContext {
-  if ((cert === undefined) !== (key === undefined)) {
-    throw new KvError('INVALID_ARGUMENT', 'tls: give both certificate and key, or neither');
-  }
-  try {
-    return createSecureContext({
-      ...TLS_PROTOCOL,
-      ...(ca === undefined ? {} : { ca: Buffer.from(ca) }),
-      ...(cert === undefined ? {} : { cert: Buffer.from(cert) }),
-      ...(key === undefined ? {} : { key: Buffer.from(key) }),
-    });
-  } catch (cause) {
-    const said = asError(cause).message;
-    throw new KvError('INVALID_ARGUMENT', `tls: cannot be used: ${said}`, { cause });
-  }
-}

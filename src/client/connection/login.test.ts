@@ -58,6 +58,18 @@ describe('a clerk with a password', () => {
     expect(new Set(server.calls)).toEqual(new Set(['Execute token-1', 'Status token-1']));
   });
 
+  it('waits for a password whose file is being replaced', async () => {
+    let reads = 0;
+    const password = (): string => {
+      if (++reads === 2) throw new Error('the file is empty');
+      return ANN.password;
+    };
+    const login = new Login({ ...ANN, password });
+    await (await clerkOf(login)).put('k', 'v');
+    login.renew('token-1');
+    expect([await (await clerkOf(login)).get('k'), reads]).toEqual(['v', 3]);
+  });
+
   it('goes on without a token until it has to log in', async () => {
     server.isEnabled = false;
     const clerk = await clerkOf(ANN);

@@ -94,12 +94,31 @@ export class Login {
   async #logIn(endpoint: Endpoint, io: ConnectionIo, wait: LoginWait): Promise<string | null> {
     const auth = this.#auth;
     if (!('token' in auth)) return await this.#authenticate(endpoint, io, auth, wait);
-    const token = tokenOf(await readSecret(auth.token, 'token'));
+    const token = await this.#read(
+      async () => tokenOf(await readSecret(auth.token, 'token')),
+      io,
+      wait,
+    );
     if (token !== this.#refusedToken) return token;
     throw new KvError(
       'TOKEN_INVALID',
       'cannot log in: the token is refused, and there is no other',
     );
+  }
+
+  /** A secret's file may be missing or empty for a moment, while it is replaced. */
+  async #read(read: () => Promise<string>, io: ConnectionIo, wait: LoginWait): Promise<string> {
+    const untilMs = io.clock.nowMs() + CLERK_LIMITS.passwordChangeMs;
+    for (;;) {
+      try {
+        return await read();
+      } catch (error) {
+        const wasRead = this.#hasLoggedIn || this.#refusedToken !== null;
+        if (!wasRead || io.clock.nowMs() >= untilMs || wait.signal.aborted) throw error;
+      }
+      wait.onProgress();
+      await sleep(io.clock, CLERK_LIMITS.loginBeatMs, wait.signal);
+    }
   }
 
   /**
@@ -115,7 +134,7 @@ export class Login {
     const untilMs = io.clock.nowMs() + CLERK_LIMITS.passwordChangeMs;
     let refused = null as Refused | null;
     for (;;) {
-      const password = await readSecret(secret, 'password');
+      const password = await this.#read(() => readSecret(secret, 'password'), io, wait);
       if (password !== refused?.password) {
         try {
           const token = await authenticate(endpoint, io, { user, password }, wait);

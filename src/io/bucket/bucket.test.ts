@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { readdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
 import { createServer, type ServerResponse } from 'node:http';
@@ -11,13 +12,20 @@ import { bucketSuite, namesIn } from './testing/suite.ts';
 describe('in memory', () => bucketSuite(() => memoryBucket()));
 describe('in a directory', () => bucketSuite(() => directoryBucket(`${scratch()}/new`)));
 
-test("a directory's files are private, and those of killed writers go", async () => {
+test("a directory's files are private, and leftovers go, but not by their date", async () => {
   const root = scratch();
-  await directoryBucket(root).put('a', Uint8Array.of(1));
-  for (const name of ['old', 'new']) writeFileSync(`${root}/.incoming/${name}`, '');
-  utimesSync(`${root}/.incoming/old`, 0, 0);
-  await directoryBucket(root).put('b', Uint8Array.of(1));
-  expect(readdirSync(`${root}/.incoming`)).toEqual(['new']);
+  let nowMs = 0;
+  const bucket = directoryBucket(root, { nowMs: () => nowMs });
+  await bucket.put('a', Uint8Array.of(1));
+  for (const name of [randomUUID(), 'foreign']) {
+    writeFileSync(`${root}/.incoming/${name}`, '');
+    utimesSync(`${root}/.incoming/${name}`, 0, 0);
+  }
+  await bucket.put('b', Uint8Array.of(1));
+  expect(readdirSync(`${root}/.incoming`)).toHaveLength(2);
+  nowMs += 3_600_000;
+  await bucket.put('c', Uint8Array.of(1));
+  expect(readdirSync(`${root}/.incoming`)).toEqual(['foreign']);
   expect(statSync(`${root}/b`).mode & 0o777).toBe(0o600);
 });
 

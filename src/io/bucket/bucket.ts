@@ -26,7 +26,7 @@ export interface BucketItem {
 export interface Bucket {
   /** Resolves when the object is durable. Readers see all of it or nothing. */
   put(name: string, data: Uint8Array, call?: BucketCall): Promise<void>;
-  /** Null if there is no such object. */
+  /** Null if there is no such object. After a failed put, finding its bytes counts as success. */
   get(name: string, call?: BucketCall): Promise<Uint8Array | null>;
   /**
    * The objects and subfolders directly in `folder`, which is empty or ends with a slash. Names

@@ -2,19 +2,28 @@ import { randomUUID } from 'node:crypto';
 import { opendir, readFile, rename, rm, rmdir, stat, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { asError, codeOf, oneLine } from '../../lib/index.ts';
+import { type Clock, systemClock } from '../clock.ts';
 import { systemDisk } from '../system-disk.ts';
 import { type Bucket, BucketError, isListed, type ListCall, OBJECT_BYTES_MAX } from './bucket.ts';
 
 /** Holds files until they are complete. */
 const INCOMING = '.incoming';
-/** An incomplete file of this age was left by a killed writer. */
+const INCOMING_NAME = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/;
+/** A file that stays incomplete for this long was left by a killed writer. */
 const ABANDONED_MS = 3_600_000;
 
 /** One file for each object, which only its owner may read. The first put makes the directory. */
-export function directoryBucket(directory: string): Bucket {
+export function directoryBucket(
+  directory: string,
+  clock: Pick<Clock, 'nowMs'> = systemClock,
+): Bucket {
   const root = resolve(directory);
+  const sweep = sweeperOf(join(root, INCOMING), clock);
   return {
-    put: (name, data) => put(root, name, data).catch(fail),
+    put: (name, data) =>
+      sweep()
+        .then(() => put(root, name, data))
+        .catch(fail),
     get: (name) => get(join(root, name)).catch(nullIfMissing),
     delete: (name) => remove(root, name).catch(fail),
     async *list(folder, call = {}) {
@@ -30,7 +39,6 @@ export function directoryBucket(directory: string): Bucket {
 async function put(root: string, name: string, data: Uint8Array): Promise<void> {
   const [path, incoming] = [join(root, name), join(root, INCOMING)];
   await makeFolder(incoming);
-  await removeAbandoned(incoming);
   const part = join(incoming, randomUUID());
   try {
     await writeFile(part, data, { flag: 'wx', mode: 0o600, flush: true });
@@ -48,13 +56,18 @@ async function makeFolder(path: string): Promise<void> {
   if ((await stat(path).catch(nullIfMissing)) === null) await systemDisk.makeDirectory(path);
 }
 
-async function removeAbandoned(incoming: string): Promise<void> {
-  for (const name of await namesIn(incoming, {})) {
-    const found = await stat(join(incoming, name)).catch(nullIfMissing);
-    if (found?.isFile() && found.mtimeMs < Date.now() - ABANDONED_MS) {
-      await rm(join(incoming, name), { force: true });
+/** Removes abandoned files. It times them itself, because a file's time is another machine's. */
+function sweeperOf(incoming: string, clock: Pick<Clock, 'nowMs'>): () => Promise<void> {
+  let firstSeenMs = new Map<string, number>();
+  return async () => {
+    const names = (await namesIn(incoming, {}).catch(nullIfMissing)) ?? [];
+    const ours = names.filter((name) => INCOMING_NAME.test(name));
+    const nowMs = clock.nowMs();
+    firstSeenMs = new Map(ours.map((name) => [name, firstSeenMs.get(name) ?? nowMs]));
+    for (const [name, seenMs] of firstSeenMs) {
+      if (nowMs - seenMs >= ABANDONED_MS) await rm(join(incoming, name), { force: true });
     }
-  }
+  };
 }
 
 async function get(path: string): Promise<Uint8Array> {

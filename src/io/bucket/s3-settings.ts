@@ -14,20 +14,51 @@ export interface S3Options {
   readonly region?: string | undefined;
   /** A function is called for each request, so it can renew them. */
   readonly credentials?: S3Credentials | (() => Promise<S3Credentials>) | undefined;
+  /** `virtual` puts the bucket into the host name. Default: that at Amazon, elsewhere `path`. */
+  readonly addressing?: 'path' | 'virtual' | undefined;
+  /** Added to uploads, such as `x-amz-server-side-encryption`. Reads get those that they need. */
+  readonly headers?: Readonly<Record<string, string>> | undefined;
+  /** A PEM file with the authorities to trust. Default: Node's. */
+  readonly caFile?: string | undefined;
+  /** The URL of an HTTP proxy, perhaps with a login. */
+  readonly proxy?: string | undefined;
 }
 
-/** The options that the usual `AWS_…` variables give. */
-export function s3OptionsOf(environment: Readonly<Record<string, string | undefined>>): S3Options {
-  // A secret that was made with `echo` ends with a newline.
-  const get = (name: string) => environment[`AWS_${name}`]?.trim() || undefined;
-  const [accessKeyId, secretAccessKey] = [get('ACCESS_KEY_ID'), get('SECRET_ACCESS_KEY')];
-  const sessionToken = get('SESSION_TOKEN');
-  const hasKey = accessKeyId !== undefined && secretAccessKey !== undefined;
-  return {
-    endpoint: get('ENDPOINT_URL_S3') ?? get('ENDPOINT_URL'),
-    region: get('REGION') ?? get('DEFAULT_REGION'),
-    credentials: hasKey ? { accessKeyId, secretAccessKey, sessionToken } : undefined,
-  };
+/** @throws BucketError */
+export function addressingOf(text: string | undefined): S3Options['addressing'] {
+  if (text === 'path' || text === 'virtual') return text;
+  if (text === undefined || text === 'auto') return undefined;
+  throw new BucketError(`the addressing style '${oneLine(String(text))}' is not path or virtual`);
+}
+
+const OWN_HEADERS = [
+  ...['host', 'authorization', 'connection', 'expect', 'transfer-encoding', 'content-length'],
+  ...['content-md5', 'content-encoding', 'x-amz-date', 'x-amz-content-sha256'],
+];
+const HEADERS_OF_ALL = /-(request-payer|expected-bucket-owner|user-project)$/;
+
+/** The added headers by request. S3 refuses a read with those of an upload. @throws BucketError */
+export function headersOf({
+  headers = {},
+}: S3Options): Record<'put' | 'get' | 'other', Record<string, string>> {
+  const all = Object.entries(headers).map(([given, value], at) => {
+    const name = given.toLowerCase();
+    // The message quotes nothing, because a header may hold a key.
+    if (!/^[a-z][\w-]*$/.test(name) || typeof value !== 'string' || !/^[ -~]+$/.test(value)) {
+      throw new BucketError(`S3 header ${at + 1} is not like x-amz-server-side-encryption:AES256`);
+    }
+    if (OWN_HEADERS.includes(name))
+      throw new BucketError(`the S3 header ${name} cannot be changed`);
+    return [name, value] as const;
+  });
+  const only = (form: RegExp) => Object.fromEntries(all.filter(([name]) => form.test(name)));
+  const other = only(HEADERS_OF_ALL);
+  return { put: Object.fromEntries(all), get: { ...other, ...only(/-customer-/) }, other };
+}
+
+/** The host of one of Amazon's services. */
+export function amazonHost(service: string, region: string): string {
+  return `${service}.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
 }
 
 export interface S3Place {
@@ -42,7 +73,9 @@ export interface S3Place {
 const PREFIX_BYTES_MAX = 768;
 
 /** Finds the place of `s3://BUCKET/PREFIX`. @throws BucketError */
-export function s3PlaceOf(location: string, { endpoint, region }: S3Options): S3Place {
+export function s3PlaceOf(location: string, options: S3Options): S3Place {
+  const { endpoint, region } = options;
+  const addressing = addressingOf(options.addressing);
   const [bucket = '', ...rest] = location.slice('s3://'.length).split('/');
   const folders = rest.filter((folder) => folder !== '');
   const prefix = folders.map((folder) => `${folder}/`).join('');
@@ -57,15 +90,22 @@ export function s3PlaceOf(location: string, { endpoint, region }: S3Options): S3
     throw new BucketError(`'${oneLine(region)}' is not a region such as eu-west-1`);
   }
   if (endpoint !== undefined) {
-    return { url: `${checked(endpoint)}/${bucket}`, prefix, region: region ?? 'us-east-1' };
+    const url = bucketUrl(checked(endpoint), bucket, addressing ?? 'path');
+    return { url, prefix, region: region ?? 'us-east-1' };
   }
   if (region === undefined) {
     throw new BucketError('set AWS_REGION for Amazon S3, or AWS_ENDPOINT_URL for another store');
   }
-  const host = `s3.${region}.amazonaws.com${region.startsWith('cn-') ? '.cn' : ''}`;
   // Amazon's certificate covers only one label before the host.
-  const isLabel = /^[a-z\d-]+$/.test(bucket);
-  return { url: `https://${isLabel ? `${bucket}.${host}` : `${host}/${bucket}`}`, prefix, region };
+  const style = addressing ?? (/^[a-z\d-]+$/.test(bucket) ? 'virtual' : 'path');
+  return { url: bucketUrl(`https://${amazonHost('s3', region)}`, bucket, style), prefix, region };
+}
+
+function bucketUrl(endpoint: string, bucket: string, style: 'path' | 'virtual'): string {
+  if (style === 'path') return `${endpoint}/${bucket}`;
+  const url = endpoint.replace('://', `://${bucket}.`);
+  if (URL.canParse(url)) return url;
+  throw new BucketError(`virtual addressing needs an endpoint with a host name, not ${endpoint}`);
 }
 
 function checked(endpoint: string): string {

@@ -1,9 +1,10 @@
-import { parseXml, XmlElement, XmlError } from '@rgrove/parse-xml';
-import { nullOn, oneLine } from '../../lib/index.ts';
+import { asError, equalBytes } from '../../lib/index.ts';
 import { sleep, systemClock } from '../clock.ts';
-import { type Bucket, type BucketCall, BucketError, type BucketItem, isListed } from './bucket.ts';
+import { type Bucket, type BucketCall, BucketError, isListed } from './bucket.ts';
+import { proxyUrlOf, SecureAgent } from './proxy.ts';
 import { type S3Request, type S3Response, sendSigned } from './s3-request.ts';
-import { type S3Options, s3PlaceOf } from './s3-settings.ts';
+import { adviceFor, bodyOrNull, pageOf, provesUpload, refusesCredentials } from './s3-response.ts';
+import { headersOf, type S3Credentials, type S3Options, s3PlaceOf } from './s3-settings.ts';
 
 const S3_LIMITS = {
   attemptsMax: 6,
@@ -13,10 +14,6 @@ const S3_LIMITS = {
   silenceMs: 20_000,
   pageKeysMax: 1_000,
 };
-
-const TRANSIENT_STATUSES = [408, 429, 500, 502, 503, 504];
-/** These come with the status 400 or 409. */
-const TRANSIENT_CODES = ['RequestTimeout', 'IncompleteBody', 'BadDigest', 'OperationAborted'];
 
 type Send = <T>(name: string, request: S3Request, read: (response: S3Response) => T) => Promise<T>;
 
@@ -30,11 +27,27 @@ export function s3Bucket(
   const { url, prefix, region } = s3PlaceOf(location, options);
   const send = senderOf(location, { ...options, region }, limits);
   const urlOf = (name: string) => `${url}/${(prefix + name).split('/').map(escaped).join('/')}`;
+  const headers = headersOf(options);
   const ask = (method: 'GET' | 'DELETE', name: string, { signal }: BucketCall = {}) =>
-    send(name, { method, url: urlOf(name), signal }, bodyOrNull);
+    send(
+      name,
+      { method, url: urlOf(name), signal, headers: method === 'GET' ? headers.get : headers.other },
+      bodyOrNull,
+    );
   return {
     async put(name, body, { signal } = {}) {
-      await send(name, { method: 'PUT', url: urlOf(name), body, signal }, bodyOf);
+      const request: S3Request = {
+        method: 'PUT',
+        url: urlOf(name),
+        body,
+        signal,
+        headers: headers.put,
+      };
+      if (await send(name, request, (response) => provesUpload(response, body))) return;
+      const found = await ask('GET', name, { signal });
+      if (found !== null && equalBytes(found, body)) return;
+      const said = `it reported success, but has ${found ? 'other bytes' : 'no such object'}`;
+      throw new BucketError(`PUT ${pathOf(location, name)}: ${said}`, { isTransient: true });
     },
     get: (name, call) => ask('GET', name, call),
     delete: async (name, call) => void (await ask('DELETE', name, call)),
@@ -51,7 +64,7 @@ export function s3Bucket(
         const pageUrl = `${url}?${query}&prefix=${escaped(path)}${start}`;
         const { items, token } = await send(
           folder,
-          { method: 'GET', url: pageUrl, signal },
+          { method: 'GET', url: pageUrl, signal, headers: headers.other },
           pageOf,
         );
         for (const { name: key, bytes } of items) {
@@ -73,31 +86,43 @@ function detached(text: string): string {
   return Buffer.from(text).toString();
 }
 
+function pathOf(location: string, name: string): string {
+  return `${location.replace(/\/+$/, '')}/${name}`;
+}
+
 /** Every request may be repeated, because a name always gets the same bytes. */
 function senderOf(
   location: string,
-  { credentials: given, region }: S3Options & { readonly region: string },
+  options: S3Options & { readonly region: string },
   { attemptsMax, firstPauseMs, pauseMsMax, silenceMs }: typeof S3_LIMITS,
 ): Send {
-  if (given === undefined) {
-    const advice = 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a credentials file';
-    throw new BucketError(`${location} needs credentials: ${advice}`);
-  }
+  const { region, caFile } = options;
+  const keys = new Keys(location, options.credentials);
+  const proxy = proxyUrlOf(options.proxy);
+  // Otherwise Node's global agent serves, which an application may have configured.
+  const agent = proxy || caFile ? new SecureAgent({ proxy, caFile, silenceMs }) : undefined;
+  let hasWorked = false;
   return async (name, request, read) => {
     for (let attempt = 1; ; attempt++) {
       let pauseMs = firstPauseMs * 2 ** (attempt - 1) * (0.5 + Math.random());
+      let response: S3Response | null = null;
       try {
-        const credentials = typeof given === 'function' ? await given() : given;
-        const response = await sendSigned(request, { credentials, region, silenceMs });
+        const credentials = await keys.read();
+        response = await sendSigned(request, { credentials, region, silenceMs, proxy, agent });
         pauseMs = Math.max(pauseMs, 1_000 * Number(response.headers['retry-after']) || 0);
-        return read(response);
+        const result = read(response);
+        hasWorked = true;
+        return result;
       } catch (cause) {
         request.signal?.throwIfAborted();
         if (!(cause instanceof BucketError)) throw cause;
         const { isTransient, message } = cause;
-        if (!isTransient || attempt === attemptsMax) {
-          const what = `${request.method} ${location.replace(/\/+$/, '')}/${name}`;
-          throw new BucketError(`${what}: ${message}`, { cause, isTransient });
+        // Keys and certificates that have worked may be in the middle of their renewal.
+        const mayBeRenewed = hasWorked && (response === null || refusesCredentials(response));
+        if (!(isTransient || mayBeRenewed) || attempt === attemptsMax) {
+          const advice = keys.problem ?? (response && adviceFor(response, request, region));
+          const said = `${request.method} ${pathOf(location, name)}: ${message}`;
+          throw new BucketError(advice ? `${said}; ${advice}` : said, { cause, isTransient });
         }
       }
       await sleep(systemClock, Math.min(pauseMs, pauseMsMax), request.signal);
@@ -105,51 +130,34 @@ function senderOf(
   };
 }
 
-/** A missing bucket has the status 404 too, and must not look like a missing object. */
-function bodyOrNull(response: S3Response): Buffer | null {
-  const isMissing =
-    response.status === 404 && textOf(rootOf(response.body), 'Code') === 'NoSuchKey';
-  return isMissing ? null : bodyOf(response);
-}
+/** A bucket's credentials. While their renewal fails, the last ones serve. */
+class Keys {
+  /** The failure of the last renewal, or null. */
+  problem: string | null = null;
+  readonly #given: NonNullable<S3Options['credentials']>;
+  #last: S3Credentials | null = null;
 
-function bodyOf({ status, headers, body }: S3Response): Buffer {
-  if (status === 200 || status === 204) return body;
-  const root = rootOf(body);
-  const code = textOf(root, 'Code');
-  const region = headers['x-amz-bucket-region'] ?? textOf(root, 'Region');
-  const hint = region !== '' && status <= 400 ? `(the bucket's region is ${region})` : '';
-  const words = [`HTTP ${status}`, code && `${code}:`, textOf(root, 'Message'), hint];
-  const isTransient = TRANSIENT_STATUSES.includes(status) || TRANSIENT_CODES.includes(code);
-  throw new BucketError(oneLine(words.filter(Boolean).join(' ').slice(0, 500)), { isTransient });
-}
-
-/** Only `IsTruncated` tells whether more follows, because any page may be short or empty. */
-function pageOf(response: S3Response): { items: BucketItem[]; token: string | null } {
-  const root = rootOf(bodyOf(response));
-  const hasMore = textOf(root, 'IsTruncated') === 'true';
-  const token = hasMore ? textOf(root, 'NextContinuationToken') : null;
-  if (root?.name !== 'ListBucketResult' || token === '') {
-    const said = 'the answer is not a list of S3 (ListObjectsV2): check the endpoint';
-    throw new BucketError(said, { isTransient: true });
+  constructor(location: string, given: S3Options['credentials']) {
+    if (given === undefined) {
+      const advice =
+        'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a credentials file; ' +
+        "for an EC2 instance's role, set AWS_EC2_METADATA_DISABLED=false";
+      throw new BucketError(`${location} needs credentials: ${advice}`);
+    }
+    this.#given = given;
   }
-  const items = [...all(root, 'Contents'), ...all(root, 'CommonPrefixes')].map((item) => ({
-    name: textOf(item, 'Key') || textOf(item, 'Prefix'),
-    bytes: Number(textOf(item, 'Size')),
-  }));
-  return { items, token };
-}
 
-function rootOf(body: Buffer): XmlElement | null {
-  return nullOn(XmlError, () => parseXml(body.toString()).root);
-}
-
-function all(parent: XmlElement | null, name: string): XmlElement[] {
-  const elements = parent?.children.filter((child) => child instanceof XmlElement) ?? [];
-  return elements.filter((element) => element.name === name);
-}
-
-function textOf(parent: XmlElement | null, name: string): string {
-  return all(parent, name)[0]?.text ?? '';
+  async read(): Promise<S3Credentials> {
+    const given = this.#given;
+    try {
+      this.#last = typeof given === 'function' ? await given() : given;
+      this.problem = null;
+    } catch (error) {
+      if (this.#last === null) throw error;
+      this.problem = `the credentials were not renewed: ${asError(error).message}`;
+    }
+    return this.#last;
+  }
 }
 
 /** As the signature spells it (RFC 3986). */

@@ -1,8 +1,0 @@
-/**
- * The encoding of a text file, from its first two bytes. Windows writes UTF-16, mostly with a byte
- * order mark. Without one, the zero half of the first character tells it.
- */
-export function encodingOf([first, second]: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
-  if (second === 0 || (first === 0xff && second === 0xfe)) return 'utf-16le';
-  return first === 0 || (first === 0xfe && second === 0xff) ? 'utf-16be' : 'utf-8';
-}

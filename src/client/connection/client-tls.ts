@@ -1,0 +1,105 @@
+import { createPrivateKey, X509Certificate } from 'node:crypto';
+import { readFileSync, statSync } from 'node:fs';
+import { createSecureContext, type SecureContext } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
+import { KvError } from '../../api/index.ts';
+import { type OptionNames, TLS_PROTOCOL } from '../../io/index.ts';
+import { asError } from '../../lib/index.ts';
+
+/** Trust and client identity for `https` endpoints. All contents are PEM. */
+export interface ClerkTls {
+  /** Trusted certificate authorities. Default: Node's built-in ones. */
+  readonly ca?: string | Uint8Array;
+  /** The client certificate with its intermediates, sent if a member asks for one. */
+  readonly cert?: string | Uint8Array;
+  readonly key?: string | Uint8Array;
+  /**
+   * A path instead of `ca`. Files are read for each connection, so they can be renewed. While they
+   * are missing or do not fit together, their last usable contents serve.
+   */
+  readonly caFile?: string;
+  /** A path instead of `cert`; see `caFile`. */
+  readonly certFile?: string;
+  /** A path instead of `key`; see `caFile`. */
+  readonly keyFile?: string;
+  /** Skip certificate verification. For tests only. Default: false. */
+  readonly insecureSkipVerify?: boolean;
+}
+
+export const TLS_NAMES: OptionNames<ClerkTls> = {
+  ca: true,
+  cert: true,
+  key: true,
+  caFile: true,
+  certFile: true,
+  keyFile: true,
+  insecureSkipVerify: true,
+};
+
+const PARTS = ['ca', 'cert', 'key'] as const;
+
+type Pems = { [Part in (typeof PARTS)[number]]?: Buffer };
+
+/** The certificates for one connection. */
+export interface LoadedTls {
+  readonly pems: Pems;
+  readonly context: SecureContext;
+  /** The reason why these are older than the files; null if they are not. */
+  readonly problem: string | null;
+}
+
+/** Kept by options, because calls without a clerk share nothing else. */
+const lastUsable = new WeakMap<ClerkTls, LoadedTls>();
+
+/** True if the options name a file, so `loadTls` may give other certificates later. */
+export function isRenewable(tls: ClerkTls): boolean {
+  return PARTS.some((part) => tls[`${part}File`] !== undefined);
+}
+
+/** @throws KvError INVALID_ARGUMENT if the certificates are unusable, and always have been. */
+export function loadTls(tls: ClerkTls): LoadedTls {
+  if (((tls.cert ?? tls.certFile) === undefined) !== ((tls.key ?? tls.keyFile) === undefined)) {
+    throw new KvError('INVALID_ARGUMENT', 'tls: give both certificate and key, or neither');
+  }
+  const last = lastUsable.get(tls);
+  try {
+    const pems = pemsOf(tls);
+    if (last !== undefined && isDeepStrictEqual(pems, last.pems)) return last;
+    if (last !== undefined) checkRenewal(pems);
+    const context = createSecureContext({ ...TLS_PROTOCOL, ...pems });
+    const loaded = { pems, context, problem: null };
+    if (isRenewable(tls)) lastUsable.set(tls, loaded);
+    return loaded;
+  } catch (cause) {
+    const said = `cannot be used: ${asError(cause).message}`;
+    if (last !== undefined) return { ...last, problem: `the renewed certificates ${said}` };
+    throw new KvError('INVALID_ARGUMENT', `tls: ${said}`, { cause });
+  }
+}
+
+/** Contents win over a path. */
+function pemsOf(tls: ClerkTls): Pems {
+  const pems: Pems = {};
+  for (const part of PARTS) {
+    const [content, path] = [tls[part], tls[`${part}File`]];
+    if (content !== undefined) pems[part] = Buffer.from(content);
+    else if (path !== undefined) {
+      // The system's error would quote the key.
+      if (String(path).includes('-----BEGIN')) throw new Error(`${part}File takes a path`);
+      // A pipe would block the process at the second read.
+      if (!statSync(path).isFile()) throw new Error(`${path} is not a regular file`);
+      pems[part] = readFileSync(path);
+    }
+  }
+  return pems;
+}
+
+/** Node accepts a half-written authority, and a key of another type than the certificate's. */
+function checkRenewal({ ca, cert, key }: Pems): void {
+  if (ca !== undefined && ca.lastIndexOf('-----END') <= ca.lastIndexOf('-----BEGIN')) {
+    throw new Error("the authority's file is incomplete");
+  }
+  if (cert && key && !new X509Certificate(cert).checkPrivateKey(createPrivateKey(key))) {
+    throw new Error('the key does not belong to the certificate');
+  }
+}
