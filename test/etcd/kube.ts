@@ -77,7 +77,7 @@ test.each([...(FULL ? CASES : SHORT_CASES)])(
     const cluster = await start();
     try {
       const report = await load(cluster, { leaseSeconds, loadMs });
-      expect(report).toMatchObject(ALL_WELL);
+      expect(report, JSON.stringify(report)).toMatchObject(ALL_WELL);
       expect(report.writes).toBeGreaterThan(500);
       expect(report.events).toBeGreaterThanOrEqual(report.writes);
       for (const count of [report.lists, report.compactions]) {

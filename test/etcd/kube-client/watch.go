@@ -23,6 +23,8 @@ type Watch struct {
 	expired int
 	wrong   []string
 	end     string
+	// Revision of the last progress notice.
+	told int64
 }
 
 // watchAll starts a watch for every resource after the list, all on the client's connection.
@@ -55,6 +57,9 @@ func (w *Watch) follow(answers clientv3.WatchChan) {
 		w.mutex.Lock()
 		if err := answer.Err(); err != nil {
 			w.end = err.Error()
+		}
+		if answer.IsProgressNotify() {
+			w.told = answer.Header.Revision
 		}
 		for _, event := range answer.Events {
 			w.take(event)
@@ -91,6 +96,19 @@ func (w *Watch) take(event *clientv3.Event) {
 		delete(w.versions, key)
 		w.expired++
 	}
+}
+
+// haveReached is true if every watch would resume at this revision or later.
+func (w *World) haveReached(revision int64) bool {
+	for _, watch := range w.watches {
+		watch.mutex.Lock()
+		isBehind := watch.newest < revision && watch.told < revision
+		watch.mutex.Unlock()
+		if isBehind {
+			return false
+		}
+	}
+	return true
 }
 
 // settle waits until the watches have reported every acknowledged write, or stall.

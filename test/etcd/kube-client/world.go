@@ -174,7 +174,8 @@ func (w *World) writeEvents(stop <-chan struct{}) {
 		if !w.isFailure("grant", err) {
 			key := fmt.Sprintf("%s%06d", eventPrefix, number)
 			put, err := w.client.Put(ctx, key, "Scheduled", clientv3.WithLease(lease.ID))
-			if !w.isFailure("put", err) {
+			isLate := err == rpctypes.ErrLeaseNotFound && time.Since(start).Seconds() > float64(*leaseTTL)
+			if !isLate && !w.isFailure("put", err) {
 				w.wrote(key, put.Header.Revision, time.Since(start))
 			}
 		}
@@ -187,6 +188,13 @@ func (w *World) writeEvents(stop <-chan struct{}) {
 func (w *World) compactAgainAndAgain(stop <-chan struct{}) {
 	version, revision := int64(0), w.listed
 	for pause(stop, *compact); !isOver(stop); pause(stop, *compact) {
+		// Kubernetes leaves its watches five minutes. Here, restarts can take longer than the interval.
+		for !w.haveReached(revision) {
+			if isOver(stop) {
+				return
+			}
+			pause(stop, 100*time.Millisecond)
+		}
 		ctx, cancel := deadline()
 		swap, err := w.client.Txn(ctx).
 			If(clientv3.Compare(clientv3.Version(compactionKey), "=", version)).
