@@ -157,11 +157,25 @@ test('a later run makes files for further members, which join the cluster', asyn
   expect(options).toMatchObject({
     name: 'd.example',
     join: ['https://a.example:2379', 'https://b.example:2379'],
+    founding: 'never',
   });
   expect(options).not.toHaveProperty('initialRootHashFile');
   const alone = join(root, 'alone');
   await init(alone);
   expect((await init(alone, '--host', 'b.example')).errors).toMatch(/is a cluster for one machine/);
+});
+
+test('a further member gets the ports and paths of the earlier ones', async () => {
+  const directory = join(root, 'c');
+  const flags = '--client-port 7 --peer-port 8 --install-dir /opt/q --data-dir /srv/q'.split(' ');
+  await init(directory, '--host', 'a.example', '--host', 'b.example', ...flags);
+  await init(directory, '--host', 'd.example', '--peer-port', '9');
+  expect(await optionsIn(join(directory, 'd.example', 'quorate.yaml'))).toMatchObject({
+    dataDir: '/srv/q',
+    advertiseClientUrls: ['https://d.example:7'],
+    initialAdvertisePeerUrls: ['https://d.example:9'],
+    clientTls: { certFile: '/opt/q/client-port.crt' },
+  });
 });
 
 test('users get certificates in the first run or in a later one', async () => {

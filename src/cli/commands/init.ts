@@ -5,9 +5,7 @@ import { EXIT, type ExitCode, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import type { ClusterPlan } from '../init/config-text.ts';
 import type { MemberPlan } from '../init/member-plan.ts';
-
-/** Where a member finds its files and keeps its data, if they do not stay where they are made. */
-const INSTALLED = { files: '/etc/quorate', data: '/var/lib/quorate' } as const;
+import { expectTwoPorts, USUAL } from '../init/usual.ts';
 
 const EXAMPLES = `
 Makes what a cluster needs to be safe from its first start: certificates for both ports of each
@@ -18,7 +16,7 @@ Without --host: one member, for this machine alone. Otherwise give --host once f
 with all names and addresses of its machine.
 
 A user may log in with a certificate instead of a password: --user makes one. A later run can add
-users, and members to the running cluster.
+users, and members to the running cluster. They get the ports and paths of the earlier ones.
 
 Examples:
   quorate init ./cluster
@@ -29,8 +27,8 @@ interface InitFlags {
   readonly host: readonly string[];
   readonly user: readonly string[];
   readonly renew?: true;
-  readonly clientPort: string;
-  readonly peerPort: string;
+  readonly clientPort?: string;
+  readonly peerPort?: string;
   readonly installDir?: string;
   readonly dataDir?: string;
 }
@@ -44,15 +42,15 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .option('--host <HOSTS>', 'names and addresses of a member; once for each member', collect, [])
     .option('--user <NAME>', 'make a certificate for that user too, also later', collect, [])
     .option('--renew', 'replace the certificates of an earlier run by new ones')
-    .option('--client-port <PORT>', 'where members serve clients', '2379')
-    .option('--peer-port <PORT>', 'where members serve each other', '2380')
+    .option('--client-port <PORT>', `where members serve clients (default: ${USUAL.clientPort})`)
+    .option('--peer-port <PORT>', `where members serve each other (default: ${USUAL.peerPort})`)
     .option(
       '--install-dir <DIR>',
-      `where members find their files (default: ${INSTALLED.files}; a single one: here)`,
+      `where members find their files (default: ${USUAL.files}; a single one: here)`,
     )
     .option(
       '--data-dir <DIR>',
-      `where members keep their data (default: ${INSTALLED.data}; a single one: here)`,
+      `where members keep their data (default: ${USUAL.data}; a single one: here)`,
     )
     .addHelpText('after', EXAMPLES)
     .action(async (directory: string, flags: InitFlags) => {
@@ -71,11 +69,9 @@ async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCo
   const { addUsers, checkUserNames } = await import('../init/certificates.ts');
   const members = planMembers(flags.host);
   const { directoryOf, dataDir } = placesOf(directory, members, flags);
-  const clientPort = portIn('--client-port', flags.clientPort);
-  const peerPort = portIn('--peer-port', flags.peerPort);
-  if (clientPort === peerPort) {
-    throw usageError(`--peer-port: ${peerPort} is the client port: name another`);
-  }
+  const clientPort = portIn('--client-port', flags.clientPort ?? `${USUAL.clientPort}`);
+  const peerPort = portIn('--peer-port', flags.peerPort ?? `${USUAL.peerPort}`);
+  expectTwoPorts(clientPort, peerPort);
   checkUserNames(flags.user);
   const cluster = { members, clientPort, peerPort, dataDir };
   if ((await lookInto(directory, CLUSTER_FILES.clientCa)) === 'made') {
@@ -108,13 +104,15 @@ async function extend(
 ): Promise<ExitCode> {
   const { addMembers } = await import('../init/add-members.ts');
   const { addUsers } = await import('../init/certificates.ts');
-  const places = {
-    files: resolve(flags.installDir ?? INSTALLED.files),
-    data: resolve(flags.dataDir ?? INSTALLED.data),
+  const choices = {
+    clientPort: flags.clientPort === undefined ? undefined : cluster.clientPort,
+    peerPort: flags.peerPort === undefined ? undefined : cluster.peerPort,
+    installDir: flags.installDir,
+    dataDir: flags.dataDir,
   };
   const wanted = flags.host.length === 0 ? [] : cluster.members;
   const lines = [
-    ...(await addMembers(directory, { ...cluster, members: wanted }, places)),
+    ...(await addMembers(directory, wanted, choices)),
     ...(flags.user.length === 0 ? [] : await addUsers(directory, flags.user)),
   ];
   if (lines.length === 0) {
@@ -139,10 +137,10 @@ function placesOf(
   }
   const staysHere = installDir === undefined && others.length === 0 && only !== undefined;
   const here = (member: MemberPlan): string => resolve(directory, member.name);
-  const installed = resolve(installDir ?? INSTALLED.files);
+  const installed = resolve(installDir ?? USUAL.files);
   return {
     directoryOf: staysHere ? here : () => installed,
-    dataDir: resolve(dataDir ?? (staysHere ? resolve(here(only), 'data') : INSTALLED.data)),
+    dataDir: resolve(dataDir ?? (staysHere ? resolve(here(only), 'data') : USUAL.data)),
   };
 }
 

@@ -1,13 +1,26 @@
 import { readdir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, isAbsolute, join, resolve, sep } from 'node:path';
 import { quoted } from '../client-command.ts';
 import { usageError } from '../exit.ts';
 import { readConfigFile } from '../serve/config-file.ts';
 import { openAuthorities } from './certificates.ts';
-import { type ClusterPlan, configText, MEMBER_FILES } from './config-text.ts';
+import { configText, MEMBER_FILES } from './config-text.ts';
 import { addFiles } from './directory.ts';
 import { memberFiles } from './make-files.ts';
+import type { MemberPlan } from './member-plan.ts';
 import { copying } from './report.ts';
+import { expectTwoPorts, USUAL } from './usual.ts';
+
+/** The flags of a later run. For one that is missing, the earlier members' setting holds. */
+interface Choices {
+  readonly clientPort: number | undefined;
+  readonly peerPort: number | undefined;
+  readonly installDir: string | undefined;
+  readonly dataDir: string | undefined;
+}
+
+/** Looks up a setting in one member's file. */
+type Settings = (name: string) => string;
 
 /**
  * Makes the files of members that are not there yet. They join the running cluster.
@@ -16,44 +29,60 @@ import { copying } from './report.ts';
  */
 export async function addMembers(
   directory: string,
-  { members, clientPort, peerPort }: Omit<ClusterPlan, 'token' | 'dataDir'>,
-  places: { readonly files: string; readonly data: string },
+  members: readonly MemberPlan[],
+  choices: Choices,
 ): Promise<readonly string[]> {
   const names = await readdir(directory);
   const added = members.filter(({ name }) => !names.includes(name));
   if (added.length === 0) return [];
-  const urls = await clientUrlsIn(directory, names);
+  const earlier = await settingsIn(directory, names);
+  const urls = earlier.flatMap((each) => each('advertise-client-urls').split(',')).filter(Boolean);
   if (urls.some((url) => url.startsWith('https://localhost:'))) {
     const said = 'is a cluster for one machine, which others cannot reach';
     throw usageError(`--host: ${quoted(directory)} ${said}: name another directory`);
   }
   const authorities = await openAuthorities(directory);
-  const plan = { clientPort, peerPort, dataDir: places.data, join: urls };
-  const config = join(places.files, MEMBER_FILES.config);
+  const { files, ...common } = completed(choices, earlier[0] ?? (() => ''), directory);
+  const plan = { ...common, join: urls };
+  const config = join(files, MEMBER_FILES.config);
   const starts: string[] = [];
   for (const member of added) {
-    const text = configText(member, plan, places.files);
+    const text = configText(member, plan, files);
     await addFiles(directory, await memberFiles(member, text, authorities));
     const start = `quorate serve --config-file ${quoted(config)}`;
     starts.push(`  ${start} --join-user root --join-password-file FILE    # on ${member.hosts[0]}`);
   }
   return [
-    ...copying(directory, added, () => places.files),
+    ...copying(directory, added, () => files),
     'Start one after the other. FILE holds the password of root, and is needed only once:',
     '',
     ...starts,
   ];
 }
 
-/** Where clients reach the members that were prepared. */
-async function clientUrlsIn(directory: string, names: readonly string[]): Promise<string[]> {
-  const urls: string[] = [];
+function completed(choices: Choices, first: Settings, directory: string) {
+  const portOf = (name: string): number => Number(/:(\d+)\/?$/.exec(first(name))?.[1]);
+  // A single member runs where its files were made, which is no place for another machine.
+  const installed = (path: string): string | null =>
+    isAbsolute(path) && !path.startsWith(directory + sep) ? path : null;
+  const clientPort = choices.clientPort ?? (portOf('advertise-client-urls') || USUAL.clientPort);
+  const peerPort = choices.peerPort ?? (portOf('initial-advertise-peer-urls') || USUAL.peerPort);
+  expectTwoPorts(clientPort, peerPort);
+  const files = resolve(
+    choices.installDir ?? installed(dirname(first('cert-file'))) ?? USUAL.files,
+  );
+  const dataDir = resolve(choices.dataDir ?? installed(first('data-dir')) ?? USUAL.data);
+  return { clientPort, peerPort, files, dataDir };
+}
+
+async function settingsIn(directory: string, names: readonly string[]): Promise<Settings[]> {
+  const all: Settings[] = [];
   for (const name of names) {
     if (!(await filesIn(directory, name)).includes(MEMBER_FILES.config)) continue;
     const { values } = await readConfigFile(join(directory, name, MEMBER_FILES.config));
-    urls.push(...(values.get('advertise-client-urls')?.text.split(',') ?? []));
+    all.push((setting) => values.get(setting)?.text ?? '');
   }
-  return urls;
+  return all;
 }
 
 async function filesIn(directory: string, name: string): Promise<readonly string[]> {

@@ -52,7 +52,7 @@ export function configText(
     );
   const beginning =
     'join' in cluster
-      ? `join: ${quoted(cluster.join.join(','))}`
+      ? `join: ${quoted(cluster.join.join(','))}\nfounding: never`
       : firstStart(cluster, file('rootHash'));
   return `# A member of a Quorate cluster: quorate serve --config-file ${MEMBER_FILES.config}
 name: ${quoted(member.name)}
