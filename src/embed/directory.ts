@@ -56,11 +56,18 @@ export async function openDirectory(parts: DirectoryParts): Promise<Directory> {
   const { disk } = config.io;
   try {
     const saved = await findSaved(disk, { ...config, logFolder: `${config.dataDir}/log/wal` });
-    if (saved?.hasLog === false) throw behindSaved(config, saved);
+    if (saved?.hasLog === false) {
+      if (saved.kind === 'rescued') throw behindSaved(config, saved);
+      config.log.warn(
+        `this member has saved its state in ${saved.path}, so it founds no new cluster. If the ` +
+          `others cannot refill it, put that directory in place of ${config.dataDir}`,
+      );
+    }
+    const rule = saved?.hasLog === false ? 'never' : config.rule;
     await disk.makeDirectory(config.dataDir);
     const lock = await disk.lock(config.dataDir);
     closers.add(() => lock.release());
-    const directory = await openLocked(parts);
+    const directory = await openLocked({ ...parts, config: { ...config, rule } });
     const { wal, stateMachine } = directory;
     if (saved !== null && isOlderThan(saved, wal.recovery, stateMachine.durable.index)) {
       throw behindSaved(config, saved);

@@ -44,3 +44,23 @@ test('a sole replica refuses an older copy of its directory', async () => {
   renameSync(dirOf('copy'), dirOf('a'));
   await expect(start('a')).rejects.toThrow('has an older log');
 });
+
+test('replicas that all lost their files found nothing, and their copies go on', async () => {
+  const names = ['a', 'b', 'c'];
+  const { start, wipe, dirOf, lines } = await cluster(names);
+  const replicas = await Promise.all(names.map((name) => start(name)));
+  await Promise.all(replicas.map((replica) => replica.execute(1)));
+  for (const name of names) wipe(name);
+  const ends = await Promise.all(replicas.map(({ stopped }) => stopped));
+  const waiting = new AbortController();
+  const starts = Promise.allSettled(names.map((name) => start(name, { signal: waiting.signal })));
+  await expect.poll(() => lines.join()).toMatch(/founds no new cluster.*the start waits/s);
+  waiting.abort();
+  expect((await starts).map(({ status }) => status)).not.toContain('fulfilled');
+  for (const [at, name] of names.entries()) {
+    wipe(name);
+    renameSync(/saved in '(.*?)'/.exec(String(ends[at]))?.[1] ?? '', dirOf(name));
+  }
+  const [b] = await Promise.all([start('b'), start('c')]);
+  expect(await itemsOf(b)).toEqual([1, 1, 1]);
+});

@@ -1,8 +1,10 @@
 import { promisify } from 'node:util';
 import { silentLog } from '../io/index.ts';
+import { deferred } from '../lib/index.ts';
+import { votersOf } from '../raft/index.ts';
 import { type Replica, stateFile } from '../replica/index.ts';
 import { FileWatch, saveSomewhere } from '../server/shared.ts';
-import { replaceWal } from '../wal/index.ts';
+import { openWal, replaceWal } from '../wal/index.ts';
 import { type Directory, logPlaceOf } from './directory.ts';
 import type { Config } from './options.ts';
 import { encodeOwner } from './owner.ts';
@@ -14,7 +16,7 @@ interface RescueParts {
   readonly replica: Replica;
 }
 
-/** Ends the member if its files are gone. A sole voter first saves a new data directory. */
+/** Ends the member if its files are gone. It first saves a new data directory. */
 export function watchFiles(
   parts: RescueParts,
   onFailure: (error: Error) => void,
@@ -32,17 +34,15 @@ export function watchFiles(
 async function rescue(parts: RescueParts): Promise<string> {
   const { config, directory, replica } = parts;
   replica.halt();
-  const { voters, outgoingVoters } = replica.confState;
-  // A copy lacks the entries that were not applied yet, so it must not vote beside others.
-  if ([...voters, ...outgoingVoters].some((id) => id !== directory.place.memberId)) {
-    return 'Start it with an empty directory while the other members run';
-  }
+  const isSole = votersOf(replica.confState).every((id) => id === directory.place.memberId);
   const { dataDir, io } = config;
-  const naming = { dataDir, kind: 'rescued', index: replica.status().applied } as const;
+  const index = replica.status().applied;
+  const naming = { dataDir, kind: isSole ? 'rescued' : 'spare', index } as const;
   const path = await saveSomewhere(io, naming, (to) => save(parts, to));
   return `Its state is saved in '${path}': replace '${dataDir}' by that directory, and start again`;
 }
 
+/** The copy keeps all promises of this member, so it may vote beside the others. */
 async function save({ config, directory, replica }: RescueParts, dataDir: string): Promise<void> {
   const { place } = directory;
   const { position, bytes } = directory.stateMachine.saveNow();
@@ -51,10 +51,20 @@ async function save({ config, directory, replica }: RescueParts, dataDir: string
     await promisify((await stateFile(config.io.disk, `${dataDir}/${name}`)).write)(content);
   }
   const { index, term } = position;
-  await replaceWal(logPlaceOf({ ...config, dataDir, log: silentLog }, place), {
-    confState: firstConfOf(place),
-    hardState: { term: replica.term, vote: place.memberId, commitIndex: index },
-    base: index === 0 ? null : { index, term },
-    rejoinFloorTerm: null,
-  });
+  const { lastIndex } = replica.status();
+  const entries = replica.entries({ from: index + 1, to: lastIndex, bytesMax: Infinity });
+  const logPlace = logPlaceOf({ ...config, dataDir, log: silentLog }, place);
+  const start = { confState: firstConfOf(place), base: index === 0 ? null : { index, term } };
+  // A snapshot that was being installed has replaced the entries, so the member has lost them.
+  const isWhole = index + entries.length === lastIndex;
+  const rejoinFloorTerm = isWhole ? (directory.wal.floorTerm?.() ?? null) : replica.term;
+  // A vote for itself keeps the member from voting a second time in this term.
+  const vote = place.memberId;
+  const hardState = { term: replica.term + Number(!isWhole), vote, commitIndex: index };
+  await replaceWal(logPlace, { ...start, hardState, rejoinFloorTerm });
+  if (entries.length === 0) return;
+  const { promise, resolve, reject } = deferred<void>();
+  const wal = await openWal({ ...logPlace, ...start, clock: config.io.clock, onFailure: reject });
+  wal.append({ entries, hardState: null }, resolve);
+  await promise.finally(() => wal.close());
 }

@@ -30,10 +30,10 @@ export interface Disk {
   /** Takes the directory for this process alone until `release`, or rejects with code ELOCKED. */
   lock(directory: string): Promise<DiskLock>;
   /**
-   * A text that differs between any two files that are open at the same time. Absent if no other
-   * program can change this disk.
+   * A text that differs between any two files that are open at the same time. With `end`, it also
+   * depends on the last bytes before that offset. Absent if no other program can change this disk.
    */
-  readonly identify?: ((path: string) => Promise<string>) | undefined;
+  readonly identify?: ((path: string, end?: number) => Promise<string>) | undefined;
 }
 
 /** A file or directory that the next start needs. */
@@ -41,6 +41,8 @@ export interface NeededFile {
   readonly path: string;
   /** This process holds it open, so another file at its path would miss later writes. */
   readonly isOpen: boolean;
+  /** This process never again changes the bytes before this offset. */
+  readonly settledBytes?: number;
 }
 
 /** An open file. Offsets and lengths are bytes. */

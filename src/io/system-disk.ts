@@ -6,6 +6,8 @@ import { type Disk, DiskError, type DiskFile, type DiskLock } from './disk.ts';
 const { O_CREAT, O_DIRECTORY, O_DSYNC, O_EXCL, O_NOFOLLOW, O_RDONLY, O_RDWR } = fs.constants;
 const DIRECTORY_MODE = 0o700;
 const FILE_MODE = 0o600;
+/** At least one block of the log, whose end may be padding. */
+const IDENTIFYING_BYTES = 8192;
 /**
  * The mode bits for "others". Group bits are allowed, because Kubernetes volumes belong to a group
  * and get their modes reset at every mount.
@@ -59,11 +61,22 @@ export const systemDisk: Disk = {
   syncDirectory,
   lock,
 
-  async identify(path) {
+  async identify(path, end) {
     const stats = await call<fs.BigIntStats>(path, (done) => fs.stat(path, { bigint: true }, done));
-    return `${stats.dev}:${stats.ino}`;
+    return `${stats.dev}:${stats.ino}${end === undefined ? '' : await bytesBefore(path, end)}`;
   },
 };
+
+async function bytesBefore(path: string, end: number): Promise<string> {
+  const fd = await call<number>(path, (done) => fs.open(path, O_RDONLY, done));
+  const file = new SystemFile(fd, path, false);
+  try {
+    const length = Math.min(end, IDENTIFYING_BYTES);
+    return Buffer.from(await file.read({ offset: end - length, length })).toString('latin1');
+  } finally {
+    await file.close();
+  }
+}
 
 class SystemFile implements DiskFile {
   readonly #fd: number;

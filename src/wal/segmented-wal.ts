@@ -158,12 +158,17 @@ export class SegmentedWal implements Wal {
 
   files(): readonly NeededFile[] {
     const { directory } = this.#parts;
-    const pathOf = (segment: number): string => `${directory}/${segmentName(segment)}`;
+    const { segment, position } = this.#active;
+    const pathOf = (each: number): string => `${directory}/${segmentName(each)}`;
     return [
       { path: directory, isOpen: true },
-      { path: pathOf(this.#active.segment), isOpen: true },
-      ...this.#sealed.needed.map((segment) => ({ path: pathOf(segment), isOpen: false })),
+      { path: pathOf(segment), isOpen: true, settledBytes: position.offset },
+      ...this.#sealed.needed.map((each) => ({ path: pathOf(each), isOpen: false })),
     ];
+  }
+
+  floorTerm(): number | null {
+    return this.#written.rejoinFloorTerm;
   }
 
   append(batch: WalBatch, done: () => void): void {

@@ -105,6 +105,8 @@ export interface Wal {
   readonly lacksRoom?: boolean;
   /** The files that hold the log now. Absent: it has none. */
   files?(): readonly NeededFile[];
+  /** The `WalRecovery.rejoinFloorTerm` that the next start would find. */
+  floorTerm?(): number | null;
   /**
    * Calls `done` when the batch and all before it are durable. After the first disk error the log
    * is poisoned: `onFailure` was called once with it, nothing is written any more, no `done` is

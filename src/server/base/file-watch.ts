@@ -3,7 +3,8 @@ import { asError } from '../../lib/index.ts';
 
 /*
  * Writes to a deleted, renamed or hidden file succeed, but the next start does not find them. So a
- * timer checks that each path still leads to its file. A write does not wait for that.
+ * timer checks that each path still leads to its file, and that the log still has its last bytes.
+ * A write does not wait for that.
  */
 
 const LOOK_EVERY_MS = 400;
@@ -11,6 +12,7 @@ const LOOK_EVERY_MS = 400;
 const LAST_LOOK_MS = 1_000;
 /** A directory that was mounted over ours may be closed to this user. */
 const GONE_CODES: readonly string[] = ['ENOENT', 'ENOTDIR', 'ESTALE', 'EACCES'];
+const OVERWRITTEN = 'was overwritten; if the state file was too, a saved state lacks writes';
 
 export interface FileWatchParts extends Pick<Io, 'clock' | 'log'> {
   readonly disk: Pick<Io['disk'], 'identify'>;
@@ -22,12 +24,19 @@ export interface FileWatchParts extends Pick<Io, 'clock' | 'log'> {
   readonly onFailure: (error: Error) => void;
 }
 
-/** Ends a member whose files were deleted, renamed, replaced or mounted over. */
+/** An open file at one look. `tail` identifies it with its bytes before `end`. */
+interface Sight {
+  readonly identity: string | undefined;
+  readonly end: number | undefined;
+  readonly tail: string | undefined;
+}
+
+/** Ends a member whose files were deleted, renamed, replaced, overwritten or mounted over. */
 export class FileWatch {
   readonly #parts: FileWatchParts;
   readonly #gate: RepeatGate;
   /** The open files at the last look, by path. */
-  #identities = new Map<string, string>();
+  #sights = new Map<string, Sight>();
   #timer: Timer | null = null;
   #rescue: Promise<void> | null = null;
   #isClosed = false;
@@ -66,11 +75,11 @@ export class FileWatch {
 
   async #look(): Promise<void> {
     const { files } = this.#parts;
-    const identities = new Map<string, string>();
+    const sights = new Map<string, Sight>();
     const findings = await Promise.all(
-      files().map(async (file) => ({ ...file, loss: await this.#lossOf(file, identities) })),
+      files().map(async (file) => ({ ...file, loss: await this.#lossOf(file, sights) })),
     );
-    this.#identities = identities;
+    this.#sights = sights;
     const isNeeded = (path: string): boolean => files().some((file) => file.path === path);
     const lost = findings.find(({ path, loss }) => loss !== null && isNeeded(path));
     if (lost === undefined || this.#isClosed) return;
@@ -78,14 +87,20 @@ export class FileWatch {
   }
 
   /** Null if the file is in its place, or if the disk does not tell. */
-  async #lossOf({ path, isOpen }: NeededFile, seen: Map<string, string>): Promise<string | null> {
-    const known = this.#identities.get(path);
+  async #lossOf(file: NeededFile, seen: Map<string, Sight>): Promise<string | null> {
+    const { path, isOpen, settledBytes: end } = file;
+    const { disk } = this.#parts;
+    const known = this.#sights.get(path);
     if (known !== undefined) seen.set(path, known);
     try {
-      const identity = await this.#parts.disk.identify?.(path);
-      if (!isOpen || identity === undefined) return null;
-      seen.set(path, known ?? identity);
-      return identity === (known ?? identity) ? null : 'was replaced or mounted over';
+      const tail = end === undefined ? undefined : await disk.identify?.(path, end);
+      const oldTail = known?.end === end ? tail : await disk.identify?.(path, known?.end);
+      const identity = await disk.identify?.(path);
+      if (!isOpen) return null;
+      if (known !== undefined && known.identity !== identity) return 'was replaced or mounted over';
+      if (known !== undefined && known.tail !== oldTail) return OVERWRITTEN;
+      seen.set(path, { identity, end, tail });
+      return null;
     } catch (error) {
       if (error instanceof DiskError && GONE_CODES.includes(error.code)) {
         return `was deleted, moved or hidden (${error.code})`;

@@ -1,3 +1,5 @@
+import { createHash } from 'node:crypto';
+import { existsSync, lstatSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { type Disk, DiskError, type Io } from '../../io/index.ts';
@@ -13,7 +15,20 @@ export type RescueKind = 'rescued' | 'spare';
 /** A service may not write beside its directory. systemd gives it one that outlives the process. */
 function placesOf(dataDir: string): readonly string[] {
   const [cache = ''] = process.env['CACHE_DIRECTORY']?.split(':') ?? [];
-  return [dirname(dataDir), ...(cache === '' ? [] : [cache]), dataDir];
+  const temporary = temporaryOf(dataDir);
+  const places = [dirname(dataDir), cache, dataDir, isForeign(temporary) ? '' : temporary];
+  return places.filter((place) => place !== '');
+}
+
+/** The last resort. Data directories in different places may have the same name. */
+function temporaryOf(dataDir: string): string {
+  const hash = createHash('sha256').update(dataDir).digest('hex');
+  return join(tmpdir(), `quorate-saved-${hash.slice(0, 16)}`);
+}
+
+/** Another user of the temporary directory must not offer this member a state. */
+function isForeign(path: string): boolean {
+  return existsSync(path) && lstatSync(path).uid !== (process.getuid?.() ?? 0);
 }
 
 /**
@@ -28,9 +43,10 @@ export async function saveSomewhere(
 ): Promise<string> {
   const time = new Date(clock.wallMs()).toISOString().replace(/[-:.]/g, '');
   const reasons = new Set<string>();
-  for (const place of new Set([...placesOf(dataDir), tmpdir()])) {
+  for (const place of placesOf(dataDir)) {
     const path = join(place, `${basename(dataDir)}.${kind}-${time}-${index}`);
     try {
+      if (place === temporaryOf(dataDir)) await disk.makeDirectory(place);
       await write(`${path}.part`);
       await disk.rename(`${path}.part`, path);
       await disk.syncDirectory(place);

@@ -1,4 +1,4 @@
-import { cpSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { type Disk, DiskError, systemDisk } from '../../io/index.ts';
@@ -58,6 +58,19 @@ test.each(Object.entries(LOSSES))('a sole member whose %s saves every write', as
   expect(Number(await members.read())).toBeGreaterThanOrEqual(acknowledged);
 });
 
+test('a member ends if an older copy is written over its log', async () => {
+  const members = await open(1);
+  const folder = `${members.directory('m1')}/wal`;
+  const path = join(folder, readdirSync(folder).find((name) => name.endsWith('.wal')) ?? '');
+  const older = readFileSync(path);
+  await members.append('y');
+  await members.stop('m1');
+  await members.start('m1');
+  writeFileSync(path, older, { flag: 'r+' });
+  await savedBy(members, 'm1');
+  expect(members.lines.join()).toContain('was overwritten');
+});
+
 test('a member of three ends, leaves a spare copy, and returns empty', async () => {
   const members = await open(3);
   await members.agreed();
@@ -69,22 +82,22 @@ test('a member of three ends, leaves a spare copy, and returns empty', async () 
   expect(await members.read()).toBe('xy');
 });
 
-test('a service that may not write beside its directory saves into its cache', async () => {
+test.each(['CACHE_DIRECTORY', 'TMPDIR'])('a confined service saves into its %s', async (name) => {
   const disk: Disk = {
     ...systemDisk,
     async open(path, options) {
-      if (/(?<!cache)\/m1\.rescued/.test(path)) throw new DiskError('EACCES', path);
+      if (/(?<!\/allowed.*)\/m1\.rescued/.test(path)) throw new DiskError('EACCES', path);
       return await systemDisk.open(path, options);
     },
   };
   const members = await open(1, { io: { disk } });
-  const cache = members.directory('cache');
-  await disk.makeDirectory(cache);
-  vi.stubEnv('CACHE_DIRECTORY', cache);
+  const allowed = members.directory('allowed');
+  await disk.makeDirectory(allowed);
+  vi.stubEnv(name, allowed);
   onTestFinished(() => void vi.unstubAllEnvs());
   remove(members.directory('m1'));
-  expect(dirname(await savedBy(members, 'm1'))).toBe(cache);
-  await expect(members.start('m1')).rejects.toThrow(cache);
+  expect(dirname(await savedBy(members, 'm1'))).toContain(allowed);
+  await expect(members.start('m1')).rejects.toThrow(allowed);
 });
 
 test('an emptied volume takes the restore of a state that is saved in it', async () => {
