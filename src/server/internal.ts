@@ -16,7 +16,7 @@ export { Stager } from './member/stager.ts';
 export { addSelf, leaverFor } from './membership/add-self.ts';
 export type { OpenAskLink } from './membership/ask-terms.ts';
 export { JoinError } from './membership/join.ts';
-export { keepMembership, readMembership, readNote } from './membership/members-file.ts';
+export { keepNote, readMembership, readNote } from './membership/members-file.ts';
 export type { Membership } from './membership/membership.ts';
 export { type Opening, seek } from './membership/seek.ts';
 export { discardLife, settleDiscard } from './recovery/discard.ts';

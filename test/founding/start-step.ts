@@ -59,7 +59,7 @@ function decideCourse(seeker: Seeker, known: KnownMembers | null, { rules }: Set
   const { type } = plan;
   const noted = ('membership' in plan ? plan.membership : null) ?? seeker.noted;
   const place = type === 'found' ? seeker.founding : type === 'return' ? noted : null;
-  return { type, place, noted, triesJoin, prefersNewId: rules.prefersNewId(seeker, heard) };
+  return { type, place, noted, triesJoin, prefersNewId: rules.prefersNewId(seeker) };
 }
 
 function seekerOf(at: number, { setup, world }: Scene): Seeker {

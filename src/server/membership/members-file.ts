@@ -232,3 +232,9 @@ type Written = {
 function idOf(hex: string): bigint {
   return BigInt(`0x${hex}`);
 }
+
+/** Notes the cluster that an empty member has found. Its directory may not exist yet. */
+export async function keepNote(disk: Disk, dataDir: string, found: Membership): Promise<void> {
+  await disk.makeDirectory(dataDir);
+  await keepMembership(disk, dataDir, found);
+}

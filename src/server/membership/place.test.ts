@@ -34,3 +34,11 @@ test('with founding all, a founder that has run returns and never begins anew', 
   const seeker: Seeker = { ...SOLE, founding: membershipIn(known, 1n), rule: 'all', mayJoin: true };
   expect(decide(seeker, { known, isDenied: true }).type).toBe('return');
 });
+
+test('a founder that left no record asks for a new id once the others have had a term', () => {
+  const members = [1n, 2n, 3n].map((id) => record(id, 'voter'));
+  const known = { clusterId: 7n, members, firstVoters: [1n, 2n, 3n] };
+  const seeker: Seeker = { ...SOLE, founding: membershipIn(known, 1n), rule: 'all', mayJoin: true };
+  expect(decide(seeker, { known }).type).toBe('found');
+  expect(decide(seeker, { known, hasHistory: true }).type).toBe('join');
+});

@@ -38,6 +38,8 @@ export interface Heard {
   readonly isExpected?: boolean;
   /** The cluster gave it no new id. */
   readonly isDenied?: boolean;
+  /** The others have had a term, in which this member may have run without leaving a record. */
+  readonly hasHistory?: boolean;
 }
 
 export type Plan =
@@ -76,12 +78,11 @@ export function decide(seeker: Seeker, heard: Heard): Plan {
 }
 
 /**
- * Whether a member that could now take its old id must ask for a new one instead. Its cluster had
- * not answered, or had no leader. A volume that is mounted later would set the old id's log back.
+ * Whether a member that could now take its old id must ask for a new one instead. A volume that is
+ * mounted later would set the old id's log back.
  */
-export function prefersNewId({ mayJoin, rule }: Seeker, heard: Heard): boolean {
-  const isUntried = heard.known === null || heard.isDenied === true;
-  return mayJoin && rule !== 'majority' && isUntried;
+export function prefersNewId({ mayJoin, rule }: Seeker): boolean {
+  return mayJoin && rule !== 'majority';
 }
 
 /** The member's own record. During a replacement at one address, that of the successor. */
@@ -121,7 +122,7 @@ function mayFound({ founding, noted, rule }: Seeker): boolean {
   return noted === null || (noted.memberId === founding.memberId && isUnchanged(founding, noted));
 }
 
-function planIn(known: KnownMembers, seeker: Seeker, { isDenied }: Heard): Plan {
+function planIn(known: KnownMembers, seeker: Seeker, { isDenied, hasHistory }: Heard): Plan {
   const { founding, mayJoin } = seeker;
   const self = recordOf(seeker, known);
   if (!mayJoin && !isOwnCluster(seeker, known.clusterId)) {
@@ -132,7 +133,7 @@ function planIn(known: KnownMembers, seeker: Seeker, { isDenied }: Heard): Plan 
   }
   const isFounder = founding?.memberId === self.memberId && isUnchanged(founding, known);
   const isLarge = votersOf(known).length >= REJOIN_MEMBERS_MIN;
-  const hasRun = self.clientUrls.length > 0;
+  const hasRun = hasHistory || self.clientUrls.length > 0;
   // A new id is safer than the old one, because the old directory may still turn up.
   if (mayJoin && !isDenied && isLarge && (hasRun || !isFounder)) return { type: 'join', self };
   // Otherwise a member that has run could begin anew, beside a learner with all data.

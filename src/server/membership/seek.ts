@@ -40,7 +40,7 @@ export interface SeekParts<T> {
   readonly seeker: Seeker;
   readonly clock: Clock;
   readonly log: Log;
-  readonly signal: AbortSignal | undefined;
+  readonly signal?: AbortSignal | undefined;
   readonly lookEveryMs?: number;
   /** Asks the `--join` URLs for the members. */
   readonly askJoin: () => Promise<JoinAnswer>;
@@ -219,9 +219,9 @@ class Search<T> {
           if (isRefused) watch.look();
         },
         beforeReturn: () => {
-          if (!prefersNewId(this.#seeker, this.#heard)) return;
+          if (!prefersNewId(this.#seeker)) return;
           if (this.#returns++ > 1) this.#report(NEEDS_NEW_ID);
-          this.#learn({ isDenied: false });
+          this.#learn({ isDenied: false, hasHistory: true });
           throw new OutdatedPlan();
         },
       });

@@ -7,7 +7,7 @@ import type { SecuredPorts } from '../config/secured-ports.ts';
 import { askPeerForMembers, networkOf } from '../member/peer-links.ts';
 import { advertisedUrls, askClientPorts, JoinError, joinCluster } from '../membership/join.ts';
 import { findInCluster } from '../membership/join-existing.ts';
-import { keepMembership, readNote } from '../membership/members-file.ts';
+import { keepNote, readNote } from '../membership/members-file.ts';
 import { findsItself, isUndecided, type Membership } from '../membership/membership.ts';
 import { isRenewable, renew } from '../membership/renewal.ts';
 import { type Opening, seek } from '../membership/seek.ts';
@@ -36,9 +36,7 @@ export async function startEmpty<T>(
   const { options, config, secured, io } = parts;
   const { dataDir, name, membership: listed, peers, listenPeers } = config;
   const note = async (membership: Membership): Promise<void> => {
-    if (dataDir === null) return;
-    await io.disk.makeDirectory(dataDir);
-    await keepMembership(io.disk, dataDir, membership);
+    if (dataDir !== null) await keepNote(io.disk, dataDir, membership);
   };
   if (findsItself(options)) {
     const ask = askPeerForMembers.bind(null, parts);
@@ -59,9 +57,8 @@ export async function startEmpty<T>(
   const isCallable =
     options.listenPeerUrls !== undefined && listenPeers.every(({ port }) => port > 0);
   return await seek({
+    ...io,
     seeker,
-    clock: io.clock,
-    log: io.log,
     signal: options.signal,
     note,
     open,
@@ -82,13 +79,8 @@ async function join(parts: StartParts, known: KnownMembers | null, self: MemberR
     if (!(error instanceof JoinError) || withDefaults(options).founding === 'majority') throw error;
     if (known === null || self === null || !isRenewable(self, known.members)) throw error;
     io.log.info('joining: asking the peer ports for a new id', { reason: error.message });
-    return await renew({
-      ...io,
-      known,
-      self,
-      signal: options.signal,
-      ask: askAt.bind(null, parts),
-    });
+    const ask = askAt.bind(null, parts);
+    return await renew({ ...io, known, self, ask, signal: options.signal });
   }
 }
 
