@@ -2,9 +2,11 @@ import { KvError } from '../api/index.ts';
 import type { MembersOptions } from '../client/index.ts';
 import { BucketError } from '../io/bucket/index.ts';
 import { sleep } from '../io/index.ts';
+import { ClusterLevelError } from '../kv/index.ts';
 import { assert } from '../lib/index.ts';
 import { SnapshotCheck } from '../server/internal.ts';
 import type { StoredObject } from './archive.ts';
+import { BackupError } from './error.ts';
 import type { Base, Life, WholeBase } from './life.ts';
 import { LISTING_PAUSES_MS } from './limits.ts';
 import type { OnProgress } from './options.ts';
@@ -22,7 +24,7 @@ interface BaseParts {
   readonly gapAfter: (base: Base) => Promise<number | null>;
 }
 
-/** Stores and verifies a snapshot, and then its manifest. @throws KvError, BucketError */
+/** Stores a verified snapshot, and then its manifest. @throws KvError, BucketError, BackupError */
 export async function writeBase(given: BaseParts): Promise<WholeBase> {
   const { life, call, partBytes, onProgress } = given;
   const check = new SnapshotCheck();
@@ -52,6 +54,9 @@ export async function writeBase(given: BaseParts): Promise<WholeBase> {
     assert(base !== null, 'a whole snapshot has no header');
     await cut(base);
     await upload;
+  } catch (cause) {
+    if (!(cause instanceof ClusterLevelError)) throw cause;
+    throw new BackupError('UNREADABLE', cause.message, { cause });
   } finally {
     await ended;
   }

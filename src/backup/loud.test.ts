@@ -3,6 +3,7 @@ import { generateIdentity, identityToRecipient } from 'age-encryption';
 import { expect, onTestFinished, test } from 'vitest';
 import { KvError, NOTHING_ARCHIVED_MS } from '../api/index.ts';
 import { silentLog, systemClock } from '../io/index.ts';
+import { ClusterLevelError, LEVEL_MAX } from '../kv/index.ts';
 import { Archive } from './archive.ts';
 import { type BackupOptions, type Bucket, BucketError, memoryBucket } from './index.ts';
 import { type BackupIo, systemBackupIo } from './io.ts';
@@ -73,6 +74,15 @@ test('a bucket that forgets its objects fails the start, or the stop', async () 
   const backup = await startBackup({ archive: memoryBucket(objects), endpoints });
   objects.clear();
   await expect(backup.stop()).rejects.toThrow('missing or damaged');
+});
+
+test('a cluster of a newer build ends a backup at its start', async () => {
+  const { endpoints } = await oneMember();
+  const fetchSnapshot = (): never => {
+    throw new ClusterLevelError(LEVEL_MAX + 1);
+  };
+  const { ended } = hurried({ archive: memoryBucket(), endpoints }, { fetchSnapshot });
+  expect(await ended).toMatch(/^BackupError.*start a newer build/);
 });
 
 test('one recipient must have an identity that a restore can use', async () => {

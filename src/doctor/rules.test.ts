@@ -394,6 +394,8 @@ test('a backup has stopped if the most advanced member knows only an old receipt
   expect(judge(examination([present('a', { metrics })]))).toMatchObject([
     { kind: 'backup-stopped', text: expect.stringContaining('last 10 minutes') },
   ]);
+  const never = present('a', { metrics: `quorate_backup_age_seconds ${NOW_MS / 1000}\n` });
+  expect(problem(never).text).toContain('has stored nothing');
 });
 
 test('a voter that is not ready is a problem, and a learner is never ready', () => {

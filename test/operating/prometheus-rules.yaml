@@ -118,6 +118,22 @@ tests:
     alert_rule_test:
       - { eval_time: 15m, alertname: QuorateBackupStopped }
 
+  - name: a backup has never stored anything
+    interval: 1m
+    input_series:
+      - { series: 'quorate_backup_age_seconds{job="q",instance="a"}', values: '1800000000+60x5' }
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: QuorateBackupStopped
+        exp_alerts:
+          - exp_labels: { job: q, severity: warning }
+            exp_annotations:
+              summary: The backup of q has stored nothing
+              description: >-
+                Start `quorate backup run` again; if it runs, its log says what fails. If you ended it on
+                purpose, run `quorate backup end`.
+              runbook: A stopped backup
+
   - name: members stay down for days; one cluster then returns, and another was retired
     interval: 5m
     input_series:

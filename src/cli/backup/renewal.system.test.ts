@@ -1,9 +1,10 @@
 import { rmSync, writeFileSync } from 'node:fs';
-import { afterAll, expect, onTestFinished, test } from 'vitest';
+import { afterAll, expect, onTestFinished, test, vi } from 'vitest';
 import { backupStatus } from '../../backup/index.ts';
-import { scratch } from '../../backup/testing/rig.ts';
+import { oneMember, scratch } from '../../backup/testing/rig.ts';
 import { Clerk } from '../../client/index.ts';
-import { mockProxy, mockStore } from '../../io/bucket/testing/mock-store.ts';
+import { findS3Options, s3Bucket } from '../../io/bucket/index.ts';
+import { KEYS, mockProxy, mockStore } from '../../io/bucket/testing/mock-store.ts';
 import { silentLog } from '../../io/index.ts';
 import { Authority } from '../../io/testing/authority.ts';
 import { startServer } from '../../server/index.ts';
@@ -118,4 +119,49 @@ test('a profile assumes its role with the keys of a program', async () => {
     'holds no backup',
   );
   expect(sts.calls[0]?.headers.authorization).toContain('=of-program/');
+});
+
+test('temporary keys are renewed before their end, and outlast a failure of that', async () => {
+  const [home, store] = [scratch(), await mockStore()];
+  writeFileSync(`${home}/config`, `[default]\ncredential_process = cat ${home}/keys\n`);
+  const environment = {
+    HOME: home,
+    AWS_EC2_METADATA_DISABLED: 'true',
+    AWS_CONFIG_FILE: `${home}/config`,
+    AWS_ENDPOINT_URL: store.url,
+  };
+  for (const [name, value] of Object.entries(environment)) vi.stubEnv(name, value);
+  const bucket = s3Bucket('s3://b', await findS3Options('s3://b', environment));
+  const [startMs, now] = [Date.now(), vi.spyOn(Date, 'now')];
+  onTestFinished(() => void vi.unstubAllEnvs().restoreAllMocks());
+  for (const minute of [0, 50, 56, 57, 59]) {
+    now.mockReturnValue(startMs + minute * 60_000);
+    const end = new Date(Date.now() + 3_600_000);
+    const keys = { Version: 1, AccessKeyId: `${minute}`, SecretAccessKey: 's', Expiration: end };
+    writeFileSync(`${home}/keys`, minute === 56 ? '' : JSON.stringify(keys));
+    await bucket.get('a');
+  }
+  const used = store.calls.map(({ headers }) => /=(\d+)/.exec(headers.authorization ?? '')?.[1]);
+  expect(used).toEqual(['0', '0', '0', '0', '59']);
+});
+
+test('a stopped backup that lacks writes says so, and exits with 1', async () => {
+  const [{ endpoints }, store] = [await oneMember(), await mockStore()];
+  const environment = {
+    ...KEYS,
+    HOME: scratch(),
+    AWS_EC2_METADATA_DISABLED: 'true',
+    AWS_ENDPOINT_URL: store.url,
+  };
+  const flags = [`--endpoints=${endpoints}`, '--s3-header=x-amz-server-side-encryption: AES256'];
+  store.rule = ({ method, headers, refuse }) =>
+    method === 'PUT' &&
+    headers['x-amz-server-side-encryption'] !== 'AES256' &&
+    refuse(403, 'Denied');
+  const backup = new Running(['backup', 'run', 's3://b', ...flags], environment);
+  onTestFinished(async () => void (await backup.end('SIGKILL')));
+  await expect.poll(() => backup.stderr, PATIENT).toContain('stored a base');
+  store.rule = ({ refuse }) => refuse(403, 'Denied');
+  const stderr = expect.stringMatching(/without the newest writes: .*403/);
+  expect(await backup.end('SIGTERM')).toEqual({ code: 1, stderr });
 });

@@ -35,7 +35,7 @@ export async function providedCredentials(
   const providers = await import('@aws-sdk/credential-providers').catch((cause: unknown) => {
     if (!codeOf(cause)?.endsWith('MODULE_NOT_FOUND')) throw cause;
     const said = `${setting} needs a package beside quorate: npm install ${PACKAGE}`;
-    throw new BucketError(said, { cause });
+    throw new BucketError(said);
   });
   const httpsAgent = new SecureAgent({ caFile, proxy: proxyUrlOf(proxy), silenceMs: SILENCE_MS });
   const requestHandler = { httpsAgent, connectionTimeout: SILENCE_MS, socketTimeout: SILENCE_MS };
@@ -45,16 +45,20 @@ export async function providedCredentials(
     timeout: SILENCE_MS,
     clientConfig: { region, requestHandler },
   };
-  let held: { readonly credentials: S3Credentials; readonly untilMs: number } | null = null;
+  let held: { readonly credentials: S3Credentials; readonly endMs: number } | null = null;
+  let dueMs = 0;
   return async () => {
-    if (held !== null && Date.now() < held.untilMs) return held.credentials;
+    if (held !== null && Date.now() < dueMs) return held.credentials;
     try {
       const credentials = await providers[provider](init)();
       const endMs = credentials.expiration?.getTime() ?? Date.now() + 2 * RENEWAL_MS;
+      held = { credentials, endMs };
       // Short-lived credentials serve for half of their time.
-      held = { credentials, untilMs: Math.max(endMs - RENEWAL_MS, (Date.now() + endMs) / 2) };
+      dueMs = Math.max(endMs - RENEWAL_MS, (Date.now() + endMs) / 2);
       return credentials;
     } catch (cause) {
+      // A silent provider must not delay every upload while the old credentials are valid.
+      if (held !== null) dueMs = (Date.now() + held.endMs) / 2;
       const said = `${setting} gives no credentials: ${asError(cause).message || codeOf(cause)}`;
       throw new BucketError(oneLine(said), { cause });
     }
