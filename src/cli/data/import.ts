@@ -7,6 +7,7 @@ import { argumentBytes } from '../bytes-input.ts';
 import { type CallOptions, type ClientFlags, clientCommand, read } from '../client-command.ts';
 import { CliError, EXIT, reasonOf, usageError } from '../exit.ts';
 import { checkRows } from '../formats/check.ts';
+import { isDump, readDump } from '../formats/dump.ts';
 import {
   expectFolder,
   FORMATS,
@@ -14,10 +15,10 @@ import {
   formatOf,
   formatOption,
 } from '../formats/index.ts';
-import { Fault, type Row } from '../formats/row.ts';
+import { type Chunks, Fault, type Row } from '../formats/row.ts';
 import type { Host } from '../host.ts';
 import { currentEntries } from './current.ts';
-import { openInput } from './input.ts';
+import { type Input, openInput } from './input.ts';
 import { Report, unfinishedCode } from './report.ts';
 import { briefKey, counted } from './shown.ts';
 
@@ -28,10 +29,11 @@ Checks the whole file, and then writes the keys that differ. It deletes nothing.
 Examples:
   quorate import config.yaml config/ --dry-run
   quorate import all.jsonl
+  consul kv export | quorate import -
   quorate export prod/ | quorate import - staging/`;
 
 interface ImportFlags extends ClientFlags {
-  readonly format?: FormatName;
+  readonly format?: FormatName | 'dump';
   readonly dryRun?: true;
 }
 
@@ -58,10 +60,10 @@ interface Change extends Row {
 
 /** `quorate import FILE [PREFIX]`. */
 export function makeCommand(host: Host): Command {
-  return clientCommand('import', 'Sets keys from a file: JSON Lines, JSON, YAML or .env.')
+  return clientCommand('import', 'Sets keys from a file: JSON Lines, JSON, YAML, .env or a dump.')
     .argument('<file>', '- for standard input')
     .argument('[prefix]', "where the keys go; it replaces an export's own prefix")
-    .addOption(formatOption())
+    .addOption(formatOption('dump'))
     .option('--dry-run', 'print what would change, and change nothing')
     .addHelpText('after', EXAMPLES)
     .action((file: string, prefix: string | undefined, flags: ImportFlags) =>
@@ -70,16 +72,15 @@ export function makeCommand(host: Host): Command {
 }
 
 async function importFrom(file: string, given: string | null, flags: ImportFlags, host: Host) {
-  const format = formatOf(file, flags.format);
-  if (format !== 'jsonl') expectFolder(given);
-  const prefix = given === null ? null : argumentBytes('prefix', given);
   const isDryRun = flags.dryRun === true;
   const input = await openInput(file, host);
   const progress = isDryRun ? null : showProgress('importing');
-  const rows = (onProgress?: (doneBytes: number) => void) =>
-    FORMATS[format].read(input.chunks(onProgress), prefix);
   try {
+    const notes = new Set<string>();
+    const reader = await readerOf(input, { file, given, flags, warn: (said) => notes.add(said) });
+    const rows = (onProgress?: (doneBytes: number) => void) => reader(input.chunks(onProgress));
     const samples = await checkRows(rows);
+    for (const note of notes) host.err(`note: ${note}`);
     await read(flags, host, async (clerk, calls) => {
       const report = new Report(host, flags.writeOut, { listsAll: true });
       const job = { clerk, calls, report, isDryRun };
@@ -95,6 +96,21 @@ async function importFrom(file: string, given: string | null, flags: ImportFlags
   } finally {
     await input.close();
   }
+}
+
+/** A dump is known by its content, because people give it any name. @throws CliError, Fault */
+async function readerOf(
+  input: Input,
+  wish: { file: string; given: string | null; flags: ImportFlags; warn: (said: string) => void },
+): Promise<(chunks: Chunks) => AsyncIterable<Row>> {
+  const { file, given, flags, warn } = wish;
+  const prefix = given === null ? null : argumentBytes('prefix', given);
+  if (flags.format === 'dump' || (await isDump(input.chunks()))) {
+    return (chunks) => readDump(chunks, { prefix, warn, isMeant: flags.format === 'dump' });
+  }
+  const format = formatOf(file, flags.format);
+  if (format !== 'jsonl') expectFolder(given);
+  return (chunks) => FORMATS[format].read(chunks, prefix);
 }
 
 /** A member checks size and rights even for the branch of a transaction that does not run. */

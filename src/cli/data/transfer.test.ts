@@ -55,6 +55,20 @@ test('a dry run and a file with a late fault write nothing', async () => {
   expect((await quorate('export c/ --format env')).err).toContain('A needs escapes');
 });
 
+test('the output of get -w json comes back, and that of similar commands is refused', async () => {
+  const { clerk, quorate } = await openCluster();
+  await clerk.put('user', 'test');
+  await clerk.put('uses', 'lock', { ttlMs: 600_000 });
+  const piped = async (flags: string) =>
+    await quorate('import - c/ --format json', (await quorate(`get u --prefix ${flags}`)).out);
+  expect((await piped('-w json-text')).err).toContain('as with -w json-text');
+  const keysOnly = '{"kvs":[{"key":"dXNlcg==","create_revision":2}]}';
+  expect((await quorate('import -', keysOnly)).err).toContain('as with --keys-only');
+  expect((await piped('-w json --limit 1')).err).toContain('made with a limit');
+  expect(await piped('-w json')).toMatchObject({ code: 0, err: has('skipped 1 key') });
+  expect((await quorate('get c/ --prefix')).out).toBe('c/user\ntest\n');
+});
+
 test('a second import finishes one that stopped', async () => {
   const { member, quorate } = await openCluster();
   const limit = (limitBytes: number | null) =>

@@ -1,7 +1,7 @@
-import { createHash } from 'node:crypto';
 import { API_LIMITS } from '../../api/index.ts';
 import { compareBytes } from '../../lib/index.ts';
 import { briefKey, counted } from '../data/shown.ts';
+import { KeyLines } from './key-lines.ts';
 import { FORMAT_LIMITS } from './limits.ts';
 import { Fault, type Row } from './row.ts';
 
@@ -14,6 +14,7 @@ export async function checkRows(rows: () => AsyncIterable<Row>): Promise<Row[]> 
   const bytesOf = ({ key, value }: Row): number => key.length + value.length;
   let found: Record<'lowest' | 'highest' | 'largest', Row> | null = null;
   let isOrdered = true;
+  let keys = 0;
   for await (const row of rows()) {
     checkKey(row);
     if (found === null) found = { lowest: row, highest: row, largest: row };
@@ -23,8 +24,11 @@ export async function checkRows(rows: () => AsyncIterable<Row>): Promise<Row[]> 
       if (compareBytes(row.key, found.lowest.key) < 0) found.lowest = row;
     }
     if (bytesOf(row) > bytesOf(found.largest)) found.largest = row;
+    if (++keys <= FORMAT_LIMITS.unorderedKeysMax || isOrdered) continue;
+    const most = counted(FORMAT_LIMITS.unorderedKeysMax, 'key');
+    throw new Fault(row.line, `above ${most}, a file must be sorted by key`);
   }
-  if (!isOrdered) await refuseDuplicates(rows());
+  if (!isOrdered) await refuseDuplicates(rows(), new KeyLines(keys));
   return found === null ? [] : [...new Set(Object.values(found))];
 }
 
@@ -35,17 +39,10 @@ function checkKey({ key, line }: Row): void {
   throw new Fault(line, `the key has ${counted(key.length, 'byte')}; at most ${most} fit`);
 }
 
-async function refuseDuplicates(rows: AsyncIterable<Row>): Promise<void> {
-  const lines = new Map<string, number>();
+async function refuseDuplicates(rows: AsyncIterable<Row>, lines: KeyLines): Promise<void> {
   for await (const { key, line } of rows) {
-    const hash = createHash('sha256').update(key).digest('binary');
-    const first = lines.get(hash);
-    if (first !== undefined) {
-      throw new Fault(line, `the key ${briefKey(key)} is also set in line ${first}; keep one`);
-    }
-    if (lines.size === FORMAT_LIMITS.unorderedKeysMax) {
-      throw new Fault(line, `above ${counted(lines.size, 'key')}, a file must be sorted by key`);
-    }
-    lines.set(hash, line);
+    const first = lines.add(key, line);
+    if (first === null) continue;
+    throw new Fault(line, `the key ${briefKey(key)} is also set in line ${first}; keep one`);
   }
 }

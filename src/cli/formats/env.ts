@@ -1,5 +1,6 @@
 import { FORMAT_LIMITS } from './limits.ts';
 import { lineFinder, wholeText } from './lines.ts';
+import { Room } from './room.ts';
 import { expectPlain, Fault, type Format, rowOf, settingOf, unfit } from './row.ts';
 
 /*
@@ -43,15 +44,26 @@ export const ENV: Format = {
       const { name, text } = settingOf(prefix, item);
       if (!NAME.test(name)) throw unfit(item.key, 'has a name that .env cannot hold');
       if (CONTROL.test(text)) throw unfit(item.key, 'holds a control character');
-      const value = quoted(text);
-      if (value.length > text.length + 2) {
-        warn?.(`${name} needs escapes, which dotenv and node --env-file do not remove`);
-      }
-      return `${name}=${value}\n`;
+      for (const doubt of doubtsAbout(name, text)) warn?.(`${name} ${doubt}`);
+      return `${name}=${quoted(text)}\n`;
     },
     end: (keys) => (keys === 0 ? '# no keys\n' : ''),
   }),
 };
+
+/** Says which of the usual readers would drop or change this line. */
+function* doubtsAbout(name: string, text: string): Generator<string> {
+  if (/[^\w.-]/.test(name)) yield 'is no variable name: dotenv skips it, and a shell prints it';
+  else if (/^\d|\W/.test(name))
+    yield 'is no variable name: systemd skips it, and a shell prints it';
+  if (text.includes('\r')) yield 'holds a carriage return, which a shell reads as \\r';
+  if (quoted(text).length > text.length + 2) {
+    yield 'needs escapes, which dotenv and node --env-file do not remove';
+  } else if (/\\(\\|$)/.test(text)) {
+    yield 'has a backslash that some readers take for an escape, such as python-dotenv';
+  }
+  if (text.includes('\n')) yield 'has several lines, which docker run --env-file cannot read';
+}
 
 /** A shell that reads the result runs no part of the value. */
 function quoted(text: string): string {
@@ -99,6 +111,7 @@ function bareValue(rest: string, line: number): string {
 }
 
 function unescaped(inner: string, line: number): string {
+  new Room().takeEscapes(inner, line);
   if (VARIABLE.test(inner.replace(/\\./gs, ' '))) throw variableFault(line);
   if (/^[a-z]:\\[nt]/i.test(inner)) {
     throw new Fault(line, `has a path whose backslash may be an escape; ${AS_IT_IS}`);

@@ -128,6 +128,21 @@ test('the first version of an export is read, and refused wherever it is cut off
   }
 });
 
+test.each([
+  ['db/host', 'x', /^db\/host is no variable name: dotenv/],
+  ['db.host', 'x', /no variable name: systemd/],
+  ['1A', 'x', /no variable name/],
+  ['A', 'C:\\', /backslash/],
+  ['A', 'x\ry', /carriage return/],
+  ['A', 'x\ny', /several lines/],
+  ['_a1', 'x $y', /^$/],
+])('an exported %s=%j warns as its readers need', (name, text, wanted) => {
+  const notes: string[] = [];
+  const writer = FORMATS.env.writer({ prefix: PREFIX, revision: 1, warn: (it) => notes.push(it) });
+  itemsOf([[name, text]]).map(writer.add);
+  expect(notes.join()).toMatch(wanted);
+});
+
 const BIG = '12345678901234567890';
 
 test.each<[FormatName, string, Record<string, string>]>([
@@ -136,7 +151,7 @@ test.each<[FormatName, string, Record<string, string>]>([
   ['yaml', `---\na: no # c\n1.10: ${BIG}\nc:\n`, { a: 'no', '1.10': BIG, c: '' }],
   [
     'yaml',
-    'a: [no, 1.10, "2", b: 010]\nc: |\r\n  x\r\n',
+    'a: [no, 1.10, "2", b: "010"]\nc: |\r\n  x\r\n',
     { a: '["no",1.10,"2",{"b":"010"}]', c: 'x\n' },
   ],
   [
@@ -173,6 +188,7 @@ test.each<[FormatName, string, string | Buffer]>([
   ['yaml', 'anchor without', '\npassword: &x7'],
   ['yaml', 'alias', 'a: &a\n  b: *a'],
   ['yaml', 'begins with {', '\na: {{ name }}'],
+  ['yaml', 'such as 010', '\nfiles: [{mode: 0644}]'],
   ['yaml', 'expands', ALIASES],
   ['env', 'also set in line 1', 'A=1\nA=2'],
   ['env', 'NAME=value', 'A=1\nB'],

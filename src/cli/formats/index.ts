@@ -5,6 +5,7 @@
  *   jsonl.ts            any bytes and any size, read as a stream
  *   json.ts yaml.ts     nested names, through tree.ts for reading and nesting.ts for writing
  *   env.ts              NAME=value
+ *   dump.ts             the output of `get -w json` and of Consul; only read
  *   check.ts            the checks that all formats share
  */
 import { basename } from 'node:path';
@@ -20,9 +21,9 @@ export const FORMATS = { jsonl: JSON_LINES, json: PLAIN_JSON, yaml: YAML, env: E
 
 export type FormatName = keyof typeof FORMATS;
 
-export function formatOption(): Option {
+export function formatOption(...others: readonly string[]): Option {
   const help = "the file's format (default: by its name, or else jsonl)";
-  return new Option('--format <FORMAT>', help).choices(Object.keys(FORMATS));
+  return new Option('--format <FORMAT>', help).choices([...Object.keys(FORMATS), ...others]);
 }
 
 /** The given format, or the one that the file's name stands for. */

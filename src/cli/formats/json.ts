@@ -1,10 +1,12 @@
-import { type Node, type ParseError, parseTree, printParseErrorCode } from 'jsonc-parser';
+import { type JSONVisitor, type ParseError, printParseErrorCode, visit } from 'jsonc-parser';
+import { assert } from '../../lib/index.ts';
 import { safeJson } from '../data/shown.ts';
 import { FORMAT_LIMITS } from './limits.ts';
 import { lineFinder, wholeText } from './lines.ts';
 import { Nesting } from './nesting.ts';
+import { Room } from './room.ts';
 import { Fault, type Format, settingOf } from './row.ts';
-import { addField, expectDepth, type Fields, Flattening, type Tree, tooDeep } from './tree.ts';
+import { addField, expectDepth, type Fields, Flattening, type Tree, textTree } from './tree.ts';
 
 export const PLAIN_JSON: Format = {
   fileName: /\.jsonc?$/i,
@@ -38,32 +40,44 @@ export const PLAIN_JSON: Format = {
 /** Reads JSON, which may have comments and trailing commas. @throws Fault */
 export function parseJson(text: string, firstLine: number): Tree {
   const lineAt = lineFinder(text, firstLine);
-  const errors: ParseError[] = [];
-  let root: Node | undefined;
-  try {
-    root = parseTree(text, errors, { allowTrailingComma: true });
-  } catch (error) {
-    // The parser is recursive.
-    throw error instanceof RangeError ? tooDeep(firstLine) : error;
-  }
-  const [first] = errors;
-  if (first !== undefined) throw new Fault(lineAt(first.offset), problemOf(text, first));
-  const treeOf = ({ type, offset, length, value, children = [] }: Node, depth: number): Tree => {
-    expectDepth(depth, lineAt(offset));
-    if (type === 'string') return { type: 'text', text: value };
-    if (type === 'array') {
-      return { type: 'list', items: children.map((child) => treeOf(child, depth + 1)) };
-    }
-    if (type !== 'object') return { type: 'literal', text: text.slice(offset, offset + length) };
-    const fields: Fields = new Map();
-    for (const property of children) {
-      const [name, inner] = property.children as [Node, Node];
-      const line = lineAt(name.offset);
-      addField(fields, name.value, treeOf(inner, depth + 1), line);
-    }
-    return { type: 'map', fields };
+  const room = new Room();
+  room.takeEscapes(text, firstLine);
+  const roots: Tree[] = [];
+  const open: (Tree[] | Fields)[] = [];
+  let field = { name: '', line: firstLine };
+  const add = (tree: Tree, offset: number): void => {
+    const parent = open.at(-1) ?? roots;
+    expectDepth(open.length, lineAt(offset));
+    room.take('value', lineAt(offset));
+    if (Array.isArray(parent)) parent.push(tree);
+    else addField(parent, field.name, tree, field.line);
   };
-  return treeOf(root as Node, 0);
+  const begin = (inner: Tree[] | Fields, offset: number): void => {
+    room.take('map', lineAt(offset));
+    const isList = Array.isArray(inner);
+    add(isList ? { type: 'list', items: inner } : { type: 'map', fields: inner }, offset);
+    open.push(inner);
+  };
+  const visitor: JSONVisitor = {
+    onObjectBegin: (offset) => begin(new Map(), offset),
+    onArrayBegin: (offset) => begin([], offset),
+    onObjectEnd: () => open.pop(),
+    onArrayEnd: () => open.pop(),
+    onObjectProperty(name, offset) {
+      field = { name, line: lineAt(offset) };
+    },
+    onLiteralValue(value: unknown, offset, length) {
+      if (typeof value === 'string') add(textTree(value), offset);
+      else add({ type: 'literal', text: text.slice(offset, offset + length) }, offset);
+    },
+    onError(error, offset, length) {
+      throw new Fault(lineAt(offset), problemOf(text, { error, offset, length }));
+    },
+  };
+  visit(text, visitor, { allowTrailingComma: true });
+  const [root] = roots;
+  assert(root !== undefined, 'JSON without a value has an error');
+  return root;
 }
 
 function problemOf(text: string, { error, offset }: ParseError): string {

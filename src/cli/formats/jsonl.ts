@@ -4,7 +4,7 @@ import { briefKey, counted, safeJson } from '../data/shown.ts';
 import { bytesJson } from '../output.ts';
 import { parseJson } from './json.ts';
 import { linesOf } from './lines.ts';
-import { bytesOfText, endsInName, Fault, type Format, type Row } from './row.ts';
+import { bytesOfBase64, bytesOfText, endsInName, Fault, type Format, type Row } from './row.ts';
 import { Flattening } from './tree.ts';
 
 /*
@@ -158,9 +158,8 @@ function bytesOf(fields: Texts, name: string, line: number): Uint8Array {
   if (text !== undefined || coded === undefined) {
     throw new Fault(line, `needs exactly one of ${name} and ${name}_base64, and not null`);
   }
-  // Node skips the characters that it does not know.
-  const bytes = Buffer.from(coded, 'base64');
-  if (bytes.toString('base64') === coded.padEnd(4 * Math.ceil(coded.length / 4), '=')) return bytes;
+  const bytes = bytesOfBase64(coded);
+  if (bytes !== null) return bytes;
   throw new Fault(line, `${name}_base64 is not base64`);
 }
 

@@ -1,10 +1,12 @@
+import { heapScale } from './room.ts';
+
 const MIB = 1024 * 1024;
 
 export const FORMAT_LIMITS = {
   /** These formats are parsed in memory. YAML's parser needs the most for each byte. */
   fileBytesMax: { json: 16 * MIB, env: 16 * MIB, yaml: 4 * MIB },
   /** Characters of one line. A byte of a value takes up to six. */
-  lineLengthMax: 400 * MIB,
+  lineLengthMax: Math.floor(Math.min(400, 24 * heapScale())) * MIB,
   /** Characters of all keys and values that nested names and aliases expand to. */
   expandedLengthMax: 64 * MIB,
   /** Names that the merges of one YAML file copy. */

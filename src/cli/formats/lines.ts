@@ -1,22 +1,23 @@
 import { TextDecoder } from 'node:util';
 import { encodingOf } from '../../io/index.ts';
 import { FORMAT_LIMITS } from './limits.ts';
+import { MORE_HEAP } from './room.ts';
 import { type Chunks, Fault } from './row.ts';
 
 const LINE_END = /\r{0,2}\n|\r/;
 
 /**
- * The lines of a file without their ends, some at a time. The first chunk needs two bytes.
+ * The text of a file in pieces, with line feeds as line ends. The first chunk needs two bytes.
  * @throws Fault
  */
-export async function* linesOf(chunks: Chunks): AsyncGenerator<string[]> {
+export async function* textsOf(chunks: Chunks): AsyncGenerator<{ text: string; line: number }> {
   let decoder: TextDecoder | null = null;
   let line = 1;
-  let unfinished = '';
   /** Carriage returns whose line feed may be in the next chunk. */
   let held = '';
   for await (const chunk of chunks) {
-    if (decoder === null && chunk[0] === 0x1f && chunk[1] === 0x8b) {
+    const isFirst = decoder === null;
+    if (isFirst && chunk[0] === 0x1f && chunk[1] === 0x8b) {
       throw new Fault(1, 'is compressed; use gunzip -c FILE | quorate import -');
     }
     decoder ??= new TextDecoder(encodingOf(chunk), { fatal: true });
@@ -25,17 +26,35 @@ export async function* linesOf(chunks: Chunks): AsyncGenerator<string[]> {
     const lines = text.slice(0, text.length - held.length).split(LINE_END);
     const binary = lines.findIndex((each) => each.includes('\0'));
     if (binary >= 0) throw notText(line + binary);
-    if (line === 1 && unfinished === '' && text.startsWith('```')) {
+    if (isFirst && text.startsWith('```')) {
       throw new Fault(1, 'is a code fence of Markdown; remove the lines with ```');
     }
-    lines[0] = unfinished + lines[0];
-    unfinished = lines.pop() ?? '';
-    line += lines.length;
-    if (unfinished.length > FORMAT_LIMITS.lineLengthMax) throw new Fault(line, 'is too long');
-    yield lines;
+    yield { text: lines.join('\n'), line };
+    line += lines.length - 1;
   }
   if (decoder !== null) decode(decoder, undefined, line);
-  yield (unfinished + held).split(LINE_END);
+  yield { text: '\n'.repeat(held.length), line };
+}
+
+/** The lines of a file without their ends, some at a time. @throws Fault */
+export async function* linesOf(chunks: Chunks): AsyncGenerator<string[]> {
+  let unfinished = '';
+  for await (const { text, line } of textsOf(chunks)) {
+    const lines = text.split('\n');
+    lines[0] = unfinished + lines[0];
+    unfinished = lines.pop() ?? '';
+    expectShort(unfinished, line);
+    yield lines;
+  }
+  yield [unfinished];
+}
+
+/** Limits the text of one key with its value. @throws Fault */
+export function expectShort(text: string, line: number): void {
+  const { lineLengthMax } = FORMAT_LIMITS;
+  if (text.length <= lineLengthMax) return;
+  const advice = `write one key in each line, or ${MORE_HEAP}`;
+  throw new Fault(line, `is longer than ${lineLengthMax / 1024 / 1024} MiB; ${advice}`);
 }
 
 /** Without a chunk, it checks that the last character is whole. */
@@ -58,7 +77,7 @@ function notText(line: number): Fault {
 
 /** The whole file, with a line feed for each line end. @throws Fault */
 export async function wholeText(chunks: Chunks, bytesMax: number): Promise<string> {
-  const lines: string[] = [];
+  let [text, line] = ['', 1];
   async function* bounded(): AsyncGenerator<Uint8Array> {
     let bytes = 0;
     for await (const chunk of chunks) {
@@ -66,12 +85,11 @@ export async function wholeText(chunks: Chunks, bytesMax: number): Promise<strin
       if (bytes <= bytesMax) yield chunk;
       else {
         const said = `this format is read up to ${bytesMax / 1024 / 1024} MiB; use jsonl`;
-        throw new Fault(lines.length + 1, said);
+        throw new Fault(line, said);
       }
     }
   }
-  for await (const some of linesOf(bounded())) for (const line of some) lines.push(line);
-  const text = lines.join('\n');
+  for await (const piece of textsOf(bounded())) [text, line] = [text + piece.text, piece.line];
   if (text.trim() === '') throw new Fault(1, 'the file is empty');
   return text;
 }

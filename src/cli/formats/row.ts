@@ -53,6 +53,13 @@ export function bytesOfText(text: string, line: number): Uint8Array {
   return Buffer.from(text);
 }
 
+/** Null if the text is not base64. Node would skip the characters that it does not know. */
+export function bytesOfBase64(coded: string): Uint8Array | null {
+  const bytes = Buffer.from(coded, 'base64');
+  const padded = coded.padEnd(4 * Math.ceil(coded.length / 4), '=');
+  return bytes.toString('base64') === padded ? bytes : null;
+}
+
 /** A name and its value in a configuration file. */
 export interface Setting {
   readonly name: string;

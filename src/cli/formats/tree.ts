@@ -6,6 +6,8 @@ import { Fault, type Row, rowOf } from './row.ts';
 export type Tree =
   /** A `literal` is a number, `true`, `false` or `null`, as JSON writes it. */
   | { readonly type: 'text' | 'literal'; readonly text: string }
+  /** YAML's other spellings of those, such as `True`. `json` is null if JSON has no sure equal. */
+  | { readonly type: 'spelled'; readonly text: string; readonly json: string | null }
   | { readonly type: 'list'; readonly items: readonly Tree[] }
   | { readonly type: 'map'; readonly fields: Fields };
 
@@ -21,6 +23,12 @@ export function addField(fields: Fields, name: string, value: Tree, line: number
     throw new Fault(line, `${briefKey(name)} is also set in line ${first.line}; keep one`);
   }
   fields.set(name, { line, value });
+}
+
+/** A parser joins a text from many pieces, each of which V8 keeps until a pattern reads it. */
+export function textTree(text: string): Tree {
+  /./.test(text);
+  return { type: 'text', text };
 }
 
 export function expectDepth(depth: number, line: number): void {
@@ -43,7 +51,7 @@ export class Flattening {
 
   /** A scalar's text, or else JSON. @throws Fault */
   textOf(tree: Tree, line: number): string {
-    return tree.type === 'text' ? tree.text : this.#jsonOf(tree, { line, depth: 0 });
+    return 'text' in tree ? tree.text : this.#jsonOf(tree, { line, depth: 0 });
   }
 
   *#walk(fields: Fields, parents: readonly string[], prefix: Uint8Array | null): Generator<Row> {
@@ -67,6 +75,9 @@ export class Flattening {
     switch (tree.type) {
       case 'literal':
         return tree.text;
+      case 'spelled':
+        if (tree.json !== null) return tree.json;
+        throw new Fault(line, 'has a list with a number such as 010, 1_000 or .inf; quote it');
       case 'text':
         return JSON.stringify(tree.text);
       case 'list':

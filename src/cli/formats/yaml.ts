@@ -1,12 +1,32 @@
-import { isAlias, isScalar, isSeq, type ParsedNode, parseDocument, type YAMLMap } from 'yaml';
+import {
+  isAlias,
+  isScalar,
+  isSeq,
+  type ParsedNode,
+  type Scalar,
+  type YAMLMap,
+  type YAMLSeq,
+} from 'yaml';
+import { assert } from '../../lib/index.ts';
 import { safeJson } from '../data/shown.ts';
 import { FORMAT_LIMITS } from './limits.ts';
 import { lineFinder, wholeText } from './lines.ts';
 import { Nesting } from './nesting.ts';
+import { Room } from './room.ts';
 import { expectPlain, Fault, type Format, settingOf } from './row.ts';
-import { addField, expectDepth, type Fields, Flattening, type Tree, tooDeep } from './tree.ts';
+import {
+  addField,
+  expectDepth,
+  type Fields,
+  Flattening,
+  type Tree,
+  textTree,
+  tooDeep,
+} from './tree.ts';
+import { readPieces, type YamlSource } from './yaml-pieces.ts';
+import { plainTree } from './yaml-scalar.ts';
 
-const JSON_LITERAL = /^(true|false|null|-?(0|[1-9]\d*)(\.\d+)?([eE][+-]?\d+)?)$/;
+const PIECE_TOKENS = 5_000;
 /** Tags that leave a value's text as it is. */
 const PLAIN_TAG = /^tag:yaml.org,2002:(str|int|float|bool|null|timestamp|map|seq)$/;
 /** YAML finds a longer name only after a question mark. */
@@ -43,42 +63,45 @@ function scalarOf(text: string): string {
   return isPlain ? text : safeJson(text);
 }
 
-/** Null for a file with only comments. */
-function parseYaml(text: string): Tree | null {
-  const lineAt = lineFinder(text);
+/** Null for a file with only comments. @throws Fault */
+export function parseYaml(text: string, pieceTokens = PIECE_TOKENS): Tree | null {
+  const source = { text, lineAt: lineFinder(text), room: new Room(), pieceTokens };
+  const reading = new Reading(source);
   try {
-    // This schema leaves `no` and `1.10` as they are.
-    const options = { schema: 'failsafe', uniqueKeys: false, prettyErrors: false };
-    const { contents, errors } = parseDocument(text, options);
-    const [first] = errors;
-    if (first === undefined) return contents && new Reading(text, lineAt).treeOf(contents, 0);
-    const line = lineAt(first.pos[0]);
-    if (first.code === 'RESOURCE_EXHAUSTION') throw tooDeep(line);
-    if (first.code === 'MULTIPLE_DOCS') throw new Fault(line, 'begins a second document; keep one');
-    if (text.split('\n')[line - 1]?.includes('\u00a0')) {
-      throw new Fault(line, 'is not YAML, and has a no-break space; use a plain one');
-    }
-    throw new Fault(line, `is not YAML: ${first.message.replace(/: .*/s, '').slice(0, 200)}`);
+    const root = readPieces(source, (node, depth) => reading.takePiece(node, depth));
+    return root && reading.treeOf(root, 0);
   } catch (error) {
     // The parser is recursive.
     throw error instanceof RangeError ? tooDeep(1) : error;
   }
 }
 
+/** The items of a map or list that have been read. */
+interface Items {
+  readonly items: Tree[];
+  readonly fields: Fields;
+  readonly merges: Fields;
+}
+
 class Reading {
-  readonly #text: string;
-  readonly #lineAt: (offset: number) => number;
+  readonly #source: YamlSource;
   /** Only finished nodes, so an alias cannot make a cycle. */
   readonly #anchors = new Map<string, Tree>();
+  /** By the token of their unfinished map or list. */
+  readonly #pieces = new Map<unknown, Items>();
   #merged = 0;
 
-  constructor(text: string, lineAt: (offset: number) => number) {
-    this.#text = text;
-    this.#lineAt = lineAt;
+  constructor(source: YamlSource) {
+    this.#source = source;
+  }
+
+  takePiece(node: ParsedNode, depth: number): void {
+    assert(!isAlias(node) && !isScalar(node), 'a piece is a map or a list');
+    this.#pieces.set(node.srcToken, this.#itemsOf(node, depth + 1));
   }
 
   treeOf(node: ParsedNode, depth: number): Tree {
-    const line = this.#lineAt(node.range[0]);
+    const line = this.#source.lineAt(node.range[0]);
     expectDepth(depth, line);
     if (isAlias(node)) {
       const found = this.#anchors.get(node.source);
@@ -91,51 +114,59 @@ class Reading {
     if (node.tag !== undefined && !PLAIN_TAG.test(node.tag)) {
       throw new Fault(line, 'has a tag that is not supported; quote text that begins with !');
     }
-    let tree: Tree;
-    if (isScalar(node)) {
-      const text = node.source;
-      const isPlain = node.type === 'PLAIN' && node.tag?.endsWith(':str') !== true;
-      if (isPlain) expectPlain(text, line);
-      if (isPlain && /^(-|\S+:)\u00a0/.test(text)) {
-        throw new Fault(line, 'has a no-break space after : or -; use a plain one, or quotes');
-      }
-      if (isPlain && text === '' && node.anchor !== undefined) {
-        throw new Fault(line, 'has an anchor without a value; quote text that begins with &');
-      }
-      if (isPlain && text === '' && /^#[^\s#]/.test(this.#text.slice(node.range[0]))) {
-        throw new Fault(
-          line,
-          'has a comment where its value belongs; quote text that begins with #',
-        );
-      }
-      tree = { type: isPlain && JSON_LITERAL.test(text) ? 'literal' : 'text', text };
-    } else if (isSeq(node)) {
-      tree = { type: 'list', items: node.items.map((item) => this.treeOf(item, depth + 1)) };
-    } else {
-      tree = { type: 'map', fields: this.#fieldsOf(node, depth + 1) };
-    }
+    const tree = isScalar(node) ? this.#scalarOf(node, line) : this.#wholeOf(node, depth + 1);
+    if (!isScalar(node)) this.#source.room.take('map', line);
     if (node.anchor !== undefined) this.#anchors.set(node.anchor, tree);
     return tree;
   }
 
-  #fieldsOf({ items }: YAMLMap.Parsed, depth: number): Fields {
-    const fields: Fields = new Map();
-    const merges: Fields = new Map();
-    for (const { key, value } of items) {
-      const line = this.#lineAt(key.range[0]);
-      const name = this.treeOf(key, depth);
-      if (!('text' in name) || value === null) {
-        throw new Fault(line, 'is not `name: value`; quote text that begins with {');
-      }
-      const isMerge = isScalar(key) && key.type === 'PLAIN' && name.text === '<<';
-      addField(isMerge ? merges : fields, name.text, this.treeOf(value, depth), line);
+  #scalarOf({ source: text, type, tag, anchor, range }: Scalar.Parsed, line: number): Tree {
+    if (tag === undefined ? type !== 'PLAIN' : tag.endsWith(':str')) return textTree(text);
+    expectPlain(text, line);
+    if (/^(-|\S+:)\u00a0/.test(text)) {
+      throw new Fault(line, 'has a no-break space after : or -; use a plain one, or quotes');
     }
+    if (text === '' && anchor !== undefined) {
+      throw new Fault(line, 'has an anchor without a value; quote text that begins with &');
+    }
+    if (text === '' && /^#[^\s#]/.test(this.#source.text.slice(range[0]))) {
+      throw new Fault(line, 'has a comment where its value belongs; quote text that begins with #');
+    }
+    return plainTree(text);
+  }
+
+  #wholeOf(node: YAMLMap.Parsed | YAMLSeq.Parsed, depth: number): Tree {
+    const { items, fields, merges } = this.#itemsOf(node, depth);
+    if (isSeq(node)) return { type: 'list', items };
     for (const { value, line } of merges.values()) {
       for (const each of value.type === 'list' ? value.items : [value]) {
         this.#merge(fields, each, line);
       }
     }
-    return fields;
+    return { type: 'map', fields };
+  }
+
+  /** The node's items, after those of its earlier pieces. */
+  #itemsOf(node: YAMLMap.Parsed | YAMLSeq.Parsed, depth: number): Items {
+    const { lineAt, room } = this.#source;
+    const earlier = this.#pieces.get(node.srcToken);
+    const read: Items = earlier ?? { items: [], fields: new Map(), merges: new Map() };
+    this.#pieces.delete(node.srcToken);
+    room.take('value', lineAt(node.range[0]), node.items.length);
+    if (isSeq(node)) {
+      for (const item of node.items) read.items.push(this.treeOf(item, depth));
+      return read;
+    }
+    for (const { key, value } of node.items) {
+      const line = lineAt(key.range[0]);
+      const name = this.treeOf(key, depth);
+      if (!('text' in name) || value === null) {
+        throw new Fault(line, 'is not `name: value`; quote text that begins with {');
+      }
+      const isMerge = isScalar(key) && key.type === 'PLAIN' && name.text === '<<';
+      addField(isMerge ? read.merges : read.fields, name.text, this.treeOf(value, depth), line);
+    }
+    return read;
   }
 
   /** The map's own names win, and then the earlier source. */

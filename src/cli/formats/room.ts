@@ -1,0 +1,46 @@
+import { getHeapStatistics } from 'node:v8';
+import { Fault } from './row.ts';
+
+const MIB = 1024 * 1024;
+/** The limits hold for a heap of this size, and grow with a larger one. */
+const HEAP_BYTES = 256 * MIB;
+/** V8 counts its space for new objects into the heap's limit. */
+const YOUNG_BYTES_MAX = 192 * MIB;
+/** The rest is for the file's text, the program and the collector. */
+const PARSED_BYTES_MAX = 180 * MIB;
+
+/** Bytes of heap that a parser needs for each of these, as measured. */
+const COSTS = { value: 150, map: 200, escape: 64, token: 500 } as const;
+
+export const MORE_HEAP = 'raise --max-old-space-size in NODE_OPTIONS';
+
+/** The factor by which this process may exceed the limits that depend on memory. */
+export function heapScale(): number {
+  return Math.max(1, (getHeapStatistics().heap_size_limit - YOUNG_BYTES_MAX) / HEAP_BYTES);
+}
+
+const ROOM_BYTES = PARSED_BYTES_MAX * heapScale();
+
+/** Refuses a file that is too dense for the heap, before Node would abort. */
+export class Room {
+  #bytes = 0;
+
+  /** A negative count gives room back. @throws Fault */
+  take(kind: keyof typeof COSTS, line: number, count = 1): void {
+    this.#bytes += count * COSTS[kind];
+    if (this.#bytes <= ROOM_BYTES) return;
+    throw new Fault(line, `has too many values for this heap; split the file, or ${MORE_HEAP}`);
+  }
+
+  /** Parsers build a quoted text from pieces, one text at a time. @throws Fault */
+  takeEscapes(text: string, line: number): void {
+    let [escapes, most] = [0, 0];
+    for (let at = text.indexOf('\\'); at >= 0 && at < text.length; at++) {
+      if (text[at] === '"') escapes = 0;
+      if (text[at] !== '\\') continue;
+      most = Math.max(most, ++escapes);
+      at++;
+    }
+    this.take('escape', line, most);
+  }
+}
