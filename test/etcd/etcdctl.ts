@@ -2,6 +2,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { FULL } from '../../src/io/testing/variables.ts';
 import { type Cluster, ourCluster, realCluster } from './clusters.ts';
 import { withoutPatch } from './comparable.ts';
 import { Etcdctl, plain } from './etcdctl-process.ts';
@@ -302,10 +303,13 @@ async function roles(ctl: Etcdctl): Promise<{ leader: string | null; followers: 
   return { leader: ids('true')[0] ?? null, followers: ids('false') };
 }
 
-test('check perf: the load s for a minute', { timeout: 120_000 }, async () => {
-  const [cluster] = clusters;
-  const { code, stdout } = (await cluster?.ctl().run(['check', 'perf', '--load=s'])) ?? {};
-  expect(stdout).toContain('PASS: Throughput is');
-  expect(stdout).not.toContain('FAIL');
-  expect(code).toBe(0);
-});
+// It takes a minute and judges speed, so it needs the quiet machine of a release.
+if (FULL) {
+  test('check perf: the load s for a minute', { timeout: 120_000 }, async () => {
+    const [cluster] = clusters;
+    const { code, stdout } = (await cluster?.ctl().run(['check', 'perf', '--load=s'])) ?? {};
+    expect(stdout).toContain('PASS: Throughput is');
+    expect(stdout).not.toContain('FAIL');
+    expect(code).toBe(0);
+  });
+}
