@@ -64,7 +64,8 @@ test('the output of get -w json comes back, and that of similar commands is refu
   expect((await piped('-w json-text')).err).toContain('as with -w json-text');
   const keysOnly = '{"kvs":[{"key":"dXNlcg==","create_revision":2}]}';
   expect((await quorate('import -', keysOnly)).err).toContain('as with --keys-only');
-  expect((await piped('-w json --limit 1')).err).toContain('made with a limit');
+  const limited = keysOnly.replace(']', '],"more":true');
+  expect((await quorate('import -', limited)).err).toContain('made with a limit');
   expect(await piped('-w json')).toMatchObject({ code: 0, err: has('skipped 1 key') });
   expect((await quorate('get c/ --prefix')).out).toBe('c/user\ntest\n');
 });

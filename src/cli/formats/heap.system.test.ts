@@ -34,6 +34,7 @@ const FILES: [string, string, RegExp, () => string][] = [
   ['json', 'names', DENSE, () => `{${filled(16, (name) => `"${name}":1,`)}"€":1}`],
   ['json', 'maps', DENSE, () => `{${filled(16, (name) => `"${name}":{},`)}"€":1}`],
   ['json', 'texts', READ, () => `{${filled(16, (it) => `"${it}":"${'\\"x'.repeat(99)}",`)}"a":1}`],
+  ['json', 'lists', DENSE, () => `{${filled(16, (name) => `"${name}":[1],`)}"€":1}`],
   ['json', 'escapes', DENSE, () => `{"a":"${'\\n'.repeat(8_000_000)}"}`],
   ['env', 'names', READ, () => `${filled(16, (name) => `${name}=\n`)}a=`],
   ['dump', 'keys', READ, () => `[${filled(160, asConsul)}{"key":"a","flags":0}]`],

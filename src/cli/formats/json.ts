@@ -37,32 +37,50 @@ export const PLAIN_JSON: Format = {
   },
 };
 
+/** An unfinished map or list, with its name and the room that was taken before it. */
+interface Open {
+  readonly inner: Tree[] | Fields;
+  readonly field: { readonly name: string; readonly line: number };
+  readonly takenBytes: number;
+}
+
 /** Reads JSON, which may have comments and trailing commas. @throws Fault */
 export function parseJson(text: string, firstLine: number): Tree {
   const lineAt = lineFinder(text, firstLine);
   const room = new Room();
   room.takeEscapes(text, firstLine);
   const roots: Tree[] = [];
-  const open: (Tree[] | Fields)[] = [];
+  const open: Open[] = [];
   let field = { name: '', line: firstLine };
   const add = (tree: Tree, offset: number): void => {
-    const parent = open.at(-1) ?? roots;
+    const parent = open.at(-1)?.inner ?? roots;
     expectDepth(open.length, lineAt(offset));
     room.take('value', lineAt(offset));
     if (Array.isArray(parent)) parent.push(tree);
     else addField(parent, field.name, tree, field.line);
   };
   const begin = (inner: Tree[] | Fields, offset: number): void => {
+    expectDepth(open.length, lineAt(offset));
+    open.push({ inner, field, takenBytes: room.takenBytes });
     room.take('map', lineAt(offset));
-    const isList = Array.isArray(inner);
-    add(isList ? { type: 'list', items: inner } : { type: 'map', fields: inner }, offset);
-    open.push(inner);
+  };
+  const end = (offset: number): void => {
+    const closed = open.pop();
+    assert(closed !== undefined, 'a bracket closes an open one');
+    const { inner } = closed;
+    field = closed.field;
+    if (Array.isArray(inner)) {
+      // A list becomes one value anyway, and its text is much smaller than its tree.
+      const text = new Flattening().textOf({ type: 'list', items: inner }, field.line);
+      room.takenBytes = closed.takenBytes;
+      add({ type: 'literal', text }, offset);
+    } else add({ type: 'map', fields: inner }, offset);
   };
   const visitor: JSONVisitor = {
     onObjectBegin: (offset) => begin(new Map(), offset),
     onArrayBegin: (offset) => begin([], offset),
-    onObjectEnd: () => open.pop(),
-    onArrayEnd: () => open.pop(),
+    onObjectEnd: end,
+    onArrayEnd: end,
     onObjectProperty(name, offset) {
       field = { name, line: lineAt(offset) };
     },

@@ -23,12 +23,12 @@ const ROOM_BYTES = PARSED_BYTES_MAX * heapScale();
 
 /** Refuses a file that is too dense for the heap, before Node would abort. */
 export class Room {
-  #bytes = 0;
+  takenBytes = 0;
 
   /** A negative count gives room back. @throws Fault */
   take(kind: keyof typeof COSTS, line: number, count = 1): void {
-    this.#bytes += count * COSTS[kind];
-    if (this.#bytes <= ROOM_BYTES) return;
+    this.takenBytes += count * COSTS[kind];
+    if (this.takenBytes <= ROOM_BYTES) return;
     throw new Fault(line, `has too many values for this heap; split the file, or ${MORE_HEAP}`);
   }
 
