@@ -60,7 +60,7 @@ describe('a state at its quota', () => {
     const taken = await fill();
     expect(taken).toBeGreaterThan(PUTS_MAX / 4);
     await expect(clerk.append('key-0', 'more')).rejects.toMatchObject({ code: 'NO_SPACE' });
-    const put = { put: 'key-0', value: 'v' } as const;
+    const put = { put: 'new', value: 'v' } as const;
     await expect(clerk.txn({ success: [put] })).rejects.toMatchObject({ code: 'NO_SPACE' });
     // The refused write had no effect, and reads still work.
     expect(await clerk.get('key-0', { as: 'bytes' })).toEqual(VALUE);

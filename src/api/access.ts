@@ -1,5 +1,6 @@
 import type { AuthState, User } from './auth.ts';
 import type { Caller } from './caller.ts';
+import type { Operation } from './command.ts';
 import type { KvError } from './errors.ts';
 import type { KeyRange } from './key-range.ts';
 import type { Quota } from './quota.ts';
@@ -29,5 +30,5 @@ export interface AccessView {
   refusalOf(caller: Caller | undefined, need: AccessNeed): KvError | null;
 }
 
-/** The role `root`, or the right to read all keys of a range. */
-export type AccessNeed = 'root' | { readonly read: KeyRange };
+/** The role `root`, the right to read all keys of a range, or the rights to run an operation. */
+export type AccessNeed = 'root' | { readonly read: KeyRange } | { readonly run: Operation };

@@ -151,6 +151,11 @@ export interface LeaseGrant {
   readonly lease: bigint;
   /** Milliseconds. A value below the minimum is raised to it. */
   readonly ttlMs: number;
+  /**
+   * Automatic compaction keeps this revision while the lease lives. A future one stands for the
+   * newest. Ignored below feature level 4.
+   */
+  readonly heldRevision?: number;
 }
 
 /** Restarts the lease's time to live. */
@@ -355,6 +360,8 @@ export interface LeaseTimeToLiveResult {
   readonly ttlMs: number;
   /** In the order of their bytes; empty when not asked for. */
   readonly keys: readonly Uint8Array[];
+  /** It carries keys with `ttlMs`, and nobody renews it. Releases up to 0.2.0 do not tell. */
+  readonly isFixed?: true;
 }
 
 export interface LeaseListResult {

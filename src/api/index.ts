@@ -64,6 +64,7 @@ export {
   type Retry,
 } from './errors.ts';
 export { decodeHolder, encodeHolder } from './holder.ts';
+export { HOLDS_LEVEL, storedBytesOf } from './holds.ts';
 export * from './key-history.ts';
 export {
   isInside,

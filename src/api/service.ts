@@ -87,4 +87,9 @@ export interface MemberStatus {
   readonly awaited?: readonly string[];
   /** Its `--founding`, and the founders that its settings name. Older members do not send it. */
   readonly founding?: { readonly rule: string; readonly founders: readonly string[] };
+  /**
+   * Bytes that new data may take below the quota. While the member measures held history, they may
+   * still rise. Sent only while a lease holds a revision.
+   */
+  readonly room?: { readonly bytes: number; readonly isMeasuring: boolean };
 }

@@ -112,7 +112,7 @@ test.each([1, 2, 3])(
   },
 );
 
-test('a compaction between two reads causes a retry, even if the error is caught', async () => {
+test('a compacted change of a read key causes a retry, even if the error is caught', async () => {
   const world = new MachineWorld();
   const clerk = await world.clerk();
   const work = async (tx: Transaction): Promise<string | null> => {
@@ -123,6 +123,40 @@ test('a compaction between two reads causes a retry, even if the error is caught
     return await tx.get('a').catch(() => 'caught');
   };
   expect(await world.run(clerk.atomically(work))).toBe('new');
+});
+
+test('a transaction outlives a compaction, unless something that it read has changed', async () => {
+  const reads: [(tx: Transaction) => Promise<unknown>, covered: string][] = [
+    [(tx) => Promise.all([tx.get('1'), tx.get('2')]), '12'],
+    [(tx) => tx.range({ from: '1', to: '5' }), '1234'],
+    [(tx) => tx.range({ from: '1', to: '9' }, { limit: 2 }), '123'],
+  ];
+  const changes = fc.constantFrom('+1', '+2', '+4', '+5', '-1', '-3', '-5');
+  const property = fc.asyncProperty(
+    fc.constantFrom(...reads),
+    changes,
+    fc.boolean(),
+    async ([read, covered], [sign, key = ''], readsOn) => {
+      const world = new MachineWorld();
+      for (const each of '135') world.put(each);
+      const clerk = await world.clerk();
+      let attempts = 0;
+      const work = async (tx: Transaction): Promise<void> => {
+        await read(tx);
+        tx.put('result', 'x');
+        if (++attempts > 1) return;
+        if (sign === '+') world.put(key);
+        else world.change({ type: 'delete', range: singleKey(utf8Bytes(key)), prevKv: false });
+        world.put('other', 'new');
+        world.change({ type: 'compact', revision: 6 });
+        if (readsOn)
+          expect(await Promise.all([tx.get('other'), tx.get('z')])).toEqual(['new', null]);
+      };
+      await world.run(clerk.atomically(work));
+      expect(attempts).toBe(covered.includes(key) ? 2 : 1);
+    },
+  );
+  await fc.assert(property);
 });
 
 test('a function that throws writes nothing, and its tx is of no use afterwards', async () => {

@@ -257,7 +257,12 @@ async function tryOnce<T>(
   if (isOutdated()) return null;
   if (attempt.failure !== null) throw attempt.failure.error;
   if (attempt.isSettled) return { result, revision: attempt.revision };
-  const { answer } = await core.write(what, attempt.toTxn(), options);
-  const { succeeded, revision } = expectType(answer, 'txn', { what, repeatedSeq: null });
-  return succeeded ? { result, revision } : null;
+  for (let moves = 0; moves <= CLERK_LIMITS.revisionMovesMax; moves++) {
+    const txn = attempt.toTxn();
+    const { answer } = await core.write(what, txn, options);
+    const { succeeded, revision } = expectType(answer, 'txn', { what, repeatedSeq: null });
+    if (succeeded) return { result, revision };
+    if (isOutdated() || !(await attempt.outlivesCompaction(txn)) || isOutdated()) break;
+  }
+  return null;
 }

@@ -20,18 +20,28 @@ import {
 import { bytesKey, compareBytes, concatBytes, EMPTY_BYTES } from '../lib/index.ts';
 import { keyText } from './clarify.ts';
 import type { Core } from './core.ts';
+import { CLERK_LIMITS } from './limits.ts';
 import type { CallOptions } from './options.ts';
 import { pagesOf } from './scan.ts';
 
 /** A stored key, or one that this attempt has put. */
 export type Row = Pick<KeyValue, 'key' | 'value'>;
 
+/** A range that was read, and the number of its stored keys. */
+interface Seen {
+  readonly range: KeyRange;
+  readonly count: number;
+  /** The last change of a single key, or 0. Null for a span. */
+  readonly modRevision: number | null;
+}
+
 /** A write whose result depends on the stored value. */
 type Change = Increment | Append;
 
 /**
  * One try of an optimistic transaction. It reads at one revision and keeps its writes in memory.
- * Its commit holds only if nothing that it read has changed since.
+ * Its commit holds only if nothing that it read has changed since. If that revision is
+ * compacted, it moves on to a newer one at which all its reads are the same.
  */
 export class Attempt {
   readonly #core: Core;
@@ -41,7 +51,9 @@ export class Attempt {
   #firstRead: Promise<unknown> | null = null;
   #revision: number | null = null;
   #failure: { readonly error: unknown } | null = null;
-  readonly #conditions: Compare[] = [];
+  readonly #seen: Seen[] = [];
+  /** Set while it moves to a newer revision. It stays set if that is impossible. */
+  #moving: Promise<boolean> | null = null;
   readonly #keysRead = new Set<string>();
   readonly #puts = new Map<string, Put>();
   /** Only for keys that this attempt has neither put nor deleted. */
@@ -83,7 +95,7 @@ export class Attempt {
     const changes = inside(this.#changes, range.range);
     try {
       if (this.#firstRead !== null) await this.#firstRead;
-      const reading = this.#readStored(range, hidden);
+      const reading = this.#readMoving(range, hidden);
       this.#firstRead ??= reading;
       const stored = withChanges(await reading, changes);
       const rows = [...stored, ...own].sort((a, b) => compareBytes(a.key, b.key));
@@ -150,13 +162,90 @@ export class Attempt {
       .map((range): TxnOperation => ({ type: 'delete', range, prevKv: false }));
     const steps = [...this.#steps.values()];
     const room = API_LIMITS.txnOperationsMax - this.#required.length - comparesIn(steps);
-    const read = this.#revision === null ? [] : fitted(this.#conditions, this.#revision, room);
+    const revision = this.#revision ?? 0;
+    const read = fitted(
+      this.#seen.map((seen) => conditionOf(seen, revision)),
+      revision,
+      room,
+    );
     return {
       type: 'txn',
       compares: [...this.#required, ...read],
       success: [...deletes, ...puts, ...this.#changes.values(), ...steps],
       failure: [],
     };
+  }
+
+  /** Call after a failed commit. True if a compaction was the cause, so that it may be repeated. */
+  async outlivesCompaction({ compares }: Txn): Promise<boolean> {
+    const [first] = this.#seen;
+    const revision = this.#revision;
+    const needsHistory = compares.some(({ operand }) => operand.target === 'unchangedSince');
+    if (first === undefined || !needsHistory) return false;
+    try {
+      await this.#keysOf(first.range, { revision, limit: 1 }).next();
+      return false;
+    } catch (error) {
+      if (!isCompacted(error)) throw error;
+      return await this.#moveFrom(revision);
+    }
+  }
+
+  async #readMoving(asked: Range, hidden: KeySet): Promise<KeyValue[]> {
+    for (let moves = 0; ; moves++) {
+      const revision = this.#revision;
+      try {
+        return await this.#readStored(asked, hidden);
+      } catch (error) {
+        const mayMove = isCompacted(error) && moves < CLERK_LIMITS.revisionMovesMax;
+        if (!mayMove || !(await this.#moveFrom(revision))) throw error;
+      }
+    }
+  }
+
+  /** Reads that fail together share one move. False if something that was read has changed. */
+  async #moveFrom(revision: number | null): Promise<boolean> {
+    if (revision === null || revision !== this.#revision) return true;
+    this.#moving ??= this.#newerRevision(revision).then((newer) => {
+      if (newer === null) return false;
+      this.#revision = newer;
+      this.#moving = null;
+      return true;
+    });
+    return await this.#moving;
+  }
+
+  /**
+   * The same number of keys, none of them newer, proves that a range is unchanged. All later
+   * checks use the revision of the first one.
+   */
+  async #newerRevision(old: number): Promise<number | null> {
+    let revision: number | null = null;
+    const isSame = async ({ range, count }: Seen): Promise<boolean> => {
+      let found = 0;
+      for await (const page of this.#keysOf(range, { revision, limit: count + 1 })) {
+        revision = page.revision;
+        found += page.kvs.length;
+        if (page.kvs.some(({ modRevision }) => modRevision > old)) return false;
+      }
+      return found === count;
+    };
+    try {
+      for (let at = 0; at < this.#seen.length; ) {
+        const next = this.#seen.slice(at, at === 0 ? 1 : at + CLERK_LIMITS.getManyKeysMax);
+        if ((await Promise.all(next.map(isSame))).includes(false)) return null;
+        at += next.length;
+      }
+    } catch (error) {
+      if (isCompacted(error)) return null;
+      throw error;
+    }
+    return revision;
+  }
+
+  #keysOf(range: KeyRange, at: Pick<Range, 'revision' | 'limit'>): ReturnType<typeof pagesOf> {
+    const query: Range = { type: 'range', range, keysOnly: true, countOnly: false, ...at };
+    return pagesOf(this.#core, this.#what, query, this.#options);
   }
 
   async #readStored(asked: Range, hidden: KeySet): Promise<KeyValue[]> {
@@ -169,28 +258,39 @@ export class Attempt {
       limit: isBounded ? Math.min(limit + hidden.keys.size, Number.MAX_SAFE_INTEGER) : null,
     };
     const found: KeyValue[] = [];
-    let modRevision = 0;
+    let { range } = asked;
+    let [revision, modRevision, count] = [whole.revision, 0, 0];
     for await (const page of pagesOf(this.#core, this.#what, whole, this.#options)) {
-      this.#revision = page.revision;
-      modRevision = page.kvs[0]?.modRevision ?? 0;
-      for (const kv of page.kvs) if (!covers(hidden, kv.key)) found.push(kv);
-      if (asked.limit !== null && found.length >= asked.limit) break;
+      revision = page.revision;
+      for (const kv of page.kvs) {
+        [modRevision, count] = [kv.modRevision, count + 1];
+        if (covers(hidden, kv.key) || found.push(kv) !== limit) continue;
+        // Keys after the last one returned do not matter to the caller.
+        range = { from: range.from, to: keyAfter(kv.key) };
+        break;
+      }
+      if (found.length === limit) break;
     }
-    if (isSingleKey(asked.range)) this.#noteKey(asked.range, modRevision);
-    else if (this.#revision !== null) {
-      // Keys after the last one returned do not matter to the caller.
-      const last = asked.limit === null ? undefined : found[asked.limit - 1];
-      const to = last === undefined ? asked.range.to : keyAfter(last.key);
-      this.#conditions.push(unchanged({ from: asked.range.from, to }, this.#revision));
+    if (this.#moving !== null || this.#revision !== whole.revision) {
+      throw new KvError('COMPACTED', `${this.#what}: its revision was compacted during a read`);
+    }
+    this.#revision = revision;
+    if (!isSingleKey(asked.range)) this.#seen.push({ range, count, modRevision: null });
+    else if (!this.#keysRead.has(bytesKey(range.from))) {
+      this.#keysRead.add(bytesKey(range.from));
+      this.#seen.push({ range, count, modRevision });
     }
     return found;
   }
+}
 
-  #noteKey(range: KeyRange, value: number): void {
-    if (this.#keysRead.has(bytesKey(range.from))) return;
-    this.#keysRead.add(bytesKey(range.from));
-    this.#conditions.push({ range, relation: 'equal', operand: { target: 'modRevision', value } });
-  }
+function conditionOf({ range, modRevision: value }: Seen, revision: number): Compare {
+  if (value === null) return unchanged(range, revision);
+  return { range, relation: 'equal', operand: { target: 'modRevision', value } };
+}
+
+function isCompacted(error: unknown): boolean {
+  return error instanceof KvError && error.code === 'COMPACTED';
 }
 
 interface KeySet {

@@ -52,6 +52,8 @@ export const CLERK_LIMITS = {
   /** How long an optimistic transaction is retried by default, and its longest pause. */
   retryForMs: 30_000,
   conflictPauseMsMax: 1_000,
+  /** Compactions that one read or commit of a transaction outlives. */
+  revisionMovesMax: 5,
   /** A key outlives its `ttlMs` by at most `ttlMs` divided by this. */
   expiryStepsPerLife: 32,
   /** The cluster grants no shorter lease. */

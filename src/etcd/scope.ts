@@ -9,12 +9,13 @@ import { WaitingRoom } from './waiting-room.ts';
 export interface EtcdScope extends EtcdContext {
   readonly hub: WatchHub;
   readonly writes: Writes;
-  /** The number of files that Maintenance.Snapshot is sending. */
+  /** The number of snapshots that the member is sending, in any format. */
   readonly files: { sending: number };
 }
 
 export interface EtcdOptions extends Omit<EtcdContext, 'limits' | 'raised'> {
   readonly hub: WatchHub;
+  readonly files?: EtcdScope['files'];
   /** Default ETCD_LIMITS. */
   readonly limits?: Partial<EtcdLimits>;
   /** Default DEFAULT_LIMITS. */
@@ -28,9 +29,8 @@ export function etcdScopes(options: EtcdOptions): (member: EtcdMember) => EtcdSc
     ...options,
     limits: { ...ETCD_LIMITS, ...options.limits },
   };
-  const { hub } = options;
+  const { hub, files = { sending: 0 } } = options;
   const room = new WaitingRoom(shared);
-  const files = { sending: 0 };
   return (member) => {
     const context = { ...shared, member };
     return { ...context, hub, files, writes: new Writes(context, room) };

@@ -6,6 +6,7 @@
  *   call.ts      one call: headers, deadline, messages, compression, status
  *   method.ts    what a door and a method know of each other
  *   handler.ts   the last stage of a call, on decoded requests
+ *   sender.ts    back pressure and stalls of a long stream
  *   tally.ts     call statistics for metrics
  *   http2/       frames, streams, flow control, GOAWAY (RFC 9113), and every limit on a client
  *   hpack/       header compression (RFC 7541)
@@ -44,6 +45,7 @@ export type {
   HeldBytes,
   MessageSource,
 } from './method.ts';
+export { Sender } from './sender.ts';
 export { createGrpcServer, type GrpcServer } from './server.ts';
 export { GRPC_STATUS, GrpcError, type GrpcStatus, INTERNAL_ERROR, NO_ROOM } from './status.ts';
 export { BUCKET_SECONDS, type MethodTally } from './tally.ts';

@@ -12,6 +12,7 @@
  *   state-time.ts      the effect of log time and terms on leases and sessions
  *   changes.ts         the history as a watch reads it
  *   compaction.ts      discards history, a bounded number of rows per batch
+ *   holds.ts           revisions that automatic compaction must keep
  *   cluster.ts         feature level and life of the cluster; the command that sets them
  *   staged.ts          long commands, which come in parts
  *   alarms.ts          manually raised alarms

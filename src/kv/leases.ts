@@ -171,12 +171,15 @@ export class Leases {
    * unless it is fixed.
    * @throws KvError LEASE_NOT_FOUND.
    */
-  timeToLive(id: bigint, nowMs: number): Pick<LeaseTimeToLiveResult, 'remainingMs' | 'ttlMs'> {
+  timeToLive(
+    id: bigint,
+    nowMs: number,
+  ): Pick<LeaseTimeToLiveResult, 'remainingMs' | 'ttlMs' | 'isFixed'> {
     const lease = this.#find(id);
     const { ttlMs } = lease;
     if (this.#time.awaitsTerm && !lease.isFixed) return { remainingMs: ttlMs, ttlMs };
     const leftMs = this.#deadlineOf(lease) - Math.max(this.#time.logTimeMs, nowMs);
-    return { remainingMs: Math.max(leftMs, 0), ttlMs };
+    return { remainingMs: Math.max(leftMs, 0), ttlMs, ...(lease.isFixed && { isFixed: true }) };
   }
 
   /** Ids of unexpired leases, ascending. */

@@ -125,6 +125,18 @@ export const STAGED_LIMITS = {
   idleMs: 30_000,
 } as const;
 
+/** Bounds of holds. They affect rows, like `KV_LIMITS`. */
+export const HOLD_LIMITS = {
+  /** Leases with a hold; beyond it LEASES_FULL. */
+  leasesMax: 1_024,
+  /** Holds of deletions; beyond it, two neighbours become one. */
+  deletionsMax: 64,
+  /** A deletion holds its past this long, in log time. */
+  deletionMs: 3_600_000,
+  /** Keys that one deletion must remove for that. Recipes remove up to two. */
+  deletedKeysMin: 3,
+} as const;
+
 /** Entries that only record the log time, for fixed leases. A restart loses at most one pause. */
 export const TIME_MARK_LIMITS = {
   /** The pause is the time until the next expiry, divided by this. */

@@ -48,6 +48,13 @@ export class StagedCommands {
     return Math.min(...Array.from(this.#heads.values(), (head) => head.deadlineMs));
   }
 
+  /** Bytes of all parts. */
+  get bytes(): number {
+    let bytes = 0;
+    for (const head of this.#heads.values()) bytes += head.stagedBytes;
+    return bytes;
+  }
+
   /**
    * Takes an encoded `RaisedCommand`. Returns the command that runs now, or null after a part.
    * @throws KvError

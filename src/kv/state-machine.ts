@@ -40,6 +40,7 @@ import {
   writeClusterRow,
 } from './cluster.ts';
 import { Compaction } from './compaction.ts';
+import { Holds } from './holds.ts';
 import { Leases } from './leases.ts';
 import { KV_LIMITS, type KvLimits, PAUSE_LIMITS, type PauseLimits } from './limits.ts';
 import { MEMBERS_LEVEL, MemberRows, type Members } from './members.ts';
@@ -76,6 +77,7 @@ export interface KvStateMachineOptions {
  * existing store resumes after the last applied batch.
  */
 export class KvStateMachine {
+  readonly holds: Pick<Holds, 'oldest' | 'leases'>;
   readonly #store: OrderedStore;
   readonly #tables: Tables;
   readonly #pauses: PauseLimits;
@@ -126,8 +128,10 @@ export class KvStateMachine {
     this.#members = new MemberRows(tables);
     this.#auth = new Auth({ tables, limits, time, quotas: this.#mvcc.quotas });
     this.#guard = new Guard(this.#auth, this.#leases);
+    const holds = new Holds(tables, time);
+    this.holds = holds;
     const parts = { mvcc: this.#mvcc, leases: this.#leases, compaction: this.#compaction };
-    this.#operations = new Operations({ ...parts, guard: this.#guard, limits });
+    this.#operations = new Operations({ ...parts, holds, guard: this.#guard, limits });
   }
 
   /** Position after the last applied batch. */
@@ -222,6 +226,11 @@ export class KvStateMachine {
   /** The same for abandoned parts of long commands. */
   get stagedDeadlineMs(): number | null {
     return this.#staged.deadlineMs;
+  }
+
+  /** Bytes of those parts. */
+  get stagedBytes(): number {
+    return this.#staged.bytes;
   }
 
   /** Number of sessions. */

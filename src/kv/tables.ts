@@ -59,6 +59,9 @@ export const QUOTA_PREFIX = 10;
 /** Key prefixes of staged commands, and of their parts. */
 export const STAGED_PREFIX = 12;
 export const PART_PREFIX = 13;
+/** The key of the deletions' holds, and the prefix of each lease's hold. */
+export const DELETION_HOLDS_KEY = Uint8Array.of(0x21);
+export const LEASE_HOLD_PREFIX = 0x22;
 
 /**
  * This member's own rows, which are not hashed. `applied` holds the last applied entry and the

@@ -16,6 +16,7 @@ import type {
   ErrorResult,
   KeyValue,
   LeaderHint,
+  LeaseTimeToLiveResult,
   OpenSessionResult,
   PutResult,
   RangeResult,
@@ -99,12 +100,17 @@ const RESOLVED = tagged('resolve', {
 
 const revision = uint(1);
 
-const LEASE_TIME = tagged('leaseTimeToLive', {
-  revision,
-  remainingMs: uint(2),
-  ttlMs: uint(3),
-  keys: list(bytes(4)),
-});
+const LEASE_TIME = mapped(
+  tagged('leaseTimeToLive', {
+    revision,
+    remainingMs: uint(2),
+    ttlMs: uint(3),
+    keys: list(bytes(4)),
+    isFixed: flag(5),
+  }),
+  ({ isFixed, ...times }): LeaseTimeToLiveResult => (isFixed ? { ...times, isFixed } : times),
+  (result) => ({ isFixed: false, ...result }),
+);
 
 const CHANGES = tagged('changes', {
   revision,

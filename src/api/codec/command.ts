@@ -1,13 +1,27 @@
 import { bytes, concatInSteps, ProtoReader, ProtoWriter, type Work } from '../../lib/index.ts';
-import type { CloseSession, Command, OpenSession, Operation, SessionRef } from '../command.ts';
+import type {
+  CloseSession,
+  Command,
+  LeaseGrant,
+  OpenSession,
+  Operation,
+  SessionRef,
+} from '../command.ts';
 import { API_LIMITS, extraFieldsOf, type RequestLimits } from '../limits.ts';
 import { APPEND, DELETE, PUT } from './operation.ts';
-import { fixed64, OneOf, tagged, uint } from './tables.ts';
+import { addedUint, fixed64, mapped, OneOf, tagged, uint } from './tables.ts';
 import { budgetOf, readTxnInSteps, TXN, writeTxnInSteps } from './txn.ts';
 import { MESSAGE_DEPTH_MAX, writeMessage } from './writing.ts';
 
 const OPEN_SESSION = tagged('openSession', { name: bytes(1), nonce: bytes(2), ttlMs: uint(3) });
 const CLOSE_SESSION = tagged('closeSession', { sessionId: uint(1), incarnation: uint(2) });
+
+const LEASE_GRANT = mapped(
+  tagged('leaseGrant', { lease: fixed64(1), ttlMs: uint(2), heldRevision: addedUint(3) }),
+  ({ heldRevision, ...grant }): LeaseGrant =>
+    heldRevision === 0 ? grant : { ...grant, heldRevision },
+  (grant) => ({ heldRevision: 0, ...grant }),
+);
 
 type Body = Operation | OpenSession | CloseSession;
 
@@ -22,7 +36,7 @@ const BODY = new OneOf<Body>('command', {
   openSession: [7, OPEN_SESSION],
   closeSession: [8, CLOSE_SESSION],
   compact: [9, tagged('compact', { revision: uint(1) })],
-  leaseGrant: [10, tagged('leaseGrant', { lease: fixed64(1), ttlMs: uint(2) })],
+  leaseGrant: [10, LEASE_GRANT],
   leaseKeepAlive: [11, tagged('leaseKeepAlive', { lease: fixed64(1) })],
   leaseRevoke: [12, tagged('leaseRevoke', { lease: fixed64(1) })],
 });

@@ -1,7 +1,7 @@
 import { list, MessageType, string } from '../../lib/index.ts';
 import type { MemberStatus } from '../service.ts';
 import { LEADER_HINT } from './answer.ts';
-import { choice, fixed64, inner, uint } from './tables.ts';
+import { choice, fixed64, flag, inner, uint } from './tables.ts';
 
 const STATUS = new MessageType('StatusResult', {
   clusterId: fixed64(1),
@@ -22,6 +22,10 @@ const STATUS = new MessageType('StatusResult', {
   awaited: list(string(16)),
   foundingRule: string(17),
   founders: list(string(18)),
+  room: inner<NonNullable<MemberStatus['room']>>(
+    25,
+    new MessageType('Room', { bytes: uint(1), isMeasuring: flag(2) }),
+  ),
 });
 
 export function encodeStatus(status: MemberStatus): Uint8Array {
@@ -31,7 +35,16 @@ export function encodeStatus(status: MemberStatus): Uint8Array {
 
 /** @throws DecodeError on bytes that are not a StatusResult. */
 export function decodeStatus(input: Uint8Array): MemberStatus {
-  const { level, life, awaited, foundingRule: rule, founders, ...rest } = STATUS.decode(input);
+  const {
+    level,
+    life,
+    awaited,
+    foundingRule: rule,
+    founders,
+    room,
+    ...first
+  } = STATUS.decode(input);
+  const rest = room === null ? first : { ...first, room };
   const isOlder = rule === '' && founders.length === 0;
   const status = isOlder ? rest : { ...rest, founding: { rule, founders } };
   // The first release sends none of these three.

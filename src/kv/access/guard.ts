@@ -56,6 +56,7 @@ export class Guard {
     try {
       const rights = this.rightsOf(sender);
       if (need === 'root') this.demandRoot(rights);
+      else if ('run' in need) this.demandOperation(rights, need.run);
       else if (rights !== null) demand(rights, 'read', need.read);
       return null;
     } catch (cause) {

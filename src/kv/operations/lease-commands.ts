@@ -1,11 +1,14 @@
 import {
   type Answer,
+  HOLDS_LEVEL,
   hasTtl,
+  type LeaseGrant,
   type LeaseOperation,
   type Operation,
   type TxnOperation,
 } from '../../api/index.ts';
 import { unreachable, type Work } from '../../lib/index.ts';
+import type { Holds } from '../holds.ts';
 import type { Leases } from '../leases.ts';
 import type { Mvcc } from '../mvcc.ts';
 import { allOrNothing } from './all-or-nothing.ts';
@@ -13,9 +16,10 @@ import { allOrNothing } from './all-or-nothing.ts';
 /** Feature level from which `ttlMs` in a write counts. */
 const FIXED_LEVEL = 3;
 
-/** A lease ends with its keys, so both change together. */
+/** A lease ends with its keys and its hold, so they change together. */
 export interface LeaseParts {
   readonly leases: Leases;
+  readonly holds: Holds;
   readonly mvcc: Mvcc;
 }
 
@@ -26,7 +30,7 @@ export function* changeLease(operation: LeaseOperation, parts: LeaseParts): Work
   const { revision } = mvcc;
   switch (operation.type) {
     case 'leaseGrant':
-      return { type: 'leaseGrant', revision, ttlMs: leases.grant(operation) };
+      return { type: 'leaseGrant', revision, ttlMs: grant(operation, parts) };
     case 'leaseKeepAlive':
       return { type: 'leaseKeepAlive', revision, ttlMs: leases.keepAlive(lease) };
     case 'leaseRevoke': {
@@ -37,6 +41,15 @@ export function* changeLease(operation: LeaseOperation, parts: LeaseParts): Work
     default:
       return unreachable(operation);
   }
+}
+
+function grant(operation: LeaseGrant, { leases, holds, mvcc }: LeaseParts): number {
+  const { lease, heldRevision } = operation;
+  if (heldRevision === undefined || mvcc.level < HOLDS_LEVEL) return leases.grant(operation);
+  holds.demandRoom();
+  const ttlMs = leases.grant(operation);
+  holds.take(lease, Math.min(heldRevision, mvcc.revision));
+  return ttlMs;
 }
 
 /**
@@ -59,8 +72,9 @@ export function fixLeases(
 }
 
 /** Deletes a lease and its keys. Returns the number of keys. */
-export function* endLease(lease: bigint, { leases, mvcc }: LeaseParts): Work<number> {
+export function* endLease(lease: bigint, { leases, holds, mvcc }: LeaseParts): Work<number> {
   const deleted = yield* allOrNothing(mvcc, (keys) => keys.deleteAttached(lease));
   leases.remove(lease);
+  holds.release(lease);
   return deleted;
 }

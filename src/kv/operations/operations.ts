@@ -2,6 +2,7 @@ import {
   type Answer,
   type Compact,
   type CompactResult,
+  HOLDS_LEVEL,
   keyLimitAt,
   type Operation,
   type RequestLimits,
@@ -77,6 +78,7 @@ export class Operations {
       const change = this.#change(operation);
       const result = 'type' in change ? change : yield* change;
       this.#changes += this.#mvcc.commit();
+      if (level >= HOLDS_LEVEL) this.#parts.holds.note(result, this.#mvcc.revision);
       return result;
     } catch (cause) {
       return errorOf(cause);

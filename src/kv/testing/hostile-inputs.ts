@@ -130,7 +130,12 @@ export class HostileInputs {
       () => this.#txn(() => this.#step()),
       () => this.#txn(() => this.#step()),
       () => this.#txn(() => this.#step()),
-      () => ({ type: 'leaseGrant', lease, ttlMs: this.#number(50_000) }),
+      () => ({
+        type: 'leaseGrant',
+        lease,
+        ttlMs: this.#number(50_000),
+        heldRevision: this.#number(3),
+      }),
       () => ({ type: this.#prng.chance(0.7) ? 'leaseKeepAlive' : 'leaseRevoke', lease }),
       () => (this.#flag() ? { type: 'skip' } : { type: 'compact', revision: this.#revision() }),
     ])();

@@ -47,6 +47,8 @@ export const SNAPSHOT_LIMITS = {
   bufferedBytesMax: 1024 * 1024,
   /** A client that has not read those within this time loses its stream. */
   stallMs: 30_000,
+  /** If a slow client lets the state's file grow by this much, the rest is copied aside. */
+  pinnedBytesMax: 16 * 1024 * 1024,
 } as const;
 
 export type SnapshotLimits = { readonly [Name in keyof typeof SNAPSHOT_LIMITS]: number };

@@ -15,13 +15,14 @@ import {
 import type { GrpcCall } from '../../grpc/index.ts';
 import type { Io } from '../../io/index.ts';
 import { type Audit, noAudit, outcomeName } from '../access/audit.ts';
+import { askBarrier } from '../access/barrier.ts';
 import { serviceOf } from '../access/caller-service.ts';
 import { limitedService } from '../access/limited-service.ts';
 import type { LimitsScope } from '../access/limits-service.ts';
 import type { UserUsage } from '../access/user-usage.ts';
 import type { PageScope } from '../dashboard/handlers.ts';
 import type { Member } from '../member/member.ts';
-import { Stager } from '../member/stager.ts';
+import { type DenialOf, Stager } from '../member/stager.ts';
 import type { TimesScope } from '../times/open.ts';
 import type { BackupScope } from './backup-service.ts';
 import type { ClerkScope } from './clerk-service.ts';
@@ -74,12 +75,22 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
     feed: containedFeed(member.state.feed, onDefect),
   });
   const { hub } = member;
-  const etcdScopeOf = etcdScopes({ ...parts, member: etcd, hub, clock, pacer, random: io.random });
+  const files = { sending: 0 };
+  const etcdScopeOf = etcdScopes({
+    ...parts,
+    files,
+    member: etcd,
+    hub,
+    clock,
+    pacer,
+    random: io.random,
+  });
   const snapshots = new SnapshotStreams({
     clock,
     pacer,
     log: io.log,
     source: member,
+    files,
     onDamage: onDefect,
   });
   const backups: BackupScope['backups'] = { source: member, streams: new Set() };
@@ -87,8 +98,9 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
   const { raised } = parts;
   const level = (): number => member.state.level;
   const stager = new Stager({ limits: raised, clock, random: io.random, pacer, level, onDefect });
-  const wrapped = (service: KvService): KvService => parts.sampled(stager.around(service));
   const make = (caller: Caller | null): Scope => {
+    const wrapped = (service: KvService): KvService =>
+      parts.sampled(stager.around(service, denialsOf(member, caller)));
     const service = wrapped(serviceOf(member.service, caller ?? undefined));
     const user = caller?.user ?? null;
     return {
@@ -119,6 +131,15 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
       known.set(caller, scope);
     }
     return scope;
+  };
+}
+
+/** A follower may not know a new right yet, so it catches up before it denies. */
+function denialsOf({ access, requests }: ScopeParts['member'], caller: Caller | null): DenialOf {
+  return async (run) => {
+    const denial = () => access.refusalOf(caller ?? undefined, { run });
+    if (denial() === null) return null;
+    return (await new Promise((resolve) => askBarrier(requests, resolve))) ? denial() : null;
   };
 }
 

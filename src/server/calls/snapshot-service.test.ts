@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { SNAPSHOT_CHUNK, SNAPSHOT_REQUEST } from '../../api/index.ts';
 import { type GrpcCall, GrpcError, type GrpcStream } from '../../grpc/index.ts';
-import { Pacer, silentLog } from '../../io/index.ts';
+import { memoryDisk, openScratchFile, Pacer, silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
 import { DecodeError, deferred } from '../../lib/index.ts';
 import type { SnapshotReader } from '../../replica/index.ts';
@@ -72,7 +72,8 @@ function world(open: (options: { local: boolean }) => Promise<OpenedSnapshot>) {
   const damages: Error[] = [];
   const snapshots = new SnapshotStreams({
     pacer: new Pacer(clock),
-    source: { openSnapshot: open },
+    source: { openSnapshot: open, roomBytes: 20_000 },
+    files: { sending: 0 },
     clock,
     log: silentLog,
     onDamage: (error) => void damages.push(error),
@@ -96,8 +97,22 @@ function world(open: (options: { local: boolean }) => Promise<OpenedSnapshot>) {
   return { clock, damages, call };
 }
 
-function opened(reader: FakeReader): Promise<OpenedSnapshot> {
-  return Promise.resolve({ reader, estimatedBytes: 12_345 });
+async function opened(
+  reader: FakeReader,
+  more: Partial<OpenedSnapshot> = {},
+): Promise<OpenedSnapshot> {
+  const openScratch = async () => {
+    const disk = memoryDisk();
+    await disk.makeDirectory('d');
+    return await openScratchFile(disk, 'd/spool');
+  };
+  return {
+    reader,
+    estimatedBytes: 12_345,
+    pinnedBytes: () => 0,
+    openScratch,
+    ...more,
+  };
 }
 
 describe('a snapshot that is streamed', () => {
@@ -159,6 +174,37 @@ describe('a snapshot that is streamed', () => {
     expect(reader.isClosed).toBe(true);
   });
 
+  test('ends on time if its client stops in the middle of a message', async () => {
+    const { clock, call } = world(() => opened(new FakeReader(7)));
+    const { stream } = call();
+    await clock.advanceAsync(0);
+    stream.bufferedBytes--;
+    await clock.advanceAsync(1.25 * LIMITS.stallMs);
+    expect(stream.ended).toMatchObject({ code: 8 });
+  });
+
+  test('frees the state if a slow client makes it grow, and still arrives whole', async () => {
+    const reader = new FakeReader(7);
+    const { clock, call } = world(() => opened(reader, { pinnedBytes: () => 1e9 }));
+    const { stream, drain } = call();
+    await expect.poll(() => clock.advanceAsync(1).then(() => reader.isClosed)).toBe(true);
+    expect(stream.sent).toHaveLength(3);
+    await expect.poll(() => drain().then(() => stream.ended)).toBe('ok');
+    expect(stream.sent.map((each) => SNAPSHOT_CHUNK.decode(each).data[99]).join('')).toBe(
+      '6543210',
+    );
+  });
+
+  test('ends at once if the disk has no room for that', async () => {
+    const reader = new FakeReader(7);
+    const { clock, call } = world(() =>
+      opened(reader, { pinnedBytes: () => 1e9, estimatedBytes: 30_000 }),
+    );
+    const { stream } = call();
+    await clock.advanceAsync(0);
+    expect([stream.ended, reader.isClosed]).toMatchObject([{ code: 8 }, true]);
+  });
+
   test('ends without OK when the member stops or its state is replaced', async () => {
     const closed = new StoreError('CLOSED', 'view is closed');
     const { clock, call, damages } = world(() => opened(new FakeReader(5, closed)));
@@ -201,7 +247,7 @@ describe('a snapshot that is streamed', () => {
     const { clock, call } = world(() => opening.promise);
     const { stream, handlers } = call();
     handlers.onClosed();
-    opening.resolve({ reader, estimatedBytes: 1 });
+    opening.resolve(await opened(reader));
     await clock.advanceAsync(0);
     expect(reader.isClosed).toBe(true);
     expect(stream.sent).toEqual([]);
@@ -216,6 +262,7 @@ describe('a request for a snapshot', () => {
     expect(call).toThrow(/streams 2 snapshots already/);
     await clock.advanceAsync(0);
     first.handlers.onClosed();
+    await clock.advanceAsync(0);
     expect(call().stream.ended).toBeNull();
   });
 

@@ -109,6 +109,7 @@ function openHousekeeping(parts: DutyParts, onRoomChange: () => void): Housekeep
     ...commonOf(parts),
     ...boundsOf(options.config),
     pacer: parts.pacer,
+    isCurrent: () => parts.state.appliedTerm === replica.status().term,
     logTimeMs: () => replica.logTimeMs(),
     execute,
     onDamage,

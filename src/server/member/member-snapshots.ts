@@ -1,11 +1,11 @@
 import type { ClusterMember } from '../../api/index.ts';
 import type { DatabaseFile } from '../../etcd/file/index.ts';
-import type { Pace } from '../../io/index.ts';
+import type { Pace, ScratchFile } from '../../io/index.ts';
 import { settled } from '../../lib/index.ts';
 import type { Replica } from '../../replica/index.ts';
 import { StoreError } from '../../store/index.ts';
 import { EntryCursor } from '../snapshots/entries.ts';
-import { exportDatabase } from '../snapshots/export.ts';
+import { exportDatabase, openNameless } from '../snapshots/export.ts';
 import type { MemberState, RowsReader } from '../state/state.ts';
 import { directoryOf, type MemberOptions } from './member-options.ts';
 
@@ -14,6 +14,9 @@ export interface OpenedSnapshot {
   readonly reader: RowsReader;
   /** Approximate size of the whole stream. */
   readonly estimatedBytes: number;
+  /** Growth of the state's file since then, beyond the growth of its data. */
+  readonly pinnedBytes: () => number;
+  readonly openScratch: () => Promise<ScratchFile>;
 }
 
 export interface MemberSnapshotsParts {
@@ -36,11 +39,19 @@ export class MemberSnapshots {
 
   /** `local`: without asking a leader whether this member is up to date. */
   async open({ local }: { readonly local: boolean }): Promise<OpenedSnapshot> {
-    const { state } = this.#parts;
+    const { state, options } = this.#parts;
     if (!local) await this.#caughtUp();
     await settled((done) => state.flush(done));
-    const estimatedBytes = state.store.usage().usedBytes;
-    return { reader: state.readRows(), estimatedBytes };
+    const then = state.store.usage();
+    return {
+      reader: state.readRows(),
+      estimatedBytes: then.usedBytes,
+      pinnedBytes() {
+        const { fileBytes, usedBytes } = state.store.usage();
+        return fileBytes - then.fileBytes - Math.max(0, usedBytes - then.usedBytes);
+      },
+      openScratch: () => openNameless({ disk: options.io.disk, directory: directoryOf(options) }),
+    };
   }
 
   followLog(fromIndex: number | null): EntryCursor {

@@ -12,6 +12,7 @@ export interface MemberStatusParts {
   readonly replica: Pick<Replica, 'status'>;
   readonly state: MemberState;
   readonly logBytes: number;
+  readonly room: MemberStatus['room'];
   readonly hintOf: (leader: MemberId) => LeaderHint;
   /** The members that delay raising the feature level. */
   readonly awaited: readonly Awaited[];
@@ -46,6 +47,7 @@ export function memberStatus(parts: MemberStatusParts): MemberStatus {
     level: machine.level,
     life: knownLife(machine, { role, term, appliedTerm }),
     awaited: awaited.map((each) => `${nameOf(each.memberId)}: ${each.reason}`),
+    ...(parts.room && { room: parts.room }),
     ...(config.founding && { founding: config.founding }),
   };
 }

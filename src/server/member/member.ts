@@ -315,9 +315,8 @@ export class Member {
   static async open(options: MemberOptions, onFailure: (error: Error) => void): Promise<Member> {
     const { config, io, engines, pauses } = options;
     const place = { directory: directoryOf(options), clusterId: config.clusterId };
-    const { disk, log } = io;
     const pacer = new Pacer(io.clock);
-    const state = await MemberState.open({ ...place, disk, log, engines, pacer, pauses });
+    const state = await MemberState.open({ ...place, ...io, engines, pacer, pauses });
     try {
       const wal = await openLog(options, state, onFailure);
       state.timers = options.timers ?? null;
@@ -423,6 +422,7 @@ export class Member {
       replica: this.#replica,
       state: this.#state,
       logBytes: this.#wal.sizeBytes,
+      room: this.#duties.housekeeping.usage.room,
       hintOf: (leader) => this.#hintOf(leader),
       awaited: this.#duties.founding.awaited,
       isSuspended: this.isSuspended,

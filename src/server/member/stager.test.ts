@@ -5,6 +5,7 @@ import {
   encodeCommand,
   errorAnswer,
   HIGHEST_LIMITS,
+  KvError,
   type KvService,
   type Operation,
 } from '../../api/index.ts';
@@ -14,13 +15,13 @@ import { encodeClusterCommand } from '../../kv/index.ts';
 import { append, del, Harness, put, txn } from '../../kv/testing/harness.ts';
 import { rethrow } from '../../lib/index.ts';
 import { needsQuota } from '../upkeep/quota.ts';
-import { Stager } from './stager.ts';
+import { type DenialOf, Stager } from './stager.ts';
 
 /** Three parts, and the command that runs them. */
 const LONG = append('key', 'x'.repeat(40));
 
 /** `faults` replace the answers to the first commands. All but OVERLOADED ones run anyway. */
-function rig({ level = 3, faults = [] as (ErrorCode | null)[] } = {}) {
+function rig({ level = 3, faults = [] as (ErrorCode | null)[] } = {}, denialOf?: DenialOf) {
   const [kv, clock] = [new Harness(), new ManualClock()];
   kv.applyBytes(encodeClusterCommand({ level, life: null, isProvisional: false }));
   const sent: Uint8Array[] = [];
@@ -37,7 +38,7 @@ function rig({ level = 3, faults = [] as (ErrorCode | null)[] } = {}) {
     level: () => level,
     onDefect: rethrow,
     partBytes: 20,
-  }).around({ execute } as KvService);
+  }).around({ execute } as KvService, denialOf);
   const run = (operation: Operation) => {
     const command = encodeCommand({ type: 'operation', session: null, operation });
     return clock.until(
@@ -75,4 +76,10 @@ test('below level 3, only commands within the default limits enter the log', asy
   );
   expect(await run(wide)).toMatchObject({ message: expect.stringContaining('feature level 3') });
   expect(sent).toHaveLength(1);
+});
+
+test('no part of a denied command enters the log', async () => {
+  const { run, sent } = rig({}, async () => new KvError('PERMISSION_DENIED', 'permission denied'));
+  expect(await run(LONG)).toMatchObject({ code: 'PERMISSION_DENIED' });
+  expect(sent).toEqual([]);
 });

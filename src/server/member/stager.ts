@@ -1,5 +1,6 @@
 import {
   areRaised,
+  type Command,
   DEFAULT_LIMITS,
   decodeAnswer,
   decodeCommandInSteps,
@@ -8,9 +9,11 @@ import {
   errorAnswer,
   isErrorAnswer,
   isWithin,
+  type KvError,
   type KvService,
   mayAdd,
   mayBeRaised,
+  type Operation,
   RAISED_LEVEL,
   type RaisedCommand,
   type Reply,
@@ -32,6 +35,14 @@ export interface StagerParts {
   readonly onDefect: (error: unknown) => void;
   /** Default: that of STAGING_LIMITS. */
   readonly partBytes?: number;
+}
+
+/** The refusal of an operation that the caller may not run; null if it may. */
+export type DenialOf = (operation: Operation) => Promise<KvError | null>;
+
+interface Sender {
+  readonly execute: KvService['execute'];
+  readonly denialOf: DenialOf | undefined;
 }
 
 const TOO_MANY = errorAnswer({
@@ -71,16 +82,20 @@ export class Stager {
   }
 
   /** `service` must name the caller itself. With default limits it is returned as it is. */
-  around(service: KvService): KvService {
+  around(service: KvService, denialOf?: DenialOf): KvService {
     if (!areRaised(this.#parts.limits)) return service;
+    const sender: Sender = {
+      execute: (command, reply) => service.execute(command, reply),
+      denialOf,
+    };
     return {
-      execute: (command, reply) => this.#execute(service, command, reply),
+      execute: (command, reply) => this.#execute(sender, command, reply),
       read: (query, reply) => service.read(query, reply),
       status: () => service.status(),
     };
   }
 
-  #execute(service: KvService, command: Uint8Array, reply: Reply): void {
+  #execute(service: Sender, command: Uint8Array, reply: Reply): void {
     const isKnown = this.#parts.level() >= RAISED_LEVEL;
     if (!mayBeRaised(command) || (!isKnown && fitsDefaults(command)))
       service.execute(command, reply);
@@ -88,7 +103,7 @@ export class Stager {
     else service.execute(briefConcat(this.#head, command), reply);
   }
 
-  #enqueue(service: KvService, command: Uint8Array, reply: Reply): void {
+  #enqueue(service: Sender, command: Uint8Array, reply: Reply): void {
     const { clock, onDefect } = this.#parts;
     if (this.#waitingBytes + command.length > STAGING_LIMITS.waitingBytesMax)
       return reply(TOO_MANY);
@@ -114,10 +129,15 @@ export class Stager {
     return level() >= RAISED_LEVEL;
   }
 
-  async #stage(service: KvService, command: Uint8Array): Promise<Uint8Array> {
+  async #stage(service: Sender, command: Uint8Array): Promise<Uint8Array> {
     const { limits, pacer, random } = this.#parts;
-    const adds = await pacer.run('urgent', mayAddData(command, limits));
-    if (adds === null) return NOT_A_COMMAND;
+    const whole = await pacer.run('urgent', commandOf(command, limits));
+    if (whole === null) return NOT_A_COMMAND;
+    const operation = whole.type === 'operation' ? whole.operation : null;
+    // The state machine checks rights only after all parts are stored.
+    const denial = operation && (await service.denialOf?.(operation));
+    if (denial) return errorAnswer(denial);
+    const adds = operation !== null && mayAdd(operation);
     const id = new ByteReader(random.bytes(8)).u64();
     const part = { type: 'part', id, totalBytes: command.length, mayAdd: adds } as const;
     for (let offset = 0; offset < command.length; offset += this.#partBytes) {
@@ -128,7 +148,7 @@ export class Stager {
     return await this.#send(service, { type: 'staged', limits, id });
   }
 
-  async #send(service: KvService, raised: RaisedCommand): Promise<Uint8Array> {
+  async #send(service: Sender, raised: RaisedCommand): Promise<Uint8Array> {
     const { clock } = this.#parts;
     const retries = raised.type === 'part' ? PART_RETRIES : COMMAND_RETRIES;
     const command = encodeRaisedCommand(raised);
@@ -154,10 +174,9 @@ function fitsDefaults(bytes: Uint8Array): boolean {
 }
 
 /** Null for a malformed command. */
-function* mayAddData(bytes: Uint8Array, limits: RequestLimits): Work<boolean | null> {
+function* commandOf(bytes: Uint8Array, limits: RequestLimits): Work<Command | null> {
   try {
-    const command = yield* decodeCommandInSteps(bytes, limits);
-    return command.type === 'operation' && mayAdd(command.operation);
+    return yield* decodeCommandInSteps(bytes, limits);
   } catch (error) {
     if (error instanceof DecodeError) return null;
     throw error;

@@ -202,7 +202,7 @@ export interface ServerOptions {
   /** [--auto-compaction-mode, "periodic"] */
   readonly autoCompactionMode?: 'periodic' | 'revision';
   /**
-   * Milliseconds (periodic) or revisions that stay readable; 0: nothing is compacted by itself
+   * Milliseconds (periodic) or revisions that stay readable; 0: as much as fits the quota
    * [--auto-compaction-retention, 0].
    */
   readonly autoCompactionRetention?: number;

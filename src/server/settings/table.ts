@@ -187,7 +187,7 @@ export const SETTINGS = {
   'auto-compaction-retention': kind.count('autoCompactionRetention', {
     argument: 'RETENTION',
     parse: (text, above) => parse.retention(text, above['auto-compaction-mode'] !== 'revision'),
-    help: 'what stays readable: hours, 30m, or revisions; 0: everything',
+    help: 'what stays readable: hours, 30m, or revisions; 0: what fits the quota',
     default: 0,
     bounds: orOff(from(1)),
   }),

@@ -50,7 +50,11 @@ export async function exportDatabase(parts: DatabaseParts): Promise<DatabaseFile
 /** Numbers the temporary file names of this process. */
 let files = 0;
 
-async function openNameless({ disk, directory }: DatabaseParts): Promise<ScratchFile> {
+/** A temporary file in the data directory. */
+export async function openNameless({
+  disk,
+  directory,
+}: Pick<DatabaseParts, 'disk' | 'directory'>): Promise<ScratchFile> {
   const folder = `${directory}/export`;
   await disk.makeDirectory(folder);
   files++;

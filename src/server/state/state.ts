@@ -114,6 +114,8 @@ export class MemberState implements StateMachine {
   #entry: 'whole' | 'applying' | 'givenUp' = 'whole';
   readonly #waiting: (() => void)[] = [];
   #closing: Promise<void> | null = null;
+  /** Bytes of the parts of long commands in the durable state. */
+  durableStagedBytes: number;
   /** Set by the monitor of disk space. */
   lacksRoom = false;
   /** Optional timers for metrics. */
@@ -141,6 +143,7 @@ export class MemberState implements StateMachine {
       firstLevel: 1,
     });
     this.#durable = statePosition(this.#machine.position);
+    this.durableStagedBytes = this.#machine.stagedBytes;
     this.#appliedIndex = this.#durable.index;
     this.#appliedTerm = this.#durable.term;
   }
@@ -229,12 +232,14 @@ export class MemberState implements StateMachine {
         return;
       }
       const position = statePosition(this.#machine.position);
+      const { stagedBytes } = this.#machine;
       const ended = this.timers?.flush();
       const paced = { ...options, pacer: this.#options.pacer };
       this.#store.flush((error) => {
         if (error === null) {
           ended?.();
           this.#durable = position;
+          this.durableStagedBytes = stagedBytes;
           // A closing store can no longer be queried.
           if (this.#closing === null) this.onFlushed?.();
         }
@@ -413,6 +418,7 @@ export class MemberState implements StateMachine {
     });
     this.#machine = machine;
     this.#durable = durable;
+    this.durableStagedBytes = machine.stagedBytes;
     this.#appliedIndex = durable.index;
     this.#appliedTerm = durable.term;
     this.onReplaced?.();

@@ -26,6 +26,8 @@ export interface DelayedWritesParts {
   readonly revision: () => number;
   /** True if this member leads, is full, and can still free history up to this revision. */
   readonly isFreeing: (revision: number) => boolean;
+  /** True if the encoded command may use the quota's reserve. */
+  readonly isSpared: (command: Uint8Array) => boolean;
 }
 
 /** Gets a refusal, or null if the command may go on to its other checks. */
@@ -73,9 +75,9 @@ export class DelayedWrites {
 
   /** True if the encoded command must be given to `add`. */
   mustWait(command: Uint8Array): boolean {
-    const { isFreeing, revision } = this.#parts;
+    const { isFreeing, isSpared, revision } = this.#parts;
     if (this.#isClosed || (this.#waiting.length === 0 && !isFreeing(revision()))) return false;
-    if (needsQuota(command)) return true;
+    if (needsQuota(command) && !isSpared(command)) return true;
     const sessionId = sessionOf(command);
     return sessionId !== null && this.#lastOf.has(sessionId);
   }

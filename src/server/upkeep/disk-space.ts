@@ -70,6 +70,11 @@ export class DiskSpace {
     return this.#level !== 'room';
   }
 
+  /** Writes stop within one more reserve. */
+  get isAtReserve(): boolean {
+    return this.isNearlyFull && (this.#roomBytes ?? 0) < this.#parts.reserveBytes;
+  }
+
   /** Bytes that may still be written before writes stop; null: the disk does not say. */
   get roomBytes(): number | null {
     return this.#roomBytes;

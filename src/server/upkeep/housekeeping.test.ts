@@ -1,14 +1,22 @@
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { type Command, decodeAnswer, encodeCommand, type Operation } from '../../api/index.ts';
+import {
+  type Command,
+  decodeAnswer,
+  encodeCommand,
+  encodeRaisedCommand,
+  HOLDS_LEVEL,
+  type Operation,
+} from '../../api/index.ts';
 import { memoryDisk, Pacer, silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
-import { del, inSession, span } from '../../kv/testing/harness.ts';
+import { encodeClusterCommand } from '../../kv/index.ts';
+import { del, inSession, put, span } from '../../kv/testing/harness.ts';
 import { utf8Bytes } from '../../lib/index.ts';
 import { memoryEngines } from '../../store/index.ts';
 import { seededRandom } from '../../transport/testing/index.ts';
 import { MemberState } from '../state/state.ts';
-import type { AutoCompactionPolicy } from './auto-compaction.ts';
 import { Housekeeping } from './housekeeping.ts';
+import type { AutoCompactionPolicy } from './policies.ts';
 
 const MINUTE_MS = 60_000;
 const QUOTA_BYTES = 1024 * 1024;
@@ -55,6 +63,7 @@ function keepHouse(autoCompaction: AutoCompactionPolicy | null): void {
     scrubIntervalMs: 0,
     onDamage: () => {},
     leads: () => true,
+    isCurrent: () => true,
     logTimeMs: () => clock.nowMs(),
     execute: (command, reply) => reply(execute(command)),
   });
@@ -264,4 +273,88 @@ test('a long compaction stops resting between its steps', () => {
   expect(index - first).toBe(101);
   clock.advance(2_000);
   expect(index - first).toBe(1_000);
+});
+
+/** Stores 70 % of the quota and deletes it. Returns the revision before the deletion. */
+function deleteMost(): number {
+  store(84, (n) => `live${n}`);
+  execute(commandOf(del(span('live', null))));
+  return state.machine.revision - 1;
+}
+
+function keepHolds(retention: AutoCompactionPolicy | null): void {
+  execute(encodeClusterCommand({ level: HOLDS_LEVEL, life: null, isProvisional: false }));
+  keepHouse(retention);
+}
+
+/** Puts new keys until one is refused, and returns their number. */
+async function fill(): Promise<number> {
+  const outcomes: string[] = [];
+  for (let sent = 0; sent < 300 && !outcomes.includes('NO_SPACE'); await pass(20)) {
+    if (outcomes.length === sent) send(commandOf(putOf(`new${sent++}`)), outcomes);
+  }
+  return outcomes.filter((outcome) => outcome === 'put').length;
+}
+
+test.for([null, { mode: 'periodic', retentionMs: 1_000 }] as const)(
+  'held history leaves the whole quota to live data, and no more (retention %j)',
+  async (retention) => {
+    keepHolds(retention);
+    const before = deleteMost();
+    expect((await fill()) / 120).toBeCloseTo(1, 1);
+    expect(state.machine.compactRevision).toBeLessThanOrEqual(before);
+  },
+);
+
+test('a deletion holds its past for an hour, and no write waits at its end', async () => {
+  keepHolds(null);
+  const before = deleteMost();
+  expect(await live(59)).toBe(true);
+  expect(state.machine.compactRevision).toBe(before);
+  expect(await live(5)).toBe(true);
+  expect(state.machine.compactRevision).toBeGreaterThan(before);
+});
+
+test('a hold cannot stop writes: beyond its allowance it ends, with a warning', async () => {
+  keepHolds(null);
+  execute(commandOf({ type: 'leaseGrant', lease: 1n, ttlMs: 1e9, heldRevision: 1 }));
+  expect(await live(200)).toBe(true);
+  expect(state.machine.compactRevision).toBe(1);
+  expect(await live(100)).toBe(true);
+  expect(state.store.usage().usedBytes).toBeLessThan(QUOTA_BYTES);
+  expect(warnings).toContainEqual(expect.stringContaining('a hold on history ends early'));
+});
+
+test('a full state takes what shrinks it, until its reserve is used up', async () => {
+  keepHouse({ mode: 'revision', retention: 1e9 });
+  await fill();
+  const refuses = (operation: Operation) => housekeeping.quota.refuses(commandOf(operation));
+  const swap = (key: string): Operation => ({
+    type: 'txn',
+    compares: [],
+    success: [del(key), put('result', 'small')],
+    failure: [],
+  });
+  const operations = [put('new0', 'less'), swap('new0'), putOf('new0'), swap('missing')];
+  expect(operations.map(refuses)).toEqual([false, false, true, true]);
+  store(250, () => 'k');
+  expect(operations.every(refuses)).toBe(true);
+});
+
+test('the parts of a long command cost no history before it has run', async () => {
+  keepHolds(null);
+  store(60, (n) => `live${n}`);
+  const bytes = new Uint8Array(QUOTA_BYTES);
+  execute(
+    encodeRaisedCommand({
+      type: 'part',
+      id: 1n,
+      offset: 0,
+      totalBytes: bytes.length,
+      mayAdd: true,
+      bytes,
+    }),
+  );
+  await pass(3_000);
+  expect([state.machine.compactRevision, housekeeping.quota.isFull]).toEqual([0, false]);
 });

@@ -1,14 +1,17 @@
 import { decodeAnswer, encodeCall, encodeCommand, type Operation } from '../../api/index.ts';
 import type { Clock, Log, Pace, Random, Timer } from '../../io/index.ts';
+import { StateView } from '../../kv/index.ts';
 import type { StoreError } from '../../store/index.ts';
 import type { MemberState } from '../state/state.ts';
-import { AutoCompaction, type AutoCompactionPolicy } from './auto-compaction.ts';
+import { Compactor } from './compactor.ts';
 import { DELAY_MS_MAX, DelayedWrites } from './delayed-writes.ts';
 import { DiskSpace } from './disk-space.ts';
-import { EarlyCompaction } from './early-compaction.ts';
 import { EarlyFlush } from './early-flush.ts';
-import { Quota, ROOM_SHARE } from './quota.ts';
+import type { AutoCompactionPolicy } from './policies.ts';
+import { Quota } from './quota.ts';
+import { helpsToEmpty } from './reserve.ts';
 import { Scrub } from './scrub.ts';
+import { Usage } from './usage.ts';
 
 /** The longest delay in noticing an expired lease while no client writes. */
 const LEASE_LOOK_MS = 200;
@@ -22,11 +25,6 @@ const QUICK_UNFLUSHED_BYTES_MAX = 2 * 1024 * 1024;
 const FREED_LOOK_MS = 200;
 /** The same while writes wait for that space, or soon may. */
 const URGENT_LOOK_MS = 10;
-
-/** Applies if no retention is configured and the disk is nearly full. */
-const SCARCE_POLICY: AutoCompactionPolicy = { mode: 'periodic', retentionMs: 3_600_000 };
-const SCARCE_INTERVAL_MS = 60_000;
-const SCARCE_REASON = 'there is little room left, so history older than an hour is compacted';
 
 export interface HousekeepingParts {
   readonly clock: Clock;
@@ -47,6 +45,8 @@ export interface HousekeepingParts {
   /** The disk became full, or has room again. */
   readonly onRoomChange: () => void;
   readonly leads: () => boolean;
+  /** True if the state includes an entry of the current term. */
+  readonly isCurrent: () => boolean;
   /** Log time now, milliseconds. */
   readonly logTimeMs: () => number;
   readonly execute: (command: Uint8Array, reply: (answer: Uint8Array) => void) => void;
@@ -61,19 +61,17 @@ export interface HousekeepingParts {
 export class Housekeeping {
   readonly quota: Quota;
   readonly delayed: DelayedWrites;
-  /** Bytes that the state took after the last flush. */
-  #flushedBytes: number;
+  readonly usage: Usage;
   readonly #scrub: Scrub;
   readonly #parts: HousekeepingParts;
-  readonly #autoCompaction: AutoCompaction;
-  /** Null without a quota, and if the operator has chosen a retention. */
-  readonly #earlyCompaction: EarlyCompaction | null;
+  readonly #compactor: Compactor;
+  /** The revision after the last put, and the machine's count of puts at that time. */
+  #putRevision: number;
+  #puts: number;
   /** The time at which the quota was reached; null while there is room. */
   #fullSinceMs: number | null = null;
   readonly #space: DiskSpace;
   readonly #earlyFlush: EarlyFlush;
-  /** The last compaction whose removals are all flushed. */
-  #flushedCompaction: number;
   /** Set from planning a step until it is answered. */
   #stepTimer: Timer | null = null;
   /** Steps that this member has proposed since the state last had none to do. */
@@ -88,9 +86,11 @@ export class Housekeeping {
     const { clock, log, state, quotaBytes, reserveBytes } = parts;
     this.#parts = parts;
     this.#earlyFlush = new EarlyFlush(parts, state);
-    this.#flushedBytes = state.store.usage().usedBytes;
-    const usedBytes = (): number => this.#flushedBytes + state.unflushedBytes;
-    this.#flushedCompaction = state.machine.compacting ? 0 : state.machine.compactRevision;
+    this.#putRevision = state.machine.revision;
+    this.#puts = state.machine.tally.puts;
+    const hasRetention = parts.autoCompaction !== null;
+    this.usage = new Usage({ ...parts, hasRetention, onMeasured: () => this.#lookAtQuota() });
+    this.usage.look(false);
     this.#space = new DiskSpace({
       clock,
       log,
@@ -106,17 +106,22 @@ export class Housekeeping {
         parts.onRoomChange();
       },
     });
-    this.#earlyCompaction = this.#createEarlyCompaction(usedBytes);
-    const freeing = this.#earlyCompaction === null ? {} : { isFreeing: () => this.#isFreeing() };
-    this.quota = new Quota({ quotaBytes, log, usedBytes, ...freeing });
+    this.#compactor = this.#createCompactor();
+    this.quota = new Quota({
+      quotaBytes,
+      log,
+      usedBytes: () => this.usage.countedBytes,
+      helpsToEmpty: (command) => helpsToEmpty(command, new StateView(state.store)),
+      ...(!hasRetention && { isFreeing: () => this.#isFreeing() }),
+    });
     this.delayed = new DelayedWrites({
       clock,
       revision: () => state.machine.revision,
       isFreeing: (revision) => this.quota.isFull && parts.leads() && this.#isFreeing(revision),
+      isSpared: (command) => this.quota.spares(command),
     });
-    this.#autoCompaction = this.#createAutoCompaction();
     state.onFlushed = () => {
-      this.#flushedBytes = state.store.usage().usedBytes;
+      this.usage.noteFlush();
       this.#lookAtQuota();
     };
     this.#scrub = new Scrub({
@@ -127,58 +132,44 @@ export class Housekeeping {
       intervalMs: parts.scrubIntervalMs,
       onDamage: parts.onDamage,
     });
-    state.onReplaced = () => this.#scrub.restart();
+    state.onReplaced = () => {
+      this.#scrub.restart();
+      this.usage.restart();
+    };
     this.#lookAtQuota();
     this.afterApply();
   }
 
-  #createAutoCompaction(): AutoCompaction {
-    const { clock, log, state, autoCompaction: policy, leads } = this.#parts;
-    const common = {
-      clock,
-      log,
-      revision: () => state.machine.revision,
-      compact: (revision: number) => this.#run({ type: 'compact', revision }),
-    };
-    if (policy !== null) return new AutoCompaction({ ...common, policy, leads });
-    return new AutoCompaction({
-      ...common,
-      policy: SCARCE_POLICY,
-      intervalMs: SCARCE_INTERVAL_MS,
-      reason: SCARCE_REASON,
-      leads: () => leads() && this.#space.isNearlyFull,
-    });
-  }
-
-  #createEarlyCompaction(usedBytes: () => number): EarlyCompaction | null {
-    const { clock, log, state, quotaBytes, autoCompaction, leads } = this.#parts;
-    if (quotaBytes === 0 || autoCompaction !== null) return null;
-    return new EarlyCompaction({
+  #createCompactor(): Compactor {
+    const { clock, log, state, quotaBytes, autoCompaction, leads, isCurrent } = this.#parts;
+    return new Compactor({
       clock,
       log,
       quotaBytes,
-      usedBytes,
-      leads,
+      retention: autoCompaction,
+      usage: this.usage,
+      disk: this.#space,
       isFull: () => this.quota.isFull,
       machine: () => state.machine,
-      freedRevision: () => this.#flushedCompaction,
+      leads: () => leads() && isCurrent(),
       compact: (revision, done) => this.#run({ type: 'compact', revision }, done),
     });
   }
 
   /**
-   * True while a full state may still get room without an operator. A flush may be enough, because
-   * unflushed bytes include rows that are gone again, such as the kept answers of sessions.
+   * True while a full state may still get room without an operator: history up to `revision`, or up
+   * to the last put, can yet go. Later deletes do not count, because expiring keys would put the
+   * verdict off for ever.
    */
-  #isFreeing(revision?: number): boolean {
-    if (this.#earlyCompaction === null) return false;
-    const mayFitOnDisk = this.#flushedBytes < ROOM_SHARE * this.#parts.quotaBytes;
-    return mayFitOnDisk || this.#earlyCompaction.mayFree(revision);
+  #isFreeing(revision = 0): boolean {
+    if (this.#parts.autoCompaction !== null) return false;
+    const wanted = Math.min(Math.max(revision, this.#putRevision), this.#compactor.limit);
+    return this.usage.mayHaveRoom || this.usage.freedRevision < wanted;
   }
 
   /** Compactions that this member has started because of the quota. */
   get earlyCompactions(): number {
-    return this.#earlyCompaction?.rounds ?? 0;
+    return this.#compactor.quotaRounds;
   }
 
   /** Completed scrubs that found no damage. */
@@ -200,8 +191,8 @@ export class Housekeeping {
 
   close(): void {
     this.#closed = true;
-    this.#autoCompaction.close();
-    this.#earlyCompaction?.close();
+    this.#compactor.close();
+    this.usage.close();
     this.delayed.close();
     this.#space.close();
     this.#earlyFlush.close();
@@ -251,17 +242,21 @@ export class Housekeeping {
   #lookAtQuota(): void {
     const { clock, state } = this.#parts;
     const { quota } = this;
-    // Early compaction must see new puts before the quota asks it, and must then see the verdict.
-    this.#earlyCompaction?.look();
+    const { revision, tally } = state.machine;
+    // Puts from the reserve must not put the verdict off either.
+    if (tally.puts !== this.#puts && !quota.isExhausted) this.#putRevision = revision;
+    this.#puts = tally.puts;
+    this.usage.look(quota.isExhausted);
     quota.look();
-    if (quota.isFull) this.#earlyCompaction?.look();
+    this.#compactor.look();
     this.#fullSinceMs = quota.isFull ? (this.#fullSinceMs ?? clock.nowMs()) : null;
     const { compacting, compactRevision } = state.machine;
-    const hasFreed = !compacting && compactRevision !== this.#flushedCompaction;
-    if (!(quota.isFull || this.#space.isFull || hasFreed) || this.#closed) return;
+    const hasFreed = !compacting && compactRevision !== this.usage.freedRevision;
+    const isInDoubt = hasFreed || this.#compactor.needsFlush;
+    if (!(quota.isFull || this.#space.isFull || isInDoubt) || this.#closed) return;
     if (this.#flushTimer !== null || this.#isFlushing) return;
-    const isUrgent =
-      quota.isNearlyReached && (hasFreed || !quota.isExhausted) && !this.#space.isFull;
+    const isNear = quota.isNearlyReached || this.usage.storedBytes > this.usage.countedBytes;
+    const isUrgent = isNear && (hasFreed || !quota.isExhausted) && !this.#space.isFull;
     this.#flushTimer = clock.setTimer(isUrgent ? URGENT_LOOK_MS : FREED_LOOK_MS, () => {
       this.#flushTimer = null;
       if (!this.#closed) this.#flushFreed();
@@ -271,11 +266,11 @@ export class Housekeeping {
   #flushFreed(): void {
     const { state } = this.#parts;
     const { compacting, compactRevision } = state.machine;
-    const freed = compacting ? this.#flushedCompaction : compactRevision;
-    if (state.unflushedBytes === 0 && freed === this.#flushedCompaction) return;
+    const freed = compacting ? this.usage.freedRevision : compactRevision;
+    if (state.unflushedBytes === 0 && freed === this.usage.freedRevision) return;
     const flushed = (): void => {
       this.#isFlushing = false;
-      this.#flushedCompaction = freed;
+      this.usage.freedRevision = freed;
       this.#lookAtQuota();
     };
     if (state.unflushedBytes === 0) return flushed();

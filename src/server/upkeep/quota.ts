@@ -17,6 +17,8 @@ const FULL_SHARE = 1;
 export const ROOM_SHARE = 0.95;
 /** The state is near its quota from this share on. */
 export const NEAR_SHARE = 0.8;
+/** Room beyond the quota for the commands that empty a full state. */
+const RESERVE = { share: 0.1, bytesMin: 2 * 1024 * 1024 } as const;
 
 export interface QuotaParts {
   /** Bytes that the state may take; 0: no bound. etcd: --quota-backend-bytes. */
@@ -26,6 +28,8 @@ export interface QuotaParts {
   readonly log: Log;
   /** True while compaction may still make room. Absent if history is never compacted early. */
   readonly isFreeing?: () => boolean;
+  /** True for a command that may use the reserve. Default: none may. */
+  readonly helpsToEmpty?: (command: Command) => boolean;
 }
 
 /**
@@ -37,6 +41,8 @@ export class Quota {
   readonly #parts: QuotaParts;
   /** `freeing`: the quota is reached, but writes only wait. */
   #level: 'room' | 'near' | 'freeing' | 'full' = 'room';
+  /** The reserve begins at the size that exhausted the quota, because writes may overshoot. */
+  #reserveEndBytes = 0;
 
   constructor(parts: QuotaParts) {
     this.#parts = parts;
@@ -73,6 +79,8 @@ export class Quota {
     if (share >= (this.isFull ? ROOM_SHARE : FULL_SHARE)) {
       if (was === 'full') return;
       this.#level = isFreeing?.() === true ? 'freeing' : 'full';
+      const reserveBytes = Math.max(RESERVE.share * quotaBytes, RESERVE.bytesMin);
+      this.#reserveEndBytes = Math.max(bytes, quotaBytes) + reserveBytes;
       if (this.isExhausted) log.error('the quota is reached: new data is refused', fields);
       return;
     }
@@ -85,7 +93,15 @@ export class Quota {
 
   /** True when the encoded command has to be refused now. */
   refuses(command: Uint8Array): boolean {
-    return this.isFull && needsQuota(command);
+    return this.isFull && needsQuota(command) && !this.spares(command);
+  }
+
+  /** True if the encoded command may use the reserve now. */
+  spares(bytes: Uint8Array): boolean {
+    const { usedBytes, helpsToEmpty } = this.#parts;
+    if (!this.isExhausted || usedBytes() >= this.#reserveEndBytes) return false;
+    const command = decoded(bytes);
+    return command !== null && helpsToEmpty?.(command) === true;
   }
 }
 

@@ -1,7 +1,8 @@
 import { afterEach, expect, test } from 'vitest';
 import { silentLog } from '../../io/index.ts';
 import { ManualClock } from '../../io/testing/manual-clock.ts';
-import { AutoCompaction, type AutoCompactionPolicy } from './auto-compaction.ts';
+import { Compactor } from './compactor.ts';
+import type { AutoCompactionPolicy } from './policies.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -9,18 +10,35 @@ const HOUR_MS = 60 * MINUTE_MS;
 class Scene {
   readonly clock = new ManualClock();
   readonly compacted: number[] = [];
-  readonly compaction: AutoCompaction;
+  readonly compaction: Compactor;
+  readonly disk = { isNearlyFull: false, isAtReserve: false };
+  holds: number[] = [];
   revision = 1;
   leads = true;
 
-  constructor(policy: AutoCompactionPolicy) {
-    this.compaction = new AutoCompaction({
+  constructor(retention: AutoCompactionPolicy | null) {
+    const usage = {
+      flushedBytes: 0,
+      storedBytes: 0,
+      freedRevision: 0,
+      exceedsAllowance: false,
+      oldestHold: (from: number) => this.holds.find((revision) => revision >= from) ?? null,
+    };
+    this.compaction = new Compactor({
       clock: this.clock,
       log: silentLog,
-      policy,
+      retention,
+      quotaBytes: 0,
+      usage,
+      disk: this.disk,
+      isFull: () => false,
       leads: () => this.leads,
-      revision: () => this.revision,
-      compact: (revision) => void this.compacted.push(revision),
+      machine: () => ({ revision: this.revision, compactRevision: usage.freedRevision }),
+      compact: (revision, done) => {
+        this.compacted.push(revision);
+        usage.freedRevision = revision;
+        done();
+      },
     });
   }
 
@@ -71,4 +89,26 @@ test('nothing happens while nothing changes', () => {
   scene.revision = 500;
   scene.clock.advance(24 * HOUR_MS);
   expect(scene.compacted).toEqual([490]);
+});
+
+test('a retention stops at the oldest hold, and goes on when that ends', () => {
+  scene = new Scene({ mode: 'revision', retention: 1 });
+  scene.holds = [200, 300];
+  scene.pass(20);
+  expect(scene.compacted).toEqual([200]);
+  scene.holds = [];
+  scene.pass(5);
+  expect(scene.compacted).toEqual([200, 2500]);
+});
+
+test('a nearly full disk keeps an hour and the holds, until it reaches its reserve', () => {
+  scene = new Scene(null);
+  scene.holds = [200];
+  scene.pass(100);
+  expect(scene.compacted).toEqual([]);
+  scene.disk.isNearlyFull = true;
+  scene.pass(9);
+  scene.disk.isAtReserve = true;
+  scene.pass(1);
+  expect(scene.compacted).toEqual([200, 5001]);
 });

@@ -1,0 +1,91 @@
+import { GrpcError } from '../../grpc/index.ts';
+import type { Log, Pace, ScratchFile, Work } from '../../io/index.ts';
+import { asError, deferred } from '../../lib/index.ts';
+import type { SnapshotLimits } from '../base/limits.ts';
+import type { OpenedSnapshot } from '../member/member-snapshots.ts';
+
+interface ChunksParts {
+  readonly pacer: Pace;
+  readonly log: Log;
+  readonly limits: Pick<SnapshotLimits, 'pinnedBytesMax'>;
+}
+
+/**
+ * The chunks of a snapshot. While it is read, the store reuses no page, so every write grows its
+ * file. If a slow client causes that, the rest goes into a temporary file, which frees the store.
+ */
+export class SnapshotChunks {
+  readonly #opened: OpenedSnapshot;
+  readonly #parts: ChunksParts;
+  #readBytes = 0;
+  #spooling: Promise<void> | null = null;
+  #file: ScratchFile | null = null;
+  /** The unsent chunks in the file, and then the end or the failure. */
+  readonly #spooled: ({ offset: number; length: number } | null | Error)[] = [];
+  #progress = deferred<void>();
+  #isClosed = false;
+
+  constructor(opened: OpenedSnapshot, parts: ChunksParts) {
+    this.#opened = opened;
+    this.#parts = parts;
+  }
+
+  /** Null at the end. @throws StoreError, DiskError */
+  async next(): Promise<Uint8Array | null> {
+    if (this.#spooling === null) return await this.#parts.pacer.run('awaited', this.#read());
+    if (this.#spooled.length === 0) await this.#progress.promise;
+    const place = this.#spooled.shift();
+    if (place instanceof Error) throw place;
+    return place && this.#file ? await this.#file.read(place) : null;
+  }
+
+  /** Call while the client lags, between two chunks. @throws GrpcError if the disk lacks room. */
+  boundCost(roomBytes: number | null): void {
+    const { pinnedBytes, estimatedBytes } = this.#opened;
+    if (this.#spooling !== null || pinnedBytes() < this.#parts.limits.pinnedBytesMax) return;
+    const restBytes = estimatedBytes - this.#readBytes;
+    if ((roomBytes ?? restBytes) < restBytes) {
+      const said = 'the client reads too slowly, and the disk has no room for a copy of the state';
+      throw new GrpcError('RESOURCE_EXHAUSTED', `${said}: make room, or use a faster link`);
+    }
+    this.#parts.log.info('snapshot: the client is slow, so the rest goes through a temporary file');
+    this.#spooling = this.#spool();
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    if (this.#spooling === null) return this.#opened.reader.close();
+    await this.#spooling;
+    await this.#file?.close();
+  }
+
+  // biome-ignore lint/correctness/useYield: this work has only one step
+  *#read(): Work<Uint8Array | null> {
+    const data = this.#isClosed ? null : this.#opened.reader.next();
+    this.#readBytes += data?.length ?? 0;
+    return data;
+  }
+
+  async #spool(): Promise<void> {
+    try {
+      this.#file = await this.#opened.openScratch();
+      for (let offset = 0; ; ) {
+        const data = await this.#parts.pacer.run('urgent', this.#read());
+        if (data === null) return this.#offer(null);
+        await this.#file.write(offset, [data]);
+        this.#offer({ offset, length: data.length });
+        offset += data.length;
+      }
+    } catch (error) {
+      this.#offer(asError(error));
+    } finally {
+      this.#opened.reader.close();
+    }
+  }
+
+  #offer(item: { offset: number; length: number } | null | Error): void {
+    this.#spooled.push(item);
+    this.#progress.resolve();
+    this.#progress = deferred<void>();
+  }
+}
