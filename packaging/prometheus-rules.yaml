@@ -146,7 +146,8 @@ groups:
 
       - alert: QuorateQuotaNearlyUsed
         expr: |
-          etcd_mvcc_db_total_size_in_use_in_bytes / etcd_server_quota_backend_bytes > 0.8
+          (etcd_mvcc_db_total_size_in_use_in_bytes - quorate_held_history_bytes
+            or etcd_mvcc_db_total_size_in_use_in_bytes) / etcd_server_quota_backend_bytes > 0.8
             and on (job, instance) quorate_server_has_leader
         for: 5m
         labels: { severity: warning }

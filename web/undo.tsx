@@ -115,7 +115,7 @@ function Plan({
       {groups}
       {transactions > 0 && (
         <p class="note">
-          A key that changes before you apply this is left alone.
+          A key that changes before you apply this is left alone. Finished jobs do not return.
           {transactions > 1 &&
             ` The undo takes ${count(transactions)} transactions, so clients can see it half done.`}
         </p>

@@ -91,5 +91,10 @@ export interface MemberStatus {
    * Bytes that new data may take below the quota. While the member measures held history, they may
    * still rise. Sent only while a lease holds a revision.
    */
-  readonly room?: { readonly bytes: number; readonly isMeasuring: boolean };
+  readonly room?: {
+    readonly bytes: number;
+    readonly isMeasuring: boolean;
+    /** Some prefixes have quotas of their own. */
+    readonly hasQuotas: boolean;
+  };
 }

@@ -1,6 +1,6 @@
 import { KvError, type MemberStatus } from '../api/index.ts';
 import { systemClock, systemRandom } from '../io/index.ts';
-import { EMPTY_BYTES } from '../lib/index.ts';
+import { assert, EMPTY_BYTES } from '../lib/index.ts';
 import {
   type AtomicOptions,
   atomically,
@@ -70,6 +70,15 @@ import {
 import type { PrevOptions, WriteOptions } from './writes.ts';
 import * as writes from './writes.ts';
 
+const cores = new WeakMap<object, Core>();
+
+/** The layer below a clerk, for `undo`. */
+export function coreOf(clerk: Clerk): Core {
+  const core = cores.get(clerk);
+  assert(core !== undefined, 'not a clerk');
+  return core;
+}
+
 /**
  * A client of a cluster. Each command runs exactly once. One clerk's commands run in call order,
  * whether awaited or not. The clerk retries a command under the same seq, across leaders, until its
@@ -87,6 +96,7 @@ export class Clerk<D extends ValueAs = 'text'> {
   /** Use `Clerk.connect`. */
   constructor(core: Core) {
     this.#core = core;
+    cores.set(this, core);
     this.#leases = new Leases(core);
   }
 

@@ -183,7 +183,8 @@ function quotaOf({ metrics }: Present): {
   readonly quotaBytes: number;
   readonly leftBytes: number;
 } {
-  const usedBytes = metrics?.value('etcd_mvcc_db_total_size_in_use_in_bytes') ?? 0;
+  const heldBytes = metrics?.value('quorate_held_history_bytes') ?? 0;
+  const usedBytes = (metrics?.value('etcd_mvcc_db_total_size_in_use_in_bytes') ?? 0) - heldBytes;
   const quotaBytes = metrics?.value('etcd_server_quota_backend_bytes') ?? Number.POSITIVE_INFINITY;
   return { usedBytes, quotaBytes, leftBytes: Math.max(0, quotaBytes - usedBytes) };
 }

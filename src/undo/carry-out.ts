@@ -1,7 +1,11 @@
 import { singleKey } from '../api/index.ts';
 import { asError } from '../lib/index.ts';
 import { batchesOf, inHalves, isTooLarge } from './batches.ts';
+import { UNDO_LIMITS } from './limits.ts';
 import { type PlannedUndo, type UndoChange, writesOf } from './plan.ts';
+import { additionOf, orderGroups, type ReturningJob, returningJobs } from './queues.ts';
+import { recipeOfName } from './recipe-keys.ts';
+import { commit, unless } from './store.ts';
 
 export interface UndoOutcome {
   /** Keys that were certainly written or deleted. */
@@ -18,24 +22,29 @@ export interface UndoOutcome {
  * Gets each key that is left alone, and is awaited. Either the key changed after the plan, or its
  * old value and its condition together exceed the size of a request.
  */
-type OnLeft = (change: UndoChange, reason: 'conflict' | 'tooLarge') => unknown;
+type OnLeft = (change: Pick<UndoChange, 'key'>, reason: 'conflict' | 'tooLarge') => unknown;
 
 /** Writes the planned changes. A failure is part of the outcome, beside the finished work. */
 export async function carryOutUndo(undo: PlannedUndo, onLeft?: OnLeft): Promise<UndoOutcome> {
   const { store } = undo;
   const outcome: UndoOutcome = { written: 0, left: 0, revisionBefore: null, failure: null };
   const leave: OnLeft = (change, reason) => {
+    // A worker has stored a newer state of the job.
+    if (reason === 'conflict' && undo.recipes !== 'raw' && recipeOfName(change.key)?.type === 'id')
+      return;
     outcome.left++;
     return onLeft?.(change, reason);
   };
   const write = async (batch: readonly UndoChange[]): Promise<void> => {
     if (batch.length === 0) return;
-    const { succeeded, revision } = await store.write(batch);
-    if (succeeded) {
-      outcome.written += batch.length;
-      outcome.revisionBefore ??= revision - 1;
-      return;
+    const result = await unless(['LEASE_NOT_FOUND'], store.write(batch));
+    if (result === null) {
+      // A key whose time to live has ended meanwhile is rightly gone.
+      if (batch.length === 1) return;
+      await write(batch.slice(0, batch.length >> 1));
+      return await write(batch.slice(batch.length >> 1));
     }
+    if (result.succeeded) return count(outcome, { keys: batch.length, ...result });
     if (batch.length === 1) return void (await leave(batch[0] as UndoChange, 'conflict'));
     const found = await Promise.all(batch.map(({ key }) => store.peek(singleKey(key))));
     const changed = batch.filter(({ modRevision }, at) => modRevision !== found[at]?.modRevision);
@@ -51,8 +60,36 @@ export async function carryOutUndo(undo: PlannedUndo, onLeft?: OnLeft): Promise<
     });
   try {
     for await (const batch of batchesOf(writesOf(undo))) await inHalves(batch, writeOrLeave);
+    await mendQueues(undo, outcome, leave);
   } catch (error) {
     outcome.failure = asError(error);
   }
   return outcome;
+}
+
+async function mendQueues(undo: PlannedUndo, outcome: UndoOutcome, leave: OnLeft): Promise<void> {
+  const { store, losses, plannedRevision } = undo;
+  const groups = new Set<string | null>();
+  const add = async (jobs: readonly ReturningJob[]): Promise<void> => {
+    const { succeeded, revision } = await commit(store, additionOf(jobs, plannedRevision));
+    if (succeeded) count(outcome, { keys: jobs.length, revision });
+    for (const job of jobs) {
+      groups.add(job.busy);
+      if (!succeeded) await (jobs.length === 1 ? leave(job, 'conflict') : add([job]));
+    }
+  };
+  for await (const jobs of batchesOf(returningJobs(store, losses), UNDO_LIMITS.batchJobsMax)) {
+    await inHalves(jobs, add);
+  }
+  for (const keys of losses.queues.values()) {
+    await orderGroups(store, keys, (busy, revision) => {
+      count(outcome, { keys: groups.has(busy) ? 0 : 1, revision });
+      groups.add(busy);
+    });
+  }
+}
+
+function count(outcome: UndoOutcome, { keys, revision }: { keys: number; revision: number }): void {
+  outcome.written += keys;
+  outcome.revisionBefore ??= revision - 1;
 }

@@ -1,9 +1,14 @@
 /**
  * Brings a range of keys back to an earlier state, by writing the old values as new revisions. The
- * command and the dashboard share it. Its memory does not grow with the range.
+ * command and the dashboard share it. Its memory grows only with the lost keys of recipes.
  *
  *   store.ts     the two interfaces: `OldKeys` (history or archive), and the live `UndoStore`
  *   plan.ts      compares old and current keys, and counts the differences
+ *   check.ts     checks rights, room and sizes before the first write; needs.ts has the sums
+ *   hold.ts      keeps the earlier state from compaction, also for an export
+ *   expiring.ts  tells keys with a time to live from locks
+ *   lost.ts      finds in the history what recipes have lost; recipe-keys.ts knows their keys
+ *   queues.ts    adds lost jobs, and puts their groups in order
  *   carry-out.ts compares them again, and writes each key unless it changed after the plan
  *   batches.ts   groups writes into transactions, also for an import
  *
@@ -12,5 +17,8 @@
  */
 export { batchesOf, inHalves } from './batches.ts';
 export { carryOutUndo, type UndoOutcome } from './carry-out.ts';
-export { planUndo, type UndoPlan } from './plan.ts';
-export { clerkStore, keysAt, type OldKeys, serviceStore, type UndoStore } from './store.ts';
+export { checkUndo } from './check.ts';
+export { whileHeld } from './hold.ts';
+export { plannedAt, planUndo, type UndoPlan } from './plan.ts';
+export { recipeOf, recipeOfName, riskOf } from './recipe-keys.ts';
+export { clerkStore, keysAt, type OldKeys, serviceStore, type UndoStore, unless } from './store.ts';

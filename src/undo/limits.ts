@@ -1,8 +1,23 @@
 export const UNDO_LIMITS = {
   /** Writes in one transaction. Members take this many by default. */
   batchKeysMax: 128,
+  /** Each job takes up to three writes. */
+  batchJobsMax: 42,
   /** Bytes in one transaction. A larger write is sent alone. */
   batchBytesMax: 1024 * 1024,
   /** Keys in one read inside a member, which does nothing else meanwhile. */
   pageKeysMax: 128,
+  /** A hold outlives a failed or killed command by up to this time, so that it can be repeated. */
+  holdMs: 10 * 60_000,
+  /** Longest wait for the end of a hold, which otherwise expires. */
+  releaseMs: 2_000,
+  /** Pause between two questions while a member measures its room, and their number. */
+  roomPauseMs: 100,
+  roomLooksMax: 3_000,
+  /** Leases whose kind is remembered. */
+  knownLeasesMax: 100_000,
+  /** A recipe's longer value is not kept in memory, but read again. */
+  keptValueBytesMax: 512,
+  /** Attempts to order the groups of a queue beside its workers. */
+  groupRoundsMax: 50,
 } as const;

@@ -1,6 +1,19 @@
-import { type KeyRange, type KeyValue, keyAfter, singleKey } from '../api/index.ts';
-import { compareBytes, equalBytes } from '../lib/index.ts';
+import {
+  type KeyRange,
+  type KeyValue,
+  KvError,
+  keyAfter,
+  type Quota,
+  singleKey,
+} from '../api/index.ts';
+import { bytesKey, compareBytes, equalBytes, utf8Bytes } from '../lib/index.ts';
 import { batchesOf } from './batches.ts';
+import { ExpiringKeys } from './expiring.ts';
+import { UNDO_LIMITS } from './limits.ts';
+import { findLosses, type Losses, lostValue } from './lost.ts';
+import { Needs } from './needs.ts';
+import { groupRepairs, returningJobs } from './queues.ts';
+import { recipeOf } from './recipe-keys.ts';
 import type { GuardedWrite, OldKey, OldKeys, UndoStore } from './store.ts';
 
 export interface UndoRequest {
@@ -9,20 +22,27 @@ export interface UndoRequest {
   readonly range: KeyRange;
   /** Deletes the keys that did not exist in the earlier state. */
   readonly deleteNew: boolean;
+  /** `skip` leaves the keys of recipes alone, and `raw` treats them like any other key. */
+  readonly recipes?: 'skip' | 'raw' | undefined;
+  /** Present if `old` has only the missing keys that its next revision deleted in these ranges. */
+  readonly deletionIn?: readonly KeyRange[];
+  /** The quotas of prefixes, if they are known. */
+  readonly quotas?: readonly Quota[];
 }
 
-/** A request with the revision of its plan. That fixes every write, so no list of them is kept. */
+/** A request with the revision of its plan. That fixes the writes of all plain keys. */
 export interface PlannedUndo extends UndoRequest {
   readonly plannedRevision: number;
+  readonly losses: Losses;
 }
 
 /** A key that differs between the two states. `value` is the old one. */
 export interface UndoChange extends GuardedWrite {
   /**
    * - `restore`: the key was deleted, and returns
-   * - `revert`: the key gets its old value, and loses any lease
+   * - `revert`: the key gets its old value and its old time to live
    * - `delete`, `keep`: the key is new
-   * - `skip`: the key had a lease, or is new and has one. Locks must neither return nor vanish
+   * - `skip`: its lease has ended or is renewed. Locks must neither return nor vanish
    */
   readonly action: 'restore' | 'revert' | 'delete' | 'keep' | 'skip';
   /** The value at the planned revision; null for none. */
@@ -33,46 +53,88 @@ export interface UndoPlan extends PlannedUndo {
   readonly counts: Readonly<Record<UndoChange['action'], number>>;
   /** 0 if nothing is to be written. Above 1, the undo is not atomic. */
   readonly transactions: number;
+  /** Keys of recipes that differ from the earlier state, and do not go back to it. */
+  readonly recipeKeys: number;
+  readonly needs: Needs;
 }
 
 type OnChange = (change: UndoChange) => unknown;
 
 /**
- * Finds the differences, and writes nothing. `onChange` gets each in key order, and is awaited.
+ * Finds the differences, and writes nothing. `onChange` gets each, and is awaited.
  * @throws KvError as a read, such as COMPACTED; the errors of `old`.
  */
 export async function planUndo(request: UndoRequest, onChange?: OnChange): Promise<UndoPlan> {
   // A read of the whole range would count its keys.
   const { from } = request.range;
   const { revision } = await request.store.peek(singleKey(from.length > 0 ? from : keyAfter(from)));
-  const planned = { ...request, plannedRevision: revision };
+  const planned = await plannedAt(request, revision);
+  const { store, losses } = planned;
   const counts = { restore: 0, revert: 0, delete: 0, keep: 0, skip: 0 };
-  const writes = writesOf(planned, (change) => {
+  const needs = new Needs(request.quotas ?? []);
+  const note: OnChange = (change) => {
     counts[change.action]++;
+    if (change.action !== 'keep' && change.action !== 'skip') needs.add(change);
     return onChange?.(change);
-  });
-  let transactions = 0;
+  };
+  let [transactions, recipeKeys] = [0, 0];
+  const writes = writesOf(planned, { onChange: note, onRecipeKey: () => recipeKeys++ });
   for await (const _ of batchesOf(writes)) transactions++;
-  return { ...planned, counts, transactions };
+  const missing = { current: null, modRevision: null };
+  const groups = new Set<string | null>();
+  for await (const jobs of batchesOf(returningJobs(store, losses), UNDO_LIMITS.batchJobsMax)) {
+    transactions++;
+    for (const { key, value, busy } of jobs) {
+      await note({ action: 'restore', key, value, ...missing });
+      groups.add(busy);
+    }
+  }
+  for (const keys of losses.queues.values()) {
+    for (const busy of (await groupRepairs(store, keys, revision)).keys()) {
+      if (groups.has(busy)) continue;
+      await note({ action: 'revert', key: utf8Bytes(busy), value: null, ...missing });
+      groups.add(busy);
+    }
+  }
+  groups.delete(null);
+  return { ...planned, counts, transactions: transactions + groups.size, recipeKeys, needs };
 }
 
-/** The changes that need a write. `onChange` also gets the others. */
+/** The same undo that a plan at this revision has shown. @throws KvError as a read. */
+export async function plannedAt(request: UndoRequest, until: number): Promise<PlannedUndo> {
+  const { store, old, range, recipes, deletionIn } = request;
+  const after = old.revision ?? until;
+  const ranges = recipes === undefined ? (deletionIn ?? [range]) : [];
+  const deletedUntil = deletionIn === undefined ? until : Math.min(until, after + 1);
+  const losses = await findLosses({ store, ranges, after, deletedUntil, until });
+  return { ...request, plannedRevision: until, losses };
+}
+
+/** The changes that need a write, except jobs. `onChange` also gets the others. */
 export async function* writesOf(
   undo: PlannedUndo,
-  onChange?: OnChange,
+  { onChange, onRecipeKey }: { onChange?: OnChange; onRecipeKey?: () => void } = {},
 ): AsyncGenerator<UndoChange> {
-  for await (const pair of pairsOf(undo)) {
-    const action = actionOf(pair, undo.deleteNew);
-    if (action === null) continue;
-    const change = {
-      action,
-      key: pair.key,
-      value: pair.old?.value ?? null,
-      current: pair.now?.value ?? null,
-      modRevision: pair.now?.modRevision ?? null,
-    };
+  const { store, losses } = undo;
+  for (const lost of losses.records.values()) {
+    const { key, claim: now } = lost;
+    const old = { ...lost, value: await lostValue(store, lost) };
+    const change = changeOf({ key, old, now }, now === null ? 'restore' : 'revert');
     await onChange?.(change);
-    if (action !== 'keep' && action !== 'skip') yield change;
+    yield change;
+  }
+  const expiring = new ExpiringKeys(store);
+  for await (const pair of pairsOf(undo)) {
+    const { key, old, now } = pair;
+    if (old && now && now.lease === old.lease && equalBytes(now.value, old.value)) continue;
+    if (losses.records.size > 0 && losses.records.has(bytesKey(key))) continue;
+    if (isLeftToRecipe(pair, undo)) {
+      onRecipeKey?.();
+      continue;
+    }
+    const change = changeOf(pair, await actionOf(pair, undo.deleteNew, expiring));
+    await onChange?.(change);
+    if (change.action !== 'keep' && change.action !== 'skip') yield change;
   }
 }
 
@@ -83,17 +145,51 @@ interface Pair {
   readonly now: KeyValue | null;
 }
 
-function actionOf({ old, now }: Pair, deleteNew: boolean): UndoChange['action'] | null {
+function changeOf({ key, old, now }: Pair, action: UndoChange['action']): UndoChange {
+  return {
+    action,
+    key,
+    value: old?.value ?? null,
+    ...(old?.lease !== undefined && { lease: old.lease }),
+    current: now?.value ?? null,
+    modRevision: now?.modRevision ?? null,
+  };
+}
+
+/** @throws KvError INVALID_ARGUMENT for a job that may have finished, if no history tells. */
+function isLeftToRecipe({ old, now }: Pair, undo: UndoRequest): boolean {
+  const newest = now ?? old;
+  const recipe = newest === null || undo.recipes === 'raw' ? null : recipeOf(newest);
+  if (recipe === null) return false;
+  if (undo.recipes === 'skip' || undo.old.revision !== undefined || now !== null) return true;
+  if (recipe.type !== 'job') return recipe.type !== 'answer';
+  const said = `a backup cannot tell which jobs of queue ${JSON.stringify(recipe.name)} are done`;
+  const ways = 'undo it without --from, or add --recipes skip; --recipes raw runs them again';
+  throw new KvError('INVALID_ARGUMENT', `${said}: ${ways}`);
+}
+
+async function actionOf(
+  { old, now }: Pair,
+  deleteNew: boolean,
+  expiring: ExpiringKeys,
+): Promise<UndoChange['action']> {
   if (old === null) {
     if (now?.lease !== undefined) return 'skip';
     return deleteNew ? 'delete' : 'keep';
   }
-  if (now !== null && now.lease === old.lease && equalBytes(now.value, old.value)) return null;
-  if (old.lease !== undefined) return 'skip';
+  if (old.lease !== undefined) {
+    const isProlonged = now?.lease !== undefined && equalBytes(now.value, old.value);
+    if (isProlonged || !(await expiring.mayWrite(old))) return 'skip';
+    if (now !== null && !(await expiring.mayWrite(now))) return 'skip';
+  }
   return now === null ? 'restore' : 'revert';
 }
 
 async function* pairsOf(undo: PlannedUndo): AsyncGenerator<Pair> {
+  if (undo.deletionIn !== undefined) {
+    for await (const old of undo.old(undo.range)) yield { key: old.key, old, now: null };
+    return;
+  }
   const current = undo.store.scan(undo.range, undo.plannedRevision)[Symbol.asyncIterator]();
   const next = async (): Promise<KeyValue | null> => (await current.next()).value ?? null;
   try {

@@ -59,12 +59,28 @@ test('keys that change after the plan stay, and the others return in one revisio
 test('locks neither return nor vanish, but a mistaken time to live is removed', async () => {
   const { clerk, plan, set, state } = await open();
   await set({ plain: '1' });
-  const { revision } = await clerk.put('p/released', '', { ttlMs: 600_000 });
+  const { id: lease } = await clerk.leases.grant({ ttlMs: 600_000 });
+  const { revision } = await clerk.put('p/released', '', { lease });
   await clerk.delete('p/released');
   for (const key of ['p/held', 'p/plain']) await clerk.put(key, '1', { ttlMs: 600_000 });
   await carryOutUndo(await plan(revision, true));
   expect(await state()).toEqual({ held: '1', plain: '1' });
   expect(await clerk.ttl('p/plain')).toBe(Infinity);
+});
+
+test('keys return with their remaining time, unless it ends before they are written', async () => {
+  const { clerk, plan, state } = await open();
+  await clerk.put('p/brief', '1', { ttlMs: 600_000 });
+  await clerk.put('p/login', '1', { ttlMs: 6_000_000 });
+  const { prev, revision } = await clerk.delete({ prefix: 'p/' }, { prevKv: true });
+  const planned = await plan(revision - 1);
+  const write: UndoStore['write'] = async (writes) => {
+    if (writes.length === 2) await clerk.leases.revoke(prev[0]?.lease ?? 0n);
+    return await planned.store.write(writes);
+  };
+  const outcome = await carryOutUndo({ ...planned, store: { ...planned.store, write } });
+  expect([outcome.failure, await state()]).toEqual([null, { login: '1' }]);
+  expect((await clerk.getEntry('p/login'))?.lease).toBe(prev[1]?.lease);
 });
 
 test('a second run finishes an undo that failed, also under lower limits', async () => {

@@ -24,7 +24,7 @@ const STATUS = new MessageType('StatusResult', {
   founders: list(string(18)),
   room: inner<NonNullable<MemberStatus['room']>>(
     25,
-    new MessageType('Room', { bytes: uint(1), isMeasuring: flag(2) }),
+    new MessageType('Room', { bytes: uint(1), isMeasuring: flag(2), hasQuotas: flag(3) }),
   ),
 });
 

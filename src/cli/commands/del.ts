@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { recipeOfName, riskOf } from '../../undo/index.ts';
 import { argumentBytes, keyBytes } from '../bytes-input.ts';
 import { type WriteFlags, write, writeCommand } from '../client-command.ts';
 import { confirm } from '../confirm.ts';
@@ -49,6 +50,11 @@ export function makeCommand(host: Host): Command {
           host.err(
             `revision before: ${before} (quorate undo --rev ${before} brings the keys back)`,
           );
+        }
+        const recipe = outcome.deleted > 0 ? recipeOfName(argumentBytes('key', key)) : null;
+        if (recipe !== null) {
+          const way = `quorate undo --rev ${outcome.revision - 1} repairs that`;
+          host.err(`note: if a recipe used these keys: ${riskOf(recipe)}; ${way}`);
         }
         return formatResult({ type: 'delete', ...outcome }, flags.writeOut);
       });

@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import type { Clerk } from '../../client/index.ts';
+import { clerkStore, whileHeld } from '../../undo/index.ts';
 import { showProgress } from '../admin/snapshot-progress.ts';
 import { openTarget, type Target } from '../admin/snapshot-target.ts';
 import { argumentBytes } from '../bytes-input.ts';
@@ -72,15 +73,17 @@ async function exportTo(given: string, file: string, flags: ExportFlags, host: H
   const opening = { ...callOptions(flags, host), host, force: flags.force === true };
   const isOutput = file === '-' || file === '/dev/stdout';
   const target = isOutput ? standardOutput(host) : await openTarget(file, opening);
-  const { revision, keys, skipped, bytes } = await read(flags, host, async (clerk, calls) => {
-    const at = past === null ? calls : { ...calls, revision: past };
-    const found = await clerk.range({ prefix }, { ...at, countOnly: true });
-    const extent = { prefix, revision: past ?? found.revision, count: found.count };
-    const warn = (said: string): void => host.err(`note: ${said}`);
-    const written = await write({ clerk, calls, extent, format, withTtl, target, warn });
-    await target.finish();
-    return { ...extent, ...written };
-  }).catch(async (error: unknown) => {
+  const { revision, keys, skipped, bytes } = await read(flags, host, (clerk, calls) =>
+    whileHeld(clerkStore(clerk, calls), past, async () => {
+      const at = past === null ? calls : { ...calls, revision: past };
+      const found = await clerk.range({ prefix }, { ...at, countOnly: true });
+      const extent = { prefix, revision: past ?? found.revision, count: found.count };
+      const warn = (said: string): void => host.err(`note: ${said}`);
+      const written = await write({ clerk, calls, extent, format, withTtl, target, warn });
+      await target.finish();
+      return { ...extent, ...written };
+    }),
+  ).catch(async (error: unknown) => {
     await target.discard();
     if (!(error instanceof CliError)) throw error;
     const code = host.signal.aborted ? EXIT.interrupted : error.exitCode;

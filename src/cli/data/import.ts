@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { type Clerk, type Entry, KvError, type Step } from '../../client/index.ts';
 import { asError, equalBytes } from '../../lib/index.ts';
-import { batchesOf, inHalves } from '../../undo/index.ts';
+import { batchesOf, inHalves, recipeOf } from '../../undo/index.ts';
 import { showProgress } from '../admin/snapshot-progress.ts';
 import { argumentBytes } from '../bytes-input.ts';
 import { type CallOptions, type ClientFlags, clientCommand, read } from '../client-command.ts';
@@ -19,8 +19,9 @@ import { type Chunks, Fault, type Row } from '../formats/row.ts';
 import type { Host } from '../host.ts';
 import { currentEntries } from './current.ts';
 import { type Input, openInput } from './input.ts';
+import { checkRecipeRows, type RecipeFlags, recipesOption, rowsOf } from './recipe-rows.ts';
 import { Report, unfinishedCode } from './report.ts';
-import { briefKey, counted } from './shown.ts';
+import { briefKey, counted, safeJson } from './shown.ts';
 
 const EXAMPLES = `
 Checks the whole file, and then writes the keys that differ. It deletes nothing. Above 128 keys or
@@ -32,7 +33,7 @@ Examples:
   consul kv export | quorate import -
   quorate export prod/ | quorate import - staging/`;
 
-interface ImportFlags extends ClientFlags {
+interface ImportFlags extends ClientFlags, RecipeFlags {
   readonly format?: FormatName | 'dump';
   readonly dryRun?: true;
 }
@@ -64,6 +65,7 @@ export function makeCommand(host: Host): Command {
     .argument('<file>', '- for standard input')
     .argument('[prefix]', "where the keys go; it replaces an export's own prefix")
     .addOption(formatOption('dump'))
+    .addOption(recipesOption())
     .option('--dry-run', 'print what would change, and change nothing')
     .addHelpText('after', EXAMPLES)
     .action((file: string, prefix: string | undefined, flags: ImportFlags) =>
@@ -79,14 +81,21 @@ async function importFrom(file: string, given: string | null, flags: ImportFlags
     const notes = new Set<string>();
     const reader = await readerOf(input, { file, given, flags, warn: (said) => notes.add(said) });
     const rows = (onProgress?: (doneBytes: number) => void) => reader(input.chunks(onProgress));
-    const samples = await checkRows(rows);
+    let hasRecipes = false;
+    const samples = await checkRows(rows, (row) => {
+      hasRecipes ||= recipeOf(row) !== null;
+    });
     for (const note of notes) host.err(`note: ${note}`);
     await read(flags, host, async (clerk, calls) => {
       const report = new Report(host, flags.writeOut, { listsAll: true });
       const job = { clerk, calls, report, isDryRun };
+      const isChecked = hasRecipes && flags.recipes === undefined;
+      for (const root of isChecked ? await checkRecipeRows(clerk, rows(), calls) : []) {
+        host.err(`note: all jobs in ${safeJson(root)} will run, even if they ran after the export`);
+      }
       if (!isDryRun) for (const row of samples) await tryWithoutEffect(job, row);
       const all = rows((doneBytes) => progress?.update(doneBytes, input.bytes));
-      const outcome = await importRows(job, all);
+      const outcome = await importRows(job, flags.recipes === 'skip' ? rowsOf('others', all) : all);
       progress?.stop();
       await conclude(job, outcome);
     });

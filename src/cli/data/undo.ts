@@ -1,8 +1,10 @@
 import type { Command } from 'commander';
-import { type KeyRange, KvError, prefixRange, singleKey } from '../../api/index.ts';
+import { HOLDS_LEVEL, type KeyRange, KvError, prefixRange, singleKey } from '../../api/index.ts';
+import { fetchQuotas } from '../../client/index.ts';
 import { compareBytes } from '../../lib/index.ts';
 import {
   carryOutUndo,
+  checkUndo,
   clerkStore,
   keysAt,
   type OldKeys,
@@ -10,7 +12,10 @@ import {
   type UndoOutcome,
   type UndoPlan,
   type UndoStore,
+  unless,
+  whileHeld,
 } from '../../undo/index.ts';
+import { membersOptions } from '../admin/member-call.ts';
 import { type ReplayFlags, withReplay } from '../backup/archive-flags.ts';
 import { argumentBytes, keyBytes } from '../bytes-input.ts';
 import { clientCommand, quoted, read } from '../client-command.ts';
@@ -19,12 +24,13 @@ import { CliError, EXIT, reasonOf, usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { isTerminal } from '../password-input.ts';
 import { type PastFlags, pastRevision, withPast } from './past.ts';
+import { type RecipeFlags, recipesOption } from './recipe-rows.ts';
 import { Report, unfinishedCode } from './report.ts';
-import { counted } from './shown.ts';
+import { briefKey, counted } from './shown.ts';
 
 const EXAMPLES = `
-Prints its plan and asks. Then it writes the old values as new revisions. It leaves out keys that
-had a lease, and keys that change after the plan. Exit code 5 means that only a part was done.
+Prints its plan and asks. Then it writes the old values as new revisions. It leaves out locks,
+finished jobs, and keys that change after the plan. Exit code 5 means that only a part was done.
 
 Examples:
   quorate undo config/ --prefix --at 10m
@@ -32,7 +38,7 @@ Examples:
   quorate undo config/ --prefix --at 3d --from s3://bucket/prod
   quorate undo greeting --at 2027-01-05T09:14:00Z --dry-run`;
 
-interface UndoFlags extends PastFlags, ReplayFlags {
+interface UndoFlags extends RecipeFlags, PastFlags, ReplayFlags {
   readonly from?: string;
   readonly prefix?: true;
   readonly deleteNew?: true;
@@ -63,7 +69,8 @@ export function makeCommand(host: Host): Command {
     .argument('[range_end]', 'undo from <key> up to here, this key not included')
     .option('--prefix', 'all keys that begin with <key>')
     .option('--delete-new', 'also delete the keys that did not exist then')
-    .option('--dry-run', 'print the whole plan, and change nothing')
+    .addOption(recipesOption())
+    .option('--dry-run', 'print and check the whole plan, and change nothing')
     .option('--yes', 'do not ask')
     .option('--from <ARCHIVE>', 'read the earlier state from a backup, not from the history');
   return withReplay(command)
@@ -94,40 +101,96 @@ function targetOf(key: string, rangeEnd: string | null, flags: UndoFlags): Targe
   return { range: { from, to }, words: [key, rangeEnd] };
 }
 
+interface Job {
+  readonly target: Target;
+  readonly origin: Origin;
+  readonly flags: UndoFlags;
+  readonly host: Host;
+}
+
 async function undo(target: Target, origin: Origin, flags: UndoFlags, host: Host): Promise<void> {
   await read(flags, host, async (clerk, options) => {
     const store = clerkStore(clerk, options);
-    const deleteNew = flags.deleteNew === true;
-    const request = { store, old: origin.keysOf(store), range: target.range, deleteNew };
-    const preview = new Report(host, flags.writeOut, { listsAll: flags.dryRun === true });
-    const planning = planUndo(request, (change) => preview.change(change.action, change));
-    const plan = await planning.catch((cause: unknown) => {
-      const isCompacted = cause instanceof KvError && cause.code === 'COMPACTED';
-      if (!isCompacted || flags.from !== undefined) throw cause;
-      const said = `revision ${origin.revision} is compacted; name a backup with --from ARCHIVE`;
-      throw new CliError(EXIT.failed, said, { cause });
-    });
-    const { counts, transactions } = plan;
-    const isOneKey = flags.prefix !== true && target.words.length === 1;
-    const isSame = Object.values(counts).every((count) => count === 0);
-    const hint = isSame && isOneKey && 'For all keys that begin so, add --prefix.';
-    await preview.say([...summaryOf(plan, origin), hint], {
-      plan: { revision: origin.revision, ...counts, transactions },
-    });
-    if (transactions === 0 || flags.dryRun === true) return;
-    if (flags.yes !== true) await askUser(host);
-    const report = new Report(host, flags.writeOut, { listsAll: true });
-    const outcome = await carryOutUndo(plan, ({ key }, reason) => report.change(reason, { key }));
-    const { written, left, revisionBefore } = outcome;
-    const reverse = revisionBefore !== null && reversal(target, plan, revisionBefore, flags);
-    await report.conclude([`Changed ${counted(written, 'key')}.`, reverse], {
-      json: { done: { written, left, revision_before: revisionBefore } },
-      failure: failureOf(outcome, origin),
+    await whileHeld(store, origin.keysOf(store).revision ?? null, async (hold) => {
+      const job = { target, origin, flags, host };
+      const plan = await shownPlan(store, job);
+      if (plan.transactions === 0) return;
+      await check(plan, job, hold);
+      if (flags.dryRun === true) return;
+      if (flags.yes !== true) await askUser(host);
+      const report = new Report(host, flags.writeOut, { listsAll: true });
+      const outcome = await carryOutUndo(plan, ({ key }, reason) => report.change(reason, { key }));
+      const { written, left, revisionBefore } = outcome;
+      const failure = failureOf(outcome, origin);
+      if (failure !== null) hold.linger();
+      const reverse = revisionBefore !== null && reversal(target, plan, revisionBefore, flags);
+      await report.conclude([`Changed ${counted(written, 'key')}.`, reverse], {
+        json: { done: { written, left, revision_before: revisionBefore } },
+        failure,
+      });
     });
   });
 }
 
-function summaryOf({ counts, transactions }: UndoPlan, origin: Origin): (string | false)[] {
+async function shownPlan(
+  store: UndoStore,
+  { target, origin, flags, host }: Job,
+): Promise<UndoPlan> {
+  const { level = 1, room } = await store.status();
+  // Only root may list them.
+  const quotas = room?.hasQuotas
+    ? await unless(['PERMISSION_DENIED'], fetchQuotas(await membersOptions(flags, host)))
+    : null;
+  const request = {
+    store,
+    old: origin.keysOf(store),
+    range: target.range,
+    deleteNew: flags.deleteNew === true,
+    recipes: flags.recipes,
+    quotas: quotas ?? [],
+  };
+  const preview = new Report(host, flags.writeOut, { listsAll: flags.dryRun === true });
+  const planning = planUndo(request, (change) => preview.change(change.action, change));
+  const plan = await planning.catch((cause: unknown) => {
+    const isCompacted = cause instanceof KvError && cause.code === 'COMPACTED';
+    if (!isCompacted || flags.from !== undefined) throw cause;
+    const said = `revision ${origin.revision} is compacted; name a backup with --from ARCHIVE`;
+    throw new CliError(EXIT.failed, said, { cause });
+  });
+  const { counts, transactions } = plan;
+  const isOneKey = flags.prefix !== true && target.words.length === 1;
+  const isSame = Object.values(counts).every((count) => count === 0);
+  const hint = isSame && isOneKey && 'For all keys that begin so, add --prefix.';
+  await preview.say([...summaryOf(plan, origin), hint], {
+    plan: { revision: origin.revision, ...counts, transactions },
+  });
+  if (level < HOLDS_LEVEL && transactions > 1 && flags.from === undefined) {
+    const risk = 'until all members are upgraded, a compaction can remove the old keys meanwhile';
+    host.err(`note: ${risk}; save them first with quorate export --rev ${origin.revision}`);
+  }
+  return plan;
+}
+
+async function check(
+  plan: UndoPlan,
+  { flags, host }: Job,
+  hold: { linger(): void },
+): Promise<void> {
+  const { tooLarge } = await checkUndo(plan).catch((cause: unknown) => {
+    if (!(cause instanceof KvError)) throw cause;
+    if (cause.code === 'NO_SPACE') hold.linger();
+    const isDenied = cause.code === 'PERMISSION_DENIED';
+    const said = isDenied ? 'permission denied: you may not write all these keys' : reasonOf(cause);
+    throw new CliError(EXIT.failed, `${said} (nothing was changed)`, { cause });
+  });
+  if (tooLarge === null) return;
+  const said = `the old value of ${briefKey(tooLarge)} needs a larger --max-request-bytes`;
+  if (flags.dryRun === true) throw new CliError(EXIT.failed, said);
+  host.err(`warning: ${said}; the undo leaves such keys out`);
+}
+
+function summaryOf(plan: UndoPlan, origin: Origin): (string | false)[] {
+  const { counts, transactions, losses, recipeKeys } = plan;
   const { revision, archived } = origin;
   const time = archived === undefined ? '' : ` of the archive (${archived.time.toISOString()})`;
   const work = (['restore', 'revert', 'delete'] as const)
@@ -136,7 +199,11 @@ function summaryOf({ counts, transactions }: UndoPlan, origin: Origin): (string 
   return [
     `Back to revision ${revision}${time}: ${work.join(', ') || 'nothing to change'}.`,
     counts.keep > 0 && `This keeps ${counted(counts.keep, 'newer key')}; see --delete-new.`,
-    counts.skip > 0 && `This skips ${counted(counts.skip, 'key')} with a lease or a time to live.`,
+    counts.skip > 0 &&
+      `This skips ${counted(counts.skip, 'key')} with a lease, such as locks and expired keys.`,
+    losses.jobs.size > 0 && `This brings back ${counted(losses.jobs.size, 'deleted job')}.`,
+    recipeKeys > 0 &&
+      'Finished work of recipes stays finished, and newer jobs stay; see --recipes.',
     transactions > 1 &&
       `This takes ${counted(transactions, 'transaction')}, so it is not atomic. ` +
         `If it stops, run it again with --rev ${revision}.`,
@@ -157,6 +224,7 @@ function reversal({ words }: Target, plan: UndoPlan, revision: number, flags: Un
     ...(flags.prefix === true ? ['--prefix'] : []),
     ...['--rev', String(revision)],
     ...(plan.counts.restore > 0 ? ['--delete-new'] : []),
+    ...(flags.recipes === undefined ? [] : ['--recipes', flags.recipes]),
     ...(flags.endpoints === undefined ? [] : ['--endpoints', flags.endpoints]),
   ];
   const hasDash = words.some((word) => word.startsWith('-'));

@@ -10,13 +10,17 @@ import { Fault, type Row } from './row.ts';
  * refuse: the lowest, the highest and the largest.
  * @throws Fault
  */
-export async function checkRows(rows: () => AsyncIterable<Row>): Promise<Row[]> {
+export async function checkRows(
+  rows: () => AsyncIterable<Row>,
+  onRow?: (row: Row) => void,
+): Promise<Row[]> {
   const bytesOf = ({ key, value }: Row): number => key.length + value.length;
   let found: Record<'lowest' | 'highest' | 'largest', Row> | null = null;
   let isOrdered = true;
   let keys = 0;
   for await (const row of rows()) {
     checkKey(row);
+    onRow?.(row);
     if (found === null) found = { lowest: row, highest: row, largest: row };
     else if (compareBytes(row.key, found.highest.key) > 0) found.highest = row;
     else {

@@ -23,4 +23,4 @@ export {
 export type { AddOptions, AddOutcome } from './producer.ts';
 export { type Queue, type QueueOptions, queue } from './queue.ts';
 export type { Job, JobHandler, JobRun, WorkOptions } from './shift.ts';
-export { type JobStatus, Keys } from './stored.ts';
+export { encode, failureOf, type JobStatus, jobOf, Keys, orderOf } from './stored.ts';

@@ -47,7 +47,7 @@ test('a deletion is found among expired keys, and its undo changes nothing else'
   const { clerk, call } = await visit();
   await Promise.all(Array.from({ length: 200 }, (_, at) => clerk.put(`a/b/x${at}`, `${at}`)));
   for (const key of ['a/b/edited', 'a/b/later']) await clerk.put(key, 'old');
-  await clerk.put('a/b/x-lock', '', { ttlMs: 600_000 });
+  await clerk.put('a/b/x-lock', '', { lease: (await clerk.lease({ ttlMs: 600_000 })).id });
   const { revision } = await clerk.delete({ prefix: 'a/b/x' });
   await clerk.put('a/b/edited', 'new');
   await clerk.delete('a/b/later');
@@ -64,6 +64,19 @@ test('a deletion is found among expired keys, and its undo changes nothing else'
   const keys = ['x199', 'x7', 'x-lock', 'edited', 'later'].map((name) => `a/b/${name}`);
   expect(await clerk.getMany(keys)).toEqual(['199', 'theirs', null, 'new', null]);
   await expect(call('Undo', { ...wish, plannedRevision })).rejects.toThrow(/409 .*outdated/);
+});
+
+test("the undo of a queue's deletion puts its jobs before newer ones", async () => {
+  const { clerk, call } = await visit();
+  const jobs = queue(clerk, 'pay');
+  for (const id of '12') await jobs.add(null, { id, group: 'g' });
+  const { revision } = await clerk.delete({ prefix: 'queue/' });
+  await jobs.add(null, { id: '3', group: 'g' });
+  const wish = { type: 'deletion', key: '', revision: revision - 1 };
+  await call('Undo', { ...wish, plannedRevision: (await call('PlanUndo', wish)).plannedRevision });
+  const { entries } = await clerk.range({ prefix: 'queue/pay/ready/' });
+  expect(entries.map(({ value }) => JSON.parse(value).id)).toEqual(['1']);
+  expect([(await jobs.counts()).waiting, await clerk.leases.list()]).toEqual([2, []]);
 });
 
 test('a folder returns as previewed, and bad wishes get one line', async () => {

@@ -44,7 +44,7 @@ export function clusterOf(member: Member, survey: Survey, atMs: number): Cluster
     revision,
     sessions,
     keys: member.state.keyCount(),
-    stateBytes: usedBytes,
+    stateBytes: usedBytes - member.quotaTally.heldBytes,
     quotaBytes: quotaBytes || null,
     backup: ageMs === null ? null : { ageMs, isStopped },
     membersHash: membersHashOf(member),

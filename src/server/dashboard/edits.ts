@@ -15,6 +15,7 @@ import type { Done } from '../../dashboard/index.ts';
 import { errorOf } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import { sleep, type Work } from '../../io/index.ts';
+import { recipeOfName, riskOf } from '../../undo/index.ts';
 import { askBarrier } from '../access/barrier.ts';
 import { membersHashOf } from './cluster.ts';
 import type { Sources } from './open.ts';
@@ -65,7 +66,9 @@ export async function changeKey(type: 'put' | 'append' | 'delete', edit: Asked):
       revision === 0 ? 'the key exists' : `the key changed after revision ${revision}`,
     );
   }
-  return { text: `${type === 'delete' ? 'Deleted' : 'Saved'} in revision ${answer.revision}.` };
+  const done = `${type === 'delete' ? 'Deleted' : 'Saved'} in revision ${answer.revision}.`;
+  const recipe = recipeOfName(key);
+  return { text: recipe === null ? done : `${done} If a recipe uses this key: ${riskOf(recipe)}.` };
 }
 
 /** Works at any member, because the page can call only its own. */

@@ -65,6 +65,7 @@ function metricsOf({ member, diskTimes, secured, links, io, config }: Sources): 
     'quorate_wal_write_recent_seconds{quantile="0.5"}': median,
     'quorate_wal_write_recent_seconds{quantile="1"}': longest,
     etcd_mvcc_db_total_size_in_use_in_bytes: usedBytes,
+    quorate_held_history_bytes: member.quotaTally.heldBytes,
     etcd_server_quota_backend_bytes: quotaBytes || null,
   };
   for (const { port, expiresMs } of certificateEnds(secured)) {

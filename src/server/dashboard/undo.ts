@@ -1,10 +1,26 @@
-import { errorAnswer, KvError, prefixRange, revisionAt, singleKey } from '../../api/index.ts';
+import {
+  errorAnswer,
+  KvError,
+  type KvService,
+  prefixRange,
+  revisionAt,
+  singleKey,
+} from '../../api/index.ts';
 import type { Done, UndoPreview, UndoRow } from '../../dashboard/index.ts';
 import { errorOf } from '../../etcd/index.ts';
 import { GrpcError } from '../../grpc/index.ts';
 import type { Work } from '../../io/index.ts';
 import { asError } from '../../lib/index.ts';
-import { carryOutUndo, keysAt, planUndo, serviceStore, type UndoStore } from '../../undo/index.ts';
+import {
+  carryOutUndo,
+  checkUndo,
+  keysAt,
+  plannedAt,
+  planUndo,
+  serviceStore,
+  type UndoStore,
+  whileHeld,
+} from '../../undo/index.ts';
 import { raisedLimitsOf } from '../settings/derived.ts';
 import { KeyCursor, Room } from './cursor.ts';
 import { type Asked, catchUp, errorOfEdit, outdated, refused } from './edits.ts';
@@ -22,6 +38,27 @@ export async function previewUndo(asked: Asked): Promise<UndoPreview> {
   const revision = asked.request.has('ageMs')
     ? revisionOfAge(asked)
     : asked.request.count('revision');
+  return await held(asked, revision, () => preview(asked, reader, revision));
+}
+
+export function undo(asked: Asked): Promise<Done> {
+  return held(asked, asked.request.count('revision'), (hold) => carryOut(asked, hold));
+}
+
+async function held<T>(
+  asked: Asked,
+  revision: number,
+  work: Parameters<typeof whileHeld<T>>[2],
+): Promise<T> {
+  await catchUp(asked.sources);
+  try {
+    return await whileHeld(pacedStore(asked), revision, work);
+  } catch (error) {
+    throw explained(error);
+  }
+}
+
+async function preview(asked: Asked, reader: Reader, revision: number): Promise<UndoPreview> {
   // Keys that stay must not crowd out those that change.
   const [written, kept] = [new Room(), new Room()];
   const rows: UndoRow[] = [];
@@ -34,21 +71,26 @@ export async function previewUndo(asked: Asked): Promise<UndoPreview> {
       rows.push({ key: base64(key), action, bytes: value?.length ?? null });
       room.addRow(key.length);
     },
-  ).catch((error: unknown) => Promise.reject(explained(error)));
+  );
+  await checkUndo(plan);
   const { plannedRevision, counts, transactions } = plan;
   return { revision, at: reader.timeOf(revision), plannedRevision, counts, transactions, rows };
 }
 
-export async function undo(asked: Asked): Promise<Done> {
+async function carryOut(asked: Asked, hold: { linger(): void }): Promise<Done> {
   const { seen, sources, request } = asked;
   const reader = new Reader(seen, sources);
   const plannedRevision = request.count('plannedRevision');
   const wanted = await requestOf(asked, reader, request.count('revision'));
   demandHistory(reader, plannedRevision);
   const left = { conflict: 0, tooLarge: 0 };
-  const outcome = await carryOutUndo({ ...wanted, plannedRevision }, (_, reason) => left[reason]++);
+  const outcome = await carryOutUndo(
+    await plannedAt(wanted, plannedRevision),
+    (_, reason) => left[reason]++,
+  );
   const { written, revisionBefore } = outcome;
   if (outcome.failure !== null) {
+    hold.linger();
     const error = explained(outcome.failure);
     if (written === 0 || !(error instanceof GrpcError)) throw error;
     const text = `the undo stopped after ${keys(written)} (${error.message})`;
@@ -86,35 +128,45 @@ async function requestOf(
   const [readable] = reader.readable(range);
   if (readable === undefined || (type !== 'deletion' && !reader.mayReadAll(range)))
     throw errorOf(DENIED);
-  await catchUp(sources);
   demandHistory(reader, revision);
   await paced(demandFew(new KeyCursor(reader, range, true)));
   const store = pacedStore(asked);
+  const quotas = sources.member.access.quotas();
   if (type !== 'deletion') {
     await paced(demandFew(new KeyCursor(reader, range, false)));
-    return { store, range, old: keysAt(store, revision), deleteNew };
+    return { store, range, old: keysAt(store, revision), deleteNew, quotas };
+  }
+  async function* old(): AsyncGenerator<OldKey> {
+    const cursor = new KeyCursor(reader, range, true);
+    for (;;) {
+      const page = await paced(deletedAfter(reader, cursor, revision));
+      if (page.length === 0) return;
+      yield* page;
+    }
   }
   // These keys are all missing, so no existing key needs reading. One key tells the revision.
   return {
-    store: { ...store, async *scan() {} },
+    store,
+    quotas,
     range: singleKey(readable.from.length === 0 ? Uint8Array.of(0) : readable.from),
+    deletionIn: reader.readable(range),
     deleteNew: false,
-    async *old() {
-      const cursor = new KeyCursor(reader, range, true);
-      for (;;) {
-        const page = await paced(deletedAfter(reader, cursor, revision));
-        if (page.length === 0) return;
-        yield* page;
-      }
-    },
+    old: Object.assign(old, { revision }),
   };
 }
 
 /** Reads of a past revision need no leader, so each is one step of the pacer. */
-function pacedStore({ seen: { service }, sources, paced }: Asked): UndoStore {
-  const { scan } = serviceStore({
+function pacedStore({ seen: { service, caller }, sources, paced }: Asked): UndoStore {
+  const door: KvService = {
+    status: () => service.status(),
     execute: (command, reply) => service.execute(command, reply),
     read(query, reply) {
+      const asked = query.query;
+      if (asked.type === 'changes') {
+        // Only this service reads a large revision in parts.
+        return sources.member.service.read({ ...query, ...(caller && { caller }) }, reply);
+      }
+      if (asked.type !== 'range' || asked.revision === null) return service.read(query, reply);
       function* step(): Work<void> {
         yield;
         service.read({ ...query, serializable: true }, reply);
@@ -125,8 +177,8 @@ function pacedStore({ seen: { service }, sources, paced }: Asked): UndoStore {
       });
       return undefined;
     },
-  });
-  return { ...serviceStore(service, raisedLimitsOf(sources.options)), scan };
+  };
+  return serviceStore(door, { ...sources.io, limits: raisedLimitsOf(sources.options) });
 }
 
 interface OldKey {
@@ -173,6 +225,9 @@ function demandHistory({ rows: { span } }: Reader, revision: number): void {
 }
 
 function explained(error: unknown): unknown {
+  if (error instanceof KvError && error.code === 'NO_SPACE') {
+    return new GrpcError('RESOURCE_EXHAUSTED', error.message, { cause: error });
+  }
   return error instanceof KvError ? errorOfEdit(error) : error;
 }
 

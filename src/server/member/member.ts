@@ -400,10 +400,9 @@ export class Member {
     return this.#duties.housekeeping.scrubs;
   }
 
-  /** The effects of the quota since the start. */
-  get quotaTally(): { readonly earlyCompactions: number; readonly delayedWrites: number } {
-    const { earlyCompactions, delayed } = this.#duties.housekeeping;
-    return { earlyCompactions, delayedWrites: delayed.count };
+  /** The effects of the quota. */
+  get quotaTally(): Duties['housekeeping']['tally'] {
+    return this.#duties.housekeeping.tally;
   }
 
   /** Bytes that the disk takes before writes stop; null if unknown. */

@@ -205,6 +205,11 @@ function etcdGauges(sources: MetricSources): Readings {
       () => (quotaBytes === 0 ? Number.MAX_SAFE_INTEGER : quotaBytes),
     ],
     [
+      'quorate_held_history_bytes',
+      'Bytes in use that do not count against the quota; measured near it.',
+      () => sources.quotaTally().heldBytes,
+    ],
+    [
       'etcd_mvcc_db_total_size_in_bytes',
       "Bytes of the state's file.",
       () => state.usage().fileBytes,

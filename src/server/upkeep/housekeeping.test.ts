@@ -358,3 +358,8 @@ test('the parts of a long command cost no history before it has run', async () =
   await pass(3_000);
   expect([state.machine.compactRevision, housekeeping.quota.isFull]).toEqual([0, false]);
 });
+
+test('a retention that is never reached keeps all history, as the manual says', async () => {
+  keepHouse({ mode: 'periodic', retentionMs: 876_000 * 60 * MINUTE_MS });
+  expect([await live(200), state.machine.compactRevision]).toEqual([false, 0]);
+});

@@ -167,6 +167,12 @@ export class Housekeeping {
     return this.usage.mayHaveRoom || this.usage.freedRevision < wanted;
   }
 
+  /** The effects of the quota: counts since the start, and the history that is exempt now. */
+  get tally(): Readonly<Record<'earlyCompactions' | 'delayedWrites' | 'heldBytes', number>> {
+    const { earlyCompactions, delayed, usage } = this;
+    return { earlyCompactions, delayedWrites: delayed.count, heldBytes: usage.heldBytes };
+  }
+
   /** Compactions that this member has started because of the quota. */
   get earlyCompactions(): number {
     return this.#compactor.quotaRounds;

@@ -73,6 +73,13 @@ export class Usage {
       : Math.max(this.#ownBytes(), storedBytes / ALLOWANCE);
   }
 
+  /** Flushed bytes that are known not to count. */
+  get heldBytes(): number {
+    return this.#scale === null
+      ? 0
+      : Math.max(0, Math.round(this.#flushedBytes - this.#ownBytes()));
+  }
+
   /** True if held history is about to stop writes. */
   get exceedsAllowance(): boolean {
     const { quotaBytes } = this.#parts;
@@ -91,7 +98,8 @@ export class Usage {
     if (this.#exempt === null || state.machine.holds.leases === 0) return undefined;
     const isMeasuring = this.#scale === null || (this.#gauge?.revision ?? 0) < this.#askedRevision;
     const usedBytes = isMeasuring ? this.storedBytes : this.#ownBytes() - this.#doubtBytes();
-    return { bytes: Math.max(0, Math.floor(quotaBytes - usedBytes)), isMeasuring };
+    const hasQuotas = state.machine.auth.quotas.length > 0;
+    return { bytes: Math.max(0, Math.floor(quotaBytes - usedBytes)), isMeasuring, hasQuotas };
   }
 
   /** The oldest held revision from `from` on; null for none. */

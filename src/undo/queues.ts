@@ -1,0 +1,160 @@
+import { KvError, prefixRange, singleKey, type Txn } from '../api/index.ts';
+import type { Step, TxnRequest } from '../client/index.ts';
+import { txnOf } from '../client/internal.ts';
+import { utf8Bytes } from '../lib/index.ts';
+import { encode, failureOf, jobOf, type Keys, orderOf } from '../recipes/queue/index.ts';
+import { UNDO_LIMITS } from './limits.ts';
+import { type Losses, lostValue, rowOf } from './lost.ts';
+import { recipeOf } from './recipe-keys.ts';
+import { commit, type UndoStore } from './store.ts';
+
+/*
+ * Lost jobs return beside running producers and workers. A job of a group first enters its line,
+ * under its old order. Then each group lets exactly its oldest job run. That second step looks only
+ * at the present keys, so a repeated undo completes it.
+ */
+
+/** A lost job at its new key. */
+export interface ReturningJob {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly id: { readonly put: string; readonly value: string };
+  /** The mark of its group; null if it joins none. */
+  readonly busy: string | null;
+}
+
+/** Oldest first. */
+export async function* returningJobs(
+  store: UndoStore,
+  { jobs }: Losses,
+): AsyncGenerator<ReturningJob> {
+  const sorted = [...jobs].sort(([, a], [, b]) => (a.order < b.order ? -1 : 1));
+  for (const [put, lost] of sorted) {
+    const { keys, order } = lost;
+    const old = { key: lost.key, value: await lostValue(store, lost) };
+    const row = rowOf(old);
+    const { group, attempts } = jobOf(keys, row);
+    const id = { put, value: encode({ state: 'pending', attempts }) };
+    if (row.key.startsWith(keys.failed)) {
+      const value = encode({ state: 'failed', attempts, error: failureOf(keys, row).error });
+      yield { ...old, id: { put, value }, busy: null };
+    } else if (group !== null) {
+      yield { ...old, key: utf8Bytes(keys.line(group) + order), id, busy: keys.busy(group) };
+    } else {
+      const key = row.key.startsWith(keys.later) ? old.key : utf8Bytes(keys.ready + order);
+      yield { ...old, key, id, busy: null };
+    }
+  }
+}
+
+/** Adds the jobs, unless a producer or another undo has used one of their ids since the plan. */
+export function additionOf(jobs: readonly ReturningJob[], plannedRevision: number): Txn {
+  const marks = new Set(jobs.flatMap(({ busy }) => busy ?? []));
+  const success = [
+    ...jobs.flatMap(({ key, value, id }) => [{ put: key, value }, id]),
+    ...Array.from(marks, markOf),
+  ];
+  const operand = { target: 'unchangedSince', value: plannedRevision } as const;
+  return {
+    ...txnOf({ success }, 'text'),
+    compares: jobs.map(({ id }) => ({
+      range: singleKey(utf8Bytes(id.put)),
+      relation: 'equal',
+      operand,
+    })),
+  };
+}
+
+interface Found {
+  readonly key: string;
+  readonly modRevision: number;
+}
+
+interface Group {
+  readonly line: string;
+  /** Its revision is 0 if it is missing. */
+  busy: Found;
+  /** The oldest job in the line. */
+  first: Found | null;
+  /** Jobs that are ready, taken, or wait for their next attempt. A sound group has one. */
+  readonly active: Found[];
+}
+
+/** The next repair of each unsound group, by the key of its mark. */
+export async function groupRepairs(
+  store: UndoStore,
+  keys: Keys,
+  revision: number,
+): Promise<Map<string, TxnRequest>> {
+  const marks = keys.busy('');
+  const groups = new Map<string, Group>();
+  for (const prefix of [marks, keys.lines, keys.ready, keys.later, keys.taken]) {
+    const keysOnly = prefix === marks || prefix === keys.lines;
+    for await (const kv of store.scan(prefixRange(utf8Bytes(prefix)), revision, { keysOnly })) {
+      const row = rowOf(kv);
+      const name = keysOnly || recipeOf(kv) === null ? null : jobOf(keys, row).group;
+      if (!keysOnly && name === null) continue;
+      const [stored] = row.key.slice(prefix.length).split('/');
+      const key = name === null ? marks + stored : keys.busy(name);
+      const line = `${keys.lines}${key.slice(marks.length)}/`;
+      const group = groups.get(key) ?? {
+        line,
+        busy: { key, modRevision: 0 },
+        first: null,
+        active: [],
+      };
+      groups.set(key, group);
+      const found = { key: row.key, modRevision: kv.modRevision };
+      if (prefix === marks) group.busy = found;
+      else if (prefix === keys.lines) group.first ??= found;
+      else group.active.push(found);
+    }
+  }
+  const repairs = new Map<string, TxnRequest>();
+  for (const [key, group] of groups) {
+    const repair = repairOf(keys, group);
+    if (repair !== null) repairs.set(key, repair);
+  }
+  return repairs;
+}
+
+/** Repairs all groups, and reports each revision. @throws KvError */
+export async function orderGroups(
+  store: UndoStore,
+  keys: Keys,
+  onWritten: (busy: string, revision: number) => void,
+): Promise<void> {
+  const { groupRoundsMax, batchKeysMax } = UNDO_LIMITS;
+  const repair = async ([busy, request]: [string, TxnRequest]): Promise<void> => {
+    const { succeeded, revision } = await commit(store, txnOf(request, 'text'));
+    if (succeeded) onWritten(busy, revision);
+  };
+  for (let round = 0; round < groupRoundsMax; round++) {
+    const { revision } = await store.peek(singleKey(utf8Bytes(keys.root)));
+    const repairs = [...(await groupRepairs(store, keys, revision))];
+    if (repairs.length === 0) return;
+    while (repairs.length > 0) await Promise.all(repairs.splice(-batchKeysMax).map(repair));
+  }
+  throw new KvError('CONFLICT', `${keys.what}: its groups change too fast: stop its workers`);
+}
+
+function repairOf(keys: Keys, { line, busy, first, active }: Group): TxnRequest | null {
+  const move = ({ key }: Found, to: string): Step => ({ move: key, to: to + orderOf(key) });
+  const mark = markOf(busy.key);
+  if (busy.modRevision === 0) return { success: [mark] };
+  const [oldest, ...others] = active.sort((a, b) => (orderOf(a.key) < orderOf(b.key) ? -1 : 1));
+  if (oldest === undefined) {
+    return first === null
+      ? { compares: [busy, { key: { prefix: line }, version: 0 }], success: [{ delete: busy.key }] }
+      : { compares: [busy, first], success: [mark, move(first, keys.ready)] };
+  }
+  // Moving a taken job breaks its fence, so that run commits nothing.
+  if (others.length > 0) return { success: others.map((job) => move(job, line)) };
+  const isAhead = first !== null && orderOf(first.key) < orderOf(oldest.key);
+  if (!isAhead || oldest.key.startsWith(keys.taken)) return null;
+  return { compares: [oldest, first], success: [move(oldest, line), move(first, keys.ready)] };
+}
+
+function markOf(busy: string): Step {
+  return { put: busy, value: encode({}) };
+}
