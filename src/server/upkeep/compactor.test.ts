@@ -31,6 +31,7 @@ class Scene {
       quotaBytes: 0,
       usage,
       disk: this.disk,
+      isOverdue: () => false,
       isFull: () => false,
       leads: () => this.leads,
       machine: () => ({ revision: this.revision, compactRevision: usage.freedRevision }),

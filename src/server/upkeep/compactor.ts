@@ -31,6 +31,8 @@ export interface CompactorParts {
   >;
   /** True from the quota on, until there is room again. */
   readonly isFull: () => boolean;
+  /** True if that has lasted longer than a write waits. */
+  readonly isOverdue: () => boolean;
   readonly disk: { readonly isNearlyFull: boolean; readonly isAtReserve: boolean };
   readonly machine: () => Pick<KvStateMachine, 'revision' | 'compactRevision'>;
   /** True on a leader that has applied all entries of earlier terms, with their holds. */
@@ -149,9 +151,9 @@ export class Compactor {
   }
 
   #maybeCompact(): void {
-    const { log, usage, quotaBytes, retention, leads, compact } = this.#parts;
+    const { log, usage, quotaBytes, retention, isOverdue, leads, compact } = this.#parts;
     const past = this.#pastBy(this.#recent);
-    const early = this.#isCrowdedAt(usage.flushedBytes) ? byQuota(past) : 0;
+    const early = this.#isCrowdedAt(usage.flushedBytes) ? byQuota(past, isOverdue()) : 0;
     const revision = Math.min(Math.max(early, this.#expiredRevision), this.limit);
     if (this.#isAsking || revision <= past.compactRevision || !leads()) return;
     const sizes = { usedBytes: usage.flushedBytes, quotaBytes };
@@ -177,7 +179,7 @@ export class Compactor {
   }
 }
 
-/** Revisions by the monotonic clock, at least `gapMs` apart, back to the age `ageMs`. */
+/** Revisions by the monotonic clock, about `gapMs` apart, back to the age `ageMs`. */
 class Samples {
   readonly #clock: Clock;
   readonly #span: { readonly gapMs: number; readonly ageMs: number };
@@ -190,8 +192,9 @@ class Samples {
 
   note(revision: number): void {
     const [notes, atMs] = [this.#notes, this.#clock.nowMs()];
-    const last = notes.at(-1);
-    if (last !== undefined && atMs - last.atMs < this.#span.gapMs) return;
+    // The last note is always the newest, so the end of a burst ages even if nothing follows.
+    const before = notes.at(-2);
+    if (before !== undefined && atMs - before.atMs < this.#span.gapMs) notes.pop();
     notes.push({ atMs, revision });
     while (notes[1] !== undefined && notes[1].atMs <= atMs - this.#span.ageMs) notes.shift();
   }

@@ -363,3 +363,16 @@ test('a retention that is never reached keeps all history, as the manual says', 
   keepHouse({ mode: 'periodic', retentionMs: 876_000 * 60 * MINUTE_MS });
   expect([await live(200), state.machine.compactRevision]).toEqual([false, 0]);
 });
+
+test('on a slow disk, the reserve is open at once, and one round frees all history', async () => {
+  keepHouse(null);
+  const flush = state.flush.bind(state);
+  vi.spyOn(state, 'flush').mockImplementation((done) => clock.setTimer(3_500, () => flush(done)));
+  store(115, (n) => `live${n}`);
+  store(20, () => 'k');
+  const outcomes: string[] = [];
+  send(commandOf(put('k', 'less')), outcomes);
+  expect([housekeeping.quota.isFull, outcomes]).toEqual([true, ['put']]);
+  await pass(5_000);
+  expect(state.machine.compactRevision).toBe(state.machine.revision);
+});

@@ -150,6 +150,7 @@ export class Housekeeping {
       usage: this.usage,
       disk: this.#space,
       isFull: () => this.quota.isFull,
+      isOverdue: () => this.#isOverdue,
       machine: () => state.machine,
       leads: () => leads() && isCurrent(),
       compact: (revision, done) => this.#run({ type: 'compact', revision }, done),
@@ -185,9 +186,12 @@ export class Housekeeping {
 
   /** The quota or the disk is full. A short delay of writes does not count. */
   get isOutOfSpace(): boolean {
-    const nowMs = this.#parts.clock.nowMs();
-    const isLong = this.#fullSinceMs !== null && nowMs - this.#fullSinceMs >= DELAY_MS_MAX;
-    return this.quota.isExhausted || isLong || this.#space.isFull;
+    return this.quota.isExhausted || this.#isOverdue || this.#space.isFull;
+  }
+
+  get #isOverdue(): boolean {
+    const sinceMs = this.#fullSinceMs;
+    return sinceMs !== null && this.#parts.clock.nowMs() - sinceMs >= DELAY_MS_MAX;
   }
 
   /** See `DiskSpace.roomBytes`. */
@@ -250,7 +254,8 @@ export class Housekeeping {
     const { quota } = this;
     const { revision, tally } = state.machine;
     // Puts from the reserve must not put the verdict off either.
-    if (tally.puts !== this.#puts && !quota.isExhausted) this.#putRevision = revision;
+    if (tally.puts !== this.#puts && !quota.isExhausted && !this.#isOverdue)
+      this.#putRevision = revision;
     this.#puts = tally.puts;
     this.usage.look(quota.isExhausted);
     quota.look();

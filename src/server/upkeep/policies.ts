@@ -40,9 +40,16 @@ export function byDisk(past: Past): number {
   return past.revisionOfAge(HOUR_MS);
 }
 
-/** The older half of the revisions goes, because the size of the history is not known. */
-export function byQuota({ revision, compactRevision, revisionOfAge }: Past): number {
-  return Math.min(Math.ceil((compactRevision + revision) / 2), revisionOfAge(AGE_MS_MIN));
+/**
+ * The older half of the revisions goes, because the size of the history is not known. If writes
+ * have waited too long for such rounds, all of it goes.
+ */
+export function byQuota(
+  { revision, compactRevision, revisionOfAge }: Past,
+  isOverdue: boolean,
+): number {
+  const wanted = isOverdue ? revision : Math.ceil((compactRevision + revision) / 2);
+  return Math.min(wanted, revisionOfAge(AGE_MS_MIN));
 }
 
 /**

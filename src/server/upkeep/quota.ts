@@ -41,7 +41,7 @@ export class Quota {
   readonly #parts: QuotaParts;
   /** `freeing`: the quota is reached, but writes only wait. */
   #level: 'room' | 'near' | 'freeing' | 'full' = 'room';
-  /** The reserve begins at the size that exhausted the quota, because writes may overshoot. */
+  /** The reserve begins at the size of the last verdict, because writes may overshoot the quota. */
   #reserveEndBytes = 0;
 
   constructor(parts: QuotaParts) {
@@ -79,6 +79,7 @@ export class Quota {
     if (share >= (this.isFull ? ROOM_SHARE : FULL_SHARE)) {
       if (was === 'full') return;
       this.#level = isFreeing?.() === true ? 'freeing' : 'full';
+      if (this.#level === was) return;
       const reserveBytes = Math.max(RESERVE.share * quotaBytes, RESERVE.bytesMin);
       this.#reserveEndBytes = Math.max(bytes, quotaBytes) + reserveBytes;
       if (this.isExhausted) log.error('the quota is reached: new data is refused', fields);
@@ -99,7 +100,7 @@ export class Quota {
   /** True if the encoded command may use the reserve now. */
   spares(bytes: Uint8Array): boolean {
     const { usedBytes, helpsToEmpty } = this.#parts;
-    if (!this.isExhausted || usedBytes() >= this.#reserveEndBytes) return false;
+    if (!this.isFull || usedBytes() >= this.#reserveEndBytes) return false;
     const command = decoded(bytes);
     return command !== null && helpsToEmpty?.(command) === true;
   }
