@@ -5,6 +5,7 @@ declare -A debian=(
   [install]='zsh fish iproute2'
   [etcd]='golang-go golang-etcd-server-dev gcc libc6-dev'
   [faults]='gcc libc6-dev strace'
+  [system]='haproxy'
   [dashboard]='chromium fonts-dejavu-core'
 )
 if [ -n "${CHROMIUM:-}" ]; then debian[dashboard]='fonts-dejavu-core'; fi

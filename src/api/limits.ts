@@ -12,6 +12,8 @@ export const API_LIMITS = {
   requestOverheadBytesMax: 64 * 1024,
   /** Compares, success and failure operations each, nested ones included; see --max-txn-ops. */
   txnOperationsMax: 128,
+  /** Rows that a transaction in the log may read, from `ROWS_LEVEL` on; see --max-txn-rows. */
+  txnRowsMax: 2_000_000,
   /** Nesting of transactions. */
   txnDepthMax: 8,
   /** Keys that one move takes. */
@@ -50,6 +52,8 @@ export const API_LIMITS = {
 export interface RequestLimits {
   readonly requestBytesMax: number;
   readonly txnOperationsMax: number;
+  /** Absent for the default. It may also be lower, and only the state machine checks it. */
+  readonly txnRowsMax?: number;
 }
 
 export const DEFAULT_LIMITS: RequestLimits = {
@@ -68,7 +72,7 @@ export const ANSWER_BYTES_MAX =
 
 /** The nearest limits from the default to the highest ones. */
 export function possibleLimits(wanted: RequestLimits): RequestLimits {
-  const nearest = (name: keyof RequestLimits): number =>
+  const nearest = (name: 'requestBytesMax' | 'txnOperationsMax'): number =>
     Math.min(Math.max(wanted[name], DEFAULT_LIMITS[name]), HIGHEST_LIMITS[name]);
   return {
     requestBytesMax: nearest('requestBytesMax'),

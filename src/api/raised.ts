@@ -8,14 +8,19 @@ import { possibleLimits, type RequestLimits } from './limits.ts';
  *   06, 00, limits, command                             runs a command under these limits
  *   06, 01, id, offset, totalBytes, mayAdd, bytes       stages a part of a long command
  *   06, 02, limits, id                                  runs the staged command
+ *
+ * If the second byte has the bit 80, the limits end with that of rows.
  */
 
 /** First feature level that knows them. */
 export const RAISED_LEVEL = 3;
+/** First feature level that limits the rows of a transaction. */
+export const ROWS_LEVEL = 4;
 
 /** No protobuf message begins with this byte: a field has a number above 0. */
 const RAISED = 6;
 const FIRST_TAG = 1 << 3;
+const HAS_ROWS = 0x80;
 const KINDS = ['whole', 'part', 'staged'] as const;
 
 export interface CommandPart {
@@ -48,7 +53,8 @@ export function mayBeRaised(command: Uint8Array): boolean {
 export function encodeRaisedCommand(raised: RaisedCommand): Uint8Array {
   const writer = new ByteWriter();
   writer.u8(RAISED);
-  writer.u8(KINDS.indexOf(raised.type));
+  const rowsMax = raised.type === 'part' ? undefined : raised.limits.txnRowsMax;
+  writer.u8(KINDS.indexOf(raised.type) | (rowsMax === undefined ? 0 : HAS_ROWS));
   if (raised.type === 'part') {
     writer.u64(raised.id);
     writer.varint(raised.offset);
@@ -58,6 +64,7 @@ export function encodeRaisedCommand(raised: RaisedCommand): Uint8Array {
   } else {
     writer.varint(raised.limits.requestBytesMax);
     writer.varint(raised.limits.txnOperationsMax);
+    if (rowsMax !== undefined) writer.varint(rowsMax);
     if (raised.type === 'whole') writer.raw(raised.command);
     else writer.u64(raised.id);
   }
@@ -67,16 +74,18 @@ export function encodeRaisedCommand(raised: RaisedCommand): Uint8Array {
 /** Its bytes are views of the input. @throws DecodeError */
 export function decodeRaisedCommand(bytes: Uint8Array): RaisedCommand {
   const reader = new ByteReader(bytes);
-  const type = reader.u8() === RAISED ? KINDS[reader.u8()] : undefined;
+  const [first, kind] = [reader.u8(), reader.u8()];
+  const type = first === RAISED ? KINDS[kind & ~HAS_ROWS] : undefined;
   if (type === undefined) throw new DecodeError('no command with raised limits', 0);
   if (type === 'part') {
     const place = { id: reader.u64(), offset: reader.varint(), totalBytes: reader.varint() };
     return { type, ...place, mayAdd: reader.bool(), bytes: reader.raw(reader.remaining) };
   }
-  const limits = possibleLimits({
+  const sizes = possibleLimits({
     requestBytesMax: reader.varint(),
     txnOperationsMax: reader.varint(),
   });
+  const limits = kind < HAS_ROWS ? sizes : { ...sizes, txnRowsMax: reader.varint() };
   if (type === 'whole') return { type, limits, command: reader.raw(reader.remaining) };
   const id = reader.u64();
   reader.end();

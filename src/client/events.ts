@@ -1,4 +1,4 @@
-import { decodeAnswer, type KvError } from '../api/index.ts';
+import { decodeAnswer, type ExecuteRequest, type KvError } from '../api/index.ts';
 import { DecodeError, nullOn } from '../lib/index.ts';
 import type { ChannelFactory, ChannelHandlers, ClerkChannel } from './connection/channel.ts';
 import { type Endpoint, endpointText } from './connection/endpoint.ts';
@@ -18,7 +18,7 @@ export interface ClerkEvents {
   readonly connect: MemberEvent;
   /** That connection has ended. `error` is null if nothing went wrong. */
   readonly disconnect: MemberEvent & { readonly error: KvError | null };
-  /** The clerk has reached a new leader. */
+  /** The clerk has reached a new leader itself, not through a follower. */
   readonly leader: MemberEvent;
 }
 
@@ -67,7 +67,7 @@ export class ObservedChannels implements ChannelFactory {
     return {
       send: (requests) => {
         if (member?.memberId !== this.#leader) {
-          probeId ??= requests.find(({ body }) => body.type === 'command')?.id ?? null;
+          probeId ??= requests.find(isForLeader)?.id ?? null;
         }
         channel.send(requests);
       },
@@ -92,6 +92,10 @@ export class ObservedChannels implements ChannelFactory {
     countEvent(name, event.endpoint);
     this.listeners.emit(name, withJson({ ...event }));
   }
+}
+
+function isForLeader({ body, forwardTo }: ExecuteRequest): boolean {
+  return body.type === 'command' && forwardTo === undefined;
 }
 
 function isSuccess(answer: Uint8Array): boolean {

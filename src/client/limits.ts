@@ -91,6 +91,10 @@ export const CLERK_LIMITS = {
   hintsInRowMax: 3,
   /** A failed member is tried last for this long. */
   failedRecentlyMs: 1_000,
+  /** A balancer may choose a dead member. It gets this many tries before hidden members get one. */
+  balancerTriesMax: 3,
+  /** A clerk that may reach the leader again lets a follower forward its commands for this long. */
+  forwardingMs: 30_000,
   /** During an outage, the clerk tries a new connection or a spare member this often. */
   detourMs: 2_000,
   /** Best-effort end of an anonymous session when the clerk is closed. */

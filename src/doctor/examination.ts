@@ -100,6 +100,7 @@ export type ProblemKind =
   | 'backup-stopped'
   | 'clock-drift'
   | 'disk-slow'
+  | 'calls'
   | 'disk-full'
   | 'disk-filling'
   | 'quota'

@@ -22,6 +22,7 @@ export const MACHINE_RULES: readonly Rule[] = [
   room,
   quotas,
   slowDisks,
+  callBudgets,
   certificates,
   alarms,
   unread,
@@ -107,6 +108,22 @@ function slowDisks({ present }: Examination): readonly Problem[] {
       next:
         'Look for other programs that write to this disk (`iostat -x 5`), or move the data ' +
         'directory to a local SSD.',
+    };
+  });
+}
+
+function callBudgets({ present }: Examination): readonly Problem[] {
+  return present.flatMap(({ name, metrics }) => {
+    const isExhausted = (budget: string): boolean =>
+      metrics?.value('quorate_calls_budget_exhausted', { budget }) === 1;
+    if (!isExhausted('all') && !isExhausted('anonymous')) return [];
+    return {
+      kind: 'calls' as const,
+      members: [name],
+      text: isExhausted('all')
+        ? `Open calls have used up their memory at ${name}, so it has refused new ones.`
+        : `Calls without a login have used up their memory at ${name}. Users are still served.`,
+      next: `The log of ${name} names a client's address. Stop the client that leaves calls open.`,
     };
   });
 }

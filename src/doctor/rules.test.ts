@@ -329,6 +329,13 @@ describe('members that answer', () => {
 describe('a machine', () => {
   const of = (metrics: string): Problem => problem(present('a'), b, present('c', { metrics }));
 
+  test.each([
+    ['anonymous', 'without a login'],
+    ['all', 'refused new ones'],
+  ])('may have used up its budget for %s calls', (budget, words) => {
+    expect(of(`quorate_calls_budget_exhausted{budget="${budget}"} 1\n`).text).toContain(words);
+  });
+
   test('may have a slow disk: always, or once for long', () => {
     const slow = of('quorate_wal_write_recent_seconds{quantile="0.5"} 0.04\n');
     expect(slow).toMatchObject({ kind: 'disk-slow', members: ['c'] });

@@ -22,7 +22,7 @@ const KEEP_ALIVE: BidiHandler<EtcdContext, { readonly ID: bigint }> = {
   type: 'bidi',
   request: LEASE_ID_REQUEST,
   open(context, call, stream) {
-    const queue = new OrderedAnswers(stream, context.limits.keepAlivesInFlightMax);
+    const queue = new OrderedAnswers(stream, context);
     const noLeader = (): void => stream.end(NO_LEADER);
     const leaderTimer = wantsLeader(call) ? watchLeader(context, noLeader) : null;
     return {
@@ -98,25 +98,27 @@ async function keepAlive(context: EtcdContext, ID: bigint): Promise<Uint8Array> 
   }
 }
 
-/** Sends answers in request order. The first failure ends the stream. */
+/** An answer waits this long for earlier ones. Their leases may take seconds to be revoked. */
+const OVERTAKES_AFTER_MS = 500;
+
+/** Sends answers in request order, unless one is held up. The first failure ends the stream. */
 class OrderedAnswers {
   readonly #stream: GrpcStream;
   readonly #waitingMax: number;
+  readonly #clock: EtcdContext['clock'];
   #waiting = 0;
   #tail: Promise<void> = Promise.resolve();
 
-  constructor(stream: GrpcStream, waitingMax: number) {
+  constructor(stream: GrpcStream, { clock, limits }: EtcdContext) {
+    this.#clock = clock;
     this.#stream = stream;
-    this.#waitingMax = waitingMax;
+    this.#waitingMax = limits.keepAlivesInFlightMax;
   }
 
   add(answer: Promise<Uint8Array>, report: Report): void {
     if (++this.#waiting === this.#waitingMax) this.#stream.pause();
     const deliver = answer.then(
-      (message) => () => {
-        report(null);
-        this.#stream.send(message);
-      },
+      (message) => this.#sender(message, report),
       (cause: unknown) => () => {
         if (cause instanceof GrpcError) report(cause);
         this.#stream.fail(cause);
@@ -127,6 +129,20 @@ class OrderedAnswers {
       run();
       if (this.#waiting-- === this.#waitingMax) this.#stream.resume();
     });
+  }
+
+  /** Returns the function that sends the message in its turn, if it has not left before. */
+  #sender(message: Uint8Array, report: Report): () => void {
+    let isSent = false;
+    const send = (): void => {
+      if (isSent) return;
+      isSent = true;
+      timer?.cancel();
+      report(null);
+      this.#stream.send(message);
+    };
+    const timer = this.#waiting > 1 ? this.#clock.setTimer(OVERTAKES_AFTER_MS, send) : null;
+    return send;
   }
 
   /** The client has finished sending. The stream ends after the last answer. */

@@ -1,7 +1,13 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { Budget, commonNameOf, type GrpcConnection, type HeldBytes } from '../grpc/index.ts';
+import {
+  Budget,
+  commonNameOf,
+  type GrpcConnection,
+  type HeldBytes,
+  Holding,
+  type Standing,
+} from '../grpc/index.ts';
 import { type Clock, systemClock } from '../io/index.ts';
-import { Holding } from './holding.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 
 /** Event handlers of an exchange. */
@@ -34,6 +40,8 @@ export interface HttpExchange extends HeldBytes {
   readonly commonName: string | null;
   /** A header of the request, by its name in lower case; null when absent. */
   header(name: string): string | null;
+  /** Lifts the limits of a call without a login. */
+  admit(standing: Standing): void;
   /** Sets the handlers. Call it once, in the turn in which the request arrived. */
   listen(handlers: HttpHandlers): void;
   /** Called for single-request methods. If the transport cannot end a body, one message does. */
@@ -71,15 +79,16 @@ export function nodeExchange(
   response: ServerResponse,
   { clock, held, stopping }: ExchangeHost = WITHOUT_BODIES,
 ): HttpExchange {
-  const holding = new Holding(held);
+  const client = { remote: request.socket.remoteAddress ?? '', connection: request.socket };
+  const holding = new Holding(held, { ...client, cut: () => response.destroy() });
   const url = request.url ?? '';
   const query = url.indexOf('?');
   return {
     method: request.method ?? '',
     url,
     path: query === -1 ? url : url.slice(0, query),
-    remote: request.socket.remoteAddress ?? '',
-    connection: request.socket,
+    remote: client.remote,
+    connection: client.connection,
     commonName: commonNameOf(request.socket),
     header(name) {
       const value = request.headers[name];
@@ -108,6 +117,7 @@ export function nodeExchange(
     },
     hold: (bytes) => holding.hold(bytes),
     release: (bytes) => holding.release(bytes),
+    admit: (standing) => holding.admit(standing),
     expectOneMessage() {},
     respond: (status, headers) => void response.writeHead(status, headers),
     write: (bytes) => void response.write(bytes),

@@ -29,6 +29,7 @@ export function http2Exchange(stream: Http2Stream): HttpExchange {
     },
     hold: (bytes) => stream.hold(bytes),
     release: (bytes) => stream.release(bytes),
+    admit: (standing) => stream.admit(standing),
     expectOneMessage() {},
     respond: (status, headers) =>
       stream.respond(headerList({ ':status': `${status}`, ...headers })),

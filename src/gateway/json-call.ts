@@ -14,6 +14,7 @@ import {
   type MessageSource,
   NO_ROOM,
   parseTimeoutMs,
+  type Standing,
   whileOpen,
 } from '../grpc/index.ts';
 import type { Clock, Pace, Timer } from '../io/index.ts';
@@ -182,6 +183,10 @@ export class JsonCall implements GrpcCall, GrpcStream, GrpcReply, HttpHandlers {
 
   hold(bytes: number): boolean {
     return this.#parts.exchange.hold(bytes);
+  }
+
+  admit(standing: Standing): void {
+    this.#parts.exchange.admit(standing);
   }
 
   release(bytes: number): void {

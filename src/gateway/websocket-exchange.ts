@@ -1,9 +1,14 @@
 import { createHash } from 'node:crypto';
 import { type IncomingMessage, STATUS_CODES } from 'node:http';
 import type { Duplex } from 'node:stream';
-import { commonNameOf, GRPC_LIMITS, type GrpcConnection } from '../grpc/index.ts';
+import {
+  commonNameOf,
+  GRPC_LIMITS,
+  type GrpcConnection,
+  Holding,
+  type Standing,
+} from '../grpc/index.ts';
 import type { ExchangeHost, HttpExchange, HttpHandlers } from './exchange.ts';
-import { Holding } from './holding.ts';
 import { GATEWAY_LIMITS } from './limits.ts';
 import {
   CLOSE,
@@ -88,7 +93,7 @@ class WebSocketExchange implements HttpExchange {
     this.#request = request;
     this.#socket = socket;
     this.#host = host;
-    this.#holding = new Holding(host.held);
+    this.#holding = new Holding(host.held, this);
     this.url = request.url ?? '';
     this.path = this.url.split('?', 1)[0] ?? '';
     this.remote = request.socket.remoteAddress ?? '';
@@ -121,6 +126,14 @@ class WebSocketExchange implements HttpExchange {
       this.#holding.close();
       handlers.onClosed();
     });
+  }
+
+  admit(standing: Standing): void {
+    this.#holding.admit(standing);
+  }
+
+  cut(): void {
+    this.destroy();
   }
 
   hold(bytes: number): boolean {

@@ -9,7 +9,7 @@ import {
   trailers,
   trailersOnly,
 } from './headers.ts';
-import type { Http2Stream, StreamHandlers } from './http2/index.ts';
+import type { Http2Stream, Standing, StreamHandlers } from './http2/index.ts';
 import { declaredBytes, type Inflater, inflatesTooFar } from './inflater.ts';
 import { LargeAnswer } from './large-answer.ts';
 import type { GrpcLimits } from './limits.ts';
@@ -152,6 +152,10 @@ export class ServerCall
 
   release(bytes: number): void {
     this.#stream.release(bytes);
+  }
+
+  admit(standing: Standing): void {
+    this.#stream.admit(standing);
   }
 
   onLength(bytes: number): void {

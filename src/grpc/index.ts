@@ -32,7 +32,15 @@ export {
 } from './handler.ts';
 export { headerValue, parseTimeoutMs } from './headers.ts';
 export { headerList } from './hpack/index.ts';
-export { Budget, ByteQueue, commonNameOf, type Http2Stream } from './http2/index.ts';
+export {
+  AnonymousShare,
+  Budget,
+  ByteQueue,
+  commonNameOf,
+  Holding,
+  type Http2Stream,
+  type Standing,
+} from './http2/index.ts';
 export { LargeAnswer } from './large-answer.ts';
 export { GRPC_LIMITS, type GrpcLimits } from './limits.ts';
 export type {

@@ -1,3 +1,4 @@
+import type { Standing } from './http2/index.ts';
 import type { GrpcError } from './status.ts';
 
 /** A client's connection. All of its calls share this object. */
@@ -32,6 +33,8 @@ export interface GrpcCall extends HeldBytes {
    * case. A value that no header can hold is left out.
    */
   setHeader(name: string, value: string): void;
+  /** Lifts the limits of a call without a login. */
+  admit(standing: Standing): void;
   /** True once no answer can reach the client. Cheaper than `signal`. */
   readonly isOver: boolean;
   /** Aborted when the call is over: the client left, or the deadline passed. */

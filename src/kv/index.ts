@@ -26,6 +26,7 @@
  *   tables.ts          the tables with their incremental hash; formats: docs/internals/STATE.md
  */
 
+export { AUTH_LEVEL } from './access/auth.ts';
 export type { Rights } from './access/permissions.ts';
 export type { CommandBatch } from './batch.ts';
 export { StateCensus } from './census.ts';
@@ -50,6 +51,7 @@ export {
   membersAfterCommand,
   readMembersRow,
 } from './members.ts';
+export { clusterKeepAlive, LeaseForecast, renewedBy } from './operations/lease-forecast.ts';
 export {
   configurationRow,
   type KvPosition,

@@ -27,6 +27,12 @@ interface Lease {
   readonly isFixed: boolean;
 }
 
+/** A lease's time to live, and the log time at which it ends without a keep-alive. */
+export interface LeaseLife {
+  readonly ttlMs: number;
+  readonly deadlineMs: number;
+}
+
 type TimeOfLeases = Pick<StateTime, 'logTimeMs' | 'termStart' | 'awaitsTerm'>;
 
 /**
@@ -180,6 +186,12 @@ export class Leases {
     if (this.#time.awaitsTerm && !lease.isFixed) return { remainingMs: ttlMs, ttlMs };
     const leftMs = this.#deadlineOf(lease) - Math.max(this.#time.logTimeMs, nowMs);
     return { remainingMs: Math.max(leftMs, 0), ttlMs, ...(lease.isFixed && { isFixed: true }) };
+  }
+
+  /** Null if the lease has ended. */
+  lifeOf(id: bigint): LeaseLife | null {
+    const lease = this.#living(id);
+    return lease && { ttlMs: lease.ttlMs, deadlineMs: this.#deadlineOf(lease) };
   }
 
   /** Ids of unexpired leases, ascending. */

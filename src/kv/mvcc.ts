@@ -8,7 +8,6 @@ import {
   type DeleteResult,
   extraBytesOf,
   isSingleKey,
-  type KeyRange,
   type KeyValue,
   KvError,
   ownedKeyValue,
@@ -24,7 +23,6 @@ import { AnswerRoom, KEY_VALUE_OVERHEAD_BYTES } from './answer-room.ts';
 import { changesFrom } from './changes.ts';
 import { levelIn } from './cluster.ts';
 import { ORDERED_KEYS_MAX } from './creation-orders.ts';
-import { deletionsSince } from './deletions.ts';
 import type { Leases } from './leases.ts';
 import { COUNT_LIMITS, type KvLimits } from './limits.ts';
 import { keysAt, valueAt } from './mvcc-past.ts';
@@ -39,14 +37,7 @@ import {
   select,
   selectFirst,
 } from './range.ts';
-import {
-  attachedKeyOf,
-  attachmentsOf,
-  type ChangeId,
-  type KeyRow,
-  readChangeId,
-  readKeyRow,
-} from './rows.ts';
+import { attachedKeyOf, attachmentsOf, type ChangeId, type KeyRow, readKeyRow } from './rows.ts';
 import type { Tables } from './tables.ts';
 import type { OperationTally } from './tally.ts';
 import { Versions } from './versions.ts';
@@ -250,14 +241,12 @@ export class Mvcc {
     return { type: 'range', revision: this.visibleRevision, kvs, more, count: kvs.length };
   }
 
-  /** True if a key of the range was deleted after `revision`, or compaction hides that. */
-  *mayHaveLost(range: KeyRange, revision: number): Work<boolean> {
-    if (revision < this.#compactRevision) return true;
-    for (const { value } of deletionsSince(this.#tables, range, revision)) {
-      if (readChangeId(value).revision > revision) return true;
-      if (this.shouldPause()) yield;
-    }
-    return false;
+  /** Like `range`, without any cache. `choose` gets every key of the range. */
+  *scan(range: Range, choose: (keys: Scan, keysMax: number) => Work<Selection>): Work<RangeResult> {
+    this.tally.ranges++;
+    const past = this.#pastRevision(range);
+    const keys = past === null ? this.keys(range.range) : keysAt(this.#tables, range.range, past);
+    return yield* this.#resultOf(range, yield* choose(keys, this.#room.keysMax));
   }
 
   /** Null for a read of the present. @throws KvError FUTURE_REVISION, COMPACTED. */

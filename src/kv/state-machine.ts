@@ -41,7 +41,7 @@ import {
 } from './cluster.ts';
 import { Compaction } from './compaction.ts';
 import { Holds } from './holds.ts';
-import { Leases } from './leases.ts';
+import { type LeaseLife, Leases } from './leases.ts';
 import { KV_LIMITS, type KvLimits, PAUSE_LIMITS, type PauseLimits } from './limits.ts';
 import { MEMBERS_LEVEL, MemberRows, type Members } from './members.ts';
 import { Mvcc } from './mvcc.ts';
@@ -216,6 +216,11 @@ export class KvStateMachine {
   /** Number of leases. */
   get leases(): number {
     return this.#leases.count;
+  }
+
+  /** Null if the lease has ended, or the sender may not renew it. */
+  renewable(lease: bigint, sender: Sender): LeaseLife | null {
+    return this.#guard.mayRenew(sender, lease) ? this.#leases.lifeOf(lease) : null;
   }
 
   /** Log time (ms) at which the leader must append an entry for the leases; null for never. */

@@ -28,6 +28,8 @@ export class Applier {
   #last: Waiting | null = null;
   /** When the first entry first paused; null if it has not. */
   #pausedMs: number | null = null;
+  /** Since when entries wait; null while none does. */
+  #behindMs: number | null = null;
   #step: Timer | null = null;
   #onIdle: (() => void) | null = null;
   #isStopped = false;
@@ -39,6 +41,11 @@ export class Applier {
   /** How long one entry has been holding up the others. */
   get stalledMs(): number {
     return this.#pausedMs === null ? 0 : this.#parts.clock.nowMs() - this.#pausedMs;
+  }
+
+  /** How long entries have been waiting without a break. */
+  get behindMs(): number {
+    return this.#behindMs === null ? 0 : this.#parts.clock.nowMs() - this.#behindMs;
   }
 
   /** True if the state holds only a part of an entry. It must not be flushed then. */
@@ -88,6 +95,7 @@ export class Applier {
       onApplied(entry, step.value, isLate);
       this.#first = this.#first?.next ?? null;
     } else this.#pausedMs ??= clock.nowMs();
+    this.#behindMs ??= this.#pausedMs;
     if (this.#first === null) this.#becomeIdle();
     else if (this.#isStopped) work.return([]);
     else this.#step = pacer.schedule('urgent', () => guard(() => this.#advance(true)));
@@ -96,6 +104,7 @@ export class Applier {
   #becomeIdle(): void {
     const run = this.#onIdle;
     this.#last = null;
+    this.#behindMs = null;
     this.#onIdle = null;
     run?.();
   }

@@ -8,18 +8,23 @@ export interface Backlog {
   readonly ageMs: number;
 }
 
-/** True if further requests would only prolong these queues (decision 0016). */
+/**
+ * True if further requests would only prolong these queues (decision 0016). A member that is
+ * stalled by a costly entry reads on, because keep-alives come behind other requests.
+ */
 export function isCongested(
   queues: readonly Backlog[],
   limits: ReplicaLimits,
-  requestTimeoutMs: number,
+  { requestTimeoutMs, stalledMs }: Record<'requestTimeoutMs' | 'stalledMs', number>,
 ): boolean {
+  const isStalled = stalledMs >= limits.behindMs;
+  const times = isStalled ? limits.stalledBacklogs : 1;
   let count = 0;
   let bytes = 0;
   for (const queue of queues) {
-    if (queue.ageMs >= limits.backlogTimeoutShare * requestTimeoutMs) return true;
+    if (!isStalled && queue.ageMs >= limits.backlogTimeoutShare * requestTimeoutMs) return true;
     count += queue.count;
     bytes += queue.bytes;
   }
-  return count >= limits.backlogCount || bytes >= limits.backlogBytes;
+  return count >= times * limits.backlogCount || bytes >= times * limits.backlogBytes;
 }

@@ -11,6 +11,10 @@ export interface ReplicaLimits {
   readonly backlogBytes: number;
   /** … or if one has waited for this share of the request timeout. */
   readonly backlogTimeoutShare: number;
+  /** A member is behind once a costly entry has kept others waiting for this long. */
+  readonly behindMs: number;
+  /** During such an entry, the backlog may be this many times as large, and of any age. */
+  readonly stalledBacklogs: number;
   /** Commands queued or parked at once; beyond it proposals are refused as overloaded. */
   readonly commandsMax: number;
   /** Bytes of commands queued in one turn. */
@@ -32,6 +36,8 @@ export const REPLICA_LIMITS: ReplicaLimits = {
   backlogCount: 4_096,
   backlogBytes: 4 * 1024 * 1024,
   backlogTimeoutShare: 1 / 10,
+  behindMs: 100,
+  stalledBacklogs: 8,
   commandsMax: 200_000,
   queuedBytesMax: 256 * 1024 * 1024,
   readsMax: 200_000,

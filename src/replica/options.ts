@@ -34,6 +34,8 @@ export interface ReplicaOptions {
    * yet that this member has it.
    */
   readonly onConfiguration?: (confState: ConfState) => void;
+  /** Called at each tick while committed entries wait behind a costly one. */
+  readonly onBehind?: () => void;
   /**
    * Called once for a bug, damaged data or a dead disk. The replica has stopped, and the process
    * should stop too.

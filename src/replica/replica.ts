@@ -153,13 +153,11 @@ export class Replica {
   /** True if further requests would only wait. `more` are those that wait outside the replica. */
   isCongested(more: Backlog): boolean {
     const nowMs = this.#awake.nowMs();
-    const own = [
-      this.#proposals.backlog(),
-      this.#parked.backlog(nowMs),
-      this.#reads.backlog(nowMs),
-    ];
+    const all = [more, this.#proposals.backlog(), this.#parked.backlog(nowMs)];
+    all.push(this.#reads.backlog(nowMs));
     const { requestTimeoutMs } = this.#options.timing;
-    return this.#keeper.isBehind || isCongested([more, ...own], this.#limits, requestTimeoutMs);
+    const times = { requestTimeoutMs, stalledMs: this.#applier.stalledMs };
+    return this.#keeper.isBehind || isCongested(all, this.#limits, times);
   }
 
   /**
@@ -454,12 +452,13 @@ export class Replica {
     this.#reads.refuseOlderThan(deadlineMs, this.#applied);
     this.#diskWatch.tick(this.#parked.backlog(this.#awake.nowMs()));
     this.#keeper.tick();
+    if (this.#applier.behindMs >= this.#limits.behindMs) this.#options.onBehind?.();
     this.#turn();
   }
 
   /** True if anything outside the core may time out. */
   #isWaiting(): boolean {
-    const hasCallers = this.#parked.count + this.#reads.count > 0;
+    const hasCallers = this.#parked.count + this.#reads.count > 0 || this.#applier.isInsideEntry;
     return hasCallers || this.#keeper.isTransferring || this.#options.wal.waitingMs() !== null;
   }
 

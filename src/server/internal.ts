@@ -12,6 +12,7 @@ export * from './index.ts';
 export { Member } from './member/member.ts';
 export type { MemberOptions } from './member/member-options.ts';
 export { EmptyLifeError } from './member/older-life.ts';
+export type { ClerkSupport } from './member/service.ts';
 export { Stager } from './member/stager.ts';
 export { addSelf, leaverFor } from './membership/add-self.ts';
 export type { OpenAskLink } from './membership/ask-terms.ts';

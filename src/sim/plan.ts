@@ -157,6 +157,8 @@ export interface Plan {
   readonly founderLoss: FounderLoss | null;
   /** How another cluster is recovered after this run; null: there is none. */
   readonly recovery: Recovery | null;
+  /** The applications' clerks reach the members only through a balancer. Default: false. */
+  readonly isBalanced?: boolean;
   /** The members' `--founding`. Default: a majority. */
   readonly founding?: 'majority' | 'all';
 }
@@ -181,6 +183,8 @@ export interface PlanChanges {
   readonly watchers?: number;
   /** The number of applications that use leases, locks and elections. */
   readonly holders?: number;
+  /** Whether the clerks are behind a balancer. */
+  readonly isBalanced?: boolean;
   /** Whether access control is on. */
   readonly access?: boolean;
   /** How another cluster is replaced after the run; null: not at all. */
@@ -248,6 +252,7 @@ export function drawPlan(seed: number, changes: PlanChanges = {}): Plan {
     ),
     only: changes.only === undefined ? null : new Set(changes.only),
     quiet,
+    isBalanced: changes.isBalanced ?? new Stream(seed, 'plan balancer').chance(1 / 3),
     clerks,
     etcdClients: drawEtcdClients(new Stream(seed, 'plan etcd clients')),
     watchers: drawWatchers(new Stream(seed, 'plan watchers'), changes.watchers),

@@ -16,6 +16,7 @@ import { Twins } from './oracles/twins.ts';
 import { fitsLongKeys, type Plan } from './plan.ts';
 import type { Planted } from './planted.ts';
 import type { Recording } from './recording.ts';
+import { BALANCER } from './world/balancer.ts';
 import { ClientNetwork } from './world/client-network.ts';
 import { Fleet } from './world/fleet.ts';
 import type { MemberParts } from './world/member-parts.ts';
@@ -77,6 +78,7 @@ export function setStage(
     quality: plan.clients,
     limits: plan.streamLimits,
     onCall: (call) => matrix.add(call),
+    hosts: () => hosts,
     doors: (host, place) => seenFrom(access, place, fleet.doorAt(host)),
     ...(plan.access && { renew: (place: string) => access?.callers.renew(place) === true }),
   });
@@ -104,7 +106,8 @@ export function setStage(
   const replay = new Replay(counters);
   const access = accessCast(plan, { world, network: clients, replay, counters, hosts });
   execute(replay, { world, oracle, counters, access });
-  const endpoints = hosts.map((name) => `${name}:1`);
+  const observer = { network: clients, endpoints: hosts.map((name) => `${name}:1`) };
+  const endpoints = plan.isBalanced === true ? BALANCER : observer.endpoints;
   const ofClerks = { ...shared, network: clients, history, replay, endpoints };
   const traits = { usersChange: plan.access !== null, fitsLongKeys: fitsLongKeys(plan) };
   const clerks = plan.clerks.map((clerk) => new ClerkActor(clerk, { ...ofClerks, ...traits }));
@@ -116,7 +119,6 @@ export function setStage(
   snapshotWatchers.add((id, phase) =>
     tellOfInstall(watchers, { host: names.get(id) ?? '', phase }),
   );
-  const observer = { network: clients, endpoints };
   return {
     plan,
     world,

@@ -1,4 +1,5 @@
 import {
+  bool,
   DecodeError,
   list,
   MessageType,
@@ -26,6 +27,8 @@ export interface ExecuteRequest {
     | { readonly type: 'query'; readonly query: Query }
     /** Ends the wait of the query with that id. It has no answer of its own. */
     | { readonly type: 'withdrawal' };
+  /** A leader that the client cannot reach. While it leads, a follower forwards the command. */
+  readonly forwardTo?: bigint;
 }
 
 /** The encoded `Answer` to the request of that id. */
@@ -46,7 +49,9 @@ export interface Hello {
   readonly memberUrls?: readonly string[];
   /** Absent unless the flags of this member raise them. */
   readonly limits?: RequestLimits;
-  /** The cluster got its life, or other members, after the first hello. */
+  /** The member knows `ExecuteRequest.forwardTo`. */
+  readonly forwards?: true;
+  /** The cluster got its life, other members or another leader after the first hello. */
   readonly isNews?: true;
 }
 
@@ -61,6 +66,7 @@ const HELLO = new MessageType('Hello', {
   memberUrls: list(string(5)),
   requestBytesMax: uint(6),
   txnOperationsMax: uint(7),
+  forwards: bool(8),
 });
 
 /** One message of the server on the Execute stream. */
@@ -78,8 +84,7 @@ export function encodeExecuteRequests(requests: readonly ExecuteRequest[]): Uint
 }
 
 /** A request whose query is still encoded, or already decoded. */
-interface Envelope<Q> {
-  readonly id: number;
+interface Envelope<Q> extends Omit<ExecuteRequest, 'body'> {
   readonly body:
     | Exclude<ExecuteRequest['body'], { type: 'query' }>
     | { readonly type: 'query'; readonly query: Q };
@@ -122,7 +127,7 @@ export function decodeExecuteRequests(
   for (const envelope of envelopes) {
     const isFirst = budget.left === FIELDS_MAX;
     const body = bodyWithin(budget, envelope);
-    if (body !== null) requests.push({ id: envelope.id, body });
+    if (body !== null) requests.push({ ...envelope, body });
     else refuse(envelope.id, isFirst ? TOO_MANY_FIELDS : BEYOND_BUDGET);
   }
   return requests;
@@ -257,11 +262,13 @@ function writeRequest(writer: ProtoWriter, request: ExecuteRequest): void {
     default:
       unreachable(request.body);
   }
+  if (request.forwardTo !== undefined) writer.fixed64(5, request.forwardTo);
   writer.end(start);
 }
 
 function readRequest<Q>(reader: ProtoReader, queryOf: (reader: ProtoReader) => Q): Envelope<Q> {
   let id = 0;
+  let forwardTo: bigint | null = null;
   let body: Envelope<Q>['body'] | null = null;
   while (reader.next()) {
     switch (reader.field) {
@@ -278,12 +285,15 @@ function readRequest<Q>(reader: ProtoReader, queryOf: (reader: ProtoReader) => Q
         reader.message(readNothing);
         body = { type: 'withdrawal' };
         break;
+      case 5:
+        forwardTo = reader.fixed64() || null;
+        break;
       default:
         reader.skip();
     }
   }
   if (body === null) throw reader.error('request without body');
-  return { id, body };
+  return forwardTo === null ? { id, body } : { id, body, forwardTo };
 }
 
 function readReply(reader: ProtoReader): IdentifiedAnswer {
@@ -306,7 +316,8 @@ function readReply(reader: ProtoReader): IdentifiedAnswer {
 }
 
 function readHello(reader: ProtoReader): Hello {
-  const { life, part: number, memberUrls, clusterId, memberId, ...limits } = HELLO.read(reader);
+  const fields = HELLO.read(reader);
+  const { life, part: number, memberUrls, clusterId, memberId, forwards, ...limits } = fields;
   const part = PARTS[number] ?? null;
   return {
     clusterId,
@@ -315,5 +326,6 @@ function readHello(reader: ProtoReader): Hello {
     ...(life === '' ? {} : { life }),
     ...(part === null ? {} : { part }),
     ...(memberUrls.length === 0 ? {} : { memberUrls }),
+    ...(forwards ? { forwards } : {}),
   };
 }

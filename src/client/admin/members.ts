@@ -79,7 +79,7 @@ function readChange(bytes: Uint8Array): bigint {
 
 /**
  * Transfers leadership to a member, or to the best successor if `to` is null. Any endpoint works,
- * because it names the leader.
+ * because it asks or names the leader.
  * @returns the id of the new leader
  * @throws KvError: MEMBERS_UNCHANGED with the reason; others as `askFirst`.
  */

@@ -3,6 +3,8 @@ import { connect as connectTls, type TLSSocket } from 'node:tls';
 import { type ClerkTls, isRenewable, loadTls } from './client-tls.ts';
 import type { Endpoint } from './endpoint.ts';
 
+const HTTP1_PROXY = 'an HTTP/1 proxy (it needs TCP or gRPC mode)';
+
 /** A socket that is connecting. */
 export interface Dialled {
   readonly socket: Socket;
@@ -44,24 +46,29 @@ function plain(socket: Socket): Dialled {
     socket,
     problem: (error: (Error & Facts) | null) =>
       error?.code === 'ERR_HTTP2_ERROR'
-        ? 'does not speak HTTP/2 without TLS: is it an https:// endpoint?'
+        ? `does not speak HTTP/2 without TLS: is it an https:// endpoint? Or ${HTTP1_PROXY}?`
         : null,
   };
 }
 
 function secured(socket: TLSSocket): Dialled {
   let isSecure = false;
+  let agreedOnHttp2 = false;
   let failure: (Error & Facts) | null = null;
   socket.once('secureConnect', () => {
     isSecure = true;
+    agreedOnHttp2 = socket.alpnProtocol === 'h2';
   });
   socket.on('error', (error) => {
     failure ??= error;
   });
   return {
     socket,
-    problem() {
+    problem(error: (Error & Facts) | null) {
       const { code, reason, message } = failure ?? {};
+      const isHttp1 =
+        code === NO_PROTOCOL || (isSecure && (!agreedOnHttp2 || error?.code === 'ERR_HTTP2_ERROR'));
+      if (isHttp1) return `does not offer HTTP/2: it seems to be ${HTTP1_PROXY}`;
       if (isSecure) {
         // The client certificate is sent in the handshake's last flight.
         return failure === null || code === 'ECONNRESET'
@@ -83,6 +90,7 @@ interface Facts {
   readonly reason?: unknown;
 }
 
+const NO_PROTOCOL = 'ERR_SSL_TLSV1_ALERT_NO_APPLICATION_PROTOCOL';
 /** OpenSSL's reasons when it receives plain text instead of TLS. */
 const NO_TLS: ReadonlySet<unknown> = new Set(['wrong version number', 'packet length too long']);
 /** The operating system's names: ECONNREFUSED, ETIMEDOUT, EAI_AGAIN, … */

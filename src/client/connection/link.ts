@@ -48,6 +48,8 @@ type State =
       readonly channel: ClerkChannel;
       readonly place: Place;
       readonly limits: RequestLimits;
+      /** The member can forward commands to the leader. */
+      readonly forwards: boolean;
       /** One request at a time, until a member has shown that it serves. */
       probing: boolean;
       /** Nothing is sent before it ends. */
@@ -59,6 +61,7 @@ type State =
  * A clerk's single connection, to the leader once that is found. It pulls requests from its sources
  * and sends one message per turn. After a refusal, silence or disconnect, it follows a leader hint
  * at once. Without a hint, it tries the members in turn, with growing random pauses.
+ * If it cannot follow the hint, it asks the member to forward its commands (decision 0023).
  */
 export class Link {
   readonly #clock: Clock;
@@ -74,6 +77,8 @@ export class Link {
   #hintsInRow = 0;
   /** Where the next connection goes; null lets the roster choose. */
   #target: Place | null = null;
+  /** A leader that this clerk cannot reach, and when it tries again; null for never. */
+  #unreached: { readonly leader: bigint; readonly untilMs: number | null } | null = null;
   readonly #identity: ClusterIdentity;
   readonly #onDenied: (error: KvError) => void;
   /** Consecutive logins that were not followed by a final answer. */
@@ -208,11 +213,13 @@ export class Link {
       return;
     }
     this.#roster.learn(hello.memberUrls ?? []);
+    if (hello.part === 'leads') this.#unreached = null;
     if (isNews) return;
     this.#silence.stop();
     this.#roster.met(place, hello.memberId);
     const limits = possibleLimits(hello.limits ?? DEFAULT_LIMITS);
-    this.#state = { type: 'open', channel, place, limits, probing: true, pause: null };
+    const forwards = hello.forwards === true;
+    this.#state = { type: 'open', channel, place, limits, forwards, probing: true, pause: null };
     this.#flushSoon();
   }
 
@@ -230,7 +237,11 @@ export class Link {
   #flush(): void {
     const state = this.#state;
     if (state.type !== 'open' || state.pause !== null) return;
-    this.#outbox.flush(state.channel, state.probing);
+    const untilMs = this.#unreached?.untilMs ?? null;
+    if (untilMs !== null && this.#clock.nowMs() >= untilMs) this.#unreached = null;
+    const leader = this.#unreached?.leader ?? null;
+    const isForwarded = state.forwards && leader !== state.place.memberId;
+    this.#outbox.flush(state.channel, state.probing, isForwarded ? leader : null);
   }
 
   /** Part of a message arrived at either end, so the link is alive and may have room. */
@@ -330,18 +341,31 @@ export class Link {
     const leader = hint === null ? null : this.#roster.find(hint, nowMs);
     const followsHint =
       leader !== null && leader !== place && this.#hintsInRow < CLERK_LIMITS.hintsInRowMax;
+    if (!followsHint && hint !== null && this.#startForwarding(hint.memberId)) return;
     if (followsHint) this.#hintsInRow++;
     else this.#backOff();
     const isDetour = !followsHint && this.#backoff.takeDetour();
     const target = followsHint ? leader : this.#roster.next(nowMs, isDetour);
     // Behind a load balancer or a DNS name, a new connection may reach another member.
-    if (target === place && !isDetour) {
+    const mayGain = isDetour || hint !== null || this.#roster.areHidden || this.#unreached !== null;
+    if (target === place && !mayGain) {
       this.#pause();
       return;
     }
     this.#leave();
     this.#target = target;
     this.#connectSoon();
+  }
+
+  /** False if the member cannot forward, was asked to already, or there may be a direct way. */
+  #startForwarding(leader: bigint): boolean {
+    const state = this.#state;
+    if (state.type !== 'open' || !state.forwards || this.#roster.hasUntried) return false;
+    if (leader === this.#unreached?.leader) return false;
+    const untilMs = this.#roster.hasChoice ? this.#clock.nowMs() + CLERK_LIMITS.forwardingMs : null;
+    this.#unreached = { leader, untilMs };
+    this.#pause();
+    return true;
   }
 
   /** Stays connected, sends nothing for a while, then probes. */

@@ -197,7 +197,8 @@ function errorOf(place: string, ending: Ending, mayHaveRun: boolean): KvError | 
     }
     case 'notGrpc': {
       const { ':status': status, 'content-type': type = 'nothing' } = ending.headers;
-      return badPeer(place, `answered with HTTP status ${status} and ${type}, not with gRPC`);
+      const said = `answered with HTTP status ${status} and ${type}, not with gRPC`;
+      return badPeer(place, `${said}; a proxy must reach a member by TCP or gRPC, not by HTTP/1`);
     }
     case 'badMessage':
       return unreadable(place, ending.cause);

@@ -15,6 +15,10 @@ export interface Place {
   isSpare: boolean;
   /** The member that last said hello there; null before any hello. */
   memberId: bigint | null;
+  /** True once a member has said hello there. */
+  wasReached: boolean;
+  /** Failures since the last hello. */
+  failures: number;
   /** Order of its last use; null for never. */
   usedAt: number | null;
   /** Time of the last failure, in monotonic milliseconds; null if none, or cleared since. */
@@ -32,6 +36,8 @@ export class Roster {
   #serving: Place | null = null;
   /** When a serving member last failed; null if none has. */
   #outageMs: number | null = null;
+  /** `hidden`: a learnt address has failed, and none was ever reached. */
+  #learnt: 'untried' | 'hidden' | 'reached' = 'untried';
 
   /** `discover`: follow hints to members outside `endpoints`. */
   constructor(options: {
@@ -46,6 +52,23 @@ export class Roster {
     const start = options.random.uint32() % options.endpoints.length;
     const rotated = [...options.endpoints.slice(start), ...options.endpoints.slice(0, start)];
     for (const endpoint of rotated) this.#add(endpoint, true);
+  }
+
+  /** True if the members' own addresses seem to be unreachable, as behind a balancer. */
+  get areHidden(): boolean {
+    return this.#learnt === 'hidden';
+  }
+
+  /** True while an endpoint of the application was never tried. It may be the leader's. */
+  get hasUntried(): boolean {
+    return [...this.#places.values()].some(
+      ({ configured, usedAt }) => configured && usedAt === null,
+    );
+  }
+
+  /** True if more than one address may be of use. */
+  get hasChoice(): boolean {
+    return [...this.#places.values()].filter((place) => !this.#isHidden(place)).length > 1;
   }
 
   /**
@@ -72,8 +95,8 @@ export class Roster {
       const endpoint = tryParseEndpoint(url);
       if (endpoint === null || (this.#tlsOnly && !endpoint.tls)) continue;
       const place = this.#places.get(endpointText(endpoint)) ?? this.#add(endpoint, false);
-      place.isSpare = false;
-      if (this.#mayLead(place, nowMs)) return place;
+      place.isSpare = this.#isHidden(place);
+      if (!place.isSpare && this.#mayLead(place, nowMs)) return place;
     }
     return null;
   }
@@ -99,11 +122,19 @@ export class Roster {
       if (other.memberId === memberId) other.memberId = null;
     }
     place.memberId = memberId;
+    place.wasReached = true;
+    place.failures = 0;
+    if (!place.configured) this.#learnt = 'reached';
   }
 
   /** Records that the member was unreachable, silent, or sent invalid data. */
   failed(place: Place, nowMs: number): void {
     place.failedAtMs = nowMs;
+    place.failures++;
+    if (!place.configured && !place.wasReached) {
+      place.isSpare = true;
+      if (this.#learnt === 'untried') this.#learnt = 'hidden';
+    }
     if (place !== this.#serving) return;
     this.#serving = null;
     this.#outageMs = nowMs;
@@ -113,6 +144,10 @@ export class Roster {
   served(place: Place): void {
     place.failedAtMs = null;
     this.#serving = place;
+  }
+
+  #isHidden({ configured }: Place): boolean {
+    return this.areHidden && !configured;
   }
 
   /** Followers name a dead leader for a while. A member that failed before it may be back. */
@@ -127,6 +162,10 @@ export class Roster {
   }
 
   #before(a: Place, b: Place, { nowMs, isDetour }: { nowMs: number; isDetour: boolean }): boolean {
+    if (!isDetour && this.#isHidden(a) !== this.#isHidden(b)) {
+      const { failures } = a.configured ? a : b;
+      if (failures < CLERK_LIMITS.balancerTriesMax) return a.configured;
+    }
     const healthyA = this.#healthy(a, nowMs);
     if (healthyA !== this.#healthy(b, nowMs)) return healthyA;
     if (healthyA && !isDetour && a.isSpare !== b.isSpare) return b.isSpare;
@@ -142,6 +181,8 @@ export class Roster {
       configured,
       isSpare: false,
       memberId: null,
+      wasReached: false,
+      failures: 0,
       usedAt: null,
       failedAtMs: null,
     };

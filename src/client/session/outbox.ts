@@ -70,18 +70,23 @@ export class Outbox {
     for (const outgoing of lost) outgoing.lost();
   }
 
-  /** Sends all that the channel has room for; only one request at a time while `probing`. */
-  flush(channel: ClerkChannel, probing: boolean): void {
+  /**
+   * Sends all that the channel has room for; only one request at a time while `probing`. The first
+   * source may add a second one, because the probe may wait behind a costly command.
+   */
+  flush(channel: ClerkChannel, probing: boolean, forwardTo: bigint | null): void {
     let batch: ExecuteRequest[] = this.#withdrawn.map((id) => ({ id, body: WITHDRAWAL }));
     this.#withdrawn = [];
     let batchBytes = 0;
-    while (!(probing && this.#promptCount > 0)) {
+    while (!(probing && this.#promptCount > 1)) {
       if ((channel.unsentBytes ?? 0) >= CLERK_LIMITS.unsentBytesMax) {
         // Sources take turns, so that many writes on a slow link do not block the reads.
         this.#firstSource = (this.#firstSource + 1) % (this.#sources.length - 1);
         break;
       }
-      const outgoing = this.#nextOutgoing();
+      const outgoing = this.#nextOutgoing(
+        probing && this.#promptCount > 0 ? 1 : this.#sources.length,
+      );
       if (outgoing === null) {
         this.#firstSource = 0;
         break;
@@ -95,7 +100,10 @@ export class Outbox {
         batch = [];
         batchBytes = 0;
       }
-      batch.push({ id, body: outgoing.body });
+      const { body } = outgoing;
+      batch.push(
+        forwardTo !== null && body.type === 'command' ? { id, body, forwardTo } : { id, body },
+      );
       batchBytes += outgoing.bytes;
     }
     if (batch.length > 0) channel.send(batch);
@@ -113,8 +121,8 @@ export class Outbox {
     return id;
   }
 
-  #nextOutgoing(): Outgoing | null {
-    const { length } = this.#sources;
+  /** Asks the first `length` sources. */
+  #nextOutgoing(length: number): Outgoing | null {
     for (let at = 0; at < length; at++) {
       const index = at === 0 ? 0 : 1 + ((this.#firstSource + at - 1) % (length - 1));
       const source = this.#sources[index] as Source;

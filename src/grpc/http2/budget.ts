@@ -1,14 +1,25 @@
+import type { AnonymousShare } from './anonymous-share.ts';
+
 /** A connection that holds less is never slowed down because of other connections. */
 const SMALL_BYTES = 1024 * 1024;
 const ORDINARY_SHARE = 1 / 8;
 
+/** The rules of a member's budget for calls. */
+interface CallRules {
+  readonly anonymous: AnonymousShare;
+  /** A call was refused for lack of room. */
+  readonly onFull: (remote: string) => void;
+}
+
 /** Counts bytes held for clients, against a per-connection limit and a server-wide limit. */
 export class Budget {
+  readonly rules: CallRules | null;
   #bytesMax: number;
   readonly #shared: Budget | null;
   #used = 0;
 
-  constructor(bytesMax: number, shared: Budget | null = null) {
+  constructor(bytesMax: number, shared: Budget | null = null, rules = shared?.rules ?? null) {
+    this.rules = rules;
     this.#bytesMax = bytesMax;
     this.#shared = shared;
   }

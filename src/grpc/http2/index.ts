@@ -6,9 +6,11 @@
  *   wire ─▶ frame-reader ─▶ connection ─▶ stream ─▶ handlers
  *   wire ◀─ outbox ◀─ sender ◀──────────── stream ◀─ respond, write, end
  */
+
+export { AnonymousShare, type Standing } from './anonymous-share.ts';
 export { Budget } from './budget.ts';
 export { ByteQueue } from './byte-queue.ts';
 export { Http2Connection, type SharedBudgets } from './connection.ts';
-
+export { Holding } from './holding.ts';
 export type { Http2Stream, StreamHandlers } from './stream.ts';
 export { commonNameOf, socketWire, type Wire } from './wire.ts';

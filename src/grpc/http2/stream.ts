@@ -1,7 +1,9 @@
 import type { Clock, Timer } from '../../io/index.ts';
 import type { HeaderList } from '../hpack/index.ts';
+import type { Standing } from './anonymous-share.ts';
 import type { Budget } from './budget.ts';
 import { ByteQueue } from './byte-queue.ts';
+import { Holding } from './holding.ts';
 import { type ErrorName, Http2Error } from './protocol.ts';
 import type { RequestHead } from './request-head.ts';
 import type { Sender, SendingStream } from './sender.ts';
@@ -78,7 +80,7 @@ export class Http2Stream implements SendingStream {
   #isPaused = false;
   #isEndUnread = false;
   #unread: ByteQueue | null = null;
-  #heldBytes = 0;
+  readonly #holding: Holding;
 
   /** Created on demand, because data rarely has to wait. */
   #buffered: ByteQueue | null = null;
@@ -93,6 +95,7 @@ export class Http2Stream implements SendingStream {
     this.head = head;
     this.sendWindow = sendWindow;
     this.#host = host;
+    this.#holding = new Holding(host.held, this);
     this.openedAtMs = host.receivedAtMs;
     this.#receiveWindow = host.limits.streamWindowBytes;
   }
@@ -202,18 +205,21 @@ export class Http2Stream implements SendingStream {
 
   /** Counts bytes held for the call or a partial request. False if they exceed the budget. */
   hold(bytes: number): boolean {
-    const { held } = this.#host;
-    if (this.#isClosed || !held.fits(bytes)) return false;
-    held.add(bytes);
-    this.#heldBytes += bytes;
-    return true;
+    return this.#holding.hold(bytes);
   }
 
   /** Releases held bytes. The remainder is released when the stream closes. */
   release(bytes: number): void {
-    const released = Math.min(bytes, this.#heldBytes);
-    this.#host.held.release(released);
-    this.#heldBytes -= released;
+    this.#holding.release(bytes);
+  }
+
+  admit(standing: Standing): void {
+    this.#holding.admit(standing);
+  }
+
+  /** Ends a call without a login. It has changed no data, so its client may send it again. */
+  cut(): void {
+    this.reset(this.#isAnswered ? 'CANCEL' : 'REFUSED_STREAM');
   }
 
   /* The connection's side. */
@@ -272,6 +278,7 @@ export class Http2Stream implements SendingStream {
   buffer(bytes: Uint8Array): void {
     this.#buffered ??= new ByteQueue();
     this.#buffered.push(bytes);
+    this.#holding.setUnread(this.#buffered.length);
   }
 
   takeBuffered(bytesMax: number): Uint8Array | null {
@@ -284,6 +291,7 @@ export class Http2Stream implements SendingStream {
   }
 
   onBufferEmpty(): void {
+    this.#holding.setUnread(0);
     this.#forgetHuge();
     if (this.#trailers === null) {
       this.#handlers.onDrain();
@@ -344,6 +352,6 @@ export class Http2Stream implements SendingStream {
 
   #dropUnread(): void {
     this.#unread = null;
-    this.release(this.#heldBytes);
+    this.#holding.close();
   }
 }

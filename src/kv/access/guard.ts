@@ -10,7 +10,7 @@ import {
   type Txn,
   type TxnOperation,
 } from '../../api/index.ts';
-import { unreachable } from '../../lib/index.ts';
+import { nullOn, unreachable } from '../../lib/index.ts';
 import type { Leases } from '../leases.ts';
 import type { Auth } from './auth.ts';
 import { isAllowed, isKeyAllowed, type Rights } from './permissions.ts';
@@ -63,6 +63,12 @@ export class Guard {
       if (cause instanceof KvError) return cause;
       throw cause;
     }
+  }
+
+  mayRenew(sender: Sender, lease: bigint): boolean {
+    const check = (): void =>
+      this.demandOperation(this.rightsOf(sender), { type: 'leaseKeepAlive', lease });
+    return nullOn(KvError, check) !== null;
   }
 
   /** @throws KvError PERMISSION_DENIED. */

@@ -1,11 +1,13 @@
 import {
   type Answer,
+  API_LIMITS,
   type Compact,
   type CompactResult,
   HOLDS_LEVEL,
   keyLimitAt,
   type Operation,
   type RequestLimits,
+  ROWS_LEVEL,
   type Skip,
   validateInSteps,
   validateOperation,
@@ -18,6 +20,7 @@ import type { Mvcc } from '../mvcc.ts';
 import { errorOf, refuse } from '../refusals.ts';
 import { allOrNothing } from './all-or-nothing.ts';
 import { changeLease, endLease, fixLeases, type LeaseParts } from './lease-commands.ts';
+import { RowMeter } from './row-meter.ts';
 import { executeTxn } from './txn.ts';
 
 export interface OperationParts extends LeaseParts {
@@ -75,7 +78,8 @@ export class Operations {
       if (raised !== null) yield* this.#mvcc.preparationOf(operation) ?? [];
       fixLeases(operation, this.#parts.leases, level);
       this.#mvcc.begin(raised);
-      const change = this.#change(operation);
+      const rowsMax = level < ROWS_LEVEL ? null : (raised?.txnRowsMax ?? API_LIMITS.txnRowsMax);
+      const change = this.#change(operation, rowsMax);
       const result = 'type' in change ? change : yield* change;
       this.#changes += this.#mvcc.commit();
       if (level >= HOLDS_LEVEL) this.#parts.holds.note(result, this.#mvcc.revision);
@@ -86,7 +90,7 @@ export class Operations {
   }
 
   /** A refused operation has changed nothing. */
-  #change(operation: Exclude<Operation, Skip>): Answer | Work<Answer> {
+  #change(operation: Exclude<Operation, Skip>, rowsMax: number | null): Answer | Work<Answer> {
     switch (operation.type) {
       case 'put':
         return this.#mvcc.put(operation);
@@ -95,7 +99,9 @@ export class Operations {
       case 'delete':
         return allOrNothing(this.#mvcc, (mvcc) => mvcc.delete(operation));
       case 'txn':
-        return allOrNothing(this.#mvcc, (mvcc) => executeTxn(mvcc, operation));
+        return allOrNothing(this.#mvcc, (mvcc) =>
+          executeTxn(mvcc, operation, rowsMax === null ? null : new RowMeter(rowsMax)),
+        );
       case 'compact':
         return this.#compact(operation);
       case 'leaseGrant':

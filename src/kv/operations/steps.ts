@@ -15,16 +15,21 @@ import {
 } from '../../api/index.ts';
 import { unreachable, type Work } from '../../lib/index.ts';
 import type { Mvcc } from '../mvcc.ts';
+import type { RowMeter } from './row-meter.ts';
 
 /* These steps run only inside transactions, which roll back after a refusal. */
 
 /** @throws KvError if the step is refused. */
-export function* executeComputed(mvcc: Mvcc, step: ComputedStep): Work<ComputedResult> {
+export function* executeComputed(
+  mvcc: Mvcc,
+  step: ComputedStep,
+  meter: RowMeter | null,
+): Work<ComputedResult> {
   switch (step.type) {
     case 'increment':
       return executeIncrement(mvcc, step);
     case 'move':
-      return yield* executeMove(mvcc, step);
+      return yield* executeMove(mvcc, step, meter);
     default:
       return unreachable(step);
   }
@@ -39,12 +44,14 @@ function executeIncrement(mvcc: Mvcc, { key, by, lease }: Increment): IncrementR
 }
 
 /** @throws KvError INVALID_ARGUMENT for a new name that is too long; TOO_LARGE; as `Mvcc.put`. */
-function* executeMove(mvcc: Mvcc, move: Move): Work<MoveResult> {
+function* executeMove(mvcc: Mvcc, move: Move, meter: RowMeter | null): Work<MoveResult> {
   const chosen: { readonly from: Uint8Array; readonly put: Put }[] = [];
   const limits = keyLimitAt(mvcc.level);
   let bytes = 0;
   for (const { key, row } of mvcc.keys(move.range)) {
     if (mvcc.shouldPause()) yield;
+    // The key and its target.
+    meter?.add(2);
     const target = movedKey(move, key, limits);
     if (mvcc.find(target) !== null) continue;
     const value = mvcc.valueOf(row).slice();

@@ -1,6 +1,7 @@
 import {
   type Compare,
   isSingleKey,
+  type KeyRange,
   ownedKeyValue,
   type Txn,
   type TxnOperation,
@@ -8,8 +9,10 @@ import {
   type TxnResult,
 } from '../../api/index.ts';
 import { compareBytes, unreachable, type Work } from '../../lib/index.ts';
+import { deletionsSince } from '../deletions.ts';
 import type { Mvcc } from '../mvcc.ts';
-import type { KeyRow } from '../rows.ts';
+import { type KeyRow, readChangeId } from '../rows.ts';
+import type { RowMeter } from './row-meter.ts';
 import { executeComputed } from './steps.ts';
 
 /** The chosen branches of a transaction and all nested ones, decided before any write. */
@@ -18,16 +21,19 @@ interface Plan {
   readonly steps: readonly Step[];
 }
 
+/** Null for a query, which holds up no write, and at older feature levels. */
+type Meter = RowMeter | null;
+
 type Step = Exclude<TxnOperation, Txn> | { readonly type: 'nested'; readonly plan: Plan };
 
 /**
  * Executes a well-formed transaction.
  * @throws KvError if a part is refused. The caller must then roll back the earlier writes.
  */
-export function* executeTxn(mvcc: Mvcc, txn: Txn): Work<TxnResult> {
-  const plan = yield* planTxn(mvcc, txn);
+export function* executeTxn(mvcc: Mvcc, txn: Txn, meter: Meter = null): Work<TxnResult> {
+  const plan = yield* planTxn(mvcc, txn, meter);
   if (operationsOf(plan) > 1) mvcc.tally.txns++;
-  return yield* runPlan(mvcc, plan);
+  return yield* runPlan(mvcc, plan, meter);
 }
 
 function operationsOf({ steps }: Plan): number {
@@ -37,29 +43,29 @@ function operationsOf({ steps }: Plan): number {
   );
 }
 
-function* planTxn(mvcc: Mvcc, txn: Txn): Work<Plan> {
-  const succeeded = yield* holdAll(mvcc, txn.compares);
+function* planTxn(mvcc: Mvcc, txn: Txn, meter: Meter): Work<Plan> {
+  const succeeded = yield* holdAll(mvcc, txn.compares, meter);
   const operations = succeeded ? txn.success : txn.failure;
   const steps: Step[] = [];
   for (const operation of operations) {
     if (operation.type !== 'txn') steps.push(operation);
-    else steps.push({ type: 'nested', plan: yield* planTxn(mvcc, operation) });
+    else steps.push({ type: 'nested', plan: yield* planTxn(mvcc, operation, meter) });
   }
   return { succeeded, steps };
 }
 
-function* runPlan(mvcc: Mvcc, plan: Plan): Work<TxnResult> {
+function* runPlan(mvcc: Mvcc, plan: Plan, meter: Meter): Work<TxnResult> {
   const results: TxnOperationResult[] = [];
   for (const step of plan.steps) {
     if (mvcc.shouldPause()) yield;
     const preparation = mvcc.preparationOf(step);
     if (preparation !== null) yield* preparation;
-    results.push(yield* runStep(mvcc, step));
+    results.push(yield* runStep(mvcc, step, meter));
   }
   return { type: 'txn', revision: mvcc.visibleRevision, succeeded: plan.succeeded, results };
 }
 
-function* runStep(mvcc: Mvcc, step: Step): Work<TxnOperationResult> {
+function* runStep(mvcc: Mvcc, step: Step, meter: Meter): Work<TxnOperationResult> {
   switch (step.type) {
     case 'put':
       return mvcc.put(step);
@@ -68,14 +74,14 @@ function* runStep(mvcc: Mvcc, step: Step): Work<TxnOperationResult> {
     case 'delete':
       return yield* mvcc.delete(step);
     case 'range': {
-      const result = yield* mvcc.range(step);
+      const result = yield* meter?.range(mvcc, step) ?? mvcc.range(step);
       // Copy the views, because later operations may change their table.
       return { ...result, kvs: result.kvs.map(ownedKeyValue) };
     }
     case 'nested':
-      return yield* runPlan(mvcc, step.plan);
+      return yield* runPlan(mvcc, step.plan, meter);
     default:
-      return yield* executeComputed(mvcc, step);
+      return yield* executeComputed(mvcc, step, meter);
   }
 }
 
@@ -89,10 +95,10 @@ const MISSING: KeyRow = {
   lease: null,
 };
 
-function* holdAll(mvcc: Mvcc, compares: readonly Compare[]): Work<boolean> {
+function* holdAll(mvcc: Mvcc, compares: readonly Compare[], meter: Meter): Work<boolean> {
   for (const compare of compares) {
     if (mvcc.shouldPause()) yield;
-    if (!(yield* holds(mvcc, compare))) return false;
+    if (!(yield* holds(mvcc, compare, meter))) return false;
   }
   return true;
 }
@@ -101,30 +107,45 @@ function* holdAll(mvcc: Mvcc, compares: readonly Compare[]): Work<boolean> {
  * True if the condition holds for every key of the range. An empty range acts as one key whose
  * numbers are all zero, so `createRevision equal 0` tests absence. A value compare then fails.
  */
-function* holds(mvcc: Mvcc, compare: Compare): Work<boolean> {
+function* holds(mvcc: Mvcc, compare: Compare, meter: Meter): Work<boolean> {
   const { range, operand } = compare;
-  if (operand.target === 'unchangedSince' && (yield* mvcc.mayHaveLost(range, operand.value))) {
+  if (
+    operand.target === 'unchangedSince' &&
+    (yield* mayHaveLost(mvcc, range, operand.value, meter))
+  ) {
     return false;
   }
   if (isSingleKey(range)) {
     const row = mvcc.find(range.from);
-    return row === null ? holdsForMissing(mvcc, compare) : holdsFor(mvcc, compare, row);
+    return row === null ? holdsForMissing(mvcc, compare) : holdsFor(mvcc, compare, row, meter);
   }
   let empty = true;
   for (const { row } of mvcc.keys(range)) {
     if (mvcc.shouldPause()) yield;
+    meter?.add(1);
     empty = false;
-    if (!holdsFor(mvcc, compare, row)) return false;
+    if (!holdsFor(mvcc, compare, row, meter)) return false;
   }
   return empty ? holdsForMissing(mvcc, compare) : true;
 }
 
-function holdsForMissing(mvcc: Mvcc, compare: Compare): boolean {
-  return compare.operand.target !== 'value' && holdsFor(mvcc, compare, MISSING);
+/** True if a key of the range was deleted after `revision`, or compaction hides that. */
+function* mayHaveLost(mvcc: Mvcc, range: KeyRange, revision: number, meter: Meter): Work<boolean> {
+  if (revision < mvcc.compactRevision) return true;
+  for (const { value } of deletionsSince(mvcc.tables, range, revision)) {
+    if (readChangeId(value).revision > revision) return true;
+    meter?.add(1);
+    if (mvcc.shouldPause()) yield;
+  }
+  return false;
 }
 
-function holdsFor(mvcc: Mvcc, { operand, relation }: Compare, row: KeyRow): boolean {
-  const order = orderOf(mvcc, operand, row);
+function holdsForMissing(mvcc: Mvcc, compare: Compare): boolean {
+  return compare.operand.target !== 'value' && holdsFor(mvcc, compare, MISSING, null);
+}
+
+function holdsFor(mvcc: Mvcc, { operand, relation }: Compare, row: KeyRow, meter: Meter): boolean {
+  const order = orderOf(mvcc, operand, row, meter);
   switch (relation) {
     case 'equal':
       return order === 0;
@@ -140,10 +161,13 @@ function holdsFor(mvcc: Mvcc, { operand, relation }: Compare, row: KeyRow): bool
 }
 
 /** Compares the key with the operand: negative, 0 or positive. Leases compare as int64. */
-function orderOf(mvcc: Mvcc, operand: Compare['operand'], row: KeyRow): number {
+function orderOf(mvcc: Mvcc, operand: Compare['operand'], row: KeyRow, meter: Meter): number {
   switch (operand.target) {
-    case 'value':
-      return compareBytes(mvcc.valueOf(row), operand.value);
+    case 'value': {
+      const value = mvcc.valueOf(row);
+      meter?.value(value);
+      return compareBytes(value, operand.value);
+    }
     case 'lease': {
       const lease = BigInt.asIntN(64, row.lease ?? 0n);
       const other = BigInt.asIntN(64, operand.value);

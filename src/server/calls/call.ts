@@ -49,6 +49,8 @@ export class Call implements GrpcStreamHandlers, GrpcStream, GrpcReply {
   readonly door: GrpcCall;
   /** The user who has last proved to be calling. Null without a login. */
   caller: Caller | null = null;
+  /** The check of the login that began with the call, until it ends. */
+  pendingLogin: Promise<Caller | GrpcError | null> | null = null;
   /** Describes the request, or the latest one of a stream. Null before it is decoded. */
   note: Note | null = null;
   /** The handler's events, once a stream is open. */

@@ -26,13 +26,13 @@ import { DecodeError } from '../../lib/index.ts';
 import { type ExecuteOptions, ExecuteSession } from './execute-session.ts';
 
 export interface ClerkScope {
-  /** Acts as the caller. It does not forward commands, because a clerk follows the leader. */
+  /** Acts as the caller. It does not forward commands, but names the leader. */
   readonly service: KvService;
   /** The parts of one `Execute` stream. Their exceptions go to `fail`. */
   streamed(
     call: GrpcCall,
     fail: (error: unknown) => void,
-  ): Pick<ExecuteOptions, 'service' | 'clock' | 'observe' | 'limits' | 'large'>;
+  ): Pick<ExecuteOptions, 'service' | 'support' | 'clock' | 'observe' | 'limits' | 'large'>;
   /** Client URLs of all members. Returns a new array after a change. Default: none are sent. */
   readonly memberUrls?: () => readonly string[];
 }

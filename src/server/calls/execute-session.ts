@@ -25,6 +25,7 @@ import { type HeldBytes, NO_ROOM as NO_ROOM_STATUS } from '../../grpc/index.ts';
 import type { Clock, Pace, Timer } from '../../io/index.ts';
 import { assert, DecodeError, EMPTY_BYTES } from '../../lib/index.ts';
 import { EXECUTE_LIMITS, type ExecuteLimits } from '../base/limits.ts';
+import type { ClerkSupport } from '../member/service.ts';
 import { CALL_LIMITS } from './limits.ts';
 
 /** Time between checks whether the cluster has a life yet, milliseconds. */
@@ -50,6 +51,8 @@ interface LargeWork {
 /** The carrier of an Execute stream: gRPC in production, a virtual link in simulations. */
 export interface ExecuteOptions {
   readonly service: KvService;
+  /** Default: no command is forwarded, and the stream is silent during a costly command. */
+  readonly support?: ClerkSupport;
   readonly clock: Clock;
   /** Client URLs of all members. Returns a new array after a change. Default: none are sent. */
   readonly memberUrls?: () => readonly string[];
@@ -100,6 +103,9 @@ export class ExecuteSession {
   /** Resolves when the commands that wait to be decoded have been passed on, in order. */
   #decoded: Promise<void> = Promise.resolve();
   #undecodedCount = 0;
+  /** The leader at the last hello. */
+  #toldLeader: bigint | null = null;
+  readonly #forgetBusy: (() => void) | undefined;
 
   constructor(options: ExecuteOptions) {
     this.#options = options;
@@ -113,6 +119,9 @@ export class ExecuteSession {
       ...options.limits,
     };
     this.#greet(false);
+    this.#forgetBusy = options.support?.onBusy(() => {
+      if (this.#inFlight > 0) options.send(EMPTY_BYTES);
+    });
   }
 
   /** Requests whose answer is still to come. */
@@ -143,17 +152,19 @@ export class ExecuteSession {
   close(): void {
     this.#state = 'closed';
     this.#beat?.cancel();
+    this.#forgetBusy?.();
     for (const withdraw of [...this.#waiting.values()]) withdraw();
     this.#answers = [];
     this.#answersBytes = 0;
   }
 
-  #admit({ id, body }: ExecuteRequest, denial: Refusal | null): void {
+  #admit({ id, body, forwardTo }: ExecuteRequest, denial: Refusal | null): void {
     if (body.type === 'withdrawal') return this.#waiting.get(id)?.();
+    const service = this.#serviceFor(forwardTo);
     if (this.#raised !== null && body.type === 'command' && this.#mustWait(body.command)) {
-      return this.#admitLarge({ id, command: body.command, denial }, this.#raised);
+      return this.#admitLarge({ id, command: body.command, denial }, service, this.#raised);
     }
-    const { service, held } = this.#options;
+    const { held } = this.#options;
     const asked = body.type === 'query' ? body.query.query : this.#decode(body.command);
     const isReadable = !('code' in asked);
     const observed = this.#observed(isReadable ? asked : null);
@@ -169,6 +180,17 @@ export class ExecuteSession {
     if (withdraw !== undefined) this.#waiting.set(id, withdraw);
   }
 
+  /** Under another leader, the clerk gets a hint as usual, because it may reach that one. */
+  #serviceFor(forwardTo: bigint | undefined): KvService {
+    const { service, support } = this.#options;
+    if (forwardTo === undefined || support === undefined) return service;
+    const leader = support.leader();
+    if (leader === forwardTo) return support.forwarding;
+    // An answer would not show the clerk that this member leads now.
+    if (leader !== this.#toldLeader) this.#greet(true);
+    return service;
+  }
+
   /** The message's budget of fields covers only commands within the default limits. */
   #mustWait(command: Uint8Array): boolean {
     if (command.length > this.#limits.commandBytesMax) return false;
@@ -178,9 +200,10 @@ export class ExecuteSession {
 
   #admitLarge(
     { id, command, denial }: { id: number; command: Uint8Array; denial: Refusal | null },
+    service: KvService,
     { limits, pacer, fail }: LargeWork,
   ): void {
-    const { service, held } = this.#options;
+    const { held } = this.#options;
     const { length } = command;
     const lacksRoom = (): boolean => length > UNCOUNTED_BYTES_MAX && held?.hold(length) === false;
     const refusal = denial ?? this.#refusal() ?? (lacksRoom() ? NO_ROOM : null);
@@ -330,6 +353,7 @@ export class ExecuteSession {
   #greet(isNews: boolean): void {
     const { service, clock, send } = this.#options;
     const { clusterId, memberId, leader, role, life } = service.status();
+    this.#toldLeader = leader?.memberId ?? null;
     this.#lookedMs = typeof life === 'string' ? null : clock.nowMs();
     if (isNews && this.#lookedMs !== null) return;
     const memberUrls = this.#options.memberUrls?.();
@@ -344,6 +368,7 @@ export class ExecuteSession {
         ...(leader === null ? {} : { part }),
         ...(memberUrls === undefined ? {} : { memberUrls }),
         ...(this.#raised === null ? {} : { limits: this.#raised.limits }),
+        ...(this.#options.support === undefined ? {} : { forwards: true }),
         ...(isNews ? { isNews } : {}),
       }),
     );

@@ -16,6 +16,9 @@ export const CALL_LIMITS = {
   fieldBytes: 64,
   /** Under raised limits, a longer request is decoded in steps. */
   atOnceBytesMax: 64 * 1024,
+  /** Calls without a login get this part of the budget for open calls, and this much time. */
+  anonymousShare: 1 / 16,
+  anonymousMsMax: 30_000,
   /** A stream lets other work run after this many requests. */
   requestsPerTurnMax: 256,
 } as const;

@@ -1,5 +1,6 @@
 import {
   type ChangeMembersResult,
+  decodeAnswer,
   decodeChangeMembers,
   decodeMemberReply,
   decodeMoveLeader,
@@ -15,9 +16,10 @@ import { type Clock, sleep } from '../../io/index.ts';
 import { CONFIRMATION } from '../access/barrier.ts';
 import type { MemberAdministration, MemberRequests } from '../member/faces.ts';
 import type { Member } from '../member/member.ts';
+import { encodeMoveRequest } from '../member/move-request.ts';
 
 export interface MembersScope {
-  readonly cluster: Pick<Member, 'members' | 'handOver' | 'status' | 'service'>;
+  readonly cluster: Pick<Member, 'members' | 'handOver' | 'status' | 'service' | 'requests'>;
   /** As the caller sees it. */
   readonly member: Pick<MemberRequests, 'service'> &
     Pick<MemberAdministration, 'transferLeadership'>;
@@ -69,20 +71,24 @@ async function change(
 
 async function moveLeader(scope: MembersScope, to: bigint): Promise<MoveLeaderResult> {
   const { cluster: member, clock } = scope;
-  const { memberId, role, leader: known } = member.status();
-  if (role !== 'leader') {
-    if (known !== null && known.memberId !== memberId) return { type: 'elsewhere', leader: known };
-    return { type: 'refused', text: 'no member leads now: ask again' };
-  }
-  if (to === memberId) return { type: 'moved', leader: to };
-  const problem = to === 0n ? null : refusalOfHeir(scope, to);
+  const { role, leader: known } = member.status();
+  if (known === null) return { type: 'refused', text: 'no member leads now: ask again' };
+  const { memberId } = known;
+  if (role !== 'leader') await tryCatchingUp(scope);
+  if (to === member.status().leader?.memberId) return { type: 'moved', leader: to };
+  const problem = to === 0n ? null : refusalOfHeir(member, to);
   if (problem !== null) return { type: 'refused', text: problem };
-  if (to === 0n) await member.handOver();
+  if (role !== 'leader') {
+    if (!(await askLeaderToMove(member, to))) return { type: 'elsewhere', leader: known };
+  } else if (to === 0n) await member.handOver();
+  else if (!scope.member.transferLeadership(to)) {
+    return { type: 'refused', text: `${nameOf(member, to)} cannot take over now` };
+  }
   const endMs = clock.nowMs() + MOVES_WITHIN_MS;
   while (clock.nowMs() < endMs) {
     const leader = member.status().leader?.memberId;
     if (leader !== undefined && leader !== memberId) return { type: 'moved', leader };
-    if (to === 0n && leader === memberId) break;
+    if (role === 'leader' && to === 0n && leader === memberId) break;
     await sleep(clock, LOOK_MS);
   }
   return {
@@ -91,15 +97,25 @@ async function moveLeader(scope: MembersScope, to: bigint): Promise<MoveLeaderRe
   };
 }
 
-/** Starts handing over to that member, or returns the reason why it cannot. */
-function refusalOfHeir({ cluster: { members }, member }: MembersScope, to: bigint): string | null {
+/** The caller may not reach the leader. False if that refuses, as older builds always do. */
+async function askLeaderToMove({ requests }: Cluster, to: bigint): Promise<boolean> {
+  const answer = decodeAnswer(
+    await new Promise<Uint8Array>((resolve) =>
+      requests.service.execute(encodeMoveRequest(to), resolve),
+    ),
+  );
+  return answer.type !== 'error' || answer.code === 'LEADERSHIP_LOST';
+}
+
+/** The reason why that member cannot lead; null if it can. */
+function refusalOfHeir({ members }: Cluster, to: bigint): string | null {
   const heir = members.members.find(({ memberId }) => memberId === to);
   if (heir === undefined) return `there is no member ${to.toString(16)}`;
   if (heir.role !== 'voter') {
     const advice = heir.role === 'learner' ? ': promote it first' : ' until it has caught up';
     return `${nameOf({ members }, to)} cannot lead: it has no vote${advice}`;
   }
-  return member.transferLeadership(to) ? null : `${nameOf({ members }, to)} cannot take over now`;
+  return null;
 }
 
 function whyNot({ members }: Cluster): string {

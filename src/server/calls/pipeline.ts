@@ -66,6 +66,9 @@ export class Pipeline implements Stages {
       open: (door, out) => {
         const call = new Call(this, row, door, out);
         if (row.type === 'bidi') this.#open(call);
+        else if (this.#parts.access.state.enabled) this.#recognize(call);
+        // This starts the time limit of a call without a login, even if it sends nothing.
+        door.hold(0);
         return call;
       },
     };
@@ -97,6 +100,7 @@ export class Pipeline implements Stages {
     if (login instanceof Promise) return this.#runLater(call, bytes, login);
     if (login instanceof GrpcError) return this.#refuseLogin(call, request, login);
     call.caller = login;
+    if (login !== null || !this.#parts.access.state.enabled) call.door.admit('user');
     this.#checkRights(call);
     if (!this.#takeTurn(call, request)) return this.#defer(call, bytes as Uint8Array);
     this.#handle(call, request);
@@ -196,7 +200,8 @@ export class Pipeline implements Stages {
     if (!this.#parts.isSettled() && !BEFORE_FIRST_USER.test(path)) throw NOT_SETTLED;
   }
 
-  #logIn({ row, door }: Call): Login | Promise<Login> {
+  #logIn({ row, door, pendingLogin }: Call): Login | Promise<Login> {
+    if (pendingLogin !== null) return pendingLogin;
     if (row.need === 'open' || !this.#parts.access.state.enabled) return null;
     try {
       const caller = this.#parts.callerOf(proofIn(door));
@@ -204,6 +209,21 @@ export class Pipeline implements Stages {
     } catch (error) {
       return refusalIn(error);
     }
+  }
+
+  /** A user's request may take long to arrive. It must not count as anonymous meanwhile. */
+  #recognize(call: Call): void {
+    const admit = (login: Login): void => {
+      call.pendingLogin = null;
+      if (login !== null && !(login instanceof GrpcError)) call.door.admit('user');
+    };
+    call.guard(() => {
+      const login = this.#logIn(call);
+      if (!(login instanceof Promise)) return admit(login);
+      call.pendingLogin = login;
+      // A request that waits for this check reports its exception.
+      login.then(admit).catch((error: unknown) => call.isWaiting || call.fail(error));
+    });
   }
 
   #runLater(call: Call, bytes: Uint8Array | null, login: Promise<Login>): void {
@@ -301,6 +321,7 @@ export class Pipeline implements Stages {
       throw NO_ROOM;
     }
     if (row.type === 'unary') return row.handle(scope, request, door, call);
+    if (row.need === 'open') door.admit('probe');
     call.events =
       row.type === 'bidi' ? row.open(scope, door, call) : row.open(scope, request, door, call);
     if (row.type === 'bidi' && row.dialect.isEtcd && caller !== null) this.#keepToken(call);

@@ -102,6 +102,7 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
     const wrapped = (service: KvService): KvService =>
       parts.sampled(stager.around(service, denialsOf(member, caller)));
     const service = wrapped(serviceOf(member.service, caller ?? undefined));
+    const forwarding = wrapped(serviceOf(member.clerks.forwarding, caller ?? undefined));
     const user = caller?.user ?? null;
     return {
       ...etcdScopeOf(memberOf(etcd, caller, { ...parts, sampled: wrapped })),
@@ -109,10 +110,11 @@ export function openScopes(parts: ScopeParts): (caller: Caller | null) => Scope 
       times: parts.times,
       service: containedService(service, onDefect),
       streamed(call, fail) {
-        const limited =
-          user === null ? service : limitedService(service, { usage, user, call, fail });
+        const limited = (inner: KvService): KvService =>
+          user === null ? inner : limitedService(inner, { usage, user, call, fail });
         return {
-          service: containedService(limited, fail),
+          service: containedService(limited(service), fail),
+          support: { ...member.clerks, forwarding: containedService(limited(forwarding), fail) },
           clock: containedClock(io.clock, fail),
           large: { limits: raised, pacer, fail },
           ...(audit === noAudit ? {} : { observe: observerOf(audit, user, call) }),

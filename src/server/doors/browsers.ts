@@ -44,6 +44,7 @@ export function allowOrigins(
       respond: (status, headers) => exchange.respond(status, { ...headers, ...grants }),
       listen: (handlers) => exchange.listen(handlers),
       expectOneMessage: () => exchange.expectOneMessage(),
+      admit: (standing) => exchange.admit(standing),
       hold: (bytes) => exchange.hold(bytes),
       release: (bytes) => exchange.release(bytes),
       write: (bytes, isContinued) => exchange.write(bytes, isContinued),

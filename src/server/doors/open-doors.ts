@@ -8,7 +8,7 @@ import {
   serveWebSocket,
   type UpgradeRequest,
 } from '../../gateway/index.ts';
-import { Budget, createGrpcServer } from '../../grpc/index.ts';
+import { createGrpcServer } from '../../grpc/index.ts';
 import { Intake, type Io } from '../../io/index.ts';
 import type { Members } from '../../kv/index.ts';
 import type { PeerTransport } from '../../transport/index.ts';
@@ -22,7 +22,6 @@ import { VERSION } from '../base/version.ts';
 import { containedClock, type Defects } from '../calls/defects.ts';
 import type { Threads } from '../calls/etcd-member.ts';
 import { KeysHasher } from '../calls/keys-hash.ts';
-import { heldBytesMax } from '../calls/limits.ts';
 import { type Calls, openCalls } from '../calls/open.ts';
 import type { ServerConfig } from '../config/config.ts';
 import { certificateEnds, type SecuredPorts, tlsOf } from '../config/secured-ports.ts';
@@ -36,6 +35,7 @@ import type { WatchedPeers } from '../metrics/peers.ts';
 import { formatUrl } from '../settings/url.ts';
 import type { TimesScope } from '../times/open.ts';
 import { allowOrigins, forHost } from './browsers.ts';
+import { openCallBudget } from './call-budget.ts';
 import { connectionsMaxOf, readDescriptors } from './descriptors.ts';
 import { type Door, type DoorOptions, openDoor } from './door.ts';
 import { createHttpHandler, type HttpHandlerOptions } from './http.ts';
@@ -96,9 +96,9 @@ export async function openDoors(parts: DoorParts): Promise<Doors> {
     pages: dashboard.pages,
     onDefect,
   });
-  const held = new Budget(heldBytesMax(raised));
+  const { held, shortages } = openCallBudget(parts, clock);
   const intake = new Intake(clock, () => member.isCongested);
-  const live = { calls: () => grpc.tallies, heldBytes: () => held.used, intake };
+  const live = { calls: () => grpc.tallies, heldBytes: () => held.used, intake, shortages };
   const pages = pagesOf(parts, calls, live);
   const gateway = createGateway({ methods: calls.json, clock, pacer, raised, onDefect });
   const handle = allowOrigins(config.corsOrigins, createHttpHandler({ ...pages, gateway }));
@@ -152,7 +152,7 @@ function openThreads({ config, io, member, closers }: DoorParts): Threads {
 function pagesOf(
   parts: DoorParts,
   calls: Calls,
-  live: Pick<MetricSources, 'calls' | 'heldBytes' | 'intake'>,
+  live: Pick<MetricSources, 'calls' | 'heldBytes' | 'intake' | 'shortages'>,
 ): HttpHandlerOptions {
   const health: HealthTally = { successes: 0, failures: 0 };
   const checks = new HealthChecks();
@@ -183,7 +183,7 @@ function probeSources(member: Member, { isSettled }: Access, calls: Calls) {
 function metricSources(
   { config, io, secured, member, links, watched, diskTimes, defects }: DoorParts,
   calls: Calls,
-): Omit<MetricSources, 'health' | 'checks' | 'calls' | 'heldBytes' | 'intake'> {
+): Omit<MetricSources, 'health' | 'checks' | 'calls' | 'heldBytes' | 'intake' | 'shortages'> {
   return {
     alarms: calls.alarms,
     watchers: calls.watchers,

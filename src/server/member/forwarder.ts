@@ -1,12 +1,13 @@
 import type { KvService, Query, Reply } from '../../api/index.ts';
 import { type Clock, type Random, sleep, type Timer } from '../../io/index.ts';
+import { renewedBy } from '../../kv/index.ts';
 import { assert, equalBytes, IntMap, rethrow } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Backlog } from '../../replica/index.ts';
 import type { Forward, ForwardAnswer, ForwardReply } from '../../transport/index.ts';
 import { FORWARD_LIMITS, type ForwardLimits } from '../base/limits.ts';
 import { type AppliedEntry, isPlace, LargeAnswers } from './large-answers.ts';
-import { refusesOversized } from './oversized.ts';
+import { innerOf, refusesOversized } from './oversized.ts';
 
 /** Asks a peer to forward nothing more to the sender. Every member refuses it as a command. */
 const FAREWELL = Uint8Array.of(0, 1, 0x7f, 0);
@@ -67,6 +68,8 @@ interface Request {
   readonly command: Uint8Array;
   readonly reply: Reply;
   readonly deadlineMs: number;
+  /** False if the client retries by itself. The request then waits for no other leader. */
+  readonly isPatient: boolean;
 }
 
 interface Pending extends Request {
@@ -144,10 +147,11 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
 
   // ── this member's clients ────────────────────────────────────────────────────────────────────
 
-  execute(command: Uint8Array, reply: Reply): void {
+  /** A clerk is not patient, because a member that is cut off must not hold it. */
+  execute(command: Uint8Array, reply: Reply, isPatient = true): void {
     if (refusesOversized<never>(command, reply, this.#executeAgain)) return;
     const { clock, requestTimeoutMs } = this.#parts;
-    this.#try({ command, reply, deadlineMs: clock.nowMs() + requestTimeoutMs });
+    this.#try({ command, reply, deadlineMs: clock.nowMs() + requestTimeoutMs, isPatient });
   }
 
   /** @returns undefined: nothing waits for changes here. */
@@ -173,6 +177,9 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   leaderChanged(): void {
     const { leadership, memberId, isConnected, refusals } = this.#parts;
     const { leader, term } = leadership();
+    for (const { id, isPatient, answer, leader: asked } of this.#pending.values()) {
+      if (!isPatient && asked !== leader) this.#end(id, answer ?? refusals.leadershipLost);
+    }
     if (leader === null) return;
     this.#hasLed ||= leader === memberId;
     const refusal = refusals.leadershipLost;
@@ -263,7 +270,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
   #tryAgain(request: Request): void {
     const { clock, refusals } = this.#parts;
     const { command, deadlineMs, reply } = request;
-    if (clock.nowMs() < deadlineMs) {
+    if (request.isPatient && clock.nowMs() < deadlineMs) {
       return this.#wait(() => {
         this.#bytes -= command.length;
         this.#try(request);
@@ -297,7 +304,7 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
       if (answer === null) {
         this.#pending.delete(id);
         this.#tryAgain(pending);
-      } else if (isApplied) {
+      } else if (isApplied || isKeepAlive(pending.command)) {
         this.#end(id, answer);
       } else {
         pending.answer = answer;
@@ -379,10 +386,20 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
         for (const request of part) this.#tryAgain(request);
         continue;
       }
-      for (const [i, { command, reply, deadlineMs }] of part.entries()) {
+      for (const [i, { command, reply, deadlineMs, isPatient }] of part.entries()) {
         const id = firstId + i;
         const refusal = refusals.timeout;
-        const pending = { command, reply, deadlineMs, id, leader, term, refusal, answer: null };
+        const pending = {
+          command,
+          reply,
+          deadlineMs,
+          isPatient,
+          id,
+          leader,
+          term,
+          refusal,
+          answer: null,
+        };
         this.#pending.set(id, pending);
       }
       this.#arm();
@@ -430,6 +447,11 @@ export class Forwarder implements Pick<KvService, 'execute' | 'read'> {
     for (const attempt of this.#waiting.splice(0)) attempt();
     if (this.#pending.size > 0) this.#arm();
   }
+}
+
+/** It changes no key, so its answer need not wait while this member applies a costly command. */
+function isKeepAlive(command: Uint8Array): boolean {
+  return renewedBy(innerOf(command) ?? command) !== null;
 }
 
 /** In pieces of at most `messageBytesMax` and `messageItemsMax`; one item always fits. */

@@ -17,6 +17,7 @@ import type { WatchHub } from '../../watch/index.ts';
 import type { MemberChanges } from '../membership/member-changes.ts';
 import { MemberRemovedError, removalOf, stayMs } from '../membership/removed.ts';
 import { Roster } from '../membership/roster.ts';
+import { Bystanders } from '../state/bystanders.ts';
 import { MemberState } from '../state/state.ts';
 import { accessView } from './access-view.ts';
 import { refusalOf } from './admission.ts';
@@ -38,13 +39,15 @@ import { HeldCommands } from './held-commands.ts';
 import { directoryOf, firstRecords, type MemberOptions, openLog } from './member-options.ts';
 import { MemberSnapshots, type OpenedSnapshot } from './member-snapshots.ts';
 import { memberStatus } from './member-status.ts';
+import { openForwarder, replicaOptionsOf } from './on-transport.ts';
 import { openChanges } from './open-changes.ts';
 import {
-  createForwarder,
+  type ClerkSupport,
   createService,
   type MemberFailures,
   type MemberService,
   type ServiceParts,
+  supportClerks,
 } from './service.ts';
 import { openWatchHub } from './watch-hub.ts';
 
@@ -54,6 +57,7 @@ import { openWatchHub } from './watch-hub.ts';
  */
 export class Member {
   readonly requests: MemberRequests;
+  readonly clerks: ClerkSupport;
   readonly state: LocalState;
   readonly administration: MemberAdministration;
   /** Users and their rights in its state. */
@@ -71,6 +75,7 @@ export class Member {
   readonly #replica: Replica;
   readonly #state: MemberState;
   readonly #duties: Duties;
+  readonly #bystanders: Bystanders;
   readonly #roster: Roster;
   readonly #changes: MemberChanges;
   readonly #snapshots: MemberSnapshots;
@@ -101,26 +106,23 @@ export class Member {
     this.#state = state;
     this.#wal = wal;
     this.pacer = pacer;
-    const { config, io } = options;
+    const { io } = options;
     this.#stopFor = (error) => {
       io.log.error(`this member stops: ${error.message}`);
       onFailure(error);
     };
     this.#onRemoved = onFailure;
     this.#replica = new Replica({
-      ...io,
-      id: config.memberId,
+      ...replicaOptionsOf(options, () => this.#transport),
       wal,
       stateMachine: state,
       pacer,
-      send: (messages) => this.#transport?.send(messages),
-      sendBulk: (message) => this.#transport?.sendBulk(message) ?? false,
-      timing: config.timing,
-      compaction: config.compaction ?? {},
       onChange: (status) => this.#reportChange(status),
+      onBehind: () => this.#bystanders.look(),
       onConfiguration: () => this.#duties.founding.tellPeers(),
       onFailure,
     });
+    this.#bystanders = new Bystanders(this.#replica, state, io.clock);
     this.held = new HeldCommands(this.#replica, io.clock);
     this.#roster = this.#openRoster();
     this.#duties = this.#openDuties();
@@ -138,7 +140,8 @@ export class Member {
     });
     this.hub = openWatchHub(state, feed, { ...options, pacer });
     this.#service = createService(parts, this.hub);
-    this.#forwarder = this.#createForwarder(parts);
+    this.#forwarder = openForwarder(options, parts, state, () => this.#transport);
+    this.clerks = supportClerks(parts, this.#service, this.#forwarder);
     this.#snapshots = new MemberSnapshots({
       pacer,
       options,
@@ -246,6 +249,7 @@ export class Member {
     return {
       replica: this.#replica,
       held: this.held,
+      bystanders: this.#bystanders,
       delayed: () => this.#duties.housekeeping.delayed,
       machine: () => this.#state.machine,
       longReads: this.#state.longReads,
@@ -263,22 +267,10 @@ export class Member {
           leads: () => this.#replica.status().role === 'leader',
         }),
       failures: this.failures,
+      handOver: () => void this.handOver(),
       onDefect: this.#options.onDefect ?? rethrow,
       changeMembers: (request, done) => this.#changes.request(request, done),
     };
-  }
-
-  #createForwarder(parts: ServiceParts): Forwarder {
-    const { config, io } = this.#options;
-    return createForwarder(parts, {
-      memberId: config.memberId,
-      clock: io.clock,
-      random: io.random,
-      requestTimeoutMs: config.timing.requestTimeoutMs,
-      send: (message) => this.#transport?.sendBulk(message) ?? false,
-      isConnected: (id) => this.#isConnected(id),
-      appliedIndex: () => this.#state.appliedIndex,
-    });
   }
 
   #faceParts(service: ServiceParts, feed: MemberFeed): FaceParts {

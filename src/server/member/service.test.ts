@@ -45,6 +45,8 @@ function doors({ leads = true } = {}) {
   const parts: ServiceParts = {
     replica: replica as Replica,
     held: replica,
+    bystanders: { watch: (_command, _inner, reply) => reply, onBusy: () => () => {} },
+    handOver() {},
     delayed: () => ({ mustWait: () => false, add: (_command, resume) => resume(null) }),
     machine: () => machine,
     longReads: { answer: async () => 'stopped' },

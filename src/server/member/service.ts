@@ -22,10 +22,12 @@ import { unreachable } from '../../lib/index.ts';
 import type { MemberId } from '../../raft/index.ts';
 import type { Refusal, Replica } from '../../replica/index.ts';
 import { Polls, type WaitingQuery, type WatchHub } from '../../watch/index.ts';
+import type { Bystanders } from '../state/bystanders.ts';
 import type { LongReads } from '../state/long-reads.ts';
 import type { DelayedWrites } from '../upkeep/delayed-writes.ts';
 import { type AttemptDone, Forwarder, type ForwarderParts } from './forwarder.ts';
 import type { HeldCommands } from './held-commands.ts';
+import { decodeMoveRequest } from './move-request.ts';
 import { innerOf, refusesOversized } from './oversized.ts';
 
 /** Dependencies of the service. */
@@ -33,6 +35,7 @@ export interface ServiceParts {
   readonly replica: Replica;
   /** Takes the commands for the replica. */
   readonly held: Pick<HeldCommands, 'propose'>;
+  readonly bystanders: Pick<Bystanders, 'watch' | 'onBusy'>;
   /** Keeps writes waiting while space is being freed. */
   readonly delayed: () => Pick<DelayedWrites, 'mustWait' | 'add'>;
   /** The current machine. A snapshot replaces it. */
@@ -51,6 +54,8 @@ export interface ServiceParts {
   readonly refusalOf: (command: Uint8Array) => Uint8Array | null;
   /** Reports a bug in a query, or throws it to stop the member. */
   readonly onDefect: (error: unknown) => void;
+  /** Starts to pass the leadership to the best successor. */
+  readonly handOver: () => void;
   /** Where failures are counted. */
   readonly failures: MemberFailures;
   /**
@@ -85,8 +90,10 @@ function isInternal(command: Uint8Array): boolean {
   return isClusterCommand(command) || isMemberCommand(command);
 }
 
-function isOfEtcd(command: Uint8Array): boolean {
-  return isAlarmCommand(command) || isAuthCommand(command);
+function isBarredForClerks(command: Uint8Array): boolean {
+  return (
+    isInternal(command) || isAlarmCommand(command) || isAuthCommand(command) || isReceipt(command)
+  );
 }
 
 /** A query that does not wait for changes still waits this long for a part of a large revision. */
@@ -139,7 +146,7 @@ export function createService(parts: ServiceParts, hub: WatchHub): MemberService
   const read = readerOf(parts, (refusal) => encodeRefusal(refusal, 'read', parts), diverts);
   return {
     execute: executorOf(parts, {
-      isBarred: (command) => isInternal(command) || isOfEtcd(command) || isReceipt(command),
+      isBarred: isBarredForClerks,
       refuse: (refusal) => encodeRefusal(refusal, 'command', parts),
     }),
     read(query: Query, reply: Reply) {
@@ -179,6 +186,7 @@ export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): For
   // Null makes the forwarder try the leader.
   const refuse = (refusal: Refusal): Uint8Array | null =>
     refusal.type === 'notLeader' ? null : encoded(refusal);
+  const execute = executorOf(parts, { isBarred: isInternal, refuse });
   return new Forwarder({
     ...peers,
     onDefect: parts.onDefect,
@@ -187,7 +195,11 @@ export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): For
     mayTellIndex: () => machine().level > 1,
     expectCommit: (memberId) => replica.expectCommit(memberId),
     announceCommit: (memberId) => replica.announceCommit(memberId),
-    execute: executorOf(parts, { isBarred: isInternal, refuse }),
+    execute(command, done) {
+      const heir = decodeMoveRequest(command);
+      if (heir === null) execute(command, done);
+      else done(startMove(heir, parts));
+    },
     read: readerOf(parts, refuse),
     refusals: {
       noLeader: encoded(NO_LEADER),
@@ -197,6 +209,42 @@ export function createForwarder(parts: ServiceParts, peers: ForwarderPeers): For
       stopped: encoded({ type: 'stopped' }),
     },
   });
+}
+
+/** Answers a move request. Null if this member does not lead. */
+function startMove(to: MemberId, { replica, handOver }: ServiceParts): Uint8Array | null {
+  if (replica.status().role !== 'leader') return null;
+  const isPossible = to === 0n ? replica.successors.length > 0 : replica.transferLeadership(to);
+  if (isPossible && to === 0n) handOver();
+  return isPossible ? encodeAnswer({ type: 'skip' }) : NOT_A_COMMAND;
+}
+
+/** The needs of a clerk's stream beside the service. */
+export interface ClerkSupport {
+  /** The service for a clerk that cannot reach the leader. */
+  readonly forwarding: KvService;
+  readonly leader: () => MemberId | null;
+  readonly onBusy: Bystanders['onBusy'];
+}
+
+export function supportClerks(
+  parts: ServiceParts,
+  service: KvService,
+  forwarder: Forwarder,
+): ClerkSupport {
+  return {
+    forwarding: {
+      execute(command, reply) {
+        const inner = innerOf(command);
+        if (inner === null || isBarredForClerks(inner)) reply(NOT_A_COMMAND);
+        else forwarder.execute(command, reply, false);
+      },
+      read: (query, reply) => service.read(query, reply),
+      status: parts.status,
+    },
+    leader: () => parts.replica.status().leader,
+    onBusy: (listener) => parts.bystanders.onBusy(listener),
+  };
 }
 
 /** Passes commands into this member's log. `refuse` answers those that are not decided here. */
@@ -212,10 +260,11 @@ function executorOf<Refused>(
   const admit = (
     command: Uint8Array,
     inner: Uint8Array,
-    done: (answer: Uint8Array | Refused) => void,
+    reply: (answer: Uint8Array | Refused) => void,
   ): void => {
     const refusal = parts.refusalOf(inner);
-    if (refusal !== null) return done(refusal);
+    if (refusal !== null) return reply(refusal);
+    const done = parts.bystanders.watch(command, inner, reply);
     parts.held.propose(command, (outcome) => {
       if (outcome.type === 'applied') return done(outcome.answer);
       if (outcome.type !== 'notLeader') parts.failures.proposals++;

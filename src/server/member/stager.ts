@@ -14,12 +14,15 @@ import {
   mayAdd,
   mayBeRaised,
   type Operation,
+  possibleLimits,
   RAISED_LEVEL,
   type RaisedCommand,
   type Reply,
   type RequestLimits,
+  ROWS_LEVEL,
   sizeOf,
 } from '../../api/index.ts';
+
 import type { Clock, Pace, Random } from '../../io/index.ts';
 import { ByteReader, briefConcat, DecodeError, EMPTY_BYTES, type Work } from '../../lib/index.ts';
 import { STAGING_LIMITS } from '../base/limits.ts';
@@ -69,8 +72,10 @@ const COMMAND_RETRIES: readonly ErrorCode[] = ['OVERLOADED'];
 export class Stager {
   readonly #parts: StagerParts;
   readonly #partBytes: number;
-  /** The beginning of each command that is sent whole. */
-  readonly #head: Uint8Array;
+  /** The limits that older feature levels know. */
+  readonly #sizes: RequestLimits;
+  /** The beginning of each command that is sent whole, by its limits. */
+  readonly #heads = new Map<RequestLimits, Uint8Array>();
   /** Resolves when the last long command has its answer. */
   #last: Promise<void> = Promise.resolve();
   #waitingBytes = 0;
@@ -78,12 +83,26 @@ export class Stager {
   constructor(parts: StagerParts) {
     this.#parts = parts;
     this.#partBytes = parts.partBytes ?? STAGING_LIMITS.partBytes;
-    this.#head = encodeRaisedCommand({ type: 'whole', limits: parts.limits, command: EMPTY_BYTES });
+    this.#sizes = possibleLimits(parts.limits);
+  }
+
+  get #limits(): RequestLimits {
+    return this.#parts.level() >= ROWS_LEVEL ? this.#parts.limits : this.#sizes;
+  }
+
+  get #head(): Uint8Array {
+    const limits = this.#limits;
+    const head =
+      this.#heads.get(limits) ??
+      encodeRaisedCommand({ type: 'whole', limits, command: EMPTY_BYTES });
+    this.#heads.set(limits, head);
+    return head;
   }
 
   /** `service` must name the caller itself. With default limits it is returned as it is. */
   around(service: KvService, denialOf?: DenialOf): KvService {
-    if (!areRaised(this.#parts.limits)) return service;
+    const { limits } = this.#parts;
+    if (!areRaised(limits) && limits.txnRowsMax === undefined) return service;
     const sender: Sender = {
       execute: (command, reply) => service.execute(command, reply),
       denialOf,
@@ -145,7 +164,7 @@ export class Stager {
       const answer = await this.#send(service, { ...part, offset, bytes });
       if (isErrorAnswer(answer)) return answer;
     }
-    return await this.#send(service, { type: 'staged', limits, id });
+    return await this.#send(service, { type: 'staged', limits: this.#limits, id });
   }
 
   async #send(service: Sender, raised: RaisedCommand): Promise<Uint8Array> {

@@ -12,6 +12,7 @@ import { type DiskTimes, registerDisk } from './disk.ts';
 import { grpcMetrics } from './grpc.ts';
 import { type PeerSources, registerPeers } from './peers.ts';
 import { registerProcess } from './process.ts';
+import type { Shortages } from './shortages.ts';
 
 /** How often a member was found healthy, and how often not. */
 export interface HealthTally {
@@ -45,6 +46,7 @@ export interface MetricSources {
   readonly defects: () => number;
   /** Memory that open calls and their input take, as the budget counts it. */
   readonly heldBytes: () => number;
+  readonly shortages: Shortages;
   readonly intake: { readonly waiting: number };
   /** Members whose state is not this one's: etcd's CORRUPT alarm. */
   readonly disagreeingMembers: () => number;
@@ -108,6 +110,7 @@ export function createMetrics(sources: MetricSources): () => Promise<string> {
   sources.checks.register(registry);
   registerAlarms(registry, sources.alarms);
   registerGates(registry);
+  sources.shortages.register(registry);
   registerLimits(registry, sources.refusedByLimit);
   const { memberId } = sources.status();
   registerPeers(registry, memberId, sources.peers);

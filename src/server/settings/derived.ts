@@ -1,4 +1,4 @@
-import { possibleLimits, type RequestLimits } from '../../api/index.ts';
+import { API_LIMITS, possibleLimits, type RequestLimits } from '../../api/index.ts';
 import type { Section, Setting } from './kinds.ts';
 import { ConfigError, type ServerOptions } from './options.ts';
 import { type Flag, SETTINGS, type SettingValues } from './table.ts';
@@ -80,6 +80,7 @@ export function boundErrors(options: ServerOptions): ConfigError[] {
 
 /** The limits of this member's commands. */
 export function raisedLimitsOf(options: ServerOptions): RequestLimits {
-  const { maxRequestBytes, maxTxnOps } = withDefaults(options);
-  return possibleLimits({ requestBytesMax: maxRequestBytes, txnOperationsMax: maxTxnOps });
+  const { maxRequestBytes, maxTxnOps, maxTxnRows } = withDefaults(options);
+  const sizes = possibleLimits({ requestBytesMax: maxRequestBytes, txnOperationsMax: maxTxnOps });
+  return maxTxnRows === API_LIMITS.txnRowsMax ? sizes : { ...sizes, txnRowsMax: maxTxnRows };
 }

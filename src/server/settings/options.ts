@@ -185,6 +185,8 @@ export interface ServerOptions {
   readonly maxRequestBytes?: number;
   /** The same for the operations in one transaction, up to 100,000 [--max-txn-ops, 128]. */
   readonly maxTxnOps?: number;
+  /** Rows that one writing transaction may read [--max-txn-rows, 2,000,000]. */
+  readonly maxTxnRows?: number;
   /**
    * Milliseconds after which an idle etcd watch is sent the current revision, if it asked for that
    * [--watch-progress-notify-interval, 10 min].

@@ -162,6 +162,11 @@ export const SETTINGS = {
     ...requestLimit('txnOperationsMax', 'operations in one transaction'),
     help: 'operations in one transaction',
   }),
+  'max-txn-rows': kind.count('maxTxnRows', {
+    help: 'rows that one writing transaction may read',
+    default: API_LIMITS.txnRowsMax,
+    bounds: from(1_000),
+  }),
   'max-concurrent-streams': kind.count('maxConcurrentStreams', {
     ...canOnlyLower(GRPC_LIMITS.streamsMax),
     help: 'calls that a client may have open on one connection',
@@ -355,7 +360,7 @@ function canOnlyLower(max: number) {
 }
 
 /** A value above the highest limit only gets a warning, so that etcd's unit files start. */
-function requestLimit(name: keyof RequestLimits, what: string) {
+function requestLimit(name: Exclude<keyof RequestLimits, 'txnRowsMax'>, what: string) {
   const max = HIGHEST_LIMITS[name];
   const note = (value: number): string | null =>
     value <= max ? null : `${value} is more than is possible: ${what} are at most ${max}`;

@@ -1,7 +1,7 @@
 import { type Caller, encodeCall, type KvService, type Reply } from '../../api/index.ts';
 import { serviceOf } from '../../server/internal.ts';
 import type { Replay } from '../oracles/replay.ts';
-import type { ClientDoor } from '../world/client-network.ts';
+import { type ClientDoor, wrapDoor } from '../world/client-network.ts';
 import { type AccessJudge, verdictIn } from './judge.ts';
 
 /** Upper bound on the size of a refusal. */
@@ -35,14 +35,11 @@ export class Callers {
   /** A member as it is seen from a place. */
   doorFrom(place: string, door: ClientDoor): ClientDoor {
     const user = this.#users.get(place);
-    const { service, etcd } = door;
-    if (user === undefined) {
-      return { ...door, service: this.#ofCluster(service), etcd: this.#ofCluster(etcd) };
-    }
+    if (user === undefined) return wrapDoor(door, (service) => this.#ofCluster(service));
     const caller = door.access.state.enabled ? this.#proofOf(place, user, door) : undefined;
     const bound = (one: KvService): KvService =>
       serviceOf(this.#noticing(place, this.#judge.watched(one, place)), caller);
-    return { ...door, service: bound(service), etcd: bound(etcd) };
+    return wrapDoor(door, bound);
   }
 
   /** Renews the credentials of a refused clerk. False if none are available. */

@@ -1,6 +1,6 @@
 import type { Counters } from '../counters.ts';
 import type { Plan } from '../plan.ts';
-import type { ClientDoor } from '../world/client-network.ts';
+import { type ClientDoor, wrapDoor } from '../world/client-network.ts';
 import { type AccessParts, AdminActor } from './admin-actor.ts';
 import { Callers } from './callers.ts';
 import { AccessJudge } from './judge.ts';
@@ -43,5 +43,5 @@ export function seenFrom(
 ): ClientDoor | null {
   if (door === null) return null;
   const seen = access?.callers.doorFrom(place, door) ?? door;
-  return { ...seen, service: door.raised(seen.service), etcd: door.raised(seen.etcd) };
+  return wrapDoor(seen, door.raised);
 }

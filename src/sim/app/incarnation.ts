@@ -1,5 +1,6 @@
 import { type Clerk, type ClerkOptions, createClerk } from '../../client/index.ts';
 import { type Clock, type Io, silentLog } from '../../io/index.ts';
+import { BALANCER } from '../world/balancer.ts';
 import type { Process } from '../world/process.ts';
 import type { Stream } from '../world/streams.ts';
 import { context, outside } from './context.ts';
@@ -83,11 +84,14 @@ export class Incarnation {
 
   /** Connects to the virtual cluster, which has no TLS and no users. */
   async connect(options: Partial<ClerkOptions> = {}): Promise<Clerk> {
-    const { clients, observer } = this.#scene.stage;
+    const { clients, observer, plan } = this.#scene.stage;
     const { tls: _tls, auth: _auth, ...kept } = options;
     const channels = clients.channels(this.process, this.machine.name);
     const io = { clock: this.clock, random: this.process.random, channels };
-    return await createClerk({ ...kept, endpoints: observer.endpoints }, io);
+    return await createClerk(
+      { ...kept, endpoints: plan.isBalanced === true ? BALANCER : observer.endpoints },
+      io,
+    );
   }
 
   /** One of its clerks has begun a read or a write. */

@@ -8,7 +8,8 @@ import type { Fault, ProcessContext, SimulateOptions } from './types.ts';
 type Options = Required<SimulateOptions<unknown>>;
 
 /** Checked options, with their defaults. */
-export interface Application extends Pick<Options, 'setup' | 'check' | 'faultsMs' | 'calmMs'> {
+export interface Application
+  extends Pick<Options, 'setup' | 'check' | 'faultsMs' | 'calmMs' | 'balancer'> {
   readonly processes: readonly [string, (context: ProcessContext<unknown>) => unknown][];
   readonly seeds: readonly number[];
   readonly faults: readonly Fault[];
@@ -23,6 +24,7 @@ const NAMES: OptionNames<Options> = {
   faults: true,
   faultsMs: true,
   calmMs: true,
+  balancer: true,
   timelineDir: true,
 };
 
@@ -36,6 +38,9 @@ export function applicationOf(options: SimulateOptions<unknown>): Application {
   const { faultsMs = APP_LIMITS.faultsMs, calmMs = APP_LIMITS.calmMs } = options;
   expectFunction(setup, 'simulate: setup');
   expectFunction(check, 'simulate: check');
+  const { balancer = false } = options;
+  if (typeof balancer !== 'boolean')
+    throw expected('simulate: balancer', 'true or false', balancer);
   const wanted = `a list of ${FAULTS.join(', ')}`;
   if (!Array.isArray(faults)) throw expected('simulate: faults', wanted, faults);
   for (const fault of faults) {
@@ -49,6 +54,7 @@ export function applicationOf(options: SimulateOptions<unknown>): Application {
     seeds: seedsOf(options.seeds ?? APP_LIMITS.seeds),
     faultsMs: wholeNumber('simulate: faultsMs', faultsMs, 0, APP_LIMITS.phaseMsMax),
     calmMs: wholeNumber('simulate: calmMs', calmMs, 0, APP_LIMITS.phaseMsMax),
+    balancer,
     setup,
     check,
     faults,

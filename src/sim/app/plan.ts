@@ -35,6 +35,7 @@ export function drawAppPlan(seed: number, faults: readonly Fault[], changes: Pla
   const { peers } = faults.includes('cluster') ? drawn : calm;
   return {
     ...drawn,
+    isBalanced: changes.isBalanced === true,
     timing: TIMING,
     skewMax: DRIFT_MIN,
     peers: { ...peers, loss: Math.min(peers.loss, 0.01), late: 0 },

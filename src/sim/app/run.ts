@@ -26,7 +26,11 @@ export async function runApp(
   seed: number,
   { recording = null, ...changes }: PlanChanges & { readonly recording?: Recording | null } = {},
 ): Promise<AppRun> {
-  const plan = drawAppPlan(seed, app.faults, { safetyMs: app.faultsMs, ...changes });
+  const plan = drawAppPlan(seed, app.faults, {
+    safetyMs: app.faultsMs,
+    isBalanced: app.balancer,
+    ...changes,
+  });
   const scene = new Scene(plan, recording);
   const { stage, journal } = scene;
   const { world, clients, counters, matrix } = stage;

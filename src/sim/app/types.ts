@@ -42,6 +42,8 @@ export interface SimulateOptions<S = undefined> {
   readonly faultsMs?: number;
   /** Time without faults before `signal` is aborted. Default: 5,000. */
   readonly calmMs?: number;
+  /** Clerks reach the members only through one load balancer. Default: false. */
+  readonly balancer?: boolean;
   /** Directory for the timeline page of a failure. Default: a new temporary directory. */
   readonly timelineDir?: string;
 }

@@ -67,9 +67,9 @@ export const STEP_BUGS: readonly Bug[] = [
     'kv/operations/txn.js',
     [
       'the step txn checks its conditions after the earlier writes',
-      "{ type: 'nested', plan: yield* planTxn(mvcc, operation) }",
+      "{ type: 'nested', plan: yield* planTxn(mvcc, operation, meter) }",
       `{ type: 'nested', get plan() {
-        const work = planTxn(mvcc, operation);
+        const work = planTxn(mvcc, operation, meter);
         for (let step = work.next(); ; step = work.next()) if (step.done) return step.value;
       } }`,
     ],
@@ -104,13 +104,13 @@ export const STEP_BUGS: readonly Bug[] = [
     ],
     [
       'the condition unchangedSince misses a deletion in the next revision',
-      'mvcc.mayHaveLost(range, operand.value)',
-      'mvcc.mayHaveLost(range, operand.value + Number(operand.value >= mvcc.compactRevision))',
+      'mayHaveLost(mvcc, range, operand.value, meter)',
+      'mayHaveLost(mvcc, range, operand.value + (operand.value >= mvcc.compactRevision), meter)',
     ],
     [
       'the condition unchangedSince trusts compacted history',
-      'mvcc.mayHaveLost(range, operand.value)',
-      'mvcc.mayHaveLost(range, Math.max(operand.value, mvcc.compactRevision))',
+      'mayHaveLost(mvcc, range, operand.value, meter)',
+      'mayHaveLost(mvcc, range, Math.max(operand.value, mvcc.compactRevision), meter)',
     ],
   ),
   ...inFile('client/result.js', [

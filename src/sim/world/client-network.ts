@@ -18,10 +18,11 @@ import type {
   ClerkChannel,
   Endpoint,
 } from '../../client/index.ts';
-import { ExecuteSession } from '../../server/internal.ts';
+import { type ClerkSupport, ExecuteSession } from '../../server/internal.ts';
 import type { Counters } from '../counters.ts';
 import { type ClientCall, callsIn } from '../matrix.ts';
 import { Violation } from '../violation.ts';
+import { balanced, HIDDEN_HOST } from './balancer.ts';
 import type { Process } from './process.ts';
 import type { Stream } from './streams.ts';
 import type { World } from './world.ts';
@@ -52,6 +53,7 @@ export interface ClientDoor {
   readonly service: KvService;
   /** The service for etcd clients. It forwards commands to the leader. */
   readonly etcd: KvService;
+  readonly support: ClerkSupport;
   readonly access: AccessView;
   /** Gives a service, which has its caller, the member's raised limits. */
   readonly raised: (service: KvService) => KvService;
@@ -77,6 +79,7 @@ export class ClientNetwork {
   /** Sees requests that were in flight when their stream ended. */
   onStraggler: (door: ClientDoor, message: Uint8Array) => void = () => {};
   readonly #doors: Doors;
+  readonly #hosts: () => readonly string[];
   /** Renews a refused clerk's credentials. False if none are available. */
   readonly renew: (place: string) => boolean;
   readonly #reach = new Map<string, Reach>();
@@ -89,6 +92,8 @@ export class ClientNetwork {
     readonly limits: StreamLimits | null;
     readonly onCall: (call: ClientCall) => void;
     readonly doors: Doors;
+    /** The members behind the balancer. */
+    readonly hosts: () => readonly string[];
     readonly renew?: (place: string) => boolean;
   }) {
     this.world = options.world;
@@ -98,10 +103,15 @@ export class ClientNetwork {
     this.limits = options.limits;
     this.onCall = options.onCall;
     this.#doors = options.doors;
+    this.#hosts = options.hosts;
     this.renew = options.renew ?? (() => false);
   }
 
   channels(clerk: Process, place: string): ChannelFactory {
+    return balanced(this.#directChannels(clerk, place), () => this.stream.pick(this.#hosts()));
+  }
+
+  #directChannels(clerk: Process, place: string): ChannelFactory {
     return {
       open: (endpoint, handlers) => {
         const link = new Link(this, { clerk, place, endpoint, handlers });
@@ -140,6 +150,7 @@ export class ClientNetwork {
 
   /** A member's address as seen from the clerk's place. */
   door(place: string, host: string): ClientDoor | 'refused' | 'silent' {
+    if (host === HIDDEN_HOST) return this.stream.pick(['refused', 'silent'] as const);
     const reach = this.#reach.get(`${place}>${host}`) ?? 'reachable';
     if (reach !== 'reachable') return reach;
     return this.#doors(host, place) ?? 'refused';
@@ -233,7 +244,8 @@ export class Link implements ClerkChannel {
   send(requests: Parameters<typeof encodeExecuteRequests>[0]): void {
     if (this.#state !== 'open' || !this.#clerk.alive) return;
     const door = this.#door;
-    for (const { body } of requests) {
+    for (const { body, forwardTo } of requests) {
+      if (forwardTo !== undefined) this.#network.counters.add('client: asked for forwarding');
       for (const call of callsOf(body)) this.#network.onCall(call);
     }
     const message = encodeExecuteRequests(requests);
@@ -312,6 +324,7 @@ export class Link implements ClerkChannel {
     const { limits } = this.#network;
     this.#session = new ExecuteSession({
       service: door.service,
+      support: door.support,
       clock: door.process.clock,
       send: (message) => this.#reply(door, message),
       bufferedBytes: () => this.#unread,
@@ -392,4 +405,10 @@ function isPart({ answer: bytes }: IdentifiedAnswer): boolean {
 
 function unreachable({ host }: Endpoint): KvError {
   return new KvError('UNREACHABLE', `${host}: connection refused`);
+}
+
+/** The door with each of its services wrapped. */
+export function wrapDoor(door: ClientDoor, wrap: (service: KvService) => KvService): ClientDoor {
+  const support = { ...door.support, forwarding: wrap(door.support.forwarding) };
+  return { ...door, service: wrap(door.service), etcd: wrap(door.etcd), support };
 }

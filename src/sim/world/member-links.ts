@@ -79,6 +79,7 @@ export function openDoor({ host, member, onDefect }: Opened, parts: MemberParts)
     onDefect,
     service: watched(planted.service?.(member.service) ?? member.service, watching),
     etcd: watched(member.requests.service, watching),
+    support: { ...member.clerks, forwarding: watched(member.clerks.forwarding, watching) },
     access: member.access,
     raised: stagerOf({ host, member, onDefect }, parts),
   };

@@ -1,0 +1,62 @@
+import type { AnonymousShare, Holder, Standing } from './anonymous-share.ts';
+import type { Budget } from './budget.ts';
+
+/** One call's part of the member's budget, at any door. */
+export class Holding {
+  readonly #budget: Budget;
+  readonly #holder: Holder;
+  /** Null once the caller has logged in, or if it need not. */
+  #share: AnonymousShare | null;
+  #bytes = 0;
+  #unreadBytes = 0;
+  #isClosed = false;
+
+  constructor(budget: Budget, holder: Holder) {
+    this.#budget = budget;
+    this.#holder = holder;
+    const share = budget.rules?.anonymous;
+    this.#share = share?.isInForce() === true ? share : null;
+  }
+
+  /** Returns false if the bytes exceed the budget. */
+  hold(bytes: number): boolean {
+    if (this.#isClosed || this.#share?.refuses(this.#holder) === true) return false;
+    if (!this.#budget.fits(bytes)) {
+      this.#budget.rules?.onFull(this.#holder.remote);
+      return false;
+    }
+    this.#change(bytes);
+    return true;
+  }
+
+  release(bytes: number): void {
+    this.#change(-Math.min(bytes, this.#bytes));
+  }
+
+  /** Unread answers have a budget of their own, but count towards the anonymous share too. */
+  setUnread(bytes: number): void {
+    if (this.#share === null) return;
+    this.#unreadBytes = bytes;
+    this.#change(0);
+  }
+
+  admit(standing: Standing): void {
+    if (standing === 'probe') return this.#share?.letStay(this.#holder);
+    this.#share?.forget(this.#holder);
+    this.#share = null;
+  }
+
+  /** Releases all bytes. Safe to call twice. */
+  close(): void {
+    this.#isClosed = true;
+    this.#share?.forget(this.#holder);
+    this.#share = null;
+    this.release(this.#bytes);
+  }
+
+  #change(bytes: number): void {
+    this.#budget.add(bytes);
+    this.#bytes += bytes;
+    this.#share?.count(this.#holder, this.#bytes + this.#unreadBytes);
+  }
+}

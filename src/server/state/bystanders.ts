@@ -1,0 +1,133 @@
+import { type Caller, decodeCallHead, encodeAnswer, isCall, type Reply } from '../../api/index.ts';
+import type { Clock } from '../../io/index.ts';
+import { AUTH_LEVEL, clusterKeepAlive, LeaseForecast, renewedBy } from '../../kv/index.ts';
+import { decodeBatch, type Replica } from '../../replica/index.ts';
+import type { MemberState } from './state.ts';
+
+/** Time between signs of life. A clerk leaves after a silent second. */
+const BEAT_MS = 250;
+/** Bytes of entries that one look reads ahead. */
+const LOOK_BYTES_MAX = 1024 * 1024;
+
+type Log = Pick<Replica, 'status' | 'entries' | 'propose'>;
+
+/** A client's keep-alive in this leader's log. */
+interface KeepAlive {
+  readonly lease: bigint;
+  readonly sender: Caller | null | undefined;
+  readonly reply: Reply;
+  /** The end of the log before the leader added its own copy; null without a copy. */
+  copiedAfter: { readonly term: number; readonly lastIndex: number } | null;
+}
+
+/**
+ * Serves the other clients while a costly command holds up the log (decision 0017).
+ *
+ * The leader checks the rights of each waiting keep-alive, and proposes a copy in the cluster's
+ * name. It answers when that copy is committed and certain to succeed. So an answered keep-alive
+ * takes effect on all members, even if this one fails.
+ */
+export class Bystanders {
+  readonly #replica: Log;
+  readonly #state: Pick<MemberState, 'machine'>;
+  readonly #clock: Pick<Clock, 'nowMs'>;
+  readonly #waiting = new Set<KeepAlive>();
+  readonly #listeners = new Set<() => void>();
+  #forecast = new LeaseForecast();
+  /** The last entry that the forecast has read. */
+  #readIndex = 0;
+  #beatMs: number | null = null;
+
+  constructor(replica: Log, state: Pick<MemberState, 'machine'>, clock: Pick<Clock, 'nowMs'>) {
+    this.#replica = replica;
+    this.#state = state;
+    this.#clock = clock;
+  }
+
+  /** Calls `listener`, which must not throw, when a sign of life is due. The result ends that. */
+  onBusy(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => void this.#listeners.delete(listener);
+  }
+
+  /**
+   * Returns the function that takes a command's outcome from the log. `reply` gets that, or an
+   * earlier answer to a keep-alive. `inner` is the command without its caller.
+   */
+  watch<Other>(
+    command: Uint8Array,
+    inner: Uint8Array,
+    reply: (answer: Uint8Array | Other) => void,
+  ): typeof reply {
+    const lease = renewedBy(inner);
+    return lease === null ? reply : this.#add(lease, command, reply);
+  }
+
+  /** Call it often while committed entries wait. */
+  look(): void {
+    const { role, leader, term, lastIndex } = this.#replica.status();
+    if (leader !== null) this.#beat();
+    const { machine } = this.#state;
+    if (role !== 'leader' || this.#waiting.size === 0 || machine.level < AUTH_LEVEL) return;
+    const isComplete = this.#readAhead();
+    for (const waiting of [...this.#waiting]) {
+      const { lease, sender, copiedAfter } = waiting;
+      if (copiedAfter?.term === term) {
+        if (isComplete) this.#maybeAnswer(waiting, copiedAfter.lastIndex);
+      } else if (machine.renewable(lease, sender) !== null) {
+        waiting.copiedAfter = { term, lastIndex };
+        this.#replica.propose(clusterKeepAlive(lease), () => {
+          waiting.copiedAfter = null;
+        });
+      }
+    }
+  }
+
+  #add<Other>(
+    lease: bigint,
+    command: Uint8Array,
+    reply: (answer: Uint8Array | Other) => void,
+  ): typeof reply {
+    const sender = isCall(command) ? decodeCallHead(command).caller : undefined;
+    const waiting: KeepAlive = { lease, sender, reply, copiedAfter: null };
+    this.#waiting.add(waiting);
+    return (answer) => {
+      if (this.#waiting.delete(waiting)) reply(answer);
+    };
+  }
+
+  #beat(): void {
+    const nowMs = this.#clock.nowMs();
+    if (this.#beatMs !== null && nowMs - this.#beatMs < BEAT_MS) return;
+    this.#beatMs = nowMs;
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** True once the forecast has read all committed entries. */
+  #readAhead(): boolean {
+    const { applied, commitIndex } = this.#replica.status();
+    if (this.#readIndex <= applied) {
+      this.#forecast = new LeaseForecast();
+      this.#readIndex = applied;
+    }
+    if (this.#readIndex === commitIndex) return true;
+    const { machine } = this.#state;
+    const state = { index: applied, lifeOf: (lease: bigint) => machine.renewable(lease, null) };
+    const span = { from: this.#readIndex + 1, to: commitIndex, bytesMax: LOOK_BYTES_MAX };
+    for (const entry of this.#replica.entries(span)) {
+      const { index } = entry;
+      if (entry.kind === 'command')
+        this.#forecast.read({ index, ...decodeBatch(entry.data) }, state);
+      this.#readIndex = index;
+    }
+    return this.#readIndex === commitIndex;
+  }
+
+  /** An earlier renewal does not count, because the client's time runs from its request. */
+  #maybeAnswer(waiting: KeepAlive, afterIndex: number): void {
+    const renewal = this.#forecast.renewalOf(waiting.lease);
+    if (renewal === null || renewal.index <= afterIndex || !this.#waiting.delete(waiting)) return;
+    const { revision } = this.#state.machine;
+    waiting.reply(encodeAnswer({ type: 'leaseKeepAlive', revision, ttlMs: renewal.ttlMs }));
+  }
+}

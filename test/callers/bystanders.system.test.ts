@@ -1,0 +1,119 @@
+import { connect } from 'node:http2';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { Clerk } from '../../src/client/index.ts';
+import { silentLog } from '../../src/io/index.ts';
+import { Mvcc } from '../../src/kv/mvcc.ts';
+import { b64, testMember } from '../../src/server/calls/testing/member.ts';
+import { Members } from '../../src/server/testing/members.ts';
+
+const PATIENT = { requestTimeoutMs: 60_000 };
+const LONG = { ttlMs: 600_000 };
+const ANN = { ...PATIENT, auth: { user: 'ann', password: 'secret' } };
+
+/** Makes every revocation pause until `finish`, as that of very many keys does. */
+function stallRevocations() {
+  const { deleteAttached } = Mvcc.prototype;
+  const spy = vi.spyOn(Mvcc.prototype, 'deleteAttached');
+  let isStalled = true;
+  spy.mockImplementation(function* (this: Mvcc, lease) {
+    while (isStalled) yield;
+    return yield* deleteAttached.call(this, lease);
+  });
+  const finish = (): void => {
+    isStalled = false;
+    spy.mockRestore();
+  };
+  onTestFinished(finish);
+  return { finish, begun: () => expect.poll(() => spy.mock.calls.length).toBeGreaterThan(0) };
+}
+
+test('every member renews leases during a costly command, but not one that it ends', async () => {
+  const members = await Members.inMemory(3);
+  onTestFinished(() => members.close());
+  const urls = members.urls('m1', 'm2', 'm3');
+  await using bulk = await Clerk.connect({ ...PATIENT, endpoints: urls });
+  await bulk.increment('needs a feature level');
+  const [kept, doomed] = [await bulk.leases.grant(LONG), await bulk.leases.grant(LONG)];
+  const stall = stallRevocations();
+  const revoked = bulk.leases.revoke(doomed.id);
+  await stall.begun();
+  const refused = bulk.leases.keepAlive(doomed.id).catch((error: unknown) => error);
+  for (const url of urls) {
+    await using clerk = await Clerk.connect({ ...PATIENT, endpoints: url, discover: false });
+    expect(await clerk.leases.keepAlive(kept.id)).toBe(LONG.ttlMs);
+    const body = [doomed, kept].map(({ id }) => `{"ID":"${BigInt.asIntN(64, id)}"}`).join('');
+    const reader = (
+      await fetch(`${url}/v3/lease/keepalive`, { method: 'POST', body })
+    ).body?.getReader();
+    expect(new TextDecoder().decode((await reader?.read())?.value)).toContain('"TTL":"600"');
+    await reader?.cancel();
+  }
+  stall.finish();
+  await revoked;
+  expect(await refused).toMatchObject({ code: 'LEASE_NOT_FOUND' });
+  await members.agreed();
+});
+
+test('during a costly command, a user renews only the leases of its own keys', async () => {
+  const member = await testMember();
+  await member.enableLogins();
+  const root = await member.clerk({ ...PATIENT, auth: { user: 'root', password: 'secret' } });
+  const ann = await member.clerk(ANN);
+  const grant = async (key: string): Promise<bigint> => {
+    const { id } = await root.leases.grant(LONG);
+    await root.put(key, '', { lease: id });
+    return id;
+  };
+  const [own, foreign, doomed] = [await grant('ann/a'), await grant('b'), await grant('c')];
+  await ann.get('ann/a');
+  const stall = stallRevocations();
+  const revoked = root.leases.revoke(doomed);
+  await stall.begun();
+  const refused = ann.leases.keepAlive(foreign).catch((error: unknown) => error);
+  await Promise.all([ann.leases.keepAlive(own), root.leases.keepAlive(foreign)]);
+  stall.finish();
+  await revoked;
+  expect(await refused).toMatchObject({ code: 'PERMISSION_DENIED' });
+});
+
+test('a transaction that reads too many rows is refused, and names the flag', async () => {
+  const member = await testMember({ maxTxnRows: 1_000 });
+  const clerk = await member.clerk(PATIENT);
+  await clerk.increment('needs a feature level');
+  await clerk.txn({
+    success: Array.from({ length: 100 }, (_, n) => ({ put: `k${n}`, value: '' })),
+  });
+  const all = { key: b64('k'), range_end: b64('l'), target: 'VERSION', version: 1 };
+  const success = [{ request_put: { key: b64('a') } }];
+  const send = async (conditions: number) =>
+    (await member.json('kv/txn', { compare: Array(conditions).fill(all), success })).body;
+  expect(await send(11)).toMatchObject({
+    message: expect.stringMatching(/1000 rows.*--max-txn-rows/),
+  });
+  expect(await send(10)).toMatchObject({ succeeded: true });
+});
+
+test('unfinished calls without a login end each other, and users still log in', async () => {
+  const warnings: string[] = [];
+  const member = await testMember({ log: { ...silentLog, warn: (line) => warnings.push(line) } });
+  await member.enableLogins();
+  const session = connect(member.url, { maxSessionMemory: 1_000 });
+  onTestFinished(() => session.destroy());
+  const headers = {
+    ':method': 'POST',
+    ':path': '/etcdserverpb.Auth/Authenticate',
+    'content-type': 'application/grpc',
+  };
+  const unfinished = Buffer.alloc(60_000);
+  unfinished.writeUInt32BE(unfinished.length, 1);
+  const errors: Error[] = [];
+  for (let n = 0; n < 2_000 && errors.length === 0; n++) {
+    const stream = session.request(headers).on('error', (error) => errors.push(error));
+    await new Promise((resolve) => stream.write(unfinished, resolve));
+  }
+  await expect.poll(() => errors[0]?.message).toContain('REFUSED_STREAM');
+  await (await member.clerk(ANN)).put('ann/k', 'v'.repeat(1_000_000));
+  expect(await member.metric('quorate_calls_budget_exhausted{budget="anonymous"}')).toBe(1);
+  expect(await member.metric('quorate_calls_over_budget_total{budget="all"}')).toBe(0);
+  expect(warnings.filter((line) => line.startsWith('calls without a login'))).toHaveLength(1);
+});
