@@ -138,6 +138,8 @@ export interface Plan {
   readonly segmentBytes: number;
   /** Bounds of the live log. Members that lag further get snapshots. */
   readonly compaction: Pick<CompactionLimits, 'entriesMax' | 'bytesMax'>;
+  /** Default: no quota. */
+  readonly quotaBytes?: number;
   /** Largest deviation of a clock's rate from 1. */
   readonly skewMax: number;
   readonly faults: readonly FaultPlan[];

@@ -11,6 +11,7 @@ import { Prng } from '../../src/lib/index.ts';
 import { VERSION } from '../../src/server/base/version.ts';
 import { runCampaign } from '../kill/campaign.ts';
 import { sleep, type World } from '../kill/world.ts';
+import { runRealShop } from '../shop/real.ts';
 import { ExpiringLoad } from './expiring-load.ts';
 import { type BuildName, type Builds, MixedBuild } from './mixed-build.ts';
 import { buildReleased, copyPresent } from './released-build.ts';
@@ -51,6 +52,12 @@ if (RELEASE.level === 2) {
 } else if (RELEASE.level > 2) {
   const title = `replicas change their members beside those of release ${RELEASE.commit}`;
   test(title, { timeout: 120_000 }, () => changeMixedReplicas(builds.released));
+}
+
+// Earlier releases cannot be backed up continuously.
+if (RELEASE.level > 2) {
+  const title = `the shop keeps its promises through an upgrade from release ${RELEASE.commit}`;
+  test(title, { timeout: 400_000 }, () => runRealShop(builds));
 }
 
 interface Plan {

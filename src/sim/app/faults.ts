@@ -92,7 +92,7 @@ export class AppInjector {
   #aim(fault: FaultPlan, stream: Stream, harmOf: (own: Incarnation) => Harm | null): Harm | null {
     const { traps, stage } = this.#scene;
     const strike = (own: Incarnation | null): Harm | null => {
-      if (own === null || !own.process.alive) return null;
+      if (own === null || !own.process.alive || !this.#targets.includes(own.machine)) return null;
       return this.#noted(fault, own.process.name, harmOf(own));
     };
     if (!stream.chance(AIMED)) return strike(stream.pick(this.#targets).current);

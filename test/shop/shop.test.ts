@@ -1,0 +1,61 @@
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import * as input from '../../src/cli/data/input.ts';
+import * as buckets from '../../src/io/bucket/repeatable.ts';
+import { FULL, SEED, seedsOr } from '../../src/io/testing/variables.ts';
+import { Holds } from '../../src/kv/holds.ts';
+import * as recipeKeys from '../../src/undo/recipe-keys.ts';
+import { simulateShop } from './simulated.ts';
+import { inputInMemory } from './simulated-terminal.ts';
+
+/** `SEED=1-300` makes a campaign. */
+const seeds = seedsOr(FULL ? 300 : 3);
+
+beforeEach(() => {
+  vi.spyOn(input, 'openInput').mockImplementation(inputInMemory);
+  // Workers warn of the full store.
+  vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+});
+afterEach(() => void vi.restoreAllMocks());
+
+test.each(seeds)('the shop keeps its promises with seed %i', async (seed) => {
+  const { shop } = await simulateShop(seed);
+  expect(shop.story.at(-1)).toContain('compared');
+});
+
+test('a seed repeats itself', async () => {
+  expect((await simulateShop(SEED + 1)).traceHash).toBe((await simulateShop(SEED + 1)).traceHash);
+});
+
+const BUGS: [name: string, verdict: RegExp, plant: () => void][] = [
+  [
+    'a deletion that holds no history',
+    /the past of a deletion was compacted/,
+    () => vi.spyOn(Holds.prototype, 'note').mockImplementation(() => {}),
+  ],
+  [
+    "an undo that takes a queue's keys for plain ones",
+    /was charged|until the queue is empty/,
+    () => {
+      vi.spyOn(recipeKeys, 'recipeOf').mockReturnValue(null);
+      vi.spyOn(recipeKeys, 'recipeOfName').mockReturnValue(null);
+    },
+  ],
+  [
+    'a backup that takes a failed upload for a lost reply',
+    /the archive (lacks the reported|is damaged)/,
+    () =>
+      vi.spyOn(buckets, 'withRepeatablePuts').mockImplementation((bucket) => ({
+        ...bucket,
+        put: async (name, data) => void (await Promise.allSettled([bucket.put(name, data)])),
+      })),
+  ],
+];
+
+test.each(BUGS)('the shop finds %s', { timeout: 600_000 }, async (_, verdict, plant) => {
+  plant();
+  let found = '';
+  for (let seed = 3; seed < 50 && !verdict.test(found); seed++) {
+    found = await simulateShop(seed).then(() => found, String);
+  }
+  expect(found).toMatch(verdict);
+});
