@@ -14,6 +14,25 @@ function full(arrival: Arrival): Fate {
 
 describe('on a full member', () => {
   test.each([
+    ['never ran', 'cut', 'NO_SPACE', 'a'],
+    ['ran earlier', 'cutAfter', 'done', 'ab'],
+  ] as const)('a write in doubt that %s blocks no deletion', async (_, fate, ending, value) => {
+    const world = new MachineWorld();
+    const clerk = await world.clerk();
+    await world.run(clerk.append('k', 'a'));
+    world.cluster.fate = () => {
+      world.cluster.fate = full;
+      return fate;
+    };
+    const write = clerk.append('k', 'b', { timeoutMs: 3_600_000 }).then(
+      () => 'done',
+      (error) => error.code,
+    );
+    await world.run(clerk.delete('other'));
+    expect([await world.run(write), await world.run(clerk.get('k'))]).toEqual([ending, value]);
+  });
+
+  test.each([
     ['never ran', 'cut', 'skipped', 'a'],
     ['ran earlier', 'cutAfter', 'executed', 'ab'],
   ] as const)(

@@ -295,8 +295,8 @@ export class ClientSession implements Source {
     const isSkip = slot.item === null;
     const wanted = slot.item !== null && slot.item.wantedSeq !== null;
     const ackedSeq = ackedSeqFor(slot.seq, wanted, window.answeredSeq);
-    // An earlier attempt may have run at a member with higher limits. A skip fetches its answer.
-    const excess = slot.item && excessOf(slot.item.operation, this.#limits());
+    // An earlier attempt may have run with higher limits or more room. A skip fetches its answer.
+    const excess = slot.item && (slot.refusal ?? excessOf(slot.item.operation, this.#limits()));
     const operation = slot.item === null || excess !== null ? SKIP : slot.item.operation;
     const command = encodeInSession(live, slot.seq, ackedSeq, operation);
     window.markSent(slot);
@@ -304,6 +304,7 @@ export class ClientSession implements Source {
       body: { type: 'command', command },
       bytes: command.length,
       answered: (given) => {
+        if (given.type === 'skip' && slot.refusal !== null) slot.doubt = false;
         const answer = given.type === 'skip' ? (excess ?? given) : given;
         const verdict =
           answer.type === 'error'
@@ -363,6 +364,8 @@ export class ClientSession implements Source {
     // A full member refuses before proposing, which says nothing about an earlier attempt.
     const mayHaveRun = answer.code === 'NO_SPACE' && slot.doubt && !isQuotaRefusal(answer);
     window.takeBack(slot, outcome === 'unknown');
+    // Waiting for room would block the later commands that make it. etcd refuses the skip too.
+    if (mayHaveRun) slot.refusal = slot.refusal === null ? answer : null;
     if (mayHaveRun) return 'later';
     if (retry !== 'never') return retry;
     // A final refusal may or may not use up the seq. A skip makes sure that it is used.

@@ -1,3 +1,4 @@
+import type { ErrorResult } from '../../api/index.ts';
 import { assert, IntMap } from '../../lib/index.ts';
 
 /**
@@ -16,6 +17,8 @@ export interface Slot<T> {
   sent: boolean;
   /** An earlier attempt may have been executed, or still may be. */
   doubt: boolean;
+  /** A refusal that holds unless an earlier attempt has run. The next attempt finds that out. */
+  refusal: ErrorResult | null;
 }
 
 /**
@@ -80,7 +83,7 @@ export class SeqWindow<T> {
 
   /** Takes the next seq. */
   add(item: T): Slot<T> {
-    const slot: Slot<T> = { seq: this.#nextSeq++, item, sent: false, doubt: false };
+    const slot: Slot<T> = { seq: this.#nextSeq++, item, sent: false, doubt: false, refusal: null };
     this.#slots.set(slot.seq, slot);
     return slot;
   }
