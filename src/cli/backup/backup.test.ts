@@ -12,7 +12,9 @@ test('a deleted prefix returns from the archive after compaction; other writes s
   await backUp({ archive, endpoints });
   const keys = Array.from({ length: 300 }, (_, at) => `config/${at}`);
   await Promise.all(keys.map((key) => clerk.put(key, key)));
-  const { revision } = await clerk.put('config/lock', '', { lease: (await clerk.lease({ ttlMs: 600_000 })).id });
+  const { revision } = await clerk.put('config/lock', '', {
+    lease: (await clerk.lease({ ttlMs: 600_000 })).id,
+  });
   await clerk.delete({ prefix: 'config/' });
   await clerk.put('config/new', 'stays');
   await clerk.compact((await clerk.put('other', 'stays')).revision);

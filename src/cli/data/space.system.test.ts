@@ -85,3 +85,25 @@ test('workers drain a backlog that has filled the quota', async () => {
   stop.abort();
   await working;
 });
+
+test('an undo checks its rights to all keys before it writes the first', async () => {
+  const { clerk, quorate } = await openCluster({ bcryptCost: 4 });
+  await Promise.all(Array.from({ length: 200 }, (_, n) => clerk.put(`p/a/${n}`, '')));
+  const { revision } = await clerk.put('p/z', '');
+  await clerk.delete({ prefix: 'p/' });
+  for (const line of [
+    'user add root:made-up',
+    'user grant-role root root',
+    'user add ann:made-up',
+    'role add staff',
+    'role grant-permission staff read p/ --prefix',
+    'role grant-permission staff write p/a/ --prefix',
+    'user grant-role ann staff',
+    'auth enable',
+  ]) {
+    expect(await quorate(line), line).toMatchObject({ code: 0 });
+  }
+  const undo = (to: number) => quorate(`undo p/ --prefix --rev ${to} --yes --user ann:made-up`);
+  expect((await undo(revision)).err).toMatch(/permission denied.*nothing was changed/);
+  expect((await undo(revision - 1)).out).toContain('Changed 200 keys');
+});
