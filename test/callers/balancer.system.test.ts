@@ -1,9 +1,23 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { quorate } from '../../src/cli/testing/process.ts';
 import { conformance } from '../conformance/suite.ts';
 import { connect, PATIENCE_MS, until, upTo } from '../conformance/world.ts';
 import { startBalanced } from './haproxy.ts';
 
 const IS_FULL = process.env['QUORATE_TEST_SCALE'] === 'full';
+
+async function expectAllMembersSeen(url: string): Promise<void> {
+  const run = async (...args: string[]) =>
+    String((await quorate([...args, '--endpoints', url])).stdout);
+  expect((await run('status', '--cluster')).match(/name=\w+/g)?.sort()).toEqual([
+    'name=m1',
+    'name=m2',
+    'name=m3',
+  ]);
+  const stdout = await run('doctor', '-w', 'json');
+  expect(stdout).toContain('"problems"');
+  expect(stdout).not.toMatch(/member-missing|member-unreachable|not-examined/);
+}
 
 describe.each(['TCP', 'gRPC'] as const)('behind HAProxy in %s mode', (mode) => {
   if (IS_FULL) conformance('a clerk', () => startBalanced(mode));
@@ -16,6 +30,7 @@ describe.each(['TCP', 'gRPC'] as const)('behind HAProxy in %s mode', (mode) => {
     const locks = await Promise.all(
       clerks.map((clerk, at) => clerk.lock(`lock${at}`, { ttlMs: 15_000 })),
     );
+    if (mode === 'TCP') await expectAllMembersSeen(store.url);
     let rounds = 0;
     let isOver = false;
     const write = async (): Promise<void> => {

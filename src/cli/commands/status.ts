@@ -9,7 +9,7 @@ import {
   endpointsOf,
   tlsOf,
 } from '../client-command.ts';
-import { findMembers, placeOf } from '../doctor/examine.ts';
+import { findMembers, placeOf, withBalanced } from '../doctor/examine.ts';
 import { CliError, EXIT, type ExitCode, oneLine } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { id, statusJson, statusLine } from '../output.ts';
@@ -43,9 +43,10 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
 async function status(flags: StatusFlags, host: Host): Promise<ExitCode> {
   const options = callOptions(flags, host);
   const clerk = await connect(flags, host, null);
+  const statusAt = (endpoint: string) => clerk.status(endpoint, options);
   const ask = async (endpoint: string): Promise<Report> => {
     try {
-      return { endpoint, status: await clerk.status(endpoint, options) };
+      return { endpoint, status: await statusAt(endpoint) };
     } catch (error) {
       if (error instanceof KvError) return { endpoint, status: error };
       throw error;
@@ -55,8 +56,8 @@ async function status(flags: StatusFlags, host: Host): Promise<ExitCode> {
     const named = await Promise.all(endpointsOf(flags, host).map(ask));
     // Scripts expect one line for each endpoint that they named.
     const isWhole = flags.cluster === true || (host.isTerminal && flags.writeOut === 'simple');
-    const others = isWhole ? await otherEndpoints(named, flags, host) : [];
-    const reports = [...named, ...(await Promise.all(others.map(ask)))];
+    const others = isWhole ? await otherReports(named, { flags, host, ask, statusAt }) : [];
+    const reports = [...named, ...others];
     const asText = host.isTerminal ? asTable : asLines;
     await host.out(flags.writeOut !== 'simple' ? asJson(reports) : asText(reports));
     const split = splitOf(reports);
@@ -94,22 +95,30 @@ function areApart(one: MemberStatus, other: MemberStatus): boolean {
   return tells(one) && tells(other) && one.life !== other.life;
 }
 
-/** One URL of each member that the reports leave out. Empty if no member gives its list. */
-async function otherEndpoints(
+interface Asking {
+  readonly flags: ClientFlags;
+  readonly host: Host;
+  ask(endpoint: string): Promise<Report>;
+  statusAt(endpoint: string): Promise<MemberStatus>;
+}
+
+/** Asks each member that the reports leave out. Empty if no member gives its list. */
+async function otherReports(
   reports: readonly Report[],
-  flags: ClientFlags,
-  host: Host,
-): Promise<readonly string[]> {
+  { flags, host, ask, statusAt }: Asking,
+): Promise<readonly Report[]> {
   const answers = reports.flatMap(({ endpoint, status }) =>
     status instanceof KvError ? [] : [{ endpoint, status }],
   );
   const tls = await tlsOf(flags, host);
   const { members } = await findMembers(answers, { ...callerOptions(flags, host), tls });
   const asked = new Set(reports.map(({ endpoint }) => placeOf(endpoint, tls)));
-  return members
-    .filter((member) => !answers.some(({ status }) => id(status.memberId) === member.id))
+  const found = await withBalanced(answers, members, { status: statusAt, tls });
+  const urls = members
+    .filter((member) => !found.some(({ status }) => id(status.memberId) === member.id))
     .filter(({ clientUrls }) => !clientUrls.some((url) => asked.has(placeOf(url, tls))))
     .flatMap(({ clientUrls }) => clientUrls.slice(0, 1));
+  return [...found.slice(answers.length), ...(await Promise.all(urls.map(ask)))];
 }
 
 const HEAD = ['ENDPOINT', 'NAME', 'ROLE', 'VERSION', 'LEVEL', 'TERM', 'APPLIED', 'REVISION'];

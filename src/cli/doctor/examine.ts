@@ -23,6 +23,7 @@ import {
 } from '../../doctor/index.ts';
 import { oneLine, reasonOf } from '../exit.ts';
 import { id } from '../output.ts';
+import { othersBehind, TRIES_PER_MEMBER } from './balancer.ts';
 import { type ListedMember, listedOf, listMembers } from './member-list.ts';
 
 export interface ExamineOptions extends PageOptions {
@@ -34,6 +35,8 @@ export interface ExamineOptions extends PageOptions {
 interface Answer {
   readonly endpoint: string;
   readonly status: MemberStatus;
+  /** The number of members, if the endpoint is a balancer. */
+  readonly sharedBy?: number;
 }
 
 /** Asks all members; those that were not named are learnt from the others. */
@@ -47,7 +50,10 @@ export async function examine(options: ExamineOptions): Promise<Examination> {
   const first = answers.filter(({ status }) => status.clusterId === clusterId);
   const { members: listed, unlisted } = await findMembers(first, options);
   const others = answers.filter((each) => !first.includes(each));
-  const own = [...first, ...(await relativesOf(listed, others, options))];
+  const own = [
+    ...(await withBalanced(first, listed, options)),
+    ...(await relativesOf(listed, others, options)),
+  ];
   const strays = others
     .filter((each) => !own.includes(each))
     .map(({ endpoint, status }) => ({
@@ -60,7 +66,7 @@ export async function examine(options: ExamineOptions): Promise<Examination> {
   // The list lacks members of another life, which the rules have to see.
   const foreign = own.filter((each) => !isListed(each) && !removed.includes(each));
   const members = [...listed, ...foreign.map(unlistedMember)];
-  const seen = await Promise.all(members.map((member) => look(member, own, silent, options)));
+  const seen = await lookAtAll(members, own, silent, options);
   const missing = seen.filter((each): each is Missing => 'reason' in each);
   // An endpoint that is silent and known as a missing member's is not a problem of its own.
   const explained = new Set(missing.flatMap(({ endpoints }) => endpoints));
@@ -75,6 +81,40 @@ export async function examine(options: ExamineOptions): Promise<Examination> {
     unlisted,
     nowMs: Date.now(),
   };
+}
+
+/** Adds the members behind a sole endpoint, unless that is the address of one member alone. */
+export async function withBalanced(
+  answers: readonly Answer[],
+  members: readonly ListedMember[],
+  { status, tls }: Pick<ExamineOptions, 'status' | 'tls'>,
+): Promise<readonly Answer[]> {
+  const [first] = answers;
+  if (first === undefined || answers.length > 1) return answers;
+  const { endpoint } = first;
+  const isHere = (url: string): boolean => placeOf(url, tls) === placeOf(endpoint, tls);
+  if (members.filter(({ clientUrls }) => clientUrls.some(isHere)).length === 1) return answers;
+  const others = await othersBehind(first.status, members.length, () => status(endpoint));
+  if (others.length === 0) return answers;
+  return [first.status, ...others].map((each) => ({
+    endpoint,
+    status: each,
+    sharedBy: members.length,
+  }));
+}
+
+/** Behind a balancer one at a time, because parallel retries could each meet the same member. */
+async function lookAtAll(
+  members: readonly ListedMember[],
+  answers: readonly Answer[],
+  silent: readonly Stray[],
+  options: ExamineOptions,
+): Promise<(Present | Missing)[]> {
+  const lookAt = (member: ListedMember) => look(member, answers, silent, options);
+  if (answers[0]?.sharedBy === undefined) return await Promise.all(members.map(lookAt));
+  const seen: (Present | Missing)[] = [];
+  for (const member of members) seen.push(await lookAt(member));
+  return seen;
 }
 
 /**
@@ -178,24 +218,42 @@ async function look(
 
 async function readPages(
   member: Listed,
-  { endpoint, status }: Answer,
+  answer: Answer,
   options: ExamineOptions,
 ): Promise<Present> {
+  const { endpoint, status, sharedBy } = answer;
   const place = endpointOf(endpoint, options.tls);
   const [alarms, unready] =
     status.leader === null
       ? [[], 'it knows no leader']
-      : await Promise.all([alarmsAt(place, options), whyUnready(place, options)]);
+      : await Promise.all([
+          alarmsAt(place, options),
+          // That page does not say which member has answered.
+          sharedBy === undefined ? whyUnready(place, options) : null,
+        ]);
   const present = { ...member, endpoint, status, unready };
   try {
-    const startMs = Date.now();
-    const metrics = new Metrics(await fetchPage(place, { path: '/metrics' }, options));
-    const clock = clockOf(metrics, { startMs, endMs: Date.now() });
-    return { ...present, metrics, unread: null, clock, alarms };
+    return { ...present, ...(await metricsOf(answer, place, options)), unread: null, alarms };
   } catch (error) {
     options.signal.throwIfAborted();
     return { ...present, metrics: null, unread: reasonOf(error), clock: null, alarms };
   }
+}
+
+/** Asks a balancer again until it chooses this member. */
+async function metricsOf(
+  { status, sharedBy }: Answer,
+  place: Endpoint,
+  options: ExamineOptions,
+): Promise<Pick<Present, 'metrics' | 'clock'>> {
+  const own = { server_id: status.memberId.toString(16) };
+  for (let tries = 0; tries < (sharedBy ?? 1) * TRIES_PER_MEMBER; tries++) {
+    const startMs = Date.now();
+    const metrics = new Metrics(await fetchPage(place, { path: '/metrics' }, options));
+    if (sharedBy !== undefined && metrics.value('etcd_server_id', own) === null) continue;
+    return { metrics, clock: clockOf(metrics, { startMs, endMs: Date.now() }) };
+  }
+  throw new Error('the balancer chose other members');
 }
 
 /** Asks as a load balancer does. Null if the member is ready. */
