@@ -14,7 +14,7 @@ if [ -n "${CHROMIUM:-}" ]; then debian[dashboard]='fonts-dejavu-core'; fi
 declare -A conda=(
   [lint]='actionlint:actionlint'
   [backup]='weed:seaweedfs rclone:rclone'
-  [kubernetes]='kube-apiserver:kubernetes-server=1.34'
+  [kubernetes]='kube-apiserver:kubernetes-server=1.34 helm:kubernetes-helm'
 )
 
 declare -A nodes=([install]='20.19 22 24 26' [nodes]='24 26' [computed]=24 [sim]=24 [system]=24)

@@ -1,6 +1,8 @@
 # A continuous backup of the cluster in kubernetes.yaml; see docs/manual/BACKUP.md. Name the image and
 # the bucket below. Put AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, and AWS_REGION or AWS_ENDPOINT_URL
 # into a secret: kubectl create secret generic quorate-backup --from-env-file FILE
+# It is rendered from the chart in helm/. To encrypt, add --recipient=age1...
+---
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -16,20 +18,38 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      securityContext: { runAsNonRoot: true, runAsUser: 1000 }
+      securityContext:
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
       containers:
         - name: backup
           image: quorate:0.3.0
-          # To encrypt, add --recipient=age1...
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          env:
+            - { name: NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            - { name: POD_UID, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
           args:
             - backup
             - run
-            - s3://backups/prod
-            - --keep=30d
+            - "s3://backups/prod"
             - --write-out=json
-            - --endpoints=quorate-0.quorate-members:2379,quorate-1.quorate-members:2379,quorate-2.quorate-members:2379
+            - --endpoints=http://quorate-0.quorate-members.$(NAMESPACE).svc.cluster.local:2379,http://quorate-1.quorate-members.$(NAMESPACE).svc.cluster.local:2379,http://quorate-2.quorate-members.$(NAMESPACE).svc.cluster.local:2379
+            - "--keep=30d"
           envFrom:
-            - secretRef: { name: quorate-backup }
-          securityContext: { readOnlyRootFilesystem: true, allowPrivilegeEscalation: false }
+            - secretRef: { name: "quorate-backup" }
           resources:
-            requests: { cpu: 100m, memory: 300Mi }
+            requests:
+              cpu: 100m
+              memory: 300Mi
+          volumeMounts:
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - { name: tmp, emptyDir: {} }

@@ -1,10 +1,16 @@
-# Three members on Kubernetes. Build the image with the Dockerfile beside this file and name it below.
-# Clients call http://quorate:2379. There is no access control: add a NetworkPolicy, or TLS
-# (docs/manual/SECURITY.md). To grow, raise `replicas` and change nothing else. To shrink, see "In
-# containers" in docs/manual/OPERATING.md.
-#
-# If the volumes of a majority are lost: set `replicas` to 0, run `quorate recover --yes --data-dir
-# /var/lib/quorate/data` in a pod that mounts the survivor's claim, and set `replicas` back.
+# Three members on Kubernetes, rendered from the chart in helm/. Build the image with the Dockerfile
+# beside this file and name it below. Clients call http://quorate:2379. There is no TLS and no access
+# control: use the chart for those, and for shrinking. See docs/manual/KUBERNETES.md.
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: quorate
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: quorate }
+---
 apiVersion: v1
 kind: Service
 metadata:
@@ -27,15 +33,6 @@ spec:
     - { name: client, port: 2379 }
     - { name: peer, port: 2380 }
 ---
-apiVersion: policy/v1
-kind: PodDisruptionBudget
-metadata:
-  name: quorate
-spec:
-  maxUnavailable: 1
-  selector:
-    matchLabels: { app: quorate }
----
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -51,8 +48,15 @@ spec:
     metadata:
       labels: { app: quorate }
     spec:
-      terminationGracePeriodSeconds: 30
-      securityContext: { runAsNonRoot: true, runAsUser: 1000, fsGroup: 1000 }
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        runAsNonRoot: true
+        runAsUser: 1000
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity:
           preferredDuringSchedulingIgnoredDuringExecution:
@@ -64,42 +68,56 @@ spec:
       containers:
         - name: quorate
           image: quorate:0.3.0
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          env:
+            - { name: NAME, valueFrom: { fieldRef: { fieldPath: metadata.name } } }
+            - { name: NAMESPACE, valueFrom: { fieldRef: { fieldPath: metadata.namespace } } }
+            - { name: POD_UID, valueFrom: { fieldRef: { fieldPath: metadata.uid } } }
           args:
             - serve
             - --name=$(NAME)
             - --data-dir=/var/lib/quorate/data
-            - --listen-client-urls=http://0.0.0.0:2379
-            - --advertise-client-urls=http://$(NAME).quorate-members:2379
-            - --listen-peer-urls=http://0.0.0.0:2380
-            - --initial-advertise-peer-urls=http://$(NAME).quorate-members:2380
-            - --initial-cluster=quorate-0=http://quorate-0.quorate-members:2380,quorate-1=http://quorate-1.quorate-members:2380,quorate-2=http://quorate-2.quorate-members:2380
+            - --initial-advertise-peer-urls=http://$(NAME).quorate-members.$(NAMESPACE).svc.cluster.local:2380
+            - --initial-cluster=quorate-0=http://quorate-0.quorate-members.$(NAMESPACE).svc.cluster.local:2380,quorate-1=http://quorate-1.quorate-members.$(NAMESPACE).svc.cluster.local:2380,quorate-2=http://quorate-2.quorate-members.$(NAMESPACE).svc.cluster.local:2380
             - --founding=all
             # A pod with an empty volume first looks for the running cluster, and joins it.
-            - --join=http://quorate:2379
+            - --join=http://quorate.$(NAMESPACE).svc.cluster.local:2379
+            - --instance=$(POD_UID)
+            - --listen-client-urls=http://0.0.0.0:2379
+            - --advertise-client-urls=http://$(NAME).quorate-members.$(NAMESPACE).svc.cluster.local:2379
+            - --listen-peer-urls=http://0.0.0.0:2380
             - --listen-metrics-urls=http://0.0.0.0:2381
-          env:
-            - name: NAME
-              valueFrom: { fieldRef: { fieldPath: metadata.name } }
           ports:
             - { name: client, containerPort: 2379 }
             - { name: peer, containerPort: 2380 }
             - { name: metrics, containerPort: 2381 }
-          # Ports open when a majority has been started.
+          # Ports open when all founders have started.
           startupProbe:
             httpGet: { path: /livez, port: metrics }
             periodSeconds: 5
             failureThreshold: 120
           livenessProbe:
             httpGet: { path: /livez, port: metrics }
-            periodSeconds: 10
+            timeoutSeconds: 5
             failureThreshold: 6
+          # A large deletion delays this probe at all members. They must stay in the Service.
           readinessProbe:
             httpGet: { path: /readyz, port: metrics }
             periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 6
           resources:
-            requests: { cpu: 200m, memory: 512Mi }
+            requests:
+              cpu: 200m
+              memory: 512Mi
           volumeMounts:
             - { name: data, mountPath: /var/lib/quorate }
+            - { name: tmp, mountPath: /tmp }
+      volumes:
+        - { name: tmp, emptyDir: {} }
   volumeClaimTemplates:
     - metadata:
         name: data

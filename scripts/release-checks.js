@@ -37,7 +37,7 @@ export function obstaclesIn(root, { isTrial }) {
   const packaging = readdirSync(join(root, 'packaging')).filter((name) =>
     /yaml$|^Docker/.test(name),
   );
-  const pages = ['README.md', 'docs/manual/START.md'];
+  const pages = ['README.md', 'docs/manual/START.md', 'packaging/helm/values.yaml'];
   for (const path of [...pages, ...packaging.map((name) => `packaging/${name}`)]) {
     const names = [...read(path).matchAll(/\bquorate[:-](latest|\d+\.\d+\.\d+)/g)];
     const stale = names.find(([, named]) => named !== version);

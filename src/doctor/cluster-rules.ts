@@ -75,7 +75,9 @@ function missingMembers({ present, missing }: Examination): readonly Problem[] {
     kind: 'member-unreachable',
     members: [member.name],
     text: `Member ${member.name} runs, but does not answer${silenceOf(member)}`,
-    next: 'Check its --advertise-client-urls, and the firewall between here and its client port.',
+    next:
+      'Check its --advertise-client-urls, and the firewall between here and its client port. ' +
+      'Through tunnels, name one for each member in --endpoints.',
   }));
   const counts = { running, voters, majority };
   if (running < majority) return [majorityLost(lost, present, counts), ...problems];
@@ -100,9 +102,22 @@ function majorityLost(
       `Only ${running} of ${voters} voting members ${running === 1 ? 'runs' : 'run'}. ` +
       `The cluster takes no writes until ${majority} do (${reasons}).`,
     next:
-      `${starts.join('')}Only if the data of the majority is lost, ` +
+      `${scaledDown(lost)}${starts.join('')}Only if the data of the majority is lost, ` +
       `${advise('recover', { name, directory: 'DIR' })}.`,
   };
+}
+
+/** `kubectl scale` stops pods, but does not remove their members. */
+function scaledDown(lost: readonly Missing[]): string {
+  const pods = lost.flatMap(
+    ({ peerUrls }) => /-(\d+)\.[^.]+\.[^.]+\.svc\b/.exec(String(peerUrls))?.[1] ?? [],
+  );
+  if (pods.length === 0) return '';
+  const count = Math.max(...pods.map(Number)) + 1;
+  return (
+    `If the StatefulSet was scaled down, scale it back to at least ${count}, ` +
+    'and shrink it with `helm upgrade`. '
+  );
 }
 
 /** The member that has applied the most. */
@@ -124,6 +139,7 @@ function lostMember(member: Missing, spare: number, url: string): Problem {
     members: [name],
     text: `Member ${name} does not answer${silenceOf(member)} ${effect}.`,
     next:
+      scaledDown([member]) +
       `${sentence(advise('startMember', { name }))} If it runs, its log says why it waits. ` +
       `If its machine is lost: ${advise('replaceMember', { name, url })}.`,
   };

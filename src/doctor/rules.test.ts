@@ -101,6 +101,11 @@ function notice(...members: readonly Present[]): Problem {
 const b = present('b');
 const c = present('c');
 
+test('a missing pod may have been scaled away', () => {
+  const peerUrls = ['https://db-2.db-members.infra.svc.cluster.local:2380'];
+  expect(problem(present('a'), b, missing('c', { peerUrls })).next).toContain('back to at least 3');
+});
+
 test('a suspended member that takes no login is a second life', () => {
   const metrics = new Metrics('quorate_server_has_leader 0\nquorate_life_suspended 1\n');
   const strays = [{ endpoint: 'a:2379', reason: 'no leader', metrics }];

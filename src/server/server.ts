@@ -15,7 +15,7 @@ import type { MemberId } from '../raft/index.ts';
 import { type Engines, lmdbEngines, loadLmdb, memoryEngines } from '../store/index.ts';
 import type { PeerTransport } from '../transport/index.ts';
 import { type Audit, openAudit } from './access/audit.ts';
-import { readRootHash } from './access/first-root.ts';
+import { firstRootHash } from './access/root-password.ts';
 import { startAccess } from './access/start.ts';
 import { Closers } from './base/closers.ts';
 import { Defects } from './calls/defects.ts';
@@ -129,7 +129,7 @@ export async function startServer(wanted: ServerOptions = {}): Promise<Server> {
     await checkPlaces(config, io);
     await settleDiscard({ config, io, engines: lmdbEngines() });
     const secured = await openSecured({ tls, io, closers });
-    const rootHash = await readRootHash(options.initialRootHashFile);
+    const rootHash = await firstRootHash(options);
     const decided = await maybeAlone(options, { config, secured, io });
     const audit = await openAudit(options.auditLog, auditLogLevel, io);
     closers.add(() => audit.close());

@@ -2,6 +2,7 @@ import { afterAll, afterEach, beforeAll, expect, test } from 'vitest';
 import { eventually, quorate } from '../../src/cli/testing/process.ts';
 import { type Place, Processes } from '../members/processes.ts';
 import { type ApiServer, startApiServer } from './api-server.ts';
+import { type Manifest, NAMESPACE, render, SECURE } from './helm.ts';
 import { writeDuring } from './workload.ts';
 
 /* A real Kubernetes API server on three members with default timeouts. Its writers never retry. */
@@ -54,6 +55,37 @@ async function member(...args: string[]): Promise<void> {
   const done = await quorate(['member', ...args, '--endpoints', cluster.endpoints.join(',')]);
   expect(done.code, done.stderr).toBe(0);
 }
+
+function pathOf({ apiVersion, kind }: Manifest): string {
+  const plural = `${kind.toLowerCase().replace(/y$/, 'ie')}s`;
+  return `/${apiVersion === 'v1' ? 'api' : 'apis'}/${apiVersion}/namespaces/${NAMESPACE}/${plural}`;
+}
+
+test('the chart is accepted under the restricted standard, and keeps its founders', async () => {
+  const labels = { 'pod-security.kubernetes.io/enforce': 'restricted' };
+  const inside = `/api/v1/namespaces/${NAMESPACE}`;
+  await api.call('POST', '/api/v1/namespaces', { metadata: { name: NAMESPACE, labels } });
+  await api.call('POST', `${inside}/serviceaccounts`, { metadata: { name: 'default' } });
+  const values = { ...SECURE, 'backup.to': 's3://b', 'restore.from': 'f', 'restore.claim': 'c' };
+  const tryPod = (spec: object) =>
+    api.call('POST', `${inside}/pods?dryRun=All`, { metadata: { name: 'pod' }, spec });
+  for (const object of await render(values)) {
+    await api.call('POST', `${pathOf(object)}?fieldValidation=Strict`, object);
+    const spec = object.spec.template?.spec;
+    if (spec === undefined) continue;
+    // The standard is enforced on pods, and no controller creates them here.
+    const volumes = [...spec.volumes, { name: 'data', persistentVolumeClaim: { claimName: 'c' } }];
+    await tryPod({ ...spec, volumes });
+    await expect(tryPod({ ...spec, volumes, securityContext: {} })).rejects.toThrow('PodSecurity');
+  }
+  const upgrade = async (founders: number): Promise<void> => {
+    for (const object of await render({ ...values, replicas: 5, founders })) {
+      if (object.kind === 'StatefulSet') await api.call('PUT', `${pathOf(object)}/db`, object);
+    }
+  };
+  await upgrade(3);
+  await expect(upgrade(5)).rejects.toThrow('failed with 422');
+});
 
 test('a rolling restart fails no write, and only a stopping leader causes an election', async () => {
   const elections = { needed: 0, held: 0 };

@@ -25,12 +25,15 @@ export async function asked<T>(run: () => Promise<T>): Promise<T> {
 }
 
 /** Runs a change of the members; the error says whether it happened. */
-export async function changed<T>(run: () => Promise<T>): Promise<T> {
+export async function changed<T>(
+  run: () => Promise<T>,
+  unchanged = 'nothing was changed',
+): Promise<T> {
   try {
     return await run();
   } catch (error) {
     if (!(error instanceof KvError)) throw error;
-    if (error.outcome !== 'unknown') throw failureOf(error, ' (nothing was changed)');
+    if (error.outcome !== 'unknown') throw failureOf(error, ` (${unchanged})`);
     const said = `${oneLine(error.message)} (outcome unknown: see quorate member list)`;
     throw new CliError(EXIT.unknown, said, { cause: error });
   }

@@ -10,6 +10,7 @@ import { usageError } from '../exit.ts';
 import type { Host } from '../host.ts';
 import { id } from '../output.ts';
 import { asked, changed, membersOptions } from './member-call.ts';
+import { shrinkCommand } from './member-shrink.ts';
 import { memberJson, memberLine, memberOf, memberText, peerUrlsOf } from './member-words.ts';
 import { demandsOf, startCommand } from './start-command.ts';
 
@@ -29,7 +30,7 @@ With TLS or a login, replace the words that end in _FILE by files on the new mem
 Example:
   quorate member add d --peer-urls http://10.0.0.4:2380`;
 
-/** `quorate member list|add|update|promote|remove`. */
+/** `quorate member list|add|update|promote|remove|shrink`. */
 export function makeCommand(host: Host): Command {
   return new Command('member')
     .description('Lists and changes the members of a running cluster.')
@@ -38,6 +39,7 @@ export function makeCommand(host: Host): Command {
     .addCommand(updateCommand(host))
     .addCommand(promoteCommand(host))
     .addCommand(removeCommand(host))
+    .addCommand(shrinkCommand(host))
     .addHelpText('after', HELP);
 }
 

@@ -15,6 +15,7 @@ import {
   resolveSettings,
   type Texts,
 } from '../serve-settings.ts';
+import { reasonToSkip, writeMark } from './restore-once.ts';
 import { showProgress } from './snapshot-progress.ts';
 
 /** The flags of `serve` that say who a member is; its directory is made for that member alone. */
@@ -57,6 +58,7 @@ export function restoreCommand(host: Host, finish: (code: ExitCode) => void): Co
     .option('--skip-hash-check', "accept etcd's file without checking its SHA-256")
     .option('--bump-revision <count>', 'add this to the revision; needs --mark-compacted')
     .option('--mark-compacted', 'old revisions count as compacted, so that old watchers end')
+    .option('--once <MARK>', 'restore only a founder without data or this file, then create it')
     .addOption(new Option('--wal-dir <DIR>').hideHelp())
     .addHelpText('after', EXAMPLES);
   for (const name of FLAGS) command.addOption(flagOption(name, SETTINGS[name]));
@@ -80,6 +82,12 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
   for (const warning of resolved.warnings) host.err(`warning: ${warning}`);
   if (command.getOptionValue('walDir')) {
     host.err('warning: --wal-dir is ignored: the log lies in --data-dir');
+  }
+  const { once: mark } = command.opts<{ once?: string }>();
+  const reason = mark === undefined ? null : await reasonToSkip(mark, resolved.settings);
+  if (reason !== null) {
+    host.err(`nothing was restored: ${reason}`);
+    return EXIT.ok;
   }
   // Loaded here, so that the other commands start without it.
   const { restoreMember, SnapshotError } = await import('../../server/internal.ts');
@@ -106,6 +114,7 @@ async function restore(file: string, command: Command, host: Host): Promise<Exit
   } finally {
     progress.stop();
   }
+  if (mark !== undefined) await writeMark(mark);
   await host.out(line(restored));
   return EXIT.ok;
 }

@@ -7,6 +7,7 @@ import { flagOption } from '../serve-flags.ts';
 import { flagOf, namesOf, SETTING_NAMES } from '../setting-names.ts';
 import { readVersion } from '../version.ts';
 import { gatherSettings } from './gather-settings.ts';
+import { Instance } from './instance.ts';
 import { reportToParent, stopByParent } from './parent.ts';
 import { ServeArguments } from './serve-arguments.ts';
 import { serverOptions } from './server-options.ts';
@@ -71,6 +72,7 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const { serviceManager } = await import('./service-manager.ts');
   const manager = serviceManager(host.environment, log);
   const signal = AbortSignal.any([host.signal, stopByParent(), heedSignals(log)]);
+  const instance = Instance.of(settings, log);
   let server: Server;
   try {
     const audit = auditOptions(settings['audit-log'], log);
@@ -79,22 +81,17 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
     const isRemoved = error instanceof MemberRemovedError;
     if (isRemoved) log.warn(reasonOf(error));
     else if (signal.aborted) log.info(`stopping before it served: ${signal.reason}`);
+    if (isRemoved) instance?.removed();
     await log.flush(FLUSH_MS);
     if (signal.aborted || isRemoved) return EXIT.ok;
     const { startFailure } = await import('./start-failure.ts');
     throw startFailure(error, resolved);
   }
-  log.info('serving', {
-    member: settings.name ?? SETTINGS.name.default,
-    memberId: server.memberId,
-    clusterId: server.clusterId,
-    clientUrls: server.clientUrls,
-    peerUrls: server.peerUrls,
-    processId: process.pid,
-  });
+  log.info('serving', { member: settings.name ?? SETTINGS.name.default, ...factsOf(server) });
   reportToParent(server);
   void server.ready.then(() => {
     log.info('ready: a leader is known');
+    instance?.served();
     manager.ready();
   });
 
@@ -111,8 +108,13 @@ async function serve(command: ServeArguments, host: Host): Promise<ExitCode> {
   const failure = (await closed) ?? (await server.stopped);
   if (failure === null) log.info('closed');
   else if (typeof reason === 'string') log.error(`shutdown failed: ${reasonOf(failure)}`);
+  if (isRemoved) instance?.removed();
   await log.flush(FLUSH_MS);
   return failure === null || isRemoved ? EXIT.ok : EXIT.failed;
+}
+
+function factsOf({ memberId, clusterId, clientUrls, peerUrls }: Server): object {
+  return { memberId, clusterId, clientUrls, peerUrls, processId: process.pid };
 }
 
 function interruption(signal: AbortSignal): Promise<string> {

@@ -50,16 +50,20 @@ export const UNSETTLED = 'the first user is created when all first members have 
 export async function readRootHash(file: string | undefined): Promise<string | null> {
   if (file === undefined) return null;
   const flag = '--initial-root-hash-file';
-  let text: string;
+  const text = (await readRootFile(flag, file)).trim();
+  if (isBcryptHash(text)) return text;
+  throw new ConfigError(`${flag}: ${file} does not hold a bcrypt hash: make one with quorate init`);
+}
+
+/** @throws ConfigError that names the flag. */
+export async function readRootFile(flag: string, file: string): Promise<string> {
   try {
-    text = (await readFile(file, 'utf8')).trim();
+    return await readFile(file, 'utf8');
   } catch (cause) {
     const said = asError(cause).message;
     const advice = 'once the cluster has users, the setting can be removed';
     throw new ConfigError(`${flag}: ${said} (${advice})`, { cause });
   }
-  if (isBcryptHash(text)) return text;
-  throw new ConfigError(`${flag}: ${file} does not hold a bcrypt hash: make one with quorate init`);
 }
 
 /** Gives a new cluster its first user. The pipeline refuses clients until `isSettled`. */

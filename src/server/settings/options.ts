@@ -150,6 +150,8 @@ export interface ServerOptions {
    * it, and clients have to log in from the start [--initial-root-hash-file, none].
    */
   readonly initialRootHashFile?: string;
+  /** The same with the password itself [--initial-root-password-file, none]. */
+  readonly initialRootPasswordFile?: string;
   /**
    * Refuses changes of the members that would leave no quorum of started and connected ones
    * [--strict-reconfig-check, true].

@@ -89,6 +89,9 @@ export const SETTINGS = {
   'initial-root-hash-file': kind.file('initialRootHashFile', {
     help: 'a new cluster has a user root whose password has this bcrypt hash (see quorate init)',
   }),
+  'initial-root-password-file': kind.file('initialRootPasswordFile', {
+    help: 'the same with the password itself',
+  }),
   join: kind.list('join', {
     argument: 'URLS',
     help: 'adds this member to the running cluster that serves clients there',
@@ -97,6 +100,10 @@ export const SETTINGS = {
     help: 'with --join: a user with the role root, if clients have to log in',
   }),
   'join-password-file': kind.file(null, { help: 'with --join-user: holds the password' }),
+  instance: kind.text(null, {
+    argument: 'ID',
+    help: "with --join: a removed member joins anew once this changes, such as a pod's UID",
+  }),
   replace: kind.text('replace', {
     help: 'with --join: this member leaves the cluster when the new one has its vote',
   }),

@@ -1,0 +1,38 @@
+{{- if .Values.backup.to -}}
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: {{ .Release.Name }}-backup
+spec:
+  # Two pods may write at once, as during a rolling update.
+  replicas: {{ min 1 .Values.replicas }}
+  selector:
+    matchLabels: { app: {{ .Release.Name }}-backup }
+  template:
+    metadata:
+      labels: { app: {{ .Release.Name }}-backup }
+    spec:
+      {{- include "quorate.pod" . | nindent 6 }}
+      {{- with .Values.backup.serviceAccount }}
+      serviceAccountName: {{ quote . }}
+      {{- end }}
+      containers:
+        - name: backup
+          {{- include "quorate.container" . | nindent 10 }}
+          args:
+            - backup
+            - run
+            - {{ quote .Values.backup.to }}
+            - --write-out=json
+            {{- include "quorate.clientFlags" . | nindent 12 }}
+            {{- range .Values.backup.args }}
+            - {{ quote . }}
+            {{- end }}
+          {{- with .Values.backup.secret }}
+          envFrom:
+            - secretRef: { name: {{ quote . }} }
+          {{- end }}
+          resources: {{- toYaml .Values.backup.resources | nindent 12 }}
+          volumeMounts: {{- include "quorate.mounts" . | nindent 12 }}
+      volumes: {{- include "quorate.clientVolumes" . | nindent 8 }}
+{{- end }}

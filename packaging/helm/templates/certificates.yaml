@@ -1,0 +1,55 @@
+{{- if .Values.tls.certManager }}
+{{- $name := .Release.Name }}
+{{- $namespace := .Release.Namespace -}}
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: {{ $name }}-self-signed
+spec:
+  selfSigned: {}
+{{- range $port, $secret := dict "client" (include "quorate.tls" .) "peer" (include "quorate.peerTls" .) }}
+{{- $authority := printf "%s-%s-ca" $name $port }}
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $authority }}
+spec:
+  isCA: true
+  commonName: {{ $authority }}
+  secretName: {{ $authority }}
+  duration: 87600h
+  privateKey: { algorithm: ECDSA, rotationPolicy: Never }
+  issuerRef: { name: {{ $name }}-self-signed }
+---
+apiVersion: cert-manager.io/v1
+kind: Issuer
+metadata:
+  name: {{ $authority }}
+spec:
+  ca: { secretName: {{ $authority }} }
+---
+apiVersion: cert-manager.io/v1
+kind: Certificate
+metadata:
+  name: {{ $name }}-{{ $port }}
+spec:
+  secretName: {{ quote $secret }}
+  # It is renewed before the members' warning, which begins 30 days before the end.
+  duration: 2160h
+  renewBefore: 1080h
+  privateKey: { algorithm: ECDSA }
+  usages: [digital signature, server auth, client auth]
+  issuerRef: { name: {{ $authority }} }
+  dnsNames:
+    - '*.{{ $name }}-members.{{ $namespace }}.svc.{{ $.Values.clusterDomain }}'
+    {{- if eq $port "client" }}
+    - {{ $name }}
+    - {{ $name }}.{{ $namespace }}
+    - {{ $name }}.{{ $namespace }}.svc
+    - {{ $name }}.{{ $namespace }}.svc.{{ $.Values.clusterDomain }}
+    # For kubectl port-forward.
+    - localhost
+    {{- end }}
+{{- end }}
+{{- end }}

@@ -1,0 +1,142 @@
+{{- $name := .Release.Name }}
+{{- $scheme := include "quorate.scheme" . }}
+{{- $tls := include "quorate.tls" . -}}
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: {{ $name }}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app: {{ $name }} }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+spec:
+  serviceName: {{ $name }}-members
+  replicas: {{ .Values.replicas }}
+  # Start all pods together, because the first one cannot become ready alone.
+  podManagementPolicy: Parallel
+  selector:
+    matchLabels: { app: {{ $name }} }
+  template:
+    metadata:
+      labels: { app: {{ $name }} }
+    spec:
+      {{- include "quorate.pod" . | nindent 6 }}
+      affinity:
+        {{- with .Values.affinity }}
+        {{- toYaml . | nindent 8 }}
+        {{- else }}
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels: { app: {{ $name }} }
+        {{- end }}
+      {{- with .Values.restore.from }}
+      initContainers:
+        - name: restore
+          {{- include "quorate.container" $ | nindent 10 }}
+          args:
+            - snapshot
+            - restore
+            - {{ print "/restore/" . | quote }}
+            - {{ print "--once=/restore/" . ".$(NAMESPACE).$(NAME).restored" | quote }}
+            {{- include "quorate.identity" $ | nindent 12 }}
+            {{- range $.Values.restore.args }}
+            - {{ quote . }}
+            {{- end }}
+          resources: {{- toYaml $.Values.resources | nindent 12 }}
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/quorate }
+            - { name: restore, mountPath: /restore }
+            - { name: tmp, mountPath: /tmp }
+      {{- end }}
+      containers:
+        - name: quorate
+          {{- include "quorate.container" . | nindent 10 }}
+          args:
+            - serve
+            {{- include "quorate.identity" . | nindent 12 }}
+            - --founding={{ if .Values.restore.from }}never{{ else }}all{{ end }}
+            # A pod with an empty volume first looks for the running cluster, and joins it.
+            - --join={{ $scheme }}://{{ $name }}.$(NAMESPACE).svc.{{ .Values.clusterDomain }}:2379
+            - --instance=$(POD_UID)
+            - --listen-client-urls={{ $scheme }}://0.0.0.0:2379
+            - --advertise-client-urls={{ $scheme }}://$(NAME).{{ include "quorate.domain" . }}:2379
+            - --listen-peer-urls={{ $scheme }}://0.0.0.0:2380
+            - --listen-metrics-urls=http://0.0.0.0:2381
+            {{- if $tls }}
+            - --cert-file=/etc/quorate/tls/tls.crt
+            - --key-file=/etc/quorate/tls/tls.key
+            - --trusted-ca-file=/etc/quorate/tls/ca.crt
+            - --client-cert-optional
+            - --peer-cert-file=/etc/quorate/peer/tls.crt
+            - --peer-key-file=/etc/quorate/peer/tls.key
+            - --peer-trusted-ca-file=/etc/quorate/peer/ca.crt
+            {{- end }}
+            {{- if .Values.auth.secret }}
+            - --initial-root-password-file=/etc/quorate/auth/password
+            - --join-user=root
+            - --join-password-file=/etc/quorate/auth/password
+            {{- end }}
+            {{- range .Values.args }}
+            - {{ quote . }}
+            {{- end }}
+          ports:
+            - { name: client, containerPort: 2379 }
+            - { name: peer, containerPort: 2380 }
+            - { name: metrics, containerPort: 2381 }
+          # Ports open when all founders have started.
+          startupProbe:
+            httpGet: { path: /livez, port: metrics }
+            periodSeconds: 5
+            failureThreshold: 120
+          livenessProbe:
+            httpGet: { path: /livez, port: metrics }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          # A large deletion delays this probe at all members. They must stay in the Service.
+          readinessProbe:
+            httpGet: { path: /readyz, port: metrics }
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 6
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/quorate }
+            {{- include "quorate.mounts" . | nindent 12 }}
+            {{- if $tls }}
+            - { name: peer, mountPath: /etc/quorate/peer, readOnly: true }
+            {{- end }}
+      volumes:
+        - { name: tmp, emptyDir: {} }
+        {{- if $tls }}
+        - { name: tls, secret: { secretName: {{ quote $tls }} } }
+        - { name: peer, secret: { secretName: {{ include "quorate.peerTls" . | quote }} } }
+        {{- end }}
+        {{- with .Values.auth.secret }}
+        - { name: auth, secret: { secretName: {{ quote . }} } }
+        {{- end }}
+        {{- with .Values.restore.claim }}
+        - { name: restore, persistentVolumeClaim: { claimName: {{ quote . }} } }
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+        {{- if ne (int .Values.founders) 3 }}
+        # Kubernetes refuses a change of this field. Other founders could begin a second cluster.
+        annotations: { quorate/founders: {{ quote .Values.founders }} }
+        {{- end }}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: { storage: {{ .Values.storage.size }} }

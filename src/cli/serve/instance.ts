@@ -1,0 +1,63 @@
+import { existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { resolve } from 'node:path';
+import type { Log } from '../../io/index.ts';
+import type { SettingValues } from '../../server/settings/index.ts';
+import { reasonOf, usageError } from '../exit.ts';
+
+/**
+ * `--instance`. A supervisor restarts a removed member while the cluster shrinks, and it must stay
+ * out then. A later instance on the same volume means that the cluster grows again. The file
+ * DIR.instance names the last instance that took part.
+ */
+export class Instance {
+  readonly #id: string;
+  readonly #directory: string;
+  readonly #log: Pick<Log, 'warn' | 'error'>;
+  #hasServed = false;
+
+  private constructor(id: string, directory: string, log: Pick<Log, 'warn' | 'error'>) {
+    this.#id = id;
+    this.#directory = directory;
+    this.#log = log;
+  }
+
+  /** Null without the flag. @throws CliError */
+  static of(settings: SettingValues, log: Pick<Log, 'warn' | 'error'>): Instance | null {
+    const { instance, join, 'data-dir': directory } = settings;
+    if (instance === undefined) return null;
+    if (join === undefined || directory === undefined) {
+      throw usageError('--instance: needs --join and --data-dir');
+    }
+    return new Instance(instance, resolve(directory), log);
+  }
+
+  /** Call when the member knows a leader. */
+  served(): void {
+    this.#hasServed = true;
+    this.#attempt(() => writeFileSync(this.#file, this.#id, { flush: true }));
+  }
+
+  /** Call after a removed member has closed. Only the latest old data are kept. */
+  removed(): void {
+    this.#attempt(() => {
+      const isNoted = existsSync(this.#file) && readFileSync(this.#file, 'utf8') === this.#id;
+      if (this.#hasServed || isNoted) return;
+      const aside = `${this.#directory}.removed`;
+      rmSync(aside, { recursive: true, force: true });
+      renameSync(this.#directory, aside);
+      this.#log.warn(`the data of the removed member are now in ${aside}: the next start joins`);
+    });
+  }
+
+  get #file(): string {
+    return `${this.#directory}.instance`;
+  }
+
+  #attempt(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.#log.error(`--instance: ${reasonOf(error)}: the parent of --data-dir must be writable`);
+    }
+  }
+}
