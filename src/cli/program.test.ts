@@ -45,7 +45,7 @@ describe('a wrong command line ends with one line and exit code 2', () => {
     [
       ['member', 'delete', 'a', ...NOWHERE],
       "error: member has no command 'delete' (did you mean 'remove'?): " +
-        'list, add, update, promote or remove; see quorate member --help',
+        'list, add, update, promote, remove or shrink; see quorate member --help',
     ],
     [['get'], "error: missing required argument 'key'"],
     [['get', 'a', 'b'], "error: too many arguments for 'get'. Expected 1 argument but got 2."],

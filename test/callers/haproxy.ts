@@ -37,7 +37,7 @@ export async function startBalanced(mode: Mode) {
     await stop();
     throw new Error('HAProxy did not start: is it installed?', { cause });
   }
-  return { url, store: 'quorate' as const, cluster, stop };
+  return { url, store: 'quorate' as const, isBalanced: true, cluster, stop };
 }
 
 /** Without health checks and retries, so that clerks also meet dead members. */

@@ -91,6 +91,14 @@ export function followingCases(store: () => Store): void {
     }
     const { revision } = await clerk.put('k', '');
     const status = await clerk.status();
+    if (store().isBalanced === true) {
+      relay.cut();
+      await until(() => heard.has('disconnect'));
+      const reached = heard.get('connect');
+      expect(heard.get('disconnect')).toBe(reached);
+      expect(heard.get('leader')).toBe(reached === status.leader?.memberId ? reached : undefined);
+      return;
+    }
     const { memberId } = status;
     expect(status).toMatchObject({ role: 'leader', leader: { memberId } });
     expect(status.revision).toBeGreaterThanOrEqual(revision);

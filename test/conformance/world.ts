@@ -2,9 +2,11 @@ import { onTestFinished, vi } from 'vitest';
 import { Clerk, type ClerkOptions, KvError } from '../../src/client/index.ts';
 import { Relay } from '../../src/io/testing/relay.ts';
 
-/** A running store of one member, and the way a clerk talks to it. */
+/** A running store, and the way a clerk talks to it. */
 export interface Store {
   readonly url: string;
+  /** Each connection may reach another member. Default: the store has one member. */
+  readonly isBalanced?: boolean;
   readonly store: NonNullable<ClerkOptions['store']>;
 }
 
