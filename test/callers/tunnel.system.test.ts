@@ -3,9 +3,14 @@ import { readFileSync } from 'node:fs';
 import { createServer } from 'node:http';
 import { createServer as createSecureServer } from 'node:https';
 import { expect, onTestFinished, test } from 'vitest';
+import { decodeAnswer, encodeAuthCommand } from '../../src/api/index.ts';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
-import { Clerk, fetchMembers, moveLeader } from '../../src/client/index.ts';
+import { grpcChannels } from '../../src/client/connection/grpc-channel.ts';
+import { Clerk, fetchMembers, moveLeader, parseEndpoint } from '../../src/client/index.ts';
+import { systemClock } from '../../src/io/index.ts';
 import { Authority } from '../../src/io/testing/authority.ts';
+import { testMember } from '../../src/server/calls/testing/member.ts';
+import { encodeMoveRequest } from '../../src/server/member/move-request.ts';
 import { Members } from '../../src/server/testing/members.ts';
 
 test('a follower serves a clerk that reaches no other member', async () => {
@@ -30,6 +35,24 @@ test('a follower serves a clerk that reaches no other member', async () => {
   expect(await moveLeader({ endpoints }, memberId)).toBe(memberId);
   await clerk.put('k', '');
   await expect.poll(() => leaders).toEqual([memberId]);
+});
+
+test.each([
+  ['about users', encodeAuthCommand({ type: 'enable', name: '' })],
+  ['that moves the leader', encodeMoveRequest(0n)],
+])('a clerk cannot have a command %s forwarded', async (_, command) => {
+  const { url } = await testMember();
+  const answers = await new Promise((resolve, reject) => {
+    const channel = grpcChannels(systemClock).open(parseEndpoint(url), {
+      onHello: ({ memberId }) =>
+        channel.send([{ id: 1, body: { type: 'command', command }, forwardTo: memberId }]),
+      onReplies: (replies) =>
+        replies.length > 0 && resolve(replies.map(({ answer }) => decodeAnswer(answer))),
+      onClose: reject,
+    });
+    onTestFinished(() => channel.close());
+  });
+  expect(answers).toMatchObject([{ code: 'INVALID_ARGUMENT' }]);
 });
 
 test.each(['http', 'https'])('an HTTP/1 proxy is named in the error: %s', async (scheme) => {

@@ -55,3 +55,10 @@ describe('a clerk whose endpoints lead only to members that are cut off', () => 
     expect(world.cluster.opened).toBe(1);
   });
 });
+
+it('a clerk reconnects at once if the member behind a balancer cannot forward', async () => {
+  const world = new World();
+  const clerk = await clerkOf(world, ['m1:1'], () => (world.cluster.opened > 2 ? 'm1' : 'm2'));
+  await world.run(clerk.put('k', 'v', { timeoutMs: 500 }));
+  expect(world.cluster.opened).toBe(4);
+});
