@@ -44,6 +44,11 @@ test.each(Object.entries(DUMPS))('a dump of %s is read whole, or refused', async
   await fc.assert(property, { numRuns: 40 });
 });
 
+test('a dump may have a comment, and its fields in any order', async () => {
+  const file = '// old\n{"count":1,"kvs":[{"value":"Yg==","mod_revision":2,"key":"YQ=="}]}';
+  expect([await isDump([Buffer.from(file)]), await read(file)]).toEqual([true, [['a', 'b']]]);
+});
+
 test('flags and locks of Consul are named, because they stay behind', async () => {
   const file = '[{"key":"a","flags":7},{"Key":"b","Flags":0,"Session":"f1"}]';
   expect((await read(file)).join()).toMatch(/^a,,skipped 1 key.*flags of 1 key/);

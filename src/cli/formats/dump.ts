@@ -1,3 +1,4 @@
+import { stripComments } from 'jsonc-parser';
 import { counted, textOf } from '../data/shown.ts';
 import { type Part, partsOf } from './dump-parts.ts';
 import { parseJson } from './json.ts';
@@ -11,19 +12,21 @@ import { bytesOfBase64, bytesOfText, type Chunks, Fault, type Row } from './row.
  *   consul kv export   [{"key":TEXT,"flags":0,"value":BASE64}]
  */
 
-/** These are matched without white space. `jq` may have sorted the fields, or picked the list. */
+/** Fields with scalars or a header, before the one that counts. Tools may have sorted them. */
+const OTHERS = String.raw`("\w+":("[^"\\]*(\\.[^"\\]*)*"|\w+|\{[^{}]*\}),){0,6}`;
+/** These are matched without white space and comments. */
 const BEGINNINGS = [
-  /^\{("count":"?\d+"?,)?"header":\{[^{}]*"revision":[^{}]*\},"kvs":\[/,
-  /^\{("count":"?\d+"?,)?"header":\{"cluster_id":[^{}]*"raft_term":[^{}]*\}(\}|,"count")/,
-  /^(\{"kvs":)?\[\{("key":"[^"]*",)?"create_revision":/,
-  /^\[\{("\w+":("([^"\\]|\\.)*"|\d+),){0,4}"[fF]lags":\d/,
-];
+  String.raw`\{${OTHERS}"header":\{[^{}]*"revision":[^{}]*\},"kvs":\[`,
+  String.raw`\{${OTHERS}"header":\{${OTHERS}"raft_term":`,
+  String.raw`(\{${OTHERS}"kvs":)?\[\{${OTHERS}"(create|mod)_revision":`,
+  String.raw`\[\{${OTHERS}"[fF]lags":`,
+].map((pattern) => new RegExp(`^${pattern}`));
 const IF_MEANT = 'if the dump is right, give --format dump';
 
 /** Whether the file begins like a dump. @throws Fault */
 export async function isDump(chunks: Chunks): Promise<boolean> {
   for await (const { text } of textsOf(chunks)) {
-    const start = text.replace(/\s+/g, '');
+    const start = stripComments(text).replace(/\s+/g, '');
     return BEGINNINGS.some((beginning) => beginning.test(start));
   }
   return false;
@@ -58,7 +61,7 @@ export async function* readDump(chunks: Chunks, options: DumpOptions): AsyncGene
     seen.keys++;
     if (textOf(key) !== null) seen.textKeys++;
     if (value.length > 0 || isOfConsul) seen.values++;
-    if (isOfConsul && fields.get('flags') !== '0') seen.flags++;
+    if (isOfConsul && Number(fields.get('flags')) !== 0) seen.flags++;
     if (/[^0]/.test(fields.get('lease') ?? fields.get('session') ?? '')) seen.leases++;
     else yield { key: prefix ? Buffer.concat([prefix, key]) : key, value, ttlMs: null, line };
   }
@@ -75,7 +78,8 @@ export async function* readDump(chunks: Chunks, options: DumpOptions): AsyncGene
 
 /** The scalars other than null. Consul's HTTP API writes the names with capitals. */
 function fieldsOf({ kind, text, line }: Part): ReadonlyMap<string, string> {
-  const tree = parseJson(text.replaceAll('\n', ' '), line);
+  // A frame lacks its entries' lines, so all its faults get one line.
+  const tree = parseJson(kind === 'frame' ? text.replaceAll('\n', '\r') : text, line);
   const fields = new Map<string, string>();
   if (tree.type !== 'map') return fields;
   if (kind === 'frame' && !tree.fields.has('header') && !tree.fields.has('kvs'))
