@@ -120,6 +120,23 @@ function narrowed(code) {
   return code.replace(/[\u0080-\uffff]/g, escaped);
 }
 
+/** A rewrite that matches nothing has lost track of the bundler's output, and fails the build. */
+function required({ name, transform, renderChunk }) {
+  let hasMatched = false;
+  function watched(code, ...rest) {
+    const result = (transform?.handler ?? renderChunk).call(this, code, ...rest);
+    hasMatched ||= result !== null && result !== code;
+    return result;
+  }
+  return {
+    name,
+    ...(transform ? { transform: { ...transform, handler: watched } } : { renderChunk: watched }),
+    generateBundle() {
+      if (!hasMatched) this.error(`the rewrite ${name} has matched nothing`);
+    },
+  };
+}
+
 const { dependencies, peerDependencies } = JSON.parse(
   readFileSync(join(root, 'package.json'), 'utf8'),
 );
@@ -134,7 +151,7 @@ const { output } = await build({
   resolve: { mainFields: ['module', 'main'], conditionNames: ['esnext', 'node', 'default'] },
   // Our modules do nothing on import, so an `index.ts` brings only the names that are used.
   treeshake: { moduleSideEffects: (id, isExternal) => !isExternal && !id.startsWith(sources) },
-  plugins: [keepUrls, requireLmdb, deferBuiltins, exportValues, plainMembers],
+  plugins: [keepUrls, requireLmdb, deferBuiltins, exportValues, plainMembers].map(required),
   write: false,
   output: {
     format: 'cjs',

@@ -4,7 +4,7 @@ import { ClientClosedError, type Etcd3 } from 'etcd3';
 import { ExactlyOnceError } from './exactly-once-error.ts';
 import { Numbers } from './numbers.ts';
 import { isDenied, renewToken, wantsLogin } from './renew-token.ts';
-import { type AttemptEnd, callWith, type Pool, type PoolCall } from './scoped-call.ts';
+import { type AttemptEnd, callWith, isKnownPool, type Pool, type PoolCall } from './scoped-call.ts';
 import { Slots } from './slots.ts';
 
 export interface ExactlyOnceOptions {
@@ -31,6 +31,11 @@ export async function withExactlyOnce(etcd: Etcd3, options: ExactlyOnceOptions):
   }
   // All calls go through the pool. It is protected, but part of the published types.
   const pool = etcd['pool'];
+  if (!isKnownPool(pool)) {
+    throw new TypeError(
+      'withExactlyOnce needs a client of etcd3 1.1; this one has other internals',
+    );
+  }
   if (HAS_SESSION in pool) throw new Error('this client already has a session');
   Object.defineProperty(pool, HAS_SESSION, { value: true });
   const writer = new SessionWriter(pool, options);

@@ -29,6 +29,15 @@ type Unary = (
   callback: (error: ServiceError | null, response: unknown) => void,
 ) => { on(event: 'metadata', listener: (headers: Metadata) => void): unknown };
 
+/** Whether the pool has all private parts that this folder uses. */
+export function isKnownPool(pool: unknown): boolean {
+  const { exec, withConnection, options, authenticator } = Object(pool);
+  const { invalidateMetadata, awaitingMetadata } = Object(authenticator);
+  const methods = [exec, withConnection, invalidateMetadata];
+  const hasFields = options !== undefined && awaitingMetadata !== undefined;
+  return hasFields && methods.every((method) => typeof method === 'function');
+}
+
 /**
  * Makes a call with extra metadata. etcd3 has no option for that and hides response metadata. So
  * the call uses the normal pool with a wrapped connection.

@@ -19,11 +19,15 @@ export interface SimulatedProcess {
 
 /**
  * Lets a public entry that takes no `Io` run unchanged in `quorate/sim`, without loading it. A
- * running simulation replaces this function.
+ * running simulation replaces these functions.
  */
 export const simulator = {
   /** The process to which the running code belongs; null in the real world. */
   currentProcess(): SimulatedProcess | null {
     return null;
+  },
+  /** Lets a simulation see the runs and errors of a handler, which a recipe may catch. */
+  watched<F extends (...given: never[]) => unknown>(_what: string, handler: F): F {
+    return handler;
   },
 };

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Clerk, LockOptions } from '../client/index.ts';
-import { processName } from '../io/index.ts';
+import { processName, simulator } from '../io/index.ts';
 import { check, checkClerk, checkOptions, FUNCTION, NAME, STRING } from './arguments.ts';
 import { isInterruption, whenThereIsRoom } from './failures.ts';
 import {
@@ -61,7 +61,7 @@ export async function whileLeader(
   check('whileLeader: name', name, NAME);
   check('whileLeader: work', work, FUNCTION);
   checkOptions('whileLeader', options, { ...HOLD_RULES, value: STRING });
-  await lead(clerk, name, work, options);
+  await lead(clerk, name, simulator.watched('whileLeader', work), options);
 }
 
 /** `whileLeader` for arguments that are already checked. */

@@ -1,3 +1,5 @@
+import { unknownInternals } from './failures.ts';
+
 /*
  * Express shows a handler's error only to later layers, and an error handler may respond with
  * status 200. So the middleware form observes errors in the two methods that run a layer. They are
@@ -12,7 +14,10 @@ interface Router {
 }
 
 /** The names in Express 4, then those in Express 5. */
-const METHODS = ['handle_request', 'handle_error', 'handleRequest', 'handleError'];
+const METHODS = [
+  ['handle_request', 'handle_error'],
+  ['handleRequest', 'handleError'],
+] as const;
 
 const observers = new WeakMap<object, Observer>();
 const wrappedPrototypes = new WeakSet<object>();
@@ -20,16 +25,23 @@ const wrappedPrototypes = new WeakSet<object>();
 /** Tells the observer when an error begins to pass through the layers, and when it is dismissed. */
 export function observeErrors(request: object, observer: Observer): void {
   observers.set(request, observer);
+}
+
+/**
+ * Prepares the request's copy of Express. False if the request belongs to no application.
+ * @throws KvError INVALID_ARGUMENT if that application has other internals.
+ */
+export function wrapLayers(request: object): boolean {
   const { app } = request as { app?: { _router?: Router; router?: Router } };
+  if (app === undefined) return false;
   // Express 4 throws if `router` is read.
-  const layer = (app?._router ?? app?.router)?.stack?.[0];
-  if (layer === undefined) return;
-  const prototype = Object.getPrototypeOf(layer);
-  if (wrappedPrototypes.has(prototype)) return;
+  const prototype = Object.getPrototypeOf((app._router ?? app.router)?.stack?.[0] ?? {});
+  if (wrappedPrototypes.has(prototype)) return true;
+  const names = METHODS.find((pair) => pair.every((name) => typeof prototype[name] === 'function'));
+  if (names === undefined) throw unknownInternals('expressOnce', 'Express 4 and 5');
   wrappedPrototypes.add(prototype);
-  for (const name of METHODS) {
-    if (typeof prototype[name] === 'function') prototype[name] = observed(prototype[name]);
-  }
+  for (const name of names) prototype[name] = observed(prototype[name]);
+  return true;
 }
 
 /** The arguments are `request, response, next`, after the error if there is one. */

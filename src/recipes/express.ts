@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clerk } from '../client/index.ts';
-import { observeErrors } from './express-errors.ts';
+import { observeErrors, wrapLayers } from './express-errors.ts';
+import { unknownInternals, warn } from './failures.ts';
 import { type HttpHandler, respondWith } from './http-handler.ts';
 import { needsOnce, respondOnce } from './http-once.ts';
 import { checkHttpArguments, type HttpOnceOptions, type HttpRequest } from './http-request.ts';
@@ -42,9 +43,15 @@ function middlewareOf<R extends HttpRequest>(
   clerk: Clerk,
   options: HttpOnceOptions<R>,
 ): ExpressOnce {
+  let isWarned = false;
   return (message, response, next) => {
     const request = message as IncomingMessage & R;
     if (!needsOnce(request)) return next();
+    // Released programs may call it from `node:http`, which has no error handlers.
+    if (!wrapLayers(request) && !isWarned) {
+      isWarned = true;
+      warn(what, unknownInternals(what, 'Express 4 and 5'));
+    }
     let buffer: ResponseBuffer | null = null;
     const handle = (): Promise<Handled> => {
       buffer = new ResponseBuffer(response);

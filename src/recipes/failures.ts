@@ -42,6 +42,12 @@ export async function whenThereIsRoom<T>(
   }
 }
 
+/** Middleware that cannot see a handler's error would commit that handler's writes. */
+export function unknownInternals(what: string, known: string): KvError {
+  const advice = `wrap the handler instead: ${what}(clerk, options, handler)`;
+  return new KvError('INVALID_ARGUMENT', `middleware sees errors only in ${known}; ${advice}`);
+}
+
 /** The first line of an error's message. */
 export function messageOf(error: unknown): string {
   return String(Object(error).message ?? error).replace(/\n.*/s, '');

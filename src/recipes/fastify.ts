@@ -2,6 +2,7 @@ import type { ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
 import type { Clerk } from '../client/index.ts';
 import { deferred } from '../lib/index.ts';
+import { unknownInternals } from './failures.ts';
 import { type HttpHandler, respondWith } from './http-handler.ts';
 import { needsOnce, respondOnce } from './http-once.ts';
 import { checkHttpArguments, type HttpOnceOptions, type HttpRequest } from './http-request.ts';
@@ -85,6 +86,7 @@ function hooksOf<R extends HttpRequest>(clerk: Clerk, options: HttpOnceOptions<R
   const pending = new WeakMap<object, HeldReply>();
 
   async function guard(request: R, reply: Reply, next: (error?: Error) => void): Promise<void> {
+    if (!isKnown(request, reply)) throw unknownInternals(what, 'Fastify 4 and 5');
     const held = new HeldReply(request, reply);
     pending.set(request, held);
     let isHandled = false;
@@ -191,10 +193,19 @@ class HeldReply {
   }
 }
 
-/** No public property tells that an error handler made the response. */
+/** The hook `onError` would tell this too, but released programs add only two hooks. */
 function hasMetError(reply: Reply): boolean {
-  const symbols = Object.getOwnPropertySymbols(reply);
-  return symbols.some(({ description }) => description === 'fastify.reply.nextErrorHandler');
+  return hasSymbol(reply, 'fastify.reply.nextErrorHandler');
+}
+
+/** That symbol appears only with an error, so the version and a sibling must vouch for it. */
+function isKnown(request: object, reply: Reply): boolean {
+  const { version } = Object(Object(request).server);
+  return /^[45]\./.test(version) && hasSymbol(reply, 'fastify.reply.isError');
+}
+
+function hasSymbol(reply: Reply, wanted: string): boolean {
+  return Object.getOwnPropertySymbols(reply).some(({ description }) => description === wanted);
 }
 
 function headOf(reply: Reply): Head {

@@ -1,4 +1,5 @@
 import type { Clerk } from '../client/index.ts';
+import { simulator } from '../io/index.ts';
 import { check, type Rule } from './arguments.ts';
 import type { Run } from './holding.ts';
 import { type Exchange, HandlerError, respondOnce, runOf } from './http-once.ts';
@@ -27,7 +28,7 @@ export async function respondWith<R extends HttpRequest>(
 ): Promise<HttpResponse> {
   const { what, request, earlier } = exchange;
   const respond = async (run: Run): Promise<HttpResponse> => {
-    const result = await handler(request, run);
+    const result = await simulator.watched(what, handler)(request, run);
     check(`${what}: the result of the handler`, result, RESPONSE);
     return await responseOf({ status: result.status, headers: earlier }, result);
   };

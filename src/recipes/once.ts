@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { KvError } from '../api/index.ts';
 import type { Clerk } from '../client/index.ts';
+import { simulator } from '../io/index.ts';
 import { unreachable } from '../lib/index.ts';
 import { check, checkClerk, checkOptions, FUNCTION, KEEP, NAME, STRING } from './arguments.ts';
 import { claim, putAnswer, type Task } from './claim.ts';
@@ -46,7 +47,7 @@ export async function once<T>(
     let workSignal: AbortSignal | null = null;
     const attempt = (run: Run): T | Promise<T> => {
       workSignal = run.signal;
-      return work(run);
+      return simulator.watched('once', work)(run);
     };
     try {
       return (await answerOf(clerk, task, attempt, signal)) as T;

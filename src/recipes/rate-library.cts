@@ -13,7 +13,7 @@ exports.loadClasses = () => {
       Result: require('rate-limiter-flexible/lib/RateLimiterRes.js'),
     };
   } catch (error) {
-    if (Object(error).code !== 'MODULE_NOT_FOUND') throw error;
+    if (!/^(MODULE_NOT_FOUND|ERR_PACKAGE_PATH_NOT_EXPORTED)$/.test(Object(error).code)) throw error;
     return { missing: error };
   }
 };

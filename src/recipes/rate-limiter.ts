@@ -143,7 +143,24 @@ export function rateLimiter(clerk: Clerk, options: RateLimiterOptions): RateLimi
 
 function loadLibrary(): Library {
   const loaded: Library | { missing: unknown } = Object(commonJs).loadClasses();
-  if (!('missing' in loaded)) return loaded;
-  const said = 'rateLimiter: a package is missing; run npm install rate-limiter-flexible';
-  throw new KvError('INVALID_ARGUMENT', said, { cause: loaded.missing });
+  const advice = 'run npm install rate-limiter-flexible';
+  if ('missing' in loaded) {
+    const said = `rateLimiter: a package is missing; ${advice}`;
+    throw new KvError('INVALID_ARGUMENT', said, { cause: loaded.missing });
+  }
+  if (isKnown(loaded)) return loaded;
+  throw new KvError(
+    'INVALID_ARGUMENT',
+    `rateLimiter: the library has other internals; ${advice}@11`,
+  );
+}
+
+/** Neither the methods that a store replaces nor the order of a result's arguments are public. */
+function isKnown({ Store, Result }: Library): boolean {
+  if (typeof Store !== 'function' || typeof Result !== 'function') return false;
+  const { remainingPoints, msBeforeNext, consumedPoints } = new Result(1, 2, 3, true);
+  return (
+    `${[remainingPoints, msBeforeNext, consumedPoints]}` === '1,2,3' &&
+    ['_upsert', '_get', '_delete', '_getRateLimiterRes'].every((name) => name in Store.prototype)
+  );
 }

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Cron } from 'croner';
 import { KvError } from '../api/index.ts';
 import type { Clerk, Transaction } from '../client/index.ts';
+import { simulator } from '../io/index.ts';
 import {
   check,
   checkClerk,
@@ -90,7 +91,7 @@ export async function schedule(
     lastKey: `${prefix}last`,
     patternKey: `${prefix}pattern`,
     pattern: JSON.stringify({ cron, timezone }),
-    work,
+    work: simulator.watched(`schedule ${JSON.stringify(name)}`, work),
     onError: options.onError ?? report,
     catchUp,
     begun: null,

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Clerk, KvError } from '../../src/client/index.ts';
+import type { Clerk } from '../../src/client/index.ts';
 import { withLock } from '../../src/recipes/index.ts';
 import type { ProcessContext, SimulateOptions } from '../../src/sim/app/index.ts';
+import { succeeds } from './twins/parts.ts';
 
 /* Five mistakes that applications make, each beside its correction. */
 
@@ -96,16 +97,6 @@ function blindRetry(isRight: boolean): Program {
       for (const id of state) assert.equal(timesOf(id), 1, `${id} was booked ${timesOf(id)} times`);
     },
   };
-}
-
-async function succeeds(call: Promise<unknown>): Promise<boolean> {
-  try {
-    await call;
-    return true;
-  } catch (error) {
-    if (error instanceof KvError) return false;
-    throw error;
-  }
 }
 
 /** A cache loads the keys and then watches them. In the end it must have them all. */

@@ -114,8 +114,11 @@ test('peer URLs have a scheme, a host and a port, and nothing else', () => {
 
 describe('wrong usage is one line, exit code 2, and nobody is asked', () => {
   test.each([
-    ['member', 'member needs a command: list, add, update, promote or remove; see quorate member'],
-    ['member grow', "member has no command 'grow': list, add, update, promote or remove; see"],
+    ['member', 'member needs a command: list, add, update, promote, remove or shrink; see'],
+    [
+      'member grow',
+      "member has no command 'grow': list, add, update, promote, remove or shrink; see",
+    ],
     ['member add d', "required flag '--peer-urls <URLS>' not specified"],
     ['member add --peer-urls http://a:1', "missing required argument 'name'"],
     ['member remove', "missing required argument 'member'"],

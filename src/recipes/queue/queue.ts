@@ -1,4 +1,5 @@
 import type { CallOptions, Clerk } from '../../client/index.ts';
+import { simulator } from '../../io/index.ts';
 import {
   check,
   checkClerk,
@@ -116,7 +117,8 @@ export function queue<Data = unknown, Result = unknown>(
     async work(handler, given = {}) {
       check(`${keys.what}: work: handler`, handler, FUNCTION);
       checkOptions(`${keys.what}: work`, given, WORK_RULES);
-      await work({ clerk, keys, handler, options: { ...given } });
+      const watched = simulator.watched(keys.what, handler);
+      await work({ clerk, keys, handler: watched, options: { ...given } });
     },
     async result(id, given = {}) {
       check(`${keys.what}: result: id`, id, NAME);

@@ -149,6 +149,7 @@ export class AppInjector {
 export function heal(scene: Scene): void {
   const { members, peers, clients } = scene.stage;
   scene.traps.clear();
+  scene.aim = null;
   peers.heal(members.map(({ id }) => id));
   for (const member of members) member.mend();
   clients.quality = { ...clients.quality, mute: 0, breakOnReply: 0, breakOnRequest: 0, noReset: 0 };
@@ -158,7 +159,8 @@ export function heal(scene: Scene): void {
   }
 }
 
-function setReach(
+/** Sets how a machine reaches the members and the other machines. */
+export function setReach(
   scene: Scene,
   { name }: Machine,
   reach: 'reachable' | 'refused' | 'silent',

@@ -10,7 +10,8 @@ import { context, outside } from './context.ts';
 import type { Incarnation } from './incarnation.ts';
 import type { Call } from './journal.ts';
 import { hostOfReplicas } from './replicas.ts';
-import { clearedImmediates, fakeTimer, timerHook } from './timers.ts';
+import { timerProblem } from './timer-probe.ts';
+import { clearedImmediates, timerHook } from './timers.ts';
 
 type Restore = () => void;
 type Real = (...given: unknown[]) => unknown;
@@ -22,17 +23,14 @@ let restore: Restore = () => {};
 /**
  * Runs `work` while time, randomness and `Clerk.connect` follow the current simulated process.
  * Other code keeps the real ones. Afterwards every global is as it was.
- * @throws KvError INVALID_ARGUMENT under fake timers, or inside a simulated process.
+ * @throws KvError INVALID_ARGUMENT under fake or unknown timers, or inside a simulated process.
  */
 export async function withVirtualGlobals<T>(what: string, work: () => Promise<T>): Promise<T> {
   if (context.getStore()?.isOver === false) {
     throw new KvError('INVALID_ARGUMENT', `${what}: cannot run inside another simulation`);
   }
-  const fake = fakeTimer();
-  if (fake !== null) {
-    const said = `${fake} is fake, but the simulator brings its own time; restore the real timers`;
-    throw new KvError('INVALID_ARGUMENT', `${what}: ${said}`);
-  }
+  const problem = timerProblem();
+  if (problem !== null) throw new KvError('INVALID_ARGUMENT', `${what}: ${problem}`);
   if (users++ === 0) {
     restore = together(...time(), ...randomness(), ...machine(), ...clerks());
     syncBuiltinESMExports();
@@ -162,15 +160,13 @@ function machine(): Restore[] {
 }
 
 function clerks(): Restore[] {
-  const observed = (own: Incarnation, given: [string, Call['request']], real: Real): unknown => {
-    const answer = real(...given) as Call['answer'];
-    own.called({ what: given[0], request: given[1], answer });
-    return answer;
-  };
+  const observed = (own: Incarnation, given: [string, Call['request']], real: Real): unknown =>
+    own.call({ what: given[0], request: given[1] }, () => real(...given) as Call['answer']);
   return [
     route(Clerk, 'connect', (own, [options]: [ClerkOptions]) => own.connect(options)),
     route(ClerkCore.prototype, 'write', observed),
     route(ClerkCore.prototype, 'ask', observed),
     route(simulator, 'currentProcess', hostOfReplicas),
+    route(simulator, 'watched', (own, given: [string, Real]) => own.watched(...given)),
   ];
 }

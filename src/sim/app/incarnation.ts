@@ -1,4 +1,10 @@
-import { type Clerk, type ClerkOptions, createClerk } from '../../client/index.ts';
+import { isPromise } from 'node:util/types';
+import {
+  type ChannelFactory,
+  type Clerk,
+  type ClerkOptions,
+  createClerk,
+} from '../../client/index.ts';
 import { type Clock, type Io, silentLog } from '../../io/index.ts';
 import { BALANCER } from '../world/balancer.ts';
 import type { Process } from '../world/process.ts';
@@ -6,6 +12,7 @@ import type { Stream } from '../world/streams.ts';
 import { context, outside } from './context.ts';
 import type { Call, Observed } from './journal.ts';
 import type { Machine } from './machine.ts';
+import { kindOf } from './points.ts';
 import type { Scene } from './scene.ts';
 
 /** The wall clock at the start of every run: noon of Monday, 1 January 2024, UTC. */
@@ -29,6 +36,7 @@ export class Incarnation {
   readonly #scene: Scene;
   readonly #onError: (error: unknown) => void;
   #io: Io | null = null;
+  #hasHandled = false;
 
   /** `onError` gets errors that would end a real process. */
   constructor(scene: Scene, machine: Machine, name: string, onError: (error: unknown) => void) {
@@ -86,7 +94,7 @@ export class Incarnation {
   async connect(options: Partial<ClerkOptions> = {}): Promise<Clerk> {
     const { clients, observer, plan } = this.#scene.stage;
     const { tls: _tls, auth: _auth, ...kept } = options;
-    const channels = clients.channels(this.process, this.machine.name);
+    const channels = this.#overheard(clients.channels(this.process, this.machine.name));
     const io = { clock: this.clock, random: this.process.random, channels };
     return await createClerk(
       { ...kept, endpoints: plan.isBalanced === true ? BALANCER : observer.endpoints },
@@ -94,21 +102,67 @@ export class Incarnation {
     );
   }
 
-  /** One of its clerks has begun a read or a write. */
-  called(call: Call): void {
-    const { request } = call;
-    const { journal, traps } = this.#scene;
+  #overheard(channels: ChannelFactory): ChannelFactory {
+    const open: ChannelFactory['open'] = (...given) => {
+      const channel = channels.open(...given);
+      const send = channel.send.bind(channel);
+      channel.send = (requests) => {
+        send(requests);
+        this.#scene.aim?.sent(this, requests);
+      };
+      return channel;
+    };
+    return { ...channels, open };
+  }
+
+  /** Makes a read or a write of one of its clerks. */
+  call({ what, request }: Omit<Call, 'answer'>, make: () => Call['answer']): Call['answer'] {
+    const { journal, traps, aim } = this.#scene;
     if ('ttlMs' in request && request.ttlMs <= HELD_TTL_MS_MAX) {
       this.leaseTtlMs = Math.max(this.leaseTtlMs ?? 0, request.ttlMs);
     }
-    journal.call(this.process.name, call);
-    traps.spring(this);
+    const begin = (): Call['answer'] => {
+      const answer = make();
+      journal.call(this.process.name, { what, request, answer });
+      traps.spring(this);
+      return answer;
+    };
+    const source = 'type' in request ? 'write' : 'read';
+    if (aim === null) return begin();
+    // A recipe's commit can look like one of the writes with which it began.
+    const phase = source === 'write' && this.#hasHandled ? ' after a handler' : '';
+    return aim.around(this, { kind: kindOf(request) + phase, source }, begin);
   }
 
-  /** It has begun a call of another kind. */
+  /** Its replica has begun a call. */
   observe(call: Observed<unknown>): void {
-    this.#scene.journal.observe(this.process.name, call);
-    this.#scene.traps.spring(this);
+    const { journal, traps, aim } = this.#scene;
+    journal.observe(this.process.name, call);
+    traps.spring(this);
+    const seen = { kind: `replica ${call.isWrite}`, source: 'replica' } as const;
+    void aim?.around(this, seen, () => Promise.allSettled([call.answer]));
+  }
+
+  /** Counts the runs of a recipe's handler. Its failed assertion fails the run, even if caught. */
+  watched<A extends unknown[], R>(what: string, handler: (...given: A) => R): typeof handler {
+    const { handlers } = this.#scene.journal;
+    if (!this.machine.isSupervised) return handler;
+    if (!handlers.has(what)) handlers.set(what, false);
+    const judge = (error: unknown): void => {
+      if (isAssertion(error)) this.machine.fail(this, error);
+    };
+    return (...given) => {
+      handlers.set(what, true);
+      this.#hasHandled = true;
+      try {
+        const result = handler(...given);
+        if (isPromise(result)) result.catch(judge);
+        return result;
+      } catch (error) {
+        judge(error);
+        throw error;
+      }
+    };
   }
 
   usedRealIo(resource: string): void {
@@ -121,4 +175,10 @@ export class Incarnation {
     for (const cleanup of this.cleanups) cleanup();
     this.cleanups.clear();
   }
+}
+
+/** Node and Vitest name these errors. Jest marks them. */
+function isAssertion(error: unknown): boolean {
+  const { name, matcherResult } = Object(error);
+  return name === 'AssertionError' || matcherResult !== undefined;
 }

@@ -6,7 +6,8 @@
  *   calm.ts                  the same world without faults, whose clock a test can move
  *   scene.ts                 the cluster and the machines of one run
  *   machine.ts               a supervised program      incarnation.ts   one start of it
- *   faults.ts                kills, pauses and isolates processes, mostly during a call
+ *   faults.ts                kills, pauses and isolates processes at random
+ *   points.ts aim.ts         one fault at a chosen call    tested.ts   the totals, and warnings
  *   journal.ts words.ts story.ts   the story of a failure
  *   context.ts globals.ts timers.ts   route time, randomness and `Clerk.connect`
  *   sockets.ts               TCP between processes      replicas.ts   `startReplica` in a process

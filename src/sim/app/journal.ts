@@ -6,6 +6,8 @@ import type { Recording } from '../recording.ts';
 import type { World } from '../world/world.ts';
 import { answerText, callerText, plainKeyOf, requestText } from './words.ts';
 
+const WORK_MS = 1_000;
+
 /** Something that happened to a process or to the cluster. */
 export interface Note {
   readonly atMs: number;
@@ -53,6 +55,11 @@ export class Journal {
   /** Empty without a recording. */
   readonly callNotes: CallNote[] = [];
   calls = 0;
+  /** Faults that came within a second after a call of their process, or of any for the cluster. */
+  faultsInWork = 0;
+  /** Whether each handler that was given to a recipe has run. */
+  readonly handlers = new Map<string, boolean>();
+  readonly #lastCallsMs = new Map<string, number>();
   /** Describes the first use of the real world by a process; null if there was none. */
   realIo: string | null = null;
   readonly #world: World;
@@ -67,8 +74,10 @@ export class Journal {
     this.notes.push({ atMs: this.#world.nowMs, who, what, untilMs: null });
   }
 
-  fault(kind: FaultKind, who: string, { what, lastsMs }: Harm): void {
+  fault(kind: FaultKind, who: string, { what, lastsMs }: Harm, isAtCall = false): void {
     const { nowMs: atMs } = this.#world;
+    const sinceMs = atMs - (this.#lastCallsMs.get(who) ?? -Infinity);
+    if (isAtCall || sinceMs <= WORK_MS) this.faultsInWork++;
     const untilMs = atMs + lastsMs;
     this.notes.push({ atMs, who, what, untilMs });
     const id = `fault ${this.faults.length + 1}`;
@@ -93,6 +102,8 @@ export class Journal {
 
   observe<T>(who: string, call: Observed<T>): void {
     this.calls++;
+    const met = who === 'setup' ? [] : [who, 'network', 'cluster'];
+    for (const each of met) this.#lastCallsMs.set(each, this.#world.nowMs);
     if (this.#recording === null) return;
     const world = this.#world;
     const what = call.text();

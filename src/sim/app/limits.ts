@@ -6,6 +6,11 @@ export const APP_LIMITS = {
   processesMax: 100,
   /** Default time for which faults go on. It must exceed the default lease by far. */
   faultsMs: 30_000,
+  /** The same for aimed faults, if the work goes on for `overtimeMs` after its signal. */
+  longFaultsMs: 180_000,
+  overtimeMs: 5_000,
+  /** Runs with an aimed fault that each seed adds to its random one. */
+  pointsPerSeed: 2,
   /** Default time between the last fault and the abort of `signal`. */
   calmMs: 5_000,
   /** Longest `faultsMs` and `calmMs`. */

@@ -39,7 +39,7 @@ export class Machine {
   lastError: Error | null = null;
   readonly #scene: Scene;
   readonly #program: Program;
-  readonly #isSupervised: boolean;
+  readonly isSupervised: boolean;
   #device: Device | null = null;
   #starts = 0;
   #isStopping = false;
@@ -49,7 +49,7 @@ export class Machine {
     this.#scene = scene;
     this.name = name;
     this.#program = program;
-    this.#isSupervised = isSupervised;
+    this.isSupervised = isSupervised;
     scene.machines.push(this);
   }
 
@@ -81,7 +81,7 @@ export class Machine {
 
   #start(): void {
     const incarnation = ++this.#starts;
-    const label = this.#isSupervised ? `${this.name}.${incarnation}` : this.name;
+    const label = this.isSupervised ? `${this.name}.${incarnation}` : this.name;
     const own = new Incarnation(this.#scene, this, label, (error) => this.#threw(own, error));
     this.current = own;
     if (this.#isStopping) own.abort.abort();
@@ -104,7 +104,7 @@ export class Machine {
   }
 
   #threw(own: Incarnation, error: unknown): void {
-    const { journal, stage } = this.#scene;
+    const { journal } = this.#scene;
     const { name } = own.process;
     if (isAbort(error, own.abort.signal)) return this.#returned(own, undefined);
     // A wrong argument is wrong after every restart.
@@ -113,14 +113,20 @@ export class Machine {
     // Node reports an unhandled rejection late, perhaps after the end of its process.
     if (own === this.current) this.kill();
     else if (mayPass) return;
-    if (this.#isSupervised && mayPass) {
+    if (this.isSupervised && mayPass) {
       this.lastError = error;
       journal.note(name, `exits with ${error.code}, and is restarted`);
       return this.startAfter(APP_LIMITS.restartMs);
     }
+    this.fail(own, error);
+  }
+
+  /** Ends the run with an error of the application. */
+  fail({ process: { name } }: Incarnation, error: unknown): void {
+    const { journal, stage } = this.#scene;
     journal.note(name, 'throws');
-    const who = this.#isSupervised ? `process ${name}` : name;
-    const kind = this.#isSupervised ? 'process' : name;
+    const who = this.isSupervised ? `process ${name}` : name;
+    const kind = this.isSupervised ? 'process' : name;
     stage.world.stop(new AppFailure(kind, `${who} threw ${errorText(error)}`, { cause: error }));
   }
 }

@@ -14,6 +14,8 @@ export interface Application
   readonly seeds: readonly number[];
   readonly faults: readonly Fault[];
   readonly timelineDir: string | null;
+  /** The user has not chosen `faultsMs`. */
+  readonly mayLastLonger: boolean;
 }
 
 const NAMES: OptionNames<Options> = {
@@ -59,6 +61,7 @@ export function applicationOf(options: SimulateOptions<unknown>): Application {
     check,
     faults,
     timelineDir,
+    mayLastLonger: options.faultsMs === undefined,
   };
 }
 

@@ -3,12 +3,14 @@ import { Faults } from '../faults/faults.ts';
 import type { PlanChanges } from '../plan.ts';
 import type { Recording } from '../recording.ts';
 import type { RunResult } from '../simulate.ts';
+import { Aim } from './aim.ts';
 import { AppInjector, heal } from './faults.ts';
 import type { Journal } from './journal.ts';
 import { APP_LIMITS } from './limits.ts';
 import { AppFailure, Machine, type Program } from './machine.ts';
 import type { Application } from './options.ts';
 import { drawAppPlan } from './plan.ts';
+import type { Point } from './points.ts';
 import { Scene } from './scene.ts';
 import { seconds } from './words.ts';
 
@@ -18,25 +20,50 @@ const STARTS_WITHIN_MS = 50;
 /** The result of one seed. */
 export interface AppRun extends RunResult {
   readonly journal: Journal;
+  /** Null for a run with random faults. */
+  readonly aiming: Aiming | null;
+  readonly aim: Pick<Aim, 'calls' | 'hasStruck'>;
+  /** The processes took so long to return after their signal. */
+  readonly overtimeMs: number;
+}
+
+/** A run of `REHEARSAL_SEED` with at most one fault. Without a point, it is the rehearsal. */
+export interface Aiming {
+  readonly point: Point | null;
+  readonly faultsMs: number;
+}
+
+/** It is the same for all seeds, so that each seed can be replayed alone. */
+export const REHEARSAL_SEED = 1;
+
+export interface RunChanges extends PlanChanges {
+  readonly recording?: Recording | null;
+  readonly aiming?: Aiming | null;
 }
 
 /** Runs one seed: `setup`, the processes under faults, a calm, their end, and `check`. */
 export async function runApp(
   app: Application,
-  seed: number,
-  { recording = null, ...changes }: PlanChanges & { readonly recording?: Recording | null } = {},
+  named: number,
+  { recording = null, aiming = null, ...changes }: RunChanges = {},
 ): Promise<AppRun> {
-  const plan = drawAppPlan(seed, app.faults, {
-    safetyMs: app.faultsMs,
-    isBalanced: app.balancer,
-    ...changes,
-  });
+  const seed = aiming === null ? named : REHEARSAL_SEED;
+  const plan =
+    aiming === null
+      ? drawAppPlan(seed, app.faults, {
+          safetyMs: app.faultsMs,
+          isBalanced: app.balancer,
+          ...changes,
+        })
+      : drawAppPlan(seed, [], { safetyMs: aiming.faultsMs, members: 1, quiet: true });
   const scene = new Scene(plan, recording);
   const { stage, journal } = scene;
   const { world, clients, counters, matrix } = stage;
   const machines: Machine[] = [];
   const faults = new Faults(stage, (_, later) => new AppInjector(scene, machines, later).inject);
   const haveEnded = (): boolean => machines.every(({ result }) => result !== null);
+  const aim = new Aim(scene, machines, aiming?.point ?? null);
+  let overtimeMs = 0;
   let failure: Error | null = null;
   try {
     clients.quality = { ...plan.clients, mute: 0, breakOnReply: 0, breakOnRequest: 0 };
@@ -49,13 +76,16 @@ export async function runApp(
       machine.startAfter(world.stream(`start ${name}`).between(0, STARTS_WITHIN_MS));
     }
     clients.quality = plan.clients;
+    if (aiming !== null) scene.aim = aim;
     faults.start();
     await scene.run(plan.safetyMs, haveEnded);
     faults.stop();
     heal(scene);
     await scene.run(app.calmMs, haveEnded);
     for (const machine of machines) machine.stop();
+    const stoppedMs = world.nowMs;
     await awaitEnd(scene, machines, 'after its signal was aborted');
+    overtimeMs = world.nowMs - stoppedMs;
     await runAlone(scene, 'check', async ({ clerk }) => {
       if ((await app.check({ clerk, seed, state })) === false) throw new Error('it returned false');
     });
@@ -65,7 +95,8 @@ export async function runApp(
   await scene.close();
   const { nowMs: virtualMs, events, traceHash } = world;
   const totals = { virtualMs, events, traceHash, calls: journal.calls, counters, matrix };
-  return { seed, plan, ...totals, acknowledged: 0, faults: faults.records, failure, journal };
+  const own = { journal, aiming, aim, overtimeMs };
+  return { seed: named, plan, ...totals, ...own, acknowledged: 0, faults: faults.records, failure };
 }
 
 async function runAlone(scene: Scene, name: string, program: Program): Promise<unknown> {

@@ -3,6 +3,7 @@ import type { Plan } from '../plan.ts';
 import type { Recording } from '../recording.ts';
 import { type Stage, setStage } from '../stage.ts';
 import { Violation } from '../violation.ts';
+import type { Aim } from './aim.ts';
 import { Traps } from './faults.ts';
 import { Journal } from './journal.ts';
 import { APP_LIMITS } from './limits.ts';
@@ -24,6 +25,8 @@ export class Scene {
   readonly sockets: Sockets;
   readonly traps = new Traps();
   readonly machines: Machine[] = [];
+  /** Null unless this run records or strikes single calls, and after the faults have ended. */
+  aim: Aim | null = null;
   nextPid = FIRST_PID;
   isOver = false;
 

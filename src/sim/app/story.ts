@@ -19,21 +19,14 @@ const CALLS_AFTER_FAULT = 2;
 
 const SHARED_STATE =
   'Look for variables that outlive a run (make them in setup), real I/O, ' +
-  'and random functions that were copied at load time.';
+  'random functions that were copied at load time, and libraries that keep a pool of random ' +
+  'bytes, such as nanoid (use crypto.randomUUID).';
 
 /** Finds the faults that a failure needs, runs it once more with a recording, and tells of it. */
 export async function explainFailure(app: Application, failed: AppRun): Promise<SimulationError> {
-  const { seed } = failed;
-  let events = 0;
-  const rerun = async (_: number, changes: Shortened['changes'] = {}): Promise<AppRun> => {
-    const run = await runApp(app, seed, changes);
-    events += run.events;
-    return run;
-  };
-  const isRepeatable = isSame(await runApp(app, seed), failed);
-  const isOver = (): boolean => !isRepeatable || events > APP_LIMITS.shorteningEventsMax;
-  const simplest = isRepeatable ? await withOneKind(failed, (only) => rerun(seed, only)) : null;
-  const { changes } = await shorten(simplest?.result ?? failed, simplest?.changes, isOver, rerun);
+  const { seed, aiming } = failed;
+  const isRepeatable = isSame(await runApp(app, seed, { aiming }), failed);
+  const changes = aiming === null && isRepeatable ? await fewestFaults(app, failed) : { aiming };
   const recording = new Recording();
   const recorded = await runApp(app, seed, { ...changes, recording });
   const isShown = isRepeatable && recorded.failure !== null;
@@ -58,6 +51,18 @@ export async function explainFailure(app: Application, failed: AppRun): Promise<
     timeline,
     ...(cause !== undefined && { cause }),
   });
+}
+
+async function fewestFaults(app: Application, failed: AppRun): Promise<Shortened['changes']> {
+  let events = 0;
+  const rerun = async (seed: number, changes: Shortened['changes'] = {}): Promise<AppRun> => {
+    const run = await runApp(app, seed, changes);
+    events += run.events;
+    return run;
+  };
+  const isOver = (): boolean => events > APP_LIMITS.shorteningEventsMax;
+  const simplest = await withOneKind(failed, (only) => rerun(failed.seed, only));
+  return (await shorten(simplest?.result ?? failed, simplest?.changes, isOver, rerun)).changes;
 }
 
 /** Most failures need one kind of fault. Dropping the others at once saves many runs. */
@@ -102,6 +107,7 @@ function faultsLine({ journal, plan }: AppRun, failed: AppRun): string {
   const left = journal.faults.length;
   if (left === 0 && plan.quiet) return 'It fails without any fault:';
   if (left === 0) return 'It needs only messages that get lost:';
+  if (failed.aiming !== null) return 'It needs one fault:';
   const all = Math.max(left, failed.journal.faults.length);
   return `It needs ${left} of the seed's ${all} faults${plan.quiet ? '' : ', and lost messages'}:`;
 }

@@ -10,7 +10,7 @@ import type { Incarnation } from './incarnation.ts';
 
 type Callback = (...given: unknown[]) => void;
 
-/** Fields of Node's timers. `fakeTimer` checks that they exist. */
+/** Fields of Node's timers. timer-probe.ts checks them. */
 interface Timeout extends Omit<NodeJS.Timeout, '_onTimeout' | 'refresh'> {
   refresh(): unknown;
   _idleTimeout: number;
@@ -30,7 +30,6 @@ const PARKED_MS = 2 ** 31 - 1;
 const IMMEDIATE_MS = 0.1;
 /** Resources whose callbacks come from the real world. */
 const REAL_IO = /^(FS|FILE|TCP|UDP|PIPECONNECT|GETADDR|QUERY|PROCESS|WORKER|ZLIB)|[A-Z\d]REQUEST$/;
-const NATIVE = /\[native code\]/;
 
 const { clearTimeout, clearImmediate } = globalThis;
 
@@ -98,35 +97,4 @@ function takeImmediate(own: Incarnation, immediate: Immediate): void {
 function followTick(own: Incarnation, tick: { callback: Callback }): void {
   const { callback } = tick;
   tick.callback = (...given) => own.enter(() => callback(...given));
-}
-
-/** The name of a function that a test runner has replaced with a fake; null if there is none. */
-export function fakeTimer(): string | null {
-  let created: object | null = null;
-  const probe = createHook({
-    init(_id, _type, _trigger, resource) {
-      created = resource;
-    },
-  });
-  const creates = (field: string, run: () => void): boolean => {
-    created = null;
-    run();
-    return created !== null && field in created;
-  };
-  const nothing = (): void => {};
-  const isReal = {
-    setTimeout: () => creates('_onTimeout', () => globalThis.clearTimeout(setTimeout(nothing))),
-    setInterval: () => creates('_repeat', () => clearInterval(setInterval(nothing))),
-    // Clearing a fake one with the real function would corrupt Node's count of immediates.
-    setImmediate: () => creates('_onImmediate', () => setImmediate(nothing)),
-    'process.nextTick': () => creates('callback', () => process.nextTick(nothing)),
-    Date: () =>
-      [Date, Date.now].every((part) => NATIVE.test(Function.prototype.toString.call(part))),
-  };
-  probe.enable();
-  try {
-    return Object.entries(isReal).find(([, test]) => !test())?.[0] ?? null;
-  } finally {
-    probe.disable();
-  }
 }

@@ -52,6 +52,10 @@ export interface SimulateOptions<S = undefined> {
 export interface SimulateResult {
   readonly seeds: number;
   readonly faults: number;
+  /** Faults that struck at a call, or within a second after one. */
+  readonly faultsInWork: number;
+  /** A point is one kind of fault at one kind of call in one process. More seeds reach more. */
+  readonly points: { readonly reached: number; readonly all: number };
   /** Reads and writes that clerks sent. */
   readonly calls: number;
   readonly virtualMs: number;

@@ -1,0 +1,75 @@
+import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, expect, test, vi } from 'vitest';
+import { queue, schedule } from '../../recipes/index.ts';
+import { type ProcessContext, type SimulateOptions, simulate } from './index.ts';
+import { pageDirectory } from './testing/directory.ts';
+
+const BRIEF = { seeds: 1, faultsMs: 2_000, calmMs: 0 } as const;
+
+afterEach(() => {
+  vi.restoreAllMocks();
+  vi.unstubAllEnvs();
+});
+
+test('each point is reached, and has the effect that its name says', async () => {
+  const outcomes: string[] = [];
+  const { points } = await simulate({
+    seeds: 3,
+    setup: (): string[] => [],
+    processes: {
+      async a({ clerk, state, incarnation }) {
+        const startMs = performance.now();
+        if (incarnation > 1) return;
+        await clerk.put('key', 'stored').catch(({ outcome }) => state.push(outcome));
+        state.push(performance.now() - startMs > 10_000 ? 'late' : 'soon');
+      },
+    },
+    check: async ({ clerk, state }) => outcomes.push(`${await clerk.get('key')} ${state}`),
+  });
+  expect(points).toEqual({ reached: 5, all: 5 });
+  const wanted = ['null ', 'stored ', 'stored unknown,soon', 'stored late'];
+  expect(outcomes).toEqual(expect.arrayContaining(wanted));
+});
+
+test('an aimed failure tells of one fault, and replays from its seed', async () => {
+  const options: SimulateOptions = {
+    timelineDir: pageDirectory(),
+    processes: { a: ({ clerk }) => clerk.increment('starts') },
+    check: async ({ clerk }) => assert.equal(await clerk.get('starts'), '1'),
+  };
+  const { message, seed } = await simulate(options).catch((error) => error);
+  expect(message).toMatch(/It needs one fault:\n.*increment.*\n.*is killed after the commit/);
+  vi.stubEnv('QUORATE_SEED', `${seed}`);
+  await expect(simulate(options)).rejects.toThrow(message);
+});
+
+test.each<[string, (context: ProcessContext) => unknown]>([
+  ['the handler of queue "q" never ran', ({ clerk }) => void queue(clerk, 'q').work(() => {})],
+  ['no fault met any work', () => sleep(1_000)],
+])('simulate warns that %s', async (finding, a) => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  await simulate({ ...BRIEF, processes: { a } });
+  expect(String(warn.mock.calls)).toContain(finding);
+});
+
+test.each<[string, (context: ProcessContext<unknown>) => unknown]>([
+  [
+    'a job',
+    ({ clerk, signal }) =>
+      queue(clerk, 'q').work(() => assert.fail('no'), { signal, onError() {} }),
+  ],
+  [
+    'a scheduled run',
+    ({ clerk, signal }) =>
+      schedule(clerk, 's', '* * * * * *', async () => expect.fail('no'), { signal, onError() {} }),
+  ],
+])('a failed assertion in %s fails the seed, although the recipe catches it', async (_, a) => {
+  const run = simulate({
+    ...BRIEF,
+    timelineDir: pageDirectory(),
+    setup: ({ clerk }) => queue(clerk, 'q').add(1),
+    processes: { a },
+  });
+  await expect(run).rejects.toThrow('process a.1 threw AssertionError: no');
+});
