@@ -36,6 +36,7 @@ import { reportWaiting } from './member/waiting.ts';
 import { JoinProgress } from './membership/join-progress.ts';
 import { MembersNote } from './membership/members-file.ts';
 import { findsItself } from './membership/membership.ts';
+import { MemberRemovedError } from './membership/removed.ts';
 import { renewalDesk } from './membership/renewal.ts';
 import { sharesAddress } from './membership/roster.ts';
 import { type DiskTimes, diskTimes, stateTimers } from './metrics/disk.ts';
@@ -245,7 +246,7 @@ async function openServer(parts: Parts): Promise<Server> {
   // Closed first, so that pending requests are answered while the doors are still open.
   closers.add(() => member.close());
   closers.add(closeTimes);
-  addFarewell(closers, { member, transport, drain: () => doors.drain() });
+  addFarewell(closers, { member, transport, drain: doors.drain, stopped: stopped.promise });
   const { dataDir } = config;
   const watch = dataDir === null ? null : watchFiles({ io, dataDir, member }, fail);
   closers.add(async () => await (await watch)?.close({ hasFailed: failure !== null }));
@@ -269,9 +270,21 @@ async function openServer(parts: Parts): Promise<Server> {
 /** The first steps of closing, which keep clients and peers working. They run in reverse. */
 function addFarewell(
   closers: Closers,
-  parts: { member: Member; transport: PeerTransport; drain: () => Promise<void> },
+  parts: {
+    member: Member;
+    transport: PeerTransport;
+    drain: () => Promise<void>;
+    stopped: Server['stopped'];
+  },
 ): void {
-  const { member, transport, drain } = parts;
+  const { member, transport } = parts;
+  let drained: Promise<void> | null = null;
+  const drain = (): Promise<void> => (drained ??= parts.drain());
+  // A removed member refuses calls at once, so their retries must not wait for earlier closers.
+  // The closer below reports a failure.
+  void parts.stopped.then((reason) => {
+    if (reason instanceof MemberRemovedError) void Promise.allSettled([drain()]);
+  });
   closers.add(() => member.administration.sayFarewell(transport.connectedPeers()));
   // The member may have become leader again while calls were draining.
   closers.add(() => member.handOver());

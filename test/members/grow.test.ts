@@ -1,6 +1,9 @@
-import { afterEach, expect, test } from 'vitest';
+import { once } from 'node:events';
+import { connect, constants } from 'node:http2';
+import { afterEach, expect, test, vi } from 'vitest';
 import { findFreePorts } from '../../src/cli/cluster/index.ts';
 import { changeMembers, fetchMembers } from '../../src/client/index.ts';
+import { FileWatch } from '../../src/server/base/file-watch.ts';
 import type { Server } from '../../src/server/index.ts';
 import { Members } from '../../src/server/testing/members.ts';
 
@@ -40,6 +43,21 @@ test('a new member joins, gets the state and then its vote; another one leaves',
   members.servers.delete('m2');
   expect(await roles()).toEqual(['d voter', 'm1 voter', 'm3 voter']);
   await clerk.close();
+});
+
+// gRPC retries a refused call only once, and at another member only after a GOAWAY.
+test('a removed member sends its clients away before it waits for its disk', async () => {
+  members = await Members.start(3, { strictReconfigCheck: false });
+  const { memberId, clientUrls } = members.server('m2');
+  const session = connect(String(clientUrls[0]));
+  await once(session, 'remoteSettings');
+  const sentAway = once(session, 'goaway');
+  const { close } = FileWatch.prototype;
+  vi.spyOn(FileWatch.prototype, 'close').mockImplementationOnce(function (this: FileWatch, how) {
+    return sentAway.then(() => close.call(this, how));
+  });
+  await changeMembers({ endpoints: endpoints() }, { type: 'remove', memberId });
+  expect((await sentAway)[0]).toBe(constants.NGHTTP2_NO_ERROR);
 });
 
 test('the only member is replaced by another one', async () => {
