@@ -1,11 +1,12 @@
 import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
-import { FAULT_KINDS } from '../../sim/index.ts';
+import { describe, expect, test, vi } from 'vitest';
+import { BUGS, FAULT_KINDS } from '../../sim/index.ts';
 import { EXIT } from '../exit.ts';
 import { run } from '../program.ts';
 import { TestHost } from '../testing/host.ts';
+import { quorate } from '../testing/process.ts';
 
 describe('quorate sim', () => {
   test('says one line for the run, its counters, the rate, and the matrix if asked', async () => {
@@ -28,6 +29,14 @@ describe('quorate sim', () => {
     expect(first.output).toBe(second.output);
   });
 
+  test('gives the same trace in the bundle, whose classes are rewritten', async () => {
+    const host = new TestHost();
+    const command = ['sim', '--seed', '4', '--members', '3'];
+    const [bundled] = await Promise.all([quorate(command), run(command, host)]);
+    expect(String(bundled.stdout)).toMatch(/^seed 4 .* [0-9a-f]{8} {2}ok\n/);
+    expect(String(bundled.stdout).split('\n')[0]).toBe(host.output.split('\n')[0]);
+  });
+
   test('stops when the user wants it to, and then vouches for nothing', async () => {
     const host = new TestHost({ signal: AbortSignal.abort() });
     expect(await run(['sim', '--minutes', '5', '--jobs', '1'], host)).toBe(EXIT.interrupted);
@@ -43,8 +52,8 @@ describe('quorate sim', () => {
 
   test('fails when a planted bug is not found', async () => {
     const host = new TestHost();
-    // It takes more than one seed.
-    const command = ['sim', '--planted', 'whose log is behind', '--seeds', '1', '--jobs', '1'];
+    vi.spyOn(BUGS, 'filter').mockReturnValueOnce([{ name: 'harmless' }]);
+    const command = ['sim', '--planted', 'harmless', '--seeds', '1', '--jobs', '1'];
     expect([await run(command, host), host.errors]).toEqual([EXIT.failed, []]);
     expect(host.output).toContain('NOT FOUND\n\n0 of 1 bugs found');
   });
