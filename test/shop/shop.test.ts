@@ -3,6 +3,7 @@ import * as input from '../../src/cli/data/input.ts';
 import * as buckets from '../../src/io/bucket/repeatable.ts';
 import { FULL, SEED, seedsOr } from '../../src/io/testing/variables.ts';
 import { Holds } from '../../src/kv/holds.ts';
+import { type Point, pointsOf } from '../../src/sim/app/points.ts';
 import * as recipeKeys from '../../src/undo/recipe-keys.ts';
 import { simulateShop } from './simulated.ts';
 import { inputInMemory } from './simulated-terminal.ts';
@@ -20,6 +21,18 @@ afterEach(() => void vi.restoreAllMocks());
 test.each(seeds)('the shop keeps its promises with seed %i', async (seed) => {
   const { shop } = await simulateShop(seed);
   expect(shop.story.at(-1)).toContain('compared');
+});
+
+const AIMED_SEED = 2;
+let rehearsal: Promise<Point[]> | undefined;
+
+test.each(seeds)('the shop survives aimed fault %i', async (named) => {
+  rehearsal ??= simulateShop(AIMED_SEED, { named, point: null }).then(({ aim }) =>
+    pointsOf(aim.calls, ['kill', 'pause', 'network']),
+  );
+  const points = await rehearsal;
+  const point = points[(named - 1) % points.length] ?? null;
+  expect((await simulateShop(AIMED_SEED, { named, point })).aim.hasStruck).toBe(true);
 });
 
 test('a seed repeats itself', async () => {

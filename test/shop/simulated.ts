@@ -1,15 +1,15 @@
 import assert from 'node:assert/strict';
-import { type Clerk, createClerk } from '../../src/client/index.ts';
+import type { Clerk } from '../../src/client/index.ts';
 import { Prng } from '../../src/lib/index.ts';
+import { Aim } from '../../src/sim/app/aim.ts';
 import { AppInjector, heal } from '../../src/sim/app/faults.ts';
 import { withVirtualGlobals } from '../../src/sim/app/globals.ts';
 import { Machine, type Program } from '../../src/sim/app/machine.ts';
 import { drawAppPlan } from '../../src/sim/app/plan.ts';
+import type { Point } from '../../src/sim/app/points.ts';
 import { Scene } from '../../src/sim/app/scene.ts';
 import { Faults } from '../../src/sim/faults/faults.ts';
 import type { Plan } from '../../src/sim/plan.ts';
-import type { Stage } from '../../src/sim/stage.ts';
-import { BALANCER } from '../../src/sim/world/balancer.ts';
 import { auditArchive, auditShop } from './audit.ts';
 import { operate, stock } from './operator.ts';
 import { Shop } from './shop.ts';
@@ -21,10 +21,25 @@ const QUOTA_BYTES = 1024 * 1024;
 const FAULTS_MS = 30_000;
 const PHASE_MS_MAX = 600_000;
 
-/** Runs one seed. @throws Error with the operator's story, and the command that replays it. */
-export function simulateShop(seed: number): Promise<{ shop: Shop; traceHash: string }> {
+interface ShopRun {
+  readonly shop: Shop;
+  readonly traceHash: string;
+  readonly aim: Aim;
+}
+
+/**
+ * Runs one seed. With `aimed`, its point is the only fault of the processes.
+ * @throws Error with the operator's story, and the command that replays it.
+ */
+export function simulateShop(
+  seed: number,
+  aimed?: { readonly point: Point | null; readonly named: number },
+): Promise<ShopRun> {
   return withVirtualGlobals('the shop', async () => {
-    const scene = new Scene(planOf(seed), null);
+    const scene = new Scene({ ...planOf(seed), ...(aimed && { faults: [] }) }, null);
+    const targets: Machine[] = [];
+    const aim = new Aim(scene, targets, aimed?.point ?? null);
+    if (aimed !== undefined) scene.aim = aim;
     const [backup, terminal] = [new SimulatedBackup(scene.stage), new Terminal()];
     const shop = new Shop({
       quotaBytes: QUOTA_BYTES,
@@ -35,11 +50,14 @@ export function simulateShop(seed: number): Promise<{ shop: Shop; traceHash: str
       archive: backup.archive,
     });
     try {
-      await play(scene, shop, { backup, terminal });
+      await play(scene, shop, { backup, terminal, targets });
       assert.equal(scene.journal.realIo, null);
-      return { shop, traceHash: scene.stage.world.traceHash };
+      return { shop, aim, traceHash: scene.stage.world.traceHash };
     } catch (cause) {
-      throw shop.failure(cause, `replay: SEED=${seed} npx vitest run test/shop -t promises`);
+      throw shop.failure(
+        cause,
+        `replay: SEED=${aimed?.named ?? seed} npx vitest run test/shop -t ${aimed ? 'aimed' : 'promises'}`,
+      );
     } finally {
       await scene.close();
     }
@@ -65,7 +83,11 @@ function planOf(seed: number): Plan {
 async function play(
   scene: Scene,
   shop: Shop,
-  { backup, terminal }: { readonly backup: SimulatedBackup; readonly terminal: Terminal },
+  {
+    backup,
+    terminal,
+    targets,
+  }: { backup: SimulatedBackup; terminal: Terminal; targets: Machine[] },
 ): Promise<void> {
   const { stage } = scene;
   const start = (name: string, program: Program): Machine => {
@@ -85,12 +107,14 @@ async function play(
   start('observer', (own) => serve({ ...own, shop, name: 'observer' }, [observer]));
   await finish(start('stock', ({ clerk }) => stock(shop, clerk)));
   const staff = Object.entries(STAFF).map(([name, roles]) =>
-    start(name, async ({ signal }) =>
-      serve({ shop, name, signal, clerk: await connect(stage) }, roles),
-    ),
+    start(name, async ({ signal }) => serve({ shop, name, signal, clerk: await connect() }, roles)),
   );
   const archiver = start('backup', ({ signal }) => backup.run(signal));
-  const targets = [...staff, archiver, start('terminal', ({ signal }) => terminal.serve(signal))];
+  targets.push(
+    ...staff,
+    archiver,
+    start('terminal', ({ signal }) => terminal.serve(signal)),
+  );
   const faults = new Faults(stage, (_, later) => new AppInjector(scene, targets, later).inject);
   const operator = start('operator', ({ clerk }) => operate(shop, clerk));
   faults.start();
@@ -115,10 +139,8 @@ async function play(
 }
 
 /** The remote process reaches the members only through a balancer. */
-function connect({ clients, observer: direct }: Stage): Promise<Clerk> {
-  const { process, machine, clock, random } = currentProcess();
-  const endpoints = machine.name === 'remote' ? BALANCER : direct.endpoints;
-  const channels = clients.channels(process, machine.name);
+function connect(): Promise<Clerk> {
+  const own = currentProcess();
   // A killed worker's session keeps its last answers, whose jobs are large beside this quota.
-  return createClerk({ endpoints, sessionTtlMs: 20_000 }, { clock, random, channels });
+  return own.connect({ sessionTtlMs: 20_000 }, own.machine.name === 'remote');
 }

@@ -91,13 +91,16 @@ export class Incarnation {
   }
 
   /** Connects to the virtual cluster, which has no TLS and no users. */
-  async connect(options: Partial<ClerkOptions> = {}): Promise<Clerk> {
-    const { clients, observer, plan } = this.#scene.stage;
+  async connect(
+    options: Partial<ClerkOptions> = {},
+    isBalanced = this.#scene.stage.plan.isBalanced,
+  ): Promise<Clerk> {
+    const { clients, observer } = this.#scene.stage;
     const { tls: _tls, auth: _auth, ...kept } = options;
     const channels = this.#overheard(clients.channels(this.process, this.machine.name));
     const io = { clock: this.clock, random: this.process.random, channels };
     return await createClerk(
-      { ...kept, endpoints: plan.isBalanced === true ? BALANCER : observer.endpoints },
+      { ...kept, endpoints: isBalanced === true ? BALANCER : observer.endpoints },
       io,
     );
   }
