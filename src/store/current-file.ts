@@ -32,8 +32,7 @@ export async function readCurrent({ disk, directory }: Place): Promise<number | 
   const path = currentPath(directory);
   try {
     const file = await disk.open(path, { create: false });
-    const bytes = await file.read({ offset: 0, length: LENGTH_MAX });
-    await file.close();
+    const bytes = await file.read({ offset: 0, length: LENGTH_MAX }).finally(() => file.close());
     const text = utf8String(bytes);
     const generation = Number(text?.match(/\ngeneration ([1-9][0-9]{0,15})\n/)?.[1]);
     // Re-encoding must give the same bytes, which rules out any other reading.
@@ -54,9 +53,12 @@ export async function writeCurrent({ disk, directory }: Place, generation: numbe
   try {
     if ((await disk.list(directory)).includes(NEW_NAME)) await disk.remove(path);
     const file = await disk.open(path, { create: true });
-    await file.write(0, [utf8Bytes(encode(generation))]);
-    await file.sync();
-    await file.close();
+    try {
+      await file.write(0, [utf8Bytes(encode(generation))]);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
     await disk.rename(path, currentPath(directory));
     await disk.syncDirectory(directory);
   } catch (cause) {

@@ -1,5 +1,5 @@
-import { expect, test } from 'vitest';
-import { memoryDisk, silentLog } from '../io/index.ts';
+import { expect, test, vi } from 'vitest';
+import { DiskError, memoryDisk, silentLog } from '../io/index.ts';
 import {
   type MemoryEngines,
   memoryEngines,
@@ -92,4 +92,20 @@ test('a note that a crash has torn is removed: the damage will be met again', as
   start.disk.poke(NOTE, Uint8Array.of(0, 0, 0));
   await (await open(start)).close();
   expect(await start.disk.list(DIRECTORY)).not.toContain('DAMAGED');
+});
+
+test.for(['CURRENT', 'DAMAGED'])('%s is closed after a failed read', async (name) => {
+  const start = machine();
+  await (await open(start)).close();
+  start.disk.poke(NOTE, Uint8Array.of(0));
+  const path = `${DIRECTORY}/${name}`;
+  const real = start.disk.open.bind(start.disk);
+  const file = await real(path, { create: false });
+  vi.spyOn(file, 'read').mockRejectedValue(new DiskError('EIO', path));
+  const close = vi.spyOn(file, 'close');
+  vi.spyOn(start.disk, 'open').mockImplementation(async (each, how) =>
+    each === path ? file : await real(each, how),
+  );
+  await expect(open(start)).rejects.toMatchObject({ code: 'IO' });
+  expect(close).toHaveBeenCalledOnce();
 });

@@ -31,9 +31,12 @@ export async function writeDamage(
   try {
     if ((await disk.list(directory)).includes(NAME)) return;
     const file = await disk.open(path, { create: true });
-    await file.write(0, [utf8Bytes(`generation ${generation}\n${finding.message}\n`)]);
-    await file.sync();
-    await file.close();
+    try {
+      await file.write(0, [utf8Bytes(`generation ${generation}\n${finding.message}\n`)]);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
     await disk.syncDirectory(directory);
   } catch (cause) {
     throw storeError(cause, path);
@@ -71,8 +74,7 @@ async function readDamage({ disk, directory }: Place): Promise<string | null> {
   const path = `${directory}/${NAME}`;
   try {
     const file = await disk.open(path, { create: false });
-    const bytes = await file.read({ offset: 0, length: LENGTH_MAX });
-    await file.close();
+    const bytes = await file.read({ offset: 0, length: LENGTH_MAX }).finally(() => file.close());
     return utf8String(bytes) ?? '';
   } catch (cause) {
     if (cause instanceof DiskError && cause.code === 'ENOENT') return null;
