@@ -16,6 +16,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { checkOptions } from '../../server/internal.ts';
 import { CliError, EXIT } from '../exit.ts';
 import { checkUserNames } from '../init/certificates.ts';
+import { MEMBER_FILES } from '../init/config-text.ts';
 import { run } from '../program.ts';
 import { readConfigFile } from '../serve/config-file.ts';
 import { serverOptions } from '../serve/server-options.ts';
@@ -282,4 +283,21 @@ test('a directory with other files is left alone, an empty one is taken', async 
   expect(readdirSync(full)).toEqual(['letter.txt']);
   expect((await init(empty)).code).toBe(EXIT.ok);
   expect(statSync(empty).mode & 0o777).toBe(0o700);
+});
+
+test('the client ports of all members answer to a balancer, also to a later one', async () => {
+  const directory = join(root, 'cluster');
+  const namesIn = (path: string) =>
+    new X509Certificate(readFileSync(join(directory, path))).subjectAltName;
+  const first = [directory, '--host', 'a', '--host', 'b', '--balancer', 'KV.example,fd00::9'];
+  expect((await init(...first)).code).toBe(EXIT.ok);
+  expect((await init(...first)).output).toContain('nothing was changed');
+  expect((await init(directory, '--balancer', '10.0.0.9')).errors).toContain('add --renew');
+  await init(directory, '--balancer', '10.0.0.9', '--renew');
+  await init(directory, '--host', 'c');
+  for (const name of 'abc') {
+    expect(namesIn(join(name, MEMBER_FILES.clientCert))).toMatch(/kv\.example.*FD00.*10\.0\.0\.9$/);
+    expect(namesIn(join(name, MEMBER_FILES.peerCert))).toBe(`DNS:${name}`);
+  }
+  expect(namesIn('root.crt')).toBeUndefined();
 });

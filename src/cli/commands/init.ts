@@ -25,6 +25,7 @@ Examples:
 
 interface InitFlags {
   readonly host: readonly string[];
+  readonly balancer: readonly string[];
   readonly user: readonly string[];
   readonly renew?: true;
   readonly clientPort?: string;
@@ -40,6 +41,7 @@ export function makeCommand(host: Host, finish: (code: ExitCode) => void): Comma
     .description('Prepares a cluster with TLS and access control.')
     .argument('<dir>', 'where to write the files: a new or an empty directory')
     .option('--host <HOSTS>', 'names and addresses of a member; once for each member', collect, [])
+    .option('--balancer <HOSTS>', 'names and addresses that lead to any member', collect, [])
     .option('--user <NAME>', 'make a certificate for that user too, also later', collect, [])
     .option('--renew', 'replace the certificates of an earlier run by new ones')
     .option('--client-port <PORT>', `where members serve clients (default: ${USUAL.clientPort})`)
@@ -62,12 +64,13 @@ async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCo
   if (given === '') throw usageError('the directory has no name');
   const directory = resolve(given);
   // Loaded here, so that the other commands start without them.
-  const { planMembers } = await import('../init/member-plan.ts');
+  const { planBalancers, planMembers } = await import('../init/member-plan.ts');
   const { CLUSTER_FILES, makeFiles } = await import('../init/make-files.ts');
   const { lookInto, writeFiles } = await import('../init/directory.ts');
   const { report, rootEnvText } = await import('../init/report.ts');
   const { addUsers, checkUserNames } = await import('../init/certificates.ts');
   const members = planMembers(flags.host);
+  const balancers = planBalancers(flags.balancer);
   const { directoryOf, dataDir } = placesOf(directory, members, flags);
   const clientPort = portIn('--client-port', flags.clientPort ?? `${USUAL.clientPort}`);
   const peerPort = portIn('--peer-port', flags.peerPort ?? `${USUAL.peerPort}`);
@@ -75,11 +78,11 @@ async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCo
   checkUserNames(flags.user);
   const cluster = { members, clientPort, peerPort, dataDir };
   if ((await lookInto(directory, CLUSTER_FILES.clientCa)) === 'made') {
-    if (flags.renew === true) return await renew(directory, host);
-    return await extend(directory, cluster, flags, host);
+    if (flags.renew === true) return await renew(directory, balancers, host);
+    return await extend(directory, cluster, { ...flags, balancer: balancers }, host);
   }
   if (flags.renew === true) throw usageError(`--renew: ${quoted(directory)} holds no certificates`);
-  const made = await makeFiles(cluster, directoryOf);
+  const made = await makeFiles(cluster, directoryOf, balancers);
   const texts = new Map(made.texts).set(CLUSTER_FILES.rootEnv, rootEnvText(directory, cluster));
   await writeFiles(directory, texts, CLUSTER_FILES.clientCa);
   await addUsers(directory, flags.user);
@@ -87,9 +90,13 @@ async function init(given: string, flags: InitFlags, host: Host): Promise<ExitCo
   return EXIT.ok;
 }
 
-async function renew(directory: string, host: Host): Promise<ExitCode> {
+async function renew(
+  directory: string,
+  balancers: readonly string[],
+  host: Host,
+): Promise<ExitCode> {
   const { renewAll } = await import('../init/certificates.ts');
-  const files = await renewAll(directory);
+  const files = await renewAll(directory, balancers);
   const advice = 'copy them to where the old ones are in use: members need no restart';
   await host.out(`${files.join('\n')}\n\nThese have new certificates and keys: ${advice}\n`);
   return EXIT.ok;
@@ -105,6 +112,7 @@ async function extend(
   const { addMembers } = await import('../init/add-members.ts');
   const { addUsers } = await import('../init/certificates.ts');
   const choices = {
+    balancers: flags.balancer,
     clientPort: flags.clientPort === undefined ? undefined : cluster.clientPort,
     peerPort: flags.peerPort === undefined ? undefined : cluster.peerPort,
     installDir: flags.installDir,

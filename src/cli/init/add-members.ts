@@ -3,7 +3,7 @@ import { dirname, isAbsolute, join, resolve, sep } from 'node:path';
 import { quoted } from '../client-command.ts';
 import { usageError } from '../exit.ts';
 import { readConfigFile } from '../serve/config-file.ts';
-import { openAuthorities } from './certificates.ts';
+import { openAuthorities, sharedHosts } from './certificates.ts';
 import { configText, MEMBER_FILES } from './config-text.ts';
 import { addFiles } from './directory.ts';
 import { memberFiles } from './make-files.ts';
@@ -13,6 +13,7 @@ import { expectTwoPorts, USUAL } from './usual.ts';
 
 /** The flags of a later run. For one that is missing, the earlier members' setting holds. */
 interface Choices {
+  readonly balancers: readonly string[];
   readonly clientPort: number | undefined;
   readonly peerPort: number | undefined;
   readonly installDir: string | undefined;
@@ -34,6 +35,11 @@ export async function addMembers(
 ): Promise<readonly string[]> {
   const names = await readdir(directory);
   const added = members.filter(({ name }) => !names.includes(name));
+  const balancers = await balancersIn(directory, names);
+  const missing = choices.balancers.find((host) => !balancers.includes(host));
+  if (missing !== undefined) {
+    throw usageError(`--balancer: the earlier certificates lack '${missing}': add --renew`);
+  }
   if (added.length === 0) return [];
   const earlier = await settingsIn(directory, names);
   const urls = earlier.flatMap((each) => each('advertise-client-urls').split(',')).filter(Boolean);
@@ -48,7 +54,7 @@ export async function addMembers(
   const starts: string[] = [];
   for (const member of added) {
     const text = configText(member, plan, files);
-    await addFiles(directory, await memberFiles(member, text, authorities));
+    await addFiles(directory, await memberFiles(member, text, authorities, balancers));
     const start = `quorate serve --config-file ${quoted(config)}`;
     starts.push(`  ${start} --join-user root --join-password-file FILE    # on ${member.hosts[0]}`);
   }
@@ -83,6 +89,17 @@ async function settingsIn(directory: string, names: readonly string[]): Promise<
     all.push((setting) => values.get(setting)?.text ?? '');
   }
   return all;
+}
+
+async function balancersIn(directory: string, names: readonly string[]): Promise<string[]> {
+  const hosts: string[] = [];
+  const needed = [MEMBER_FILES.config, MEMBER_FILES.clientCert, MEMBER_FILES.peerCert];
+  for (const name of names) {
+    const files = await filesIn(directory, name);
+    if (needed.every((file) => files.includes(file)))
+      hosts.push(...(await sharedHosts(join(directory, name))));
+  }
+  return hosts;
 }
 
 async function filesIn(directory: string, name: string): Promise<readonly string[]> {

@@ -1,8 +1,10 @@
 import { X509Certificate } from 'node:crypto';
 import { chmod, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises';
+import { isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { commonNamesOf, type KeyPair, type Subject, TlsAuthority } from '../../io/index.ts';
 import { EXIT, oneLine, orExit, usageError } from '../exit.ts';
+import { MEMBER_FILES } from './config-text.ts';
 import { type Authorities, CLUSTER_FILES, certificateLifetime } from './make-files.ts';
 
 /* Certificates that the authorities of an earlier `quorate init` sign. */
@@ -55,10 +57,13 @@ export async function addUsers(directory: string, names: readonly string[]): Pro
 
 /**
  * Renews every certificate except those of the authorities, with the same content. Members reload
- * theirs automatically.
+ * theirs automatically. Those of client ports also get the `balancers`.
  * @returns the files, without their extensions
  */
-export async function renewAll(directory: string): Promise<readonly string[]> {
+export async function renewAll(
+  directory: string,
+  balancers: readonly string[],
+): Promise<readonly string[]> {
   const { clients, peers } = await openAuthorities(directory);
   const paths = await attempt(() => readdir(directory, { recursive: true, encoding: 'utf8' }));
   const renewed: string[] = [];
@@ -74,19 +79,34 @@ export async function renewAll(directory: string): Promise<readonly string[]> {
       return former.verify(new X509Certificate(pair.certificate).publicKey);
     });
     if (authority === undefined) continue;
-    const pair = await authority.issue(subjectOf(former), certificateLifetime());
+    const subject = subjectOf(former);
+    const added = authority === clients && subject.usage.includes('serverAuth') ? balancers : [];
+    const hosts = [...new Set([...hostsOf(former), ...added])];
+    const pair = await authority.issue({ ...subject, hosts }, certificateLifetime());
     await replacePair(directory, file, pair);
     renewed.push(file);
   }
   return renewed;
 }
 
+/** The hosts that a member's client port has beside its own. */
+export async function sharedHosts(memberDirectory: string): Promise<readonly string[]> {
+  const hostsIn = (name: string): Promise<string[]> =>
+    attempt(async () => hostsOf(new X509Certificate(await readFile(join(memberDirectory, name)))));
+  const own = await hostsIn(MEMBER_FILES.peerCert);
+  return (await hostsIn(MEMBER_FILES.clientCert)).filter((host) => !own.includes(host));
+}
+
+function hostsOf({ subjectAltName }: X509Certificate): string[] {
+  return (subjectAltName?.split(', ') ?? [])
+    .map((name) => name.replace(/^(DNS|IP Address):/, '').toLowerCase())
+    .map((host) => (isIPv6(host) ? new URL(`http://[${host}]`).hostname.slice(1, -1) : host));
+}
+
 function subjectOf(former: X509Certificate): Subject {
   const uses = former.keyUsage ?? [];
-  const names = former.subjectAltName?.split(', ') ?? [];
   return {
     commonName: commonNamesOf(former),
-    hosts: names.map((name) => name.replace(/^(DNS|IP Address):/, '').toLowerCase()),
     usage: [
       ...(uses.includes(SERVER_USE) ? (['serverAuth'] as const) : []),
       ...(uses.includes(CLIENT_USE) ? (['clientAuth'] as const) : []),

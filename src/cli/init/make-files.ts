@@ -36,6 +36,7 @@ export interface MadeFiles {
 export async function makeFiles(
   cluster: Omit<ClusterPlan, 'token'>,
   directoryOf: (member: MemberPlan) => string,
+  balancers: readonly string[],
 ): Promise<MadeFiles> {
   const [long, short] = [lifetimeOf(AUTHORITY_DAYS), certificateLifetime()];
   // Two authorities, so that a client's certificate never passes as a member's.
@@ -51,7 +52,7 @@ export async function makeFiles(
   const plan = { ...cluster, token: `quorate-${randomBytes(8).toString('hex')}` };
   for (const member of plan.members) {
     const config = configText(member, plan, directoryOf(member));
-    const files = await memberFiles(member, config, { clients, peers });
+    const files = await memberFiles(member, config, { clients, peers }, balancers);
     for (const [path, text] of files) texts.set(path, text);
     texts.set(join(member.name, MEMBER_FILES.rootHash), `${hash}\n`);
   }
@@ -74,12 +75,13 @@ export async function memberFiles(
   member: MemberPlan,
   config: string,
   { clients, peers }: Authorities,
+  balancers: readonly string[],
 ): Promise<ReadonlyMap<string, string>> {
   const { name: directory, hosts } = member;
   const lifetime = certificateLifetime();
   // For both uses, because a member that joins calls the others' client ports.
   const subject = { commonName: 'Quorate member', usage: ['serverAuth', 'clientAuth'] } as const;
-  const allHosts = [...new Set([...hosts, ...LOOPBACK])];
+  const allHosts = [...new Set([...hosts, ...LOOPBACK, ...balancers])];
   const files = new Map([
     ...pairOf(
       MEMBER_FILES.clientCert,

@@ -34,12 +34,19 @@ export function planMembers(texts: readonly string[]): readonly MemberPlan[] {
   for (const { hosts } of members) {
     for (const host of hosts) {
       if (seen.has(host)) {
-        throw usageError(`--host: '${host}' appears twice: each member needs its own hosts`);
+        throw usageError(`--host: '${host}' appears twice: give a shared one as --balancer`);
       }
       seen.add(host);
     }
   }
   return members;
+}
+
+/** The hosts that all members share. @throws CliError (usage) */
+export function planBalancers(texts: readonly string[]): readonly string[] {
+  return texts.flatMap((text) =>
+    text.split(',').map((host) => hostIn(host.trim(), text, '--balancer')),
+  );
 }
 
 /** Where a member listens: on its addresses, or on all of its machine if only names are known. */
@@ -50,9 +57,9 @@ export function listenHosts({ hosts }: MemberPlan): readonly string[] {
 }
 
 /** One spelling for each host. */
-function hostIn(written: string, text: string): string {
-  const said = `--host: '${oneLine(written)}'`;
-  if (written === '') throw usageError(`--host: '${oneLine(text)}' holds an empty name`);
+function hostIn(written: string, text: string, flag = '--host'): string {
+  const said = `${flag}: '${oneLine(written)}'`;
+  if (written === '') throw usageError(`${flag}: '${oneLine(text)}' holds an empty name`);
   if (written.includes('://')) throw usageError(`${said} is a URL: write the host alone`);
   const bare = written.replace(/^\[(.*)\]$/, '$1');
   if (isIP(bare) === 6 && !bare.includes('%')) {
