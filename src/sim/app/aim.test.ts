@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, expect, test, vi } from 'vitest';
-import { queue, schedule } from '../../recipes/index.ts';
+import { queue, schedule, withLock } from '../../recipes/index.ts';
 import { type ProcessContext, type SimulateOptions, simulate } from './index.ts';
 import { pageDirectory } from './testing/directory.ts';
 
@@ -46,6 +46,7 @@ test('an aimed failure tells of one fault, and replays from its seed', async () 
 
 test.each<[string, (context: ProcessContext) => unknown]>([
   ['the handler of queue "q" never ran', ({ clerk }) => void queue(clerk, 'q').work(() => {})],
+  ['a returned while its setInterval was running', () => void setInterval(() => {}, 1_000)],
   ['no fault met any work', () => sleep(1_000)],
 ])('simulate warns that %s', async (finding, a) => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
@@ -72,4 +73,37 @@ test.each<[string, (context: ProcessContext<unknown>) => unknown]>([
     processes: { a },
   });
   await expect(run).rejects.toThrow('process a.1 threw AssertionError: no');
+});
+
+test('simulate warns of a check that does not await its reads', async () => {
+  const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  const processes = { a: ({ clerk }: ProcessContext) => clerk.put('key', '') };
+  await simulate({ ...BRIEF, processes, check: ({ clerk }) => clerk.get('key') });
+  expect(warn).not.toHaveBeenCalled();
+  await simulate({ ...BRIEF, processes, check: ({ clerk }) => void clerk.get('key') });
+  expect(String(warn.mock.calls)).toContain('check returned while its get was pending');
+});
+
+test("a process that uses setup's clerk is told so", async () => {
+  const run = simulate({
+    ...BRIEF,
+    timelineDir: pageDirectory(),
+    setup: ({ clerk }) => clerk,
+    processes: { a: ({ state }) => state.put('key', '') },
+  });
+  await expect(run).rejects.toThrow('this clerk has ended with setup');
+});
+
+test('the default calm outlasts the lease of a killed holder', async () => {
+  const options: SimulateOptions = {
+    seeds: 1,
+    faultsMs: 500,
+    timelineDir: pageDirectory(),
+    processes: {
+      a: ({ clerk, signal }) => withLock(clerk, 'l', () => clerk.put('done', ''), { signal }),
+    },
+    check: async ({ clerk }) => (await clerk.get('done')) !== null,
+  };
+  await simulate(options);
+  await expect(simulate({ ...options, calmMs: 5_000 })).rejects.toThrow('when calmMs ended');
 });

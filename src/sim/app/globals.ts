@@ -62,13 +62,13 @@ function define(target: object, name: string, descriptor: PropertyDescriptor): R
 function route<A extends unknown[]>(
   target: object,
   name: string,
-  virtual: (own: Incarnation, given: A, real: Real) => unknown,
+  virtual: (own: Incarnation, given: A, real: Real, self: object) => unknown,
 ): Restore {
   const value = new Proxy(Reflect.get(target, name) as Real, {
     apply(real, self, given) {
       const own = context.getStore();
       if (own === undefined || own.isOver) return Reflect.apply(real, self, given);
-      return virtual(own, given as A, real.bind(self));
+      return virtual(own, given as A, real.bind(self), self);
     },
   });
   return define(target, name, { value, writable: true });
@@ -160,8 +160,15 @@ function machine(): Restore[] {
 }
 
 function clerks(): Restore[] {
-  const observed = (own: Incarnation, given: [string, Call['request']], real: Real): unknown =>
-    own.call({ what: given[0], request: given[1] }, () => real(...given) as Call['answer']);
+  const observed = (
+    own: Incarnation,
+    given: [string, Call['request']],
+    real: Real,
+    core: object,
+  ): unknown => {
+    own.expectAlive(core);
+    return own.call({ what: given[0], request: given[1] }, () => real(...given) as Call['answer']);
+  };
   return [
     route(Clerk, 'connect', (own, [options]: [ClerkOptions]) => own.connect(options)),
     route(ClerkCore.prototype, 'write', observed),

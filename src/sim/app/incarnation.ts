@@ -1,10 +1,12 @@
 import { isPromise } from 'node:util/types';
+import { KvError } from '../../api/index.ts';
 import {
   type ChannelFactory,
   type Clerk,
   type ClerkOptions,
   createClerk,
 } from '../../client/index.ts';
+import { coreOf } from '../../client/internal.ts';
 import { type Clock, type Io, silentLog } from '../../io/index.ts';
 import { BALANCER } from '../world/balancer.ts';
 import type { Process } from '../world/process.ts';
@@ -20,6 +22,9 @@ const EPOCH_MS = Date.UTC(2024, 0, 1, 12);
 /** A longer lease belongs to keys that expire, and no pause could outlast it. */
 const HELD_TTL_MS_MAX = 60_000;
 
+/** The process that made each clerk, by its core. */
+const owners = new WeakMap<object, Incarnation>();
+
 /** One start of a process. Its code runs in its async context, and ends with it. */
 export class Incarnation {
   readonly machine: Machine;
@@ -31,6 +36,8 @@ export class Incarnation {
   readonly abort = new AbortController();
   /** Called when it ends. They release real timers and virtual sockets. */
   readonly cleanups = new Set<() => unknown>();
+  /** Each describes work that a return would cut short, or gives null if that has ended. */
+  readonly unfinished = new Set<() => string | null>();
   /** The longest lease that it has asked for; null if it has asked for none. */
   leaseTtlMs: number | null = null;
   readonly #scene: Scene;
@@ -99,10 +106,12 @@ export class Incarnation {
     const { tls: _tls, auth: _auth, ...kept } = options;
     const channels = this.#overheard(clients.channels(this.process, this.machine.name));
     const io = { clock: this.clock, random: this.process.random, channels };
-    return await createClerk(
+    const clerk = await createClerk(
       { ...kept, endpoints: isBalanced === true ? BALANCER : observer.endpoints },
       io,
     );
+    owners.set(coreOf(clerk), this);
+    return clerk;
   }
 
   #overheard(channels: ChannelFactory): ChannelFactory {
@@ -123,11 +132,13 @@ export class Incarnation {
     const { journal, traps, aim } = this.#scene;
     if ('ttlMs' in request && request.ttlMs <= HELD_TTL_MS_MAX) {
       this.leaseTtlMs = Math.max(this.leaseTtlMs ?? 0, request.ttlMs);
+      this.#scene.leaseTtlMs = Math.max(this.#scene.leaseTtlMs, request.ttlMs);
     }
     const begin = (): Call['answer'] => {
       const answer = make();
       journal.call(this.process.name, { what, request, answer });
       traps.spring(this);
+      if (!this.machine.isSupervised && touchesKeys(request)) this.#expect(what, answer);
       return answer;
     };
     const source = 'type' in request ? 'write' : 'read';
@@ -135,6 +146,21 @@ export class Incarnation {
     // A recipe's commit can look like one of the writes with which it began.
     const phase = source === 'write' && this.#hasHandled ? ' after a handler' : '';
     return aim.around(this, { kind: kindOf(request) + phase, source }, begin);
+  }
+
+  #expect(what: string, answer: Promise<unknown>): void {
+    const describe = (): string => `its ${what} was pending`;
+    const forget = (): boolean => this.unfinished.delete(describe);
+    this.unfinished.add(describe);
+    answer.then(forget, forget);
+  }
+
+  /** @throws KvError if the clerk's process has ended, so that no call would ever be answered. */
+  expectAlive(core: object): void {
+    const owner = owners.get(core)?.process;
+    if (owner === undefined || owner.alive || !this.process.alive) return;
+    const advice = 'use the clerk that each process gets, and keep none in state';
+    throw new KvError('INVALID_ARGUMENT', `this clerk has ended with ${owner.name}; ${advice}`);
   }
 
   /** Its replica has begun a call. */
@@ -184,4 +210,10 @@ export class Incarnation {
 function isAssertion(error: unknown): boolean {
   const { name, matcherResult } = Object(error);
   return name === 'AssertionError' || matcherResult !== undefined;
+}
+
+/** False for the calls that leases and watches make in the background. */
+function touchesKeys(request: Call['request']): boolean {
+  const { type } = 'type' in request ? request : request.query;
+  return ['range', 'txn', 'put', 'append', 'increment', 'delete'].includes(type);
 }

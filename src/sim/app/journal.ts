@@ -59,6 +59,8 @@ export class Journal {
   faultsInWork = 0;
   /** Whether each handler that was given to a recipe has run. */
   readonly handlers = new Map<string, boolean>();
+  /** Describes the first work that ended because its process returned. */
+  cutShort: string | null = null;
   readonly #lastCallsMs = new Map<string, number>();
   /** Describes the first use of the real world by a process; null if there was none. */
   realIo: string | null = null;

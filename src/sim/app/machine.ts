@@ -99,6 +99,9 @@ export class Machine {
 
   #returned(own: Incarnation, value: unknown): void {
     if (own !== this.current) return;
+    const cut = [...own.unfinished].map((describe) => describe()).find(Boolean);
+    if (cut && !this.#isStopping)
+      this.#scene.journal.cutShort ??= `${this.name} returned while ${cut}`;
     this.result = { value };
     this.kill();
   }
@@ -106,7 +109,10 @@ export class Machine {
   #threw(own: Incarnation, error: unknown): void {
     const { journal } = this.#scene;
     const { name } = own.process;
-    if (isAbort(error, own.abort.signal)) return this.#returned(own, undefined);
+    if (isAbort(error, own.abort.signal)) {
+      if (own === this.current) journal.note(name, 'was still at work when calmMs ended');
+      return this.#returned(own, undefined);
+    }
     // A wrong argument is wrong after every restart.
     const isOfStore = error instanceof KvError && error.code !== 'INVALID_ARGUMENT';
     const mayPass = isOfStore || isPassingReplicaError(error);

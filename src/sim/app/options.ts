@@ -16,6 +16,8 @@ export interface Application
   readonly timelineDir: string | null;
   /** The user has not chosen `faultsMs`. */
   readonly mayLastLonger: boolean;
+  /** The user has not chosen `calmMs`. */
+  readonly awaitsLeases: boolean;
 }
 
 const NAMES: OptionNames<Options> = {
@@ -62,6 +64,7 @@ export function applicationOf(options: SimulateOptions<unknown>): Application {
     faults,
     timelineDir,
     mayLastLonger: options.faultsMs === undefined,
+    awaitsLeases: options.calmMs === undefined,
   };
 }
 

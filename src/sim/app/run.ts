@@ -81,7 +81,9 @@ export async function runApp(
     await scene.run(plan.safetyMs, haveEnded);
     faults.stop();
     heal(scene);
-    await scene.run(app.calmMs, haveEnded);
+    // The locks and jobs of a process that was just killed stay taken until its lease ends.
+    const blockedMs = app.awaitsLeases && journal.faults.length > 0 ? scene.leaseTtlMs : 0;
+    await scene.run(app.calmMs + blockedMs, haveEnded);
     for (const machine of machines) machine.stop();
     const stoppedMs = world.nowMs;
     await awaitEnd(scene, machines, 'after its signal was aborted');

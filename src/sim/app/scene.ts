@@ -27,6 +27,8 @@ export class Scene {
   readonly machines: Machine[] = [];
   /** Null unless this run records or strikes single calls, and after the faults have ended. */
   aim: Aim | null = null;
+  /** The longest lease that a process has asked for. */
+  leaseTtlMs = 0;
   nextPid = FIRST_PID;
   isOver = false;
 

@@ -10,11 +10,13 @@ export class Tested {
   readonly #handlers = new Map<string, boolean>();
   readonly #reached = new Set<Point>();
   #hash = 0;
+  #cutShort: string | null = null;
 
   add({ journal, calls, virtualMs, traceHash, aiming, aim }: AppRun): void {
     const totals = this.#totals;
     totals.faults += journal.faults.length;
     totals.faultsInWork += journal.faultsInWork;
+    this.#cutShort ??= journal.cutShort;
     totals.calls += calls;
     totals.virtualMs += Math.round(virtualMs);
     this.#hash = crc32(traceHash, this.#hash);
@@ -28,6 +30,7 @@ export class Tested {
   conclude({ seeds, faults, faultsMs }: Application, points: readonly Point[]): SimulateResult {
     const [idle] = [...this.#handlers].find(([, hasRun]) => !hasRun) ?? [];
     if (idle !== undefined) warn(`the handler of ${idle} never ran`);
+    else if (this.#cutShort !== null) warn(this.#cutShort);
     else if (this.#totals.faultsInWork === 0 && faults.length > 0 && faultsMs > 0) {
       warn('no fault met any work');
     }

@@ -71,6 +71,11 @@ function takeTimeout(own: Incarnation, timeout: Timeout): void {
     return own.clock.setTimer(delayMs, fire);
   };
   let timer = arm();
+  if (timeout._repeat !== null) {
+    own.unfinished.add(() =>
+      timeout._onTimeout && timeout.hasRef() ? 'its setInterval was running' : null,
+    );
+  }
   timeout.refresh = () => {
     timer.cancel();
     timer = arm();

@@ -40,7 +40,7 @@ export interface SimulateOptions<S = undefined> {
   readonly faults?: readonly Fault[];
   /** Faults go on for so long, unless all processes return earlier. Default: 30,000. */
   readonly faultsMs?: number;
-  /** Time without faults before `signal` is aborted. Default: 5,000. */
+  /** Time without faults before `signal` is aborted. Default: 5,000 plus the longest lease. */
   readonly calmMs?: number;
   /** Clerks reach the members only through one load balancer. Default: false. */
   readonly balancer?: boolean;
