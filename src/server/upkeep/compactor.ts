@@ -17,6 +17,8 @@ import type { Usage } from './usage.ts';
 const SAMPLE_MS = 100;
 /** Time between two checks while a compaction is due. A follower only waits for the leadership. */
 const LOOK_MS = { leader: 10, follower: 200 } as const;
+/** Each hold that ends early is another loss, so the log names this many in a row. */
+const HOLD_WARNINGS_MAX = 10;
 
 export interface CompactorParts {
   readonly clock: Clock;
@@ -57,6 +59,7 @@ export class Compactor {
   #floorBytes = 0;
   #freedRevision: number;
   #quotaRounds = 0;
+  #endedHolds = 0;
   #isAsking = false;
   #ageTimer: Timer;
   #dueTimer: Timer | null = null;
@@ -160,7 +163,10 @@ export class Compactor {
     const held = usage.oldestHold(past.compactRevision) ?? revision;
     if (held < revision) {
       const said = 'a hold on history ends early: there is no room for it';
-      this.#gate.warn('hold', said, { revision: held, ...sizes });
+      this.#gate.warn(`hold ${this.#endedHolds++ % HOLD_WARNINGS_MAX}`, said, {
+        revision: held,
+        ...sizes,
+      });
     }
     if (early > this.#expiredRevision) {
       this.#quotaRounds++;
